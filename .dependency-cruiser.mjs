@@ -19,6 +19,13 @@ const mayImport = {
   manager: ['model', 'schema', 'ports', 'peer', 'storage/api/', 'runner', 'ha'],
   host: ['model', 'schema', 'ports', 'peer', 'storage', 'runner', 'ha', 'manager'],
   platform: ['model', 'ports', 'storage/export/nbd/server.ts'],
+  backup: [
+    'model',
+    'ports',
+    'platform/linux/send-buffer.ts',
+    'platform/net/',
+    'storage/export/nbd/server.ts',
+  ],
   qemu: [
     'model',
     'ports',
@@ -44,8 +51,8 @@ const mayImport = {
     'platform/net/nbd-socket.ts',
   ],
   yaml: ['model'],
-  import: ['model', 'schema'],
-  daemon: [...core, 'schema', 'platform', 'qemu', 'process-guest', 'api', 'yaml'],
+  import: ['model', 'schema', 'ports/nbd/client.ts'],
+  daemon: [...core, 'schema', 'platform', 'backup', 'qemu', 'process-guest', 'api', 'yaml'],
   // Only the types of the manager, to which steps send requests.
   scenario: ['model', 'yaml', 'manager/api.ts'],
   // Not the parts of `scenario` that read files.
@@ -69,7 +76,7 @@ const mayImport = {
     'import',
     'daemon',
     'manager/vm/offline-check.ts',
-    'platform/backup/repositories.ts',
+    'backup/repositories.ts',
     'platform/images/',
     'platform/net/nbd-socket.ts',
     'platform/net/pki.ts',
@@ -168,7 +175,7 @@ export default {
       to: {
         path: [
           '^(node:)?(net|tls|dgram|https?|child_process|worker_threads|perf_hooks|timers)(/|$)',
-          '^src/(qemu|api|daemon)/',
+          '^src/(qemu|api|daemon|backup)/',
           '^src/platform/(?!promises)',
         ],
       },

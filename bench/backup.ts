@@ -8,11 +8,11 @@ import { createCipheriv, randomBytes, randomInt } from 'node:crypto';
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
+import { connectDisk } from '../src/backup/worker/nbd-disk.ts';
 import { readArguments } from '../src/lab/infra/processes.ts';
 import { run } from '../src/lab/program.ts';
 import { newBackupId, type RepositoryAccess } from '../src/model/backup/backup.ts';
 import type { VmSpec } from '../src/model/vm/vm.ts';
-import { connectDisk } from '../src/platform/backup/worker/nbd-disk.ts';
 import {
   type NbdDisk,
   type RepositoryJob,
@@ -52,8 +52,11 @@ let repository: RepositoryAccess = {
   ...(values.encrypt && { keyFile: at('key') }),
 };
 // The compiled module, because a worker from src/ would add the loader's time and memory to the figures.
-const { createBackupRepositories }: typeof import('../src/platform/backup/repositories.ts') =
-  await import(`${root}/dist/platform/backup/repositories.js`);
+// Releases before 0.5.0 have it in dist/platform/.
+const engine = existsSync(`${root}/dist/backup`) ? 'backup' : 'platform/backup';
+const { createBackupRepositories }: typeof import('../src/backup/repositories.ts') = await import(
+  `${root}/dist/${engine}/repositories.js`
+);
 const repositories = createBackupRepositories({ idleMs });
 const noise = createCipheriv('aes-256-ctr', randomBytes(32), randomBytes(16));
 

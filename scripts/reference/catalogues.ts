@@ -68,7 +68,7 @@ export function errorsPage(): string {
   const example = {
     code: 'unknown-host',
     message: 'The cluster has no host h9',
-    todo: errorCatalogue['unknown-host'].todo,
+    todo: errorCatalogue['unknown-host'].hint,
   };
   const codes = (Object.keys(errorCatalogue) as ErrorCode[]).sort();
   return page('Errors', 'src/model/errors.ts', [
@@ -87,7 +87,7 @@ export function errorsPage(): string {
         code(one),
         String(httpStatus(one)),
         errorCatalogue[one].meaning,
-        errorCatalogue[one].todo,
+        errorCatalogue[one].hint,
       ]),
     ),
     '## Codes of the CLI',

@@ -100,7 +100,7 @@ async function assertOnlyHere(config: HostConfig, path: string, device: StoreId)
     if (!identity.includes(device)) continue;
     const text = `${path} has the same device as ${other.path}, or a copy of it`;
     throw new HoldfastError('conflict', text, {
-      todo: 'Empty the copy, or unmount one of the two.',
+      hint: 'Empty the copy, or unmount one of the two.',
     });
   }
 }
@@ -117,7 +117,7 @@ async function assertOwnFileSystem(path: string, mayShare: boolean): Promise<voi
     throw new HoldfastError('bad-request', `${path} cannot be used: ${why}`, { cause });
   }
   throw new HoldfastError('conflict', `Nothing is mounted at ${path}`, {
-    todo: 'Mount the device first, or use --skip-mount-check for a plain directory.',
+    hint: 'Mount the device first, or use --skip-mount-check for a plain directory.',
   });
 }
 
@@ -140,7 +140,7 @@ async function assertLocal(path: string): Promise<void> {
   if (kind === undefined) return;
   const text = `${path} is on ${kind}, which would hang the whole daemon if it hung`;
   throw new HoldfastError('conflict', text, {
-    todo: 'Use a local file system. Holdfast replicates between hosts itself.',
+    hint: 'Use a local file system. Holdfast replicates between hosts itself.',
   });
 }
 

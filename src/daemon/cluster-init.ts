@@ -157,9 +157,9 @@ function explainedRefusal(error: unknown, name: string, { issuer }: JoinToken): 
   const isOfEntry = isError(error, 'bad-request') && error.message.includes(`"name":"${name}"`);
   if (level === 0 || !isOfEntry) return error;
   const text = `The host name "${name}" needs feature level ${level}, and ${issuer} runs an older release`;
-  const todo =
+  const hint =
     'Upgrade all hosts and run `holdfast cluster upgrade finish`, or join under a name of lower-case letters, digits and hyphens.';
-  return new HoldfastError('upgrade-required', text, { todo, cause: error });
+  return new HoldfastError('upgrade-required', text, { hint, cause: error });
 }
 
 interface KeptRequest extends HostRequest {
@@ -218,7 +218,7 @@ async function assertOthersFindNames({ storageAddress, haAddress }: NewHost): Pr
     if (found === null || !/^(127\.|::1$)/.test(found.address)) continue;
     const text = `Other hosts cannot reach this one at ${address}: here ${name} resolves to ${found.address}`;
     throw new HoldfastError('bad-request', text, {
-      todo: 'Correct /etc/hosts, or give an IP address.',
+      hint: 'Correct /etc/hosts, or give an IP address.',
     });
   }
 }
@@ -265,7 +265,7 @@ function configOf(host: NewHost, cluster: string, issuer: boolean): string {
   if (wildcard !== undefined) {
     const text = `Other hosts cannot reach this one at ${wildcard}`;
     throw new HoldfastError('bad-request', text, {
-      todo: `Give an address of this machine. You can set ${wildcard} in its configuration afterwards.`,
+      hint: `Give an address of this machine. You can set ${wildcard} in its configuration afterwards.`,
     });
   }
   const runDir = defaultRunDir(host.dir);

@@ -44,7 +44,7 @@ export class HostCredentials implements CertificateStore {
       const whose = identity?.role === 'host' ? identity.name : 'no host';
       const text = `${tls.certificate} is the certificate of ${whose}, not of ${name}`;
       throw new HoldfastError('bad-request', text, {
-        todo: 'A host that has lost its certificate must be removed, and join again.',
+        hint: 'A host that has lost its certificate must be removed, and join again.',
       });
     }
     // A folder that cannot be written must not keep the host from running its guests.

@@ -21,7 +21,7 @@ export async function assertCurrentInstallation(
   if (installation < installationOf(members.get(name))) {
     const text = `${tls.certificate} is the certificate of a former installation of ${name}`;
     throw new HoldfastError('conflict', text, {
-      todo: 'Another machine has this name now. Join again with an empty directory.',
+      hint: 'Another machine has this name now. Join again with an empty directory.',
     });
   }
   if (installation > 1) await claimStore(statePaths(dataDir).store, name, installation);
@@ -46,6 +46,6 @@ async function claimStore(store: string, name: string, installation: number): Pr
   });
   if (votes.length === 0) return mark.write(`${installation}\n`);
   throw new HoldfastError('conflict', `${store} is the store of a former installation of ${name}`, {
-    todo: 'Move its contents elsewhere. The host gets its replicas and votes from the other hosts.',
+    hint: 'Move its contents elsewhere. The host gets its replicas and votes from the other hosts.',
   });
 }

@@ -3,10 +3,10 @@
 
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
+import { createBackupRepositories } from '../backup/repositories.ts';
 import { createHost, type Host } from '../host/create-host.ts';
 import type { HostOptions } from '../host/options.ts';
 import { HoldfastError } from '../model/errors.ts';
-import { createBackupRepositories } from '../platform/backup/repositories.ts';
 import { createScratchFiles } from '../platform/capture/scratch-files.ts';
 import { Ceph } from '../platform/ceph/provider.ts';
 import { createClock } from '../platform/clock.ts';

@@ -20,7 +20,7 @@ export type Location =
       /** Its path on another type of storage. */
       readonly otherFile?: string;
       /** Where a default installation keeps that storage. */
-      readonly usualFolder?: string | undefined;
+      readonly defaultFolder?: string | undefined;
     }
   /** A file of an OVF package. */
   | { readonly kind: 'member'; readonly name: string; readonly gzip: boolean }
@@ -140,8 +140,8 @@ function shown(text: string): string {
   return printable(text.length > 400 ? `${text.slice(0, 400)}...` : text);
 }
 
-export function invalid(text: string, todo = ''): HoldfastError {
-  return new HoldfastError('bad-request', `${shown(text)}.`, { todo: printable(todo) });
+export function invalid(text: string, hint = ''): HoldfastError {
+  return new HoldfastError('bad-request', `${shown(text)}.`, { hint: printable(hint) });
 }
 
 /** Bounds the time that a daemon spends on one definition. */

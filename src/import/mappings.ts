@@ -60,19 +60,22 @@ export class Mapper {
     if (location.kind === 'elsewhere') return { kind: 'unmapped' };
     if (location.kind === 'path') return this.#atPath(location.path);
     if (location.kind !== 'volume') return location;
-    const usual = this.#inStorage(location, location.file);
-    if (location.otherFile === undefined) return usual;
-    const places = [usual, this.#inStorage(location, location.otherFile)];
-    return places.find((one) => one.kind === 'file' && this.#exists(one.path)) ?? usual;
+    const defaultPlace = this.#inStorage(location, location.file);
+    if (location.otherFile === undefined) return defaultPlace;
+    const places = [defaultPlace, this.#inStorage(location, location.otherFile)];
+    return places.find((one) => one.kind === 'file' && this.#exists(one.path)) ?? defaultPlace;
   }
 
-  #inStorage({ storage, volume, usualFolder }: Location & { kind: 'volume' }, file: string): Place {
+  #inStorage(
+    { storage, volume, defaultFolder }: Location & { kind: 'volume' },
+    file: string,
+  ): Place {
     const to = this.#get(storage);
     if (to !== undefined)
       return special(storage, to, volume) ?? { kind: 'file', path: joined(to, file) };
-    return usualFolder === undefined
+    return defaultFolder === undefined
       ? { kind: 'unmapped' }
-      : this.#atPath(joined(usualFolder, file));
+      : this.#atPath(joined(defaultFolder, file));
   }
 
   /** The longest folder or file that matches decides. */

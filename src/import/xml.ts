@@ -83,10 +83,10 @@ export function parseXmlDocuments(text: string): readonly XmlNode[] {
 
 function parseXml(text: string): XmlNode {
   if (/<!(DOCTYPE|ENTITY)/i.test(text)) {
-    const todo = 'Remove it. Neither libvirt nor OVF uses one.';
+    const hint = 'Remove it. Neither libvirt nor OVF uses one.';
     throw invalid(
       'The XML has a document type declaration, which can define external entities',
-      todo,
+      hint,
     );
   }
   for (const [mark, most, what] of mostOf)

@@ -11,7 +11,7 @@ import { NamedRepositories } from './backup/named/named-repositories.ts';
 import { RepositoryTasks } from './backup/repository/admin.ts';
 import { createRestores } from './backup/restore/restores.ts';
 import type { ScheduleBackend } from './backup/schedules/context.ts';
-import { agesOnDuty } from './backup/schedules/duty.ts';
+import { ownBackupAges } from './backup/schedules/duty.ts';
 import { createScheduling } from './backup/schedules/schedules.ts';
 import { createCapacity } from './capacity/capacity.ts';
 import { CopyWriter } from './ceph/copy-writer.ts';
@@ -138,7 +138,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     standbyTests: new StandbyTests(context, temporaryVms),
     promotions: new Promotions(context, { watch, catchUp: standbys.catchUp.bind(standbys) }),
     demotions: new Demotions(context, { watch, runBackup: backups.run }),
-    backupAges: () => agesOnDuty(scheduling),
+    backupAges: () => ownBackupAges(scheduling),
 
     // Hosts and the cluster
     projects: new Projects(context),

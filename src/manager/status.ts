@@ -13,7 +13,7 @@ import type { ClusterStatus, HostInfo } from './replies.ts';
 import { followedTags } from './standby/follow/gaps.ts';
 import { supersededWarnings } from './standby/promotion/ownership.ts';
 import { standbyInfo, standbyViews } from './standby/records.ts';
-import { updateWarnings } from './update/standing.ts';
+import { updateWarnings } from './update/status.ts';
 import type { VmInfo } from './vm/info.ts';
 import { jobWarnings } from './warnings/backups.ts';
 import { settingWarnings } from './warnings/settings.ts';

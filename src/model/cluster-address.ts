@@ -57,7 +57,7 @@ export function readSubnetAddress(text: string): SubnetAddress | null {
 export function readClusterAddress(text: string): SubnetAddress {
   const refusal = (why: string): HoldfastError =>
     new HoldfastError('bad-request', `${JSON.stringify(text)} ${why}`, {
-      todo: "Give a free address with the prefix length of the hosts' subnet, such as 192.0.2.10/24.",
+      hint: "Give a free address with the prefix length of the hosts' subnet, such as 192.0.2.10/24.",
     });
   const address = readSubnetAddress(text);
   if (address === null) throw refusal('is not an IP address with a prefix length');

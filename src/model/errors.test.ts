@@ -5,7 +5,7 @@ import { asHoldfastError, DiskError, HoldfastError } from './errors.ts';
 it('reports an unknown exception as internal, without advice about devices', () => {
   const error = asHoldfastError(new TypeError('x is undefined'));
   expect(error).toMatchObject({ code: 'internal', message: 'x is undefined' });
-  expect(error.todo).not.toMatch(/device/);
+  expect(error.hint).not.toMatch(/device/);
   expect(asHoldfastError('a string').code).toBe('internal');
 });
 

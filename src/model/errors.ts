@@ -1,4 +1,4 @@
-// The error catalogue. Code branches on an error's `code`; people read its message and its hint (`todo`).
+// The error catalogue. Code branches on an error's `code`; people read its message and its hint (`todo` in JSON).
 //
 // A host of an older release sends only code and message, so a default hint must fit every error with its code. Where
 // no hint does, the default is empty and the throw site passes its own.
@@ -6,237 +6,237 @@
 export const errorCatalogue = {
   'unknown-vm': {
     meaning: 'No VM has this name or id, as far as the answering host knows.',
-    todo: 'Run `holdfast vm list` to see the VMs that this host knows.',
+    hint: 'Run `holdfast vm list` to see the VMs that this host knows.',
   },
   'unknown-host': {
     meaning: 'The cluster has no host with this name.',
-    todo: 'Run `holdfast host list` to see the hosts.',
+    hint: 'Run `holdfast host list` to see the hosts.',
   },
   'unknown-object': {
     meaning: 'No storage object, disk or policy has this name or id.',
-    todo: 'Run `holdfast object list` or `holdfast policy list` to see what exists.',
+    hint: 'Run `holdfast object list` or `holdfast policy list` to see what exists.',
   },
   'unknown-image': {
     meaning: 'The library has no image of this name.',
-    todo: 'Run `holdfast image list` to see the images.',
+    hint: 'Run `holdfast image list` to see the images.',
   },
   'download-failed': {
     meaning: 'A web server could not be reached, or did not send the file.',
-    todo: '',
+    hint: '',
   },
   'unknown-storage': {
     meaning: 'No storage has this name.',
-    todo: 'Run `holdfast storage list` to see the storages.',
+    hint: 'Run `holdfast storage list` to see the storages.',
   },
   'unknown-project': {
     meaning: 'No project has this name, or the caller has no role in it.',
-    todo: 'Run `holdfast project list` to see the projects.',
+    hint: 'Run `holdfast project list` to see the projects.',
   },
   'quota-exceeded': {
     meaning: "The request would take a project's VMs beyond its quota.",
-    todo: 'Remove or shrink VMs, disks or snapshots, or ask an admin for a larger quota.',
+    hint: 'Remove or shrink VMs, disks or snapshots, or ask an admin for a larger quota.',
   },
   'unknown-task': {
     meaning: 'No task has this id. A host forgets old tasks, and all of them when it restarts.',
-    todo: 'Run `holdfast task list` to see the tasks.',
+    hint: 'Run `holdfast task list` to see the tasks.',
   },
   'name-in-use': {
     meaning: 'The name, MAC address or disk path is already taken.',
-    todo: '',
+    hint: '',
   },
   'bad-request': {
     meaning: 'A request, a value in it or a configuration file is invalid.',
-    todo: '',
+    hint: '',
   },
   'policy-unsatisfiable': {
     meaning: 'Too few hosts or devices are available for the storage policy.',
-    todo: 'Add hosts, bring back the missing ones, or choose a less demanding policy.',
+    hint: 'Add hosts, bring back the missing ones, or choose a less demanding policy.',
   },
   'no-capacity': {
     meaning: 'There is not enough memory, CPU or disk space, or a limit was reached.',
-    todo: 'Run `holdfast host list` to see the capacity of each host.',
+    hint: 'Run `holdfast host list` to see the capacity of each host.',
   },
   inaccessible: {
     meaning: 'An object has no quorum of voters, or no in-sync replica, within reach.',
-    todo: 'Bring back the missing hosts, or repair the storage network between them.',
+    hint: 'Bring back the missing hosts, or repair the storage network between them.',
   },
   'lock-held': {
     meaning: "The VM's lock is held: the VM runs, a disk is served, or a lease has not expired.",
-    todo: '',
+    hint: '',
   },
   'not-protected': {
     meaning: 'HA did not restart the VM, because it is no longer protected.',
-    todo: '',
+    hint: '',
   },
   'last-copy': {
     meaning: 'Removing the host could lose the last good replica of an object.',
-    todo: 'Bring the host back, or accept the loss with `holdfast host remove --force`.',
+    hint: 'Bring the host back, or accept the loss with `holdfast host remove --force`.',
   },
   'rule-violation': {
     meaning: 'The operation would break a hard placement rule, or rules contradict each other.',
-    todo: 'See the rules with `holdfast vm show NAME`, and change them with `holdfast vm set`.',
+    hint: 'See the rules with `holdfast vm show NAME`, and change them with `holdfast vm set`.',
   },
   conflict: {
     meaning: 'The current state does not allow the operation, or changed during it.',
-    todo: '',
+    hint: '',
   },
   'precondition-failed': {
     meaning: 'What the request would change is no longer as its `If-Match` header expects.',
-    todo: 'Nothing was changed. Read it again, and repeat the change if it still applies.',
+    hint: 'Nothing was changed. Read it again, and repeat the change if it still applies.',
   },
   'idempotency-key-reused': {
     meaning: 'The `Idempotency-Key` of the request was used for a different request.',
-    todo: 'Use a new key for each request, and the same key only to retry it.',
+    hint: 'Use a new key for each request, and the same key only to retry it.',
   },
   'already-running': {
     meaning: 'The VM is running, and the operation needs it powered off.',
-    todo: '',
+    hint: '',
   },
   'not-running': {
     meaning: 'The VM is off, paused or still starting, and the operation needs it running.',
-    todo: '',
+    hint: '',
   },
   'outcome-unknown': {
     meaning: 'The connection or the quorum was lost after a change had been sent.',
-    todo: 'The change may or may not have happened. Check before you try again.',
+    hint: 'The change may or may not have happened. Check before you try again.',
   },
   fenced: {
     meaning: 'Another host has taken the lock, so this one may no longer use the disk.',
-    todo: '',
+    hint: '',
   },
   'not-a-voter': {
     meaning: 'The host does not hold the object, for example because its store was replaced.',
-    todo: '',
+    hint: '',
   },
   'store-damaged': {
     meaning: "A host's store or device is corrupt, or was rolled back to an older state.",
-    todo: "Run `holdfast object list --problems`, then move the store's content away. Do not delete it: it may hold the last replica of a disk.",
+    hint: "Run `holdfast object list --problems`, then move the store's content away. Do not delete it: it may hold the last replica of a disk.",
   },
   'disk-full': {
     meaning: 'A device has no space left.',
-    todo: 'Free space on the device.',
+    hint: 'Free space on the device.',
   },
   'disk-error': {
     meaning: 'A device or file returned an I/O error.',
-    todo: 'Check the device and the kernel log of its host.',
+    hint: 'Check the device and the kernel log of its host.',
   },
   'sync-failed': {
     meaning: 'A flush to a device failed, so recent writes to it may be lost.',
-    todo: 'Check the device and the kernel log of its host.',
+    hint: 'Check the device and the kernel log of its host.',
   },
   'bad-block': {
     meaning: 'A block does not match its checksum.',
-    todo: 'Check the device. The block is repaired from another replica if there is one, or by overwriting all of it.',
+    hint: 'Check the device. The block is repaired from another replica if there is one, or by overwriting all of it.',
   },
   'unsettled-block': {
     meaning: "A block was being written during a crash; the disk's writer resolves it.",
-    todo: '',
+    hint: '',
   },
   timeout: {
     meaning: 'A host or a guest did not answer in time.',
-    todo: 'Check that the host is up and reachable.',
+    hint: 'Check that the host is up and reachable.',
   },
   unreachable: {
     meaning: 'There is no connection to the host.',
-    todo: 'Check that the host is up and reachable.',
+    hint: 'Check that the host is up and reachable.',
   },
   'path-unusable': {
     meaning: 'The host lacks what the VM needs, such as a disk path, a bridge or a CPU model.',
-    todo: 'Fix it on that host, or start the VM elsewhere with `holdfast vm start --on HOST`.',
+    hint: 'Fix it on that host, or start the VM elsewhere with `holdfast vm start --on HOST`.',
   },
   'storage-refused': {
     meaning: 'Ceph cannot be used with this key, configuration or pool, or a library is missing.',
-    todo: '',
+    hint: '',
   },
   'storage-unavailable': {
     meaning: "A host cannot use a Ceph storage now, or cannot fence a VM's former client.",
-    todo: 'Run `holdfast cluster status` to see what the hosts find, and check Ceph with `ceph status`.',
+    hint: 'Run `holdfast cluster status` to see what the hosts find, and check Ceph with `ceph status`.',
   },
   'repository-unusable': {
     meaning: 'A backup repository is missing, is not the expected one, or returned an I/O error.',
-    todo: 'Check the path, and that the share is mounted on every host.',
+    hint: 'Check the path, and that the share is mounted on every host.',
   },
   'wrong-key': {
     meaning: 'The key of a backup repository is missing, unreadable or wrong.',
-    todo: '',
+    hint: '',
   },
   'unknown-backup': {
     meaning: 'The repository has no backup with this id.',
-    todo: 'Run `holdfast backup list --from DIR` to see the backups.',
+    hint: 'Run `holdfast backup list --from DIR` to see the backups.',
   },
   'backup-damaged': {
     meaning: 'A file or chunk of a backup is corrupt or missing.',
-    todo: 'Run `holdfast backup verify --from DIR` to see which backups are intact.',
+    hint: 'Run `holdfast backup verify --from DIR` to see which backups are intact.',
   },
   'unknown-file': {
     meaning: 'A backup has no file system, folder or file at this path.',
-    todo: 'List the folder above it to see the names.',
+    hint: 'List the folder above it to see the names.',
   },
   'files-unreadable': {
     meaning: 'A file or file system in a backup cannot be read, or the host lacks libguestfs.',
-    todo: 'The guest itself may be able to read it: restore the backup as a new VM.',
+    hint: 'The guest itself may be able to read it: restore the backup as a new VM.',
   },
   'guest-failed': {
     meaning: 'The guest could not be started.',
-    todo: 'If QEMU was started, `holdfast vm logs VM --qemu` shows its messages.',
+    hint: 'If QEMU was started, `holdfast vm logs VM --qemu` shows its messages.',
   },
   'migration-failed': {
     meaning: 'A live migration has failed or was cancelled.',
-    todo: '',
+    hint: '',
   },
   unauthorized: {
     meaning: 'The join token is invalid, expired or used, or the host cannot issue tokens.',
-    todo: 'Create a token with `holdfast host token` on a host that has the key of the cluster CA.',
+    hint: 'Create a token with `holdfast host token` on a host that has the key of the cluster CA.',
   },
   unauthenticated: {
     meaning:
       'The API token or the password is missing or invalid, or a certificate is not the expected one.',
-    todo: 'Log in with `holdfast login URL`.',
+    hint: 'Log in with `holdfast login URL`.',
   },
   'code-required': {
     meaning: 'The password is right, and the login also needs a code of the second factor.',
-    todo: 'Give a code from your authenticator app, or a recovery code.',
+    hint: 'Give a code from your authenticator app, or a recovery code.',
   },
   'enrolment-required': {
     meaning:
       'The password is right, but the user lacks the second factor that the cluster requires.',
-    todo: 'Set one up: log in to the web UI, or run `holdfast login URL` in a terminal.',
+    hint: 'Set one up: log in to the web UI, or run `holdfast login URL` in a terminal.',
   },
   'provider-failed': {
     meaning: 'The identity provider is unreachable, refused a sign-in, or sent an unusable answer.',
-    todo: '',
+    hint: '',
   },
   forbidden: {
     meaning: "The caller's role does not allow the request.",
-    todo: '',
+    hint: '',
   },
   'rate-limited': {
     meaning: 'There are too many login attempts, or a user has too many open requests.',
-    todo: 'Try again in a minute.',
+    hint: 'Try again in a minute.',
   },
   'unknown-user': {
     meaning: 'No user has this name or id.',
-    todo: 'Run `holdfast user list` to see the users.',
+    hint: 'Run `holdfast user list` to see the users.',
   },
   'unknown-token': {
     meaning: 'No valid API token that the caller may see has this id.',
-    todo: 'Run `holdfast token list` to see the tokens.',
+    hint: 'Run `holdfast token list` to see the tokens.',
   },
   'no-master': {
     meaning: 'No HA master is elected, or the host that was asked is not the master.',
-    todo: 'Wait for the election. If no master is elected, check the HA network.',
+    hint: 'Wait for the election. If no master is elected, check the HA network.',
   },
   'upgrade-required': {
     meaning: 'The operation needs a higher feature level, or a newer release on some host.',
-    todo: 'Upgrade every host, then run `holdfast cluster upgrade finish`. `holdfast cluster upgrade status` shows what is left.',
+    hint: 'Upgrade every host, then run `holdfast cluster upgrade finish`. `holdfast cluster upgrade status` shows what is left.',
   },
   stopped: {
     meaning: 'The daemon is stopping, or the operation was cancelled.',
-    todo: '',
+    hint: '',
   },
   internal: {
     meaning: 'An unexpected exception: a bug in Holdfast.',
-    todo: 'This is a bug in Holdfast. See the log of the host that answered.',
+    hint: 'This is a bug in Holdfast. See the log of the host that answered.',
   },
 } as const;
 
@@ -248,14 +248,14 @@ const vmSubject =
 
 export class HoldfastError extends Error {
   readonly code: ErrorCode;
-  readonly todo: string;
+  readonly hint: string;
 
-  /** `todo` replaces the catalogue's hint; an empty one prints no hint line. */
-  constructor(code: ErrorCode, message: string, options?: { cause?: unknown; todo?: string }) {
+  /** `hint` replaces the catalogue's hint; an empty one prints no hint line. */
+  constructor(code: ErrorCode, message: string, options?: { cause?: unknown; hint?: string }) {
     super(message, options);
     this.name = 'HoldfastError';
     this.code = code;
-    this.todo = options?.todo ?? errorCatalogue[code].todo;
+    this.hint = options?.hint ?? errorCatalogue[code].hint;
   }
 
   /** The message without its VM, for a text that names the VM itself. It is derived and not stored, because the error may
@@ -301,18 +301,19 @@ function isSystemError(error: unknown): boolean {
 export type ErrorData = {
   readonly code: ErrorCode;
   readonly message: string;
+  /** The hint, by its name in JSON. */
   readonly todo: string;
 };
 
 export function errorData(error: unknown, otherwise?: ErrorCode): ErrorData {
-  const { code, message, todo } = asHoldfastError(error, otherwise);
-  return { code, message, todo };
+  const { code, message, hint } = asHoldfastError(error, otherwise);
+  return { code, message, todo: hint };
 }
 
 export function errorFrom(data: { code: string; message: string; todo?: string }): HoldfastError {
   // A code of a newer release. It must not become `bad-request`, which proves to a proposer that the voter did nothing.
   const code = data.code in errorCatalogue ? (data.code as ErrorCode) : 'internal';
-  return new HoldfastError(code, data.message, { todo: data.todo ?? errorCatalogue[code].todo });
+  return new HoldfastError(code, data.message, { hint: data.todo ?? errorCatalogue[code].hint });
 }
 
 /** The same error with more in its message. It keeps its hint, unless another is given. */
@@ -321,6 +322,6 @@ export function reworded(
   text: (message: string) => string,
   hint?: string,
 ): HoldfastError {
-  const { code, message, todo } = asHoldfastError(cause);
-  return new HoldfastError(code, text(message), { cause, todo: hint ?? todo });
+  const { code, message, hint: own } = asHoldfastError(cause);
+  return new HoldfastError(code, text(message), { cause, hint: hint ?? own });
 }

@@ -88,7 +88,7 @@ export function buildTooOld(what: string, floor: number, build: Build): Holdfast
     'bad-request',
     `${what} requires feature level ${floor}, and Holdfast ${build.version} supports only level ${build.supportedLevel}`,
     {
-      todo: 'Install the release that the other hosts run. A finished upgrade cannot be rolled back.',
+      hint: 'Install the release that the other hosts run. A finished upgrade cannot be rolled back.',
     },
   );
 }

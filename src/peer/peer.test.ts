@@ -144,12 +144,12 @@ test('an error code of a newer release is not taken for a definite refusal', asy
   await expect(answer).rejects.toMatchObject({ code: 'internal', message: 'no' });
 });
 
-test.each(['Stop it first.', '', undefined])('an error keeps its hint (%j)', async (todo) => {
+test.each(['Stop it first.', '', undefined])('an error keeps its hint (%j)', async (hint) => {
   const { peer, clock } = peerWithTransport();
-  const error = new HoldfastError('no-capacity', 'full', todo === undefined ? {} : { todo });
+  const error = new HoldfastError('no-capacity', 'full', hint === undefined ? {} : { hint });
   peer.on('refuse', (_from, _body, _payload, reply) => reply.fail(error));
   const outcome = peer.ask(peer.self, 'refuse', null, 1000).catch((thrown: unknown) => thrown);
-  expect(await clock.wait(outcome)).toMatchObject({ todo: error.todo });
+  expect(await clock.wait(outcome)).toMatchObject({ hint: error.hint });
 });
 
 test('a payload stays intact for a slow receiver after its sender has timed out and released it', async () => {
@@ -173,7 +173,7 @@ test('a service answers with its result or its error', async () => {
   peer.serve('echo', (body, { from }) => [body, from]);
   peer.serve('nothing', async () => {});
   peer.serve('refuse', () =>
-    Promise.reject(new HoldfastError('conflict', 'no', { todo: 'Wait.' })),
+    Promise.reject(new HoldfastError('conflict', 'no', { hint: 'Wait.' })),
   );
   const ask = (type: string) => clock.wait(peer.ask(peer.self, type, 7, 1000).catch(errorData));
   expect(await ask('echo')).toEqual([7, 'b']);

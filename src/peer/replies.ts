@@ -39,8 +39,8 @@ export function replyTo(to: HostId, request: Frame, links: Links, clock: Clock):
 }
 
 /** The receiver knows the default hint of each code. An older release ignores any other. */
-function encodeError({ code, message, todo }: HoldfastError): JsonValue {
-  return todo === errorCatalogue[code].todo ? { code, message } : { code, message, todo };
+function encodeError({ code, message, hint }: HoldfastError): JsonValue {
+  return hint === errorCatalogue[code].hint ? { code, message } : { code, message, todo: hint };
 }
 
 /** A bulk reply may queue behind others. Until it is sent, keepalives stop the caller from timing out. */

@@ -132,8 +132,8 @@ export class HangWatch {
     this.#polledAtMs = nowMs;
     this.#requests = activity?.requests ?? null;
     if (isLate || !isQuiet) this.#quietSinceMs = nowMs;
-    const patienceMs = Math.max(this.#hungAfterMs, this.isDumpExpected ? dumpQuietMs : 0);
-    this.#set(nowMs - this.#quietSinceMs >= patienceMs);
+    const timeoutMs = Math.max(this.#hungAfterMs, this.isDumpExpected ? dumpQuietMs : 0);
+    this.#set(nowMs - this.#quietSinceMs >= timeoutMs);
   }
 
   #set(isQuiet: boolean): void {

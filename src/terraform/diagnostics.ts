@@ -60,9 +60,9 @@ export class Diagnostics {
   }
 
   failure(summary: string, error: unknown): void {
-    const { message = String(error), todo = '' } = error as Partial<ApiError>;
+    const { message = String(error), hint = '' } = error as Partial<ApiError>;
     const path = error instanceof AttributeError ? error.path : [];
-    this.error(summary, `${message}\n\n${todo}`.trim(), path);
+    this.error(summary, `${message}\n\n${hint}`.trim(), path);
   }
 
   #add(severity: 1 | 2, summary: string, detail: string, path: Path): void {

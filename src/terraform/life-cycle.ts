@@ -124,8 +124,8 @@ async function observeSurely(
   const missing = (await context.client.hosts()).filter(({ storage }) => storage !== 'reachable');
   if (missing.length > 0) {
     const text = `The host that answers does not know it, but cannot reach ${missing.map(({ name }) => name).join(', ')}`;
-    const todo = 'If you have removed it, forget it with `tofu state rm`.';
-    throw new HoldfastError('inaccessible', text, { todo });
+    const hint = 'If you have removed it, forget it with `tofu state rm`.';
+    throw new HoldfastError('inaccessible', text, { hint });
   }
   // A host answers this only when it has caught up with hosts that have just returned.
   await context.client.call('GET /v1/backup-schedules', { query: { limit: 1 } as object });

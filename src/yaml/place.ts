@@ -50,7 +50,7 @@ export class Place {
     this.#findings.notes.push({ line: this.line, key: this.key, message });
   }
 
-  expected(what: string, cause: string | null = this.#usualCause()): undefined {
+  expected(what: string, cause: string | null = this.#likelyCause()): undefined {
     const why = cause === null ? '' : `: ${cause}`;
     return this.report(`expected ${what}, found ${this.describe()}${why}`);
   }
@@ -144,7 +144,7 @@ export class Place {
   }
 
   /** Why YAML may have read the value as something else than was meant. */
-  #usualCause(): string | null {
+  #likelyCause(): string | null {
     const value = this.#value;
     if (value.kind === 'list') {
       const address = value.items.length === 1 ? (this.child(0).text() ?? '') : '';

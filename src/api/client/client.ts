@@ -32,7 +32,7 @@ export interface ClientOptions {
   /** How long a host may be silent while it carries out a command. */
   readonly commandTimeoutMs?: number;
   /** The hint if no host answers. */
-  readonly noAnswerTodo?: string;
+  readonly noAnswerHint?: string;
 }
 
 /** A large cluster or a share may take longer than a question is given, so these are sent as commands. */
@@ -195,7 +195,7 @@ export class ApiClient {
         {
           code: 'outcome-unknown',
           message: `The host at ${socket} stopped answering after the command was sent (${error.message}).`,
-          todo: errorCatalogue['outcome-unknown'].todo,
+          todo: errorCatalogue['outcome-unknown'].hint,
         },
         { cause: error },
       );
@@ -205,15 +205,15 @@ export class ApiClient {
 
 class NoHostAnswers extends ApiError {}
 
-function noHostAnswers(failures: readonly string[], { noAnswerTodo }: ClientOptions): ApiError {
-  const todo = failures.some((failure) => failure.endsWith(denied))
+function noHostAnswers(failures: readonly string[], { noAnswerHint }: ClientOptions): ApiError {
+  const hint = failures.some((failure) => failure.endsWith(denied))
     ? "Only the daemon's user may use its socket. Run the command as root, for example with sudo."
-    : noAnswerTodo;
+    : noAnswerHint;
   return new NoHostAnswers({
     code: 'unreachable',
     message: `No host answers (${failures.join('; ') || 'no socket is known'}).`,
     todo:
-      todo ??
+      hint ??
       'Start a host with `holdfast host run`, or name another socket with --socket or --context.',
   });
 }

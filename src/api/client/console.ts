@@ -135,6 +135,6 @@ function refusal(socketPath: string, { status, body }: Answer): ApiError {
     });
   }
   // A server that is closing refuses without `code` and `todo`.
-  const { code = 'stopped', message = `HTTP status ${status}`, todo = 'Try again.' } = reply;
-  return new ApiError({ code, message, todo });
+  const { code = 'stopped', message = `HTTP status ${status}`, todo: hint = 'Try again.' } = reply;
+  return new ApiError({ code, message, todo: hint });
 }

@@ -6,13 +6,13 @@ import type { RouteKey } from '../routes/table.ts';
 /** An error reply of a host, or a failure to reach one. */
 export class ApiError extends Error {
   readonly code: string;
-  readonly todo: string;
+  readonly hint: string;
 
-  constructor({ code, message, todo }: ErrorReply, options?: { cause?: unknown }) {
+  constructor({ code, message, todo: hint }: ErrorReply, options?: { cause?: unknown }) {
     super(message, options);
     this.name = 'ApiError';
     this.code = code;
-    this.todo = todo;
+    this.hint = hint;
   }
 }
 

@@ -80,7 +80,7 @@ export function parseReply(status: number, text: string): unknown {
       {
         code: 'internal',
         message: `The host answered ${status} with invalid JSON: ${text.slice(0, 80)}`,
-        todo: errorCatalogue.internal.todo,
+        todo: errorCatalogue.internal.hint,
       },
       { cause: error },
     );
@@ -90,9 +90,9 @@ export function parseReply(status: number, text: string): unknown {
   const {
     code = 'bad-request',
     message,
-    todo = errorCatalogue['bad-request'].todo,
+    todo: hint = errorCatalogue['bad-request'].hint,
   } = value as Refusal;
-  throw new ApiError({ code, message, todo });
+  throw new ApiError({ code, message, todo: hint });
 }
 
 export const denied = 'permission denied';

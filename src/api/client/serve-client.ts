@@ -31,7 +31,7 @@ export async function followService(
   const broken = (why: string): ErrorReply => ({
     code: 'unreachable',
     message: `Lost the connection to the host at ${socketPath} (${why}); the disk is no longer served.`,
-    todo: errorCatalogue.unreachable.todo,
+    todo: errorCatalogue.unreachable.hint,
   });
   try {
     const serve = requestOf('POST /v1/vms/:vm/disks/:disk/serve', { ...place, body });

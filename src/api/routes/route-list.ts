@@ -25,7 +25,7 @@ export interface Route extends RouteDefinition {
   readonly projectAccess: ProjectAccess | null;
 }
 
-const usualParams: Readonly<Record<string, TObject>> = {
+const defaultParams: Readonly<Record<string, TObject>> = {
   ':vm': VmParamsSchema,
   ':vm:disk': DiskParamsSchema,
   ':host': HostParamsSchema,
@@ -43,7 +43,7 @@ function routeOf(key: RouteKey, declared: RouteDefinition): Route {
     declared.taskResult === undefined ? declared : { ...declared, status: 202, reply: TaskSchema };
   const { summary, status, reply, query } = definition;
   const isPaged = method === 'GET' && Array.isArray(reply);
-  const params = usualParams[url.match(/:\w+/g)?.join('') ?? ''];
+  const params = defaultParams[url.match(/:\w+/g)?.join('') ?? ''];
   return {
     ...(params && { params }),
     ...(method === 'POST' && { body: NothingSchema }),

@@ -68,7 +68,7 @@ function headWithoutUpgrade({ method, url, httpVersion, headers }: IncomingMessa
 export function assertUpgrade(request: IncomingMessage, protocol: string): void {
   if (upgrades.has(request) && offerOf(request) === protocol) return;
   throw new HoldfastError('bad-request', 'This route needs a protocol upgrade', {
-    todo: `Send the headers \`Connection: Upgrade\` and \`Upgrade: ${protocol}\`.`,
+    hint: `Send the headers \`Connection: Upgrade\` and \`Upgrade: ${protocol}\`.`,
   });
 }
 

@@ -62,14 +62,14 @@ export function httpStatus(code: ErrorCode): number {
 
 export function errorReply(error: unknown): { status: number; body: ErrorReply } {
   if (error instanceof HoldfastError) {
-    const { code, message, todo } = error;
-    return { status: httpStatus(code), body: { code, message, todo } };
+    const { code, message, hint } = error;
+    return { status: httpStatus(code), body: { code, message, todo: hint } };
   }
   // Fastify's own errors: not JSON, too large, wrong content type.
   const { statusCode, message } = error as FastifyError;
   if (statusCode !== undefined && statusCode >= 400 && statusCode < 500) {
-    const todo = statusCode === 413 ? 'Split it into several requests.' : 'Send one JSON object.';
-    const body = { code: 'bad-request', message, todo };
+    const hint = statusCode === 413 ? 'Split it into several requests.' : 'Send one JSON object.';
+    const body = { code: 'bad-request', message, todo: hint };
     return { status: statusCode, body };
   }
   const text = error instanceof Error ? error.message : String(error);
@@ -78,7 +78,7 @@ export function errorReply(error: unknown): { status: number; body: ErrorReply }
     body: {
       code: 'internal',
       message: `The request failed: ${text}`,
-      todo: errorCatalogue.internal.todo,
+      todo: errorCatalogue.internal.hint,
     },
   };
 }

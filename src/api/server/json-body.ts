@@ -38,6 +38,6 @@ function reservedKey(): HoldfastError {
   return refused(text, 'Rename the key, or send the value as a string.');
 }
 
-function refused(text: string, todo: string): HoldfastError {
-  return new HoldfastError('bad-request', `${text}.`, { todo });
+function refused(text: string, hint: string): HoldfastError {
+  return new HoldfastError('bad-request', `${text}.`, { hint });
 }

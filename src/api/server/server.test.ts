@@ -262,7 +262,7 @@ describe("the manager's errors", () => {
     host.manager.createVm = () => Promise.reject(new HoldfastError(code, 'It is so.'));
     const answer = await post('/v1/vms', good);
     expect(answer).toMatchObject({ status, body: { code, message: 'It is so.' } });
-    expect(answer.body.todo).toBe(errorCatalogue[code].todo);
+    expect(answer.body.todo).toBe(errorCatalogue[code].hint);
   });
 
   it('a name in use', async () => {

@@ -65,7 +65,7 @@ export function loginCommand(session: Session) {
       await learnRevocations(configFolder(io.env), { urls, ca, revoked: options.revoked }, 'login');
       const clientWith = (token: string | null) => {
         for (const url of urls) registerRemote(url, { ca, token });
-        return createClient(urls, { noAnswerTodo: '' });
+        return createClient(urls, { noAnswerHint: '' });
       };
       const logIn = async (): Promise<string> => {
         if (options.sso) return (await logInAtProvider(io, clientWith(null))).token;
@@ -154,8 +154,12 @@ async function trustedCa(io: Io, urls: readonly string[], wanted?: string): Prom
   const root = chain.at(-1);
   const found = `The CA of ${url} has the fingerprint ${root?.fingerprint256}`;
   if (wanted !== undefined || root === undefined) {
-    const todo = `Nothing was sent. Check the URL, and the fingerprint with ${statusCommand} on a host.`;
-    throw new ApiError({ code: 'unauthenticated', message: `${found}, not the one given.`, todo });
+    const hint = `Nothing was sent. Check the URL, and the fingerprint with ${statusCommand} on a host.`;
+    throw new ApiError({
+      code: 'unauthenticated',
+      message: `${found}, not the one given.`,
+      todo: hint,
+    });
   }
   const check = `Compare it with ${statusCommand} on a host`;
   if (!isInteractive(io)) throw new UsageError(`${found}.`, `${check}, and give --fingerprint.`);

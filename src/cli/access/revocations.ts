@@ -17,7 +17,7 @@ import {
 } from '../../model/revocation.ts';
 
 /** A command waits for two hosts, so that one cannot hide its own revocation. A login waits for all. */
-const patience = {
+const timeouts = {
   command: { hosts: 2, timeoutMs: 1000 },
   login: { hosts: Number.POSITIVE_INFINITY, timeoutMs: 5000 },
 };
@@ -33,14 +33,14 @@ interface Sources {
 export async function learnRevocations(
   configFolder: string,
   { urls, ca, revoked = '' }: Sources,
-  occasion: keyof typeof patience,
+  occasion: keyof typeof timeouts,
 ): Promise<void> {
   if (ca === null || !isClusterCa(ca)) return;
   const file = join(configFolder, 'revoked', createHash('sha256').update(ca).digest('hex'));
   const saved = (await readFile(file, 'utf8').catch(() => '')).split('\n');
   registerRevocations(ca, merged([...saved, revoked]));
   for (const url of urls) registerRemote(url, { ca, token: null });
-  const { hosts, timeoutMs } = patience[occasion];
+  const { hosts, timeoutMs } = timeouts[occasion];
   const known = merged([...saved, revoked, ...(await fetchRevocations(urls, hosts, timeoutMs))]);
   registerRevocations(ca, known);
   if (formatRevocations(known) === formatRevocations(merged(saved))) return;

@@ -60,7 +60,7 @@ export function applyCommand(session: Session): Command {
       const failed = steps.filter(({ errors }) => errors.length > 0);
       if (failed.length === 0) return;
       throw new HoldfastError('conflict', `Applying failed for ${namesOf(failed)}.`, {
-        todo: 'Run the command again when the cause is fixed; it does only what is left.',
+        hint: 'Run the command again when the cause is fixed; it does only what is left.',
       });
     });
   return apply;
@@ -107,7 +107,7 @@ function printResult(
 function refusal(refused: readonly Step[]): Error {
   const text = `Nothing was changed, because ${namesOf(refused)} cannot be applied.`;
   const isUsage = refused.some(({ errors }) => errors.some((one) => one instanceof UsageError));
-  return isUsage ? new UsageError(text, '') : new HoldfastError('conflict', text, { todo: '' });
+  return isUsage ? new UsageError(text, '') : new HoldfastError('conflict', text, { hint: '' });
 }
 
 const namesOf = (steps: readonly Step[]): string => steps.map(({ plan }) => plan.name).join(', ');

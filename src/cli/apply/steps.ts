@@ -48,7 +48,7 @@ export async function planSteps(client: ApiClient, sources: readonly VmSource[])
     // The request for an existing VM has no images, and that for a new one has defaults.
     if (plan.action !== 'refuse' && existing.has(plan.name) !== (plan.id !== null)) {
       const text = `VM ${plan.name} has just been ${plan.id === null ? 'removed' : 'created'}`;
-      return { ...step, errors: [new HoldfastError('conflict', text, { todo: 'Try again.' })] };
+      return { ...step, errors: [new HoldfastError('conflict', text, { hint: 'Try again.' })] };
     }
     return { ...step, plan, errors: plan.refusals.map((reply) => new ApiError(reply)) };
   });

@@ -156,5 +156,5 @@ function explained(error: NodeJS.ErrnoException, target: string): Error {
     error.code === 'EEXIST'
       ? `${error.path} exists already`
       : `Cannot write to ${target}: ${error.message}`;
-  return new HoldfastError('path-unusable', inline(text), { todo: 'Give another folder.' });
+  return new HoldfastError('path-unusable', inline(text), { hint: 'Give another folder.' });
 }

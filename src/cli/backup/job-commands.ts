@@ -121,8 +121,12 @@ function addViews(group: Command, session: Session): void {
 async function jobNamed(client: ApiClient, name: string): Promise<BackupJobReply> {
   const job = (await client.call('GET /v1/backup-jobs')).find((one) => one.name === name);
   if (job !== undefined) return job;
-  const todo = 'Run `holdfast backup job list` to see the names.';
-  throw new ApiError({ code: 'unknown-object', message: `There is no backup job ${name}`, todo });
+  const hint = 'Run `holdfast backup job list` to see the names.';
+  throw new ApiError({
+    code: 'unknown-object',
+    message: `There is no backup job ${name}`,
+    todo: hint,
+  });
 }
 
 function addRun(group: Command, session: Session): void {

@@ -74,7 +74,7 @@ function knownCodes(text: string): string[] {
 function assertHealthy({ warnings, answeredBy }: ClusterReply, ignored: readonly string[]): void {
   if (warnings === undefined) {
     const text = `The daemon of ${answeredBy} runs a release that reports no warnings`;
-    throw new HoldfastError('upgrade-required', text, { todo: `Upgrade ${answeredBy}.` });
+    throw new HoldfastError('upgrade-required', text, { hint: `Upgrade ${answeredBy}.` });
   }
   if (warnings.some(({ code }) => !ignored.includes(code))) throw new AlreadyReported();
 }

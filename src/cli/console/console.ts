@@ -41,8 +41,8 @@ function addConsole(vm: Command, session: Session): void {
     .examples('holdfast vm console web', 'echo uptime | holdfast vm console web --lines 0')
     .action(async (name, options) => {
       if (session.json) {
-        const todo = 'Use `holdfast vm logs --follow --output json`.';
-        throw new UsageError('The console has no JSON output.', todo);
+        const hint = 'Use `holdfast vm logs --follow --output json`.';
+        throw new UsageError('The console has no JSON output.', hint);
       }
       const { lines, wait = false, escape: escapeKey, linger: lingerMs } = options;
       await attachConsole(session, name, { lines, wait, escapeKey, lingerMs });

@@ -13,7 +13,7 @@ import type { Session } from '../shell/session.ts';
 
 const address = '127.0.0.1';
 /** The ports of the VNC displays :0 to :99. */
-const usualPorts = Array.from({ length: 100 }, (_, display) => 5900 + display);
+const defaultPorts = Array.from({ length: 100 }, (_, display) => 5900 + display);
 
 /** Runs until it is interrupted. Without `port`, takes the first free one from 5900. */
 export async function serveVnc(session: Session, nameOrId: string, port?: number): Promise<void> {
@@ -28,7 +28,7 @@ export async function serveVnc(session: Session, nameOrId: string, port?: number
         session.io.err(`Refused a viewer: ${describeError(error).message}\n`);
     });
   });
-  const listening = await listen(server, port === undefined ? usualPorts : [port]);
+  const listening = await listen(server, port === undefined ? defaultPorts : [port]);
   const signals = interruption('The VNC proxy');
   session.print(
     { vm, name, address, port: listening },
@@ -52,7 +52,7 @@ async function relay(viewer: Socket, connect: () => Promise<Socket>): Promise<vo
 }
 
 async function listen(server: Server, ports: readonly number[]): Promise<number> {
-  const todo = 'Choose another port with --port; 0 takes any free one.';
+  const hint = 'Choose another port with --port; 0 takes any free one.';
   for (const port of ports) {
     try {
       await once(server.listen(port, address), 'listening');
@@ -61,10 +61,10 @@ async function listen(server: Server, ports: readonly number[]): Promise<number>
       const { code } = cause as NodeJS.ErrnoException;
       if (code === 'EADDRINUSE') continue;
       const text = `Cannot listen on ${address}:${port} (${code})`;
-      throw new HoldfastError('bad-request', text, { cause, todo });
+      throw new HoldfastError('bad-request', text, { cause, hint });
     }
   }
   const which =
     ports.length === 1 ? `Port ${ports[0]} is` : `Ports ${ports[0]} to ${ports.at(-1)} are`;
-  throw new HoldfastError('conflict', `${which} in use on ${address}`, { todo });
+  throw new HoldfastError('conflict', `${which} in use on ${address}`, { hint });
 }

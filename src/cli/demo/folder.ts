@@ -33,8 +33,8 @@ export async function makeFolder(dir: string | undefined): Promise<string> {
 }
 
 async function temporaryFolder(): Promise<string> {
-  const usual = await realpath(tmpdir());
-  const parent = Buffer.byteLength(usual) > maxFolderBytes - 21 ? '/tmp' : usual;
+  const temporary = await realpath(tmpdir());
+  const parent = Buffer.byteLength(temporary) > maxFolderBytes - 21 ? '/tmp' : temporary;
   return mkdtemp(join(parent, 'holdfast-demo-')); // mode 0700
 }
 

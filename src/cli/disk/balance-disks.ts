@@ -50,8 +50,8 @@ export async function applyDiskPlan(session: Session): Promise<DiskBalanceReply>
   }
   if (plan.moves.length === 0) return plan;
   if (state.error !== null) {
-    const todo = 'Run `holdfast cluster balance` for a new plan.';
-    throw new HoldfastError('conflict', state.error, { todo });
+    const hint = 'Run `holdfast cluster balance` for a new plan.';
+    throw new HoldfastError('conflict', state.error, { hint });
   }
   if (!json) io.out('The replicas have moved.\n');
   return { ...plan, isRunning: false };

@@ -40,7 +40,7 @@ export function drillCommands(session: Session): Command {
       .option('--dry-run', 'only name the guests that would be killed')
       .option(
         '--timeout <duration>',
-        `how long the VMs may take to come back (default: ${formatDuration(timeoutMs.usual)})`,
+        `how long the VMs may take to come back (default: ${formatDuration(timeoutMs.default)})`,
         durationUpTo(timeoutMs.max),
       )
       .option('--no-rehearsal', 'do not run the failure in the simulator first')
@@ -55,7 +55,7 @@ export function drillCommands(session: Session): Command {
     .argument('<host>', 'name of the host')
     .option(
       '--for <duration>',
-      `how long the host stays away (default: ${formatDuration(awayMs.usual)})`,
+      `how long the host stays away (default: ${formatDuration(awayMs.default)})`,
       durationUpTo(awayMs.max),
     )
     .examples('holdfast drill host h2', 'holdfast drill host h2 --for 1min --yes')
@@ -75,7 +75,7 @@ export function drillCommands(session: Session): Command {
       if (report !== undefined) return session.print(report, () => reportText(session.io, report));
       const text = `The history has no drill ${id ?? 'yet'}`;
       throw new HoldfastError('unknown-task', text, {
-        todo: id ? 'See `holdfast drill list`.' : '',
+        hint: id ? 'See `holdfast drill list`.' : '',
       });
     });
   return group;
@@ -90,8 +90,8 @@ async function drills(session: Session) {
 async function drill(session: Session, subject: DrillSubject, options: Options): Promise<void> {
   const { io } = session;
   const client = await session.client();
-  const usual = await client.call('GET /v1/drills/plan', { query: subject });
-  const plan = { ...usual, awayMs: options.for ?? usual.awayMs };
+  const proposed = await client.call('GET /v1/drills/plan', { query: subject });
+  const plan = { ...proposed, awayMs: options.for ?? proposed.awayMs };
   if (plan.refusals.length > 0) throw drillRefusal(plan.refusals);
   if (options.dryRun) return session.print(plan, () => `${planText(plan)}\n`);
   if (!options.yes && !isInteractive(io))

@@ -102,8 +102,8 @@ function addAdd(image: Command, session: Session): void {
     )
     .action(async (name, { from, maxSize, checksum, policy }) => {
       if (from === undefined && catalogueEntry(name) === undefined) {
-        const todo = 'Give --from URL or --from FILE, or a name from `holdfast image catalogue`.';
-        throw new UsageError(`The catalogue has no image ${name}.`, todo);
+        const hint = 'Give --from URL or --from FILE, or a name from `holdfast image catalogue`.';
+        throw new UsageError(`The catalogue has no image ${name}.`, hint);
       }
       const added = await add(session, from ?? name, {
         name,

@@ -216,8 +216,8 @@ function copyFailed({ path, name = path }: Image, outcome: string, why: string):
     return new ApiError({ code: 'conflict', message, todo: 'Shut down the VM that uses it.' });
   }
   const message = `Importing ${name} failed: ${why}. ${outcome}.`;
-  const todo = why.includes('while reading')
+  const hint = why.includes('while reading')
     ? 'The image is damaged. Download or copy it again.'
     : 'Check the hosts with `holdfast host list`, and run the command again.';
-  return new ApiError({ code: 'disk-error', message, todo });
+  return new ApiError({ code: 'disk-error', message, todo: hint });
 }

@@ -13,7 +13,7 @@ const pollMs = 10;
 
 function failed(why: string): HoldfastError {
   return new HoldfastError('disk-error', `The image cannot be written: ${why.trim()}`, {
-    todo: '',
+    hint: '',
   });
 }
 

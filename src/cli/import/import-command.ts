@@ -15,7 +15,7 @@ import { defined, withHome } from '../shell/settings.ts';
 import { each } from '../values/device-arguments.ts';
 import { machineOptions } from '../values/machine-options.ts';
 import { importOne, importSeveral } from './batch.ts';
-import { Datastores } from './datastore/datastores.ts';
+import { Datastores } from './datastores.ts';
 import { destinationOf, type ImportContext } from './importer.ts';
 import { inputsOf, kindOf } from './inputs.ts';
 

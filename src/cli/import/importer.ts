@@ -10,12 +10,12 @@ import type { Interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
 import { warnIfOneHost } from '../vm/failover-warning.ts';
 import { createPlanned, planCreation } from '../vm/vm-create.ts';
-import type { Datastores } from './datastore/datastores.ts';
+import type { Datastores } from './datastores.ts';
 import { kindOf } from './inputs.ts';
 import type { ScratchFolder } from './scratch-folder.ts';
 import { assertStatedSizes, type ForeignSource, readSource, type SourceOptions } from './source.ts';
 import { omissionLines, vmFileOf, vmFileText } from './vm-file-text.ts';
-import { readVmaSource } from './vma/vma-source.ts';
+import { readVmaSource } from './vma-source.ts';
 import { readVmxSource } from './vmware/vmx-source.ts';
 
 export interface ImportContext {

@@ -3,7 +3,7 @@
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { UsageError } from '../shell/failure.ts';
-import { datastoreUrl, isUrl } from './datastore/datastores.ts';
+import { datastoreUrl, isUrl } from './datastores.ts';
 
 /** `other` is recognised by its content. */
 export function kindOf(file: string): 'vmx' | 'vma' | 'other' {

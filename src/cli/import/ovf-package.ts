@@ -116,7 +116,7 @@ export class OvfPackage {
     return path;
   }
 
-  async #assertDigest(name: string, todo: string): Promise<void> {
+  async #assertDigest(name: string, hint: string): Promise<void> {
     if (this.#digests === null) return;
     const digest = this.#digests.get(name);
     if (digest === undefined) {
@@ -130,7 +130,7 @@ export class OvfPackage {
       for await (const chunk of input) hash.update(chunk);
     });
     if (hash.digest('hex') === digest.hex) return;
-    throw new UsageError(`${name} does not have the checksum that the manifest states.`, todo);
+    throw new UsageError(`${name} does not have the checksum that the manifest states.`, hint);
   }
 
   async #decompressed(name: string, diskBytes: number | null): Promise<string> {

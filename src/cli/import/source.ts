@@ -161,7 +161,7 @@ export function converted(file: string, text: string, options: ConversionOptions
     );
   } catch (error) {
     if (!(error instanceof HoldfastError)) throw error;
-    throw new UsageError(`${fileLabel(file)}: ${error.message}`, error.todo);
+    throw new UsageError(`${fileLabel(file)}: ${error.message}`, error.hint);
   }
 }
 
@@ -217,8 +217,8 @@ export function assertMapped({ files, networks }: Conversion): void {
 
 async function assertReadable({ label, disk }: NeededFile, path: string): Promise<void> {
   if (await isAbsent(path)) {
-    const todo = `Say where it is with \`--map-disk ${label}=FILE\`, or leave it out with \`--map-disk ${label}=none\`.`;
-    throw new UsageError(`${label} is missing: there is no file ${path}.`, todo);
+    const hint = `Say where it is with \`--map-disk ${label}=FILE\`, or leave it out with \`--map-disk ${label}=none\`.`;
+    throw new UsageError(`${label} is missing: there is no file ${path}.`, hint);
   }
   // Other VMs may have the same ISO image in their drives.
   if (!disk.startsWith('cdrom') && !(await stat(path).catch(() => null))?.isDirectory())
@@ -231,10 +231,10 @@ async function imageOf(file: string, rules: ChainRules): Promise<DiskSource['fro
   if (needed.format === null) return { file };
   const format = imageFormats.find((one) => one === needed.format);
   if (format === undefined) {
-    const todo = `Convert it with \`qemu-img convert -O qcow2\`, and add \`--map-disk ${needed.label}=NEW.qcow2\`.`;
+    const hint = `Convert it with \`qemu-img convert -O qcow2\`, and add \`--map-disk ${needed.label}=NEW.qcow2\`.`;
     throw new UsageError(
       `${needed.label} has the format ${needed.format}, which cannot be imported.`,
-      todo,
+      hint,
     );
   }
   return { file, format, ...(await backingChain(file, format, rules)) };

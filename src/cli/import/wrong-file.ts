@@ -20,8 +20,8 @@ export async function assertMayBeDefinition(file: string): Promise<void> {
   const archive = archiveOf(head);
   const content = archive === 'gzip' ? gunzippedStart(head) : head;
   if (content === null || hasMagic(content, 257, 'ustar')) return;
-  const refused = (what: string, todo: string): UsageError =>
-    new UsageError(`${file} is ${what}, not the definition of a VM.`, todo);
+  const refused = (what: string, hint: string): UsageError =>
+    new UsageError(`${file} is ${what}, not the definition of a VM.`, hint);
   if (isIso(content))
     throw refused('an ISO image', 'Give it to `holdfast vm create` with `--cdrom FILE`.');
   const isNamedImage =

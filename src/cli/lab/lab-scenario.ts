@@ -37,6 +37,6 @@ async function needMachine(io: Io, scenario: Scenario): Promise<void> {
   try {
     await prepareMachine(io, 'The lab', programs, ['guard', 'guest', ...standIn]);
   } catch (error) {
-    throw error instanceof HoldfastError ? new UsageError(error.message, error.todo) : error;
+    throw error instanceof HoldfastError ? new UsageError(error.message, error.hint) : error;
   }
 }

@@ -49,8 +49,8 @@ export async function followMigrations(
 function lostTrack(migrations: readonly MigrationReply[], cause: ApiError): HoldfastError {
   const names = migrations.map(({ name }) => name).join(', ');
   const text = `The outcome of the migration of ${names} is unknown: ${cause.message}`;
-  const todo = 'Run `holdfast vm migrations` or `holdfast vm list` on a host that answers.';
-  return new HoldfastError('outcome-unknown', text, { cause, todo });
+  const hint = 'Run `holdfast vm migrations` or `holdfast vm list` on a host that answers.';
+  return new HoldfastError('outcome-unknown', text, { cause, hint });
 }
 
 class Progress {

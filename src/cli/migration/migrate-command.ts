@@ -123,14 +123,14 @@ function failureOf(
     const text = `The migration of VM ${name} to ${to} was cancelled`;
     return isInterrupted
       ? new Interrupted(`${text}.`, `It stays on ${from}.`)
-      : new HoldfastError('migration-failed', `${text}: ${error}`, { todo: stays });
+      : new HoldfastError('migration-failed', `${text}: ${error}`, { hint: stays });
   }
   if (phase === 'lost') {
-    const todo = `HA restarts the VM if it is protected. \`holdfast vm show ${name}\` shows its state.`;
+    const hint = `HA restarts the VM if it is protected. \`holdfast vm show ${name}\` shows its state.`;
     const text = `The guest of VM ${name} was lost during its migration to ${to}: ${error}`;
-    return new HoldfastError('migration-failed', text, { todo });
+    return new HoldfastError('migration-failed', text, { hint });
   }
   return new HoldfastError('migration-failed', `VM ${name} was not migrated to ${to}: ${error}`, {
-    todo: stays,
+    hint: stays,
   });
 }

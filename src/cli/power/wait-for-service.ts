@@ -13,24 +13,24 @@ const slackMs = 60_000;
 export async function waitForService(client: ApiClient, started: VmReply): Promise<VmReply> {
   const { id, name, spec } = started;
   const untilMs = performance.now() + (spec.checkGraceMs ?? checkDefaults.checkGraceMs) + slackMs;
-  const todo = `\`holdfast vm why ${name}\` says more.`;
+  const hint = `\`holdfast vm why ${name}\` says more.`;
   for (;;) {
     const { objects: _objects, restart: _restart, ...vm } = await client.vm(id);
     const { state = 'starting', problem = `it is ${vm.power}` } = vm.service ?? {};
     if (state === 'serving' || vm.spec.checks === undefined) return { ...started, ...vm };
     if (vm.power === 'off' && vm.protection.status === 'unprotected') {
       throw new HoldfastError('not-running', `VM ${name} has stopped before it was serving`, {
-        todo,
+        hint,
       });
     }
     if (state === 'unknown') {
       throw new HoldfastError('conflict', `VM ${name} runs, but cannot be checked: ${problem}`, {
-        todo,
+        hint,
       });
     }
     if (state === 'failing' || performance.now() > untilMs) {
       throw new HoldfastError('timeout', `VM ${name} was started, but is not serving: ${problem}`, {
-        todo,
+        hint,
       });
     }
     await sleep(pollMs);

@@ -57,7 +57,7 @@ export async function freeDefaultDir(): Promise<string> {
   if (host.kind !== 'found') return defaultHostDir;
   const { name, cluster } = await readConfig(host.configFile);
   const text = `This machine is already host ${name} of cluster ${cluster} (${host.configFile})`;
-  throw new HoldfastError('conflict', text, { todo: 'Run `holdfast doctor` to check it.' });
+  throw new HoldfastError('conflict', text, { hint: 'Run `holdfast doctor` to check it.' });
 }
 
 /** The HA network is the storage network unless it is given. */
@@ -82,7 +82,7 @@ export async function joiningAddresses(
     if (address !== undefined) return onPort(address, network);
     if (target === undefined) throw new HoldfastError('bad-request', 'The token names no address');
     const source = await sourceAddress(target).catch((cause: NodeJS.ErrnoException) => {
-      const [text, todo] =
+      const [text, hint] =
         cause.syscall === 'getaddrinfo'
           ? [
               `This machine cannot resolve ${target}, the cluster's address`,
@@ -92,7 +92,7 @@ export async function joiningAddresses(
               `This machine has no route to the cluster at ${target}`,
               'Connect it to that network.',
             ];
-      throw new HoldfastError('unreachable', text, { cause, todo });
+      throw new HoldfastError('unreachable', text, { cause, hint });
     });
     return onPort(source.includes(':') ? stableAddress(await machine(), source) : source, network);
   };

@@ -74,15 +74,15 @@ export async function findSubject(
 export async function searchHost(place: Place, sockets: readonly string[]): Promise<HostSearch> {
   if (place.config !== undefined) return { kind: 'found', configFile: resolve(place.config) };
   if (place.dir !== undefined) return findHost(resolve(place.dir));
-  const usual = await findHost();
+  const local = await findHost();
   for (const socket of sockets) {
     const beside = configFileIn(resolve(socket, '../../..'));
-    for (const configFile of usual.kind === 'found' ? [usual.configFile, beside] : [beside]) {
+    for (const configFile of local.kind === 'found' ? [local.configFile, beside] : [beside]) {
       const config = await readConfig(configFile).catch(() => null);
       if (config?.api.socket === socket) return { kind: 'found', configFile };
     }
   }
-  return usual;
+  return local;
 }
 
 function judgeDaemon(status: ClusterReply): Finding {

@@ -100,8 +100,8 @@ function addJoin(host: Command, session: Session): void {
 }
 
 function withJoinHint(error: unknown, isMachineName: boolean): unknown {
-  const hinted = ({ code, message }: HoldfastError, todo: string): HoldfastError =>
-    new HoldfastError(code, message, { cause: error, todo });
+  const hinted = ({ code, message }: HoldfastError, hint: string): HoldfastError =>
+    new HoldfastError(code, message, { cause: error, hint });
   if (isError(error, 'name-in-use') && isMachineName) {
     return hinted(error, "That is this machine's name. To join under another, add --name NAME.");
   }
@@ -126,15 +126,15 @@ function addInstallService(host: Command, session: Session): void {
       }
       const found = await findHost();
       if (found.kind !== 'found' || found.configFile !== config) {
-        const todo =
+        const hint =
           found.kind === 'found'
             ? `Copy the unit holdfast.service, and have it use ${found.configFile}.`
             : 'Run `holdfast cluster init` or `holdfast host join` first.';
-        throw new HoldfastError('conflict', `There is no ${config}`, { todo });
+        throw new HoldfastError('conflict', `There is no ${config}`, { hint });
       }
       if (!systemdRuns()) {
-        const todo = `Have your init system run \`holdfast host run --config ${config}\`.`;
-        throw new HoldfastError('conflict', 'systemd does not run here', { todo });
+        const hint = `Have your init system run \`holdfast host run --config ${config}\`.`;
+        throw new HoldfastError('conflict', 'systemd does not run here', { hint });
       }
       const started = await startHost(session, config);
       const { installedUnit } = started;
@@ -144,8 +144,8 @@ function addInstallService(host: Command, session: Session): void {
 
 async function readToken(token: string | undefined, file: string | undefined): Promise<string> {
   if ((token === undefined) === (file === undefined)) {
-    const todo = 'Run `holdfast host token` on a host of the cluster; it prints the whole command.';
-    throw new UsageError('Either --token or --token-file is required.', todo);
+    const hint = 'Run `holdfast host token` on a host of the cluster; it prints the whole command.';
+    throw new UsageError('Either --token or --token-file is required.', hint);
   }
   if (token !== undefined) return token.trim();
   return (await readInput('The token file', file as string)).trim();

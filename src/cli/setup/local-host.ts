@@ -7,24 +7,24 @@ import { systemdRuns } from '../../daemon/setup/service.ts';
 export interface LocalContext {
   readonly sockets: string[];
   /** What to do if no daemon answers. */
-  readonly todo: string;
+  readonly hint: string;
 }
 
 /** `socket`: where the daemon of the default directory listens. */
 export async function localContext(socket: string, dir = defaultHostDir): Promise<LocalContext> {
   // The usual case does not touch the host's directory, whose disk may hang.
-  if (existsSync(socket)) return { sockets: [socket], todo: startHint(configFileIn(dir)) };
+  if (existsSync(socket)) return { sockets: [socket], hint: startHint(configFileIn(dir)) };
   const host = await findHost(dir);
   if (host.kind !== 'found') {
-    const todo =
+    const hint =
       host.kind === 'hidden'
         ? 'Run the command as root, for example with sudo.'
         : 'This machine is not a host. Run `holdfast cluster init` or `holdfast host join`, or name a host with --context or --socket.';
-    return { sockets: [socket], todo };
+    return { sockets: [socket], hint };
   }
   const { readConfig } = await import('../../daemon/config.ts');
   const config = await readConfig(host.configFile).catch(() => null);
-  return { sockets: [config?.api.socket ?? socket], todo: startHint(host.configFile) };
+  return { sockets: [config?.api.socket ?? socket], hint: startHint(host.configFile) };
 }
 
 function startHint(configFile: string): string {

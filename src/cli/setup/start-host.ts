@@ -59,8 +59,8 @@ async function untilAnswering(client: ApiClient): Promise<void> {
       const error = hasExited ? await lastServiceError() : null;
       const what = hasExited ? 'exited' : `did not answer within ${answersWithinMs / 1000} s`;
       const text = `The host is set up, but its daemon ${what}${error === null ? '' : `: ${error}`}`;
-      const todo = 'Read its log with `journalctl -u holdfast`, and run `holdfast doctor`.';
-      throw new HoldfastError('unreachable', text, { todo });
+      const hint = 'Read its log with `journalctl -u holdfast`, and run `holdfast doctor`.';
+      throw new HoldfastError('unreachable', text, { hint });
     }
     await pause(pollMs);
   }

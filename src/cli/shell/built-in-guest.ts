@@ -18,7 +18,7 @@ export async function buildBuiltInGuest(io: Io): Promise<void> {
     await prepareMachine(io, 'The built-in guest', [], ['guest']);
   } catch (error) {
     if (!(error instanceof HoldfastError)) throw error;
-    io.err(`${`warning: ${error.message} ${error.todo}`.trim()}\n`);
+    io.err(`${`warning: ${error.message} ${error.hint}`.trim()}\n`);
   }
 }
 

@@ -36,9 +36,9 @@ export async function readContext(file: string): Promise<Context> {
     const sockets = context.sockets.map((socket) => resolvePath(dirname(file), socket));
     return { ...context, sockets };
   } catch (error) {
-    throw new FileError(mistakesOf(error), contextTodo);
+    throw new FileError(mistakesOf(error), contextHint);
   }
 }
 
-const contextTodo =
+const contextHint =
   'Name another file with --context or HOLDFAST_CONTEXT, or a socket with --socket.';

@@ -19,14 +19,14 @@ export interface ContextOptions {
 export async function findContext(
   options: ContextOptions,
   env: Readonly<Record<string, string | undefined>>,
-): Promise<Context & { readonly todo?: string }> {
+): Promise<Context & { readonly hint?: string }> {
   if (options.socket !== undefined) return { sockets: [resolve(options.socket)] };
   const named = options.context ?? env['HOLDFAST_CONTEXT'];
   if (named !== undefined && named !== '') return contextIn(named);
   const login = options.ignoreLogin ? null : await loadLogin(env);
-  if (login !== null) return { sockets: [...login.urls], todo: loginTodo };
-  const usual = join(configFolder(env), 'context');
-  return existsSync(usual) ? contextIn(usual) : localContext(defaultSocket);
+  if (login !== null) return { sockets: [...login.urls], hint: loginHint };
+  const defaultFile = join(configFolder(env), 'context');
+  return existsSync(defaultFile) ? contextIn(defaultFile) : localContext(defaultSocket);
 }
 
 /** A file as Holdfast writes it is read without the YAML and schema libraries, which would double a command's time. */
@@ -43,5 +43,5 @@ async function contextIn(file: string): Promise<Context> {
   return (await import('./context-file.ts')).readContext(file);
 }
 
-const loginTodo =
+const loginHint =
   'These are the hosts of your login. Log in at another, or run `holdfast logout` to use a local socket.';

@@ -22,18 +22,18 @@ export { UsageError };
 /** Files are invalid. Each line of the message is one mistake. */
 export class FileError extends UsageError {
   readonly lines: readonly string[];
-  constructor(lines: readonly string[], todo: string) {
-    super(lines.join('\n'), todo);
+  constructor(lines: readonly string[], hint: string) {
+    super(lines.join('\n'), hint);
     this.lines = lines;
   }
 }
 
 /** The user stopped the command before it was done. */
 export class Interrupted extends Error {
-  readonly todo: string;
-  constructor(message: string, todo = '') {
+  readonly hint: string;
+  constructor(message: string, hint = '') {
     super(message);
-    this.todo = todo;
+    this.hint = hint;
   }
 }
 
@@ -42,13 +42,13 @@ export class AlreadyReported extends Error {}
 
 export function describeError(error: unknown): ErrorReply {
   if (error instanceof UsageError) {
-    return { code: 'wrong-usage', message: error.message, todo: error.todo };
+    return { code: 'wrong-usage', message: error.message, todo: error.hint };
   }
   if (error instanceof ApiError || error instanceof HoldfastError) {
-    return { code: error.code, message: error.message, todo: error.todo };
+    return { code: error.code, message: error.message, todo: error.hint };
   }
   if (error instanceof Interrupted) {
-    return { code: 'interrupted', message: error.message, todo: error.todo };
+    return { code: 'interrupted', message: error.message, todo: error.hint };
   }
   const system = error as NodeJS.ErrnoException;
   if (system instanceof Error && typeof system.code === 'string') {
@@ -74,9 +74,12 @@ export function printVmFailure(io: Io, vm: string, error: unknown, format: Outpu
   else io.err(errorText({ ...reply, message: `${vm}: ${reply.message}` }));
 }
 
-function errorText({ message, todo }: ErrorReply, lines: readonly string[] = [message]): string {
+function errorText(
+  { message, todo: hint }: ErrorReply,
+  lines: readonly string[] = [message],
+): string {
   const errors = lines.map((line) => `error: ${oneLine(line)}\n`).join('');
-  return `${errors}${todo === '' ? '' : `${oneLine(todo)}\n`}`;
+  return `${errors}${hint === '' ? '' : `${oneLine(hint)}\n`}`;
 }
 
 function oneLine(text: string): string {

@@ -53,8 +53,8 @@ export function createSession(io: Io, globalOptions: () => GlobalOptions): Sessi
       if (options.socket !== undefined && options.context !== undefined) {
         throw new UsageError('--socket and --context exclude each other.');
       }
-      const { sockets, todo } = await findContext(options, io.env);
-      return createClient(sockets, todo === undefined ? {} : { noAnswerTodo: todo });
+      const { sockets, hint } = await findContext(options, io.env);
+      return createClient(sockets, hint === undefined ? {} : { noAnswerHint: hint });
     },
     call: async (route, ...rest) => (await session.client()).call(route, ...rest),
     isRemote: async () => (await findContext(session.options, io.env)).sockets.some(isRemote),

@@ -27,7 +27,7 @@ export function parseScenario(io: Io, file: string, text: string): Scenario {
   try {
     return readScenario(text, file, (note) => io.err(`note: ${note}\n`));
   } catch (error) {
-    const todo = 'The format is described in docs/reference/scenario-files.md.';
-    throw new FileError(mistakesOf(error), todo);
+    const hint = 'The format is described in docs/reference/scenario-files.md.';
+    throw new FileError(mistakesOf(error), hint);
   }
 }

@@ -127,8 +127,8 @@ async function onlyOf(client: ApiClient, vm: string): Promise<string> {
   if (first === undefined) throw noSnapshots(vm);
   if (others.length === 0) return first;
   const message = `VM ${vm} has several snapshots: ${[first, ...others].join(', ')}`;
-  const todo = `Name one: \`holdfast snapshot remove ${vm} ${first}\`.`;
-  throw new ApiError({ code: 'bad-request', message, todo });
+  const hint = `Name one: \`holdfast snapshot remove ${vm} ${first}\`.`;
+  throw new ApiError({ code: 'bad-request', message, todo: hint });
 }
 
 function noSnapshots(vm: string): ApiError {

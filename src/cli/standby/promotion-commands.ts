@@ -123,7 +123,7 @@ function assertPossible(plans: readonly PromotionPlan[], force: boolean): void {
   const impossible = plans.find(({ mode }) => mode === 'impossible');
   if (impossible !== undefined) {
     throw new HoldfastError('unknown-object', `Nothing was promoted: ${impossible.text}`, {
-      todo: `\`holdfast standby show ${impossible.name}\` lists its recovery points.`,
+      hint: `\`holdfast standby show ${impossible.name}\` lists its recovery points.`,
     });
   }
   const unsafe = plans.filter(({ mode }) => mode === 'forced').map(({ name }) => name);
@@ -132,7 +132,7 @@ function assertPossible(plans: readonly PromotionPlan[], force: boolean): void {
     'conflict',
     `Nothing was promoted: ${unsafe.join(', ')} may be running in another cluster`,
     {
-      todo: 'Run `holdfast standby demote` there first. If that cluster is down, use --force.',
+      hint: 'Run `holdfast standby demote` there first. If that cluster is down, use --force.',
     },
   );
 }

@@ -61,7 +61,7 @@ export async function waitForTask<Result>(
     for await (task of statesOf(client, first)) {
       if (hasTaskEnded(task)) break;
       if (performance.now() >= deadlineMs) {
-        throw new HoldfastError('timeout', `Task ${task.id} is still ${task.state}`, { todo: '' });
+        throw new HoldfastError('timeout', `Task ${task.id} is still ${task.state}`, { hint: '' });
       }
       if (!json) show();
     }

@@ -12,7 +12,7 @@ import { findContext } from '../shell/context.ts';
 import type { Io } from '../shell/io.ts';
 
 const ways = ['endpoints', 'socket', 'context'] as const;
-const noAnswerTodo = "Check the provider's `endpoints` and `caCertificate`, `socket` or `context`.";
+const noAnswerHint = "Check the provider's `endpoints` and `caCertificate`, `socket` or `context`.";
 /** Terraform asks ten questions at once, of a host that may be busy with a failover. */
 const questionTimeoutMs = 15_000;
 
@@ -27,7 +27,7 @@ export async function connect(settings: ConnectionSettings, env: Io['env']): Pro
       way === 'endpoints'
         ? await remotes(settings, env)
         : (await findContext(settings, env)).sockets;
-    const client = createClient(hosts, { noAnswerTodo, questionTimeoutMs });
+    const client = createClient(hosts, { noAnswerHint, questionTimeoutMs });
     await client.hosts();
     return client;
   } catch (error) {

@@ -34,7 +34,7 @@ export function deviceCapacity(text: string): string {
   } catch (cause) {
     // Not a usage error: scripts know this status.
     const { message } = cause as Error;
-    throw new HoldfastError('bad-request', `--capacity ${text}: ${message}`, { cause, todo: '' });
+    throw new HoldfastError('bad-request', `--capacity ${text}: ${message}`, { cause, hint: '' });
   }
 }
 

@@ -23,17 +23,17 @@ export async function readSshKeys(file: string): Promise<string[]> {
     throw new UsageError(`${file} is a private key.`, 'Name the public key, which ends in .pub.');
   }
   if (text.includes('BEGIN SSH2 PUBLIC KEY')) {
-    const todo = 'Convert it: `ssh-keygen -i -f FILE > key.pub`.';
-    throw new UsageError(`${file} is a public key in the SSH2 format, not that of OpenSSH.`, todo);
+    const hint = 'Convert it: `ssh-keygen -i -f FILE > key.pub`.';
+    throw new UsageError(`${file} is a public key in the SSH2 format, not that of OpenSSH.`, hint);
   }
-  const todo = 'Name a file such as ~/.ssh/id_ed25519.pub. `ssh-keygen` creates one.';
+  const hint = 'Name a file such as ~/.ssh/id_ed25519.pub. `ssh-keygen` creates one.';
   const keys = text.split('\n').flatMap((raw, index) => {
     const line = raw.replace(/[\t\u00a0]/g, ' ').trim();
     if (line === '' || line.startsWith('#')) return [];
     if (isPublicKey(line)) return [line];
-    throw new UsageError(`${file}, line ${index + 1}: this is not an OpenSSH public key.`, todo);
+    throw new UsageError(`${file}, line ${index + 1}: this is not an OpenSSH public key.`, hint);
   });
-  if (keys.length === 0) throw new UsageError(`${file} holds no public key.`, todo);
+  if (keys.length === 0) throw new UsageError(`${file} holds no public key.`, hint);
   return keys;
 }
 

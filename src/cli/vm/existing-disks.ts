@@ -22,7 +22,7 @@ export async function assertFormats(
     const header = await headerOf(path);
     if (header === null) continue;
     const problem = formatProblem(path, format, header);
-    if (problem !== null) throw new UsageError(`${problem.text}.`, problem.todo);
+    if (problem !== null) throw new UsageError(`${problem.text}.`, problem.hint);
     if (!namesOtherFiles(header)) continue;
     throw new UsageError(
       `${path} has a backing file or an external data file.`,
@@ -62,8 +62,8 @@ async function headerOf(path: string): Promise<Buffer | null> {
 export async function assertUnused(paths: readonly string[]): Promise<void> {
   for (const path of paths) {
     if (!(await isLocked(path))) continue;
-    const todo = 'Stop the VM that uses it, and make sure that nothing starts it again.';
-    throw new HoldfastError('conflict', `${path} is in use by another program`, { todo });
+    const hint = 'Stop the VM that uses it, and make sure that nothing starts it again.';
+    throw new HoldfastError('conflict', `${path} is in use by another program`, { hint });
   }
 }
 

@@ -22,7 +22,7 @@ export async function planEach(
       plans.push(await plan(source));
     } catch (error) {
       if (sources.length === 1 || !(error instanceof UsageError)) throw error;
-      mistakes.push(`${source.name}: ${error.message} ${error.todo}`);
+      mistakes.push(`${source.name}: ${error.message} ${error.hint}`);
     }
   }
   if (mistakes.length > 0) throw new FileError(mistakes, 'No VM was created.');
@@ -74,17 +74,17 @@ async function assertPossible(client: ApiClient, bodies: readonly VmRequestBody[
   const [code] = refusals[0] ?? [];
   if (code === undefined) return;
   const message = `${refusals.map(([, text]) => text).join('; ')}. No VM was created.`;
-  const todo = code === 'name-in-use' ? '`holdfast apply -f` also updates VMs that exist.' : '';
-  throw new HoldfastError(code, message, { todo });
+  const hint = code === 'name-in-use' ? '`holdfast apply -f` also updates VMs that exist.' : '';
+  throw new HoldfastError(code, message, { hint });
 }
 
 /** Adds to an error which VMs exist now. */
 function stoppedAt(name: string, created: readonly VmReply[], cause: unknown): Error {
-  const { code, message, todo } = describeError(cause);
+  const { code, message, todo: hint } = describeError(cause);
   const names = created.map((vm) => vm.name).join(', ');
   const done = names === '' ? '' : ` Created before it: ${names}.`;
   const text = `${name}: ${message.replace(/\.?$/, '.')}${done}`;
-  const next = names === '' ? todo : `${todo} \`holdfast apply -f\` creates the rest.`.trim();
+  const next = names === '' ? hint : `${hint} \`holdfast apply -f\` creates the rest.`.trim();
   if (cause instanceof Interrupted) return new Interrupted(text, next);
   return new ApiError({ code, message: text, todo: next }, { cause });
 }

@@ -265,8 +265,8 @@ function defaultBoot({ disks, cdrom, cdrom2, bootOrder, secureBoot }: VmSource):
   if ((first?.path ?? first?.image ?? first?.from ?? cdrom ?? cdrom2 ?? bootOrder) !== undefined)
     return 'disk';
   if (disks.every(({ from, image }) => (from ?? image) === undefined)) return builtInGuest;
-  const todo = 'Put the disk with the system first, or choose what boots with --cdrom or --boot.';
-  throw new UsageError('A VM boots from its first disk, and that one is empty.', todo);
+  const hint = 'Put the disk with the system first, or choose what boots with --cdrom or --boot.';
+  throw new UsageError('A VM boots from its first disk, and that one is empty.', hint);
 }
 
 async function sourcesOf(

@@ -269,7 +269,7 @@ async function withFiles(
   const { sshKeyFiles = [], userDataFile, ...plain } = seed;
   const reportAt = (at: Place) => (error: unknown) => {
     if (!(error instanceof UsageError)) throw error;
-    return at.report(`${error.message} ${error.todo}`.trim());
+    return at.report(`${error.message} ${error.hint}`.trim());
   };
   const sshKeys = (plain.sshKeys ?? []).map((key) => key.trim());
   for (const [index, path] of sshKeyFiles.entries()) {

@@ -62,11 +62,11 @@ export function addRecover(vm: Command, session: Session): void {
           () => `${text}${found.refusal === null ? next : `${found.refusal}.`}\n`,
         );
       }
-      if (found.refusal !== null) throw new HoldfastError('conflict', found.refusal, { todo: '' });
+      if (found.refusal !== null) throw new HoldfastError('conflict', found.refusal, { hint: '' });
       if (acceptDataLoss !== true) {
         if (!isInteractive(io)) {
-          const todo = `See what survives with \`holdfast vm recover ${name}\`, and add --accept-data-loss.`;
-          throw new UsageError(`${as} may lack writes that ${found.name} had flushed.`, todo);
+          const hint = `See what survives with \`holdfast vm recover ${name}\`, and add --accept-data-loss.`;
+          throw new UsageError(`${as} may lack writes that ${found.name} had flushed.`, hint);
         }
         io.err(text);
         if (!(await confirm(io, `Create ${as} from this, and accept that data may be lost?`))) {

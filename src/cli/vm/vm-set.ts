@@ -275,8 +275,8 @@ function nicChanges(replaced: readonly NamedNic[], removed: readonly string[]): 
   const entries = [...replaced, ...removed.map((name) => [name, null] as const)];
   const twice = entries.find(([name], index) => entries.findIndex(([one]) => one === name) < index);
   if (twice !== undefined) {
-    const todo = 'Name each card (`--nic nic1,bridge=br1`), or add one with --add-nic.';
-    throw new UsageError(`${twice[0]} is changed twice.`, todo);
+    const hint = 'Name each card (`--nic nic1,bridge=br1`), or add one with --add-nic.';
+    throw new UsageError(`${twice[0]} is changed twice.`, hint);
   }
   return entries.length === 0 ? {} : { nics: Object.fromEntries(entries) };
 }

@@ -40,7 +40,7 @@ export function locate(name: ArtifactName, root = programRoot): Artifact {
     .filter((file) => !file.endsWith('.ts'));
   if (sources.length === 0) {
     const text = `This installation lacks ${what}, which belongs in ${shipped}.`;
-    throw new HoldfastError('path-unusable', text, { todo: 'Install Holdfast again.' });
+    throw new HoldfastError('path-unusable', text, { hint: 'Install Holdfast again.' });
   }
   const recipe = { name, what, root, sources, script };
   let folder: string;
@@ -52,8 +52,8 @@ export function locate(name: ArtifactName, root = programRoot): Artifact {
   let building: Promise<void> | null = null;
   const build = async (progress: (line: string) => void): Promise<void> => {
     if (existsSync(folder)) {
-      const todo = 'Remove that directory, so that it is built again.';
-      throw new HoldfastError('path-unusable', `Files are missing in ${folder}.`, { todo });
+      const hint = 'Remove that directory, so that it is built again.';
+      throw new HoldfastError('path-unusable', `Files are missing in ${folder}.`, { hint });
     }
     assertInstalled(`Building ${what}`, needs);
     progress(`building ${what} into ${folder} (first use) ...`);
@@ -82,6 +82,6 @@ function explained(cause: unknown): unknown {
   if (!(cause instanceof CacheError)) return cause;
   // Only some kernels have compressed modules, so xz is not asked for beforehand.
   const lacksXz = /\bxz: not found/.test(cause.output) && !isInstalled('xz');
-  const todo = lacksXz ? installHint(['xz']) : cause.todo;
-  return new HoldfastError('path-unusable', cause.message, { todo, cause });
+  const hint = lacksXz ? installHint(['xz']) : cause.todo;
+  return new HoldfastError('path-unusable', cause.message, { hint, cause });
 }

@@ -1,7 +1,7 @@
 // How this host runs the helper that reads files from backups: with the jail and the accelerator of its guests.
 
 import { join } from 'node:path';
-import type { FileHelper } from '../../platform/backup/calls.ts';
+import type { FileHelper } from '../../backup/calls.ts';
 import { toolJailOptions } from '../../qemu/jail/jailed-command.ts';
 import { jailProblem } from '../../qemu/jail/jailer.ts';
 import type { HostConfig } from '../config.ts';

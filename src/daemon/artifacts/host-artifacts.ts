@@ -91,7 +91,7 @@ function locateOrFailLater(name: ArtifactName): Artifact {
 }
 
 function withHint(error: unknown): string {
-  return error instanceof HoldfastError ? `${error.message} ${error.todo}`.trim() : String(error);
+  return error instanceof HoldfastError ? `${error.message} ${error.hint}`.trim() : String(error);
 }
 
 /** The configured images. If one names the built-in guest in a cache that was cleared, that is built again. */

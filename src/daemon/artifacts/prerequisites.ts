@@ -27,8 +27,8 @@ export function assertInstalled(task: string, names: readonly string[]): void {
   const missing = [...new Set(names)].filter((name) => !isInstalled(name));
   if (missing.length === 0) return;
   const text = `${task} needs ${missing.join(', ')}, which ${missing.length === 1 ? 'is' : 'are'} not installed.`;
-  const todo = missing.includes('apt-get')
+  const hint = missing.includes('apt-get')
     ? "The built-in guest is made from Debian's kernel package, and can be built only on Debian."
     : installHint(missing);
-  throw new HoldfastError('path-unusable', text, { todo });
+  throw new HoldfastError('path-unusable', text, { hint });
 }

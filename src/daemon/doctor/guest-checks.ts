@@ -81,7 +81,7 @@ function checkGuard(): Finding[] {
     return [];
   } catch (error) {
     if (!(error instanceof HoldfastError)) throw error;
-    return [findingsOf('qemu').failed(error.message, error.todo)];
+    return [findingsOf('qemu').failed(error.message, error.hint)];
   }
 }
 

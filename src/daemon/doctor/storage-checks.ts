@@ -89,13 +89,13 @@ export function judgeSyncs(
   timeoutMs: number,
 ): Finding {
   const { ok, warning, failed } = findingsOf('fsync');
-  const [usualMs, longestMs] = [median(durationsMs), Math.max(...durationsMs)];
-  const text = `${path}: median ${formatMs(usualMs)}, longest ${formatMs(longestMs)}`;
+  const [medianMs, longestMs] = [median(durationsMs), Math.max(...durationsMs)];
+  const text = `${path}: median ${formatMs(medianMs)}, longest ${formatMs(longestMs)}`;
   const fix = 'Look for other load with `iostat -x 1`, or use an SSD with power-loss protection.';
   if (longestMs >= timeoutMs) {
     return failed(`${text}; a replica that takes ${formatMs(timeoutMs)} can be evicted`, fix);
   }
-  if (usualMs > slowSyncMs) return warning(`${text}; every flush of a guest waits for this`, fix);
+  if (medianMs > slowSyncMs) return warning(`${text}; every flush of a guest waits for this`, fix);
   return ok(text);
 }
 

@@ -90,7 +90,7 @@ export async function claimName(
  * locks. A majority is enough only once the other issuers know of this one: until then they admit without it. */
 async function assertNoRivalIssuer(
   context: Issuer,
-  patienceMs: number,
+  timeoutMs: number,
   there = context.reached(),
 ): Promise<void> {
   const { config, members } = context;
@@ -99,7 +99,7 @@ async function assertNoRivalIssuer(
   const isConfirmed = members.get(config.name)?.caKeyUnconfirmed !== true;
   if ((isConfirmed && 2 * silent.length < known.length) || !silent.some(({ issuer }) => issuer))
     return;
-  if (patienceMs > 0) return pause(100).then(() => assertNoRivalIssuer(context, patienceMs - 100));
+  if (timeoutMs > 0) return pause(100).then(() => assertNoRivalIssuer(context, timeoutMs - 100));
   const names = silent.map(({ name }) => name).join(', ');
   const text = `${config.name} cannot reach ${names}, where a host of the same name could join meanwhile. Join when they are back, or remove those that are permanently lost`;
   throw new HoldfastError('conflict', text);

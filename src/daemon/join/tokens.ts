@@ -200,7 +200,7 @@ async function authority(context: Issuer): Promise<Authority> {
   const { config, members } = context;
   if (members.get(config.name)?.removed) {
     const text = `${config.name} was removed from the cluster and cannot admit hosts`;
-    throw new HoldfastError('unauthorized', text, { todo: '' });
+    throw new HoldfastError('unauthorized', text, { hint: '' });
   }
   const key = await readCaKey(config);
   if (key === null) {
@@ -208,7 +208,7 @@ async function authority(context: Issuer): Promise<Authority> {
     const names = issuers.map((member) => member.name).join(' or ');
     const where = names === '' ? 'no known host has it' : `run the command on ${names}`;
     const message = `${config.name} does not have the key of the cluster CA; ${where}`;
-    throw new HoldfastError('unauthorized', message, { todo: '' });
+    throw new HoldfastError('unauthorized', message, { hint: '' });
   }
   return { certificate: await readFile(config.tls.ca, 'utf8'), key };
 }

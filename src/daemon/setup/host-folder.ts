@@ -92,9 +92,9 @@ async function refuseContent(place: string): Promise<boolean> {
     if (!names.every(isIgnored)) {
       const hasDraft = names.some((name) => name.startsWith(draftPrefix));
       if (!hasDraft || names.includes(basename(configFileIn(place)))) throw notEmpty(place);
-      const todo = 'If no such command still runs, empty the directory and run this one again.';
+      const hint = 'If no such command still runs, empty the directory and run this one again.';
       const text = `${place} holds the files of an interrupted \`cluster init\` or \`host join\``;
-      throw new HoldfastError('conflict', text, { todo });
+      throw new HoldfastError('conflict', text, { hint });
     }
     return isMounted;
   } catch (error) {

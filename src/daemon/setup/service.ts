@@ -61,7 +61,7 @@ export async function startService(): Promise<string | null> {
   } catch (cause) {
     throw new HoldfastError('conflict', `Cannot start ${unit}: ${(cause as Error).message}`, {
       cause,
-      todo: 'The host is set up. Correct this, then run `holdfast host install-service`.',
+      hint: 'The host is set up. Correct this, then run `holdfast host install-service`.',
     });
   }
 }

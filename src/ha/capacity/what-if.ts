@@ -56,8 +56,8 @@ function namedFailure(members: readonly Member[], request: WhatIfBody): Failure 
   const unknownSite = sites.find((name) => !members.some(({ site }) => site === name));
   if (unknownSite !== undefined) {
     const known = sitesOf(members);
-    const todo = known.length === 0 ? 'No host has a site.' : `The sites are ${known.join(', ')}.`;
-    throw new HoldfastError('bad-request', `There is no site ${unknownSite}`, { todo });
+    const hint = known.length === 0 ? 'No host has a site.' : `The sites are ${known.join(', ')}.`;
+    throw new HoldfastError('bad-request', `There is no site ${unknownSite}`, { hint });
   }
   const failed = members.filter(
     ({ host, site }) => hosts.includes(host) || (site !== null && sites.includes(site)),

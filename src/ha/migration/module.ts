@@ -116,8 +116,8 @@ export class MigrationModule implements HaMigrations {
     if (this.#table.get(id) === undefined) await this.#fetch({ id });
     const order = this.#table.get(id);
     if (order !== undefined) return order.migration;
-    const todo = 'Run `holdfast vm migrations` to see the recent ones.';
-    throw new HoldfastError('unknown-object', `There is no migration ${id}`, { todo });
+    const hint = 'Run `holdfast vm migrations` to see the recent ones.';
+    throw new HoldfastError('unknown-object', `There is no migration ${id}`, { hint });
   }
 
   async wait(id: string): Promise<Migration> {
@@ -251,8 +251,8 @@ export class MigrationModule implements HaMigrations {
         const { code } = asHoldfastError(thrown);
         const isLost = master !== self && (code === 'timeout' || !peer.isConnected(master));
         if (!unknownOutcomes.includes(code) || !isLost) throw thrown;
-        const todo = 'Run `holdfast vm migrations` to see whether it got the request.';
-        throw new HoldfastError('outcome-unknown', `The master ${master} did not answer`, { todo });
+        const hint = 'Run `holdfast vm migrations` to see whether it got the request.';
+        throw new HoldfastError('outcome-unknown', `The master ${master} did not answer`, { hint });
       }
     }
     throw new HoldfastError('no-master', `${self} has no HA master, which orders migrations`);

@@ -111,7 +111,7 @@ export class MigrationPlanner {
     const texts = reasons.slice(0, reasonsShown);
     if (reasons.length > reasonsShown) texts.push(`and ${reasons.length - reasonsShown} more`);
     const why = first === undefined ? 'there is no other host that runs VMs' : texts.join('; ');
-    throw new HoldfastError('no-capacity', `${cannot}: ${why}`, { todo: '' });
+    throw new HoldfastError('no-capacity', `${cannot}: ${why}`, { hint: '' });
   }
 
   /** Throws if the VM cannot be migrated now, whatever the target. */
@@ -122,17 +122,17 @@ export class MigrationPlanner {
     const { name } = view;
     const report = membership.vms.report(vm);
     if (report === null) {
-      const todo = `A migration does not start a VM. Use \`holdfast vm start ${name} --on HOST\`.`;
+      const hint = `A migration does not start a VM. Use \`holdfast vm start ${name} --on HOST\`.`;
       const { holder } = view.lock;
       if (holder === null)
-        throw new HoldfastError('not-running', `VM ${name} is not running`, { todo });
+        throw new HoldfastError('not-running', `VM ${name} is not running`, { hint });
       throw new HoldfastError('not-running', `VM ${name} is not running on a reachable host`);
     }
     const { host, row } = report;
     const to = this.#orders.get(vm)?.migration.to ?? row.migratingTo;
     if (to !== undefined) {
-      const todo = `Wait for it, or cancel it: \`holdfast vm migrate ${name} --cancel\`.`;
-      throw new HoldfastError('conflict', `VM ${name} is already migrating to ${to}`, { todo });
+      const hint = `Wait for it, or cancel it: \`holdfast vm migrate ${name} --cancel\`.`;
+      throw new HoldfastError('conflict', `VM ${name} is already migrating to ${to}`, { hint });
     }
     if (row.state !== 'running') {
       throw new HoldfastError('not-running', `VM ${name} is ${row.state} on ${host}`);
@@ -269,6 +269,6 @@ export class MigrationPlanner {
   }
 }
 
-function hintOf({ code }: Refusal): { todo?: string } {
-  return code === 'conflict' ? { todo: '' } : {};
+function hintOf({ code }: Refusal): { hint?: string } {
+  return code === 'conflict' ? { hint: '' } : {};
 }

@@ -181,11 +181,11 @@ function reportSettings(domain: XmlNode, os: ForeignVm['os'], omissions: Omissio
   const offset = domain.value('clock@offset') ?? 'utc';
   const kept = os === 'windows' ? 'localtime' : 'utc';
   if (offset !== kept) omissions.add(`clock offset ${offset}`, `replaced by ${kept}`);
-  for (const [event, usual] of [
+  for (const [event, defaultAction] of [
     ['on_poweroff', 'destroy'],
     ['on_reboot', 'restart'],
   ] as const) {
-    const action = domain.value(event) ?? usual;
-    if (action !== usual) omissions.add(`<${event}> ${action}`);
+    const action = domain.value(event) ?? defaultAction;
+    if (action !== defaultAction) omissions.add(`<${event}> ${action}`);
   }
 }

@@ -133,8 +133,8 @@ function locationOf(node: XmlNode): Location | null {
   if (path !== undefined) return { kind: 'path', path };
   const [storage, volume] = [source.value('@pool'), source.value('@volume')];
   if (storage !== undefined && volume !== undefined) {
-    const usualFolder = storage === 'default' ? '/var/lib/libvirt/images' : undefined;
-    return { kind: 'volume', storage, volume, file: volume, usualFolder };
+    const defaultFolder = storage === 'default' ? '/var/lib/libvirt/images' : undefined;
+    return { kind: 'volume', storage, volume, file: volume, defaultFolder };
   }
   const protocol = source.value('@protocol');
   const [, pool, image] = /^([^/]+)\/([^/]+)$/.exec(name ?? '') ?? [];

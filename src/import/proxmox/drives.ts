@@ -14,7 +14,7 @@ import { isOn, properties } from './config.ts';
 
 export const driveKey = /^(ide|sata|scsi|virtio)\d+$/;
 
-const usualFolders = new Map([
+const defaultFolders = new Map([
   ['local', '/var/lib/vz'],
   ['local-btrfs', '/var/lib/pve/local-btrfs'],
   ['local-lvm', '/dev/pve'],
@@ -124,7 +124,8 @@ function locate(label: string, id: string): { location: Location; backing?: Laye
     storage,
     volume,
     ...filesOf(storage, `${folder}${volume}`),
-    usualFolder: usualFolders.get(storage) ?? (folder === '' ? undefined : `/mnt/pve/${storage}`),
+    defaultFolder:
+      defaultFolders.get(storage) ?? (folder === '' ? undefined : `/mnt/pve/${storage}`),
   });
   if (steps[0] === 'iso') return { location: at('template/', name) };
   if (!/^\d+\//.test(name)) return { location: at('', steps.at(-1) ?? name) };

@@ -14,7 +14,7 @@ export const plainCode = (code: string): string => code.replace(/[\s-]/g, '').to
 /** It does not say by how much a clock is off: that would tell a guesser a code of the future. */
 export function wrongCode({ self, clock }: AccessContext): HoldfastError {
   return new HoldfastError('unauthenticated', 'The code is wrong or has expired', {
-    todo: `Your device's clock must be within 30 seconds of that of ${self}, which shows ${utcText(clock.wallTime())}.`,
+    hint: `Your device's clock must be within 30 seconds of that of ${self}, which shows ${utcText(clock.wallTime())}.`,
   });
 }
 
@@ -49,7 +49,7 @@ export class CodeUses {
       use.failedAt.filter((at) => Math.abs(now - at) < hourMs);
     if (this.#all().flatMap(recent).length >= signInLimits.wrongCodesPerHour) {
       throw new HoldfastError('rate-limited', 'There were too many wrong codes for this user', {
-        todo: 'Use a recovery code, or wait an hour. If they were not yours, change your password.',
+        hint: 'Use a recovery code, or wait an hour. If they were not yours, change your password.',
       });
     }
     const step = secret === null ? null : await totp.stepOf(secret, plainCode(code), now);
@@ -68,7 +68,7 @@ export class CodeUses {
       if (!this.#others().some(hasUsed)) return;
     }
     throw new HoldfastError('unauthenticated', 'This code was already used', {
-      todo: 'Use the next one.',
+      hint: 'Use the next one.',
     });
   }
 

@@ -27,7 +27,7 @@ export interface AccessContext {
 export function assertIntact({ settings, self }: AccessContext): void {
   if (!settings.isDamaged()) return;
   throw new HoldfastError('inaccessible', `The settings of ${self} are damaged`, {
-    todo: 'Use another host. On this one, `holdfast cluster status` says how to restore them.',
+    hint: 'Use another host. On this one, `holdfast cluster status` says how to restore them.',
   });
 }
 

@@ -55,7 +55,7 @@ export class LoginLinks {
         'forbidden',
         `This cluster requires a second factor, and ${user.name} has none`,
         {
-          todo: 'The user sets one up at the next login with a password.',
+          hint: 'The user sets one up at the next login with a password.',
         },
       );
     }
@@ -80,7 +80,7 @@ export class LoginLinks {
     const user = link !== undefined && this.#isValid(link) ? this.#users.byId(link.user) : null;
     if (link === undefined || user === null) {
       throw new HoldfastError('unauthenticated', 'This login link has expired or was used', {
-        todo: 'Run `holdfast ui` for a new one.',
+        hint: 'Run `holdfast ui` for a new one.',
       });
     }
     const fields = { name: `by link from ${source}`, role: null, password: link.password };

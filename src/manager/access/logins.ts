@@ -52,7 +52,7 @@ export class Logins {
       return { ...issued, ...enrolled };
     }
     throw new HoldfastError('unauthenticated', 'The user name or the password is wrong', {
-      todo: '',
+      hint: '',
     });
   }
 
@@ -73,7 +73,7 @@ export class Logins {
   ): ReturnType<SecondFactors['reset']> {
     if (this.#factors.isRequired()) {
       throw new HoldfastError('conflict', 'This cluster requires a second factor', {
-        todo: 'Replace yours with `holdfast second-factor enrol`.',
+        hint: 'Replace yours with `holdfast second-factor enrol`.',
       });
     }
     await this.#ownPassword(caller, password, source);

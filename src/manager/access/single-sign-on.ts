@@ -139,7 +139,7 @@ export class SingleSignOn {
     const sso = this.#context.settings.get('singleSignOn');
     if (sso === null) {
       throw new HoldfastError('conflict', 'Single sign-on is off', {
-        todo: 'Log in as a local user. An admin can turn it on with `holdfast sso set`.',
+        hint: 'Log in as a local user. An admin can turn it on with `holdfast sso set`.',
       });
     }
     if (this.#openSteps >= signInLimits.maxOpenSsoSteps || !this.#bySource.take(source)) {

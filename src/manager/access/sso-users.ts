@@ -36,7 +36,7 @@ export class SsoUsers {
         throw missingClaim(sso.groupsClaim, 'groups', claims);
       const text = `No group of ${user.name} has a role in this cluster (groups: ${listed(groups)})`;
       throw new HoldfastError('forbidden', text, {
-        todo: 'Ask an admin to give one of your groups a role.',
+        hint: 'Ask an admin to give one of your groups a role.',
       });
     }
     if (known.length === 0) await this.#create(user, identity);
@@ -83,7 +83,7 @@ export class SsoUsers {
     if ([...settings.all('user').values()].filter((one) => one.identity).length >= maxSsoUsers) {
       const text = `A cluster has at most ${maxSsoUsers} users with single sign-on`;
       throw new HoldfastError('no-capacity', text, {
-        todo: 'Ask an admin to remove former users.',
+        hint: 'Ask an admin to remove former users.',
       });
     }
     await settings.set('userGroups', { groups }, id);
@@ -98,6 +98,6 @@ function listed(texts: readonly string[]): string {
 function missingClaim(claim: string, use: 'name' | 'groups', claims: Claims): HoldfastError {
   const text = `The identity provider sent no claim "${claim}" (claims: ${listed(Object.keys(claims).sort())})`;
   return new HoldfastError('provider-failed', text, {
-    todo: `An admin can add it at the provider, or change --${use}-claim or --scopes with \`holdfast sso set\`.`,
+    hint: `An admin can add it at the provider, or change --${use}-claim or --scopes with \`holdfast sso set\`.`,
   });
 }

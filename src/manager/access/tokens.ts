@@ -142,7 +142,7 @@ export class Tokens {
     }
     if (caller?.kind === 'api' && !isAdmin(caller) && caller.id !== id) {
       throw new HoldfastError('forbidden', 'An API token can revoke only itself', {
-        todo: 'Log in with your password.',
+        hint: 'Log in with your password.',
       });
     }
     return { ...info, ...(await settings.set('apiToken', { ...stored, revoked: true }, id)) };
@@ -155,7 +155,7 @@ export class Tokens {
     // The cluster does not learn when the provider disables an account, so nothing may outlast the login.
     const text = `${user.name} uses single sign-on, and so cannot have API tokens or login links`;
     throw new HoldfastError('forbidden', text, {
-      todo: 'In a browser, sign in on the login page. For a program, an admin can create a local user with a token.',
+      hint: 'In a browser, sign in on the login page. For a program, an admin can create a local user with a token.',
     });
   }
 
@@ -164,13 +164,13 @@ export class Tokens {
       const owner = named ?? caller?.userId;
       if (owner !== undefined) return this.#users.find(owner);
       throw new HoldfastError('bad-request', 'A token needs a user', {
-        todo: 'Name one with --user.',
+        hint: 'Name one with --user.',
       });
     }
     // Otherwise a token could outlive its own expiry and revocation, or shed its lower role.
     if (caller.kind === 'api') {
       throw new HoldfastError('forbidden', 'An API token cannot create tokens or login links', {
-        todo: 'Log in with your password.',
+        hint: 'Log in with your password.',
       });
     }
     if (named !== undefined && named !== caller.user && named !== caller.userId) {
@@ -212,7 +212,7 @@ export class Tokens {
         ? `The cluster has ${maxTokens} tokens and logins`
         : `User ${user.name} has ${maxTokensPerUser} tokens and logins`;
     throw new HoldfastError('no-capacity', `${text}, which is the limit`, {
-      todo: 'Each counts until it expires, even if it was revoked. Scripts should reuse one token.',
+      hint: 'Each counts until it expires, even if it was revoked. Scripts should reuse one token.',
     });
   }
 }

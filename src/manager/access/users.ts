@@ -99,7 +99,7 @@ export class Users {
     if (others.length === 0) return user;
     const ids = [user, ...others].map(({ id }) => id).join(', ');
     throw new HoldfastError('conflict', `Several users are named ${nameOrId}: ${ids}`, {
-      todo: 'Give the id instead of the name. `holdfast user list` shows them.',
+      hint: 'Give the id instead of the name. `holdfast user list` shows them.',
     });
   }
 
@@ -118,7 +118,7 @@ export class Users {
     const local = [...settings.all('user').values()].filter(({ identity }) => !identity);
     if (local.length >= accessLimits.maxUsers) {
       const text = `A cluster has at most ${accessLimits.maxUsers} users`;
-      throw new HoldfastError('no-capacity', text, { todo: 'Remove one first.' });
+      throw new HoldfastError('no-capacity', text, { hint: 'Remove one first.' });
     }
     this.#creating.add(foldName(name));
     try {

@@ -98,22 +98,22 @@ export class ClusterAddress {
 
   async #assertUsable(address: string, ip: string): Promise<void> {
     const reports = await survey(this.#context, address);
-    const todo = "Choose a free address in the hosts' subnet, with that subnet's prefix length.";
+    const hint = "Choose a free address in the hosts' subnet, with that subnet's prefix length.";
     const owner =
       reports.find(({ isOwnAddress }) => isOwnAddress)?.host ?? this.#context.memberAt(ip);
     if (owner !== undefined)
-      throw new HoldfastError('bad-request', `${ip} is an address of the host ${owner}`, { todo });
+      throw new HoldfastError('bad-request', `${ip} is an address of the host ${owner}`, { hint });
     const able = reports.find(({ device }) => device !== null);
     if (!able?.device) {
       const why = reports.slice(0, 3).map(({ host, problem }) => `${host}: ${problem}`);
       const text = `No host can hold ${address} (${why.join('; ')})`;
-      throw new HoldfastError('bad-request', text, { todo });
+      throw new HoldfastError('bad-request', text, { hint });
     }
     if (wantedAddress(this.#context) === address || reports.some((it) => it.isHolder)) return;
     const place = { address, device: able.device };
     const problem = await this.#network.ask(able.host, 'address.probe', place, askTimeoutMs);
     if (problem === null) return;
-    throw new HoldfastError('conflict', `${able.host} cannot hold ${ip}: ${problem}`, { todo: '' });
+    throw new HoldfastError('conflict', `${able.host} cannot hold ${ip}: ${problem}`, { hint: '' });
   }
 
   async #certify(ip: string): Promise<AddressCertificate | null> {
@@ -125,7 +125,7 @@ export class ClusterAddress {
       if (certificate !== null) return certificate;
     }
     const text = `${ip} needs a certificate, but no host with the CA key has issued one`;
-    throw new HoldfastError('unreachable', text, { todo: `Bring back ${holders.join(' or ')}.` });
+    throw new HoldfastError('unreachable', text, { hint: `Bring back ${holders.join(' or ')}.` });
   }
 
   async #dropCertificates(keptIp: string | null): Promise<void> {

@@ -24,13 +24,13 @@ export function claimedRecords({ settings }: HostContext): VmId[] {
 
 export function changedMeanwhile(): HoldfastError {
   const text = 'The cluster address is being changed through another host';
-  return new HoldfastError('conflict', text, { todo: 'Try again.' });
+  return new HoldfastError('conflict', text, { hint: 'Try again.' });
 }
 
 function assertMajority({ self, members }: HostContext, count: number): void {
   if (2 * count > members().length) return;
   const text = `A new cluster address needs most hosts, but ${self} reaches ${count} of ${members().length}`;
-  throw new HoldfastError('inaccessible', text, { todo: 'Bring back the missing hosts.' });
+  throw new HoldfastError('inaccessible', text, { hint: 'Bring back the missing hosts.' });
 }
 
 async function claim(context: HostContext, vm: VmId, address: string): Promise<void> {

@@ -115,8 +115,8 @@ class Planner {
     const refusals = immutable.map((message): Refusal => ({ code: 'conflict', message, todo: '' }));
     try {
       if (change.boot === 'counter') {
-        const todo = `If that is intended: \`holdfast vm set ${name} --boot counter\`.`;
-        throw refused('boot', 'the built-in guest `counter` would overwrite the first disk', todo);
+        const hint = `If that is intended: \`holdfast vm set ${name} --boot counter\`.`;
+        throw refused('boot', 'the built-in guest `counter` would overwrite the first disk', hint);
       }
       const changed = settings.differences.length === 0 ? spec : await changes.check(view, change);
       if (changed !== spec) this.#takeDevices(changed);
@@ -175,7 +175,7 @@ function assertCurrent(storage: Storage, view: VmView): void {
   const { vm, name, lifecycle } = view;
   if (lifecycle !== 'ready') {
     const text = `VM ${name} is being ${lifecycle === 'creating' ? 'created' : 'removed'}`;
-    throw new HoldfastError('conflict', text, { todo: 'Try again when that is done.' });
+    throw new HoldfastError('conflict', text, { hint: 'Try again when that is done.' });
   }
   if (storage.accessibility([vm], 'namespace').get(vm)?.accessible !== true) assertAccessible(view);
 }

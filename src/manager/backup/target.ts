@@ -43,7 +43,7 @@ export async function openTarget(
   }
   const text = `There is no backup repository at ${expected[0]}, where this cluster had one, so its share may not be mounted`;
   throw new HoldfastError('repository-unusable', text, {
-    todo: `Mount the share. If that repository is gone for good, create one in ${at.path} with --new-repository.`,
+    hint: `Mount the share. If that repository is gone for good, create one in ${at.path} with --new-repository.`,
   });
 }
 

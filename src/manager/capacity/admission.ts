@@ -20,7 +20,7 @@ const listDelayMs = 3000;
 /** How many other hosts are tried if the best one would break the reserve. */
 const maxAlternatives = 4;
 
-const todo = 'Stop other VMs, add a host, or lower the reserve with `holdfast cluster admission`.';
+const hint = 'Stop other VMs, add a host, or lower the reserve with `holdfast cluster admission`.';
 
 /** Places the VM on the best host but these; null if there is none. */
 export type Placement = (except: readonly HostId[]) => HostId | null;
@@ -103,7 +103,7 @@ export class AdmissionControl {
       const breach = breachText(reserve, problem);
       if (reserve.action === 'refuse') {
         throw new HoldfastError('no-capacity', `Growing VM ${view.name} would break ${breach}`, {
-          todo,
+          hint,
         });
       }
       await store();
@@ -148,7 +148,7 @@ export class AdmissionControl {
     const breach = breachText(reserve, problem);
     if (problem !== null && reserve.action === 'refuse') {
       throw new HoldfastError('no-capacity', `Starting VM ${view.name} would break ${breach}`, {
-        todo,
+        hint,
       });
     }
     this.#starts.add(start);

@@ -80,9 +80,9 @@ export class Balancing {
     try {
       const obstacle = await inSlices(clock, this.#obstacle(vm, to));
       if (obstacle !== null) {
-        const todo = 'Run `holdfast cluster balance` for a new plan.';
+        const hint = 'Run `holdfast cluster balance` for a new plan.';
         throw new HoldfastError('conflict', `VM ${name} is not moved to ${to}: ${obstacle}`, {
-          todo,
+          hint,
         });
       }
       if (!isWanted()) return;
@@ -131,7 +131,7 @@ export class Balancing {
     return this.#context.settings.get('admission')?.hostFailures ?? 0;
   }
 
-  #isOnDuty(): boolean {
+  #isResponsible(): boolean {
     const { ha, settings, clock, peer } = this.#context;
     if (this.#isStopped || settings.get('balancing')?.vms !== true) return false;
     if (isDisarmed(settings, clock.wallTime()) || settings.get('shutdown') !== null) return false;
@@ -140,7 +140,7 @@ export class Balancing {
 
   async #tick(): Promise<void> {
     const { clock, emit } = this.#context;
-    if (!this.#isOnDuty()) this.#seenSince.clear();
+    if (!this.#isResponsible()) this.#seenSince.clear();
     else {
       await this.#balanceOnce().catch((error: unknown) => {
         if (!this.#isStopped) emit('balancing.failed', asHoldfastError(error).message);
@@ -161,7 +161,7 @@ export class Balancing {
     for (const [vm, atMs] of this.#triedAtMs)
       if (nowMs - atMs >= restMs) this.#triedAtMs.delete(vm);
     const isQuiet = (): boolean =>
-      this.#isOnDuty() &&
+      this.#isResponsible() &&
       ha.migrations.active().length === 0 &&
       !ha.waiting().some(({ reason }) => reason === 'lock' || reason === 'dependency');
     if (!lasts(hosts) || !isQuiet()) return;

@@ -103,10 +103,10 @@ export function agreedFsid(
       hostsByProblem.set(problem, [...(hostsByProblem.get(problem) ?? []), host]);
   }
   const lines = [...hostsByProblem].map(([problem, hosts]) => `On ${hosts.join(', ')}: ${problem}`);
-  const todo = lines.some((line) => line.includes(`client.${user} may not`))
+  const hint = lines.some((line) => line.includes(`client.${user} may not`))
     ? `Grant the capabilities: \`ceph auth caps client.${user} mon 'profile rbd' osd 'profile rbd pool=${pool}'\`.`
     : passed.length > 0
       ? 'Fix these hosts, or add --force: no VM with a disk on this storage runs where the check fails.'
       : '';
-  throw new HoldfastError('storage-refused', `${[outcome, ...lines].join('. ')}.`, { todo });
+  throw new HoldfastError('storage-refused', `${[outcome, ...lines].join('. ')}.`, { hint });
 }

@@ -128,7 +128,7 @@ class ImageExports {
       new HoldfastError(
         code === 'disk-full' ? code : 'disk-error',
         `I/O on ${this.#vm.name}/${name} failed in storage ${storage}: ${message}`,
-        { todo: `See \`holdfast storage show ${storage}\`, and run the command again.` },
+        { hint: `See \`holdfast storage show ${storage}\`, and run the command again.` },
       ),
     );
   }

@@ -64,8 +64,8 @@ async function adopted(disk: RbdDisk, key: string, cephPools: CephPools): Promis
   const clients = await provider.clients(image);
   if (clients.length === 0) return { ...disk, sizeBytes };
   const text = `Image ${image} of storage ${storage} is in use by ${clients.join(', ')}`;
-  const todo = 'Stop its user first. Ceph lists a client that was killed for 30 s more.';
-  throw new HoldfastError('conflict', text, { todo });
+  const hint = 'Stop its user first. Ceph lists a client that was killed for 30 s more.';
+  throw new HoldfastError('conflict', text, { hint });
 }
 
 /** Refuses before anything is written, so that no half-made VM waits for Ceph. A host without QEMU's driver can still
@@ -78,7 +78,7 @@ async function assertUsable(storage: string, cephPools: CephPools): Promise<void
   if (problem === undefined || isNotProbed(problem) || problem.kind === 'missing-package') return;
   const text = `Storage ${storage} cannot be used now: ${problemText(problem)}`;
   throw new HoldfastError(problem.kind === 'full' ? 'disk-full' : 'storage-unavailable', text, {
-    todo: `Run \`holdfast storage show ${storage}\` to see what each host finds.`,
+    hint: `Run \`holdfast storage show ${storage}\` to see what each host finds.`,
   });
 }
 

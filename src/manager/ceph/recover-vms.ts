@@ -56,7 +56,7 @@ function select(
   const missing = names?.find((name) => !found.some((one) => matches(one, name)));
   if (missing !== undefined) {
     throw new HoldfastError('unknown-vm', `No image of storage ${from} describes VM ${missing}`, {
-      todo: `\`holdfast vm recover --from ${from} --dry-run\` lists the VMs.`,
+      hint: `\`holdfast vm recover --from ${from} --dry-run\` lists the VMs.`,
     });
   }
   return found.filter((one) => names?.some((name) => matches(one, name)) ?? true);

@@ -87,8 +87,8 @@ export class NamedStorages {
     const relayed = vmsWithRelays(this.#context.storage, name);
     if (relayed.length > 0 && !force) {
       const text = `Storage ${name} was not changed: that would kill VM ${someOf(relayed)}, whose disk has moved there since its start`;
-      const todo = 'Migrate or restart these VMs first, or add --force.';
-      throw new HoldfastError('conflict', text, { todo });
+      const hint = 'Migrate or restart these VMs first, or add --force.';
+      throw new HoldfastError('conflict', text, { hint });
     }
     const assertUnchanged = (): void => {
       if (JSON.stringify(this.#definition(name)) === JSON.stringify(current)) return;
@@ -117,12 +117,12 @@ export class NamedStorages {
     const vms = [...new Set([...owners, ...vmsWithSpareImages(storage, name)])];
     if (vms.length > 0) {
       const text = `Storage ${name} has disks of VM ${someOf(vms)}`;
-      const todo = 'It can be removed once no VM has a disk on it.';
-      throw new HoldfastError('conflict', text, { todo });
+      const hint = 'It can be removed once no VM has a disk on it.';
+      throw new HoldfastError('conflict', text, { hint });
     }
     if (isDefault) {
-      const todo = 'Choose another first: `holdfast storage default builtin`.';
-      throw new HoldfastError('conflict', `Storage ${name} is the default`, { todo });
+      const hint = 'Choose another first: `holdfast storage default builtin`.';
+      throw new HoldfastError('conflict', `Storage ${name} is the default`, { hint });
     }
     const write = await settings.set('storage', null, name);
     emit('storage.removed', `Removed storage ${name}`, undefined, { storage: name });

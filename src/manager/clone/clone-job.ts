@@ -54,8 +54,8 @@ export class CloneJob {
     if (start !== true) return { vm, name, host: null, notes };
     task.progress(`Starting ${name}`, 100);
     const { host } = await this.#context.power.start(vm).catch((error: unknown) => {
-      const todo = `Run \`holdfast vm start ${name}\` when that is solved.`;
-      throw reworded(error, (why) => `VM ${name} was created, but not started: ${why}`, todo);
+      const hint = `Run \`holdfast vm start ${name}\` when that is solved.`;
+      throw reworded(error, (why) => `VM ${name} was created, but not started: ${why}`, hint);
     });
     return { vm, name, host, notes };
   }

@@ -56,7 +56,7 @@ export function createConsoles(context: VmContext): Consoles {
     if (host !== null) return { vm: view.vm, name: view.name, host };
     if (views.powerWhenNotRunning(view) === 'off') throw notRunning(view.name);
     throw new HoldfastError('unreachable', `No reachable host runs VM ${view.name}`, {
-      todo: `Run \`holdfast vm show ${view.name}\` to see its state.`,
+      hint: `Run \`holdfast vm show ${view.name}\` to see its state.`,
     });
   }
 

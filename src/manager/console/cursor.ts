@@ -34,6 +34,6 @@ export function parseCursor(text: string): Cursor {
 
 function invalid(): HoldfastError {
   return new HoldfastError('bad-request', 'The cursor is not valid', {
-    todo: 'Pass the cursor of the previous reply unchanged, or none.',
+    hint: 'Pass the cursor of the previous reply unchanged, or none.',
   });
 }

@@ -153,11 +153,11 @@ export class LogReader {
 function noLog(name: string, skippedHosts: readonly HostId[]): HoldfastError {
   if (skippedHosts.length > 0) {
     const others = `not asked (unreachable, or an older release): ${skippedHosts.join(', ')}`;
-    const todo = 'Run `holdfast host list` to see their state and version.';
-    return new HoldfastError('unreachable', `Found no log of VM ${name}; ${others}`, { todo });
+    const hint = 'Run `holdfast host list` to see their state and version.';
+    return new HoldfastError('unreachable', `Found no log of VM ${name}; ${others}`, { hint });
   }
   const why = 'it has not been started, or its host has rebooted since';
   return new HoldfastError('not-running', `VM ${name} has no log: ${why}`, {
-    todo: `Start it with \`holdfast vm start ${name}\`.`,
+    hint: `Start it with \`holdfast vm start ${name}\`.`,
   });
 }

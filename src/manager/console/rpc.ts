@@ -76,17 +76,17 @@ export class ConsoleRpc {
 
 export function overloaded(host: HostId): HoldfastError {
   return new HoldfastError('no-capacity', `Too many consoles are open on ${host}`, {
-    todo: 'Close some of them and try again.',
+    hint: 'Close some of them and try again.',
   });
 }
 
 function callFailure(host: HostId, cause: HoldfastError): HoldfastError {
   if (isFromOlderRelease(cause)) {
     const text = `Host ${host} runs an older release of Holdfast that has no consoles`;
-    return new HoldfastError('upgrade-required', text, { cause, todo: `Upgrade ${host}.` });
+    return new HoldfastError('upgrade-required', text, { cause, hint: `Upgrade ${host}.` });
   }
   return new HoldfastError('unreachable', `Host ${host} is unreachable`, {
     cause,
-    todo: 'Run `holdfast host list` to see its state.',
+    hint: 'Run `holdfast host list` to see its state.',
   });
 }

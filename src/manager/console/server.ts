@@ -107,7 +107,7 @@ export class ConsoleServer {
     if (consoles === undefined || !(await consoles.hasDevice(vm, device))) {
       if (place.guest.state === 'running') throw noDevice(view.name, host, device);
       const text = `VM ${view.name} is ${place.guest.state} on ${host}`;
-      throw new HoldfastError('not-running', text, { todo: 'Try again when it is running.' });
+      throw new HoldfastError('not-running', text, { hint: 'Try again when it is running.' });
     }
     return work(consoles).catch((cause: unknown) => {
       throw cause instanceof HoldfastError ? cause : noConnection(view.name, host, cause);
@@ -117,13 +117,13 @@ export class ConsoleServer {
 
 export function notRunning(name: string): HoldfastError {
   return new HoldfastError('not-running', `VM ${name} is not running`, {
-    todo: `Start it with \`holdfast vm start ${name}\`. \`holdfast vm logs ${name}\` shows its last output.`,
+    hint: `Start it with \`holdfast vm start ${name}\`. \`holdfast vm logs ${name}\` shows its last output.`,
   });
 }
 
 function paused(name: string, host: HostId): HoldfastError {
   return new HoldfastError('not-running', `VM ${name} is paused on ${host}`, {
-    todo: `\`holdfast vm show ${name}\` says why. \`holdfast vm logs ${name}\` shows its last output.`,
+    hint: `\`holdfast vm show ${name}\` says why. \`holdfast vm logs ${name}\` shows its last output.`,
   });
 }
 
@@ -131,13 +131,13 @@ function noDevice(name: string, host: HostId, device: ConsoleDevice): HoldfastEr
   const what = device === 'serial' ? 'interactive console' : 'display';
   const why = 'it was started by an older release or by the process driver';
   return new HoldfastError('conflict', `VM ${name} on ${host} has no ${what}: ${why}`, {
-    todo: `A QEMU guest gets one when it is stopped and started. \`holdfast vm logs ${name}\` works now.`,
+    hint: `A QEMU guest gets one when it is stopped and started. \`holdfast vm logs ${name}\` works now.`,
   });
 }
 
 function noConnection(name: string, host: HostId, cause: unknown): HoldfastError {
   const why = cause instanceof Error ? cause.message : String(cause);
   const text = `Cannot connect to the console of VM ${name} on ${host}: ${why}`;
-  const todo = `Run \`holdfast vm show ${name}\` to see whether it still runs.`;
-  return new HoldfastError('not-running', text, { cause, todo });
+  const hint = `Run \`holdfast vm show ${name}\` to see whether it still runs.`;
+  return new HoldfastError('not-running', text, { cause, hint });
 }

@@ -159,8 +159,8 @@ function assertAsAsked(context: ManagerContext, view: VmView, removal: Removal):
   const disk = view.spec.disks.find(({ name }) => name === remove);
   if (disk === undefined) return;
   if (backing !== null && backing !== backingOf(context, view, disk)) {
-    const todo = `Check \`holdfast disk list ${view.name}\` before you repeat the command.`;
-    throw new HoldfastError('conflict', 'it was replaced or moved meanwhile', { todo });
+    const hint = `Check \`holdfast disk list ${view.name}\` before you repeat the command.`;
+    throw new HoldfastError('conflict', 'it was replaced or moved meanwhile', { hint });
   }
   if (isRemovedDisk(disk) === (fromSnapshots === true)) return;
   const text = fromSnapshots ? 'the VM has got it back meanwhile' : 'it was removed meanwhile';
@@ -189,8 +189,8 @@ async function importDisk(
   const host = context.views.running(view)?.host;
   if (host !== undefined && host !== context.peer.self) {
     const text = `VM ${view.name} runs on ${host}, and only that host can import a disk for it`;
-    const todo = `Run the command on ${host}, or stop the VM first.`;
-    throw new HoldfastError('conflict', text, { todo });
+    const hint = `Run the command on ${host}, or stop the VM first.`;
+    throw new HoldfastError('conflict', text, { hint });
   }
   await assertMayLock(context, view);
   return beginImport(context, view, disk, user);

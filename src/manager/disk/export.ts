@@ -251,5 +251,5 @@ function servedDisk({ name, spec }: VmView, disk: string) {
   const found = disks.find((one) => one.name === disk);
   if (found !== undefined) return found;
   const text = `VM ${name} has no disk "${disk}"; it has ${disks.map((one) => one.name).join(', ')}`;
-  throw new HoldfastError('unknown-object', text, { todo: '' });
+  throw new HoldfastError('unknown-object', text, { hint: '' });
 }

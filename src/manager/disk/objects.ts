@@ -31,7 +31,7 @@ export function findObject(context: VmContext, name: string): ObjectInfo {
     const view = storage.object(objectId(name));
     if (view !== null) return objectInfo(view, storage.vm(view.vm)?.name ?? view.vm);
     throw new HoldfastError('unknown-object', `There is no object ${name} known to ${self}`, {
-      todo: 'Name an object as VM/DISK or by its id. `holdfast object list` shows them.',
+      hint: 'Name an object as VM/DISK or by its id. `holdfast object list` shows them.',
     });
   }
   const vm = context.views.findOwner(name.slice(0, slash));
@@ -42,7 +42,7 @@ export function findObject(context: VmContext, name: string): ObjectInfo {
   throw new HoldfastError(
     'unknown-object',
     `VM ${vm.name} has no object "${label}" known to ${self}; it has ${all.map((one) => one.label).join(', ')}`,
-    { todo: '' },
+    { hint: '' },
   );
 }
 

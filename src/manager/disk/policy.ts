@@ -53,6 +53,6 @@ function assertOwnPolicy({ name: vm, spec }: VmView, disk: string): void {
     throw refused('disk', `${disk} is saved memory`, "It follows the policies of the VM's disks.");
   }
   if (of === undefined) return;
-  const todo = `Change the policy of ${vm}/${of}, which applies to it too.`;
-  throw refused('disk', `${disk} is a ${media === 'layer' ? 'layer' : 'copy'} of ${of}`, todo);
+  const hint = `Change the policy of ${vm}/${of}, which applies to it too.`;
+  throw refused('disk', `${disk} is a ${media === 'layer' ? 'layer' : 'copy'} of ${of}`, hint);
 }

@@ -49,7 +49,7 @@ async function serveSnapshot(
   const at = reported !== null && (await inUse.isOffUnrecorded(view, reported)) ? null : reported;
   if (at !== null && at.host !== self) {
     const text = `VM ${name} runs on ${at.host}, and only that host can read its snapshots`;
-    throw new HoldfastError('conflict', text, { todo: `Run the command on ${at.host}.` });
+    throw new HoldfastError('conflict', text, { hint: `Run the command on ${at.host}.` });
   }
   if (at === null) {
     if (!runner.snapshots.isRead(vm)) await inUse.assertNotExported(view);

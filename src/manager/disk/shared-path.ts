@@ -27,7 +27,7 @@ export function createSharedPathCheck(context: ManagerContext): (file: string) =
     );
     if (others.length === 0 || answers.includes(true)) return;
     const text = `no other host can open the new file, so ${self} would have the only copy`;
-    const todo = 'Choose a folder on storage that every host has mounted at the same path.';
-    throw new HoldfastError('path-unusable', text, { todo });
+    const hint = 'Choose a folder on storage that every host has mounted at the same path.';
+    throw new HoldfastError('path-unusable', text, { hint });
   };
 }

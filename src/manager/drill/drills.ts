@@ -84,7 +84,7 @@ export class Drills {
       const refusals = await refusalsOf(this.#context, this.#capacity, fault);
       if (refusals.length > 0) throw drillRefusal(refusals);
       for (const grant of grants) if (grant.status === 'rejected') throw grant.reason;
-      const { timeoutMs = drillLimits.timeoutMs.usual } = request;
+      const { timeoutMs = drillLimits.timeoutMs.default } = request;
       const drill = { turn, fault, victims: this.#victims(fault, request), timeoutMs, user };
       const spec = { kind: 'drill', title: `Drill ${subjectText(fault)}`, user };
       const { id } = tasks.start(spec, (task) =>

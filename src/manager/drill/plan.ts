@@ -65,7 +65,7 @@ export function faultOf(
     name,
     host,
     guests,
-    awayMs: Math.max(drillLimits.awayMs.usual, shortestAwayMs(context)),
+    awayMs: Math.max(drillLimits.awayMs.default, shortestAwayMs(context)),
   };
 }
 

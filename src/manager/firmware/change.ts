@@ -19,8 +19,8 @@ export async function assertMayChangeFirmware(
   const at = views.running(view);
   if (at !== null && !(await inUse.isOffUnrecorded(view, at))) {
     const text = `VM ${view.name} is ${at.guest.state} on ${at.host}, and its firmware and TPM change only while it is off`;
-    const todo = `Stop it first: \`holdfast vm stop ${view.name}\`.`;
-    throw new HoldfastError('conflict', text, { todo });
+    const hint = `Stop it first: \`holdfast vm stop ${view.name}\`.`;
+    throw new HoldfastError('conflict', text, { hint });
   }
   await inUse.assertNotExported(view);
   inUse.assertNotProtected(view);
@@ -47,8 +47,8 @@ export function withChangedFirmware(spec: VmSpec, change: FirmwareChange): VmSpe
     }
   } else if (hasVariables && secureBoot !== (settings.secureBoot === true)) {
     const text = `Turning secure boot ${secureBoot ? 'off' : 'on'} replaces the UEFI variables of VM ${spec.name}, with its boot entries and enrolled keys`;
-    const todo = 'To accept that, use `holdfast vm set` with `--reset-efivars`.';
-    throw new HoldfastError('conflict', text, { todo });
+    const hint = 'To accept that, use `holdfast vm set` with `--reset-efivars`.';
+    throw new HoldfastError('conflict', text, { hint });
   }
   return { ...rest, ...settings };
 }

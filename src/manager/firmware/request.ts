@@ -34,8 +34,8 @@ export function assertFirmware(settings: FirmwareSettings, boot: Boot): void {
   if (settings.secureBoot !== true) return;
   if (settings.firmware !== 'uefi') throw refused('secureBoot', 'it needs the firmware `uefi`');
   if (boot === 'disk') return;
-  const todo = 'Add `--boot disk`, which lets the firmware boot the VM.';
-  throw refused('secureBoot', `the VM boots the image ${boot} directly, without any check`, todo);
+  const hint = 'Add `--boot disk`, which lets the firmware boot the VM.';
+  throw refused('secureBoot', `the VM boots the image ${boot} directly, without any check`, hint);
 }
 
 /** Returns the objects that the request needs and `disks` lack. They survive what any of the disks survives: without

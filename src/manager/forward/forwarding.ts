@@ -116,6 +116,6 @@ export class Forwarding {
 }
 
 export function runThere({ code, message }: HoldfastError, host: HostId): HoldfastError {
-  const todo = `Run the command on ${host}, which reaches more hosts on the storage network.`;
-  return new HoldfastError(code, message, { todo });
+  const hint = `Run the command on ${host}, which reaches more hosts on the storage network.`;
+  return new HoldfastError(code, message, { hint });
 }

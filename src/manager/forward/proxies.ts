@@ -70,7 +70,7 @@ export class Proxies {
       if (others.length > 0) {
         const ids = [id, ...others].sort();
         const text = `Other hosts know ${ids.length} VMs named ${name}: ${ids.join(', ')}`;
-        throw new HoldfastError('conflict', text, { todo: 'Use the id instead of the name.' });
+        throw new HoldfastError('conflict', text, { hint: 'Use the id instead of the name.' });
       }
       const host = this.#best(id, found);
       if (host === null) throw vm;

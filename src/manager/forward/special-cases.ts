@@ -44,8 +44,8 @@ export function routedRemove(
     const isKnown = proxies.knows(name);
     const { host, vm } = (await forwarding.awake(proxies.routes([name])))(name);
     if (!isKnown && vm !== name) {
-      const todo = `${host} knows a VM of this name. To remove it from here, use its id, ${vm}.`;
-      throw new HoldfastError('unknown-vm', `There is no VM ${name}`, { todo });
+      const hint = `${host} knows a VM of this name. To remove it from here, use its id, ${vm}.`;
+      throw new HoldfastError('unknown-vm', `There is no VM ${name}`, { hint });
     }
     return host === null ? local(vm, ...condition) : remote(host, vm, ...condition);
   };

@@ -60,7 +60,7 @@ export class GuestAgents {
     const { program, args = [], input = '', timeoutMs } = request;
     const target = await this.#target(nameOrId, timeoutMs);
     const { pid } = await this.#run(target, 'exec', { program, args, input });
-    const todo = 'Look in the guest before you run it again.';
+    const hint = 'Look in the guest before you run it again.';
     try {
       let polls = 0;
       do {
@@ -71,11 +71,11 @@ export class GuestAgents {
       throw reworded(
         error,
         (why) => `The program was started with pid ${pid}, and its result is unknown. ${why}`,
-        todo,
+        hint,
       );
     }
     const text = `The program has not ended in time. It goes on in VM ${target.vmName} with pid ${pid}`;
-    throw new HoldfastError('timeout', text, { todo });
+    throw new HoldfastError('timeout', text, { hint });
   }
 
   async #target(
@@ -109,7 +109,7 @@ export class GuestAgents {
       if (outcome.kind === 'done') return outcome.result;
       if (outcome.kind === 'noAgent') {
         throw new HoldfastError('conflict', `VM ${vmName} runs no guest agent`, {
-          todo: 'Install and start qemu-guest-agent in the guest, or wait until it has booted.',
+          hint: 'Install and start qemu-guest-agent in the guest, or wait until it has booted.',
         });
       }
       if (outcome.kind === 'refused') {
@@ -126,7 +126,7 @@ export class GuestAgents {
       }
       if (!(await this.#waitToRetry(target, attempts))) {
         throw new HoldfastError('timeout', `Timed out waiting for VM ${vmName}: ${outcome.why}`, {
-          todo: `Run \`holdfast vm show ${vmName}\` to see its state.`,
+          hint: `Run \`holdfast vm show ${vmName}\` to see its state.`,
         });
       }
     }
@@ -149,7 +149,7 @@ export class GuestAgents {
     } catch (cause) {
       if (!isFromOlderRelease(cause)) return { kind: 'lost', why: `${host} does not answer` };
       const text = `Host ${host} runs an older release of Holdfast that has no guest agent commands`;
-      throw new HoldfastError('upgrade-required', text, { cause, todo: `Upgrade ${host}.` });
+      throw new HoldfastError('upgrade-required', text, { cause, hint: `Upgrade ${host}.` });
     }
   }
 

@@ -192,7 +192,7 @@ export class ClusterHistory {
     if (unknown !== undefined) {
       const groups = [...new Set(known.map((type) => type.split('.')[0]))].join(', ');
       throw new HoldfastError('bad-request', `There is no event type "${unknown}"`, {
-        todo: `Name a type such as vm.started, or a group: ${groups}.`,
+        hint: `Name a type such as vm.started, or a group: ${groups}.`,
       });
     }
     return { ...filter, vms: filter.vms?.flatMap((vm) => [vm, this.#known(vm)?.id ?? vm]) };

@@ -68,7 +68,7 @@ export function parseCursor(cursor: string): Position {
   const [, at, sequence, run, host] = /^([\d.]+)_(\d+)_([0-9a-f]+)_(.+)$/.exec(cursor) ?? [];
   if (run === undefined || host === undefined || Number.isNaN(Number(at))) {
     throw new HoldfastError('bad-request', `"${cursor}" is not a cursor`, {
-      todo: 'Pass `next` of the previous page.',
+      hint: 'Pass `next` of the previous page.',
     });
   }
   return { at: Number(at), host, run, sequence: Number(sequence) };

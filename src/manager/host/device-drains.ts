@@ -71,13 +71,13 @@ export class DeviceDrains {
     const { name, store } = found;
     if (name === mainDeviceName) {
       const text = `The main device of ${found.host} cannot be removed: it holds the host's votes and settings`;
-      const todo =
+      const hint =
         'To replace its drive, drain it, stop the daemon, and copy `dataDir` to the new drive.';
-      throw new HoldfastError('conflict', text, { todo });
+      throw new HoldfastError('conflict', text, { hint });
     }
     if (!storage.reachableHosts().includes(found.host)) {
       const text = `${found.host} is unreachable, and only it can remove its device`;
-      throw new HoldfastError('unreachable', text, { todo: 'Bring the host back first.' });
+      throw new HoldfastError('unreachable', text, { hint: 'Bring the host back first.' });
     }
     await storage.removeDevice(found.host, { store, name, force });
     if (store !== null && settings.get('deviceDrain', store) !== null) {
@@ -90,14 +90,14 @@ export class DeviceDrains {
     const { devices = [] } = this.#context.storage.hosts().find((it) => it.host === host) ?? {};
     if (devices.length === 0) {
       const text = `${host} has not reported its devices to ${this.#context.self}`;
-      throw new HoldfastError('unreachable', text, { todo: 'Bring the host back first.' });
+      throw new HoldfastError('unreachable', text, { hint: 'Bring the host back first.' });
     }
     const path = device.replace(/(?<=.)\/+$/, '');
     const found =
       devices.find(({ store }) => store === device) ?? devices.find(({ name }) => name === path);
     if (found !== undefined) return { ...found, host };
-    const todo = `Its devices are: ${devices.map(({ name }) => name).join(', ')}.`;
-    throw new HoldfastError('unknown-object', `${host} has no device ${device}`, { todo });
+    const hint = `Its devices are: ${devices.map(({ name }) => name).join(', ')}.`;
+    throw new HoldfastError('unknown-object', `${host} has no device ${device}`, { hint });
   }
 
   async #assertDrainable(found: Found): Promise<void> {
@@ -109,10 +109,10 @@ export class DeviceDrains {
     if (blocked.length === 0) return;
     const named = blocked.slice(0, maxNamed).map(({ disk, problem }) => `${disk}: ${problem}`);
     if (blocked.length > maxNamed) named.push(`${blocked.length - maxNamed} more cannot move`);
-    const todo =
+    const hint =
       'Remove the cause, or use --force: it moves what can move now, and the rest when it can.';
     const text = `The device ${name} of ${host} cannot be drained. ${named.join('. ')}`;
-    throw new HoldfastError('conflict', text, { todo });
+    throw new HoldfastError('conflict', text, { hint });
   }
 
   async #status({ host, name, store }: Found): Promise<DeviceDrainReply> {
@@ -148,6 +148,6 @@ const titleOf = ({ host, name }: Found): string => `The device ${name} of ${host
 function idOf(found: Found): StoreId {
   if (found.store !== null) return found.store;
   const text = `${titleOf(found)} has never been read, so it is unknown which replicas are on it`;
-  const todo = 'Mount it, or wait until repair has rebuilt its replicas.';
-  throw new HoldfastError('conflict', text, { todo });
+  const hint = 'Mount it, or wait until repair has rebuilt its replicas.';
+  throw new HoldfastError('conflict', text, { hint });
 }

@@ -97,8 +97,8 @@ export class HostRemoval {
     if (reasons.length > 0) {
       const text = [...reasons, ...this.#lossTexts(host)].join('. ');
       if (minority === null) throw new HoldfastError('last-copy', text);
-      const todo = 'Run the command on a host that reaches most of the others, or use `--force`.';
-      throw new HoldfastError('conflict', text, { todo });
+      const hint = 'Run the command on a host that reaches most of the others, or use `--force`.';
+      throw new HoldfastError('conflict', text, { hint });
     }
     await this.#agreeToRemove(host);
     await storage.caughtUp(); // a host that has just started knows few objects

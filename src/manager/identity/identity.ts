@@ -48,17 +48,17 @@ export class IdentityInUse extends HoldfastError {
   readonly owner: string;
 
   constructor(value: string, owner: string) {
-    const todo = isMac(value)
+    const hint = isMac(value)
       ? 'Choose another address, or leave `mac` out to get a free one.'
       : 'Choose another, or leave `uuid` out.';
-    super('name-in-use', `The ${identityText(value)} is in use by ${owner}`, { todo });
+    super('name-in-use', `The ${identityText(value)} is in use by ${owner}`, { hint });
     this.owner = owner;
   }
 }
 
 export function inUse(value: string, owner: string): HoldfastError {
   if (!/^(file|image) /.test(value)) return new IdentityInUse(value, owner);
-  return new HoldfastError('name-in-use', `The ${value} is already used by ${owner}`, { todo: '' });
+  return new HoldfastError('name-in-use', `The ${value} is already used by ${owner}`, { hint: '' });
 }
 
 export function assertUnused(values: readonly string[], owners: Owners): void {

@@ -53,7 +53,7 @@ export function createDriveChanges(context: ManagerContext) {
     describe: ({ name }, { drive }) => ({ title: `Eject ${name}/${drive}` }),
     check({ name, spec }, { drive }) {
       if (!hasDrive(spec, drive))
-        throw new HoldfastError('bad-request', `VM ${name} has no drive ${drive}`, { todo: '' });
+        throw new HoldfastError('bad-request', `VM ${name} has no drive ${drive}`, { hint: '' });
     },
     async work({ vm }, { drive }, { control }) {
       await runner.diskChanges.eject(vm, drive, control);

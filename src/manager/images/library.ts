@@ -90,8 +90,8 @@ export class ImageLibrary {
     await storage.caughtUp();
     const [other] = storage.vmsNamed(imagePrefix + name).map((it) => shortName(it.name));
     if (other !== undefined) {
-      const todo = `Choose another name, or remove that one first: \`holdfast image remove ${other}\`.`;
-      throw new HoldfastError('name-in-use', `There is an image named ${other} already`, { todo });
+      const hint = `Choose another name, or remove that one first: \`holdfast image remove ${other}\`.`;
+      throw new HoldfastError('name-in-use', `There is an image named ${other} already`, { hint });
     }
     const spec = templateFor(name, await policies.resolve('policy', policy));
     try {
@@ -144,8 +144,8 @@ function locate(from: string): { readonly url: string; readonly checksumUrl?: st
   const found = isUrl(from) ? { url: from } : catalogueEntry(from);
   if (found !== undefined) return found;
   const text = `${publicSource(from)} is neither an HTTP or HTTPS URL nor in the catalogue`;
-  const todo = `The catalogue has ${catalogue.map(({ name }) => name).join(', ')}.`;
-  throw new HoldfastError('bad-request', text, { todo });
+  const hint = `The catalogue has ${catalogue.map(({ name }) => name).join(', ')}.`;
+  throw new HoldfastError('bad-request', text, { hint });
 }
 
 function templateFor(name: string, policy: StoragePolicy): VmSpec {

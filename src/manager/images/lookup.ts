@@ -36,12 +36,12 @@ export function findImage(storage: StorageCatalog, nameOrId: string): ImageView 
   const named = storage.vmsNamed(imagePrefix + name).filter((one) => shortName(one.name) === name);
   if (named.length > 1) {
     const text = `There are ${named.length} images named ${name}: ${named.map(({ vm }) => vm).join(', ')}`;
-    throw new HoldfastError('conflict', text, { todo: 'Use the id instead of the name.' });
+    throw new HoldfastError('conflict', text, { hint: 'Use the id instead of the name.' });
   }
   const view = named[0] ?? storage.vm(name as VmId);
   if (isImage(view)) return view;
   const hint = catalogueEntry(name) && {
-    todo: `Download it first: \`holdfast image add ${name}\`.`,
+    hint: `Download it first: \`holdfast image add ${name}\`.`,
   };
   throw new HoldfastError('unknown-image', `The library has no image ${name}`, hint);
 }
@@ -50,7 +50,7 @@ export function readyImage(storage: StorageCatalog, from: string): ImageView {
   const view = findImage(storage, from);
   if (view.lifecycle === 'ready') return view;
   const state = view.lifecycle === 'creating' ? 'still being added' : 'being removed';
-  throw new HoldfastError('conflict', `Image ${shortName(view.name)} is ${state}`, { todo: '' });
+  throw new HoldfastError('conflict', `Image ${shortName(view.name)} is ${state}`, { hint: '' });
 }
 
 export function knownFacts({ storage, upgrade }: HostContext): FactsOf {
@@ -63,8 +63,8 @@ export function knownFacts({ storage, upgrade }: HostContext): FactsOf {
 export function assertKind(from: string, facts: ImageFacts | undefined, kind: ImageKind): void {
   if (facts === undefined || facts.kind === kind) return;
   const text = kind === 'iso' ? 'a disk image, not an ISO image' : 'an ISO image, not a disk image';
-  const todo = kind === 'iso' ? 'Use it for a disk.' : 'Put it into a CD-ROM drive.';
-  throw new HoldfastError('bad-request', `${publicSource(from)} is ${text}`, { todo });
+  const hint = kind === 'iso' ? 'Use it for a disk.' : 'Put it into a CD-ROM drive.';
+  throw new HoldfastError('bad-request', `${publicSource(from)} is ${text}`, { hint });
 }
 
 export function diskBytesFor(imageBytes: number): number {
@@ -85,7 +85,7 @@ export function sizedDisk(disk: DiskRequest, factsOf: FactsOf): DiskRequest {
   const { sizeBytes = leastBytes } = disk;
   if (sizeBytes >= leastBytes) return { ...disk, sizeBytes };
   const text = `${publicSource(from)} holds a disk of ${roundSize(leastBytes)}, which does not fit into ${formatSize(sizeBytes)}`;
-  throw new HoldfastError('bad-request', text, { todo: 'Give a larger size, or leave it out.' });
+  throw new HoldfastError('bad-request', text, { hint: 'Give a larger size, or leave it out.' });
 }
 
 export function sizedVm(request: VmRequest, factsOf: FactsOf): VmRequest {

@@ -57,7 +57,7 @@ export function createMaintenance(context: HostContext, origins: Origins): Maint
       : blockers.every(({ isResyncing }) => isResyncing)
         ? `Wait until \`holdfast host ok-to-stop ${host}\` succeeds.`
         : 'Bring the other hosts back, or move the data away with --evacuate-data.';
-    return new HoldfastError('conflict', text, { todo: `${advice} --force skips this check.` });
+    return new HoldfastError('conflict', text, { hint: `${advice} --force skips this check.` });
   }
 
   async function turnOn(host: HostId, request: MaintenanceRequestBody): Promise<void> {

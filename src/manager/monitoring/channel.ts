@@ -52,7 +52,7 @@ export class Channel<Kind extends ChannelKind, Item> {
     const receiver = this.#context.settings.get(kind, name);
     if (receiver !== null) return receiver;
     throw new HoldfastError('unknown-object', `There is no ${noun} ${name}`, {
-      todo: `\`holdfast ${kind} list\` shows them.`,
+      hint: `\`holdfast ${kind} list\` shows them.`,
     });
   }
 
@@ -71,7 +71,7 @@ export class Channel<Kind extends ChannelKind, Item> {
     assertSelectors(receiver.events);
     if (settings.get(kind, name) !== null) {
       throw new HoldfastError('name-in-use', `${capitalised(noun)} ${name} already exists`, {
-        todo: `To change it, remove it first: \`holdfast ${kind} remove ${name}\`.`,
+        hint: `To change it, remove it first: \`holdfast ${kind} remove ${name}\`.`,
       });
     }
     if (settings.all(kind).size >= maxReceivers) {

@@ -70,7 +70,7 @@ class NamedPolicies implements Policies {
     await this.#replica.change((map) => {
       if (policyNamed(map, name) !== null || isUnsupported(map, name)) {
         throw new HoldfastError('name-in-use', `Storage policy "${name}" already exists`, {
-          todo: `Choose another name, or remove it first: \`holdfast policy remove ${name}\`.`,
+          hint: `Choose another name, or remove it first: \`holdfast policy remove ${name}\`.`,
         });
       }
       return newEntry(map, name, policy, this.#replica.self);
@@ -94,7 +94,7 @@ class NamedPolicies implements Policies {
         throw new HoldfastError(
           'conflict',
           `Storage policy "${name}" is the default and cannot be removed`,
-          { todo: 'Set another default first: `holdfast policy default NAME`.' },
+          { hint: 'Set another default first: `holdfast policy default NAME`.' },
         );
       }
       return newEntry(map, name, null, this.#replica.self);
@@ -150,7 +150,7 @@ class NamedPolicies implements Policies {
     throw new HoldfastError(
       'upgrade-required',
       `Storage policy "${name}" was created by a newer release than the one on ${self}`,
-      { todo: 'Upgrade this host, or use one that runs a newer release.' },
+      { hint: 'Upgrade this host, or use one that runs a newer release.' },
     );
   }
 
@@ -158,8 +158,8 @@ class NamedPolicies implements Policies {
     const policy = this.#supported(name);
     if (policy === null) {
       const text = `There is no storage policy "${name}" on ${this.#replica.self}`;
-      const todo = `The policies are: ${this.#names().join(', ')}.`;
-      throw new HoldfastError('unknown-object', text, { todo });
+      const hint = `The policies are: ${this.#names().join(', ')}.`;
+      throw new HoldfastError('unknown-object', text, { hint });
     }
     return {
       name,

@@ -62,7 +62,7 @@ export function newEntry(map: PolicyMap, name: string, value: Value, host: strin
     throw new HoldfastError(
       'no-capacity',
       `The cluster has reached its limit of ${limits.maxPolicies} policy names, removed ones included`,
-      { todo: 'Reuse the name of a removed policy.' },
+      { hint: 'Reuse the name of a removed policy.' },
     );
   }
   return { name, value, counter, host };

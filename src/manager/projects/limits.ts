@@ -162,7 +162,7 @@ export class ProjectLimits {
     if (bound === undefined && group === undefined) return;
     const to = bound ? `VM ${bound.name} of project ${bound.spec.project}` : `the group ${group}`;
     throw new HoldfastError('rule-violation', `A rule binds VM ${moved.name} to ${to}`, {
-      todo: 'Remove the rule first, with `holdfast vm set NAME --unset RULE`.',
+      hint: 'Remove the rule first, with `holdfast vm set NAME --unset RULE`.',
     });
   }
 }

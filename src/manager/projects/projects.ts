@@ -63,7 +63,7 @@ export class Projects {
     const { settings, random, clock } = this.#context;
     return this.#inTurn(() => {
       if (this.stored(name) !== null) {
-        throw new HoldfastError('name-in-use', `Project ${name} already exists`, { todo: '' });
+        throw new HoldfastError('name-in-use', `Project ${name} already exists`, { hint: '' });
       }
       assertRoom(settings.all('project').size, maxProjects, 'projects');
       return this.#save(
@@ -85,7 +85,7 @@ export class Projects {
       const project = this.show(name);
       if (project.vms > 0) {
         throw new HoldfastError('conflict', `Project ${name} still has VMs`, {
-          todo: `Remove or move them first: \`holdfast vm list --project ${name}\` shows them.`,
+          hint: `Remove or move them first: \`holdfast vm list --project ${name}\` shows them.`,
         });
       }
       await Promise.all(this.#grants(name).map(([key]) => settings.set('projectGrant', null, key)));
@@ -182,6 +182,6 @@ export class Projects {
 function assertRoom(count: number, max: number, what: string): void {
   if (count < max) return;
   throw new HoldfastError('no-capacity', `A cluster has at most ${max} ${what}`, {
-    todo: 'Remove one first.',
+    hint: 'Remove one first.',
   });
 }

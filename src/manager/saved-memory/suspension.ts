@@ -50,8 +50,8 @@ export function createSuspension(context: ManagerContext) {
         await storage.caughtUp();
         const view = views.find(nameOrId);
         if (!isSuspended(view.vm) && views.running(view) === null) {
-          const todo = `Start it: \`holdfast vm start ${view.name}\`.`;
-          throw new HoldfastError('conflict', `VM ${view.name} is not suspended`, { todo });
+          const hint = `Start it: \`holdfast vm start ${view.name}\`.`;
+          throw new HoldfastError('conflict', `VM ${view.name} is not suspended`, { hint });
         }
       }
       const started = await power.start(nameOrId, how.on);
@@ -67,8 +67,8 @@ export function createSuspension(context: ManagerContext) {
       const stopped = await power.stop(vm, force).catch((error: unknown) => {
         if (!isError(error, 'not-running') || !isSuspended(vm)) throw error;
         if (force) return null;
-        const todo = resumeOrDiscard({ name });
-        throw new HoldfastError('not-running', `VM ${name} is suspended`, { todo });
+        const hint = resumeOrDiscard({ name });
+        throw new HoldfastError('not-running', `VM ${name} is suspended`, { hint });
       });
       if (stopped !== null && !(force && stopped.suspended)) return stopped;
       await runner.suspensions.discard(vm);

@@ -88,13 +88,13 @@ function nextStep(levels: Levels, build: Build, members: readonly MemberView[]):
 }
 
 /** The error of a `finish` that cannot raise the level. */
-export function notFinished({ state, hosts, nextStep: todo }: UpgradeReply): HoldfastError {
+export function notFinished({ state, hosts, nextStep: hint }: UpgradeReply): HoldfastError {
   const blockers = hosts.flatMap(({ name, blocker }) =>
     blocker === null ? [] : [`${name} ${blocker}`],
   );
   const why = blockers.length > 0 ? blockers.join('; ') : 'not every host has recorded it yet';
   const what = state === 'finishing' ? 'is not finished yet' : 'cannot be finished';
-  const advice = todo === null ? {} : { todo };
+  const advice = hint === null ? {} : { hint };
   return new HoldfastError('conflict', `The upgrade ${what}: ${why}`, advice);
 }
 
@@ -114,7 +114,7 @@ export function upgradeRequired(
   return new HoldfastError(
     'upgrade-required',
     `${wanted.feature} needs feature level ${wanted.level}, and the cluster is at level ${levels.level}. ${hosts}`,
-    { todo: nextStep(levels, build, members) },
+    { hint: nextStep(levels, build, members) },
   );
 }
 

@@ -125,8 +125,8 @@ export class Upgrade {
   async finish(): Promise<UpgradeReply> {
     const { self, build } = this.#options;
     if (!this.#isMember()) {
-      const todo = 'Run the command on a member of the cluster.';
-      throw new HoldfastError('conflict', `${self} was removed from the cluster`, { todo });
+      const hint = 'Run the command on a member of the cluster.';
+      throw new HoldfastError('conflict', `${self} was removed from the cluster`, { hint });
     }
     const before = await this.status();
     if (before.state === 'complete') return before;

@@ -82,7 +82,7 @@ function createTask({
       assertMaySnapshot(view.spec, name);
       if (memory === true && !isRunning) {
         const text = `VM ${view.name} is not running, so it has no memory to save`;
-        throw new HoldfastError('not-running', text, { todo: 'Leave out `--memory`.' });
+        throw new HoldfastError('not-running', text, { hint: 'Leave out `--memory`.' });
       }
     },
     async work({ vm, spec, activeSpec }, { change }, { control }) {
@@ -129,8 +129,8 @@ function revertTask({
       await identities.holding({ vm, name, values }, revert).catch((cause: unknown) => {
         if (!(cause instanceof IdentityInUse)) throw cause;
         const text = `${cause.message}, and snapshot ${change.revert} would give it to ${name} too`;
-        const todo = `Change that VM with \`holdfast vm set\`, or copy the snapshot: \`holdfast vm clone ${name} NEW --snapshot ${change.revert}\`.`;
-        throw new HoldfastError(cause.code, text, { todo });
+        const hint = `Change that VM with \`holdfast vm set\`, or copy the snapshot: \`holdfast vm clone ${name} NEW --snapshot ${change.revert}\`.`;
+        throw new HoldfastError(cause.code, text, { hint });
       });
       return { snapshot: change.revert };
     },

@@ -51,7 +51,7 @@ export function assertNotFollowed(context: Context, repository: string): void {
     'conflict',
     `Repository ${repository} is followed by standby VMs or tags`,
     {
-      todo: 'Change or remove them first: `holdfast standby list`.',
+      hint: 'Change or remove them first: `holdfast standby list`.',
     },
   );
 }

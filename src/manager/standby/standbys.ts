@@ -21,7 +21,7 @@ import type {
 import type { Task } from '../../schema/tasks.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import { repositoryNamed } from '../backup/named/resolving.ts';
-import { onDutyHere } from '../backup/schedules/duty.ts';
+import { responsibility } from '../backup/schedules/duty.ts';
 import { byName } from '../name-order.ts';
 import { removeVm } from '../vm/life-cycle.ts';
 import { refused } from '../vm/refused.ts';
@@ -49,7 +49,7 @@ export class StandbyVms {
   /** Those for which this host is on duty. */
   own(): StandbyReply[] {
     return standbyViews(this.#context)
-      .filter(onDutyHere(this.#context))
+      .filter(responsibility(this.#context))
       .map((view) => standbyInfo(this.#context, view));
   }
 
@@ -83,8 +83,8 @@ export class StandbyVms {
       return tasks.stateOf(started);
     }
     if (context.settings.get('standbyTag', tag) !== null) {
-      const todo = `Change its settings with \`holdfast standby set --tag ${tag}\`.`;
-      throw new HoldfastError('name-in-use', `The tag ${tag} is followed already`, { todo });
+      const hint = `Change its settings with \`holdfast standby set --tag ${tag}\`.`;
+      throw new HoldfastError('name-in-use', `The tag ${tag} is followed already`, { hint });
     }
     const rule = { ...settingsOf(wanted), ...(cluster && { cluster }), except: [] };
     const backups = backupsTagged(context, untendedVms(context, listing, tag, rule));
@@ -112,10 +112,10 @@ export class StandbyVms {
     }
     const [first] = failures;
     if (first !== undefined) {
-      const { code, message, todo } = first.error;
+      const { code, message, hint } = first.error;
       const text = `Added ${added.length} of ${backups.length} standby VMs, and the tag is not followed yet. ${first.name}: ${message}`;
       throw new HoldfastError(code, text, {
-        todo: `${todo || 'Remove the cause.'} Then add the tag again.`,
+        hint: `${hint || 'Remove the cause.'} Then add the tag again.`,
       });
     }
     await this.#context.settings.set('standbyTag', rule, tag);
@@ -162,8 +162,8 @@ export class StandbyVms {
     const { vm, name, spec } = await this.#find(nameOrId);
     if (standbyOf(spec).demoting !== undefined) {
       const text = `VM ${name} has data that no backup has, because its demotion is not complete`;
-      const todo = `Complete it with \`holdfast standby demote ${name}\`, or call it off with \`holdfast standby promote ${name}\`.`;
-      throw new HoldfastError('conflict', text, { todo });
+      const hint = `Complete it with \`holdfast standby demote ${name}\`, or call it off with \`holdfast standby promote ${name}\`.`;
+      throw new HoldfastError('conflict', text, { hint });
     }
     for (const [tag, rule] of settings.all('standbyTag')) {
       if (spec.tags?.includes(tag) !== true) continue;
@@ -200,8 +200,8 @@ export class StandbyVms {
   #rule(tag: string): StandbyTag {
     const rule = this.#context.settings.get('standbyTag', tag);
     if (rule !== null) return rule;
-    const todo = '`holdfast standby list` shows the tags that are.';
-    throw new HoldfastError('unknown-object', `The tag ${tag} is not followed`, { todo });
+    const hint = '`holdfast standby list` shows the tags that are.';
+    throw new HoldfastError('unknown-object', `The tag ${tag} is not followed`, { hint });
   }
 
   async #find(nameOrId: string): Promise<VmView> {

@@ -79,7 +79,7 @@ export function deviceDrainTask(
     });
     if (status?.state === 'drained' && status.unreadable.length > 0) {
       const text = `The device is drained, but data is lost: ${unreadableText(status.unreadable)}`;
-      throw new HoldfastError('bad-block', text, { todo: afterDrainFix });
+      throw new HoldfastError('bad-block', text, { hint: afterDrainFix });
     }
     if (status === null || status.state === 'drained') return { host, device };
     if (status.state === 'none') throw new HoldfastError('stopped', 'The drain was cancelled');

@@ -159,7 +159,7 @@ export class TaskDispatcher {
         if (task.isCommitted() || !(hasMoved || isError(error, 'lock-held'))) throw error;
         // Work on another host ends by itself. Any other lock is waited for only until a failover would be over.
         const isExplained = hasMoved || workerOn(this.#context, views.find(job.vm)) !== null;
-        if (giveUpAtMs === null || isExplained) giveUpAtMs = clock.now() + this.#patienceMs;
+        if (giveUpAtMs === null || isExplained) giveUpAtMs = clock.now() + this.#timeoutMs;
         if (clock.now() > giveUpAtMs) throw error;
       }
       await this.#awaitVm(job.vm, task, giveUpAtMs);
@@ -170,7 +170,7 @@ export class TaskDispatcher {
     }
   }
 
-  get #patienceMs(): number {
+  get #timeoutMs(): number {
     const { leaseDurationMs, changeTimeoutMs } = this.#context.timings;
     return 2 * leaseDurationMs + changeTimeoutMs;
   }

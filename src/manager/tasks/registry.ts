@@ -184,9 +184,9 @@ export class TaskRegistry {
         end({ state: 'succeeded', progress: { percent: 100, text: '' }, result });
         return value;
       } catch (cause) {
-        const { code, message, todo } = asHoldfastError(cause);
+        const { code, message, hint } = asHoldfastError(cause);
         const state = entry.isCancelling || code === 'stopped' ? 'cancelled' : 'failed';
-        end({ state, error: { code, message: clipped(message), todo } });
+        end({ state, error: { code, message: clipped(message), todo: hint } });
         throw cause;
       }
     };

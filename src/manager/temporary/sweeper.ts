@@ -61,7 +61,7 @@ export class Sweeper {
       .map(({ host }) => host)
       .sort();
     // The hosts join in one after the other, because the first may not reach the VM.
-    const patienceMs = abandonedAfterMs + 2 * intervalMs * online.indexOf(self);
+    const timeoutMs = abandonedAfterMs + 2 * intervalMs * online.indexOf(self);
     const before = this.#downSinceMs;
     this.#downSinceMs = new Map();
     this.#timer = null;
@@ -74,7 +74,7 @@ export class Sweeper {
       } else if (!online.includes(host)) {
         const sinceMs = before.get(vm) ?? clock.now();
         this.#downSinceMs.set(vm, sinceMs);
-        if (clock.now() - sinceMs >= patienceMs) void this.remove(vm);
+        if (clock.now() - sinceMs >= timeoutMs) void this.remove(vm);
       }
     }
   }

@@ -66,7 +66,7 @@ export class TemporaryVms {
       const { lock } = views.find(vm);
       if (lock.holder === null && lock.epoch >= epoch) {
         throw new HoldfastError('not-running', 'The guest has stopped before its agent answered', {
-          todo: '',
+          hint: '',
         });
       }
       if (clock.now() - startedAtMs >= timeoutMs) {
@@ -74,7 +74,7 @@ export class TemporaryVms {
           'timeout',
           `The guest agent has not answered within ${formatDuration(timeoutMs)}`,
           {
-            todo: 'The guest must start qemu-guest-agent without a network. A slow one needs a longer --timeout.',
+            hint: 'The guest must start qemu-guest-agent without a network. A slow one needs a longer --timeout.',
           },
         );
       }
@@ -93,7 +93,7 @@ export class TemporaryVms {
       if (service?.state === 'unknown') return task.warn(`Its service was not checked: ${problem}`);
       if (service?.state === 'failing' || power === 'off' || clock.now() >= deadlineMs) {
         throw new HoldfastError('timeout', `The guest has booted, but is not serving: ${problem}`, {
-          todo: 'The check must pass without a network, within its grace period and --timeout.',
+          hint: 'The check must pass without a network, within its grace period and --timeout.',
         });
       }
       task.control.assertWanted();

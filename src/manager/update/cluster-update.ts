@@ -19,7 +19,7 @@ import { findHost } from '../maintenance/stop-check.ts';
 import { faultOf } from './health.ts';
 import { requestTimeoutMs, type UpdateMessages } from './messages.ts';
 import { type PlanContext, planUpdate } from './plan.ts';
-import { nextStepOf, progressOf, type Standing, standingOf } from './standing.ts';
+import { nextStepOf, progressOf, type UpdateStatus, updateStatusOf } from './status.ts';
 import { UpdateTurn } from './turn.ts';
 
 const detailTimeoutMs = 500;
@@ -50,7 +50,7 @@ export class ClusterUpdate {
   async plan(request: UpdateRequest): Promise<UpdatePlan> {
     this.#context.upgrade.require('A cluster update');
     const plan = await planUpdate(this.#context, request);
-    const state = standingOf(this.#context)?.state ?? 'none';
+    const state = updateStatusOf(this.#context)?.state ?? 'none';
     if (state === 'none' || state === 'done' || state === 'cancelled') return plan;
     const refusal = isUpdating(state)
       ? 'another update is under way'
@@ -91,8 +91,8 @@ export class ClusterUpdate {
     const skipped = new Set<string>(skip.map((name) => findHost(this.#context, name)));
     const isAtWork = current !== null && isUpdating(state) && !faultOf(this.#context, current);
     if (isAtWork && skipped.has(current)) {
-      const todo = 'Wait for its turn to end, or run `holdfast cluster update pause`.';
-      throw new HoldfastError('conflict', `${current} is being updated`, { todo });
+      const hint = 'Wait for its turn to end, or run `holdfast cluster update pause`.';
+      throw new HoldfastError('conflict', `${current} is being updated`, { hint });
     }
     return this.#change({
       ...order,
@@ -106,22 +106,22 @@ export class ClusterUpdate {
 
   async status(): Promise<UpdateReply> {
     const context = this.#context;
-    const working = standingOf(context)?.current;
+    const working = updateStatusOf(context)?.current;
     const detail = await (working == null
       ? null
       : context.network
           .ask(working as HostId, 'update.detail', null, detailTimeoutMs)
           .catch(() => 'it does not answer'));
-    const standing = standingOf(context);
-    if (standing === null) return { state: 'none', ...none };
-    const { order, state, current, problem } = standing;
-    const hosts = standing.hosts.map((name) => {
+    const status = updateStatusOf(context);
+    if (status === null) return { state: 'none', ...none };
+    const { order, state, current, problem } = status;
+    const hosts = status.hosts.map((name) => {
       const own = progressOf(context, order, name);
       const { step = 'pending', since = null, hasRebooted = false } = own ?? {};
       const isAsked = name === working && name === current && isUpdating(state);
       return { name, step, since, detail: isAsked ? detail : null, hasRebooted };
     });
-    const nextStep = nextStepOf(context, standing);
+    const nextStep = nextStepOf(context, status);
     return { state, since: order.since, current, problem, nextStep, hosts };
   }
 
@@ -146,12 +146,11 @@ export class ClusterUpdate {
   }
 
   /** The update that has not ended yet. */
-  #open(): Standing {
-    const standing = standingOf(this.#context);
-    if (standing !== null && standing.state !== 'done' && standing.state !== 'cancelled')
-      return standing;
-    const todo = '`holdfast cluster update` begins one.';
-    throw new HoldfastError('conflict', 'No update is under way', { todo });
+  #open(): UpdateStatus {
+    const status = updateStatusOf(this.#context);
+    if (status !== null && status.state !== 'done' && status.state !== 'cancelled') return status;
+    const hint = '`holdfast cluster update` begins one.';
+    throw new HoldfastError('conflict', 'No update is under way', { hint });
   }
 
   async #change(order: UpdateOrder): Promise<UpdateReply> {

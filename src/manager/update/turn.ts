@@ -14,7 +14,7 @@ import { pause } from '../../ports/clock.ts';
 import type { HostSoftware } from '../../ports/host-software.ts';
 import type { HostContext } from '../context/host.ts';
 import type { PlannedDowntime } from '../maintenance/planned-downtime.ts';
-import { isLeftInMaintenance, progressOf, type Standing, standingOf } from './standing.ts';
+import { isLeftInMaintenance, progressOf, type UpdateStatus, updateStatusOf } from './status.ts';
 import { StepRun } from './steps.ts';
 
 const pollMs = 1000;
@@ -70,17 +70,17 @@ export class UpdateTurn {
   /** Returns whether to look again without a change of the settings. */
   async #advance(): Promise<boolean> {
     const { self, settings } = this.#context;
-    const standing = standingOf(this.#context);
-    if (standing === null) return false;
-    const { order, current, hosts } = standing;
+    const status = updateStatusOf(this.#context);
+    if (status === null) return false;
+    const { order, current, hosts } = status;
     const last = settings.get('updateProgress', self);
     const own = hosts.includes(self) ? progressOf(this.#context, order, self) : null;
     if (last !== null && (await this.#callOff(last, own === null ? null : order))) return true;
     if (current !== self) return false;
     if (own !== null && own.step !== 'pending' && own.problem === null)
       await this.#step(order, own);
-    else if (order.state !== 'running' || standing.problem !== null) return false;
-    else await this.#begin(standing, own);
+    else if (order.state !== 'running' || status.problem !== null) return false;
+    else await this.#begin(status, own);
     return true;
   }
 
@@ -102,7 +102,7 @@ export class UpdateTurn {
   }
 
   /** Begins the turn, or takes it up after a failure. */
-  async #begin({ order, hosts }: Standing, last: UpdateProgress | null): Promise<void> {
+  async #begin({ order, hosts }: UpdateStatus, last: UpdateProgress | null): Promise<void> {
     const { self, clock, upSinceMs } = this.#context;
     const isLeft = isLeftInMaintenance(this.#context, self);
     const fresh = { ownsMaintenance: isLeft, isTouched: isLeft, hasRebooted: false, problem: null };
@@ -157,7 +157,8 @@ export class UpdateTurn {
       problem: null,
     });
     emit('update.step', `Update of ${self}: ${stepTexts[step]}`, undefined, { step });
-    if (standingOf(this.#context)?.state === 'done') emit('update.finished', 'The update is done');
+    if (updateStatusOf(this.#context)?.state === 'done')
+      emit('update.finished', 'The update is done');
   }
 
   async #fail(order: UpdateOrder, own: UpdateProgress, why: string): Promise<void> {

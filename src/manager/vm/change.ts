@@ -91,10 +91,10 @@ export function createVmChanges(context: VmContext): VmChanges {
       const cdrom = cdromOf(spec, drive);
       const what = drive === cdromName ? 'CD-ROM' : 'second CD-ROM';
       if (cdrom === null) {
-        const todo = upgrade.has('Replacing or deleting an ISO image')
+        const hint = upgrade.has('Replacing or deleting an ISO image')
           ? `Name an ISO image: \`holdfast vm cdrom insert ${name} FILE --drive ${drive}\`.`
           : `A VM gets one when it is created: \`holdfast vm create --${drive} FILE\`.`;
-        throw new HoldfastError('bad-request', `VM ${name} has no ${what}`, { todo });
+        throw new HoldfastError('bad-request', `VM ${name} has no ${what}`, { hint });
       }
       const edit: SpecEditor = (current) => ({
         ...current,
@@ -279,7 +279,7 @@ async function followRename(
     'conflict',
     `VM ${from} was renamed to ${to}, but ${failures.join('; ')}`,
     {
-      todo: `Correct that with \`holdfast vm set NAME --after ${to}\`.`,
+      hint: `Correct that with \`holdfast vm set NAME --after ${to}\`.`,
     },
   );
 }

@@ -29,8 +29,8 @@ export function assertCloudInit(
   assertSize('cloudInit.sshKeys', sshKeys.join('\n'), maxSshKeysBytes);
   for (const [name, config] of Object.entries(ip)) {
     if (!nics.some((nic) => nic.name === name)) {
-      const todo = 'Give the VM a network card (`--nic bridge=NAME`) for each address.';
-      throw refused('ip', `the VM has no network card ${name}`, todo);
+      const hint = 'Give the VM a network card (`--nic bridge=NAME`) for each address.';
+      throw refused('ip', `the VM has no network card ${name}`, hint);
     }
     if (config !== 'dhcp') assertAddress(`ip of ${name}`, config);
   }
@@ -104,16 +104,16 @@ function assertAddress(key: string, { address, gateway, dns = [] }: StaticAddres
 }
 
 function assertUserData(userData: string): void {
-  const todo = 'Put the rest on a web server, and name it under `#include`.';
-  assertSize('user data', userData, maxUserDataBytes, todo);
+  const hint = 'Put the rest on a web server, and name it under `#include`.';
+  assertSize('user data', userData, maxUserDataBytes, hint);
   if (/^(#|content-type:|mime-version:)/i.test(userData)) return;
   const header = 'Begin it with `#cloud-config`, or with `#!/bin/sh` if it is a script.';
   throw refused('user data', 'cloud-init would ignore it, because it has no header line', header);
 }
 
 /** Measured as stored: JSON makes up to six bytes of a control character. */
-function assertSize(key: string, text: string, maxBytes: number, todo?: string): void {
+function assertSize(key: string, text: string, maxBytes: number, hint?: string): void {
   const bytes = new TextEncoder().encode(JSON.stringify(text)).length;
   if (bytes <= maxBytes) return;
-  throw refused(key, `it is ${bytes} bytes long, and the limit is ${formatSize(maxBytes)}`, todo);
+  throw refused(key, `it is ${bytes} bytes long, and the limit is ${formatSize(maxBytes)}`, hint);
 }

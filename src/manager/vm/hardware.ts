@@ -125,12 +125,12 @@ export function assertSomeHostCanRun(spec: VmSpec, hosts: Hosts): void {
   const bridges = [...new Set(online.flatMap(({ offer }) => offer?.bridges ?? []))].sort();
   const existing =
     bridges.length === 0 ? 'No host has a bridge' : `Existing bridges: ${bridges.join(', ')}`;
-  const todo = why.includes('VLAN')
+  const hint = why.includes('VLAN')
     ? 'Turn it on, on each host: `ip link set BRIDGE type bridge vlan_filtering 1`.'
     : why.includes('no bridge')
       ? `Create the bridge on the hosts, or name another. ${existing}.`
       : `${similarModelsHint(spec, online)}\`holdfast host show NAME\` lists what a host offers.`;
-  throw refused(`No host can run VM ${spec.name}`, why, todo);
+  throw refused(`No host can run VM ${spec.name}`, why, hint);
 }
 
 /** Throws if no host that the VM may run on is large enough for it, even when empty. A protected VM that runs would
@@ -146,6 +146,6 @@ export function assertSomeHostIsLargeEnough(spec: VmSpec, hosts: readonly HaHost
   if (allowed.some(mayFit)) return;
   const where = bound.length > 0 ? `none of ${only.join(', ')} has` : 'none has';
   const need = `${cpus} ${cpus === 1 ? 'CPU' : 'CPUs'} and ${footprintText(spec, hypervisorOf(hosts))} of memory`;
-  const todo = '`holdfast host list` shows the size of each host.';
-  throw refused(`No host can run VM ${name}`, `${where} ${need}`, todo);
+  const hint = '`holdfast host list` shows the size of each host.';
+  throw refused(`No host can run VM ${name}`, `${where} ${need}`, hint);
 }

@@ -70,7 +70,7 @@ function inProgress(): HoldfastError {
     'conflict',
     'The first request with this Idempotency-Key has not ended',
     {
-      todo: 'Try again in a few seconds, with the same key.',
+      hint: 'Try again in a few seconds, with the same key.',
     },
   );
 }

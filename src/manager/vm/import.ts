@@ -73,10 +73,10 @@ export function createVmImports(context: HostContext): VmImports {
     // A guest's writes wait for free space, or continue with fewer replicas. Neither is what an import is for.
     context.events.onEvent(({ type, vm, vmName }) => {
       if (type !== 'storage.full' || vm === undefined) return;
-      const todo =
+      const hint =
         'See `holdfast host list`. Free space or add a device, and run the command again.';
       const text = `A device became full during the import of ${vmName}; ${notCreated}`;
-      fillings.get(vm)?.abort(new HoldfastError('disk-full', text, { todo }));
+      fillings.get(vm)?.abort(new HoldfastError('disk-full', text, { hint }));
     });
   }
 
@@ -88,7 +88,7 @@ export function createVmImports(context: HostContext): VmImports {
     const onWritesLost = (): void =>
       filling.abort(
         new HoldfastError('disk-error', `A host failed and lost imported data; ${notCreated}`, {
-          todo: 'Run the command again.',
+          hint: 'Run the command again.',
         }),
       );
     const objects = storage.objects(vm).map(({ object }) => object);

@@ -31,7 +31,7 @@ export function createInUseChecks({ storage, ha }: HostContext, views: VmViews):
       const { accessible } = view.accessible;
       if (accessible && (await storage.lockStatus(view.vm)).remainingMs === 0) return;
       throw new HoldfastError('lock-held', `VM ${view.name}: ${served}`, {
-        todo: 'Stop that command first.',
+        hint: 'Stop that command first.',
       });
     },
     assertNotProtected({ vm, name }) {

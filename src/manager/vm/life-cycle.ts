@@ -141,7 +141,7 @@ export async function removeVm(
   const isOff = at?.guest.state === 'stopping' && !view.accessible.accessible;
   if (at !== null && !isOff && !(await inUse.isOffUnrecorded(view, at))) {
     throw new HoldfastError('lock-held', `VM ${view.name} is ${at.guest.state} on ${at.host}`, {
-      todo: `Stop it first: \`holdfast vm stop ${view.name}\`.`,
+      hint: `Stop it first: \`holdfast vm stop ${view.name}\`.`,
     });
   }
   await inUse.assertNotExported(view);

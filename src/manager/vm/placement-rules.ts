@@ -62,8 +62,8 @@ export function assertPlacementRules(rules: Rules, upgrade: Pick<Upgrade, 'requi
     if (value !== undefined) upgrade.require('Advanced placement rules', feature);
   }
   if (separateRequired === true && separate === undefined) {
-    const todo = 'Give it one with `--anti-affinity GROUP`, or with `antiAffinity` in its file.';
-    throw refused('separateRequired', 'the VM has no anti-affinity group', todo);
+    const hint = 'Give it one with `--anti-affinity GROUP`, or with `antiAffinity` in its file.';
+    throw refused('separateRequired', 'the VM has no anti-affinity group', hint);
   }
   const stray = Object.keys(affinity?.ranks ?? {}).find((host) => !affinity?.hosts.includes(host));
   if (stray !== undefined)

@@ -2,6 +2,6 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 
-export function refused(key: string, text: string, todo?: string): HoldfastError {
-  return new HoldfastError('bad-request', `${key}: ${text}`, todo === undefined ? {} : { todo });
+export function refused(key: string, text: string, hint?: string): HoldfastError {
+  return new HoldfastError('bad-request', `${key}: ${text}`, hint === undefined ? {} : { hint });
 }

@@ -27,8 +27,8 @@ export function assertBootOrder(spec: VmSpec): void {
   const { boot, bootOrder, nics = [] } = spec;
   if (bootOrder === undefined) return;
   if (boot !== 'disk') {
-    const todo = 'Add `--boot disk`, which lets the firmware boot the VM.';
-    throw refused('bootOrder', `the VM boots the image ${boot} directly`, todo);
+    const hint = 'Add `--boot disk`, which lets the firmware boot the VM.';
+    throw refused('bootOrder', `the VM boots the image ${boot} directly`, hint);
   }
   if (new Set(bootOrder).size < bootOrder.length) {
     throw refused('bootOrder', 'it names a device twice');
@@ -62,7 +62,7 @@ export async function assertPathFormats(
     ),
   );
   for (const [index, problem] of problems.entries()) {
-    if (problem !== null) throw refused(`disks[${index}].path`, problem.text, problem.todo);
+    if (problem !== null) throw refused(`disks[${index}].path`, problem.text, problem.hint);
   }
 }
 
@@ -70,8 +70,8 @@ export async function assertPathFormats(
 export async function assertNotMedium(boot: Boot, runner: Runner): Promise<void> {
   if (boot === 'disk' || !/\.iso$|^(cdrom|net|disk)$/i.test(boot)) return;
   if ((await runner.bootProblem(boot)) === null) return;
-  const todo = /^disk$/i.test(boot)
+  const hint = /^disk$/i.test(boot)
     ? 'Write `disk` in lower case.'
     : 'Attach an ISO with `--cdrom FILE`, and choose what boots with `--boot-order`.';
-  throw refused('boot', `expected \`disk\` or the name of a boot image, found "${boot}"`, todo);
+  throw refused('boot', `expected \`disk\` or the name of a boot image, found "${boot}"`, hint);
 }

@@ -125,7 +125,7 @@ export function createVmViews(context: HostContext, diskServices: DiskServices):
   function again(vm: VmId): VmInfo {
     const view = storage.vm(vm);
     if (view === null)
-      throw new HoldfastError('unknown-vm', 'The VM has just been removed', { todo: '' });
+      throw new HoldfastError('unknown-vm', 'The VM has just been removed', { hint: '' });
     return info(view);
   }
 
@@ -221,9 +221,9 @@ export function hostOf(views: VmViews, view: VmView): HostId | null {
 function asVm(view: VmView): VmView {
   if (isVmRecord(view.name)) return view;
   if (!isImageName(view.name)) throw new HoldfastError('unknown-vm', `${view.name} is not a VM`);
-  const todo = `\`holdfast image show ${view.name}\` shows it.`;
+  const hint = `\`holdfast image show ${view.name}\` shows it.`;
   throw new HoldfastError('unknown-vm', `${view.name} is an image of the library, not a VM`, {
-    todo,
+    hint,
   });
 }
 
@@ -234,13 +234,13 @@ function find(context: HostContext, nameOrId: string): VmView {
   if (named.length > 1) {
     const ids = named.map(({ vm }) => vm).sort();
     const text = `There are ${ids.length} VMs named ${nameOrId}: ${ids.join(', ')}`;
-    throw new HoldfastError('conflict', text, { todo: 'Use the id instead of the name.' });
+    throw new HoldfastError('conflict', text, { hint: 'Use the id instead of the name.' });
   }
   const view = named[0] ?? storage.vm(nameOrId as VmId);
   if (view !== null) return view;
   const [other] = alike;
   const hint =
-    other === undefined ? {} : { todo: `Names are case-sensitive: there is ${other.name}.` };
+    other === undefined ? {} : { hint: `Names are case-sensitive: there is ${other.name}.` };
   throw new HoldfastError('unknown-vm', `There is no VM ${nameOrId}`, hint);
 }
 

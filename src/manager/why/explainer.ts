@@ -61,8 +61,8 @@ export function createExplainer(context: ManagerContext) {
       }
     }
     if (own.vm === null && here.limitation !== null) {
-      const todo = `${here.limitation} The VM may exist in another part.`;
-      throw new HoldfastError('unknown-vm', `${own.by} knows no VM ${nameOrId}`, { todo });
+      const hint = `${here.limitation} The VM may exist in another part.`;
+      throw new HoldfastError('unknown-vm', `${own.by} knows no VM ${nameOrId}`, { hint });
     }
     return explainVm(await vmFacts(context, views.find(subject), survey));
   }

@@ -197,15 +197,15 @@ export function newestBackupOf<One extends Backup>(
   );
   if (found === undefined) {
     const names = [...new Set(groups.map((all) => lastOf(all).vmName))].join(', ');
-    const todo = names === '' ? '' : `The repository has backups of ${names}.`;
-    throw new HoldfastError('unknown-backup', `There is no backup of a VM ${nameOrId}`, { todo });
+    const hint = names === '' ? '' : `The repository has backups of ${names}.`;
+    throw new HoldfastError('unknown-backup', `There is no backup of a VM ${nameOrId}`, { hint });
   }
   if (others.length > 0) {
     const ids = [found, ...others]
       .map(lastOf)
       .map(({ id, cluster }) => `${id} (cluster ${cluster})`);
     throw new HoldfastError('bad-request', `Several VMs had the name ${nameOrId}`, {
-      todo: `Give one of their backups: ${ids.join(', ')}.`,
+      hint: `Give one of their backups: ${ids.join(', ')}.`,
     });
   }
   const line = found.filter((one) => !one.abandoned);
@@ -218,6 +218,6 @@ export function newestBackupOf<One extends Backup>(
 export function onlyAbandoned({ id, vmName }: Backup): HoldfastError {
   const text = `All backups of VM ${vmName} are of a copy that was abandoned when another took over`;
   return new HoldfastError('unknown-backup', text, {
-    todo: `To use its newest all the same, give the id ${id}.`,
+    hint: `To use its newest all the same, give the id ${id}.`,
   });
 }

@@ -54,11 +54,11 @@ function assertSnapshotsMayGo(spec: VmSpec, replacement: Replacement): void {
   const [kept] = keptDisks(spec, replacement);
   if (kept !== undefined) {
     const text = `VM ${name} has snapshots (${names}), and a ${kept} that is not in the backup`;
-    const todo = `Remove the snapshots first, with \`holdfast snapshot remove ${name} SNAPSHOT\`, or restore into a new VM.`;
-    throw new HoldfastError('conflict', text, { todo });
+    const hint = `Remove the snapshots first, with \`holdfast snapshot remove ${name} SNAPSHOT\`, or restore into a new VM.`;
+    throw new HoldfastError('conflict', text, { hint });
   }
   if (replacement.removesSnapshots) return;
   const text = `Replacing the disks of VM ${name} would remove its snapshots (${names})`;
-  const todo = 'To accept that, add `--remove-snapshots`. Or restore into a new VM.';
-  throw new HoldfastError('conflict', text, { todo });
+  const hint = 'To accept that, add `--remove-snapshots`. Or restore into a new VM.';
+  throw new HoldfastError('conflict', text, { hint });
 }

@@ -50,7 +50,7 @@ export function parseCalendar(text: string): Calendar {
   } catch (error) {
     if (!(error instanceof Invalid)) throw error;
     const message = `${JSON.stringify(text)} is not a calendar event: ${error.message}`;
-    throw new HoldfastError('bad-request', message, { todo: `Give ${calendarSyntax}.` });
+    throw new HoldfastError('bad-request', message, { hint: `Give ${calendarSyntax}.` });
   }
 }
 

@@ -8,9 +8,9 @@ export type DrillKind = (typeof drillKinds)[number];
 
 export const drillLimits = {
   /** How long a host stays off its networks. */
-  awayMs: { min: 5000, usual: 20_000, max: 300_000 },
+  awayMs: { min: 5000, default: 20_000, max: 300_000 },
   /** How long the VMs may take to come back. */
-  timeoutMs: { min: 1000, usual: 300_000, max: 3_600_000 },
+  timeoutMs: { min: 1000, default: 300_000, max: 3_600_000 },
 } as const;
 
 /** The part of a drill's request that comes from the rehearsal. */
@@ -33,7 +33,7 @@ const maxNamed = 5;
 export function drillRefusal(reasons: readonly string[]): HoldfastError {
   const more = reasons.length > maxNamed ? `; and ${reasons.length - maxNamed} more` : '';
   const text = `The drill is refused: ${reasons.slice(0, maxNamed).join('; ')}${more}`;
-  return new HoldfastError('conflict', text, { todo: 'No guest was killed.' });
+  return new HoldfastError('conflict', text, { hint: 'No guest was killed.' });
 }
 
 export function subjectText({ kind, name }: { kind: DrillKind; name: string }): string {

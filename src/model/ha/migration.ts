@@ -9,7 +9,7 @@ export const maxBandwidthBytesPerSecond = 2 ** 40;
 /** The range of a downtime limit. QEMU's monitor does not answer during the downtime. */
 export const downtimeRange = { minMs: 100, maxMs: 5000 } as const;
 export const defaultMaxDowntimeMs = 1000;
-const usualDowntimeMs = 300;
+const defaultDowntimeMs = 300;
 
 export interface MigrationLimits {
   /** How long the guest may be paused for the rest of its memory; absent: `defaultMaxDowntimeMs`. */
@@ -35,7 +35,7 @@ export function limitsOf({
 
 /** The downtime that a migration tries first. */
 export function firstDowntimeMs({ maxDowntimeMs = defaultMaxDowntimeMs }: MigrationLimits): number {
-  return Math.min(usualDowntimeMs, maxDowntimeMs);
+  return Math.min(defaultDowntimeMs, maxDowntimeMs);
 }
 
 export interface TransferProgress {

@@ -2,7 +2,7 @@
 
 import type { VmReason } from '../monitoring/explanation.ts';
 
-export interface Cure {
+export interface Remedy {
   readonly text: string;
   /** Null: it is not done with Holdfast. */
   readonly command: string | null;
@@ -12,7 +12,7 @@ export interface Cure {
 export interface Weakness {
   readonly cause: VmReason;
   readonly text: string;
-  readonly cures: readonly Cure[];
+  readonly cures: readonly Remedy[];
 }
 
 export interface RehearsedVm {

@@ -93,7 +93,7 @@ export function isUpdating(state: UpdateState): boolean {
 
 export function updateRefusal(refusals: readonly string[]): HoldfastError {
   const text = `The update cannot begin: ${refusals.join('; ')}`;
-  return new HoldfastError('conflict', text, { todo: '' });
+  return new HoldfastError('conflict', text, { hint: '' });
 }
 
 /** What a host runs that has since been replaced on its disk; empty if nothing. */

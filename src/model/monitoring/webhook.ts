@@ -19,6 +19,6 @@ export function assertSelectors(selectors: readonly string[]): void {
   if (unknown === undefined) return;
   const groups = [...new Set(types.map((type) => type.replace(/\..*/, '.*')))];
   throw new HoldfastError('bad-request', `There is no event type ${JSON.stringify(unknown)}`, {
-    todo: `Name a type such as host.failed, or a group: ${groups.join(', ')}.`,
+    hint: `Name a type such as host.failed, or a group: ${groups.join(', ')}.`,
   });
 }

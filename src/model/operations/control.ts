@@ -44,10 +44,10 @@ export class Control {
   cancel(why = cancelledByUser): void {
     if (this.#finalStep !== null) {
       const text = `It can no longer be cancelled: ${this.#finalStep}`;
-      throw new HoldfastError('conflict', text, { todo: '' });
+      throw new HoldfastError('conflict', text, { hint: '' });
     }
     if (this.#cancellation !== null) return;
-    const reason = new HoldfastError('stopped', why, { todo: '' });
+    const reason = new HoldfastError('stopped', why, { hint: '' });
     this.#cancellation = reason;
     for (const listener of this.#listeners.splice(0)) listener(reason);
   }
@@ -84,7 +84,7 @@ export class Control {
  * checked and placed again. */
 export class VmMoved extends HoldfastError {
   constructor() {
-    super('conflict', 'it has moved or stopped meanwhile', { todo: 'Run the command again.' });
+    super('conflict', 'it has moved or stopped meanwhile', { hint: 'Run the command again.' });
   }
 }
 

@@ -85,7 +85,7 @@ export function notAllowed(
 ): HoldfastError {
   const others = allowed.length === 0 ? '' : `It may use ${allowed.join(', ')}. `;
   return new HoldfastError('forbidden', `Project ${project} may not use ${what}`, {
-    todo: `${others}An admin can allow more.`,
+    hint: `${others}An admin can allow more.`,
   });
 }
 

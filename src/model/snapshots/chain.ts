@@ -92,8 +92,8 @@ export function withHardwareOf(spec: VmSpec, { settings, attachments }: VmSnapsh
 export function snapshotNamed({ name: vm, snapshots = [] }: VmSpec, name: string): VmSnapshot {
   const found = snapshots.find((one) => one.name === name);
   if (found !== undefined) return found;
-  const todo = `\`holdfast snapshot list ${vm}\` shows its snapshots.`;
-  throw new HoldfastError('unknown-object', `VM ${vm} has no snapshot ${name}`, { todo });
+  const hint = `\`holdfast snapshot list ${vm}\` shows its snapshots.`;
+  throw new HoldfastError('unknown-object', `VM ${vm} has no snapshot ${name}`, { hint });
 }
 
 /** Throws unless the VM has this snapshot, and it can be read. */
@@ -103,7 +103,7 @@ export function readySnapshot(spec: VmSpec, name: string): VmSnapshot {
   const reason =
     found.stopped === undefined ? `its state is ${found.state}` : 'it is partly removed';
   const why = `Snapshot ${name} of VM ${spec.name} is not ready: ${reason}`;
-  throw new HoldfastError('conflict', why, { todo: '' });
+  throw new HoldfastError('conflict', why, { hint: '' });
 }
 
 /** Throws while a revert is incomplete: the disks are then of different times. Ask under the VM's lock. */
@@ -111,5 +111,5 @@ export function assertNotReverting({ name, snapshots = [] }: VmSpec): void {
   const target = snapshots.find(({ state }) => state === 'reverting');
   if (target === undefined) return;
   const why = `VM ${name} is being reverted to snapshot ${target.name}`;
-  throw new HoldfastError('conflict', why, { todo: 'Try again when that is complete.' });
+  throw new HoldfastError('conflict', why, { hint: 'Try again when that is complete.' });
 }

@@ -60,17 +60,17 @@ export function assertMaySnapshot(spec: VmSpec, name: string | undefined): void 
   for (const disk of coveredDisks(spec)) {
     if (isPathDisk(disk)) {
       const text = `VM ${vm} can have no snapshots: ${disk.name} is at a path`;
-      const todo = `Move it first: \`holdfast disk move ${vm}/${disk.name} --to STORAGE\`.`;
-      throw new HoldfastError('bad-request', text, { todo });
+      const hint = `Move it first: \`holdfast disk move ${vm}/${disk.name} --to STORAGE\`.`;
+      throw new HoldfastError('bad-request', text, { hint });
     }
   }
   if (snapshots.some((one) => one.name === name)) {
-    throw new HoldfastError('name-in-use', `VM ${vm} has a snapshot ${name} already`, { todo: '' });
+    throw new HoldfastError('name-in-use', `VM ${vm} has a snapshot ${name} already`, { hint: '' });
   }
   if (snapshots.length >= maxSnapshots) {
     const text = `VM ${vm} has ${maxSnapshots} snapshots, which is the most that a VM can have`;
-    const todo = `Remove one first: \`holdfast snapshot remove ${vm} ${snapshots[0]?.name}\`.`;
-    throw new HoldfastError('conflict', text, { todo });
+    const hint = `Remove one first: \`holdfast snapshot remove ${vm} ${snapshots[0]?.name}\`.`;
+    throw new HoldfastError('conflict', text, { hint });
   }
 }
 
@@ -105,7 +105,7 @@ export function assertMayRevert(spec: VmSpec, name: string, removeLater: boolean
   if (later.length === 0 || removeLater) return target;
   const names = later.map((one) => one.name).join(', ');
   const text = `Reverting VM ${spec.name} to ${name} would remove its later ${later.length === 1 ? 'snapshot' : 'snapshots'} ${names}`;
-  throw new HoldfastError('conflict', text, { todo: 'To accept that, add `--remove-later`.' });
+  throw new HoldfastError('conflict', text, { hint: 'To accept that, add `--remove-later`.' });
 }
 
 /** The commit point of a revert. The hardware changes now, and the disks before the next start. */

@@ -39,7 +39,7 @@ export function isSuspendedByUser(spec: Partial<Pick<VmSpec, 'disks'>>): boolean
 export function assertNotSuspended(spec: Partial<Pick<VmSpec, 'name' | 'disks'>>): void {
   if (savedMemoryOf(spec) === null) return;
   throw new HoldfastError('conflict', `VM ${spec.name} is suspended`, {
-    todo: resumeOrDiscard(spec),
+    hint: resumeOrDiscard(spec),
   });
 }
 

@@ -26,9 +26,9 @@ export function nextBackup(listing: Listing, vm: string, spec: VmSpec, known: nu
   const lineage = lineageIn(listing, origin);
   const { head } = lineage;
   if ((head?.number ?? 0) < known) {
-    const cure = `If the owner's next backup does not mend that, run \`holdfast standby remove ${spec.name}\` and add it again`;
+    const remedy = `If the owner's next backup does not mend that, run \`holdfast standby remove ${spec.name}\` and add it again`;
     return nothing(
-      `The repository lacks its handover ${known}, so it is damaged or out of date. ${cure}`,
+      `The repository lacks its handover ${known}, so it is damaged or out of date. ${remedy}`,
     );
   }
   // Nobody has taken over from this copy, so it has the newest data.
@@ -42,15 +42,15 @@ export function nextBackup(listing: Listing, vm: string, spec: VmSpec, known: nu
     rivalOf(lineage, vm, listing.now - rpoMs) ??
     namesakeOf(listing, lineage);
   const point = recoveryPoints(spec).at(-1);
-  const standing = point && standingOf(point, origin, lineage, backup);
-  if (standing === 'abandoned' && backup === null)
+  const status = point && pointStatusOf(point, origin, lineage, backup);
+  if (status === 'abandoned' && backup === null)
     return nothing(problem ?? `Cluster ${head?.cluster} has taken it over, and has no backup yet`);
-  const isNeeded = standing !== 'ahead' && backup?.id !== at?.backup;
+  const isNeeded = status !== 'ahead' && backup?.id !== at?.backup;
   return { backup: isNeeded ? backup : null, problem };
 }
 
 /** Where a recovery point is in its lineage, whether or not the repository still has its backup. */
-export function standingOf(
+export function pointStatusOf(
   point: RecoveryPoint,
   origin: string,
   { all, head }: Lineage<LabelledBackup>,

@@ -11,5 +11,5 @@ export function assertSameDemotion(
 ): void {
   if (standby && standby.demotion === seen.demotion && standby.demoting === seen.demoting) return;
   const text = `Another command has promoted or demoted VM ${name} meanwhile`;
-  throw new HoldfastError('conflict', text, { todo: '`holdfast task list` shows it.' });
+  throw new HoldfastError('conflict', text, { hint: '`holdfast task list` shows it.' });
 }

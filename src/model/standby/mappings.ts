@@ -11,7 +11,7 @@ function pairsIn(text: string, syntax: RegExp, example: string): [string, string
     throw new HoldfastError(
       'bad-request',
       `Expected FROM=TO, such as ${example}, found "${item}"`,
-      { todo: '' },
+      { hint: '' },
     );
   });
 }

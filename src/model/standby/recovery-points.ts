@@ -35,7 +35,7 @@ export function snapshotFor(spec: VmSpec, backup: string): string | null {
   const point = recoveryPoints(spec).findLast((one) => one.backup === backup);
   if (point !== undefined) return point.snapshot;
   throw new HoldfastError('unknown-object', `VM ${spec.name} has no recovery point ${backup}`, {
-    todo: `\`holdfast standby show ${spec.name}\` lists them.`,
+    hint: `\`holdfast standby show ${spec.name}\` lists them.`,
   });
 }
 

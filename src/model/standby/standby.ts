@@ -110,13 +110,13 @@ type Named = StandbyMark & { readonly name: string };
 export function standbyOf({ name, standby }: Named): Standby {
   if (standby !== undefined) return standby;
   throw new HoldfastError('conflict', `VM ${name} is not a standby VM`, {
-    todo: '`holdfast standby list` shows the standby VMs.',
+    hint: '`holdfast standby list` shows the standby VMs.',
   });
 }
 
 export function assertNoStandby({ name, standby }: Named, verb = 'started'): void {
   if (standby === undefined) return;
   throw new HoldfastError('conflict', `VM ${name} is a standby VM, and cannot be ${verb}`, {
-    todo: `It follows the backups in ${standby.repository}. \`holdfast standby promote ${name}\` makes it an ordinary VM, and \`holdfast standby remove ${name}\` deletes it.`,
+    hint: `It follows the backups in ${standby.repository}. \`holdfast standby promote ${name}\` makes it an ordinary VM, and \`holdfast standby remove ${name}\` deletes it.`,
   });
 }

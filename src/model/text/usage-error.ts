@@ -1,10 +1,10 @@
 // The error for an invalid command line, or an invalid file that a user has named.
 
 export class UsageError extends Error {
-  readonly todo: string;
-  constructor(message: string, todo = 'Run the command with --help for its usage.') {
+  readonly hint: string;
+  constructor(message: string, hint = 'Run the command with --help for its usage.') {
     super(message);
     this.name = 'UsageError';
-    this.todo = todo;
+    this.hint = hint;
   }
 }

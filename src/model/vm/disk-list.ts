@@ -41,20 +41,20 @@ export function withAddedDisk(spec: VmSpec, disk: DiskSpec): VmSpec {
 export function withRemovedDisk(spec: VmSpec, name: string): VmSpec {
   if (spec.disks.some((it) => it.name === name && isRemovedDisk(it)))
     return withDiskDeleted(spec, name);
-  const refuse = (why: string, todo = '') => new HoldfastError('bad-request', why, { todo });
+  const refuse = (why: string, hint = '') => new HoldfastError('bad-request', why, { hint });
   const names = hardDisks(spec.disks).map((disk) => disk.name);
   if (!names.includes(name)) throw refuse(`its hard disks are ${names.join(', ')}`);
   if (names.length === 1) throw refuse('it is the only disk of the VM');
   if (spec.boot === 'counter' && name === names[0]) {
-    const todo = `Change that first: \`holdfast vm set ${spec.name} --boot disk\`.`;
+    const hint = `Change that first: \`holdfast vm set ${spec.name} --boot disk\`.`;
     throw refuse(
       `the VM boots the built-in guest \`counter\`, which would overwrite ${names[1]}`,
-      todo,
+      hint,
     );
   }
   if (spec.bootOrder?.some((device) => device === name) === true) {
-    const todo = `Change that first: \`holdfast vm set ${spec.name} --boot-order DEVICES\`.`;
-    throw refuse('the boot order names it', todo);
+    const hint = `Change that first: \`holdfast vm set ${spec.name} --boot-order DEVICES\`.`;
+    throw refuse('the boot order names it', hint);
   }
   const hardware = spec.hardware && withoutPlace(spec.hardware, name);
   return { ...withDiskRetired(spec, name), ...(hardware && { hardware }) };

@@ -53,15 +53,15 @@ export function archiveOf(head: Uint8Array): string | undefined {
 
 export interface FormatProblem {
   readonly text: string;
-  readonly todo: string;
+  readonly hint: string;
 }
 
 /** Returns null if the file is no archive. */
 export function archiveProblem(path: string, head: Uint8Array): FormatProblem | null {
   const [, , name, tool] = archives.find(([offset, magic]) => hasMagic(head, offset, magic)) ?? [];
   if (name === undefined) return null;
-  const todo = `Unpack it first (\`${tool} FILE\`), and name the image that is in it.`;
-  return { text: `${path} is an archive (${name}), not an image`, todo };
+  const hint = `Unpack it first (\`${tool} FILE\`), and name the image that is in it.`;
+  return { text: `${path} is an archive (${name}), not an image`, hint };
 }
 
 /** Returns why the file cannot be a disk at a path, or null. `format` is what the user gave. `head` is the start of the
@@ -82,7 +82,7 @@ export function formatProblem(
   if ((format ?? formatOf(path)) === 'qcow2') return null;
   return {
     text: `${path} contains a qcow2 image, but its name does not end in .qcow2`,
-    todo: 'Add `,format=qcow2` or `,format=raw`.',
+    hint: 'Add `,format=qcow2` or `,format=raw`.',
   };
 }
 
@@ -95,7 +95,7 @@ function imageOfName(path: string): string | undefined {
 function foreign(text: string): FormatProblem {
   return {
     text: `${text}; a disk at a path must be raw or qcow2`,
-    todo: 'Convert it with `qemu-img convert -O qcow2 FILE NEW.qcow2`. If it really is a raw disk, add `,format=raw`.',
+    hint: 'Convert it with `qemu-img convert -O qcow2 FILE NEW.qcow2`. If it really is a raw disk, add `,format=raw`.',
   };
 }
 

@@ -26,8 +26,8 @@ export type ServiceStatus = {
 export const checkLimits = {
   maxChecks: 8,
   maxLength: 1024,
-  intervalMs: { min: 1000, usual: 10_000, max: 3_600_000 },
-  graceMs: { min: 1000, usual: 120_000, max: 3_600_000 },
+  intervalMs: { min: 1000, default: 10_000, max: 3_600_000 },
+  graceMs: { min: 1000, default: 120_000, max: 3_600_000 },
   timeoutMs: 5000,
   /** Rounds that must fail in a row. */
   failures: 3,
@@ -35,8 +35,8 @@ export const checkLimits = {
 
 export const checkDefaults = {
   checks: [],
-  checkIntervalMs: checkLimits.intervalMs.usual,
-  checkGraceMs: checkLimits.graceMs.usual,
+  checkIntervalMs: checkLimits.intervalMs.default,
+  checkGraceMs: checkLimits.graceMs.default,
   whenFailing: 'report',
 } as const satisfies Required<CheckSettings>;
 

@@ -18,13 +18,13 @@ export function templateMarkOf({ template }: { readonly template?: boolean }): T
 export function assertNoTemplate({ name, template }: TemplateMark & { name: string }): void {
   if (template !== true) return;
   throw new HoldfastError('conflict', `VM ${name} is a template, and cannot be started`, {
-    todo: `Clone it with \`holdfast vm clone ${name} NAME\`, or unmark it with \`holdfast vm set ${name} --template no\`.`,
+    hint: `Clone it with \`holdfast vm clone ${name} NAME\`, or unmark it with \`holdfast vm set ${name} --template no\`.`,
   });
 }
 
 export function templateMustBeOff(name: string, what = 'a template'): HoldfastError {
   const text = `VM ${name} is not powered off, so it cannot become ${what}`;
   return new HoldfastError('already-running', text, {
-    todo: `Stop it first: \`holdfast vm stop ${name}\`.`,
+    hint: `Stop it first: \`holdfast vm stop ${name}\`.`,
   });
 }

@@ -93,7 +93,7 @@ class RbdProvider implements ImageProvider {
     // librbd would first take the exclusive lock from the guest, and only then refuse.
     if (clients.length > 0) {
       const text = `Storage ${this.#access.name}: image ${image} is in use by ${clients.join(', ')}`;
-      throw new HoldfastError('conflict', text, { todo: '' });
+      throw new HoldfastError('conflict', text, { hint: '' });
     }
     await this.#worker.call('remove', [image], removalTimeouts * this.#timeoutMs);
   }

@@ -127,7 +127,7 @@ export class WorkerClient {
     clearTimeout(pending.timer);
     if ('value' in reply) return pending.resolve(reply.value);
     const text = `Storage ${this.#options.storage}: ${reply.message}`;
-    pending.reject(new HoldfastError(reply.code, text, { todo: '' }));
+    pending.reject(new HoldfastError(reply.code, text, { hint: '' }));
   }
 
   /** `what` is null if the worker is no longer needed. */

@@ -20,7 +20,7 @@ export async function expectedChecksum(
   const hex = digest.exec(line ?? '')?.[0].toLowerCase();
   if (hex !== undefined) return `sha${4 * hex.length}:${hex}`;
   const text = `${publicSource(given)} has no SHA-256 or SHA-512 checksum for ${fileName}`;
-  throw new HoldfastError('bad-request', text, { todo: '' });
+  throw new HoldfastError('bad-request', text, { hint: '' });
 }
 
 async function readList(url: string, signal: AbortSignal): Promise<string> {
@@ -59,6 +59,6 @@ export async function verifiedChecksum(
   if (found === (expected ?? found)) return found;
   const text = `${name} has the wrong checksum: expected ${expected}, found ${found}`;
   throw new HoldfastError('bad-request', text, {
-    todo: 'The file is damaged, or is another version. A checksum is that of the file before it is unpacked.',
+    hint: 'The file is damaged, or is another version. A checksum is that of the file before it is unpacked.',
   });
 }

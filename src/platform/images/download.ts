@@ -28,9 +28,9 @@ interface Version {
   readonly validator: string | undefined;
 }
 
-export function downloadFailed(url: string, why: string, todo = ''): HoldfastError {
+export function downloadFailed(url: string, why: string, hint = ''): HoldfastError {
   const text = `Cannot download ${publicSource(url)}: ${why}`;
-  return new HoldfastError('download-failed', text, { todo });
+  return new HoldfastError('download-failed', text, { hint });
 }
 
 export async function* download(url: string, options: DownloadOptions): AsyncGenerator<Buffer> {

@@ -37,8 +37,8 @@ export function createImageDownloads(directory: string): ImageDownloads {
         await remove(folder);
         if (!(error instanceof UsageError)) throw error;
         // The hints for a file of the user's own do not fit a URL.
-        const todo = error.todo.includes('FILE') ? '' : error.todo;
-        throw new HoldfastError('bad-request', error.message.replace(/\.$/, ''), { todo });
+        const hint = error.hint.includes('FILE') ? '' : error.hint;
+        throw new HoldfastError('bad-request', error.message.replace(/\.$/, ''), { hint });
       } finally {
         clearTimeout(timer);
       }
@@ -79,7 +79,7 @@ async function fetchInto(
     async copyTo(disk, onPart) {
       const why = await confined(signal, () => copyImage(image, disk, onPart, signal));
       if (why === null) return;
-      throw new HoldfastError('disk-error', `Importing ${limit.name} failed: ${why}`, { todo: '' });
+      throw new HoldfastError('disk-error', `Importing ${limit.name} failed: ${why}`, { hint: '' });
     },
     close() {
       stop.abort(new HoldfastError('stopped', 'The copy was ended'));

@@ -100,8 +100,8 @@ async function inspectVhd(path: string, footer: VhdFooter | null): Promise<Image
     throw new UsageError(`${path} is truncated, or no VHD: it has no footer.`, copyAgain);
   const { type, sizeBytes, offset } = footer;
   if (type === 'differencing') {
-    const todo = 'Merge it into its parent first, such as with `Merge-VHD` in Hyper-V.';
-    throw new UsageError(`${path} is a differencing VHD, which has only a part of its disk.`, todo);
+    const hint = 'Merge it into its parent first, such as with `Merge-VHD` in Hyper-V.';
+    throw new UsageError(`${path} is a differencing VHD, which has only a part of its disk.`, hint);
   }
   if (type === 'dynamic') {
     await readInfo(path, 'vhd'); // fails if a block lies beyond the file's end
@@ -172,8 +172,8 @@ export async function inspectIso(file: string): Promise<Image> {
   const head = await readHead(path);
   assertNoArchive(path, head);
   if (!isIso(head)) {
-    const todo = 'Name an ISO 9660 or UDF image. A disk image goes to `--disk from=FILE`.';
-    throw new UsageError(`${path} is not an ISO image.`, todo);
+    const hint = 'Name an ISO 9660 or UDF image. A disk image goes to `--disk from=FILE`.';
+    throw new UsageError(`${path} is not an ISO image.`, hint);
   }
   const sizeBytes = (await readInfo(path, 'raw'))['virtual-size'];
   const isPrimary = hasMagic(head, volumeOffset, '\x01CD001');
@@ -196,8 +196,8 @@ export async function readHead(path: string): Promise<Buffer> {
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     const why = { ENOENT: 'there is no such file', EACCES: 'permission denied' }[code ?? ''];
-    const todo = 'Check the path. The image must be on the machine where this command runs.';
-    throw new UsageError(`The image ${path} cannot be read: ${why ?? message}.`, todo);
+    const hint = 'Check the path. The image must be on the machine where this command runs.';
+    throw new UsageError(`The image ${path} cannot be read: ${why ?? message}.`, hint);
   }
   return head;
 }
@@ -207,14 +207,14 @@ export function assertNoWebPage(name: string, head: Buffer): void {
     !/^\s*<(!doctype html|html|head|body|!--|\?xml[^]*<html)/i.test(head.toString('utf8', 0, 1024))
   )
     return;
-  const todo = 'Use the address of the file itself, not that of a download or login page.';
-  throw new UsageError(`${name} is an HTML page, not an image.`, todo);
+  const hint = 'Use the address of the file itself, not that of a download or login page.';
+  throw new UsageError(`${name} is an HTML page, not an image.`, hint);
 }
 
 function assertNoArchive(path: string, head: Buffer): void {
   assertNoWebPage(path, head);
   const problem = archiveProblem(path, head);
-  if (problem !== null) throw new UsageError(`${problem.text}.`, problem.todo);
+  if (problem !== null) throw new UsageError(`${problem.text}.`, problem.hint);
 }
 
 async function readInfo(path: string, format?: ImageFormat): Promise<Info> {
@@ -238,13 +238,13 @@ async function assertRecognised({ path, format, sizeBytes }: Image, head: Buffer
   const named = formatOfName(path);
   if (named !== null && named !== format) {
     const content = format === 'raw' ? 'has no header of that format' : `has a ${format} header`;
-    const todo = `If the file is intact, give its format: \`from=FILE,format=${format}\`.`;
-    throw new UsageError(`${path} is named like a ${named} image, but ${content}.`, todo);
+    const hint = `If the file is intact, give its format: \`from=FILE,format=${format}\`.`;
+    throw new UsageError(`${path} is named like a ${named} image, but ${content}.`, hint);
   }
   if (format !== 'raw') return;
   if (isIso(head)) {
-    const todo = 'Attach it with `--cdrom FILE`, or add `,format=raw` to use it as a disk.';
-    throw new UsageError(`${path} is an ISO image, not a disk image.`, todo);
+    const hint = 'Attach it with `--cdrom FILE`, or add `,format=raw` to use it as a disk.';
+    throw new UsageError(`${path} is an ISO image, not a disk image.`, hint);
   }
   const isWholeSectors = (await stat(path)).size % sectorBytes === 0;
   const hasBootSector = hasMagic(head, 510, '\x55\xaa');

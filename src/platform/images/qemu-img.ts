@@ -37,8 +37,8 @@ export function qemuImg(
       errorText = (errorText + text).slice(0, 4096);
     });
     child.once('error', (error: NodeJS.ErrnoException) => {
-      const todo = 'Install it: `apt-get install qemu-utils`.';
-      reject(error.code === 'ENOENT' ? new UsageError('qemu-img is not installed.', todo) : error);
+      const hint = 'Install it: `apt-get install qemu-utils`.';
+      reject(error.code === 'ENOENT' ? new UsageError('qemu-img is not installed.', hint) : error);
     });
     child.once('close', (status) => {
       signal?.removeEventListener('abort', kill);

@@ -20,7 +20,7 @@ export interface SizeLimit {
 export function assertWithin({ name, maxBytes }: SizeLimit, bytes: number): void {
   if (bytes <= maxBytes) return;
   throw new HoldfastError('bad-request', `${name} exceeds the limit of ${roundSize(maxBytes)}`, {
-    todo: 'If that is expected, add it with `holdfast image add` and a larger --max-size.',
+    hint: 'If that is expected, add it with `holdfast image add` and a larger --max-size.',
   });
 }
 
@@ -59,5 +59,5 @@ async function assertSpace(folder: string, name: string): Promise<void> {
   const reserveBytes = Math.min(maxReserveBytes, reserveShare * blocks * bsize);
   if (bavail * bsize >= reserveBytes + checkEveryBytes) return;
   const text = `${name} does not fit into the temporary folder ${folder}`;
-  throw new HoldfastError('disk-full', text, { todo: 'Free space on its file system.' });
+  throw new HoldfastError('disk-full', text, { hint: 'Free space on its file system.' });
 }

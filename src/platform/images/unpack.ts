@@ -46,7 +46,7 @@ export async function inspectUnpacked<Found extends Image>(
     return { ...(await inspect(path)), ...(path !== options.name && { name: options.name }) };
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
-    throw new UsageError(error.message.split(path).join(options.name), error.todo);
+    throw new UsageError(error.message.split(path).join(options.name), error.hint);
   }
 }
 

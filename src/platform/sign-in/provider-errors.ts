@@ -17,8 +17,8 @@ interface Details {
   claims?: { iat?: number };
 }
 
-const localTodo = 'Local users can still log in, and `holdfast ui` on a host makes a login link.';
-const issuerTodo =
+const localHint = 'Local users can still log in, and `holdfast ui` on a host makes a login link.';
+const issuerHint =
   'Give the issuer exactly as the provider names it: `holdfast sso set --issuer URL`.';
 
 export function skewError(aheadMs: number): HoldfastError {
@@ -27,7 +27,7 @@ export function skewError(aheadMs: number): HoldfastError {
     'provider-failed',
     `This host's clock is ${skew} the identity provider's`,
     {
-      todo: 'Synchronise both clocks with NTP.',
+      hint: 'Synchronise both clocks with NTP.',
     },
   );
 }
@@ -45,22 +45,22 @@ export function providerError(
   }
   if (details.message?.includes('"state"')) {
     return new HoldfastError('unauthenticated', 'This sign-in was not begun in this browser tab', {
-      todo: 'Sign in again.',
+      hint: 'Sign in again.',
     });
   }
-  const [cause, todo] = causeOf(details, client);
+  const [cause, hint] = causeOf(details, client);
   const { issuer, clientSecret } = client;
   // A provider may quote the request.
   const hidden = clientSecret === null ? cause : cause.replaceAll(clientSecret, '***');
   const text = `The identity provider ${issuer} ${printable(hidden).slice(0, 300)}`;
-  return new HoldfastError('provider-failed', text, { todo });
+  return new HoldfastError('provider-failed', text, { hint });
 }
 
-function causeOf(details: Details, client: ProviderClient): [cause: string, todo: string] {
+function causeOf(details: Details, client: ProviderClient): [cause: string, hint: string] {
   const { name, message, code, status, error, error_description: description } = details;
-  if (name === 'TimeoutError') return ['did not answer in time', localTodo];
+  if (name === 'TimeoutError') return ['did not answer in time', localHint];
   if (details.attribute === 'issuer')
-    return [`names its issuer ${details.body?.issuer}`, issuerTodo];
+    return [`names its issuer ${details.body?.issuer}`, issuerHint];
   if (error === 'invalid_client') {
     return [
       `refuses the client id ${client.clientId} or its secret`,
@@ -68,8 +68,8 @@ function causeOf(details: Details, client: ProviderClient): [cause: string, todo
     ];
   }
   if (error !== undefined) {
-    const todo = error === 'invalid_scope' ? 'Choose others with `holdfast sso set --scopes`.' : '';
-    return [`refused the sign-in: ${error}${description ? ` (${description})` : ''}`, todo];
+    const hint = error === 'invalid_scope' ? 'Choose others with `holdfast sso set --scopes`.' : '';
+    return [`refused the sign-in: ${error}${description ? ` (${description})` : ''}`, hint];
   }
   if (/SELF_SIGNED|UNABLE_TO_|CERT_SIGNATURE/.test(String(code))) {
     return [
@@ -77,11 +77,11 @@ function causeOf(details: Details, client: ProviderClient): [cause: string, todo
       'Give its CA with `holdfast sso set --ca-file FILE`.',
     ];
   }
-  if (/^E(?!RR_)[A-Z_]+$/.test(String(code))) return [`cannot be reached: ${code}`, localTodo];
-  if (status === 404) return ['has no OpenID configuration at this URL (status 404)', issuerTodo];
+  if (/^E(?!RR_)[A-Z_]+$/.test(String(code))) return [`cannot be reached: ${code}`, localHint];
+  if (status === 404) return ['has no OpenID configuration at this URL (status 404)', issuerHint];
   return [
     `cannot be used: ${message}${status === undefined ? '' : ` (status ${status})`}`,
-    localTodo,
+    localHint,
   ];
 }
 

@@ -74,7 +74,7 @@ export class RelyingParty {
   async beginDeviceFlow(): Promise<DeviceFlow> {
     if (this.#config.serverMetadata().device_authorization_endpoint === undefined) {
       throw new HoldfastError('provider-failed', 'The identity provider offers no device flow', {
-        todo: 'Turn on the device authorization grant at the provider, or use the web UI.',
+        hint: 'Turn on the device authorization grant at the provider, or use the web UI.',
       });
     }
     const reply = await oidc.initiateDeviceAuthorization(this.#config, { scope: this.#scope });

@@ -13,7 +13,7 @@ const remove = 'cd "$3" && if [ "$1" -ef "$2" ]; then rm "$1"; fi && rm -f "$2"'
 async function run(what: string, script: string, values: readonly string[]): Promise<void> {
   await runTool('sh', ['-c', script, 'sh', ...values]).catch((error: Error) => {
     const why = error.message.split(': ').at(-1)?.trim();
-    throw new HoldfastError('path-unusable', `Cannot ${what}: ${why}`, { cause: error, todo: '' });
+    throw new HoldfastError('path-unusable', `Cannot ${what}: ${why}`, { cause: error, hint: '' });
   });
 }
 

@@ -85,12 +85,12 @@ function inputNotRead(): HoldfastError {
     'timeout',
     'The guest does not read its serial port; input was dropped',
     {
-      todo: 'Check its display with `holdfast vm screenshot` or `holdfast vm vnc`.',
+      hint: 'Check its display with `holdfast vm screenshot` or `holdfast vm vnc`.',
     },
   );
 }
 
 function noScreenshot(): HoldfastError {
   const text = `QEMU delivered no screenshot within ${screenshotTimeoutMs / 1000} s`;
-  return new HoldfastError('timeout', text, { todo: 'Run `holdfast vm logs --qemu`.' });
+  return new HoldfastError('timeout', text, { hint: 'Run `holdfast vm logs --qemu`.' });
 }

@@ -77,12 +77,12 @@ export class GuestOs {
   assertMayLeave(): void {
     if (this.#guest.record()?.hasPanicked === true) {
       throw new HoldfastError('conflict', `The guest of VM ${this.#guest.vm} has panicked`, {
-        todo: '',
+        hint: '',
       });
     }
     if (this.agent?.mayBeFrozen !== true) return;
     const text = `The file systems of VM ${this.#guest.vm} may be frozen: its guest agent has not confirmed the thaw`;
-    throw new HoldfastError('conflict', text, { todo: 'Wait for that, or reset the VM.' });
+    throw new HoldfastError('conflict', text, { hint: 'Wait for that, or reset the VM.' });
   }
 
   async onPanic(canContinue: boolean): Promise<void> {

@@ -34,7 +34,7 @@ export function startError(
     const why = rbdRefusal(disk, said);
     if (why === null) continue;
     const text = `VM ${launch.name}: ${host} cannot open image ${disk.image} of storage ${disk.ceph.name}`;
-    return new HoldfastError('path-unusable', `${text}: ${why}`, { todo: '' });
+    return new HoldfastError('path-unusable', `${text}: ${why}`, { hint: '' });
   }
   const refused = nicRefusal(launch, files, host, said);
   return refused ?? asHoldfastError(error, 'guest-failed');

@@ -105,6 +105,6 @@ async function assertSmallClusters(qmp: QmpClient): Promise<void> {
   const bytes = image?.['cluster-size'] ?? 0;
   if (bytes <= clusterBytes || image?.['format-specific']?.data['extended-l2'] === true) return;
   const text = `a qcow2 image with clusters of ${roundSize(bytes)} can only be read while its VM is off`;
-  const todo = 'Stop the VM, or move the disk with `holdfast disk move`.';
-  throw new HoldfastError('bad-request', text, { todo });
+  const hint = 'Stop the VM, or move the disk with `holdfast disk move`.';
+  throw new HoldfastError('bad-request', text, { hint });
 }

@@ -192,9 +192,9 @@ function failure(program: string, said: string, otherwise: string): HoldfastErro
     '',
   );
   const isMissing = line.startsWith(`cannot start ${program}`);
-  const todo = isMissing ? installHint([program]) : '';
+  const hint = isMissing ? installHint([program]) : '';
   const text = `${program} failed: ${line || otherwise}`;
-  return new HoldfastError('disk-error', text, { todo });
+  return new HoldfastError('disk-error', text, { hint });
 }
 
 /** Removes the socket of a process that has ended. Never removes a file, or a socket that answers. */

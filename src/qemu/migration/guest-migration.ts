@@ -420,7 +420,7 @@ export class GuestMigration {
     if (record === null || started === undefined) {
       const why = record === null ? 'its launch record is lost' : 'an older release started it';
       const text = `VM ${vm} cannot be migrated until it is restarted: ${why}`;
-      throw new HoldfastError('conflict', text, { todo: `Run \`holdfast vm reboot ${vm}\` once.` });
+      throw new HoldfastError('conflict', text, { hint: `Run \`holdfast vm reboot ${vm}\` once.` });
     }
     if (record.restarts === true) {
       // An earlier daemon has asked it to shut down. The target would take its exit for a power-off.

@@ -33,8 +33,8 @@ export function pathBackend({ guests, nbd }: RunnerContext, disk: PathDisk): Dis
 function sizesOf({ guest, locked }: DiskHolder, name: string): GuestSizes {
   if (guest?.diskSizes !== undefined) return guest.diskSizes;
   const text = `${locked.name}/${name} is at a path, and grows only while its VM runs`;
-  const todo = 'Start the VM, or grow the file with `qemu-img resize` while the VM is off.';
-  throw new HoldfastError('not-running', text, { todo });
+  const hint = 'Start the VM, or grow the file with `qemu-img resize` while the VM is off.';
+  throw new HoldfastError('not-running', text, { hint });
 }
 
 export async function servePath(
@@ -50,8 +50,8 @@ export async function servePath(
     void scope.own(served).ended.then((error) => scope.fail(error));
     return address;
   } catch (cause) {
-    const { code, message, todo } = asHoldfastError(cause);
+    const { code, message, hint } = asHoldfastError(cause);
     const text = `${self} cannot open ${disk.path}: ${message}`;
-    throw new HoldfastError('path-unusable', text, { todo: code === 'bad-request' ? todo : '' });
+    throw new HoldfastError('path-unusable', text, { hint: code === 'bad-request' ? hint : '' });
   }
 }

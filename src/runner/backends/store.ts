@@ -55,7 +55,7 @@ async function readChain(scope: ReadScope, chain: readonly ServedObject[]): Prom
   const address = { socket: scope.newSocket(), exportName };
   const served = await guests.layerFormat?.serve?.({ ...address, chain, readOnly: true });
   if (served === undefined) {
-    throw new HoldfastError('bad-request', `${self} cannot read snapshot layers`, { todo: '' });
+    throw new HoldfastError('bad-request', `${self} cannot read snapshot layers`, { hint: '' });
   }
   void scope.own(served).ended.then((error) => scope.fail(error));
   return scope.own(await nbd.connect(address));

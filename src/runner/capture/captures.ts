@@ -70,8 +70,8 @@ export class Captures {
     const guest = this.#parts.vms.get(vm)?.guest;
     if (!guest || (guest.layers && guest.copyBeforeWrite)) return;
     const text = `VM ${name} cannot be ${purpose} while it runs: the guests of ${self} do not support that`;
-    const todo = `Stop it first: \`holdfast vm stop ${name}\`.`;
-    throw new HoldfastError('bad-request', text, { todo });
+    const hint = `Stop it first: \`holdfast vm stop ${name}\`.`;
+    throw new HoldfastError('bad-request', text, { hint });
   }
 
   async #serve(

@@ -67,7 +67,7 @@ export class GuestInstant {
     for (const [disk, { copied }] of this.#disks) {
       if (copied.includes(await this.#changes(disk, null))) continue;
       const text = `the guest has overwritten data on ${disk} that could not be preserved`;
-      throw new HoldfastError('disk-error', text, { todo: 'Try again.' });
+      throw new HoldfastError('disk-error', text, { hint: 'Try again.' });
     }
   }
 
@@ -84,8 +84,8 @@ export class GuestInstant {
     }
     const onFailure = ({ code, message }: HoldfastError): void => {
       const text = `the scratch area of ${self} cannot keep what the guest overwrites: ${message}`;
-      const todo = `Free some space on ${self}, or try again when the guest writes less.`;
-      scope.fail(new HoldfastError(code, text, { todo }));
+      const hint = `Free some space on ${self}, or try again when the guest writes less.`;
+      scope.fail(new HoldfastError(code, text, { hint }));
     };
     const file = scope.own(await scratchFiles.create());
     const preserved = new PreservedDisk({ sizeBytes, file, clock, onFailure });

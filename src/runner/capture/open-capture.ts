@@ -125,7 +125,7 @@ export class OpenCapture extends CaptureScope {
     const address = { socket: this.newSocket(), exportName: name };
     const failed = (error: unknown): never => {
       const { code, message } = asHoldfastError(error, 'disk-error');
-      const own = new HoldfastError(code, `${name} cannot be read: ${message}`, { todo: '' });
+      const own = new HoldfastError(code, `${name} cannot be read: ${message}`, { hint: '' });
       this.fail(own);
       throw error;
     };

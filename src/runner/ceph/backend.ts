@@ -133,8 +133,8 @@ export class CephBackend implements DiskBackend {
     const disk = this.#disk;
     if (holder.isRelayed(disk.name)) {
       const text = `Cannot resize ${locked.name}/${disk.name}: it was added on Ceph, or moved there, while the guest ran`;
-      const todo = 'Migrate or reboot the VM first, so that it opens the image itself.';
-      throw new HoldfastError('conflict', text, { todo });
+      const hint = 'Migrate or reboot the VM first, so that it opens the image itself.';
+      throw new HoldfastError('conflict', text, { hint });
     }
     const image = await this.#pool.open(disk.image, { readOnly: false });
     try {

@@ -24,7 +24,7 @@ export async function assertAdoptable(
   const metadata = await provider.getMetadata(image, metadataPrefix);
   if (!isOwnedByOther(metadata, vm)) return metadata;
   throw new HoldfastError('name-in-use', `Image ${image} belongs to ${ownerText(metadata)}`, {
-    todo: 'Remove that VM, or take it over with `holdfast vm recover --from STORAGE`.',
+    hint: 'Remove that VM, or take it over with `holdfast vm recover --from STORAGE`.',
   });
 }
 

@@ -208,7 +208,7 @@ function failed(verb: string, { name }: SnapshotVm, disk: RbdDisk): (error: unkn
     const { code, message } = asHoldfastError(error);
     const text = `Cannot ${verb} ${name}/${disk.name}: ${message}`;
     const isRefused = ['conflict', 'disk-full', 'unknown-object'].includes(code);
-    throw isRefused ? new HoldfastError(code, text, { todo: '' }) : unavailable(text);
+    throw isRefused ? new HoldfastError(code, text, { hint: '' }) : unavailable(text);
   };
 }
 

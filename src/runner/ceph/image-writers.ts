@@ -89,8 +89,8 @@ export class ImageWriters {
         });
       if (owner === null) return;
       const text = `VM ${name}: its image ${image} now belongs to ${owner}`;
-      const todo = `Stop and remove VM ${name} in this cluster. That does not delete the image.`;
-      throw new HoldfastError('guest-failed', text, { todo });
+      const hint = `Stop and remove VM ${name} in this cluster. That does not delete the image.`;
+      throw new HoldfastError('guest-failed', text, { hint });
     };
     await Promise.all(images.map(check));
   }
@@ -104,7 +104,7 @@ export class ImageWriters {
             throw unavailable(`VM ${name}: ${asHoldfastError(error).message}`, error);
           }
           const text = `VM ${name}: its image ${image} does not exist in storage ${storage}`;
-          throw new HoldfastError('guest-failed', text, { todo: '' });
+          throw new HoldfastError('guest-failed', text, { hint: '' });
         });
         return { storage, image, addresses };
       }),

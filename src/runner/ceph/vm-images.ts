@@ -52,9 +52,9 @@ export function createVmImages(
         try {
           await cephPools.provider(disk.storage).create(disk.image, disk.sizeBytes);
         } catch (error) {
-          const { code, message, todo } = asHoldfastError(error);
+          const { code, message, hint } = asHoldfastError(error);
           const text = `Cannot create ${disk.name} in storage ${disk.storage}: ${message}`;
-          if (code !== 'outcome-unknown') throw new HoldfastError(code, text, { todo });
+          if (code !== 'outcome-unknown') throw new HoldfastError(code, text, { hint });
           removeLater(disk, lateCreationRemovals);
           throw new HoldfastError('storage-unavailable', text);
         }

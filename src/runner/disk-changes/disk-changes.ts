@@ -207,7 +207,7 @@ export class DiskChanges implements DiskChanger {
       why ??= refusal;
     }
     if (why !== undefined) throw needsStop(vmName, why);
-    throw new HoldfastError('bad-request', `it has ${limits.maxDisks} disks already`, { todo: '' });
+    throw new HoldfastError('bad-request', `it has ${limits.maxDisks} disks already`, { hint: '' });
   }
 
   /** False: the guest gets the disk later. A disk that it refuses is removed again. */
@@ -244,8 +244,8 @@ export class DiskChanges implements DiskChanger {
       if ((await hotplug.presence(name)) === 'absent') return;
       if (clock.now() - sinceMs > releaseTimeoutMs) {
         const why = `the guest has not released it within ${releaseTimeoutMs / 1000} s`;
-        const todo = `The disk and its data stay. Unmount it in the guest and try again, or stop the VM first: \`holdfast vm stop ${held.name}\`.`;
-        throw new HoldfastError('conflict', why, { todo });
+        const hint = `The disk and its data stay. Unmount it in the guest and try again, or stop the VM first: \`holdfast vm stop ${held.name}\`.`;
+        throw new HoldfastError('conflict', why, { hint });
       }
       await pause(clock, pollMs);
     }
@@ -267,6 +267,6 @@ export class DiskChanges implements DiskChanger {
 }
 
 function needsStop(vm: string, why: string): HoldfastError {
-  const todo = `Stop the VM first: \`holdfast vm stop ${vm}\`.`;
-  return new HoldfastError('conflict', why, { todo });
+  const hint = `Stop the VM first: \`holdfast vm stop ${vm}\`.`;
+  return new HoldfastError('conflict', why, { hint });
 }

@@ -95,10 +95,10 @@ export class DiskSets {
     const backend = this.#backendOf(disk);
     await backend.create?.(held, target, sizeBytes).catch((error: unknown) => {
       if (!isNewImage(disk)) throw error;
-      const { code, message, todo } = asHoldfastError(error);
+      const { code, message, hint } = asHoldfastError(error);
       if (code === 'outcome-unknown') this.#removeLater(held.vm, target, lateCreationRemovals);
       const known = code === 'outcome-unknown' ? 'storage-unavailable' : code;
-      throw new HoldfastError(known, `storage ${disk.storage}: ${message}`, { todo });
+      throw new HoldfastError(known, `storage ${disk.storage}: ${message}`, { hint });
     });
   }
 
@@ -123,8 +123,8 @@ export class DiskSets {
         return state.changed?.epoch === epoch && state.changed.id === id;
       }
       if (isOver() || storage.leaseDeadline(vm) === null) {
-        const todo = `\`holdfast disk list ${name}\` shows its disks.`;
-        throw new HoldfastError('outcome-unknown', 'this host has lost the VM', { todo });
+        const hint = `\`holdfast disk list ${name}\` shows its disks.`;
+        throw new HoldfastError('outcome-unknown', 'this host has lost the VM', { hint });
       }
       await pause(clock, askAgainMs);
     }

@@ -78,7 +78,7 @@ export class IsoChanges {
     const object = this.#context.storage.objects(entry.vm).find(({ name }) => name === drive);
     const refuse = (why: string) =>
       new HoldfastError('conflict', why, {
-        todo: `Stop the VM first: \`holdfast vm stop ${entry.name}\`.`,
+        hint: `Stop the VM first: \`holdfast vm stop ${entry.name}\`.`,
       });
     if (guest.closeIso === undefined) throw refuse('its guest has no drives');
     // QEMU would stall until the guest's requests to it are answered.

@@ -114,14 +114,14 @@ export class DiskMoves implements DiskMover {
       emit('vm.diskMoved', `Moved ${what} ${route}`, { vm, name }, details);
       return null;
     }
-    const { code, message, todo } =
+    const { code, message, hint } =
       move.failure ?? new HoldfastError('conflict', 'it was abandoned');
     const text = `${what} was not moved ${route}: ${message}`;
     emit('vm.diskMoveFailed', text, { vm, name }, details);
-    return new HoldfastError(code, text, { todo });
+    return new HoldfastError(code, text, { hint });
   }
 }
 
 function refuse(code: 'conflict' | 'bad-request', why: string): HoldfastError {
-  return new HoldfastError(code, why, { todo: '' });
+  return new HoldfastError(code, why, { hint: '' });
 }

@@ -85,9 +85,9 @@ export class LiveMoves {
     const { blockBytes } = limits;
     const sizeBytes = await running.blockCopy.sizeOf(move.source.name);
     if (!('path' in move.to) && sizeBytes % blockBytes !== 0) {
-      const todo = 'Move it while the VM is off; it is then rounded up.';
+      const hint = 'Move it while the VM is off; it is then rounded up.';
       throw new HoldfastError('bad-request', `its size is not a multiple of ${blockBytes} bytes`, {
-        todo,
+        hint,
       });
     }
     const spare = await move.createTarget(backendOf, sizeBytes);

@@ -130,8 +130,8 @@ export class Move {
       }
       if (isOver()) {
         const text = `It is unknown whether ${name}/${this.source.name} was moved`;
-        const todo = `\`holdfast disk list ${name}\` shows where the complete disk is.`;
-        throw new HoldfastError('outcome-unknown', text, { todo });
+        const hint = `\`holdfast disk list ${name}\` shows where the complete disk is.`;
+        throw new HoldfastError('outcome-unknown', text, { hint });
       }
       await pause(clock, askAgainMs);
     }

@@ -185,7 +185,7 @@ export class Resizer {
 
   #refused(name: string, why: string): HoldfastError {
     const text = `Cannot resize ${this.#holder.locked.name}/${name}: ${why}`;
-    return new HoldfastError('bad-request', text, { todo: '' });
+    return new HoldfastError('bad-request', text, { hint: '' });
   }
 
   #unfinished(name: string, failure: HoldfastError | null, error: HoldfastError): HoldfastError {
@@ -194,8 +194,8 @@ export class Resizer {
       failure === null
         ? `${vm}/${name} has grown, but its guest or its definition does not show that yet: ${error.message}`
         : `It is unknown whether ${vm}/${name} has grown: ${failure.message}`;
-    const todo = `Holdfast keeps trying to settle this. Check \`holdfast disk list ${vm}\` before you repeat a resize with +SIZE.`;
-    return new HoldfastError('outcome-unknown', text, { todo });
+    const hint = `Holdfast keeps trying to settle this. Check \`holdfast disk list ${vm}\` before you repeat a resize with +SIZE.`;
+    return new HoldfastError('outcome-unknown', text, { hint });
   }
 
   #emit(disk: string, fromBytes: number, sizeBytes: number): void {

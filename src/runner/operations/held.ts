@@ -33,7 +33,7 @@ export interface Operation extends Hold {
 
 export function holdEnded(): HoldfastError {
   const text = 'its guest or daemon stopped, or it lost its lock';
-  return new HoldfastError('not-running', text, { todo: '' });
+  return new HoldfastError('not-running', text, { hint: '' });
 }
 
 export function hasEnded(vms: LocalVms, entry: LocalVm): boolean {

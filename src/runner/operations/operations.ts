@@ -18,12 +18,12 @@ import type { VmOperations } from '../api.ts';
 import type { RunnerContext } from '../context.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
 import { holdOfGuest, type Operation, whileLocked } from './held.ts';
-import { hindranceOf, unfinishedResize } from './readiness.ts';
+import { blockerOf, unfinishedResize } from './readiness.ts';
 import { Turn } from './turn.ts';
 
 const pollMs = 100;
 /** How long an operation waits for a VM that is not ready, and a request for an operation to end. */
-const patienceMs = 30_000;
+const turnTimeoutMs = 30_000;
 /** How long a VM is kept free for a start that has asked for it. */
 const reservationMs = 10_000;
 
@@ -151,7 +151,7 @@ export class Operations implements VmOperations {
     const release = () => void this.#reservations.delete(reservation);
     this.#reservations.add(reservation);
     if (outcome === 'cancel') turn.displace(reservation.why);
-    await settlesWithin(clock, patienceMs, turn.ended);
+    await settlesWithin(clock, turnTimeoutMs, turn.ended);
     const isBusy = this.#active.get(vm) === turn;
     reservation.epoch = storage.vm(vm)?.lock.epoch ?? 0;
     if (isBusy || request === 'reboot') release();
@@ -201,7 +201,7 @@ export class Operations implements VmOperations {
     if (!operationRules[kind].yields || (holder !== null && use === undefined)) return true;
     const nowMs = this.#context.clock.now();
     const since = this.#unlockedSince.get(vm);
-    if (since?.epoch === epoch) return nowMs - since.atMs < patienceMs;
+    if (since?.epoch === epoch) return nowMs - since.atMs < turnTimeoutMs;
     this.#unlockedSince.set(vm, { epoch, atMs: nowMs });
     return true;
   }
@@ -225,7 +225,7 @@ export class Operations implements VmOperations {
     }
     const reason =
       this.#reservation(vm) ??
-      this.#hindrance(waiter) ??
+      this.#blocker(waiter) ??
       this.#predecessor(waiter)?.turn.text ??
       null;
     if (reason !== null && turn.control.rank === 'background') throw refusal(turn, reason);
@@ -243,7 +243,7 @@ export class Operations implements VmOperations {
     return ahead.find((one) => one.vm === waiter.vm && one.hinderedSinceMs === null);
   }
 
-  #hindrance(waiter: Waiter): string | null {
+  #blocker(waiter: Waiter): string | null {
     const { self, clock, timings } = this.#context;
     const { vm, turn } = waiter;
     if (this.#vms.isIncoming(vm)) return `it is migrating to ${self}`;
@@ -256,16 +256,16 @@ export class Operations implements VmOperations {
     if (entry !== undefined && turn.rule.power === 'off' && !entry.life.is('stopping')) {
       throw new HoldfastError('lock-held', `it is running on ${self}`);
     }
-    const hindrance = hindranceOf(this.#context, vm, entry, turn.kind);
-    waiter.hinderedSinceMs = hindrance && (waiter.hinderedSinceMs ?? clock.now());
-    if (hindrance === null) return null;
+    const blocker = blockerOf(this.#context, vm, entry, turn.kind);
+    waiter.hinderedSinceMs = blocker && (waiter.hinderedSinceMs ?? clock.now());
+    if (blocker === null) return null;
     // A user who has just asked is told of a fault at once.
-    const isPatient = hindrance.isPassing || waiter.reason !== null || turn.control.rank !== 'user';
+    const isPatient = blocker.isPassing || waiter.reason !== null || turn.control.rank !== 'user';
     const graceMs = entry?.life.is('starting', 'stopping') ? timings.powerOffGraceMs : 0;
-    if (isPatient && clock.now() - (waiter.hinderedSinceMs ?? 0) < patienceMs + graceMs) {
-      return hindrance.reason;
+    if (isPatient && clock.now() - (waiter.hinderedSinceMs ?? 0) < turnTimeoutMs + graceMs) {
+      return blocker.reason;
     }
-    throw new HoldfastError('conflict', hindrance.reason, { todo: tryAgain });
+    throw new HoldfastError('conflict', blocker.reason, { hint: tryAgain });
   }
 
   #perform<Result>(vm: VmId, turn: Turn, work: Work<Result>): Promise<Result> {
@@ -281,7 +281,7 @@ export class Operations implements VmOperations {
       return whileLocked(this.#context, this.#vms, vm, turn.rule, async (hold) => {
         // Only under the lock is the record known to be current.
         const resize = unfinishedResize(this.#context, vm, turn.kind);
-        if (resize !== null) throw new HoldfastError('conflict', resize, { todo: tryAgain });
+        if (resize !== null) throw new HoldfastError('conflict', resize, { hint: tryAgain });
         turn.assertWanted();
         return work(turn.on(hold));
       });
@@ -305,6 +305,6 @@ export class Operations implements VmOperations {
 const tryAgain = 'Try again when that has ended.';
 
 function refusal({ control: { task } }: Turn, message: string): HoldfastError {
-  const todo = task && `Wait for it, or end it: \`holdfast task cancel ${task}\`.`;
-  return new HoldfastError('conflict', message, { todo: todo ?? tryAgain });
+  const hint = task && `Wait for it, or end it: \`holdfast task cancel ${task}\`.`;
+  return new HoldfastError('conflict', message, { hint: hint ?? tryAgain });
 }

@@ -8,21 +8,21 @@ import type { RunnerContext } from '../context.ts';
 import { pendingResize } from '../disk-resize/resizer.ts';
 import type { LocalVm } from '../local-vms.ts';
 
-export interface Hindrance {
+export interface Blocker {
   readonly reason: string;
   /** It normally ends within seconds. Otherwise it is a fault. */
   readonly isPassing: boolean;
 }
 
-const passing = (reason: string | null): Hindrance | null =>
+const passing = (reason: string | null): Blocker | null =>
   reason === null ? null : { reason, isPassing: true };
 
-export function hindranceOf(
+export function blockerOf(
   context: RunnerContext,
   vm: VmId,
   entry: LocalVm | undefined,
   kind: OperationKind,
-): Hindrance | null {
+): Blocker | null {
   if (entry === undefined) return passing(unfinishedResize(context, vm, kind));
   const { life, guest } = entry;
   if (life.is('starting', 'stopping')) return passing(`it is ${life.state}`);

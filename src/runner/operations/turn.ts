@@ -60,7 +60,7 @@ export class Turn {
     // Not after a crash, which the operation itself may have caused.
     const isDisplaced = cancellation ? this.#isDisplaced : hold?.running?.entry.exit === 'clean';
     if (found === null || !isDisplaced || !isRepeatable(this.kind)) return found;
-    return new HoldfastError(found.code, found.message, { todo: '', cause: new VmMoved() });
+    return new HoldfastError(found.code, found.message, { hint: '', cause: new VmMoved() });
   }
 
   on(hold: Hold): Operation {

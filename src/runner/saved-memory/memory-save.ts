@@ -26,12 +26,12 @@ export function assertMaySaveMemory(spec: VmSpec, purpose: 'suspend' | 'snapshot
   for (const disk of hardDisks(spec.disks)) {
     if (isPathDisk(disk)) {
       const why = `${disk.name} is at a path, where it could change unnoticed`;
-      const todo = `Move it first: \`holdfast disk move ${spec.name}/${disk.name} --to STORAGE\`.`;
-      throw new HoldfastError('bad-request', why, { todo });
+      const hint = `Move it first: \`holdfast disk move ${spec.name}/${disk.name} --to STORAGE\`.`;
+      throw new HoldfastError('bad-request', why, { hint });
     }
     if (purpose === 'snapshot' && isScratch(disk)) {
       const why = `its memory depends on the scratch disk ${disk.name}, which is in no snapshot`;
-      throw new HoldfastError('bad-request', why, { todo: 'Leave out `--memory`.' });
+      throw new HoldfastError('bad-request', why, { hint: 'Leave out `--memory`.' });
     }
   }
 }
@@ -75,7 +75,7 @@ export class MemorySave {
     // QEMU does not save a page of flash again after the guest has written to it.
     if (this.#variableWrites() !== this.#variableWritesBefore) {
       const why = 'the guest changed its UEFI variables meanwhile';
-      throw new HoldfastError('conflict', why, { todo: 'Try again when it has booted.' });
+      throw new HoldfastError('conflict', why, { hint: 'Try again when it has booted.' });
     }
     const obstacle = this.#saving.obstacle();
     if (obstacle !== null) throw obstacle;

@@ -112,7 +112,7 @@ export class Resume {
     const { code, reason: why } = asHoldfastError(error, 'guest-failed');
     const { name } = this.#entry;
     const text = `VM ${name} cannot be resumed on ${this.#context.self}, and stays suspended: ${why}`;
-    const todo = `Try another host with \`--on\`, or discard its saved memory: \`holdfast vm stop ${name} --force\`.`;
-    return new HoldfastError(code, text, { todo, cause: error });
+    const hint = `Try another host with \`--on\`, or discard its saved memory: \`holdfast vm stop ${name} --force\`.`;
+    return new HoldfastError(code, text, { hint, cause: error });
   }
 }

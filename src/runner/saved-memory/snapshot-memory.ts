@@ -18,8 +18,8 @@ export function memoryParticipant(context: RunnerContext): SnapshotParticipant {
       if (snapshot.hasMemory !== true) return;
       const { objects, running, report } = held;
       if (running === null) {
-        const todo = 'Leave out `--memory`.';
-        throw new HoldfastError('not-running', 'it is not running, so it has no memory', { todo });
+        const hint = 'Leave out `--memory`.';
+        throw new HoldfastError('not-running', 'it is not running, so it has no memory', { hint });
       }
       assertMaySaveMemory(objects.spec, 'snapshot');
       const name = partName(memoryName, snapshot.id);

@@ -208,5 +208,5 @@ export class Suspensions implements Suspender {
 function failureOf(error: unknown, name: string): HoldfastError {
   if (!isError(error, 'outcome-unknown')) return explained(error, `Cannot suspend VM ${name}`);
   const { code, message } = explained(error, `It is unknown whether VM ${name} was suspended`);
-  return new HoldfastError(code, message, { todo: `\`holdfast vm show ${name}\` tells.` });
+  return new HoldfastError(code, message, { hint: `\`holdfast vm show ${name}\` tells.` });
 }

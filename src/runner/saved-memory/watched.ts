@@ -27,7 +27,7 @@ export function watched<Result>(
       if (found !== null) return reject(found);
       if (clock.now() - last.atMs > maxStallMs) {
         const why = `the transfer of its memory has stalled for ${maxStallMs / 1000} s`;
-        return reject(new HoldfastError('inaccessible', why, { todo: '' }));
+        return reject(new HoldfastError('inaccessible', why, { hint: '' }));
       }
       doneBytes().then(note, () => undefined); // a broken stream also fails the work
       timer = clock.after(pollMs, poll);

@@ -90,7 +90,7 @@ export class SnapshotCapture {
     if (found.length > 0) return found;
     const names = own.map(({ name }) => name).join(', ');
     const text = `Snapshot ${snapshot} of VM ${spec.name} has no disk "${only.disk}"; it has ${names}`;
-    throw new HoldfastError('unknown-object', text, { todo: '' });
+    throw new HoldfastError('unknown-object', text, { hint: '' });
   }
 
   #newPlace(exportName: string): Place {
@@ -115,7 +115,7 @@ export class SnapshotCapture {
       return { socket: base.socket, exportName: base.name };
     }
     if (guests.layerFormat?.serve === undefined) {
-      throw new HoldfastError('bad-request', `${self} cannot read snapshots`, { todo: '' });
+      throw new HoldfastError('bad-request', `${self} cannot read snapshots`, { hint: '' });
     }
     const place = this.#newPlace(disk.name);
     const served = await guests.layerFormat.serve({ chain, readOnly: true, ...place });

@@ -18,7 +18,7 @@ export function assertRevertible(
   const { spec } = objects;
   const disks = coveredDisks(withDisksOf(spec, snapshot));
   if (disks.length === 0) {
-    throw new HoldfastError('conflict', 'all its disks have been deleted', { todo: '' });
+    throw new HoldfastError('conflict', 'all its disks have been deleted', { hint: '' });
   }
   const sources = partsOf(spec, snapshot.id).flatMap(({ of }) =>
     of ? chainOf(spec, of, snapshot.id) : [],

@@ -27,8 +27,8 @@ export async function flatten(
     const from = { socket: newSocket(), exportName: name };
     const flat = await guests.layerFormat?.serve?.({ ...from, chain, readOnly: true });
     if (flat === undefined) {
-      const todo = 'Run the command on a host that runs VMs.';
-      throw new HoldfastError('bad-request', `${self} cannot read snapshot layers`, { todo });
+      const hint = 'Run the command on a host that runs VMs.';
+      throw new HoldfastError('bad-request', `${self} cannot read snapshot layers`, { hint });
     }
     servers.push(flat);
     await nbd.copy({ from, to: { socket, exportName: name }, onProgress() {}, until });

@@ -112,5 +112,5 @@ export function layersOfGuest({ guest }: LocalVm): GuestLayers {
 export function layerFormatOf({ self, guests }: RunnerContext): LayerFormat {
   if (guests.layerFormat !== undefined) return guests.layerFormat;
   const text = `the guests of ${self} do not support snapshots`;
-  throw new HoldfastError('conflict', text, { todo: '' });
+  throw new HoldfastError('conflict', text, { hint: '' });
 }

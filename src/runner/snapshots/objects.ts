@@ -76,8 +76,8 @@ export class VmObjects {
         objectDisks(this.spec.disks).find((it) => it.name === name) ?? {};
       const isRemoved = this.spec.disks.some((it) => it.name === of && isRemovedDisk(it));
       const remedy = isRemoved ? 'delete it from the snapshots' : 'remove it first';
-      const todo = `If ${of} is lost for good, ${remedy}: \`holdfast disk remove ${vmName}/${of}\`.`;
-      return new HoldfastError('inaccessible', accessible.text, media === 'saved' ? {} : { todo });
+      const hint = `If ${of} is lost for good, ${remedy}: \`holdfast disk remove ${vmName}/${of}\`.`;
+      return new HoldfastError('inaccessible', accessible.text, media === 'saved' ? {} : { hint });
     }
     return null;
   }
@@ -185,8 +185,8 @@ export class VmObjects {
     await added.catch((error: unknown) => {
       // The store's advice is for a new VM.
       if (!isError(error, 'policy-unsatisfiable')) throw error;
-      const todo = '`holdfast host list` shows the state and the free space of each host.';
-      throw new HoldfastError('policy-unsatisfiable', error.message, { todo });
+      const hint = '`holdfast host list` shows the state and the free space of each host.';
+      throw new HoldfastError('policy-unsatisfiable', error.message, { hint });
     });
   }
 

@@ -201,7 +201,7 @@ function lossOf({ name, objects, running }: SnapshotVm): HoldfastError | null {
   const text = `The snapshot of VM ${name} can no longer be read: ${message}`;
   // `stopped` would tell the reader that its own user has ended it.
   return new HoldfastError(code === 'stopped' ? 'not-running' : code, text, {
-    todo: 'Run the command again.',
+    hint: 'Run the command again.',
     cause: objects.obstacle,
   });
 }

@@ -225,9 +225,9 @@ export class Snapshots implements Snapshotter {
     const why = this.#find(vm, id)?.stopped;
     if (why === undefined) return;
     const remedy = why === cancelled ? 'To resume' : 'Free space or add a device, and resume';
-    const todo = `The VM's data is intact, but the snapshot can no longer be used. ${remedy}: \`holdfast snapshot remove ${spec.name} ${name}\`.`;
+    const hint = `The VM's data is intact, but the snapshot can no longer be used. ${remedy}: \`holdfast snapshot remove ${spec.name} ${name}\`.`;
     const code = why === cancelled ? 'stopped' : 'no-capacity';
-    throw new HoldfastError(code, stoppedText(spec.name, name, why), { todo });
+    throw new HoldfastError(code, stoppedText(spec.name, name, why), { hint });
   }
 
   /** Resolves when the snapshot is gone, or its removal is stopped. Another host carries on if the VM starts there. */
@@ -311,7 +311,7 @@ export class Snapshots implements Snapshotter {
   ): Promise<Result> {
     if (operation.running !== null && operation.running.guest.layers === undefined) {
       const text = `the guests of ${this.#context.self} do not support snapshots`;
-      throw new HoldfastError('conflict', text, { todo: '' });
+      throw new HoldfastError('conflict', text, { hint: '' });
     }
     const objects = new VmObjects(this.#context, this.#parts.diskSets, operation);
     try {

@@ -119,8 +119,8 @@ export class Admission {
   #assertNotDraining({ name }: VmView): void {
     if (this.drain === null) return;
     const text = `VM ${name}: ${this.#context.self} ${drainText(this.drain)} and takes no VMs`;
-    const todo = 'Run `holdfast host list` to see which hosts take VMs.';
-    throw new HoldfastError('no-capacity', text, { todo });
+    const hint = 'Run `holdfast host list` to see which hosts take VMs.';
+    throw new HoldfastError('no-capacity', text, { hint });
   }
 
   /** `ownBytes`: memory that the VM uses here now, and frees before it starts. */

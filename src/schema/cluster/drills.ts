@@ -53,7 +53,7 @@ export const DrillRequestSchema = closed({
   timeoutMs: optional(
     between(timeoutMs.min, timeoutMs.max),
     'How long the VMs may take to come back.',
-    `\`${timeoutMs.usual}\``,
+    `\`${timeoutMs.default}\``,
   ),
   prediction: optional(
     Type.Array(

@@ -20,14 +20,14 @@ export interface Case {
 /** Each of `wanted` is an id, or the part before its colon. Without any: all cases but the deaths of single guests. */
 export function chooseCases(model: ClusterModel, wanted: readonly string[] = []): Case[] {
   const up = model.hosts.filter(({ isUp }) => isUp);
-  const usual = [...losses(up), ...splits(up), rollingReboot(up)];
-  if (wanted.length === 0) return usual;
-  const all = [...usual, ...guestDeaths(model)];
+  const defaults = [...losses(up), ...splits(up), rollingReboot(up)];
+  if (wanted.length === 0) return defaults;
+  const all = [...defaults, ...guestDeaths(model)];
   const chosen = wanted.flatMap((word) => {
     const found = all.filter(({ id }) => id === word || id.startsWith(`${word}:`));
     if (found.length > 0) return found;
     throw new HoldfastError('bad-request', `There is no case ${word}`, {
-      todo: `The cases are ${usual.map(({ id }) => id).join(', ')}, and vm:NAME for a running VM.`,
+      hint: `The cases are ${defaults.map(({ id }) => id).join(', ')}, and vm:NAME for a running VM.`,
     });
   });
   return [...new Set(chosen)];

@@ -3,14 +3,14 @@
 
 import type { Manager } from '../../manager/api.ts';
 import { byHand, run } from '../../manager/why/finding.ts';
-import type { Cure, Weakness } from '../../model/ha/rehearsal.ts';
+import type { Remedy, Weakness } from '../../model/ha/rehearsal.ts';
 import { parseSize } from '../../model/quantities.ts';
 import { restartPriorities } from '../../model/vm/vm.ts';
 import type { StepKind } from '../../scenario/scenario.ts';
 import type { ModelVm } from '../../schema/cluster/model.ts';
 import { advanceUntil, type Script } from '../run/script.ts';
 import { ClusterCopy } from './cluster-copy.ts';
-import { storageWeakness } from './storage-cures.ts';
+import { storageWeakness } from './storage-remedies.ts';
 
 const maxCommands = 4;
 const startWithinMs = 5000;
@@ -49,11 +49,13 @@ export function* weaknesses(
 ): Script<Map<ModelVm, Weakness>> {
   const found = new Map<ModelVm, Weakness>();
   const evident = new Map(vms.map((vm) => [vm, evidentWeakness(copy, vm)]));
-  const cured = vms.filter((vm) => evident.get(vm)?.cures.some(({ command }) => command !== null));
+  const remedied = vms.filter((vm) =>
+    evident.get(vm)?.cures.some(({ command }) => command !== null),
+  );
   let tried = new Map<string, Weakness>();
-  if (cured.length > 0 || vms.some((vm) => evident.get(vm) === null)) {
+  if (remedied.length > 0 || vms.some((vm) => evident.get(vm) === null)) {
     const models = copy.model.vms.map((vm) =>
-      cured.includes(vm) ? withSurvivingStorage(copy, vm) : vm,
+      remedied.includes(vm) ? withSurvivingStorage(copy, vm) : vm,
     );
     const trial = new ClusterCopy({ ...copy.model, vms: models }, copy.engine);
     yield* trial.setUp();
@@ -69,7 +71,7 @@ export function* weaknesses(
   );
   for (const vm of vms) {
     const weakness = evident.get(vm) ?? tried.get(vm.name) ?? (yield* explain(copy, vm));
-    const more = cured.includes(vm)
+    const more = remedied.includes(vm)
       ? [...(tried.get(vm.name)?.cures ?? []), ...forDisplaced.splice(0)]
       : [];
     found.set(vm, { ...weakness, cures: [...weakness.cures, ...more] });
@@ -123,12 +125,12 @@ function* diagnose(copy: ClusterCopy): Script<Map<string, Weakness>> {
   const found = new Map<string, Weakness>();
   for (const vm of vms) found.set(vm.name, yield* explain(copy, vm));
   /** The commands so far that have not made any VM run. */
-  const pending = new Map<string, Cure[]>();
+  const pending = new Map<string, Remedy[]>();
   const isDown = (vm: ModelVm) => copy.hostOf(vm) === null;
   for (const vm of vms) {
     const down = vms.filter(isDown);
     if (!down.includes(vm)) continue;
-    const cures = yield* tryCures(copy, vm, vms);
+    const cures = yield* tryRemedies(copy, vm, vms);
     for (const { name } of down.filter((one) => !isDown(one))) {
       found.set(name, {
         ...(found.get(name) as Weakness),
@@ -172,7 +174,11 @@ function* explain(copy: ClusterCopy, vm: ModelVm): Script<Weakness> {
 }
 
 /** Returns the commands that were carried out. None of them stops a VM of `spared`. */
-function* tryCures(copy: ClusterCopy, vm: ModelVm, spared: readonly ModelVm[]): Script<Cure[]> {
+function* tryRemedies(
+  copy: ClusterCopy,
+  vm: ModelVm,
+  spared: readonly ModelVm[],
+): Script<Remedy[]> {
   const manager = managerFor(copy, vm) as Manager;
   const done = vm.isProtected ? [] : [protect(vm)];
   const runs = () => copy.hostOf(vm) !== null;
@@ -184,7 +190,7 @@ function* tryCures(copy: ClusterCopy, vm: ModelVm, spared: readonly ModelVm[]): 
     const advice = (yield* copy.answer(manager.why.vm(vm.name)))?.findings[0]?.actions ?? [];
     const [next] = remedies(copy, vm, advice, spared);
     if (next === undefined || (yield* copy.answer(next.act(manager))) === null) break;
-    done.push(next.cure);
+    done.push(next.remedy);
     yield* advanceUntil(copy.world.time, () => copy.stuck().length === 0, startWithinMs, 500);
   }
   return done;
@@ -194,7 +200,7 @@ function* tryCures(copy: ClusterCopy, vm: ModelVm, spared: readonly ModelVm[]): 
 function remedies(
   { vms }: ClusterCopy,
   vm: ModelVm,
-  advice: readonly Cure[],
+  advice: readonly Remedy[],
   spared: readonly ModelVm[],
 ) {
   const all = actions.flatMap(([pattern, action]) =>
@@ -208,11 +214,11 @@ function remedies(
       const starves =
         line.includes(' --memory ') && (parseSize(b) ?? 0) < vm.nextSize.memoryBytes / 2;
       const harm = starves ? 2 : Number(victims.some((it) => rankOf(it) <= rankOf(vm)));
-      const cure = {
+      const remedy = {
         text: harm === 0 ? text : `${text}, unless you can add memory or a host`,
         command,
       };
-      return { harm, cure, act: (manager: Manager) => action(manager, a, b) };
+      return { harm, remedy, act: (manager: Manager) => action(manager, a, b) };
     }),
   );
   return all.sort((a, b) => a.harm - b.harm);

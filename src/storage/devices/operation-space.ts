@@ -117,6 +117,6 @@ export class OperationSpace implements StorageSpace {
 }
 
 function tooFull(code: 'no-capacity' | 'disk-full', host: HostId, text: string): HoldfastError {
-  const todo = `Free space or add a device, and run the command again. \`holdfast host show ${host}\` shows its devices.`;
-  return new HoldfastError(code, text, { todo });
+  const hint = `Free space or add a device, and run the command again. \`holdfast host show ${host}\` shows its devices.`;
+  return new HoldfastError(code, text, { hint });
 }

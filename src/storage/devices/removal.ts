@@ -42,7 +42,7 @@ export class DeviceRemover implements StorageDevices {
 
   readonly removeDevice = async (host: HostId, request: DeviceRemoval): Promise<void> => {
     const refusal = await this.#peer.ask(host, 'storage.removeDevice', request, requestTimeoutMs);
-    if (refusal !== null) throw new HoldfastError('conflict', refusal.text, { todo: refusal.todo });
+    if (refusal !== null) throw new HoldfastError('conflict', refusal.text, { hint: refusal.todo });
   };
 
   async #removeHere({ store, name, force }: DeviceRemoval): Promise<Refusal | null> {

@@ -19,7 +19,7 @@ export function assertSupported(record: ObjectRecord): void {
   throw new HoldfastError(
     'upgrade-required',
     `${what} uses ${unsupported}, which Holdfast ${version} on this host does not support`,
-    { todo: 'Upgrade this host, or use one that runs a newer release.' },
+    { hint: 'Upgrade this host, or use one that runs a newer release.' },
   );
 }
 

@@ -45,7 +45,7 @@ export type Written = (isRefused: boolean) => void;
 /** `source`: the replica that a read would use. `all`: every replica that a write would go to. */
 export type EmptyScope = 'source' | 'all';
 
-const usual: ReadSources = { also: [], first: null };
+const defaultSources: ReadSources = { also: [], first: null };
 
 export class Mirror {
   readonly replicas: Replica[];
@@ -124,7 +124,7 @@ export class Mirror {
 
   read(offset: number, length: number, done: ReadDone): void {
     this.lockBlocks(offset, length, false, (release) => {
-      this.readLocked(offset, length, usual, (bytes, bad) => {
+      this.readLocked(offset, length, defaultSources, (bytes, bad) => {
         release();
         done(bad[0]?.error ?? null, bytes);
       });

@@ -80,7 +80,7 @@ export class Janitor {
       if (clock.now() - cleanup.sinceMs < intervalMs) continue;
       const record = directory.namespace(vm);
       if (record === null || remover.isRemoving(vm) || creator.isCreating(record.name)) continue;
-      if (!this.#isResponsibleFor(record)) continue;
+      if (!this.#responsibility(record)) continue;
       remover.remove(vm, true).then(
         () => log.info(`removed VM ${record.name}, which was stuck in state ${record.lifecycle}`),
         (error: unknown) => {
@@ -118,7 +118,7 @@ export class Janitor {
   }
 
   /** The first voter may be a witness, or lack Ceph's libraries. The VM's lock keeps the others apart. */
-  #isResponsibleFor(record: NamespaceRecord): boolean {
+  #responsibility(record: NamespaceRecord): boolean {
     const { self, images } = this.#options;
     if (!hasImages(record)) return this.#isFirstReachableVoter(record);
     return record.voters.some(({ host }) => host === self) && images?.canRemove(record) === true;

@@ -112,9 +112,9 @@ function withTarget(record: NamespaceRecord, target: SpareDisk): NamespaceRecord
   }
   const isForSnapshot = specOf(record).snapshots?.some(({ state }) => state === 'creating');
   if (isForSnapshot && JSON.stringify(record).length > maxBytesForSnapshots) {
-    const todo = `Remove one first; \`holdfast snapshot list ${record.name}\` shows them.`;
+    const hint = `Remove one first; \`holdfast snapshot list ${record.name}\` shows them.`;
     throw new HoldfastError('conflict', 'a VM with so many disks can have no more snapshots', {
-      todo,
+      hint,
     });
   }
   const named = withState(record, { spares: [...spares, target] });

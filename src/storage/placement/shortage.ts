@@ -12,7 +12,7 @@ export function tooFewHosts(
   name: string,
   policy: StoragePolicy,
   up: readonly PlacementHost[],
-  todo?: string,
+  hint?: string,
 ): HoldfastError {
   const isForReplicas = policy.replicas !== undefined && up.length >= hostsNeeded(policy);
   const reachable = isForReplicas ? up.filter(({ kind }) => kind === 'full') : up;
@@ -26,7 +26,7 @@ export function tooFewHosts(
   return new HoldfastError(
     'policy-unsatisfiable',
     `${need}; ${have}`,
-    todo === undefined ? {} : { todo },
+    hint === undefined ? {} : { hint },
   );
 }
 
@@ -89,12 +89,12 @@ export function needsMoreStripes(
     ...(policy.thick === true ? ['--thick'] : []),
     ...(policy.deviceClass === undefined ? [] : [`--class ${policy.deviceClass}`]),
   ];
-  const todo =
+  const hint =
     stripes > policy.stripes
       ? `Stripe it over several files: run \`holdfast policy create striped ${options.join(' ')}\`, and give the disk \`policy=striped\`.`
       : 'Use smaller disks, or a file system with larger files, such as XFS.';
   const text = `${name} is too large for ${counted(policy.stripes, 'stripe')}: ${cause.message}`;
-  return new HoldfastError('policy-unsatisfiable', text, { cause, todo });
+  return new HoldfastError('policy-unsatisfiable', text, { cause, hint });
 }
 
 function needs(name: string, sizeBytes: number, { deviceClass }: ReplicaShape): string {

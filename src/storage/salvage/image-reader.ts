@@ -31,9 +31,9 @@ export async function openImageReader(options: Options): Promise<DiskReader> {
       try {
         const result = await read(reader);
         if (reader.outcome().unreadableBytes === 0) return result;
-        const todo = 'Remove the image, and add it again.';
+        const hint = 'Remove the image, and add it again.';
         throw new HoldfastError('disk-error', 'a block is damaged in all of its replicas', {
-          todo,
+          hint,
         });
       } catch (error) {
         if (attempt === maxAttempts) throw error;

@@ -130,7 +130,7 @@ function assertNoWorse(accepted: readonly SurvivingDisk[], sources: readonly Sou
     const problem = setback(disk, sources[index]?.stripes ?? []);
     if (problem === null) continue;
     throw new HoldfastError('conflict', problem, {
-      todo: 'Nothing was copied. Check the survivors with `holdfast vm recover`, and try again.',
+      hint: 'Nothing was copied. Check the survivors with `holdfast vm recover`, and try again.',
     });
   }
 }
@@ -149,7 +149,7 @@ async function assertUnchanged(
       facts.lastWriteAt === best.facts.lastWriteAt;
     if (isSame) continue;
     throw new HoldfastError('conflict', `${where} was used while it was being copied`, {
-      todo: 'The original VM may be accessible again: see `holdfast vm list`.',
+      hint: 'The original VM may be accessible again: see `holdfast vm list`.',
     });
   }
 }

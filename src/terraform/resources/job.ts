@@ -54,7 +54,7 @@ export const jobResource: Resource = {
     // The request would replace it.
     if ((await observe(work, { id })) !== null) {
       throw new HoldfastError('name-in-use', 'There is a backup job of this name', {
-        todo: `Choose another name, or import it with the id ${id}.`,
+        hint: `Choose another name, or import it with the id ${id}.`,
       });
     }
     await put(work);

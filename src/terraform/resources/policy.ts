@@ -11,8 +11,8 @@ const settings = routeAttributes('POST /v1/policies', 'body');
 async function observe({ client }: Context, { id }: Values): Promise<Values | null> {
   const found = (await client.call('GET /v1/policies')).find(({ name }) => name === id);
   if (found === undefined) return null;
-  const isUsual = found.replicas === found.failuresToTolerate + 1;
-  return { ...found, id, replicas: isUsual ? undefined : found.replicas };
+  const isDefault = found.replicas === found.failuresToTolerate + 1;
+  return { ...found, id, replicas: isDefault ? undefined : found.replicas };
 }
 
 export const policyResource: Resource = {

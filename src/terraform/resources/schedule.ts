@@ -62,7 +62,7 @@ export const scheduleResource: Resource = {
     // The request would replace it.
     if ((await observe(work, { id })) !== null) {
       throw new HoldfastError('name-in-use', 'The VM has a schedule of this name', {
-        todo: `Choose another name, or import it with the id ${id}.`,
+        hint: `Choose another name, or import it with the id ${id}.`,
       });
     }
     await put(work, placeOf(id));

@@ -1,10 +1,10 @@
 // Named repositories on a simulated cluster, whose port records what a worker would be given.
 
 import { expect, it } from 'vitest';
+import { shareHint } from '../../../src/backup/worker/diagnosis/share.ts';
 import { Redactor } from '../../../src/daemon/support/redaction.ts';
 import type { RepositoryAccess } from '../../../src/model/backup/backup.ts';
 import { HoldfastError } from '../../../src/model/errors.ts';
-import { shareHint } from '../../../src/platform/backup/worker/diagnosis/share.ts';
 import type { BackupRepositories } from '../../../src/ports/backup-repositories.ts';
 import { Cluster } from '../../support/cluster.ts';
 import { served } from './served-cluster.ts';
@@ -34,7 +34,7 @@ async function withVault() {
         state.probed.set(name, at);
         if (state.failing !== name) return { backups: 2, freeBytes: null, notes: [] };
         throw new HoldfastError('repository-unusable', 'EACCES', {
-          todo: shareHint('EACCES', '/', 0)!,
+          hint: shareHint('EACCES', '/', 0)!,
         });
       },
       async setKeys(_at, keys) {

@@ -90,7 +90,7 @@ describe('the cache', () => {
     const recipe = recipeOf('');
     await expect(buildEntry(recipe, entryOf(recipe))).rejects.toMatchObject({
       message: expect.stringContaining(`Cannot write to the cache ${cache}`),
-      todo: expect.stringContaining('XDG_CACHE_HOME'),
+      hint: expect.stringContaining('XDG_CACHE_HOME'),
     });
   });
 });
@@ -133,10 +133,10 @@ describe('an artifact', () => {
     vi.stubEnv('PATH', root);
     await expect(guard.ensure(() => {})).rejects.toMatchObject({
       message: 'Building the guard needs gcc, which is not installed.',
-      todo: 'As root, run: apt-get install gcc',
+      hint: 'As root, run: apt-get install gcc',
     });
     expect(() => assertInstalled('The demo', ['qemu-system-x86_64', 'gcc', 'gcc'])).toThrow(
-      expect.objectContaining({ todo: 'As root, run: apt-get install qemu-system-x86 gcc' }),
+      expect.objectContaining({ hint: 'As root, run: apt-get install qemu-system-x86 gcc' }),
     );
     vi.stubEnv('PATH', path);
     await guard.ensure(() => {});

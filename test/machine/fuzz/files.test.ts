@@ -3,24 +3,24 @@
 import { createHash } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { expect, it } from 'vitest';
-import { ByteReader } from '../../../src/cli/import/byte-reader.ts';
-import type { Datastore } from '../../../src/cli/import/datastore/datastore.ts';
-import { readExtents, readHeader } from '../../../src/cli/import/vma/archive.ts';
-import { VmFolders } from '../../../src/cli/import/vmware/vm-folders.ts';
-import { readChain } from '../../../src/cli/import/vmware/vmdk-chain.ts';
-import { runsOf } from '../../../src/cli/import/vmware/vmdk-extent.ts';
-import { UsageError } from '../../../src/cli/shell/failure.ts';
-import { chunkBytes } from '../../../src/model/backup/backup.ts';
-import { isError } from '../../../src/model/errors.ts';
-import { Codec, maxOverheadBytes } from '../../../src/platform/backup/worker/codec.ts';
+import { Codec, maxOverheadBytes } from '../../../src/backup/worker/codec.ts';
 import {
   frameBytes,
   MapReader,
   placesOf,
   segmentBytes,
-} from '../../../src/platform/backup/worker/disk-map.ts';
-import { Damage } from '../../../src/platform/backup/worker/files.ts';
-import type { StoredBackup } from '../../../src/platform/backup/worker/manifest.ts';
+} from '../../../src/backup/worker/disk-map.ts';
+import { Damage } from '../../../src/backup/worker/files.ts';
+import type { StoredBackup } from '../../../src/backup/worker/manifest.ts';
+import { UsageError } from '../../../src/cli/shell/failure.ts';
+import { ByteReader } from '../../../src/import/byte-reader.ts';
+import type { Datastore } from '../../../src/import/datastore/datastore.ts';
+import { readExtents, readHeader } from '../../../src/import/proxmox/vma.ts';
+import { VmFolders } from '../../../src/import/vmware/vm-folders.ts';
+import { readChain } from '../../../src/import/vmware/vmdk-chain.ts';
+import { runsOf } from '../../../src/import/vmware/vmdk-extent.ts';
+import { chunkBytes } from '../../../src/model/backup/backup.ts';
+import { isError } from '../../../src/model/errors.ts';
 import { compressedEndIn } from '../../../src/platform/images/qcow2-end.ts';
 import {
   hasForeignBacking,

@@ -426,7 +426,7 @@ describe('joining', () => {
     await expect(second.tokens.create()).rejects.toMatchObject({
       code: 'unauthorized',
       message: expect.stringContaining('run the command on host-1'),
-      todo: '', // the message says what to do
+      hint: '', // the message says what to do
     });
   });
 

@@ -15,7 +15,7 @@ it('is no address for a host', async () => {
   await expect(initCluster({ ...host, dir, storageAddress: 'vm-3:7440' })).rejects.toMatchObject({
     code: 'bad-request',
     message: expect.stringContaining('here vm-3 resolves to 127.0.1.1'),
-    todo: expect.stringContaining('Correct /etc/hosts'),
+    hint: expect.stringContaining('Correct /etc/hosts'),
   });
   await initCluster({ ...host, dir, storageAddress: 'storage.vm-3:7440' });
 });

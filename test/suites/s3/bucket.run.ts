@@ -1,9 +1,9 @@
 // A repository in a bucket does what one in a directory does, also when requests fail.
 
 import { expect, test, vi } from 'vitest';
-import { createBackupRepositories } from '../../../src/platform/backup/repositories.ts';
-import { removeIncoming, Upload } from '../../../src/platform/backup/worker/s3/upload.ts';
-import { call, digest, MiB, noise, sourceOf } from '../../machine/platform/backup/fixture.ts';
+import { createBackupRepositories } from '../../../src/backup/repositories.ts';
+import { removeIncoming, Upload } from '../../../src/backup/worker/s3/upload.ts';
+import { call, digest, MiB, noise, sourceOf } from '../../machine/backup/fixture.ts';
 import { cleanUp } from '../../support/clean-up.ts';
 import { filesIn, idsIn, twoStates, withMinio } from './fixture.ts';
 import { type Fault, proxied } from './proxy.ts';

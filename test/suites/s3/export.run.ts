@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, it } from 'vitest';
-import { call } from '../../machine/platform/backup/fixture.ts';
+import { call } from '../../machine/backup/fixture.ts';
 import { twoStates, withMinio } from './fixture.ts';
 
 const newBucket = withMinio();

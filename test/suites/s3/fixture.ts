@@ -3,7 +3,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll } from 'vitest';
-import { call, KiB, noise, Site, sourceOf } from '../../machine/platform/backup/fixture.ts';
+import { call, KiB, noise, Site, sourceOf } from '../../machine/backup/fixture.ts';
 import { temporaryFolder } from '../../machine/platform/fixture.ts';
 import { Minio, type TestBucket } from './minio.ts';
 

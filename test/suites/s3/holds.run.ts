@@ -1,7 +1,7 @@
 // A prune ends no reader of a backup in a bucket.
 
 import { expect, test } from 'vitest';
-import { call, digest } from '../../machine/platform/backup/fixture.ts';
+import { call, digest } from '../../machine/backup/fixture.ts';
 import { filesIn, idsIn, twoStates, withMinio } from './fixture.ts';
 import { proxied } from './proxy.ts';
 

@@ -7,9 +7,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { networkInterfaces, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { Bucket } from '../../../src/backup/worker/s3/bucket.ts';
+import { S3Client } from '../../../src/backup/worker/s3/client.ts';
 import type { RepositoryAccess, S3Settings } from '../../../src/model/backup/backup.ts';
-import { Bucket } from '../../../src/platform/backup/worker/s3/bucket.ts';
-import { S3Client } from '../../../src/platform/backup/worker/s3/client.ts';
 
 const program = join(import.meta.dirname, '../../../build/minio/bin/minio');
 

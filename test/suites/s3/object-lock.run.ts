@@ -1,7 +1,7 @@
 // With Object Lock, a backup outlasts whatever the repository's own credentials can do.
 
 import { expect, test, vi } from 'vitest';
-import { call, digest } from '../../machine/platform/backup/fixture.ts';
+import { call, digest } from '../../machine/backup/fixture.ts';
 import { filesIn, idsIn, twoStates, withMinio } from './fixture.ts';
 import { deleteEverything } from './minio.ts';
 

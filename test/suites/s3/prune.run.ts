@@ -1,7 +1,7 @@
 // A backup and a prune of its base, each stopped before each of its requests.
 
 import { expect, test } from 'vitest';
-import { call } from '../../machine/platform/backup/fixture.ts';
+import { call } from '../../machine/backup/fixture.ts';
 import { filesIn, idsIn, twoStates, withMinio } from './fixture.ts';
 import type { TestBucket } from './minio.ts';
 import { proxied } from './proxy.ts';

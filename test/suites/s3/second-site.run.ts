@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import type { Outcomes, PromotionPlan } from '../../../src/schema/standby/promotion.ts';
 import { RealCluster, until } from '../../e2e/support/real-cluster.ts';
-import { call } from '../../machine/platform/backup/fixture.ts';
+import { call } from '../../machine/backup/fixture.ts';
 import { cleanUp } from '../../support/clean-up.ts';
 import { addCommand, withMinio } from './fixture.ts';
 import { deleteEverything } from './minio.ts';

@@ -3,9 +3,9 @@
 import dns from 'node:dns';
 import aws4 from 'aws4';
 import { expect, test, vi } from 'vitest';
-import { Bucket } from '../../../src/platform/backup/worker/s3/bucket.ts';
-import { Upload } from '../../../src/platform/backup/worker/s3/upload.ts';
-import { call, digest, MiB, noise } from '../../machine/platform/backup/fixture.ts';
+import { Bucket } from '../../../src/backup/worker/s3/bucket.ts';
+import { Upload } from '../../../src/backup/worker/s3/upload.ts';
+import { call, digest, MiB, noise } from '../../machine/backup/fixture.ts';
 import { cleanUp } from '../../support/clean-up.ts';
 import { idsIn, twoStates, withMinio } from './fixture.ts';
 import { clientOf, deleteEverything, type TestBucket } from './minio.ts';

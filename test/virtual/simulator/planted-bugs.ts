@@ -470,7 +470,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
   {
     name: 'backup skips a dirty chunk',
     why: 'an incremental backup has one chunk as its parent had it',
-    file: 'platform/backup/worker/disk-backup.ts',
+    file: 'backup/worker/disk-backup.ts',
     find: 'if (isDirty || (',
     replace: 'if ((isDirty && chunk !== dirty.lastIndexOf(true)) || (',
     foundBy: ['copy-is-one-instant'],

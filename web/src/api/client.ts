@@ -15,13 +15,13 @@ export class ApiError extends Error {
   /** The HTTP status; 0 if the host did not answer. */
   readonly status: number;
   readonly code: string;
-  readonly todo: string;
+  readonly hint: string;
 
   constructor(status: number, { code, message, todo }: ErrorReply) {
     super(message);
     this.status = status;
     this.code = code;
-    this.todo = todo;
+    this.hint = todo;
   }
 }
 
@@ -72,8 +72,8 @@ export async function send(
 }
 
 function noAnswer(method: string): ApiError {
-  const todo = method === 'GET' ? '' : 'The request may have been carried out. Check first.';
-  return new ApiError(0, { code: 'unreachable', message: 'The host does not answer.', todo });
+  const hint = method === 'GET' ? '' : 'The request may have been carried out. Check first.';
+  return new ApiError(0, { code: 'unreachable', message: 'The host does not answer.', todo: hint });
 }
 
 function failure(status: number, body: string): ApiError {

@@ -16,7 +16,7 @@ const ranks: Readonly<Record<Role, number>> = { none: -1, viewer: 0, operator: 1
 /** Undefined until it is known; null if nobody is logged in. */
 export const session = signal<BrowserSessionReply | null | undefined>(undefined);
 /** Why the login page is shown, if there is more to say than that nobody is logged in. */
-export const loginProblem = signal<Pick<ApiError, 'message' | 'todo'> | null>(null);
+export const loginProblem = signal<Pick<ApiError, 'message' | 'hint'> | null>(null);
 
 /** The operator of a project meets `operator` and `backups`. Otherwise `backups` needs an admin. */
 export type Need = Role | 'clusterOperator' | 'backups';
@@ -92,7 +92,7 @@ async function load(): Promise<void> {
     const wasLoggedIn = Boolean(session.value);
     if (error.status !== 401 && wasLoggedIn) return;
     if (error.status !== 401) loginProblem.value = error;
-    else if (wasLoggedIn) loginProblem.value = { message: 'Your session has ended.', todo: '' };
+    else if (wasLoggedIn) loginProblem.value = { message: 'Your session has ended.', hint: '' };
     set(null);
   }
 }

@@ -77,7 +77,7 @@ export function LoginPage() {
         {problem && (
           <div role="alert">
             <Notice tone="danger" title={problem.message}>
-              {problem.todo && <Sentence text={problem.todo} />}
+              {problem.hint && <Sentence text={problem.hint} />}
             </Notice>
           </div>
         )}

@@ -59,7 +59,7 @@ export function ErrorState({ error }: { error: ApiError }) {
   return (
     <div role="alert">
       <Notice tone="danger" title={error.message}>
-        {error.todo !== '' && <Advice text={error.todo} />}
+        {error.hint !== '' && <Advice text={error.hint} />}
       </Notice>
     </div>
   );

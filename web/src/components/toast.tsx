@@ -15,7 +15,7 @@ interface Toast {
   readonly tone: Tone;
   /** It may quote a guest or another server, so its commands get no buttons. */
   readonly hint: string;
-  readonly todo: string;
+  readonly advice: string;
 }
 
 const toasts = signal<readonly Toast[]>([]);
@@ -25,25 +25,25 @@ function dismiss(id: number): void {
   toasts.value = toasts.value.filter((other) => other.id !== id);
 }
 
-export function toast(text: string, tone: Tone = 'good', hint = '', todo = ''): void {
+export function toast(text: string, tone: Tone = 'good', hint = '', advice = ''): void {
   const id = nextId++;
   const others = toasts.value.filter((other) => other.text !== text);
-  toasts.value = [...others, { id, text, tone, hint, todo }].slice(-maxToasts);
+  toasts.value = [...others, { id, text, tone, hint, advice }].slice(-maxToasts);
   if (tone !== 'danger') setTimeout(() => dismiss(id), shownMs);
 }
 
 export function toastError(thrown: unknown): void {
   const error = asApiError(thrown);
-  toast(error.message, 'danger', '', error.todo);
+  toast(error.message, 'danger', '', error.hint);
 }
 
 export function Toasts() {
   return (
     <div class="toasts" role="status" aria-atomic="false">
-      {toasts.value.map(({ id, text, tone, hint, todo }) => (
+      {toasts.value.map(({ id, text, tone, hint, advice }) => (
         <div key={id} class="toast">
           <Notice tone={tone} title={text}>
-            {todo === '' ? hint !== '' && <Sentence text={hint} /> : <Advice text={todo} />}
+            {advice === '' ? hint !== '' && <Sentence text={hint} /> : <Advice text={advice} />}
           </Notice>
           <button type="button" aria-label="Dismiss" onClick={() => dismiss(id)}>
             <X size={16} aria-hidden="true" />

@@ -35,8 +35,8 @@ export async function presentedChain(url: string): Promise<Presented> {
     return { chain, isTrusted: socket.authorized };
   } catch (cause) {
     const message = `Cannot connect to ${url}: ${(cause as Error).message}`;
-    const todo = 'On a host, `holdfast cluster remote-access status` shows where it listens.';
-    throw new ApiError({ code: 'unreachable', message, todo }, { cause });
+    const hint = 'On a host, `holdfast cluster remote-access status` shows where it listens.';
+    throw new ApiError({ code: 'unreachable', message, todo: hint }, { cause });
   } finally {
     socket.destroy();
   }

@@ -109,17 +109,17 @@ function sessionOf(request: FastifyRequest): [TokenInfo, string] {
 
 function noSession(): HoldfastError {
   return new HoldfastError('bad-request', 'A browser session needs HTTPS and a cookie', {
-    todo: 'Other clients use `/v1/session`.',
+    hint: 'Other clients use `/v1/session`.',
   });
 }
 
 function notListening(host: string, problem: string | null): HoldfastError {
   if (problem !== null) {
     return new HoldfastError('conflict', `${host} cannot serve the web UI: ${problem}`, {
-      todo: 'Use another host, or another port: `holdfast cluster remote-access on --port PORT`.',
+      hint: 'Use another host, or another port: `holdfast cluster remote-access on --port PORT`.',
     });
   }
   return new HoldfastError('conflict', 'The web UI is off, because remote access is off', {
-    todo: 'Run `holdfast ui --enable` to open the HTTPS port on all hosts.',
+    hint: 'Run `holdfast ui --enable` to open the HTTPS port on all hosts.',
   });
 }

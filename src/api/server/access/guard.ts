@@ -73,7 +73,7 @@ export function addGuard(
     const count = countByUser.get(token.userId) ?? 0;
     if (count >= maxRequestsPerUser) {
       const text = `User ${token.user} has ${maxRequestsPerUser} open requests and streams`;
-      throw new HoldfastError('rate-limited', text, { todo: 'Close some of them.' });
+      throw new HoldfastError('rate-limited', text, { hint: 'Close some of them.' });
     }
     open.set(request, { reply, token, needed });
     countByUser.set(token.userId, count + 1);

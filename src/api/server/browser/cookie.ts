@@ -31,20 +31,20 @@ export function assertSameOrigin({ headers }: FastifyRequest, publicUrl: string 
   const isOwn = origin === undefined || origin === `https://${host}` || origin === publicUrl;
   if (isOwn && site !== 'same-site' && site !== 'cross-site') return;
   throw new HoldfastError('forbidden', 'This request comes from a page of another origin', {
-    todo: 'Behind a proxy, set `api.url` in the configuration of the host.',
+    hint: 'Behind a proxy, set `api.url` in the configuration of the host.',
   });
 }
 
 /** A change needs the CSRF token. A WebSocket cannot send headers of its own, but always names its origin. */
 export function assertIntended({ method, headers }: FastifyRequest, token: string): void {
   if (headers.upgrade !== undefined && headers.origin === undefined) {
-    throw new HoldfastError('forbidden', 'A WebSocket with a cookie needs an Origin', { todo: '' });
+    throw new HoldfastError('forbidden', 'A WebSocket with a cookie needs an Origin', { hint: '' });
   }
   if (method === 'GET' || method === 'HEAD') return;
   const given = Buffer.from(String(headers[csrfHeader] ?? ''));
   const expected = Buffer.from(csrfTokenOf(token));
   if (given.length === expected.length && timingSafeEqual(given, expected)) return;
   throw new HoldfastError('forbidden', 'The CSRF token is missing or of another session', {
-    todo: 'Reload the page.',
+    hint: 'Reload the page.',
   });
 }

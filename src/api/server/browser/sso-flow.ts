@@ -23,5 +23,5 @@ export function flowOf(request: FastifyRequest): { origin: string; secret: strin
   const secret = pattern.exec(request.headers.cookie ?? '')?.[1];
   if (secret !== undefined) return { origin: originOf(request), secret };
   const text = 'This sign-in took more than 10 minutes, or was begun in another browser';
-  throw new HoldfastError('unauthenticated', text, { todo: 'Sign in again.' });
+  throw new HoldfastError('unauthenticated', text, { hint: 'Sign in again.' });
 }

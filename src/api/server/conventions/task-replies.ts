@@ -53,7 +53,7 @@ export function replyWithTask<Result>(
   // Such a request no longer counts as open, so it needs a limit of its own.
   if (tasks.activeCount() >= taskLimits.maxAsync) {
     const text = `This host has ${taskLimits.maxAsync} tasks in progress`;
-    throw new HoldfastError('rate-limited', text, { todo: 'Wait until some have ended.' });
+    throw new HoldfastError('rate-limited', text, { hint: 'Wait until some have ended.' });
   }
   const started = namingTask(reply, begin);
   reply.code(202).headers({ location: `/v1/tasks/${started.id}` });

@@ -21,5 +21,5 @@ function normalisedUrl(text: string): string {
   const href = URL.canParse(text) ? new URL(text).href : '';
   if (/^https?:/.test(href) && href.length <= maxWebhookUrlLength) return href;
   const expected = `an http or https URL of at most ${maxWebhookUrlLength} characters`;
-  throw new HoldfastError('bad-request', `The URL of a webhook must be ${expected}`, { todo: '' });
+  throw new HoldfastError('bad-request', `The URL of a webhook must be ${expected}`, { hint: '' });
 }

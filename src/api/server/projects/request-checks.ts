@@ -158,7 +158,7 @@ function enterNamed(scope: Scope, name: string | null | undefined): string {
   if (name && !scope.sees(name)) throw unknownProject(name);
   if (name || scope.projects.length === 1) return scope.enter(name ?? scope.projects[0]);
   throw new HoldfastError('bad-request', `project: expected one of ${scope.projects.join(', ')}`, {
-    todo: 'Name it with --project, or in the VM file.',
+    hint: 'Name it with --project, or in the VM file.',
   });
 }
 
@@ -172,7 +172,7 @@ function assertNameFree(scope: Scope, project: string, name: string | undefined)
     others.every((one) => one.name !== name) && projects.isAwaitedOutside(project, name);
   if (!isAwaited && others.every(({ vm, spec }) => vm !== name && scope.sees(spec.project))) return;
   throw new HoldfastError('name-in-use', `The name ${name} is not available`, {
-    todo: 'Choose another name.',
+    hint: 'Choose another name.',
   });
 }
 
@@ -184,7 +184,7 @@ function assertRules(scope: Scope, project: string, rules: Input, present?: VmSp
       .some((one) => one.name === name && one.spec.project === project);
     if (isOwn || present?.after?.includes(name)) continue;
     throw new HoldfastError('bad-request', `after: project ${project} has no VM ${name}`, {
-      todo: 'Create that VM first.',
+      hint: 'Create that VM first.',
     });
   }
   const joined = [
@@ -196,7 +196,7 @@ function assertRules(scope: Scope, project: string, rules: Input, present?: VmSp
   const foreign = joined.find((label) => !label.startsWith(`${project}/`));
   if (foreign === undefined) return;
   throw new HoldfastError('bad-request', `The groups of project ${project} begin with its name`, {
-    todo: `Call this one ${project}/${foreign}.`,
+    hint: `Call this one ${project}/${foreign}.`,
   });
 }
 

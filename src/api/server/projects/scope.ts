@@ -90,7 +90,7 @@ export class Scope {
     if (view === undefined) throw new HoldfastError('unknown-vm', `There is no VM ${nameOrId}`);
     if (other === undefined || view.vm === nameOrId) return view;
     throw new HoldfastError('conflict', `Several VMs are named ${nameOrId}`, {
-      todo: 'Use the id instead of the name.',
+      hint: 'Use the id instead of the name.',
     });
   }
 

@@ -28,7 +28,7 @@ export class ServedDisks {
     );
     if (claim !== undefined) return claim.finish();
     const text = `${vm}/${disk} is not served by this host`;
-    throw new HoldfastError('unknown-object', text, { todo: '' });
+    throw new HoldfastError('unknown-object', text, { hint: '' });
   }
 
   /** Releases all disks, and sends the reason to their clients. */
@@ -94,8 +94,8 @@ class Claim {
     if (this.#beat !== null) clearInterval(this.#beat);
     if (this.#isGone) return;
     if (reason !== null) {
-      const { code, message, todo } = reason;
-      this.#line({ ended: { code, message, todo } } satisfies ServeEndReply);
+      const { code, message, hint } = reason;
+      this.#line({ ended: { code, message, todo: hint } } satisfies ServeEndReply);
     }
     this.#response.end();
   }

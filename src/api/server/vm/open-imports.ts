@@ -44,8 +44,8 @@ export class OpenImports {
       await work.done;
       send({ created: show(work.vm) });
     } catch (error) {
-      const { code, message, todo } = asHoldfastError(error, 'internal');
-      send({ ended: { code, message, todo } });
+      const { code, message, hint } = asHoldfastError(error, 'internal');
+      send({ ended: { code, message, todo: hint } });
     } finally {
       clearInterval(keepAlive);
       this.#open.delete(work.vm);

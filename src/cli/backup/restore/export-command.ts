@@ -3,6 +3,7 @@
 
 import { resolve } from 'node:path';
 import { type Command, Option } from '@commander-js/extra-typings';
+import { createBackupRepositories } from '../../../backup/repositories.ts';
 import {
   type Backup,
   type BackupDisk,
@@ -13,7 +14,6 @@ import { newestBackupOf } from '../../../model/backup/lineage.ts';
 import type { Losses } from '../../../model/backup/losses.ts';
 import { HoldfastError, isError } from '../../../model/errors.ts';
 import { diskNames } from '../../../model/vm/disk-list.ts';
-import { createBackupRepositories } from '../../../platform/backup/repositories.ts';
 import { exportFormats, formatOfName } from '../../../platform/images/qemu-img.ts';
 import { type ImageFile, writeImageFile } from '../../images/image-file.ts';
 import { progressBar } from '../../images/progress.ts';
@@ -101,7 +101,7 @@ async function exportDisk(session: Session, request: Export) {
     signal.throwIfAborted();
     if (!isError(error, 'disk-full')) throw error;
     throw new HoldfastError('disk-full', `There is no space left for ${file}`, {
-      todo: 'Free space there, and retry.',
+      hint: 'Free space there, and retry.',
     });
   } finally {
     release();
@@ -119,7 +119,7 @@ function newestOf({ io }: Session, backups: readonly Backup[], request: Export):
     if (problem !== null) io.err(`warning: ${problem}. Exporting ${backup.id}.\n`);
     return backup;
   } catch (error) {
-    throw isError(error, 'bad-request') ? new UsageError(`${error.message}.`, error.todo) : error;
+    throw isError(error, 'bad-request') ? new UsageError(`${error.message}.`, error.hint) : error;
   }
 }
 

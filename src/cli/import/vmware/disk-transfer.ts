@@ -6,15 +6,15 @@ import { basename } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { ApiError } from '../../../api/client/client.ts';
+import { copyLayer } from '../../../import/vmware/layer-copy.ts';
+import type { Layer } from '../../../import/vmware/vmdk-chain.ts';
 import { printable } from '../../../model/text/printable.ts';
 import { connectNbd } from '../../../platform/net/nbd-socket.ts';
 import type { ImportBegun } from '../../../schema/vm/vm-change.ts';
 import { progressBar } from '../../images/progress.ts';
 import { UsageError } from '../../shell/failure.ts';
 import type { Session } from '../../shell/session.ts';
-import { copyLayer } from './layer-copy.ts';
 import type { OldDisk, OldState, OldVm } from './old-vm.ts';
-import type { Layer } from './vmdk-chain.ts';
 
 const pollMs = 1000;
 const maxRereads = 3;

@@ -2,14 +2,14 @@
 
 import { basename, dirname, join, resolve } from 'node:path';
 import { type Conversion, maxDefinitionBytes } from '../../../import/convert.ts';
+import { type Datastore, FileBusy, SourceError } from '../../../import/datastore/datastore.ts';
 import { Dictionary, decodeText, isVmx } from '../../../import/vmware/dictionary.ts';
+import type { VmFolders } from '../../../import/vmware/vm-folders.ts';
+import { type Layer, readChain } from '../../../import/vmware/vmdk-chain.ts';
 import { isSuspended } from '../../../import/vmware/vmx.ts';
 import { assertNotInUse } from '../../../platform/images/inspect.ts';
 import type { NeededFile } from '../../../schema/vm/conversion.ts';
-import { type Datastore, FileBusy, SourceError } from '../datastore/datastore.ts';
 import { assertMapped, converted, type SourceOptions } from '../source.ts';
-import type { VmFolders } from './vm-folders.ts';
-import { type Layer, readChain } from './vmdk-chain.ts';
 
 export interface OldDisk {
   /** In the new VM. */

@@ -1,16 +1,16 @@
 // Examines a VMware VM for `vm import`. Its VMDKs are not handed to `qemu-img`: see
 // docs/internals/decisions/0024-own-vmdk-reader.md.
 
+import { type Datastore, SourceError } from '../../../import/datastore/datastore.ts';
+import { VmFolders } from '../../../import/vmware/vm-folders.ts';
+import { examineExtent } from '../../../import/vmware/vmdk-extent.ts';
 import type { Omission } from '../../../schema/vm/conversion.ts';
 import type { DiskSource } from '../../images/import.ts';
 import type { Session } from '../../shell/session.ts';
 import { defined } from '../../shell/settings.ts';
-import { type Datastore, SourceError } from '../datastore/datastore.ts';
 import type { ForeignSource, SourceOptions } from '../source.ts';
 import { DiskTransfer } from './disk-transfer.ts';
 import { type OldState, OldVm } from './old-vm.ts';
-import { VmFolders } from './vm-folders.ts';
-import { examineExtent } from './vmdk-extent.ts';
 
 export async function readVmxSource(
   { store, path }: { readonly store: Datastore; readonly path: string },

@@ -12,8 +12,8 @@ export interface Interruption {
   release(): void;
 }
 
-/** Handles signals until `release`. `what` names in the message what was interrupted; `todo` follows it. */
-export function interruption(what: string, todo?: string): Interruption {
+/** Handles signals until `release`. `what` names in the message what was interrupted; `hint` follows it. */
+export function interruption(what: string, hint?: string): Interruption {
   const controller = new AbortController();
   const { signal } = controller;
   const promise = new Promise<never>((_, reject) => {
@@ -22,7 +22,7 @@ export function interruption(what: string, todo?: string): Interruption {
   promise.catch(() => undefined);
   const names = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
   const interrupt = (name: NodeJS.Signals): void =>
-    controller.abort(new Interrupted(`${what} was interrupted by ${name}.`, todo));
+    controller.abort(new Interrupted(`${what} was interrupted by ${name}.`, hint));
   const exitIfHungUp = watchHangup();
   for (const name of names) process.on(name, interrupt);
   return {

@@ -61,7 +61,7 @@ export class BackupTests {
     const png = await requireRepositories(this.#context).readScreenshot(addressOf(request), backup);
     if (png !== null) return png;
     throw new HoldfastError('unknown-object', `Backup ${backup} has no screenshot`, {
-      todo: 'A test keeps one if its guest runs and has a display.',
+      hint: 'A test keeps one if its guest runs and has a display.',
     });
   }
 
@@ -105,11 +105,11 @@ export class BackupTests {
         .catch(async (cause: unknown) => {
           if (task.control.cancellation !== null || !(await this.#keepScreenshot(order, vm, task)))
             throw cause;
-          const { code, message, todo } = asHoldfastError(cause);
+          const { code, message, hint } = asHoldfastError(cause);
           const { path, keyFile } = order.at;
           const command = `holdfast backup screenshot ${backup} --from ${path}${keyFile ? ` --key-file ${keyFile}` : ''}`;
           throw new HoldfastError(code, message, {
-            todo: `\`${command}\` shows its display. ${todo}`,
+            hint: `\`${command}\` shows its display. ${hint}`,
           });
         });
       const hasScreenshot = await this.#keepScreenshot(order, vm, task);

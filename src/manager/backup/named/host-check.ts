@@ -20,7 +20,7 @@ interface Messages {
 const timeoutMs = 75_000;
 
 function failure(host: HostId, error: unknown): Finding {
-  const { message: problem, todo: hint } = asHoldfastError(error);
+  const { message: problem, hint } = asHoldfastError(error);
   return { host, problem, hint, backups: null, freeBytes: null, notes: [] };
 }
 

@@ -58,9 +58,9 @@ export class NamedRepositories {
     const { settings, upgrade, emit } = this.#context;
     upgrade.require('A named repository');
     if (settings.get('backupRepository', name) !== null) {
-      const todo = `Change it with \`holdfast backup repository set ${name}\`.`;
+      const hint = `Change it with \`holdfast backup repository set ${name}\`.`;
       throw new HoldfastError('name-in-use', `There is a repository named ${name} already`, {
-        todo,
+        hint,
       });
     }
     const access = accessOf(request);
@@ -100,24 +100,24 @@ export class NamedRepositories {
     await storage.caughtUp();
     const current = repositoryNamed(settings, name);
     if (current.key === undefined) {
-      const todo = 'Add an encrypted repository, and fill it with `holdfast backup copy`.';
-      throw new HoldfastError('wrong-key', `Repository ${name} is not encrypted`, { todo });
+      const hint = 'Add an encrypted repository, and fill it with `holdfast backup copy`.';
+      throw new HoldfastError('wrong-key', `Repository ${name} is not encrypted`, { hint });
     }
     const byPath = this.#schedules(
       (one) => one.repositoryId === current.id && !isRepositoryName(one.repository),
     );
     if (byPath.length > 0) {
       const text = `Repository ${name} is used with a key file by ${schedulesText(byPath)}`;
-      const todo = `Use the name there first: \`holdfast backup schedule set VM SCHEDULE --to ${name}\`.`;
-      throw new HoldfastError('conflict', text, { todo });
+      const hint = `Use the name there first: \`holdfast backup schedule set VM SCHEDULE --to ${name}\`.`;
+      throw new HoldfastError('conflict', text, { hint });
     }
     const job = readJobs(this.#context).find(
       (one) => one.repositoryId === current.id && !isRepositoryName(one.settings.repository),
     );
     if (job !== undefined) {
       const text = `Repository ${name} is used with a key file by backup job ${job.name}`;
-      const todo = `Use the name there first: \`holdfast backup job set ${job.name} --to ${name}\`.`;
-      throw new HoldfastError('conflict', text, { todo });
+      const hint = `Use the name there first: \`holdfast backup job set ${job.name} --to ${name}\`.`;
+      throw new HoldfastError('conflict', text, { hint });
     }
     const wanted = { ...current, key };
     await repositories.setKeys(current, [key, current.key]);
@@ -147,16 +147,16 @@ export class NamedRepositories {
     const info = this.#info(name, repositoryNamed(settings, name));
     if (info.schedules.length > 0) {
       const text = `Repository ${name} is used by ${schedulesText(info.schedules)}`;
-      const todo = 'Change or remove the schedules first: `holdfast backup schedule list`.';
-      throw new HoldfastError('conflict', text, { todo });
+      const hint = 'Change or remove the schedules first: `holdfast backup schedule list`.';
+      throw new HoldfastError('conflict', text, { hint });
     }
     const job = readJobs(this.#context).find(({ settings: used }) =>
       [used.repository, used.copyTo].includes(name),
     );
     if (job !== undefined) {
-      const todo = 'Change or remove the job first: `holdfast backup job list`.';
+      const hint = 'Change or remove the job first: `holdfast backup job list`.';
       const text = `Repository ${name} is used by backup job ${job.name}`;
-      throw new HoldfastError('conflict', text, { todo });
+      throw new HoldfastError('conflict', text, { hint });
     }
     assertNotFollowed(this.#context, name);
     const write = await settings.set('backupRepository', null, name);
@@ -178,7 +178,7 @@ export class NamedRepositories {
     const { settings } = this.#context;
     if (!sameJson(settings.get('backupRepository', name), expected)) {
       throw new HoldfastError('conflict', `Repository ${name} was changed meanwhile`, {
-        todo: 'Try again.',
+        hint: 'Try again.',
       });
     }
     return {

@@ -13,7 +13,7 @@ export function repositoryNamed(settings: ClusterSettings, name: string): NamedR
   const named = settings.get('backupRepository', name);
   if (named !== null) return named;
   throw new HoldfastError('unknown-object', `There is no backup repository named ${name}`, {
-    todo: 'Run `holdfast backup repository list` to see the names.',
+    hint: 'Run `holdfast backup repository list` to see the names.',
   });
 }
 
@@ -27,7 +27,7 @@ export function resolvingNames(
     const named = repositoryNamed(settings, at.path);
     if (at.keyFile === undefined) return { ...named, id: at.id ?? named.id };
     const text = `Repository ${at.path} takes no key file, because the cluster has its settings`;
-    throw new HoldfastError('bad-request', text, { todo: 'Leave out the key file.' });
+    throw new HoldfastError('bad-request', text, { hint: 'Leave out the key file.' });
   }
   const calls = (Object.entries(port) as [string, Call][]).map(([name, call]): [string, Call] => [
     name,

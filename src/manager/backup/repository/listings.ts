@@ -8,7 +8,7 @@ import { settlesWithin } from '../../../ports/clock.ts';
 import type { HostContext } from '../../context/host.ts';
 
 /** For a repository to answer at all. */
-export const logPatienceMs = 10_000;
+export const logTimeoutMs = 10_000;
 
 interface LogRead {
   /** Null: it has begun. */
@@ -85,7 +85,7 @@ export class Listings {
     const { clock } = this.#context;
     const reads = new Map<string, ReturnType<ReadOnce>>();
     const read = async (at: RepositoryAddress): Promise<Listing> => {
-      const handovers = await this.within(logPatienceMs, at, this.#repositories.handovers(at));
+      const handovers = await this.within(logTimeoutMs, at, this.#repositories.handovers(at));
       const listing = this.read(at);
       if (listingMs === undefined || (await settlesWithin(clock, listingMs, listing)))
         return listing;
@@ -103,7 +103,7 @@ export class Listings {
     if (await settlesWithin(this.#context.clock, ms, answer)) return answer;
     const text = `Repository ${at.path} has not answered within ${ms / 1000} s`;
     throw new HoldfastError('timeout', text, {
-      todo: 'Check the repository, and run the command again.',
+      hint: 'Check the repository, and run the command again.',
     });
   }
 }

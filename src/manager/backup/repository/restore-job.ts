@@ -47,8 +47,8 @@ export async function withFreeIdentity<Result>(
   } catch (cause) {
     if (!(cause instanceof IdentityInUse)) throw cause;
     if (renewed === null) {
-      const todo = 'Use `--identity new`, or remove that VM first.';
-      throw new HoldfastError(cause.code, cause.message, { todo });
+      const hint = 'Use `--identity new`, or remove that VM first.';
+      throw new HoldfastError(cause.code, cause.message, { hint });
     }
     const note = `It has new MAC addresses and a new UUID, because ${cause.owner} has the old identity`;
     return step({ ...renewed, notes: [note, ...renewed.notes] });

@@ -37,7 +37,7 @@ export function planRestore(
   const problem = check(copy.request);
   if (problem !== null) {
     const text = `The definition in backup ${backup.id} is invalid: ${problem}`;
-    throw new HoldfastError('bad-request', text, { todo: 'A newer release may have written it.' });
+    throw new HoldfastError('bad-request', text, { hint: 'A newer release may have written it.' });
   }
   const notes = storageNotes(source.spec, copy, wanted, hasStorage);
   const offers = hosts.flatMap(({ offer }) => offer ?? []);

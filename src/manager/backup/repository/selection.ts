@@ -84,7 +84,7 @@ function noBackup({ repository, vm, cluster }: Filter, what = 'backup'): Holdfas
 function unclear(text: string, candidates: readonly Series[]): HoldfastError {
   const ids = candidates.slice(0, 5).map(({ vm, cluster }) => `${vm} of cluster ${cluster}`);
   return new HoldfastError('conflict', `${text}: ${ids.join(', ')}`, {
-    todo: 'Use the id of the VM instead of its name.',
+    hint: 'Use the id of the VM instead of its name.',
   });
 }
 

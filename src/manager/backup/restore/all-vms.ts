@@ -96,9 +96,9 @@ async function outcomeOf(run: Run, choice: Choice): Promise<VmOutcome> {
   try {
     return { ...facts, ...(await restoreIfMissing(run, choice)) };
   } catch (error) {
-    const { message, todo } = asHoldfastError(error);
-    const hint = error === choice.refusal ? `. ${todo.slice(0, -1)}` : '';
-    return { ...facts, outcome: 'failed', error: message + hint };
+    const { message, hint } = asHoldfastError(error);
+    const advice = error === choice.refusal ? `. ${hint.slice(0, -1)}` : '';
+    return { ...facts, outcome: 'failed', error: message + advice };
   }
 }
 

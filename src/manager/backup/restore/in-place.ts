@@ -63,11 +63,11 @@ export function createRestoreInPlace(context: ManagerContext) {
     check({ name, spec }, { replacement }, isRunning) {
       withReplacedDisks(spec, replacement); // throws before there is a task
       if (!isRunning) return;
-      const todo = `Stop it first: \`holdfast vm stop ${name}\`.`;
+      const hint = `Stop it first: \`holdfast vm stop ${name}\`.`;
       throw new HoldfastError(
         'already-running',
         `VM ${name} is running, so its disks cannot be replaced`,
-        { todo },
+        { hint },
       );
     },
     work: (view, order, { control }) =>

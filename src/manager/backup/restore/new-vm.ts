@@ -140,14 +140,14 @@ export class NewVmRestores {
     const { name } = request;
     if (storage.vmsNamed(name).length > 0) {
       throw new HoldfastError('name-in-use', `There is a VM named ${name} already`, {
-        todo: `Give another name with --as, or replace that VM's disks with \`--replace ${name}\`.`,
+        hint: `Give another name with --as, or replace that VM's disks with \`--replace ${name}\`.`,
       });
     }
     const spec = await creation.check({ ...request, layout }).catch((cause: unknown) => {
       const { code, message } = asHoldfastError(cause);
       if (!message.includes('no bridge')) throw cause;
-      const todo = 'Create the bridge on the hosts, or give another with --bridge.';
-      throw new HoldfastError(code, message, { cause, todo });
+      const hint = 'Create the bridge on the hosts, or give another with --bridge.';
+      throw new HoldfastError(code, message, { cause, hint });
     });
     storage.trialPlacement()(spec, { ...request, ...copyPlacement });
     try {

@@ -132,6 +132,6 @@ function assertOneCluster(
   });
   const text = `${repository} has backups of several clusters: ${described.join('; ')}`;
   throw new HoldfastError('bad-request', text, {
-    todo: 'Choose one with --cluster, by its name or id.',
+    hint: 'Choose one with --cluster, by its name or id.',
   });
 }

@@ -14,19 +14,19 @@ type Subject = Pick<VmView, 'dataHosts'> & { readonly lock: Pick<VmView['lock'],
 type DutyContext = Omit<HostContext, 'repositories'>;
 
 /** Returns a test for many VMs. */
-export function onDutyHere(context: DutyContext): (view: Subject) => boolean {
-  const hostFor = hostsOnDuty(context);
+export function responsibility(context: DutyContext): (view: Subject) => boolean {
+  const hostFor = responsibleHosts(context);
   return (view) => hostFor(view) === context.self;
 }
 
 /** The host that limits the backups of jobs, and ends their runs. Each side of a partition has one. */
 export function coordinatorOf(context: DutyContext): HostId | undefined {
-  return hostsOnDuty(context)({ lock: { holder: null }, dataHosts: [] });
+  return responsibleHosts(context)({ lock: { holder: null }, dataHosts: [] });
 }
 
 /** The host on duty is the holder of the lock if that is in reach. Otherwise it is the first host that is in service, and
  * of those one with the VM's data. */
-function hostsOnDuty(context: DutyContext): (view: Subject) => HostId | undefined {
+function responsibleHosts(context: DutyContext): (view: Subject) => HostId | undefined {
   const { storage, ha, runner, isWitness } = context;
   if (runner.hasLeft) return () => undefined;
   const usable = storage
@@ -65,7 +65,7 @@ export function obstacleOf(context: ScheduleContext, view: VmView): string | nul
 }
 
 /** For the metrics: the VMs that run here, and the others with backups for which this host is on duty. */
-export function agesOnDuty(context: ScheduleContext): VmAges[] {
+export function ownBackupAges(context: ScheduleContext): VmAges[] {
   const { self, storage, ha } = context;
   const running = new Set(
     ha
@@ -74,11 +74,11 @@ export function agesOnDuty(context: ScheduleContext): VmAges[] {
       ?.running.map(({ vm }) => vm),
   );
   const temporary = temporaryMarks(storage);
-  const isOnDuty = onDutyHere(context);
+  const isResponsible = responsibility(context);
   const agesOf = backupAges(context);
   return [...new Set([...running, ...readStatuses(context).keys()])].flatMap((vm) => {
     const view = storage.vm(vm);
-    if (view === null || temporary.has(vm) || view.spec.standby || !isOnDuty(view)) return [];
+    if (view === null || temporary.has(vm) || view.spec.standby || !isResponsible(view)) return [];
     return { vm, name: view.name, isRunning: running.has(vm), ...agesOf(vm) };
   });
 }

@@ -102,7 +102,7 @@ export class BackupJobs {
     this.#active(name);
     if (this.#covered(name, [view.vm]).members.length === 0) {
       throw new HoldfastError('conflict', `Backup job ${name} does not cover VM ${view.name}`, {
-        todo: `\`holdfast backup job show ${name}\` lists its VMs.`,
+        hint: `\`holdfast backup job show ${name}\` lists its VMs.`,
       });
     }
     assertAccessible(view);
@@ -164,14 +164,14 @@ export class BackupJobs {
     const all = this.#context.settings.all('backupJob');
     if (all.has(name) || all.size < jobLimits.maxJobs) return;
     const text = `A cluster has at most ${jobLimits.maxJobs} backup jobs`;
-    throw new HoldfastError('no-capacity', text, { todo: 'Remove one first.' });
+    throw new HoldfastError('no-capacity', text, { hint: 'Remove one first.' });
   }
 
   #stored(name: string): StoredJob {
     const job = this.#context.settings.get('backupJob', name);
     if (job !== null) return job;
     throw new HoldfastError('unknown-object', `There is no backup job ${name}`, {
-      todo: 'Run `holdfast backup job list` to see the names.',
+      hint: 'Run `holdfast backup job list` to see the names.',
     });
   }
 
@@ -179,7 +179,7 @@ export class BackupJobs {
     const job = this.#stored(name);
     if (!job.isPaused) return job;
     throw new HoldfastError('conflict', `Backup job ${name} is paused`, {
-      todo: `Resume it first: \`holdfast backup job resume ${name}\`.`,
+      hint: `Resume it first: \`holdfast backup job resume ${name}\`.`,
     });
   }
 

@@ -23,7 +23,7 @@ import type { VmView } from '../../../storage/api/storage.ts';
 import { ScheduledChecks } from './checks.ts';
 import type { ScheduleContext } from './context.ts';
 import { ScheduledCopies } from './copies.ts';
-import { obstacleOf, onDutyHere } from './duty.ts';
+import { obstacleOf, responsibility } from './duty.ts';
 import { readCovered } from './job-records.ts';
 import { JobSlots } from './job-slots.ts';
 import type { JobSummaries } from './job-summaries.ts';
@@ -106,10 +106,10 @@ export class Scheduler {
     const foreignBefore = this.#foreignSinceMs;
     this.#foreignSinceMs = new Map();
     if (pending.length === 0) return;
-    const isOnDuty = onDutyHere(this.#context);
+    const isResponsible = responsibility(this.#context);
     for (const { vm, schedule } of pending) {
       const view = storage.vm(vm);
-      if (view === null || view.spec.standby !== undefined || !isOnDuty(view)) continue;
+      if (view === null || view.spec.standby !== undefined || !isResponsible(view)) continue;
       this.#step(view, schedule, foreignBefore).catch((error: unknown) => {
         const { message } = asHoldfastError(error);
         log.debug(`backup schedule ${schedule.name} of VM ${view.name} waits: ${message}`);

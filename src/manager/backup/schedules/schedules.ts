@@ -8,7 +8,7 @@ import type { Forwarding } from '../../forward/forwarding.ts';
 import { assertAccessible } from '../../vm/in-use.ts';
 import type { BackupSchedules, ScheduleInfo } from './api.ts';
 import type { ScheduleContext } from './context.ts';
-import { onDutyHere } from './duty.ts';
+import { responsibility } from './duty.ts';
 import { JobSummaries } from './job-summaries.ts';
 import { BackupJobs } from './jobs.ts';
 import { changeSchedule, infoOf, ownSchedules, scheduleInfos } from './records.ts';
@@ -25,7 +25,7 @@ export function createScheduling(
   return {
     backupSchedules: {
       list: (vm) => schedules.list(vm),
-      own: () => scheduleInfos(context, onDutyHere(context)),
+      own: () => scheduleInfos(context, responsibility(context)),
       set: routed('setSchedule', schedules.set.bind(schedules)),
       run: routed('runSchedule', schedules.run.bind(schedules)),
       setPaused: routed('pauseSchedule', schedules.setPaused.bind(schedules)),
@@ -93,7 +93,7 @@ class Schedules {
           'conflict',
           `Schedule ${name} of VM ${view.name} is paused: ${current.paused}`,
           {
-            todo: `Resume it first: \`holdfast backup schedule resume ${view.name} ${name}\`.`,
+            hint: `Resume it first: \`holdfast backup schedule resume ${view.name} ${name}\`.`,
           },
         );
       }
@@ -157,12 +157,12 @@ function assertRoom(view: VmView, name: string, all: readonly Schedule[]): void 
   const { maxPerVm } = scheduleLimits;
   if (all.length < maxPerVm || all.some((it) => it.name === name)) return;
   const text = `VM ${view.name} has ${maxPerVm} backup schedules, which is the limit`;
-  const todo = `Change or remove one: \`holdfast backup schedule list ${view.name}\`.`;
-  throw new HoldfastError('no-capacity', text, { todo });
+  const hint = `Change or remove one: \`holdfast backup schedule list ${view.name}\`.`;
+  throw new HoldfastError('no-capacity', text, { hint });
 }
 
 function unknownSchedule(view: VmView, name: string): HoldfastError {
-  const todo = `Run \`holdfast backup schedule list ${view.name}\` to see its schedules.`;
+  const hint = `Run \`holdfast backup schedule list ${view.name}\` to see its schedules.`;
   const text = `VM ${view.name} has no backup schedule ${name}`;
-  return new HoldfastError('unknown-object', text, { todo });
+  return new HoldfastError('unknown-object', text, { hint });
 }

@@ -14,8 +14,8 @@ const addressPattern = /^[\w.!#$%&'*+/=?^{|}~-]{1,64}@[a-z\d][a-z\d.-]{0,252}$/i
 const hostPattern = /^(?:\w[\w.-]{0,252}|[\da-f]{0,4}:[\da-f]{0,4}:[\da-f:.]{0,40})$/i;
 const certificatePattern = /-----BEGIN CERTIFICATE-----[\w+/=\s]+-----END CERTIFICATE-----/g;
 
-function refuse(message: string, todo = ''): never {
-  throw new HoldfastError('bad-request', message, { todo });
+function refuse(message: string, hint = ''): never {
+  throw new HoldfastError('bad-request', message, { hint });
 }
 
 export function notificationOf(request: EmailRequestBody, createdAt: number): EmailNotification {

@@ -26,7 +26,7 @@ export async function applyBackup(
   const detail = await repositories.read(at, id);
   const { backup } = detail;
   if (backup.damaged)
-    throw new HoldfastError('backup-damaged', `Backup ${id} is damaged`, { todo: '' });
+    throw new HoldfastError('backup-damaged', `Backup ${id} is damaged`, { hint: '' });
   // A disk that the original has but could not read keeps its content here, which may be the last copy.
   const present = coveredDisks(spec).map((disk) => ({ name: disk.name, sizeBytes: sizeOf(disk) }));
   const whole = { ...detail, backup: { ...backup, disks: [...backup.disks, ...present] } };

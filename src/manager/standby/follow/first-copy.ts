@@ -34,7 +34,7 @@ export function backupNamed(
       'unknown-backup',
       `Repository ${repository} has no usable backup of VM ${vm}`,
       {
-        todo: `Back it up in its own cluster first. \`holdfast backup list --from ${repository}\` shows what there is.`,
+        hint: `Back it up in its own cluster first. \`holdfast backup list --from ${repository}\` shows what there is.`,
       },
     );
   }
@@ -44,17 +44,17 @@ export function backupNamed(
     );
     const text = `Several clusters have a VM ${vm}: ${[...new Set(sites)].join(', ')}`;
     throw new HoldfastError('bad-request', text, {
-      todo: 'Choose one with --cluster, by its name or id.',
+      hint: 'Choose one with --cluster, by its name or id.',
     });
   }
   const own = storage.vms().find((one) => originOf(one.vm, one.spec) === backup.origin);
   if (own === undefined) return backup;
   if (own.spec.standby)
     throw new HoldfastError('name-in-use', `Standby VM ${own.name} follows it already`, {
-      todo: '',
+      hint: '',
     });
   throw new HoldfastError('conflict', `VM ${own.name} of this cluster is that VM`, {
-    todo: 'Run this command in the other cluster.',
+    hint: 'Run this command in the other cluster.',
   });
 }
 
@@ -81,7 +81,7 @@ export async function createStandby(
   const { name = backup.vmName, repository } = wanted;
   if (storage.vmsNamed(name).length > 0) {
     throw new HoldfastError('name-in-use', `There is a VM named ${name} already`, {
-      todo: `Give its copy another name: \`holdfast standby add ${backup.vm} --from ${repository} --as NAME\`.`,
+      hint: `Give its copy another name: \`holdfast standby add ${backup.vm} --from ${repository} --as NAME\`.`,
     });
   }
   const at = { path: repository };

@@ -18,7 +18,7 @@ import {
 } from '../../../model/standby/standby.ts';
 import { pause, type Timer } from '../../../ports/clock.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
-import { onDutyHere } from '../../backup/schedules/duty.ts';
+import { responsibility } from '../../backup/schedules/duty.ts';
 import type { TaskSpec } from '../../tasks/registry.ts';
 import { knownHandover, noteSeen } from '../promotion/ownership.ts';
 import { markedVms, noteProblem, standbyViews } from '../records.ts';
@@ -79,7 +79,7 @@ export class Follower {
       await noteProblem(this.#context, view, problem);
       if (problem === null) return;
       throw new HoldfastError('conflict', `Standby VM ${view.name} is not updated: ${problem}`, {
-        todo: '',
+        hint: '',
       });
     }
     throw new HoldfastError('stopped', 'The daemon is stopping');
@@ -133,7 +133,7 @@ export class Follower {
 
   #tick(): void {
     const context = this.#context;
-    const isOnDuty = onDutyHere(context);
+    const isResponsible = responsibility(context);
     const listings = new Map<string, Promise<Listing>>();
     this.#ticks += 1;
     const visit = (
@@ -152,11 +152,11 @@ export class Follower {
         )
         .finally(() => this.#busy.delete(key));
     };
-    for (const view of standbyViews(context).filter(isOnDuty)) {
+    for (const view of standbyViews(context).filter(isResponsible)) {
       if (view.accessible.accessible)
         visit(view.vm, standbyOf(view.spec), (listing) => this.#follow(view, listing));
     }
-    if (!isOnDuty({ lock: { holder: null }, dataHosts: [] })) return;
+    if (!isResponsible({ lock: { holder: null }, dataHosts: [] })) return;
     for (const [tag, rule] of context.settings.all('standbyTag')) {
       visit(`tag ${tag}`, rule, async (listing) => this.#addTagged(tag, rule, await listing));
       visit(`gaps ${tag}`, rule, (listing) => this.#reportGaps(tag, rule, listing));

@@ -72,7 +72,7 @@ export class NewerBackups {
     const definition = await definitionOf(context, planned, vm);
     if (!hasSameDisks(first, definition) || !sameJson(identityOf(first), identityOf(definition))) {
       const text = `The backup that was being copied was removed, and VM ${backup.vmName} has other disks or network cards now`;
-      throw new HoldfastError('conflict', text, { todo: 'Add the standby VM again.' });
+      throw new HoldfastError('conflict', text, { hint: 'Add the standby VM again.' });
     }
     this.point = { at: pointOf(backup), schedules: schedulesIn(detail), notes: planned.notes };
     const epoch = context.storage.heldEpoch(vm);

@@ -82,10 +82,10 @@ export function definitionOf(
 ): Promise<VmSpec> {
   return creation.check({ ...request, layout }, id && { id }).catch((cause: unknown) => {
     const { code, message } = asHoldfastError(cause);
-    const todo = message.includes('no bridge')
+    const hint = message.includes('no bridge')
       ? 'Create the bridge on the hosts, or map it with --bridge FROM=TO.'
       : '';
-    throw new HoldfastError(code, message, { cause, todo });
+    throw new HoldfastError(code, message, { cause, hint });
   });
 }
 

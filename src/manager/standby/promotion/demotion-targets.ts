@@ -107,7 +107,7 @@ function settingsOf(
       'conflict',
       `VM ${name} was demoted through ${used}, and not ${asked}`,
       {
-        todo: `Call that off with \`holdfast standby promote ${name} --no-start\`, and run this command again.`,
+        hint: `Call that off with \`holdfast standby promote ${name} --no-start\`, and run this command again.`,
       },
     );
   }
@@ -115,13 +115,13 @@ function settingsOf(
   if (repository === undefined) {
     const text = `VM ${name} has no backup in ${wanted.repository ?? 'a named repository'}, so no standby follows it`;
     throw new HoldfastError('bad-request', text, {
-      todo: 'If another cluster has promoted it, back it up there first. Otherwise back it up here, and run `holdfast standby add` in the other cluster.',
+      hint: 'If another cluster has promoted it, back it up there first. Otherwise back it up here, and run `holdfast standby add` in the other cluster.',
     });
   }
   if (others.length === 0)
     return { ...standbyDefaults, ...ownershipOf(context, vm)?.settings, ...wanted, repository };
   const text = `VM ${name} has backups in ${[repository, ...others].join(' and ')}`;
   throw new HoldfastError('bad-request', text, {
-    todo: 'Name the repository that its standby follows, with --to.',
+    hint: 'Name the repository that its standby follows, with --to.',
   });
 }

@@ -67,8 +67,8 @@ export class Demotions {
         await requireRepositories(context)
           .probe({ path })
           .catch((cause: unknown) => {
-            const todo = `${asHoldfastError(cause).todo} If it is lost, back the VMs up to another one, and name that with --to.`;
-            throw reworded(cause, (why) => why, todo.trim());
+            const hint = `${asHoldfastError(cause).hint} If it is lost, back the VMs up to another one, and name that with --to.`;
+            throw reworded(cause, (why) => why, hint.trim());
           });
       }
       return group.run(async (view, report) => {
@@ -117,8 +117,8 @@ export class Demotions {
           released: isOwn,
         });
     } catch (cause) {
-      const todo = `Run the command again, or call it off with \`holdfast standby promote ${name}\` in this cluster.`;
-      throw reworded(cause, (why) => `The demotion of VM ${name} is not complete: ${why}`, todo);
+      const hint = `Run the command again, or call it off with \`holdfast standby promote ${name}\` in this cluster.`;
+      throw reworded(cause, (why) => `The demotion of VM ${name} is not complete: ${why}`, hint);
     }
   }
 
@@ -214,7 +214,7 @@ function assertReleasable(
     ? `VM ${name} was demoted through repository ${ownership.repository.path}, and not ${repository.path}`
     : `Repository ${repository.path} has lost the release of VM ${name}`;
   throw new HoldfastError('conflict', text, {
-    todo: `Check that it runs in neither cluster. Then run \`holdfast standby promote ${name} --force\` in the one that is to run it.`,
+    hint: `Check that it runs in neither cluster. Then run \`holdfast standby promote ${name} --force\` in the one that is to run it.`,
   });
 }
 
@@ -245,7 +245,7 @@ function assertNoPromotionBegun(
     'conflict',
     `The promotion of VM ${name} in this cluster is not complete`,
     {
-      todo: `Run \`holdfast standby promote ${name} --no-start${isForced ? ' --force' : ''}\`, and then this command again.`,
+      hint: `Run \`holdfast standby promote ${name} --no-start${isForced ? ' --force' : ''}\`, and then this command again.`,
     },
   );
 }

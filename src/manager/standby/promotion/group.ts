@@ -1,7 +1,7 @@
 // One task for several VMs, which keeps to their start order. The failure of one VM does not stop the others.
 
 import { haLimits } from '../../../ha/limits.ts';
-import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
+import { asHoldfastError, errorData, HoldfastError } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
 import type { RecoveryPoint } from '../../../model/standby/standby.ts';
 import { restartPriorities } from '../../../model/vm/vm.ts';
@@ -79,7 +79,7 @@ export class Group {
         () => null,
         (cause: unknown) => asHoldfastError(cause),
       );
-      const error = failure && { code: failure.code, message: failure.message, todo: failure.todo };
+      const error = failure && errorData(failure);
       const { backup = null, createdAt = null } = report.point ?? {};
       const elapsedMs = Math.round(clock.now() - begunAtMs);
       this.#outcomes.set(vm, {

@@ -8,7 +8,7 @@ import {
 } from '../../../model/backup/handover.ts';
 import { type Listing, lineageIn, maxClockLeadMs } from '../../../model/backup/lineage.ts';
 import { HoldfastError } from '../../../model/errors.ts';
-import { nextBackup, standingOf } from '../../../model/standby/choice.ts';
+import { nextBackup, pointStatusOf } from '../../../model/standby/choice.ts';
 import { type KeptPoint, recoveryPoints } from '../../../model/standby/recovery-points.ts';
 import {
   originOf,
@@ -49,7 +49,7 @@ export function noPoint(name: string, { backup, before }: Choice): HoldfastError
   const which =
     (backup ?? before) === undefined ? 'no recovery point yet' : 'no such recovery point';
   return new HoldfastError('unknown-object', `VM ${name} has ${which}`, {
-    todo: `\`holdfast standby show ${name}\` lists them.`,
+    hint: `\`holdfast standby show ${name}\` lists them.`,
   });
 }
 
@@ -163,7 +163,7 @@ function newerText(
   const origin = originOf(vm, spec);
   const gapMs = newer.createdAt - present.createdAt;
   const gain =
-    standingOf(present, origin, lineageIn(listing, origin), null) === 'abandoned'
+    pointStatusOf(present, origin, lineageIn(listing, origin), null) === 'abandoned'
       ? "has the owner's data, unlike this recovery point"
       : `is newer${gapMs >= 1000 ? ` by ${roughDuration(gapMs)}` : ''}`;
   return isLeftOut

@@ -255,15 +255,15 @@ export class Promotions {
       recoveryPoints(views.find(vm).spec).some((one) => one.backup === backup);
     if (hasIt()) return;
     group.step(`Applying the last backup of ${name}`);
-    const todo = `Try again, or call the switchover off with \`holdfast standby promote ${name}\` in the other cluster. --at chooses an earlier recovery point.`;
+    const hint = `Try again, or call the switchover off with \`holdfast standby promote ${name}\` in the other cluster. --at chooses an earlier recovery point.`;
     await this.#parts.catchUp(vm, group.task.control.step()).catch((cause: unknown) => {
-      throw reworded(cause, (why) => `The last backup of VM ${name} was not applied: ${why}`, todo);
+      throw reworded(cause, (why) => `The last backup of VM ${name} was not applied: ${why}`, hint);
     });
     if (await group.until(hasIt, timings.changeTimeoutMs)) return;
     throw new HoldfastError(
       'unknown-backup',
       `The last backup of VM ${name}, ${backup}, is missing or damaged`,
-      { todo },
+      { hint },
     );
   }
 
@@ -296,7 +296,7 @@ export class Promotions {
       const isRival = entry.vm !== view.vm && entry.kind !== 'damaged';
       const why = isRival ? takeoverText(entry) : 'its handovers have changed meanwhile';
       throw new HoldfastError('conflict', `VM ${view.name} was not promoted: ${why}`, {
-        todo: isRival ? '' : 'Run the command again.',
+        hint: isRival ? '' : 'Run the command again.',
       });
     }
     await changeOwnership(context, view.vm, (now) => {
@@ -341,14 +341,14 @@ export class Promotions {
     group.step(`Starting ${view.name}`);
     await power.start(view.vm).catch((cause: unknown) => {
       if (isError(cause, 'already-running')) return;
-      const todo = `Solve that, and run \`holdfast standby promote ${view.name}\` again.`;
-      throw reworded(cause, (why) => `VM ${view.name} was promoted, but not started: ${why}`, todo);
+      const hint = `Solve that, and run \`holdfast standby promote ${view.name}\` again.`;
+      throw reworded(cause, (why) => `VM ${view.name} was promoted, but not started: ${why}`, hint);
     });
   }
 }
 
 function notReleased(name: string, why: string): HoldfastError {
   return new HoldfastError('conflict', `VM ${name} may be running in another cluster: ${why}`, {
-    todo: `Run \`holdfast standby demote ${name}\` there. If that cluster is down, use --force.`,
+    hint: `Run \`holdfast standby demote ${name}\` there. If that cluster is down, use --force.`,
   });
 }

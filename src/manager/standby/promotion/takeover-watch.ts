@@ -12,8 +12,8 @@ import type { VmId } from '../../../model/ids.ts';
 import { settlesWithin, type Timer } from '../../../ports/clock.ts';
 import type { StartOptions } from '../../../runner/api.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
-import { logPatienceMs } from '../../backup/repository/listings.ts';
-import { onDutyHere } from '../../backup/schedules/duty.ts';
+import { logTimeoutMs } from '../../backup/repository/listings.ts';
+import { responsibility } from '../../backup/schedules/duty.ts';
 import { readSchedules } from '../../backup/schedules/records.ts';
 import { readStatuses } from '../../backup/status.ts';
 import type { ManagerContext } from '../../context/manager.ts';
@@ -75,7 +75,7 @@ export class TakeoverWatch {
   ): Promise<{ last: Handover | null; head: Handover | null }> {
     const comparison = new LogComparison(this.#context, view, at);
     const compared = comparison.withLog(view.spec.standby === undefined);
-    const last = await this.#context.listings.within(logPatienceMs, at, compared);
+    const last = await this.#context.listings.within(logTimeoutMs, at, compared);
     return { last, head: await comparison.withBackups(await this.#list(at)) };
   }
 
@@ -118,7 +118,7 @@ export class TakeoverWatch {
       // HA would try again and again.
       if (proof) clock.after(0, () => void context.power.stop(vm, false).catch(() => undefined));
       const { text, fix } = supersededWarning(context.views.find(vm).name, now, false);
-      throw new HoldfastError('conflict', text, { todo: fix });
+      throw new HoldfastError('conflict', text, { hint: fix });
     };
     decide();
     const own = ownershipOf(context, vm);
@@ -127,7 +127,7 @@ export class TakeoverWatch {
     const occasion = byHa && !isAfterOutage ? 'failover' : 'start';
     const look = isPromotion ? null : this.#look(vm, occasion);
     if (look === null || occasion === 'failover') return undefined;
-    return settlesWithin(clock, logPatienceMs, look.logs)
+    return settlesWithin(clock, logTimeoutMs, look.logs)
       .then((hasAnswered) => hasAnswered && settlesWithin(clock, carriedMs, look.backups))
       .then(decide);
   }
@@ -139,7 +139,7 @@ export class TakeoverWatch {
       const view = this.#context.storage.vm(vm);
       if (view === null || backup === this.#lastBackups.get(vm)) continue;
       this.#lastBackups.set(vm, backup);
-      if (onDutyHere(this.#context)(view)) this.#look(vm, 'backup');
+      if (responsibility(this.#context)(view)) this.#look(vm, 'backup');
     }
   }
 
@@ -186,7 +186,7 @@ export class TakeoverWatch {
     const views = [...readStatuses(context).keys()]
       .flatMap((vm) => context.storage.vm(vm) ?? [])
       .filter((view) => view.spec.standby === undefined)
-      .filter(onDutyHere(context));
+      .filter(responsibility(context));
     const examined = views.map(async (view) => {
       const last = await context.listings.lastHandover(at, copyOf(view).origin);
       if (last !== null && !last.isRestore)
@@ -223,7 +223,7 @@ export class TakeoverWatch {
   }
 
   async #settleAll(): Promise<void> {
-    const views = this.#owing().filter(onDutyHere(this.#context));
+    const views = this.#owing().filter(responsibility(this.#context));
     for (const view of views) await this.#tellSuccessors(view);
     // A repository that hangs is waited for once.
     const silent = new Set<string | undefined>();

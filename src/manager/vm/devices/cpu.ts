@@ -76,7 +76,7 @@ function modelOf(wanted: CpuRequest, hosts: Hypervisors, before: GuestCpu | unde
   upgrade.require('A CPU model of the hosts', `The CPU model ${autoCpuModel}`);
   const text = `cpuModel: the processor of ${unknown.join(', ')} is unknown`;
   throw new HoldfastError('unreachable', text, {
-    todo: 'Try again when all hosts are up, or name a model.',
+    hint: 'Try again when all hosts are up, or name a model.',
   });
 }
 

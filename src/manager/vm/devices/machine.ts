@@ -62,20 +62,20 @@ export function assertTopology({ cpus, topology }: Pick<VmSpec, 'cpus' | 'topolo
   if (topology === undefined || cpusOf(topology) === cpus) return;
   const { sockets, cores, threads } = topology;
   const product = `${sockets} x ${cores} x ${threads} = ${cpusOf(topology)} vCPUs`;
-  const todo = 'Give a topology that fits, or none (`holdfast vm set NAME --unset topology`).';
-  throw refused('topology', `it has ${product}, and \`cpus\` is ${cpus}`, todo);
+  const hint = 'Give a topology that fits, or none (`holdfast vm set NAME --unset topology`).';
+  throw refused('topology', `it has ${product}, and \`cpus\` is ${cpus}`, hint);
 }
 
 export function assertMaxima(vm: VmSize & MachineSettings): void {
   const { cpus, memoryBytes, maxCpus = cpus, maxMemoryBytes = memoryBytes, topology } = vm;
-  const todo = (option: string): string =>
+  const hint = (option: string): string =>
     `Raise the maximum (--${option}). A running guest gets it at its next start.`;
   if (cpus > maxCpus) {
-    throw refused('cpus', `${cpus} is more than the VM's maximum of ${maxCpus}`, todo('max-cpus'));
+    throw refused('cpus', `${cpus} is more than the VM's maximum of ${maxCpus}`, hint('max-cpus'));
   }
   if (memoryBytes > maxMemoryBytes) {
     const text = `${formatSize(memoryBytes)} is more than the VM's maximum of ${formatSize(maxMemoryBytes)}`;
-    throw refused('memory', text, todo('max-memory'));
+    throw refused('memory', text, hint('max-memory'));
   }
   const perSocket = cpusOf({ ...topology, sockets: 1 });
   if (maxCpus % perSocket === 0) return;

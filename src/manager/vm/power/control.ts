@@ -35,8 +35,8 @@ export function createVmControl(
     const { vm, name } = view;
     const at = views.running(view);
     if (at === null && views.powerWhenNotRunning(view) === 'off') {
-      const todo = `Start it: \`holdfast vm start ${name}\`.`;
-      throw new HoldfastError('not-running', `VM ${name} is not running`, { todo });
+      const hint = `Start it: \`holdfast vm start ${name}\`.`;
+      throw new HoldfastError('not-running', `VM ${name} is not running`, { hint });
     }
     if (at === null) {
       throw new HoldfastError('unreachable', `The host that last ran VM ${name} is offline`);
@@ -48,7 +48,7 @@ export function createVmControl(
       .catch((error: unknown) => {
         if (!isFromOlderRelease(error)) throw error;
         const text = `VM ${name} is running on ${at.host}, whose release of Holdfast does not support this`;
-        throw new HoldfastError('upgrade-required', text, { todo: `Upgrade ${at.host}.` });
+        throw new HoldfastError('upgrade-required', text, { hint: `Upgrade ${at.host}.` });
       });
     if (!result) return [];
     storage.importEntries(result.knowledge);

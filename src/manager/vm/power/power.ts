@@ -59,7 +59,7 @@ export class VmPower {
     assertAccessible(view);
     if (on !== undefined && !ha.hosts().some((host) => host.host === on)) {
       throw new HoldfastError('bad-request', `on: there is no host ${on}`, {
-        todo: 'Run `holdfast host list` to see the hosts.',
+        hint: 'Run `holdfast host list` to see the hosts.',
       });
     }
     await this.#awaitFirstProbes(view);
@@ -155,8 +155,8 @@ export class VmPower {
       );
       storage.importEntries(knowledge);
     } catch (error) {
-      const { code, message, todo } = asHoldfastError(error);
-      if (code === 'conflict') throw new HoldfastError('lock-held', message, { todo });
+      const { code, message, hint } = asHoldfastError(error);
+      if (code === 'conflict') throw new HoldfastError('lock-held', message, { hint });
     }
   }
 
@@ -289,16 +289,16 @@ export class VmPower {
 
 function holderUnreachable({ name, lock }: VmView): HoldfastError {
   const text = `VM ${name} is locked by ${lock.holder}, which is unreachable from this host`;
-  const todo = `Run the command on ${lock.holder}, or on a host that reaches it.`;
-  return new HoldfastError('unreachable', text, { todo });
+  const hint = `Run the command on ${lock.holder}, or on a host that reaches it.`;
+  return new HoldfastError('unreachable', text, { hint });
 }
 
 /** Adds the hosts that take no VMs to the explanation. */
 function withDrains(error: HoldfastError, ha: Ha): HoldfastError {
   const hosts = ha.hosts();
   if (hosts.some(({ drain }) => drain === 'clusterShutdown' || drain === 'clusterStart')) {
-    const todo = 'End it with `holdfast cluster shutdown --cancel`.';
-    return new HoldfastError('no-capacity', 'No VM starts during a cluster shutdown', { todo });
+    const hint = 'End it with `holdfast cluster shutdown --cancel`.';
+    return new HoldfastError('no-capacity', 'No VM starts during a cluster shutdown', { hint });
   }
   const drains = hosts.flatMap(({ host, drain }) => (drain ? `${host} ${drainText(drain)}` : []));
   if (drains.length === 0) return error;
@@ -317,8 +317,8 @@ function noHost({ vm, name, spec, needs }: VmView, ha: Ha): HoldfastError {
   if (noAccess !== null) return new HoldfastError('storage-unavailable', `VM ${name}: ${noAccess}`);
   const unmet = unmetText(requires, online);
   if (unmet !== null && online.every(({ offer }) => unmetRequirement(requires, offer) !== null)) {
-    const todo = '`holdfast host show NAME` lists what a host offers.';
-    return new HoldfastError('no-capacity', `VM ${name}: ${unmet}`, { todo });
+    const hint = '`holdfast host show NAME` lists what a host offers.';
+    return new HoldfastError('no-capacity', `VM ${name}: ${unmet}`, { hint });
   }
   const but = unmet === null ? '' : `${unmet}, and otherwise `;
   const known = new Set<string>(ha.hosts().map(({ host }) => host));
@@ -329,10 +329,10 @@ function noHost({ vm, name, spec, needs }: VmView, ha: Ha): HoldfastError {
     return new HoldfastError('no-capacity', `VM ${name}: ${but}no host ${fits}`);
   }
   const only = `its affinity allows only ${affinity.hosts.join(', ')}`;
-  const todo = `To start it elsewhere, change its affinity: \`holdfast vm set ${name} --affinity HOST\`.`;
+  const hint = `To start it elsewhere, change its affinity: \`holdfast vm set ${name} --affinity HOST\`.`;
   if (!online.some(({ host }) => affinity.hosts.includes(host))) {
     const which = `which ${affinity.hosts.length === 1 ? 'is' : 'are'} down or unavailable`;
-    return new HoldfastError('no-capacity', `VM ${name}: ${only}, ${which}`, { todo });
+    return new HoldfastError('no-capacity', `VM ${name}: ${only}, ${which}`, { hint });
   }
-  return new HoldfastError('no-capacity', `VM ${name}: ${but}${only}, and none ${fits}`, { todo });
+  return new HoldfastError('no-capacity', `VM ${name}: ${but}${only}, and none ${fits}`, { hint });
 }

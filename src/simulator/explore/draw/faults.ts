@@ -7,7 +7,7 @@ import { type Act, type Scope, type StepsWithOptions, spans } from './choices.ts
 
 /** The relative frequency of each kind in the seeds that have it; more than half of the seeds leave a given kind
  * out. */
-const usual = {
+const defaultWeights = {
   crash: 6,
   blackout: 1,
   daemon: 5,
@@ -25,7 +25,7 @@ const usual = {
   dead: 1.5,
 };
 
-type Kind = keyof typeof usual;
+type Kind = keyof typeof defaultWeights;
 
 /** Drawn once per seed, for all of its faults. */
 interface Swarm {
@@ -140,7 +140,7 @@ export function drawErrors(random: SeededRandom, { hosts, vms, durationMs }: Sco
 }
 
 function drawSwarm(random: SeededRandom, scope: Scope): Swarm {
-  const kinds = Object.entries(usual) as [Kind, number][];
+  const kinds = Object.entries(defaultWeights) as [Kind, number][];
   const drawn = kinds.map(([kind, weight]): [Kind, number] => [
     kind,
     random.chance(0.4) ? weight * (0.2 + random.next()) : 0,

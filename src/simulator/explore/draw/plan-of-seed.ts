@@ -150,7 +150,7 @@ function drawCluster(random: SeededRandom): ScenarioCluster {
 
 /** Timings that the product accepts; half of the seeds have the usual ones. */
 function drawOptions(random: SeededRandom): Record<string, number> {
-  const usual = random.chance(0.5);
+  const hasDefaults = random.chance(0.5);
   const heartbeatInterval = random.pick([250, 500, 500, 800]);
   const leaseDuration = random.pick([3000, 4000, 4000, 6000, 10_000]);
   const suspectAfter = random.pick([1700, 2000, 3000]);
@@ -178,7 +178,7 @@ function drawOptions(random: SeededRandom): Record<string, number> {
         repairInterval: repair.pick([500, 2000]),
       }
     : {};
-  return usual ? repairs : { ...drawn, ...repairs };
+  return hasDefaults ? repairs : { ...drawn, ...repairs };
 }
 
 /** Two clocks never drift apart by more than four fifths of the safety margin during one lease. */

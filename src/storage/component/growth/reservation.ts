@@ -72,7 +72,7 @@ export class Reservation {
     if (sizeBytes <= header.meta.sizeBytes) return;
     if ((header.meta.formerSizes?.length ?? 0) >= maxGrowths) {
       throw new HoldfastError('conflict', `a replica can grow at most ${maxGrowths} times`, {
-        todo: 'Give the disk a policy with another number of stripes, which creates new replicas.',
+        hint: 'Give the disk a policy with another number of stripes, which creates new replicas.',
       });
     }
     await this.#step(call, () => header.extendBitmap(sizeBytes));

@@ -49,7 +49,7 @@ async function copy(
   const { sizeBytes, pieceBytes = defaultPieceBytes } = source;
   if (sizeBytes > target.sizeBytes) {
     const text = `A disk of ${sizeBytes} bytes does not fit into one of ${target.sizeBytes}`;
-    throw new HoldfastError('conflict', text, { todo: 'Run the command again.' });
+    throw new HoldfastError('conflict', text, { hint: 'Run the command again.' });
   }
   /** Resolves with whether the piece is all zeros. */
   async function copyPiece(offset: number, length: number): Promise<boolean> {

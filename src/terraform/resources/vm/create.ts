@@ -77,6 +77,6 @@ async function createOnce(client: ApiClient, request: VmRequestBody): Promise<Vm
 
 function exists(name: string, labels: readonly string[]): HoldfastError {
   return new HoldfastError('name-in-use', `The name ${name} is in use.`, {
-    todo: `Choose another name, or import that VM with the id ${name}:${labels.join(',')}.`,
+    hint: `Choose another name, or import that VM with the id ${name}:${labels.join(',')}.`,
   });
 }

@@ -8,7 +8,7 @@ import { disksOf } from './definition.ts';
 import { isOwned } from './plan.ts';
 
 const passingCodes = ['conflict', 'lock-held', 'outcome-unknown', 'unreachable', 'rate-limited'];
-const patienceMs = 60_000;
+const timeoutMs = 60_000;
 const retryMs = 500;
 
 /** Only for requests that do no harm if they are carried out twice. */
@@ -17,7 +17,7 @@ export async function patiently<Result>(request: () => Promise<Result>): Promise
     try {
       return await request();
     } catch (error) {
-      if (!passingCodes.includes(codeOf(error) ?? '') || waitedMs >= patienceMs) throw error;
+      if (!passingCodes.includes(codeOf(error) ?? '') || waitedMs >= timeoutMs) throw error;
     }
     await sleep(retryMs);
   }

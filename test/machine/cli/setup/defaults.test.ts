@@ -75,7 +75,7 @@ describe('the address of a first host', () => {
       firstHostAddresses(quietIo, {}, async () => machine([eno1, eno2])),
     ).rejects.toMatchObject({
       message: expect.stringContaining('192.0.2.1 (eno1), 198.51.100.1 (eno2). At which'),
-      todo: expect.stringContaining('--address 192.0.2.1'),
+      hint: expect.stringContaining('--address 192.0.2.1'),
     });
   });
 
@@ -152,13 +152,13 @@ describe('cluster init with --dir', () => {
     const usual = join(folder, 'api.sock');
     expect(await localContext(usual, folder)).toMatchObject({
       sockets: [usual],
-      todo: expect.stringContaining('not a host'),
+      hint: expect.stringContaining('not a host'),
     });
     await init('--address', '127.0.9.11');
     for (const dir of [folder, join(folder, 'h1')]) {
       expect(await localContext(usual, dir)).toEqual({
         sockets: [join(folder, 'h1/data/run/api.sock')],
-        todo: expect.stringContaining(`host run --config ${join(folder, 'h1/config.yaml')}`),
+        hint: expect.stringContaining(`host run --config ${join(folder, 'h1/config.yaml')}`),
       });
     }
     mkdirSync(join(folder, 'h2'));

@@ -153,7 +153,7 @@ it('a disk that is too large for one file is refused with the policy that stripe
     message: expect.stringMatching(
       /disk0 is too large for 1 stripe: .* on host-2 cannot hold 32 TiB/,
     ),
-    todo: expect.stringContaining('--failures-to-tolerate 1 --stripes 3'),
+    hint: expect.stringContaining('--failures-to-tolerate 1 --stripes 3'),
   });
   expect(manager.vms()).toEqual([]);
 });

@@ -14,7 +14,7 @@ it('names what is lost with a host also where another one is away for a moment',
   const { manager } = cluster.machine('host-1');
   await expect(cluster.wait(manager.removeHost('host-2'))).rejects.toMatchObject({
     message: expect.stringContaining('web'),
-    todo: expect.stringContaining('--force'),
+    hint: expect.stringContaining('--force'),
   });
 });
 

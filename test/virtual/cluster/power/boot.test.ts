@@ -14,7 +14,7 @@ it('counts from the next start on', async () => {
   await expect(cluster.wait(manager.setBoot('web', 'countr'))).rejects.toThrow(/no boot image/);
   const disks = [{ sizeBytes: 4 * 2 ** 20 }];
   await expect(cluster.makeWeb({ name: 'db', disks, boot: 'Disk' })).rejects.toMatchObject({
-    todo: 'Write `disk` in lower case.',
+    hint: 'Write `disk` in lower case.',
   });
 });
 

@@ -77,7 +77,7 @@ it('returns the error of the proxy with its hint', async () => {
   await expect(cluster.wait(manager.removeVm('web'))).rejects.toMatchObject({
     code: 'lock-held',
     message: expect.stringMatching(/^Forwarded to host-1: VM web is running/),
-    todo: 'Stop it first: `holdfast vm stop web`.',
+    hint: 'Stop it first: `holdfast vm stop web`.',
   });
 });
 
@@ -86,7 +86,7 @@ it('names a host on which a disk can be served', async () => {
   const request = { disk: 'disk0', socket: '/s', readOnly: true, onEnded() {} };
   await expect(cluster.wait(manager.serveDisk('web', request))).rejects.toMatchObject({
     code: 'inaccessible',
-    todo: expect.stringContaining('Run the command on host-1'),
+    hint: expect.stringContaining('Run the command on host-1'),
   });
 });
 
@@ -137,7 +137,7 @@ it('removes a VM that it does not know only by its id', async () => {
   await cluster.run(1000);
   await expect(cluster.wait(manager.removeVm('db'))).rejects.toMatchObject({
     code: 'unknown-vm',
-    todo: expect.stringContaining(id),
+    hint: expect.stringContaining(id),
   });
   await cluster.wait(manager.removeVm(id));
   await cluster.run(1000);

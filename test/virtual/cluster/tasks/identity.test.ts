@@ -69,7 +69,7 @@ it('gives one of two restores at the same time a new identity, and says so', asy
       null,
     );
   await expect(cluster.wait(restore(1, { identity: 'keep' }))).rejects.toMatchObject({
-    todo: expect.stringContaining('--identity new'),
+    hint: expect.stringContaining('--identity new'),
   });
   await cluster.wait(at(1).removeVm('web'));
   await cluster.run(1000);

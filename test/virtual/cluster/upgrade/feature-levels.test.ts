@@ -54,7 +54,7 @@ describe('before finish', () => {
         code: 'upgrade-required',
         message:
           'A network card needs feature level 1, and the cluster is at level 0. Hosts still to upgrade: host-2 (0.1.0), host-3 (0.1.0)',
-        todo: `Upgrade host-2, host-3 to ${thisBuild.version}. Then run \`holdfast cluster upgrade finish\`.`,
+        hint: `Upgrade host-2, host-3 to ${thisBuild.version}. Then run \`holdfast cluster upgrade finish\`.`,
       }),
     );
     await expect(finish(cluster)).rejects.toThrow('host-2 runs 0.1.0; host-3 runs 0.1.0');
@@ -127,7 +127,7 @@ describe('finish', () => {
     cluster.machine('host-3').crash();
     await expect(finish(cluster)).rejects.toMatchObject({
       message: 'The upgrade cannot be finished: host-3 does not answer',
-      todo: expect.stringMatching(/^Bring host-3 back, or remove .*`holdfast host remove`/),
+      hint: expect.stringMatching(/^Bring host-3 back, or remove .*`holdfast host remove`/),
     });
     expect(await rollBack(cluster, 'host-2')).toBe(true);
     await install(cluster, 'host-2', thisBuild);

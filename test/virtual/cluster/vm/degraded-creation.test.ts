@@ -18,7 +18,7 @@ it.each([
   const { manager, name } = cluster.machine('host-1');
   await expect(cluster.wait(manager.createVm(request))).rejects.toMatchObject({
     code: 'policy-unsatisfiable',
-    todo: expect.stringContaining('--allow-degraded'),
+    hint: expect.stringContaining('--allow-degraded'),
   });
   await cluster.wait(manager.createVm({ ...request, allowDegraded: true }));
   expect(manager.object('web/disk0').components).toHaveLength(row.replicas);

@@ -37,7 +37,7 @@ it('names keep their case, and two VMs cannot differ in case alone', async () =>
   await expect(cluster.makeWeb({ name, disks })).rejects.toMatchObject(taken);
   await expect(cluster.wait(manager.changeVm('app', { name }))).rejects.toMatchObject(taken);
   expect(() => manager.vm(name)).toThrow(
-    expect.objectContaining({ code: 'unknown-vm', todo: expect.stringContaining('Web_01') }),
+    expect.objectContaining({ code: 'unknown-vm', hint: expect.stringContaining('Web_01') }),
   );
   await cluster.wait(manager.changeVm('Web_01.example.com', { name }));
   expect(manager.vm('app').spec.after).toEqual([name]);

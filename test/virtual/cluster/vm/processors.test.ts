@@ -52,7 +52,7 @@ it('refuses what no host can run, and names the hosts', async () => {
   ];
   for (const [request, text] of refusals) await expect(create(request)).rejects.toThrow(text);
   await expect(create({ cpuModel: 'haswell' })).rejects.toMatchObject({
-    todo: expect.stringContaining('Haswell-v2, Haswell-v4'),
+    hint: expect.stringContaining('Haswell-v2, Haswell-v4'),
   });
   expect(manager().vms()).toEqual([]);
 });

@@ -196,7 +196,7 @@ it('answers through each side of a partition, and says what it cannot see', asyn
   });
   await expect(cluster.why('new', 3)).rejects.toMatchObject({
     code: 'unknown-vm',
-    todo: expect.stringContaining('only a part'),
+    hint: expect.stringContaining('only a part'),
   });
 });
 

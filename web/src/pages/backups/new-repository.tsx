@@ -10,7 +10,7 @@ export function useNewRepository() {
   return {
     keys: newRepository ? { newRepository } : {},
     onError(error: unknown): never {
-      if (asApiError(error).todo.includes('--new-repository')) setOffered(true);
+      if (asApiError(error).hint.includes('--new-repository')) setOffered(true);
       throw error;
     },
     field: isOffered && (

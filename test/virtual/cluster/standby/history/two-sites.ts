@@ -120,9 +120,9 @@ export class Site extends Cluster {
       return { isOk: true, said: '', ...(await this.#sites.wait(work())) };
     } catch (cause) {
       if ((cause as Error).name === 'AssertionError') throw cause;
-      const { code, message, todo } = asHoldfastError(cause);
+      const { code, message, hint } = asHoldfastError(cause);
       expect({ code, message }).not.toMatchObject({ code: 'internal' });
-      return { isOk: false, said: `${message}. ${todo}` };
+      return { isOk: false, said: `${message}. ${hint}` };
     }
   }
 

@@ -101,10 +101,14 @@ export function Weaknesses({ cases }: { cases: readonly RehearsedCase[] }) {
           title={`${vms.join(', ')} would ${outcome === 'down' ? 'stay down after' : 'be down during'} ${ids.join(', ')}`}
         >
           <p>Cause: {text}.</p>
-          {cures.map((cure) => (
-            <p key={cure.command ?? cure.text}>
+          {cures.map((remedy) => (
+            <p key={remedy.command ?? remedy.text}>
               <Advice
-                text={cure.command === null ? `${cure.text}.` : `${cure.text}: \`${cure.command}\``}
+                text={
+                  remedy.command === null
+                    ? `${remedy.text}.`
+                    : `${remedy.text}: \`${remedy.command}\``
+                }
               />
             </p>
           ))}

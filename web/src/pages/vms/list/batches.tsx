@@ -25,7 +25,7 @@ type State = keyof typeof tones;
 
 interface Entry {
   readonly vm: VmReply;
-  readonly result: Signal<{ readonly state: State; readonly text: string; readonly todo?: string }>;
+  readonly result: Signal<{ readonly state: State; readonly text: string; readonly hint?: string }>;
 }
 
 interface Batch {
@@ -74,8 +74,8 @@ export function startBatch(
       try {
         result.value = { state: 'Succeeded', text: (await work(vm)) ?? '' };
       } catch (thrown) {
-        const { message, todo } = asApiError(thrown);
-        result.value = { state: 'Failed', text: `${message.replace(/\.$/, '')}.`, todo };
+        const { message, hint } = asApiError(thrown);
+        result.value = { state: 'Failed', text: `${message.replace(/\.$/, '')}.`, hint };
       }
     }
   }
@@ -93,7 +93,7 @@ const columns: readonly Column<Entry>[] = [
     header: 'Details',
     cell: ({ result }) => (
       <>
-        <Sentence text={result.value.text} /> <Advice text={result.value.todo ?? ''} />
+        <Sentence text={result.value.text} /> <Advice text={result.value.hint ?? ''} />
       </>
     ),
   },

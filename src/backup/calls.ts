@@ -1,0 +1,90 @@
+// The messages between the daemon and a backup worker, which carries out one call at a time.
+
+import type {
+  Backup,
+  BackupDetail,
+  BackupList,
+  BackupNews,
+  PruneResult,
+  RepositoryAccess,
+  RepositoryInfo,
+  VerifyResult,
+} from '../model/backup/backup.ts';
+import type { Handover } from '../model/backup/handover.ts';
+import type { Losses } from '../model/backup/losses.ts';
+import type { RepositoryProbe } from '../model/backup/named-repository.ts';
+import type { ErrorCode } from '../model/errors.ts';
+import type {
+  BackupSource,
+  CopyStep,
+  OnProgress,
+  TargetDisk,
+} from '../ports/backup-repositories.ts';
+
+/** How this host runs libguestfs. */
+export interface FileHelper {
+  readonly host: string;
+  readonly guardPath: string;
+  /** Of `guard --tool`. Null: this host jails no guest. */
+  readonly jailOptions: readonly string[] | null;
+  readonly hasKvm: boolean;
+  readonly cacheDir: string;
+}
+
+export interface Hold {
+  /** 24 random hex digits. */
+  readonly reader: string;
+  readonly backups: readonly string[];
+}
+
+export interface Calls {
+  open: { args: { readonly create: boolean }; result: RepositoryInfo };
+  write: { args: BackupSource; result: Backup };
+  probe: { args: null; result: RepositoryProbe };
+  setKeys: { args: readonly string[]; result: null };
+  copy: { args: CopyStep & { readonly from: RepositoryAccess }; result: Backup };
+  list: { args: 'with locks' | null; result: BackupList & Pick<PruneResult, 'locked'> };
+  /** Serves the backup's files in `folder` (file-channel.ts), from its request for confirmation until it is cancelled. */
+  browse: {
+    args: { readonly backup: string; readonly folder: string; readonly helper: FileHelper };
+    result: never;
+  };
+  news: { args: readonly string[]; result: BackupNews };
+  read: { args: string; result: BackupDetail };
+  readScreenshot: { args: string; result: string | null };
+  writeScreenshot: { args: { readonly backup: string; readonly png: string }; result: null };
+  handovers: { args: readonly string[] | null; result: readonly Handover[] };
+  addHandover: { args: Handover; result: Handover };
+  verify: { args: readonly string[]; result: VerifyResult };
+  prune: { args: readonly string[]; result: PruneResult };
+  hold: { args: Hold; result: undefined };
+  release: { args: Hold; result: undefined };
+  restore: {
+    args: {
+      readonly backup: string;
+      readonly targets: readonly TargetDisk[];
+      readonly salvage?: boolean;
+    };
+    result: Losses | null;
+  };
+}
+
+export type Request = {
+  [Name in keyof Calls]: {
+    readonly name: Name;
+    readonly at: RepositoryAccess;
+    readonly args: Calls[Name]['args'];
+  };
+}[keyof Calls];
+
+export type Progress = Parameters<OnProgress>[0];
+
+/** Progress is also the sign of life. */
+export type Reply =
+  /** The worker has the request, and has not touched the repository yet. */
+  | { readonly hasBegun: true }
+  | { readonly progress: Progress }
+  /** The worker waits for `confirmed` or `cancel`. */
+  | { readonly wantsConfirmation: true }
+  | { readonly value: unknown }
+  | { readonly code: ErrorCode; readonly message: string; readonly hint: string };

@@ -1,0 +1,224 @@
+// The port of backup repositories on Node. Each call has a child process to itself, because a call into a hung share
+// never returns. One that shows no sign of life is killed, which the repository survives at any point.
+
+import { type ChildProcess, fork } from 'node:child_process';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
+import type { RepositoryAddress } from '../model/backup/backup.ts';
+import { asHoldfastError, HoldfastError } from '../model/errors.ts';
+import type {
+  BackupRepositories,
+  OnProgress,
+  RepositoryJob,
+} from '../ports/backup-repositories.ts';
+import type { Calls, FileHelper, Reply } from './calls.ts';
+import { FileSessions } from './file-sessions.ts';
+import { holding } from './holding.ts';
+
+const defaultTimes = {
+  /** For a worker to take up a call. That depends on this host's load, and not on the share. */
+  startMs: 300_000,
+  /** Without a sign of life, in a call that reads little, and in one that moves data. */
+  shortStallMs: 30_000,
+  longStallMs: 120_000,
+  /** For a cancelled call to clean up. */
+  cancelMs: 5000,
+  /** For which a worker waits for another call. */
+  idleMs: 5000,
+  /** For which a backup stays open after a request for its files. */
+  filesIdleMs: 300_000,
+};
+
+/** It includes workers that were killed but cannot exit. */
+const maxWorkers = 32;
+
+/** A worker drops thousands of buffers a second. A small young generation frees them soon, and an old one with room
+ * keeps them from causing full collections. */
+const heapFlags = ['--max-semi-space-size=1', '--initial-old-space-size=32'];
+/** glibc reuses their memory, instead of returning it to the kernel and faulting it in again. */
+const mallocSettings = {
+  MALLOC_TRIM_THRESHOLD_: String(32 * 2 ** 20),
+  MALLOC_MMAP_THRESHOLD_: String(2 ** 20),
+};
+
+function notStarted(ms: number): HoldfastError {
+  const text = `The backup worker has not started within ${ms / 1000} s`;
+  return new HoldfastError('timeout', text, {
+    hint: 'Check the load and the free memory of the host.',
+  });
+}
+
+function stalled({ path }: RepositoryAddress, ms: number): HoldfastError {
+  const text = `The work on the repository ${path} has made no progress for ${ms / 1000} s`;
+  return new HoldfastError('timeout', text, { hint: 'Check that the share responds.' });
+}
+
+/** A timer that lets a daemon which has stalled itself read its messages first. Returns the function that cancels it. */
+function afterSilence(ms: number, callback: () => void, keepsAlive = true): () => void {
+  let immediate: NodeJS.Immediate | undefined;
+  const timer = setTimeout(() => (immediate = setImmediate(callback)), ms);
+  if (!keepsAlive) timer.unref();
+  return () => {
+    clearTimeout(timer);
+    clearImmediate(immediate);
+  };
+}
+
+class Workers {
+  readonly #times: typeof defaultTimes;
+  #idle: { readonly child: ChildProcess; readonly timer: NodeJS.Timeout } | null = null;
+  #count = 0;
+
+  constructor(times: typeof defaultTimes) {
+    this.#times = times;
+  }
+
+  run<Name extends keyof Calls>(
+    name: Name,
+    at: RepositoryAddress,
+    args: Calls[Name]['args'],
+    onProgress?: OnProgress,
+    confirm = async (): Promise<void> => {},
+  ): RepositoryJob<Calls[Name]['result']> {
+    const { startMs, shortStallMs, longStallMs, cancelMs } = this.#times;
+    const stallMs = onProgress === undefined ? shortStallMs : longStallMs;
+    let cancel = (): void => {};
+    const done = new Promise<Calls[Name]['result']>((resolve, reject) => {
+      const child = this.#take();
+      let cancelTimer: NodeJS.Timeout | undefined;
+      let refusal: HoldfastError | undefined;
+      const end = (): void => {
+        stopWaiting();
+        clearTimeout(cancelTimer);
+        cancel = () => {};
+        child.off('message', onReply).off('close', onClose).off('error', onError);
+      };
+      const kill = (error: HoldfastError): void => {
+        end();
+        child.kill('SIGKILL');
+        reject(refusal ?? error);
+      };
+      let stopWaiting = afterSilence(startMs, () => kill(notStarted(startMs)));
+      const onError = ({ message }: { message: string }): void =>
+        kill(
+          new HoldfastError('repository-unusable', `The backup worker ${message}`, { hint: '' }),
+        );
+      const onClose = (code: number | null, signal: string | null): void =>
+        onError({ message: `has exited (${signal ?? code})` });
+      const onConfirmed = (): void => void (child.connected && child.send('confirmed'));
+      const onRefused = (error: unknown): void => {
+        refusal = asHoldfastError(error);
+        cancel();
+      };
+      const onReply = (reply: Reply): void => {
+        stopWaiting();
+        // A backup that is open for its files must not delay the daemon's exit.
+        stopWaiting = afterSilence(stallMs, () => kill(stalled(at, stallMs)), name !== 'browse');
+        if ('hasBegun' in reply) return;
+        if ('progress' in reply) return onProgress?.(reply.progress);
+        if ('wantsConfirmation' in reply) return void confirm().then(onConfirmed, onRefused);
+        if ('code' in reply) return kill(new HoldfastError(reply.code, reply.message, reply));
+        end();
+        this.#keep(child);
+        resolve(reply.value as Calls[Name]['result']);
+      };
+      cancel = () => {
+        if (child.connected) child.send('cancel');
+        const stopped = new HoldfastError('stopped', 'The operation was cancelled');
+        cancelTimer ??= setTimeout(() => kill(stopped), cancelMs);
+      };
+      child.on('message', onReply).on('close', onClose).on('error', onError);
+      if (child.connected) child.send({ name, at, args });
+    });
+    return { done, cancel: () => cancel() };
+  }
+
+  #take(): ChildProcess {
+    const idle = this.#idle;
+    this.#idle = null;
+    clearTimeout(idle?.timer);
+    if (idle?.child.connected === true) return idle.child;
+    if (this.#count >= maxWorkers) {
+      const text = `This host has ${maxWorkers} operations on backup repositories in progress or hung`;
+      throw new HoldfastError('rate-limited', text);
+    }
+    const ending = import.meta.url.endsWith('.ts') ? '.ts' : '.js';
+    const path = fileURLToPath(new URL(`./worker/backup-worker${ending}`, import.meta.url));
+    const child = fork(path, {
+      execArgv: heapFlags,
+      env: { ...process.env, ...mallocSettings },
+      stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
+    });
+    if (child.pid !== undefined) this.#count += 1;
+    child.on('exit', () => (this.#count -= 1)).on('error', () => undefined);
+    // While a call is pending, its timer keeps this process alive.
+    child.unref();
+    child.channel?.unref();
+    return child;
+  }
+
+  #keep(child: ChildProcess): void {
+    if (this.#idle !== null) return void child.kill('SIGKILL');
+    const expire = (): void => {
+      this.#idle = null;
+      child.kill('SIGKILL');
+    };
+    this.#idle = { child, timer: setTimeout(expire, this.#times.idleMs).unref() };
+  }
+}
+
+export function createBackupRepositories(
+  times: Partial<typeof defaultTimes> = {},
+  fileHelper?: () => Promise<FileHelper>,
+): BackupRepositories {
+  const workers = new Workers({ ...defaultTimes, ...times });
+  const files = new FileSessions(async (at, args, onReady) => {
+    if (fileHelper === undefined) throw new HoldfastError('internal', 'Only a daemon reads files');
+    const helper = await fileHelper();
+    return workers.run(
+      'browse',
+      at,
+      { ...args, helper },
+      () => undefined,
+      async () => onReady(),
+    );
+  }, times.filesIdleMs ?? defaultTimes.filesIdleMs);
+  return {
+    open: (at, options) => workers.run('open', at, options).done,
+    write: (at, ...rest) => workers.run('write', at, ...rest),
+    probe: (at) => workers.run('probe', at, null).done,
+    setKeys: (at, keys) => workers.run('setKeys', at, keys).done,
+    copy: (from, to, step, onProgress) => workers.run('copy', to, { ...step, from }, onProgress),
+    list: (at, detail) => workers.run('list', at, detail ?? null).done,
+    news: (at, known) => workers.run('news', at, known).done,
+    read: (at, backup) => workers.run('read', at, backup).done,
+    async readScreenshot(at, backup) {
+      const png = await workers.run('readScreenshot', at, backup).done;
+      return png === null ? null : Buffer.from(png, 'base64');
+    },
+    writeScreenshot: (at, backup, png) =>
+      workers.run('writeScreenshot', at, { backup, png: Buffer.from(png).toString('base64') }).done,
+    handovers: (at, origins) => workers.run('handovers', at, origins ?? null).done,
+    addHandover: (at, entry) => workers.run('addHandover', at, entry).done,
+    listFiles: (...args) => files.list(...args),
+    download: (...args) => files.download(...args),
+    verify: (at, backups, onProgress) => workers.run('verify', at, backups, onProgress),
+    prune: (at, backups) => workers.run('prune', at, backups, () => undefined),
+    holding: (at, backups, work) =>
+      holding(
+        {
+          hold: (hold) => workers.run('hold', at, hold).done,
+          // It must not delay the end of a task for long.
+          release: (hold) =>
+            Promise.race([
+              workers.run('release', at, hold).done,
+              sleep(defaultTimes.cancelMs, null, { ref: false }),
+            ]),
+        },
+        backups,
+        work,
+      ),
+    restore: (at, backup, targets, onProgress, options) =>
+      workers.run('restore', at, { backup, targets, ...options }, onProgress),
+  };
+}

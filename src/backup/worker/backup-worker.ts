@@ -1,0 +1,82 @@
+// The backup worker: a child process of the daemon that does all I/O, hashing, compression and encryption of one call.
+
+import { setPriority } from 'node:os';
+import { setImmediate } from 'node:timers/promises';
+import { HoldfastError } from '../../model/errors.ts';
+import type { Progress, Reply, Request } from '../calls.ts';
+import { carryOut } from './carry-out.ts';
+import type { Job } from './job.ts';
+
+const reportEveryMs = 100;
+const cleanUpMs = 5000;
+/** Guests and the daemon come first. */
+const niceness = 5;
+
+let running: AbortController | null = null;
+let onConfirmed = (): void => {};
+
+function send(reply: Reply): void {
+  if (process.connected) process.send?.(reply);
+}
+
+function newJob(signal: AbortSignal): Job {
+  let progress: Progress = { doneBytes: 0, totalBytes: 0 };
+  let reportedAtMs = performance.now();
+  return {
+    signal,
+    progress(doneBytes, totalBytes) {
+      progress = { doneBytes, totalBytes };
+    },
+    confirm: () =>
+      new Promise((resolve, reject) => {
+        signal.throwIfAborted();
+        signal.addEventListener('abort', () => reject(signal.reason as Error));
+        onConfirmed = resolve;
+        send({ wantsConfirmation: true });
+      }),
+    async step() {
+      if (performance.now() - reportedAtMs >= reportEveryMs) {
+        reportedAtMs = performance.now();
+        send({ progress });
+        await setImmediate();
+      }
+      signal.throwIfAborted();
+    },
+  };
+}
+
+const cancel = (): void =>
+  running?.abort(new HoldfastError('stopped', 'The operation was cancelled'));
+/** An ordinary exit would wait for the threads, which may be blocked. */
+const die = (): void => void process.kill(process.pid, 'SIGKILL');
+
+async function answer(request: Request): Promise<void> {
+  running = new AbortController();
+  send({ hasBegun: true });
+  try {
+    send({ value: await carryOut(request, newJob(running.signal)) });
+  } catch (error) {
+    const { code, message, hint } = error as HoldfastError;
+    send({ code, message, hint });
+  }
+  running = null;
+  if (!process.connected) die();
+}
+
+process.on('message', (message: Request | 'cancel' | 'confirmed') => {
+  if (message === 'cancel') cancel();
+  else if (message === 'confirmed') onConfirmed();
+  else void answer(message);
+});
+process.on('disconnect', () => {
+  cancel();
+  setTimeout(die, running === null ? 0 : cleanUpMs);
+});
+process.on('error', cancel);
+// Signals to the daemon's process group are for the daemon, which cancels the call.
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => undefined);
+try {
+  setPriority(niceness);
+} catch {
+  // It is lower already.
+}

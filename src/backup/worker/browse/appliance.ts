@@ -1,0 +1,84 @@
+// Builds the libguestfs appliance, and boots it in a jail with the disks of a backup.
+
+import { execFile } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { chmod, mkdir, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { HoldfastError } from '../../../model/errors.ts';
+import type { FileHelper } from '../../calls.ts';
+import { Guestfish, helperFailure } from './guestfish.ts';
+
+const guestfishPath = '/usr/bin/guestfish';
+const recipes = ['lib/x86_64-linux-gnu', 'lib64', 'lib'].map(
+  (lib) => `/usr/${lib}/guestfs/supermin.d`,
+);
+const memoryMiB = 512;
+/** Bounds the overlay of each disk, which takes the replay of journals. */
+const maxOverlayBytes = 2 * 2 ** 30;
+const sandbox = 'on,obsolete=deny,elevateprivileges=deny,spawn=deny';
+
+const applianceOf = ({ cacheDir }: FileHelper): string => join(cacheDir, 'appliance');
+
+/** libguestfs would do this for each uid, and needs the host's packages and kernel for it, which the jail hides.
+ * No data of a guest is involved. supermin does nothing unless a package has changed. */
+export async function buildAppliance(helper: FileHelper, signal: AbortSignal): Promise<void> {
+  const recipe = recipes.find((path) => existsSync(path));
+  if (recipe === undefined || !existsSync(guestfishPath)) {
+    const text = `To read files from a backup, ${helper.host} needs libguestfs`;
+    const hint = 'Run `apt install guestfish libguestfs-xfs` there.';
+    throw new HoldfastError('files-unreadable', text, { hint });
+  }
+  const appliance = applianceOf(helper);
+  await mkdir(helper.cacheDir, { recursive: true });
+  const options = ['--build', '--if-newer', '--copy-kernel', '-f', 'ext2'];
+  const places = ['--lock', join(helper.cacheDir, 'lock'), '-o', appliance, recipe];
+  await promisify(execFile)('supermin', [...options, ...places], { signal }).catch(
+    ({ stderr, message }: Error & { stderr?: string }) => {
+      throw helperFailure((stderr || message).replaceAll(/\s+/g, ' ').trim().slice(0, 500));
+    },
+  );
+  await writeFile(join(appliance, 'README.fixed'), '');
+  await chmod(appliance, 0o755);
+  for (const name of ['kernel', 'initrd', 'root']) await chmod(join(appliance, name), 0o644);
+}
+
+/** The process can write only in `home`. */
+export async function startGuestfish(
+  helper: FileHelper,
+  { home, sockets }: { readonly home: string; readonly sockets: readonly string[] },
+  onFailure: (error: HoldfastError) => void,
+): Promise<Guestfish> {
+  await mkdir(join(home, 'jail'), { recursive: true });
+  const shares = [applianceOf(helper), ...sockets].flatMap((path) => ['--share', path]);
+  const kvm = helper.hasKvm ? ['--device', '/dev/kvm'] : [];
+  const jail =
+    helper.jailOptions === null ? [] : [...helper.jailOptions, ...shares, ...kvm, '--home', home];
+  const command = ['prlimit', `--fsize=${maxOverlayBytes}`, guestfishPath, '--no-progress-bars'];
+  const env = {
+    PATH: '/usr/bin:/bin',
+    HOME: home,
+    TMPDIR: home,
+    XDG_RUNTIME_DIR: home,
+    LIBGUESTFS_PATH: applianceOf(helper),
+    LIBGUESTFS_BACKEND: 'direct',
+    LIBGUESTFS_MEMSIZE: String(memoryMiB),
+    ...(!helper.hasKvm && { LIBGUESTFS_BACKEND_SETTINGS: 'force_tcg' }),
+  };
+  return new Guestfish([helper.guardPath, '--tool', ...jail, '--', ...command], env, onFailure);
+}
+
+export async function boot(fish: Guestfish, sockets: readonly string[]): Promise<void> {
+  await fish.run('config', '-sandbox', sandbox);
+  for (const socket of sockets) {
+    await fish.run(
+      'add',
+      '',
+      'readonly:true',
+      'format:raw',
+      'protocol:nbd',
+      `server:unix:${socket}`,
+    );
+  }
+  await fish.run('launch');
+}

@@ -1,0 +1,23 @@
+// Turns what has gone wrong in a repository into an error of the catalogue.
+
+import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
+import { Damage, errnoOf, Unreadable } from '../files.ts';
+import { unusable } from '../store/store.ts';
+import { shareHint } from './share.ts';
+
+export function explained(error: unknown, path: string): HoldfastError {
+  if (error instanceof Unreadable) {
+    const hint =
+      'Check the share, and try again. If only this file stays unreadable, move it away and run `holdfast backup verify`.';
+    return new HoldfastError('repository-unusable', `${path}/${error.message}`, { hint });
+  }
+  if (error instanceof Damage) return new HoldfastError('backup-damaged', error.message);
+  const errno = errnoOf(error);
+  if (errno === null) return asHoldfastError(error);
+  if (errno === 'ENOSPC' || errno === 'EDQUOT') {
+    const hint = 'Free space there, for example with `holdfast backup prune`.';
+    return new HoldfastError('disk-full', `The repository ${path} is full`, { hint });
+  }
+  const text = `The repository ${path} cannot be used: ${(error as Error).message}`;
+  return unusable(text, shareHint(errno, path));
+}

@@ -1,0 +1,260 @@
+// Backs up one disk, segment by segment. A chunk is not read if the dirty bitmap or the allocation says what it holds,
+// and not stored if an earlier backup has it at the same place, or it was seen recently. So no index of the repository is
+// needed, and memory does not depend on the size of the disk.
+
+import { chunkBytes } from '../../model/backup/backup.ts';
+import type { SourceDisk } from '../../ports/backup-repositories.ts';
+import type { NbdClient } from '../../ports/nbd/client.ts';
+import { baseAllocation, dirtyFlag } from '../../ports/nbd/wire.ts';
+import { ChunkReader } from './chunk-reader.ts';
+import {
+  chunksIn,
+  type Entries,
+  type Entry,
+  MapReader,
+  MapWriter,
+  segmentBytes,
+} from './disk-map.ts';
+import { unlessDamaged } from './files.ts';
+import type { Job } from './job.ts';
+import type { StoredBackup } from './manifest.ts';
+import type { Packs } from './packs.ts';
+import { difference, PatchAttempts } from './patches.ts';
+import type { Repository } from './repository.ts';
+import { chunksPerRun, RunWindow, runsOf } from './runs.ts';
+import type { Draft } from './store/store.ts';
+
+const zeros = Buffer.alloc(chunkBytes);
+/** For fewer chunks, reading them is cheaper than asking whether they are allocated. */
+const minChunksToAsk = 4 * chunksPerRun;
+const recentChunks = 8192;
+
+export interface Bases {
+  /** Backups of the same VM. */
+  readonly own: readonly StoredBackup[];
+  readonly others: readonly StoredBackup[];
+}
+
+export interface Totals {
+  readonly totalBytes: number;
+  doneBytes: number;
+  readBytes: number;
+  changedBytes: number;
+  mapBytes: number;
+}
+
+/** Finds chunks that repeat or have moved a little. */
+export class RecentChunks {
+  #young = new Map<string, Entry>();
+  #old = new Map<string, Entry>();
+
+  get(id: string): Entry | undefined {
+    return this.#young.get(id) ?? this.#old.get(id);
+  }
+
+  add(entry: Entry): void {
+    this.#young.set(entry.id, entry);
+    if (this.#young.size >= recentChunks) [this.#old, this.#young] = [this.#young, new Map()];
+  }
+}
+
+type DiskSource = Pick<NbdClient, 'hasContext' | 'blockStatus' | 'readInto' | 'close'>;
+/** `context` is the NBD metadata context that `blockStatus` answers for. */
+export type Connect = (
+  disk: SourceDisk,
+  signal: AbortSignal,
+  context: string,
+) => Promise<DiskSource>;
+
+export interface Destination {
+  readonly repository: Repository;
+  readonly draft: Draft;
+  readonly packs: Packs;
+  readonly job: Job;
+}
+
+interface Context extends Destination {
+  readonly connect: Connect;
+  readonly totals: Totals;
+  readonly bases: Bases;
+  readonly recent: RecentChunks;
+}
+
+/** A segment in progress. */
+interface Work {
+  readonly start: number;
+  readonly entries: (Entry | null)[];
+  /** What each base has there; null: its map is damaged. */
+  readonly former: readonly (Entries | null)[];
+}
+
+export class DiskBackup {
+  readonly #context: Context;
+  readonly #disk: SourceDisk;
+  /** The parent is the first, if there is one. */
+  readonly #maps: MapReader[];
+  readonly #hasParent: boolean;
+  readonly #window = new RunWindow();
+  readonly #chunks: ChunkReader;
+  readonly #base = Buffer.allocUnsafe(chunkBytes);
+  readonly #attempts = new PatchAttempts();
+
+  constructor(context: Context, disk: SourceDisk) {
+    const { own, others } = context.bases;
+    const parent = own.find(({ id }) => id === disk.changes?.parent);
+    const bases = parent === undefined ? [...own, ...others] : [parent];
+    this.#context = context;
+    this.#disk = disk;
+    this.#chunks = new ChunkReader(context.repository);
+    this.#maps = bases.flatMap((base) => MapReader.of(base, disk.name) ?? []);
+    this.#hasParent = parent !== undefined && this.#maps[0]?.disk.sizeBytes === disk.sizeBytes;
+  }
+
+  async write(backup: string, index: number): Promise<{ frames: number; usedBitmap: boolean }> {
+    const { repository, draft, connect, job, totals } = this.#context;
+    const disk = this.#disk;
+    const map = new MapWriter(repository, draft, backup, index);
+    // A request for block status covers all contexts of its connection, and allocation is the slow one.
+    let data: DiskSource | null = null;
+    let bitmap: DiskSource | null = null;
+    try {
+      data = await connect(disk, job.signal, baseAllocation.name);
+      const changes = `qemu:dirty-bitmap:${disk.changes?.bitmap}`;
+      if (this.#hasParent) bitmap = await connect(disk, job.signal, changes);
+      const usedBitmap = bitmap?.hasContext === true;
+      for (let segment = 0; segment * segmentBytes < disk.sizeBytes; segment++) {
+        await job.step();
+        await this.#queueSegment(segment, map, data, usedBitmap ? bitmap : null);
+      }
+      await this.#window.drain();
+      await map.finish();
+      totals.mapBytes += map.sizeBytes;
+      return { frames: map.frames, usedBitmap };
+    } finally {
+      data?.close();
+      bitmap?.close();
+    }
+  }
+
+  async #queueSegment(
+    index: number,
+    map: MapWriter,
+    data: DiskSource,
+    bitmap: DiskSource | null,
+  ): Promise<void> {
+    const { packs, job, totals } = this.#context;
+    const start = index * segmentBytes;
+    const end = Math.min(start + segmentBytes, this.#disk.sizeBytes);
+    const count = chunksIn(this.#disk.sizeBytes, index);
+    const former = await Promise.all(
+      this.#maps.map((base) => unlessDamaged(() => base.entriesOf(index))),
+    );
+    const work: Work = { start, former, entries: filled<Entry | null>(count, null) };
+    let wanted = filled(count, true);
+    const [parent] = former;
+    if (bitmap !== null && parent) {
+      const dirty = await chunksWith(bitmap, start, end, (flags) => (flags & dirtyFlag) !== 0);
+      for (const [chunk, isDirty] of dirty.entries()) {
+        const entry = parent[chunk] ?? null;
+        if (isDirty || (entry !== null && !(await packs.acquire(entry)))) continue;
+        work.entries[chunk] = entry;
+        wanted[chunk] = false;
+      }
+    }
+    if (data.hasContext && wanted.filter(Boolean).length >= Math.min(count, minChunksToAsk)) {
+      const hasData = await chunksWith(
+        data,
+        start,
+        end,
+        (flags) => (flags & baseAllocation.zero) === 0,
+      );
+      wanted = wanted.map((isWanted, chunk) => isWanted && hasData[chunk] === true);
+    }
+    const doneBefore = totals.doneBytes;
+    totals.doneBytes += end - start;
+    for (const { first, chunks } of runsOf(wanted)) {
+      const offset = start + first * chunkBytes;
+      const buffer = await this.#window.take(Math.min(chunks * chunkBytes, end - offset));
+      this.#window.add(data.readInto(offset, buffer), async () => {
+        await this.#storeRun(work, first, buffer);
+        job.progress(doneBefore + offset - start + buffer.length, totals.totalBytes);
+        await packs.rotate();
+        await job.step();
+      });
+    }
+    await this.#window.take(0);
+    this.#window.add(Promise.resolve(), async () => {
+      for (const entry of work.entries) if (entry !== null) packs.count(entry);
+      await map.add({ index, entries: work.entries });
+      job.progress(doneBefore + end - start, totals.totalBytes);
+    });
+  }
+
+  async #storeRun({ entries, former }: Work, first: number, run: Buffer): Promise<void> {
+    const { repository, packs, recent, totals } = this.#context;
+    totals.readBytes += run.length;
+    for (let at = 0, chunk = first; at < run.length; at += chunkBytes, chunk++) {
+      const data = run.subarray(at, at + chunkBytes);
+      if (zeros.compare(data, 0, data.length, 0, data.length) === 0) continue;
+      const id = repository.codec.chunkId(data);
+      const equal = [...former.map((base) => base?.[chunk]), recent.get(id)].filter(
+        (entry): entry is Entry => entry?.id === id,
+      );
+      const storedBefore = packs.storedBytes;
+      let entry: Entry | null = null;
+      for (const one of equal) if (entry === null && (await packs.acquire(one))) entry = one;
+      entry ??= await this.#patched(id, data, former.find((base) => base?.[chunk])?.[chunk]);
+      entry ??= { id, blob: await packs.store(data, 'chunk'), patch: null };
+      if (equal.length === 0) totals.changedBytes += packs.storedBytes - storedBefore;
+      entries[chunk] = entry;
+      recent.add(entry);
+    }
+  }
+
+  /** Stores the chunk as a patch of the blob that was at its place; null if that is not possible or not worthwhile. */
+  async #patched(
+    id: string,
+    data: Buffer,
+    former: Entry | null | undefined,
+  ): Promise<Entry | null> {
+    // A patch would cost a round trip and a download of the chunk, which take longer than its upload.
+    if (this.#context.repository.store.isRemote) return null;
+    if (!former || data.length !== chunkBytes || !this.#attempts.isDue()) return null;
+    const { packs } = this.#context;
+    const found = await unlessDamaged(async () => {
+      await this.#chunks.readBase(former, this.#base);
+      return difference(this.#base, data);
+    });
+    const base: Entry = { id, blob: former.blob, patch: null };
+    const isPatched = found !== null && (await packs.acquire(base));
+    this.#attempts.record(isPatched);
+    if (!isPatched) return null;
+    const { mask, blocks } = found;
+    return mask === 0
+      ? base
+      : { ...base, patch: { mask, place: await packs.store(blocks, 'patch') } };
+  }
+}
+
+function filled<Value>(length: number, value: Value): Value[] {
+  return Array.from({ length }, () => value);
+}
+
+/** For each chunk, whether the flags of any part of it match. */
+async function chunksWith(
+  client: DiskSource,
+  start: number,
+  end: number,
+  matches: (flags: number) => boolean,
+): Promise<boolean[]> {
+  const found = filled(Math.ceil((end - start) / chunkBytes), false);
+  for (let at = 0; start + at < end; ) {
+    for (const { length, flags } of await client.blockStatus(start + at, end - start - at)) {
+      const last = Math.ceil((at + length) / chunkBytes);
+      if (matches(flags)) found.fill(true, Math.floor(at / chunkBytes), last);
+      at += length;
+      if (start + at >= end) break;
+    }
+  }
+  return found;
+}

@@ -1,0 +1,68 @@
+// Reads a disk of a backup at any offset. It caches chunks, and reads ahead while the reads are sequential.
+
+import { chunkBytes } from '../../model/backup/backup.ts';
+import { ChunkReader } from './chunk-reader.ts';
+import { chunksPerSegment, MapReader } from './disk-map.ts';
+import type { StoredBackup } from './manifest.ts';
+
+const cachedChunks = 256;
+
+export class DiskReader {
+  readonly sizeBytes: number;
+  readonly #map: MapReader;
+  readonly #chunks: ChunkReader;
+  /** The least recently used is the first. */
+  readonly #cache = new Map<number, Buffer>();
+  /** The chunks of the current sequential read: its first, its next, and the first that is not expected yet. */
+  #run = { first: 0, next: 0, expected: 0 };
+  #queue: Promise<unknown> = Promise.resolve();
+
+  constructor(backup: StoredBackup, disk: number) {
+    this.#map = new MapReader(backup, disk);
+    this.#chunks = new ChunkReader(backup.repository);
+    this.sizeBytes = this.#map.disk.sizeBytes;
+  }
+
+  /** Throws `Damage`. Calls take turns. What is beyond the end of the disk reads as zeros. */
+  readInto(offset: number, target: Uint8Array): Promise<void> {
+    const done = this.#queue.then(() => this.#read(offset, target));
+    this.#queue = done.catch(() => undefined);
+    return done;
+  }
+
+  async #read(offset: number, target: Uint8Array): Promise<void> {
+    const end = Math.ceil(Math.min(offset + target.length, this.sizeBytes) / chunkBytes);
+    target.fill(0);
+    for (let chunk = Math.floor(offset / chunkBytes); chunk < end; chunk++) {
+      const data = this.#cache.get(chunk) ?? (await this.#load(chunk, end));
+      if (data === null) continue;
+      this.#cache.delete(chunk);
+      this.#cache.set(chunk, data);
+      const [oldest = chunk] = this.#cache.keys();
+      if (this.#cache.size > cachedChunks) this.#cache.delete(oldest);
+      const at = chunk * chunkBytes - offset;
+      data.subarray(Math.max(0, -at)).copy(target, Math.max(0, at));
+    }
+  }
+
+  /** Null if it is all zeros. The caller wants all chunks before `end`. */
+  async #load(chunk: number, end: number): Promise<Buffer | null> {
+    const base = chunk - (chunk % chunksPerSegment);
+    const entries = await this.#map.entriesOf(base / chunksPerSegment);
+    if (chunk < this.#run.next || chunk > this.#run.expected) {
+      this.#run = { first: chunk, next: chunk, expected: chunk };
+    }
+    const run = this.#run;
+    run.next = chunk + 1;
+    if (chunk === run.expected) {
+      // The read-ahead doubles.
+      run.expected = Math.min(Math.max(end, 2 * chunk - run.first), base + chunksPerSegment);
+      this.#chunks.expect(entries.slice(chunk - base, run.expected - base));
+    }
+    const entry = entries[chunk - base];
+    if (!entry) return null;
+    const data = Buffer.allocUnsafe(Math.min(chunkBytes, this.sizeBytes - chunk * chunkBytes));
+    await this.#chunks.read(entry, data);
+    return data;
+  }
+}

@@ -1,0 +1,103 @@
+// Writes the disks of a backup to NBD exports. No byte is written before its chunk has been checked.
+
+import { chunkBytes } from '../../model/backup/backup.ts';
+import { HoldfastError } from '../../model/errors.ts';
+import type { NbdClient } from '../../ports/nbd/client.ts';
+import { baseAllocation } from '../../ports/nbd/wire.ts';
+import type { Calls } from '../calls.ts';
+import { ChunkReader, markDamage } from './chunk-reader.ts';
+import { type Entry, MapReader, segmentBytes } from './disk-map.ts';
+import { Damage, Unreadable } from './files.ts';
+import type { Job } from './job.ts';
+import { assertBackupExists, type StoredBackup } from './manifest.ts';
+import { connectDisk } from './nbd-disk.ts';
+import { RunWindow, runsOf } from './runs.ts';
+import { Salvage } from './salvage/salvage.ts';
+import { differences, type SegmentChange } from './standby/difference.ts';
+
+export async function restore(
+  backup: StoredBackup,
+  { targets, salvage: maySalvage }: Calls['restore']['args'],
+  job: Job,
+): Promise<Calls['restore']['result']> {
+  const { repository, id } = backup;
+  const chunks = new ChunkReader(repository);
+  const salvage = maySalvage === true ? new Salvage(backup, job) : null;
+  const totalBytes = targets.reduce((sum, target) => sum + target.sizeBytes, 0);
+  let doneBytes = 0;
+  for (const target of targets) {
+    const map = MapReader.of(backup, target.name);
+    if (map === null) throw new HoldfastError('backup-damaged', `${id} has no ${target.name}`);
+    let client: NbdClient | undefined;
+    try {
+      const { base } = target;
+      const context = base === undefined ? undefined : baseAllocation.name;
+      client = await connectDisk({ ...target, sizeBytes: map.disk.sizeBytes }, job.signal, context);
+      const changes =
+        base === undefined
+          ? (salvage?.segmentsOf(map.disk) ?? map.segments())
+          : differences(repository, map, base, client);
+      await copy(map, changes, chunks, salvage, client, (offset) => {
+        job.progress(doneBytes + offset, totalBytes);
+        return job.step();
+      });
+      doneBytes += target.sizeBytes;
+    } catch (error) {
+      if (!(error instanceof Damage) || error instanceof Unreadable) throw error;
+      await assertBackupExists(repository, id);
+      await markDamage(repository, id, error);
+      const text = `${target.name} of backup ${id} is damaged. ${error.message}`;
+      const hint =
+        'Use another backup, or restore or export this one with --salvage to get all that is intact.';
+      throw new HoldfastError('backup-damaged', text, { hint });
+    } finally {
+      client?.close();
+    }
+  }
+  if (!salvage?.losses) return null;
+  await assertBackupExists(repository, id);
+  return salvage.losses;
+}
+
+async function copy(
+  map: MapReader,
+  changes: AsyncIterable<SegmentChange>,
+  chunks: ChunkReader,
+  salvage: Salvage | null,
+  client: NbdClient,
+  reached: (offset: number) => Promise<void>,
+): Promise<void> {
+  const window = new RunWindow();
+  for await (const { index, entries, cleared } of changes) {
+    if (cleared !== undefined) await reached(index * segmentBytes);
+    for (const run of runsOf(cleared ?? [])) {
+      const offset = index * segmentBytes + run.first * chunkBytes;
+      const { length } = await window.take(
+        Math.min(run.chunks * chunkBytes, map.disk.sizeBytes - offset),
+      );
+      window.add(client.writeZeros(offset, length), () => reached(offset));
+    }
+    chunks.expect(entries);
+    for (const run of runsOf(entries.map((entry) => entry !== null))) {
+      const offset = index * segmentBytes + run.first * chunkBytes;
+      const buffer = await window.take(
+        Math.min(run.chunks * chunkBytes, map.disk.sizeBytes - offset),
+      );
+      for (let chunk = 0; chunk < run.chunks; chunk++) {
+        const part = buffer.subarray(chunk * chunkBytes, (chunk + 1) * chunkBytes);
+        await chunks.read(entries[run.first + chunk] as Entry, part).catch((error: unknown) => {
+          if (salvage === null) throw error;
+          part.fill(0);
+          const offsetBytes = offset + chunk * chunkBytes;
+          return salvage.lose(
+            { disk: map.disk.name, offsetBytes, lengthBytes: part.length },
+            error,
+          );
+        });
+      }
+      window.add(client.write(offset, buffer), () => reached(offset));
+    }
+  }
+  await window.drain();
+  await client.flush();
+}

@@ -1,0 +1,72 @@
+// Finds the chunks in which a disk differs from a backup: from the map of the backup that the disk equals, or else by
+// reading the disk.
+
+import { chunkBytes } from '../../../model/backup/backup.ts';
+import { isError } from '../../../model/errors.ts';
+import type { NbdClient } from '../../../ports/nbd/client.ts';
+import { chunksIn, type Entries, MapReader, segmentBytes } from '../disk-map.ts';
+import { Damage } from '../files.ts';
+import { StoredBackup } from '../manifest.ts';
+import type { Repository } from '../repository.ts';
+import { RunWindow, runsOf } from '../runs.ts';
+
+const zeros = Buffer.alloc(chunkBytes);
+
+/** `entries` has only the chunks to write. */
+export interface SegmentChange {
+  readonly index: number;
+  readonly entries: Entries;
+  readonly cleared?: readonly boolean[];
+}
+
+/** A prune may remove the base at any time. */
+function unlessLost(error: unknown): null {
+  if (error instanceof Damage || isError(error, 'unknown-backup')) return null;
+  throw error;
+}
+
+export async function* differences(
+  repository: Repository,
+  map: MapReader,
+  base: string | null,
+  client: NbdClient,
+): AsyncGenerator<SegmentChange> {
+  const { name, sizeBytes } = map.disk;
+  const stored = base === null ? null : await StoredBackup.open(repository, base).catch(unlessLost);
+  let baseMap = stored && MapReader.of(stored, name);
+  const window = new RunWindow();
+
+  async function readIds(index: number): Promise<(string | undefined)[]> {
+    const start = index * segmentBytes;
+    const empty = await client.zeroBytes(start, Math.min(segmentBytes, sizeBytes - start));
+    const ids: (string | undefined)[] = [];
+    const length = chunksIn(sizeBytes, index);
+    for (const run of runsOf(Array.from({ length }, (_, at) => (at + 1) * chunkBytes > empty))) {
+      const offset = start + run.first * chunkBytes;
+      const buffer = await window.take(Math.min(run.chunks * chunkBytes, sizeBytes - offset));
+      window.add(client.readInto(offset, buffer), () => {
+        for (let at = 0; at < run.chunks; at++) {
+          const part = buffer.subarray(at * chunkBytes, (at + 1) * chunkBytes);
+          if (!part.equals(zeros.subarray(0, part.length)))
+            ids[run.first + at] = repository.codec.chunkId(part);
+        }
+      });
+    }
+    await window.drain();
+    return ids;
+  }
+
+  for (let index = 0; index * segmentBytes < sizeBytes; index++) {
+    const wanted = await map.entriesOf(index);
+    const known = await baseMap?.entriesOf(index).catch(unlessLost);
+    if (!known) baseMap = null;
+    const ids = known?.map((entry) => entry?.id) ?? (await readIds(index));
+    yield {
+      index,
+      entries: wanted.map((entry, at) => (entry?.id === ids[at] ? null : entry)),
+      cleared: ids
+        .slice(0, chunksIn(sizeBytes, index))
+        .map((id, at) => id !== undefined && !wanted[at]),
+    };
+  }
+}

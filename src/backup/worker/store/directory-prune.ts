@@ -1,0 +1,119 @@
+// Removes backups and frees packs, without a lock. A prune may stop for any time between two steps, or for ever: see
+// docs/internals/protocols/backup-repository.md.
+
+import { lstatSync, renameSync, rmdirSync, rmSync, unlinkSync } from 'node:fs';
+import type { PruneResult } from '../../../model/backup/backup.ts';
+import { exists, gone, syncDirectory, unless } from '../files.ts';
+import type { Job } from '../job.ts';
+import type { Directory } from './directory.ts';
+import { expireHolds } from './directory-holds.ts';
+import { abandonedAfterMs, backupName, type PacksOf, packName } from './store.ts';
+
+export async function prune(
+  directory: Directory,
+  backups: readonly string[],
+  packsOf: PacksOf,
+  job: Job,
+): Promise<PruneResult> {
+  directory.prepareForWriting();
+  for (const id of backups.filter((name) => backupName.test(name))) {
+    await job.step();
+    withdraw(directory, 'backups', id);
+  }
+  for (const id of directory.names('incoming', backupName)) {
+    const status = lstatSync(directory.path('incoming', id), { throwIfNoEntry: false });
+    if (status === undefined || Date.now() - status.mtimeMs < abandonedAfterMs) continue;
+    await job.step();
+    withdraw(directory, 'incoming', id);
+  }
+  const removed = directory.names('removed', backupName);
+  syncWithdrawals(directory);
+  // After the listing, so that it finds the hold of every reader that has opened one of those in time.
+  const holds = expireHolds(directory);
+  for (const id of removed) if (!holds.has(id)) await dropReferences(directory, id, packsOf, job);
+  const held = removed.filter((id) => holds.has(id));
+  const freedBytes = await sweep(directory, held, packsOf, job);
+  return { freedBytes, ...(held.length > 0 && { held }) };
+}
+
+/** Returns whether it was this call that moved the backup to `removed`, from where it never returns. */
+export function withdraw(directory: Directory, from: 'backups' | 'incoming', id: string): boolean {
+  return unless(gone, () => renameSync(directory.path(from, id), directory.path('removed', id)));
+}
+
+/** A backup must not come back after a power cut once its references are gone. */
+export function syncWithdrawals(directory: Directory): void {
+  syncDirectory(directory.path('backups'));
+  syncDirectory(directory.path('removed'));
+}
+
+export function deleteWithdrawn(directory: Directory, id: string): void {
+  // A file that is still open on NFS keeps its directory until the next prune.
+  unless([...gone, 'ENOTEMPTY', 'EBUSY'], () =>
+    rmSync(directory.path('removed', id), { recursive: true, force: true }),
+  );
+}
+
+async function dropReferences(
+  directory: Directory,
+  id: string,
+  packsOf: PacksOf,
+  job: Job,
+): Promise<void> {
+  const listed = await packsOf(id, 'removed');
+  for (const pack of listed ?? directory.names('refs', packName)) {
+    await job.step();
+    unless([...gone, 'ENOTDIR'], () => unlinkSync(directory.path('refs', pack, id)));
+  }
+  deleteWithdrawn(directory, id);
+}
+
+async function sweep(
+  directory: Directory,
+  held: readonly string[],
+  packsOf: PacksOf,
+  job: Job,
+): Promise<number> {
+  const unused = new Set(
+    (['packs', 'refs', 'damaged'] as const).flatMap((one) => directory.names(one, packName)),
+  );
+  // The references alone decide. The lists spare most attempts, and protect a copy that was made without empty files.
+  for (const id of directory.names('backups', backupName)) {
+    await job.step();
+    for (const pack of (await packsOf(id)) ?? []) unused.delete(pack);
+  }
+  for (const id of held) {
+    for (const pack of (await packsOf(id, 'removed')) ?? []) unused.delete(pack);
+  }
+  let freedBytes = 0;
+  for (const pack of unused) {
+    await job.step();
+    if (!closePack(directory, pack)) continue;
+    await job.step();
+    freedBytes += deletePack(directory, pack);
+  }
+  return freedBytes;
+}
+
+/** Returns true if the pack has no references, and can never get one again. */
+export function closePack(directory: Directory, pack: string): boolean {
+  const refs = directory.path('refs', pack);
+  const remove = (): boolean => unless(gone, () => rmdirSync(refs));
+  if (!unless(['ENOTEMPTY', 'EEXIST', 'ENOTDIR'], remove)) return false;
+  // The directory also seems to be gone while the share is being mounted again.
+  directory.assertPresent();
+  return !exists(refs);
+}
+
+/** For a pack that is closed. Returns the bytes freed. */
+export function deletePack(directory: Directory, pack: string): number {
+  const path = directory.path('packs', pack);
+  let freedBytes = 0;
+  unless([...gone, 'EISDIR'], () => {
+    const { size } = lstatSync(path);
+    unlinkSync(path);
+    freedBytes = size;
+  });
+  unless([...gone, 'EISDIR'], () => unlinkSync(directory.path('damaged', pack)));
+  return freedBytes;
+}

@@ -1,0 +1,143 @@
+// Writes a backup as a draft, and publishes it when everything is durable.
+
+import type { Backup } from '../../model/backup/backup.ts';
+import { isError } from '../../model/errors.ts';
+import type { JsonValue } from '../../model/json.ts';
+import type { BackupSource } from '../../ports/backup-repositories.ts';
+import {
+  type Bases,
+  type Connect,
+  type Destination,
+  DiskBackup,
+  RecentChunks,
+  type Totals,
+} from './disk-backup.ts';
+import { Damage } from './files.ts';
+import type { Job } from './job.ts';
+import {
+  listBackups,
+  type Manifest,
+  readPackList,
+  StoredBackup,
+  type StoredDisk,
+  sealJson,
+  summaryOf,
+} from './manifest.ts';
+import { connectDisk } from './nbd-disk.ts';
+import { Packs } from './packs.ts';
+import type { Repository } from './repository.ts';
+import { backupName, type Draft, idTaken } from './store/store.ts';
+
+const touchEveryMs = 10_000;
+/** The newest backups of this many other VMs are searched for equal chunks, which clones and restored VMs have. */
+const maxOtherBases = 4;
+
+/** With `connect`, it is a copy of a backup in another repository, and its disks are read from there. */
+export async function writeBackup(
+  repository: Repository,
+  source: BackupSource,
+  job: Job,
+  connect: Connect = connectDisk,
+): Promise<Backup> {
+  const { store } = repository;
+  const { id } = source.header;
+  if (!backupName.test(id) || (await store.hasBackup(id))) throw idTaken(id);
+  const damaged = await store.damagedPacks();
+  const draft = await store.begin(id);
+  const packs = new Packs(repository, draft, damaged);
+  const destination = { repository, draft, packs, job: touching(draft, job) };
+  try {
+    const manifest = await writeFiles(destination, source, connect);
+    await draft.publish(sealJson(repository, id, 'manifest', manifest), destination.job);
+    return summaryOf(manifest, false);
+  } catch (error) {
+    await packs.settle();
+    throw await draft.discard(error);
+  }
+}
+
+function touching(draft: Draft, job: Job): Job {
+  let touchedAtMs = performance.now();
+  return {
+    ...job,
+    async step() {
+      if (performance.now() - touchedAtMs >= touchEveryMs) {
+        touchedAtMs = performance.now();
+        await draft.touch();
+      }
+      return job.step();
+    },
+  };
+}
+
+async function writeFiles(
+  destination: Destination,
+  { header, definition, disks }: BackupSource,
+  connect: Connect,
+): Promise<Manifest> {
+  const { repository, draft, packs, job } = destination;
+  const totalBytes = disks.reduce((sum, disk) => sum + disk.sizeBytes, 0);
+  const totals: Totals = { totalBytes, doneBytes: 0, readBytes: 0, changedBytes: 0, mapBytes: 0 };
+  const bases = await findBases(repository, { header, definition, disks }, packs, job);
+  await packs.reserve(job);
+  const context = { ...destination, connect, totals, bases, recent: new RecentChunks() };
+  const stored: StoredDisk[] = [];
+  let incremental = false;
+  for (const [index, disk] of disks.entries()) {
+    const result = await new DiskBackup(context, disk).write(header.id, index);
+    stored.push({ name: disk.name, sizeBytes: disk.sizeBytes, frames: result.frames });
+    incremental ||= result.usedBitmap;
+  }
+  const list = sealJson(repository, header.id, 'packs', await packs.finish());
+  const output = draft.createFile('packs');
+  await output.append(list);
+  await output.finish();
+  return {
+    ...header,
+    createdAt: Math.floor(header.createdAt),
+    disks: stored,
+    incremental,
+    readBytes: totals.readBytes,
+    changedBytes: totals.changedBytes,
+    storedBytes: packs.storedBytes + totals.mapBytes + list.length,
+    definition: definition as unknown as JsonValue,
+  };
+}
+
+/** Finds the backups whose chunks the new one may reuse, and offers their packs. */
+async function findBases(
+  repository: Repository,
+  { header, disks }: BackupSource,
+  packs: Packs,
+  job: Job,
+): Promise<Bases> {
+  async function open(id: string): Promise<StoredBackup[]> {
+    try {
+      const base = await StoredBackup.open(repository, id);
+      const list = await readPackList(repository, id);
+      packs.offer(list);
+      if (base.manifest.vm === header.vm) packs.retireSparse(list, base.manifest.changedBytes);
+      return [base];
+    } catch (error) {
+      if (error instanceof Damage || isError(error, 'unknown-backup')) return [];
+      throw error;
+    }
+  }
+  const openAll = async (ids: readonly string[]): Promise<StoredBackup[]> =>
+    (await Promise.all(ids.map(open))).flat();
+  const named = new Set(disks.flatMap(({ changes }) => changes?.parent ?? []));
+  const parents = (await openAll([...named])).filter(({ manifest }) => manifest.vm === header.vm);
+  if (parents.length > 0) return { own: parents, others: [] };
+  const newest = new Map<string, Backup>();
+  for (const backup of (await listBackups(repository, job)).backups.toReversed()) {
+    if (!newest.has(backup.vm)) newest.set(backup.vm, backup);
+  }
+  const previous = newest.get(header.vm);
+  const own = previous === undefined ? [] : await open(previous.id);
+  if (own.length > 0) return { own, others: [] };
+  const likeness = (other: Backup): number =>
+    2 * Number(other.vmName === header.vmName) +
+    Number(other.disks[0]?.sizeBytes === disks[0]?.sizeBytes);
+  const others = [...newest.values()].sort((a, b) => likeness(b) - likeness(a));
+  return { own, others: await openAll(others.slice(0, maxOtherBases).map(({ id }) => id)) };
+}

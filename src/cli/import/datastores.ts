@@ -1,0 +1,89 @@
+// Opens the datastore that a path or URL names. VMs on one host share a login.
+
+import { setMaxListeners } from 'node:events';
+import { resolve } from 'node:path';
+import { type Datastore, SourceError, withRetries } from '../../import/datastore/datastore.ts';
+import { HttpsDatastore } from '../../import/datastore/https.ts';
+import { localDatastore } from '../../import/datastore/local.ts';
+import { SftpDatastore } from '../../import/datastore/sftp.ts';
+import { readPassword } from '../access/prompts.ts';
+import type { Io } from '../shell/io.ts';
+
+export interface LoginOptions {
+  readonly passwordFile?: string | undefined;
+  readonly fingerprint?: string | undefined;
+  readonly sshConfig?: string | undefined;
+}
+
+export const isUrl = (text: string): boolean => /^[a-z]+:\/\//i.test(text);
+
+/** A `%` that begins no escape stands for itself. */
+const decoded = (text: string): string =>
+  text.replace(/(?:%[0-9a-f]{2})+/gi, (run) =>
+    Buffer.from(run.replaceAll('%', ''), 'hex').toString(),
+  );
+
+/** The errors do not quote the text, which may contain a password. */
+export function datastoreUrl(text: string): URL {
+  const url = URL.canParse(text) ? new URL(text) : null;
+  if (
+    url === null ||
+    !['ssh:', 'https:'].includes(url.protocol) ||
+    !/^[\w[]/.test(url.host) ||
+    !/\.vmt?x$/i.test(url.pathname)
+  ) {
+    throw new SourceError(
+      'Expected a URL such as ssh://root@HOST/vmfs/volumes/DATASTORE/VM/VM.vmx, or the same with https://',
+      'Download other kinds of files first.',
+    );
+  }
+  if (url.password === '') return url;
+  throw new SourceError(
+    'A URL must not contain a password, because other users can read a command line',
+    'Leave it out, and you are asked for it.',
+  );
+}
+
+export class Datastores {
+  readonly #io: Io;
+  readonly #options: LoginOptions;
+  readonly #open = new Map<string, Datastore>();
+  readonly #closed = new AbortController();
+
+  constructor(io: Io, options: LoginOptions, signal: AbortSignal) {
+    this.#io = io;
+    this.#options = options;
+    setMaxListeners(0, this.#closed.signal);
+    signal.addEventListener('abort', () => this.close(), { once: true });
+  }
+
+  async locate(text: string): Promise<{ store: Datastore; path: string }> {
+    if (!isUrl(text)) return { store: localDatastore, path: resolve(text) };
+    const url = datastoreUrl(text);
+    const key = [url.protocol, url.username, url.host, url.searchParams.get('dcPath')].join(' ');
+    const store = this.#open.get(key) ?? withRetries(await this.#connect(url), this.#closed.signal);
+    this.#open.set(key, store);
+    const path = decoded(url.pathname);
+    // The datastore browser's links have this form.
+    const name = url.searchParams.get('dsName');
+    return {
+      store,
+      path: name === null ? path : `/vmfs/volumes/${decoded(name)}${path.replace(/^\/folder/, '')}`,
+    };
+  }
+
+  close(): void {
+    this.#closed.abort();
+    for (const store of this.#open.values()) store.close();
+  }
+
+  async #connect({ protocol, username, host, searchParams }: URL): Promise<Datastore> {
+    const { passwordFile, fingerprint, sshConfig } = this.#options;
+    if (protocol === 'ssh:')
+      return new SftpDatastore(`ssh://${username && `${username}@`}${host}`, sshConfig);
+    const user = decoded(username) || 'root';
+    const password = await readPassword(this.#io, `Password of ${user} on ${host}`, passwordFile);
+    const datacenter = decoded(searchParams.get('dcPath') ?? 'ha-datacenter');
+    return new HttpsDatastore(`https://${host}`, { user, password, fingerprint, datacenter });
+  }
+}

@@ -1,0 +1,92 @@
+// Read-only access to the files of VMware VMs: in a local folder, or on an ESXi host.
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import { HoldfastError } from '../../model/errors.ts';
+import { backoffMs } from '../../model/primitives/backoff.ts';
+import { printable } from '../../model/text/printable.ts';
+import { UsageError } from '../../model/text/usage-error.ts';
+
+export interface FileStatus {
+  readonly sizeBytes: number;
+  /** Changes when the file is written. Empty if the server does not tell. */
+  readonly modified: string;
+}
+
+/** Paths are absolute. No file stays open between calls, because VMFS would keep its VM from using it. */
+export interface Datastore {
+  /** What precedes a path in its URL; empty for this machine. */
+  readonly origin: string;
+  /** Null if there is no such file or folder. */
+  status(path: string): Promise<FileStatus | null>;
+  /** Resolves symbolic links. The path need not exist. */
+  realPath(path: string): Promise<string>;
+  /** Returns fewer bytes only at the end of the file. */
+  read(path: string, offset: number, length: number): Promise<Buffer>;
+  close(): void;
+}
+
+/** The message may quote names from a descriptor, or a server's words. */
+export class SourceError extends UsageError {
+  constructor(message: string, hint = '') {
+    super(`${printable(message)}.`, printable(hint));
+  }
+}
+
+/** VMFS does not let others open a file that a VM writes to. */
+export class FileBusy extends SourceError {
+  constructor(path: string) {
+    super(`${path} is locked or cannot be read`, 'Check whether a VM or a backup program uses it.');
+  }
+}
+
+export class ConnectionLost extends HoldfastError {
+  constructor(origin: string, why: string, hint = '') {
+    const message = printable(`Cannot read from ${origin}: ${why.replace(/\.$/, '')}.`);
+    super('unreachable', message, { hint });
+  }
+}
+
+export async function readExactly(
+  store: Datastore,
+  path: string,
+  offset: number,
+  length: number,
+): Promise<Buffer> {
+  const isPossible = Number.isSafeInteger(offset + length);
+  const bytes = isPossible ? await store.read(path, offset, length) : null;
+  if (bytes?.length === length) return bytes;
+  throw truncated(path);
+}
+
+export function truncated(path: string): SourceError {
+  return new SourceError(`${path} is truncated or damaged`, 'If it is a copy, copy it again.');
+}
+
+const retryDelays = { minMs: 250, maxMs: 30_000 };
+const maxRetries = 10;
+
+/** A copy takes hours, so it outlasts an outage of two minutes. A host that has never answered fails at once. */
+export function withRetries(store: Datastore, signal: AbortSignal): Datastore {
+  let hasAnswered = false;
+  async function retried<Result>(call: () => Promise<Result>): Promise<Result> {
+    for (let retries = 0; ; retries++) {
+      signal.throwIfAborted();
+      try {
+        const result = await call();
+        hasAnswered = true;
+        return result;
+      } catch (error) {
+        if (!(error instanceof ConnectionLost) || !hasAnswered || retries === maxRetries)
+          throw error;
+        await sleep(backoffMs(retryDelays, retries), null, { signal }).catch(() => null);
+      }
+    }
+  }
+  return {
+    origin: store.origin,
+    status: (path) => retried(() => store.status(path)),
+    realPath: (path) => retried(() => store.realPath(path)),
+    read: (path, offset, length) => retried(() => store.read(path, offset, length)),
+    close: () => store.close(),
+  };
+}

@@ -1,0 +1,189 @@
+// A datastore over SSH. The system's `ssh` logs in and checks the host key, with the user's own configuration. Over it
+// run five requests of SFTP version 3 (draft-ietf-secsh-filexfer-02), so no name passes through a remote shell.
+
+import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
+import { installHint } from '../../model/debian-packages.ts';
+import { ByteReader } from '../byte-reader.ts';
+import {
+  ConnectionLost,
+  type Datastore,
+  FileBusy,
+  type FileStatus,
+  SourceError,
+} from './datastore.ts';
+
+const packet = {
+  init: 1,
+  version: 2,
+  open: 3,
+  close: 4,
+  read: 5,
+  realPath: 16,
+  stat: 17,
+  status: 101,
+};
+const statusCode = { endOfFile: 1, noSuchFile: 2, permissionDenied: 3 };
+const attribute = { size: 1, owner: 2, permissions: 4, times: 8 };
+const version = 3;
+const openForReading = 1;
+const pieceBytes = 2 ** 16;
+const maxPacketBytes = 2 ** 18;
+
+type Field = number | Buffer;
+/** The body of a reply, or its status code. */
+type Reply = Buffer | number;
+
+function encoded(field: Field): Buffer {
+  const word = Buffer.alloc(4);
+  word.writeUInt32BE(typeof field === 'number' ? field : field.length);
+  return typeof field === 'number' ? word : Buffer.concat([word, field]);
+}
+
+const stringAt = (body: Buffer, at: number): Buffer =>
+  body.subarray(at + 4, at + 4 + body.readUInt32BE(at));
+
+class Connection {
+  failure: Error | null = null;
+  readonly #child: ChildProcessWithoutNullStreams;
+  readonly #pending = new Map<number, (reply: Reply | Error) => void>();
+  #lastId = 0;
+
+  constructor(origin: string, args: readonly string[]) {
+    this.#child = spawn('ssh', args);
+    let said = '';
+    this.#child.stderr
+      .setEncoding('utf8')
+      .on('data', (text: string) => (said = (said + text).slice(-1000)));
+    this.#child.stdin.on('error', () => undefined);
+    this.#child.once('error', () =>
+      this.close(new SourceError('ssh cannot be started', installHint(['ssh']))),
+    );
+    this.#child.once('close', () => {
+      const why = said.trim().split('\n').at(-1) || 'the connection was closed';
+      this.close(new ConnectionLost(origin, why, `Check that \`ssh ${origin}\` logs in.`));
+    });
+    this.#send(packet.init, [version]);
+    this.#receive().catch(() => this.close(new SourceError(`${origin} does not speak SFTP`)));
+  }
+
+  request(type: number, ...fields: readonly Field[]): Promise<Reply> {
+    return new Promise((resolve, reject) => {
+      if (this.failure !== null) throw this.failure;
+      this.#lastId = (this.#lastId + 1) >>> 0;
+      this.#pending.set(this.#lastId, (reply) =>
+        reply instanceof Error ? reject(reply) : resolve(reply),
+      );
+      this.#send(type, [this.#lastId, ...fields]);
+    });
+  }
+
+  close(failure: Error): void {
+    this.failure ??= failure;
+    this.#child.kill();
+    for (const settle of this.#pending.values()) settle(this.failure);
+    this.#pending.clear();
+  }
+
+  #send(type: number, fields: readonly Field[]): void {
+    this.#child.stdin.write(encoded(Buffer.concat([Buffer.of(type), ...fields.map(encoded)])));
+  }
+
+  async #receive(): Promise<void> {
+    const input = new ByteReader(this.#child.stdout);
+    for (let head = await input.take(4); head.length === 4; head = await input.take(4)) {
+      if (head.readUInt32BE() > maxPacketBytes) throw new RangeError('The packet is too long');
+      const body = await input.take(head.readUInt32BE());
+      if (body.length < head.readUInt32BE() || body[0] === packet.version) continue;
+      const id = body.readUInt32BE(1);
+      this.#pending.get(id)?.(body[0] === packet.status ? body.readUInt32BE(5) : body.subarray(5));
+      this.#pending.delete(id);
+    }
+  }
+}
+
+export class SftpDatastore implements Datastore {
+  readonly origin: string;
+  readonly #args: readonly string[];
+  #connection: Connection | null = null;
+
+  constructor(origin: string, configFile: string | undefined) {
+    this.origin = origin;
+    const options = [
+      'ServerAliveInterval=15',
+      'ConnectTimeout=30',
+      'ClearAllForwardings=yes',
+      'RemoteCommand=none',
+    ];
+    const config = configFile === undefined ? [] : ['-F', configFile];
+    this.#args = [...config, ...options.map((one) => `-o${one}`), '-axTs', '--', origin, 'sftp'];
+  }
+
+  async status(path: string): Promise<FileStatus | null> {
+    const reply = await this.#connected().request(packet.stat, Buffer.from(path));
+    if (reply === statusCode.noSuchFile) return null;
+    const body = bodyOf(path, reply);
+    const has = (flag: number): boolean => (body.readUInt32BE() & flag) !== 0;
+    if (!has(attribute.size))
+      throw new SourceError(`${this.origin} does not tell the size of ${path}`);
+    const timesAt = 12 + (has(attribute.owner) ? 8 : 0) + (has(attribute.permissions) ? 4 : 0);
+    return {
+      sizeBytes: Number(body.readBigUInt64BE(4)),
+      modified: has(attribute.times) ? String(body.readUInt32BE(timesAt + 4)) : '',
+    };
+  }
+
+  async realPath(path: string): Promise<string> {
+    const reply = await this.#connected().request(packet.realPath, Buffer.from(path));
+    return reply === statusCode.noSuchFile ? path : stringAt(bodyOf(path, reply), 4).toString();
+  }
+
+  async read(path: string, offset: number, length: number): Promise<Buffer> {
+    const connection = this.#connected();
+    const opened = await connection.request(packet.open, Buffer.from(path), openForReading, 0);
+    const handle = stringAt(bodyOf(path, opened), 0);
+    const bytes = Buffer.allocUnsafe(length);
+    let end = length;
+    // A server may send less than it was asked for.
+    const readPiece = async (start: number): Promise<void> => {
+      const stop = Math.min(start + pieceBytes, length);
+      for (let at = start; at < Math.min(stop, end); ) {
+        const place = [Math.floor((offset + at) / 2 ** 32), (offset + at) % 2 ** 32];
+        const reply = await connection.request(packet.read, handle, ...place, stop - at);
+        const count =
+          reply === statusCode.endOfFile
+            ? 0
+            : stringAt(bodyOf(path, reply), 0).copy(bytes, at, 0, stop - at);
+        if (count === 0) end = Math.min(end, at);
+        at += count;
+      }
+    };
+    try {
+      await Promise.all(
+        Array.from({ length: Math.ceil(length / pieceBytes) }, (_, index) =>
+          readPiece(index * pieceBytes),
+        ),
+      );
+    } finally {
+      await connection.request(packet.close, handle);
+    }
+    return bytes.subarray(0, end);
+  }
+
+  close(): void {
+    this.#connection?.close(new ConnectionLost(this.origin, 'the connection was closed'));
+  }
+
+  #connected(): Connection {
+    if (this.#connection?.failure !== null)
+      this.#connection = new Connection(this.origin, this.#args);
+    return this.#connection;
+  }
+}
+
+function bodyOf(path: string, reply: Reply): Buffer {
+  if (typeof reply !== 'number') return reply;
+  if (reply === statusCode.noSuchFile) throw new SourceError(`There is no file ${path}`);
+  if (reply === statusCode.permissionDenied)
+    throw new SourceError(`${path} cannot be read: permission denied`);
+  throw new FileBusy(path);
+}

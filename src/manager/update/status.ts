@@ -1,0 +1,103 @@
+// Where an update stands, derived from the order and the hosts' progress in this host's settings.
+
+import {
+  type UpdateOrder,
+  type UpdateProgress,
+  type UpdateState,
+  updateLimits,
+} from '../../model/ha/update.ts';
+import { formatDuration } from '../../model/quantities.ts';
+import type { Warning } from '../../model/warnings.ts';
+import type { HostContext } from '../context/host.ts';
+
+export interface UpdateStatus {
+  readonly order: UpdateOrder;
+  /** Without hosts that were removed since. */
+  readonly hosts: readonly string[];
+  /** The first host that is not done. */
+  readonly current: string | null;
+  readonly state: UpdateState;
+  readonly problem: string | null;
+}
+
+/** Null before the host's turn in this update. */
+export function progressOf(
+  { settings }: HostContext,
+  order: UpdateOrder,
+  host: string,
+): UpdateProgress | null {
+  const progress = settings.get('updateProgress', host);
+  return progress?.update === order.id ? progress : null;
+}
+
+/** Null if there never was an update. */
+export function updateStatusOf(context: HostContext): UpdateStatus | null {
+  const order = context.settings.get('update');
+  if (order === null) return null;
+  const hosts = order.hosts.filter((it) => context.installationOf(it) === order.installations[it]);
+  const current = hosts.find((host) => progressOf(context, order, host)?.step !== 'done') ?? null;
+  const common = { order, hosts, current };
+  if (current === null) return { ...common, state: 'done', problem: null };
+  const progress = progressOf(context, order, current);
+  const isAtWork = progress !== null && progress.step !== 'pending' && progress.problem === null;
+  const failure = progress?.attempt === order.attempt ? progress.problem : null;
+  const isAwaited = isAtWork || order.state === 'running';
+  // The progress of a removed host is gone, and it may have been removed because its update had failed.
+  const before = order.hosts[order.hosts.indexOf(current) - 1];
+  const isOrphaned = progress === null && before !== undefined && !hosts.includes(before);
+  const absence = isOrphaned ? `${before} was removed` : absenceOf(context, current);
+  const problem = failure ?? (isAwaited ? absence : null);
+  if (order.state === 'cancelled')
+    return { ...common, state: isAtWork && problem === null ? 'cancelling' : 'cancelled', problem };
+  if (problem !== null) return { ...common, state: 'failed', problem };
+  const state = order.state === 'running' ? 'running' : isAtWork ? 'pausing' : 'paused';
+  return { ...common, state, problem };
+}
+
+/** A host that is away cannot report its failure. */
+function absenceOf({ ha, clock, upSinceMs }: HostContext, host: string): string | null {
+  const silentForMs = ha.hosts().find((it) => it.host === host)?.silentForMs;
+  const isLate = (silentForMs ?? clock.now() - upSinceMs()) >= updateLimits.awayMs;
+  return isLate ? `${host} has been away for over ${formatDuration(updateLimits.awayMs)}` : null;
+}
+
+/** Whether the host is still in the maintenance in which an update has left it after a failure. */
+export function isLeftInMaintenance({ settings }: HostContext, host: string): boolean {
+  const last = settings.get('updateProgress', host);
+  if (last === null || last.problem === null || !last.isTouched) return false;
+  return (
+    last.ownsMaintenance && (settings.get('maintenance', host)?.since ?? Infinity) <= last.since
+  );
+}
+
+/** Null if there is nothing to do. */
+export function nextStepOf(context: HostContext, status: UpdateStatus): string | null {
+  const { state, current, order } = status;
+  if (current === null || state === 'cancelled') {
+    const left = context.members().filter((host) => isLeftInMaintenance(context, host));
+    const texts = left.map(
+      (it) => `When ${it} is well, run \`holdfast host maintenance off ${it}\`.`,
+    );
+    return texts.join(' ') || null;
+  }
+  const resume = 'holdfast cluster update resume';
+  if (state === 'paused') return `Go on with \`${resume}\`.`;
+  const progress = progressOf(context, order, current);
+  if (state === 'failed') {
+    const log =
+      progress?.step === 'installing' ? `Read \`holdfast cluster update log ${current}\`. ` : '';
+    return `${log}Remove the cause and run \`${resume}\`, which can also leave a host out (--skip). \`holdfast cluster update cancel\` gives up.`;
+  }
+  return null;
+}
+
+export function updateWarnings(context: HostContext): Warning[] {
+  const status = updateStatusOf(context);
+  if (status?.state !== 'failed' && status?.state !== 'paused') return [];
+  const { current, problem } = status;
+  const text =
+    problem === null
+      ? `The cluster update is paused before ${current}`
+      : `The cluster update has failed: ${problem}`;
+  return [{ code: 'update-stopped', text, fix: nextStepOf(context, status) ?? '' }];
+}

@@ -1,0 +1,76 @@
+// What would keep a VM's objects accessible without some hosts.
+
+import { isBroken, lostQuorumText } from '../../ha/capacity/failure-model.ts';
+import { byHand, named, run } from '../../manager/why/finding.ts';
+import type { Remedy, Weakness } from '../../model/ha/rehearsal.ts';
+import type { HostId } from '../../model/ids.ts';
+import type { ClusterModel, ModelHost, ModelObject, ModelVm } from '../../schema/cluster/model.ts';
+
+/** Null if the VM's objects do not need these hosts. */
+export function storageWeakness(
+  { hosts }: ClusterModel,
+  vm: ModelVm,
+  gone: ReadonlySet<HostId>,
+): Weakness | null {
+  const broken = vm.quorums.filter((quorum) => isBroken(quorum, gone));
+  const [first] = broken;
+  if (first === undefined) return null;
+  const failed = hosts.filter(({ name, isUp }) => isUp && gone.has(name));
+  const cures = vm.objects
+    .filter(({ disk }) => broken.some((it) => it.disk === disk))
+    .flatMap((object) => objectRemedies(vm, object, hosts, failed));
+  return {
+    cause: 'storage',
+    text: first.spare < 0 ? 'its storage is inaccessible already' : lostQuorumText(first, gone),
+    cures: [...new Map(cures.map((it) => [it.command ?? it.text, it])).values()],
+  };
+}
+
+function objectRemedies(
+  vm: ModelVm,
+  object: ModelObject,
+  hosts: readonly ModelHost[],
+  failed: readonly ModelHost[],
+): Remedy[] {
+  const { failuresToTolerate, voters } = object;
+  const full = hosts.filter(({ kind }) => kind === 'full');
+  const sites = new Set(hosts.map(({ site }) => site));
+  const isOfSite =
+    failed.length > 1 && failed.every(({ site }) => site !== null && site === failed[0]?.site);
+  const lacksSites =
+    sites.size < 3 || sites.has(null) || new Set(full.map(({ site }) => site)).size < 2;
+  const addSites =
+    isOfSite && lacksSites
+      ? [
+          byHand(
+            'Give every host a site, with full hosts at two sites and at least a witness at a third',
+          ),
+        ]
+      : [];
+  if (failuresToTolerate === 0) {
+    // The namespace object follows the disks.
+    const disk = object.partOf ?? object.disk ?? vm.objects.find((it) => it.disk !== null)?.disk;
+    const isSmall = hosts.length < 3 || full.length < 2;
+    return [
+      ...(isSmall ? [byHand('Add hosts until there are three; one may be a witness')] : addSites),
+      ...(disk == null
+        ? []
+        : [run(`Give ${disk} a second replica`, `disk set-policy ${vm.name}/${disk} mirror`)]),
+    ];
+  }
+  if (failed.filter(({ name }) => voters.includes(name)).length > failuresToTolerate) {
+    if (!isOfSite) return [byHand("Keep all of the VM's objects on the same hosts")];
+    if (object.isPinned) {
+      return [
+        ...addSites,
+        run('Let its replicas and voters spread over the sites', `disk unpin ${vm.name}`),
+      ];
+    }
+    if (lacksSites) return addSites;
+    if (hosts.length - failed.length <= failuresToTolerate)
+      return [byHand('Add hosts at the other sites')];
+  }
+  const down = hosts.filter(({ isUp }) => !isUp).map(({ name }) => name);
+  if (down.length > 0) return [byHand(`Bring back ${named(down)}`)];
+  return [byHand('Let repair finish; `holdfast object list --problems` shows what is left')];
+}
