@@ -5,6 +5,8 @@
 
 import { type Static, type TObject, type TProperties, type TSchema, Type } from 'typebox';
 import { deviceClasses } from '../model/device.ts';
+import type { ActionRoute } from '../model/facts/action.ts';
+import { subjectKinds } from '../model/facts/subject.ts';
 import type { HostId, VmId } from '../model/ids.ts';
 import { hostNameRule, labelRule, type NameRule, vmNameRule } from '../model/names.ts';
 
@@ -102,6 +104,24 @@ export const DeviceClass = Type.Enum([...deviceClasses], {
 });
 
 export const NothingSchema = closed({});
+
+export const SubjectSchema = closed({
+  kind: field(Type.Enum([...subjectKinds]), 'What it is. Later releases may add kinds.'),
+  name: text('Its name.'),
+  id: optional(Type.String(), 'The id of a VM.'),
+});
+
+const Arguments = Type.Record(Type.String(), Type.Unknown());
+
+export const ActionSchema = closed({
+  route: field(Type.Unsafe<ActionRoute>(Type.String()), 'Such as `POST /v1/vms/:vm/stop`.'),
+  params: field(
+    Type.Record(Type.String(), Type.String()),
+    'The parameters of the path, without those that the user must choose. For a list, the item that is meant.',
+  ),
+  query: optional(Arguments, 'The query.'),
+  body: optional(Arguments, 'The body, or a part of it.'),
+});
 
 export const ErrorSchema = closed({
   code: text('The error code. Scripts should branch on this.'),

@@ -2,15 +2,10 @@
 // schema.
 
 import type { TSchema } from 'typebox';
+import type { Action, ActionInputs, ParamNames } from '../../model/facts/action.ts';
 import type { Infer } from '../../schema/common.ts';
 import type { TaskReply } from '../../schema/tasks.ts';
 import type { RouteKey, Routes } from './table.ts';
-
-type ParamNames<Path> = Path extends `${string}:${infer Name}/${infer Rest}`
-  ? Name | ParamNames<Rest>
-  : Path extends `${string}:${infer Name}`
-    ? Name
-    : never;
 
 export type ParamsOf<Key extends RouteKey> = Readonly<Record<ParamNames<Key>, string>>;
 
@@ -87,4 +82,22 @@ export function requestOf<Key extends RouteKey>(
     path: `${path}?${search.toString()}`.replace(/\?$/, ''),
     body: method === 'GET' || method === 'DELETE' ? undefined : body,
   };
+}
+
+/** What the table accepts for each argument that advice gives; `never` for one that the route does not take. */
+type Accepted<Given, Taken> = {
+  [Key in keyof Given]: Key extends keyof Taken ? Taken[Key] : never;
+};
+type AcceptedInputs = {
+  [Key in keyof ActionInputs]: {
+    [Part in keyof ActionInputs[Key]]: Part extends 'query' | 'body'
+      ? Accepted<NonNullable<ActionInputs[Key][Part]>, NonNullable<InputOf<Key>[Part]>>
+      : string;
+  };
+};
+type Checked<_Inputs extends AcceptedInputs> = Action;
+
+/** The type check fails here if advice can name a route or an argument that the table lacks. */
+export function requestFor({ route, params, query, body }: Checked<ActionInputs>): ApiRequest {
+  return requestOf<RouteKey>(route, { ...params, query, body } as never);
 }
