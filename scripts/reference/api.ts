@@ -303,7 +303,7 @@ export function apiPage(): string {
       routeList.map((route) => [
         link(code(route.key)),
         route.role,
-        route.projectAccess ? route.role.replace('admin', 'operator') : '',
+        route.members ? route.role.replace('admin', 'operator') : '',
         route.summary,
       ]),
     ),

@@ -3,12 +3,20 @@
 // A schema has two texts. `description` completes "expected ..." in a validation error. `meaning`, set by `field` or
 // `optional`, explains the key in docs/reference, which is generated from the schemas.
 
-import { type Static, type TObject, type TProperties, type TSchema, Type } from 'typebox';
+import {
+  type Static,
+  type TObject,
+  type TProperties,
+  type TSchema,
+  type TString,
+  Type,
+} from 'typebox';
 import { deviceClasses } from '../model/device.ts';
 import type { ActionRoute } from '../model/facts/action.ts';
 import { subjectKinds } from '../model/facts/subject.ts';
 import type { HostId, VmId } from '../model/ids.ts';
 import { hostNameRule, labelRule, type NameRule, vmNameRule } from '../model/names.ts';
+import type { Mark } from './marks.ts';
 
 export type DeepReadonly<T> = T extends readonly (infer Item)[]
   ? readonly DeepReadonly<Item>[]
@@ -35,6 +43,7 @@ export interface KeyNotes {
   readonly defaultText?: string;
   /** The key is a former name of this one. It is accepted, and not suggested. */
   readonly aliasOf?: string;
+  readonly mark?: Mark;
 }
 
 function annotate<Schema extends TSchema>(schema: Schema, notes: KeyNotes): Schema {
@@ -61,6 +70,11 @@ export function optional<Schema extends TSchema>(
 
 export function formerName<Schema extends TSchema>(aliasOf: string, schema: Schema): Schema {
   return annotate(schema, { aliasOf });
+}
+
+/** Says what a field of a request names. The API authorises the request by these marks. */
+export function marked<Schema extends TString | TObject>(mark: Mark, schema: Schema): Schema {
+  return annotate(schema, { mark });
 }
 
 /** The keys of an object schema that an error may suggest. */
@@ -93,11 +107,14 @@ export const Name = nameOf(labelRule);
 export const VmName = nameOf(vmNameRule);
 export const HostName = nameOf(hostNameRule);
 
-export const VmNameOrId = Type.String({
-  minLength: 1,
-  maxLength: 128,
-  description: 'the name or the id of a VM',
-});
+export const VmNameOrId = marked(
+  'vm',
+  Type.String({
+    minLength: 1,
+    maxLength: 128,
+    description: 'the name or the id of a VM',
+  }),
+);
 
 export const DeviceClass = Type.Enum([...deviceClasses], {
   description: deviceClasses.join(' or '),

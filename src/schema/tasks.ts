@@ -8,6 +8,7 @@ import {
   ErrorSchema,
   field,
   type Infer,
+  marked,
   nullable,
   number,
   optional,
@@ -20,14 +21,14 @@ import { pageQuery } from './paging.ts';
 
 export const TaskParamsSchema = closed({
   id: field(
-    Type.String({ minLength: 1, maxLength: 128, description: 'the id of a task' }),
+    marked('task', Type.String({ minLength: 1, maxLength: 128, description: 'the id of a task' })),
     'Id of the task.',
   ),
 });
 
 export const TaskQuerySchema = closed({
   active: optional(QueryFlag, '`true`: only tasks that are queued or running.', '`false`'),
-  vm: optional(VmNameOrId, 'Only tasks of this VM, by name or id.'),
+  vm: optional(marked('vmFilter', VmNameOrId), 'Only tasks of this VM, by name or id.'),
   kind: optional(
     Type.String({ minLength: 1, maxLength: 64, description: 'a kind of task' }),
     'Only tasks of this kind.',

@@ -9,7 +9,6 @@ import { pageQuery } from '../../schema/paging.ts';
 import { DiskParamsSchema } from '../../schema/storage/disk.ts';
 import { TaskSchema } from '../../schema/tasks.ts';
 import { VmParamsSchema } from '../../schema/vm/vm-request.ts';
-import { type ProjectAccess, projectAccessOf } from './access/project-access.ts';
 import type { Convention, RouteDefinition } from './route.ts';
 import { generalRoutes, type RouteKey, remoteRoutes } from './table.ts';
 
@@ -21,8 +20,6 @@ export interface Route extends RouteDefinition {
   readonly supports: readonly Convention[];
   /** It reads a list, and takes `limit` and `cursor`. */
   readonly isPaged: boolean;
-  /** Null: no role in a project opens it. */
-  readonly projectAccess: ProjectAccess | null;
 }
 
 const defaultParams: Readonly<Record<string, TObject>> = {
@@ -55,7 +52,6 @@ function routeOf(key: RouteKey, declared: RouteDefinition): Route {
     summary: status === undefined ? summary : summary.replace(/\.$/, ` (status ${status}).`),
     supports: conventionsOf(method, definition),
     isPaged,
-    projectAccess: projectAccessOf(key),
   };
 }
 

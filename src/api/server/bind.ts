@@ -11,8 +11,7 @@ import { Replays } from './conventions/replays.ts';
 import { SettingTags } from './conventions/setting-tags.ts';
 import type { AnyHandler, Handlers } from './handlers.ts';
 import { filtered } from './projects/reply-filters.ts';
-import { guardStandbyVm } from './vm/standby-guard.ts';
-import { guardTemporaryVm } from './vm/temporary-guard.ts';
+import { checkVm } from './vm/checks.ts';
 
 export const maxSecretBodyBytes = 4096;
 
@@ -49,8 +48,7 @@ export function bindRoutes<Table = never>(
           throw new HoldfastError('bad-request', `The request is invalid: expected ${secretBody}`);
         }
         if (route.needs) manager.upgrade.require(route.needs);
-        guardTemporaryVm(manager, route, request.params);
-        guardStandbyVm(manager, route, request);
+        checkVm(manager, route, request);
         if (route.status) reply.code(route.status);
         return handler(request, reply);
       },

@@ -8,6 +8,7 @@ import {
   field,
   type Infer,
   integer,
+  marked,
   Name,
   nullable,
   optional,
@@ -91,7 +92,9 @@ export const ProjectSavedSchema = closed({
   durableOn: texts('Hosts that have saved the change.'),
   pendingOn: texts('Hosts that have not. They act as before until they are reached again.'),
 });
-export const ProjectParamsSchema = closed({ project: field(Name, 'Name of the project.') });
+export const ProjectParamsSchema = closed({
+  project: field(marked('project', Name), 'Name of the project.'),
+});
 export const ProjectRequestSchema = closed({
   name: field(Name, 'Name of the project.'),
   ...settings,

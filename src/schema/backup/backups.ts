@@ -13,6 +13,7 @@ import {
   field,
   type Infer,
   integer,
+  marked,
   Name,
   number,
   optional,
@@ -49,9 +50,12 @@ const BackupIds = Type.Array(BackupId, {
 
 /** The keys of every request that names a repository. */
 export const repositoryKeys = {
-  repository: field(NameOrPath, 'The name of the repository, or its directory on the hosts.'),
+  repository: field(
+    marked('repository', NameOrPath),
+    'The name of the repository, or its directory on the hosts.',
+  ),
   keyFile: optional(
-    HostPath,
+    marked('keyFile', HostPath),
     'The file with the key of a directory, on the hosts.',
     'not encrypted',
   ),
@@ -113,7 +117,10 @@ export const BackupSchema = closed({
   damaged: boolean('The last verification or restore found damage.'),
 });
 
-const vmFilter = optional(VmNameOrId, 'Only backups of this VM, also from before a rename.');
+const vmFilter = optional(
+  marked('vmFilter', VmNameOrId),
+  'Only backups of this VM, also from before a rename.',
+);
 const clusterFilter = optional(Name, 'Only backups that the cluster of this name or id has made.');
 
 export const BackupQuerySchema = closed({
@@ -134,7 +141,9 @@ export const BackupListSchema = closed({
   ),
 });
 
-export const BackupParamsSchema = closed({ backup: field(BackupId, 'Id of the backup.') });
+export const BackupParamsSchema = closed({
+  backup: field(marked('backup', BackupId), 'Id of the backup.'),
+});
 
 export const VerifyRequestSchema = closed({
   ...repositoryKeys,
@@ -164,25 +173,28 @@ const StorageName = Type.String({ minLength: 1, maxLength: 128, description: 'a 
 
 export const RestoreRequestSchema = closed({
   ...repositoryKeys,
-  name: optional(VmName, 'Name of the new VM.', 'the name that the VM had'),
+  name: optional(marked('newVm', VmName), 'Name of the new VM.', 'the name that the VM had'),
   storage: optional(
-    StorageName,
+    marked('storage', StorageName),
     'The storage of all disks: `builtin` or the name of a Ceph storage.',
     'where each disk was; the default storage if that does not exist',
   ),
   policy: optional(
-    StorageName,
+    marked('policy', StorageName),
     'The storage policy of what goes into the built-in store.',
     'the policy that each disk had',
   ),
-  project: optional(Name, 'The project of the new VM.', 'the one that it had'),
+  project: optional(marked('project', Name), 'The project of the new VM.', 'the one that it had'),
   identity: optional(
     Type.Enum(['keep', 'new'], { description: 'keep or new' }),
     'Whether the VM keeps its MAC addresses and UUID.',
     'keep, unless another VM has one of them',
   ),
   bridge: optional(
-    Type.String({ minLength: 1, maxLength: 15, description: 'the name of a bridge' }),
+    marked(
+      'network',
+      Type.String({ minLength: 1, maxLength: 15, description: 'the name of a bridge' }),
+    ),
     'Connect all bridged network cards to this bridge.',
   ),
   allowDegraded: optional(Flag, 'Create the VM even if too few hosts are up.', '`false`'),

@@ -9,6 +9,7 @@ import {
   field,
   type Infer,
   integer,
+  marked,
   Name,
   nullable,
   number,
@@ -102,7 +103,9 @@ export const BackupJobQuerySchema = closed({
   vm: optional(VmNameOrId, 'Only the jobs that cover this VM, each with this VM alone.'),
 });
 
-export const BackupJobParamsSchema = closed({ job: field(Name, 'Name of the job.') });
+export const BackupJobParamsSchema = closed({
+  job: field(marked('backupJob', Name), 'Name of the job.'),
+});
 
 export const JobVmParamsSchema = closed({
   vm: field(VmNameOrId, 'Name or id of the VM.'),

@@ -7,6 +7,7 @@ import {
   closed,
   field,
   type Infer,
+  marked,
   Name,
   nullable,
   number,
@@ -31,7 +32,11 @@ export const scheduleSettings = {
     'Which of its backups the schedule keeps, by the days of its calendar.',
     'all',
   ),
-  copyTo: optional(Name, 'After each run, copy its backups to this named repository.', 'no copies'),
+  copyTo: optional(
+    marked('repository', Name),
+    'After each run, copy its backups to this named repository.',
+    'no copies',
+  ),
   copyKeep: optional(RetentionSchema, 'Which of the copies it keeps.', 'like `keep`'),
   verify: optional(
     Calendar,
@@ -39,7 +44,7 @@ export const scheduleSettings = {
     'never',
   ),
   test: optional(
-    Calendar,
+    marked('backupTest', Calendar),
     'The first run after each of these times also tests its backup.',
     'never',
   ),
@@ -91,7 +96,7 @@ export const BackupScheduleQuerySchema = closed({
 
 export const BackupScheduleParamsSchema = closed({
   vm: field(VmNameOrId, 'Name or id of the VM.'),
-  schedule: field(Name, 'Name of the schedule.'),
+  schedule: field(marked('backupSchedule', Name), 'Name of the schedule.'),
 });
 
 export type BackupScheduleBody = Infer<typeof BackupScheduleRequestSchema>;

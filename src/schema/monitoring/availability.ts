@@ -8,6 +8,7 @@ import {
   field,
   type Infer,
   integer,
+  marked,
   nullable,
   number,
   optional,
@@ -22,7 +23,7 @@ export const AvailabilityQuerySchema = closed({
     '30 days before its end',
   ),
   until: optional(Time, 'End of the period.', 'now'),
-  vm: optional(List, 'Only these VMs, by name or id, separated by commas.'),
+  vm: optional(marked('vm', List), 'Only these VMs, by name or id, separated by commas.'),
 });
 
 const Outages = closed({

@@ -16,6 +16,7 @@ import {
   field,
   type Infer,
   integer,
+  marked,
   nullable,
   number,
   optional,
@@ -36,7 +37,10 @@ export const Time = Type.String({ pattern: '^\\d{1,15}$', description: 'millisec
 const numberOrNull = (meaning: string) => field(nullable(Type.Number()), meaning);
 
 const filters = {
-  vm: optional(List, 'Only events of these VMs, by name or id, separated by commas.'),
+  vm: optional(
+    marked('vmFilter', List),
+    'Only events of these VMs, by name or id, separated by commas.',
+  ),
   host: optional(List, 'Only events that these hosts observed.'),
   type: optional(List, 'Only these types, or groups of types such as `failover`.'),
 };

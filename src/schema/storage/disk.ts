@@ -10,6 +10,7 @@ import {
   field,
   type Infer,
   integer,
+  marked,
   optional,
   text,
   VmNameOrId,
@@ -76,15 +77,21 @@ export const RemovedDiskSchema = closed({ disk: text('Name of the disk.') });
 
 export const DiskMoveRequestSchema = closed({
   to: field(
-    Type.String({
-      minLength: 1,
-      maxLength: limits.maxPathLength,
-      description: 'a storage or a path',
-    }),
+    marked(
+      'storage',
+      Type.String({
+        minLength: 1,
+        maxLength: limits.maxPathLength,
+        description: 'a storage or a path',
+      }),
+    ),
     '`builtin`, the name of a storage, or the absolute path of a raw file to create. A path needs the role admin.',
   ),
   policy: optional(
-    Type.String({ minLength: 1, maxLength: 128, description: 'the name of a policy' }),
+    marked(
+      'policy',
+      Type.String({ minLength: 1, maxLength: 128, description: 'the name of a policy' }),
+    ),
     'For `builtin`: the storage policy.',
     'the default policy',
   ),

@@ -11,6 +11,7 @@ import {
   field,
   type Infer,
   integer,
+  marked,
   Name,
   nullable,
   optional,
@@ -50,7 +51,10 @@ export const PolicyInfoSchema = closed({
 });
 
 export const ObjectParamsSchema = closed({
-  object: Type.String({ minLength: 1, maxLength: 192, description: 'an object id, or VM/DISK' }),
+  object: marked(
+    'object',
+    Type.String({ minLength: 1, maxLength: 192, description: 'an object id, or VM/DISK' }),
+  ),
 });
 
 export const ObjectQuerySchema = closed({

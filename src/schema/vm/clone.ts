@@ -6,6 +6,7 @@ import {
   Flag,
   field,
   type Infer,
+  marked,
   Name,
   optional,
   text,
@@ -19,14 +20,14 @@ import { vmLabels } from './machine.ts';
 import { Policy } from './vm-request.ts';
 
 export const CloneRequestSchema = closed({
-  name: field(VmName, 'Name of the clone.'),
+  name: field(marked('newVm', VmName), 'Name of the clone.'),
   snapshot: optional(
     Type.String({ minLength: 1, maxLength: 128, description: 'the name of a snapshot' }),
     'Clone the VM as it was at this snapshot.',
     'its present state',
   ),
   storage: optional(
-    Name,
+    marked('storage', Name),
     "The Ceph storage of the clone's disks, or `builtin`.",
     'that of each disk; `builtin` with `policy`',
   ),

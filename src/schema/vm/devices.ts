@@ -14,6 +14,7 @@ import {
   field,
   type Infer,
   integer,
+  marked,
   nullable,
   optional,
   text,
@@ -39,11 +40,14 @@ const Forward = closed({
 
 const nic = {
   bridge: optional(
-    Type.String({
-      pattern: '^[A-Za-z0-9_][A-Za-z0-9_.-]{0,14}$',
-      description:
-        'the name of a bridge: at most 15 letters, digits, dots, hyphens and underscores',
-    }),
+    marked(
+      'network',
+      Type.String({
+        pattern: '^[A-Za-z0-9_][A-Za-z0-9_.-]{0,14}$',
+        description:
+          'the name of a bridge: at most 15 letters, digits, dots, hyphens and underscores',
+      }),
+    ),
     'Linux bridge to attach to. The VM runs only on hosts that have it. Give either this or `user`.',
   ),
   user: optional(
@@ -80,7 +84,7 @@ const nic = {
   ),
 };
 
-export const NicRequest = closed(nic);
+export const NicRequest = marked('card', closed(nic));
 
 export const NicRequests = Type.Array(NicRequest, {
   maxItems: maxNics,

@@ -9,7 +9,7 @@ import {
   maxTags,
   tagPattern,
 } from '../../model/vm/machine-settings.ts';
-import { between, closed, Flag, Name, optional } from '../common.ts';
+import { between, closed, Flag, marked, Name, optional } from '../common.ts';
 
 const Count = between(1, limits.maxCpus);
 
@@ -66,7 +66,7 @@ const tagSyntax =
 
 export const vmLabels = {
   project: optional(
-    Name,
+    marked('project', Name),
     'The project that the VM belongs to.',
     "none, or a member's only project",
   ),

@@ -7,6 +7,7 @@ import {
   Flag,
   field,
   type Infer,
+  marked,
   nullable,
   optional,
   text,
@@ -20,7 +21,7 @@ const maxPlannedVms = 1000;
 
 export const PlanRequestSchema = closed({
   vms: field(
-    Type.Array(VmRequestSchema, {
+    Type.Array(marked('plannedVm', VmRequestSchema), {
       maxItems: maxPlannedVms,
       description: `a list of at most ${maxPlannedVms} VM requests`,
     }),

@@ -3,7 +3,7 @@
 import { Type } from 'typebox';
 import { vmNameRule } from '../../model/names.ts';
 import { maxDescriptionLength, snapshotStates } from '../../model/snapshots/snapshot.ts';
-import { closed, field, type Infer, integer, number, optional, text } from '../common.ts';
+import { closed, field, type Infer, integer, marked, number, optional, text } from '../common.ts';
 import { recoveryPoint } from '../standby/mark.ts';
 
 const SnapshotName = Type.String({ pattern: vmNameRule.pattern, description: vmNameRule.syntax });
@@ -33,7 +33,7 @@ export const SnapshotSchema = closed({
 });
 
 export const SnapshotParamsSchema = closed({
-  vm: text('Name or id of the VM.'),
+  vm: marked('vm', text('Name or id of the VM.')),
   snapshot: text('Name of the snapshot.'),
 });
 

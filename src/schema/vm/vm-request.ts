@@ -11,6 +11,7 @@ import {
   Flag,
   field,
   type Infer,
+  marked,
   Name,
   optional,
   VmName,
@@ -45,21 +46,27 @@ export const policyKeys = {
 
 export const StoragePolicySchema = closed(policyKeys);
 
-export const Policy = Type.Union([Type.String({ minLength: 1 }), StoragePolicySchema], {
-  description:
-    `the name of a storage policy, or failuresToTolerate (0 to ${limits.maxFailuresToTolerate}) ` +
-    `and stripes (1 to ${limits.maxStripes})`,
-});
+export const Policy = Type.Union(
+  [marked('policy', Type.String({ minLength: 1 })), StoragePolicySchema],
+  {
+    description:
+      `the name of a storage policy, or failuresToTolerate (0 to ${limits.maxFailuresToTolerate}) ` +
+      `and stripes (1 to ${limits.maxStripes})`,
+  },
+);
 
 export const Priority = Type.Enum([...restartPriorities], {
   description: 'highest, high, medium, low or lowest',
 });
 
-const GroupName = Type.String({
-  minLength: 1,
-  maxLength: limits.maxNameLength,
-  description: `a group name of 1 to ${limits.maxNameLength} characters`,
-});
+const GroupName = marked(
+  'separate',
+  Type.String({
+    minLength: 1,
+    maxLength: limits.maxNameLength,
+    description: `a group name of 1 to ${limits.maxNameLength} characters`,
+  }),
+);
 
 const GroupNames = Type.Array(GroupName, { minItems: 1, maxItems: limits.maxSeparateLabels });
 
@@ -67,7 +74,7 @@ const GroupNames = Type.Array(GroupName, { minItems: 1, maxItems: limits.maxSepa
 export const haRules = {
   priority: optional(Priority, 'Order in which HA restarts VMs.', '`medium`'),
   after: optional(
-    Type.Array(VmName, {
+    Type.Array(marked('dependency', VmName), {
       maxItems: limits.maxDependencies,
       description: `a list of at most ${limits.maxDependencies} VM names`,
     }),
@@ -90,7 +97,7 @@ export const haRules = {
     '`false`',
   ),
   together: optional(
-    GroupName,
+    marked('together', GroupName),
     'VMs with the same label run on one host. They fail over and migrate as one.',
   ),
   affinity: optional(
@@ -130,11 +137,14 @@ export const haRules = {
   ),
 };
 
-const Boot = Type.String({
-  minLength: 1,
-  maxLength: limits.maxNameLength,
-  description: '`disk`, or the name of a boot image',
-});
+const Boot = marked(
+  'bootImage',
+  Type.String({
+    minLength: 1,
+    maxLength: limits.maxNameLength,
+    description: '`disk`, or the name of a boot image',
+  }),
+);
 export const bootMeaning =
   "`disk` boots through the firmware. Any other name boots a kernel from the hosts' `hypervisor.images`, such as the built-in guest `counter`.";
 
@@ -151,19 +161,25 @@ const DiskBytes = Type.Integer({
   description: `a whole number of bytes, a multiple of ${limits.blockBytes}, from 1 MiB to 62 TiB`,
 });
 
-const DiskPath = Type.String({
-  minLength: 1,
-  maxLength: limits.maxPathLength,
-  description: `an absolute path of at most ${limits.maxPathLength} characters`,
-});
+const DiskPath = marked(
+  'diskPath',
+  Type.String({
+    minLength: 1,
+    maxLength: limits.maxPathLength,
+    description: `an absolute path of at most ${limits.maxPathLength} characters`,
+  }),
+);
 
 export const DiskFormat = Type.Enum([...diskFormats], { description: diskFormats.join(' or ') });
 
-export const HostSource = Type.String({
-  pattern: '^(image:|[Hh][Tt][Tt][Pp][Ss]?://)\\S+$',
-  maxLength: 4096,
-  description: '`image:NAME`, or an HTTP or HTTPS URL',
-});
+export const HostSource = marked(
+  'image',
+  Type.String({
+    pattern: '^(image:|[Hh][Tt][Tt][Pp][Ss]?://)\\S+$',
+    maxLength: 4096,
+    description: '`image:NAME`, or an HTTP or HTTPS URL',
+  }),
+);
 const from = optional(
   HostSource,
   'The host copies this image of the library, or downloads this URL, which needs the role admin.',
@@ -193,12 +209,15 @@ export const diskKeys = {
     '`qcow2` for `*.qcow2`, else `raw`',
   ),
   storage: optional(
-    Name,
+    marked('storage', Name),
     'The Ceph storage of the disk, or `builtin`.',
     'the default storage; `builtin` for a disk that has a policy or storage hosts, or is not required',
   ),
   image: optional(
-    Type.String({ minLength: 1, maxLength: 200, description: 'the name of an RBD image' }),
+    marked(
+      'rbdImage',
+      Type.String({ minLength: 1, maxLength: 200, description: 'the name of an RBD image' }),
+    ),
     'An existing RBD image of `storage`, which is adopted in place. It is not removed with the VM.',
   ),
   ...diskSettings,
@@ -215,7 +234,7 @@ const Iso = closed({
 export const DiskRequestSchema = closed(diskKeys);
 
 export const VmRequestSchema = closed({
-  name: field(VmName, 'Name of the VM, unique in the cluster.'),
+  name: field(marked('newVm', VmName), 'Name of the VM, unique in the cluster.'),
   cpus: optional(
     between(1, limits.maxCpus),
     'Number of vCPUs.',

@@ -24,6 +24,7 @@ import type { RouteTable } from '../route.ts';
 export const accessRoutes = {
   'GET /v1/cluster/remote-access': {
     role: 'viewer',
+    members: 'open',
     summary: 'Get whether the hosts serve HTTPS.',
     reply: RemoteAccessSchema,
     settingKeys: ['port'],
@@ -52,16 +53,19 @@ export const accessRoutes = {
   },
   'GET /v1/session': {
     role: 'viewer',
+    members: 'open',
     summary: "Get the caller's token, user and role.",
     reply: ApiTokenSchema,
   },
   'DELETE /v1/session': {
     role: 'viewer',
+    members: 'open',
     summary: "Log out: revoke the caller's token.",
     reply: RevokedTokenSchema,
   },
   'PUT /v1/session/password': {
     role: 'viewer',
+    members: 'open',
     summary: "Change the caller's password, which ends all logins of that user.",
     body: OwnPasswordRequestSchema,
     secretBody: 'the texts `currentPassword` and `password`',
@@ -106,11 +110,13 @@ export const accessRoutes = {
   },
   'GET /v1/tokens': {
     role: 'viewer',
+    members: 'open',
     summary: "List the caller's valid tokens and logins. An admin gets those of all users.",
     reply: [ApiTokenSchema],
   },
   'POST /v1/tokens': {
     role: 'viewer',
+    members: 'open',
     summary: 'Create an API token.',
     details: 'A caller who is not an admin must have logged in with a password.',
     body: TokenRequestSchema,
@@ -119,6 +125,7 @@ export const accessRoutes = {
   },
   'DELETE /v1/tokens/:id': {
     role: 'viewer',
+    members: 'open',
     summary: "Revoke a token permanently. Only an admin may revoke another user's.",
     params: TokenParamsSchema,
     reply: RevokedTokenSchema,

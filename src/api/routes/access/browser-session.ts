@@ -25,17 +25,20 @@ export const browserSessionRoutes = {
   },
   'GET /v1/browser-session': {
     role: 'viewer',
+    members: 'open',
     summary: "Get the browser's user, role and CSRF token, and the URLs of all hosts.",
     reply: BrowserSessionSchema,
   },
   'DELETE /v1/browser-session': {
     role: 'viewer',
+    members: 'open',
     summary: 'Log the browser out on all hosts.',
     reply: RevokedTokenSchema,
     auditAs: 'log out',
   },
   'POST /v1/login-links': {
     role: 'viewer',
+    members: 'open',
     summary: 'Create a link that logs a browser in, once, within 5 minutes.',
     details: 'A caller who is not an admin must have logged in with a password.',
     body: LoginLinkRequestSchema,

@@ -16,11 +16,13 @@ const change = { role: 'admin', params: ProjectParamsSchema, reply: ProjectSaved
 export const projectRoutes = {
   'GET /v1/projects': {
     role: 'viewer',
+    members: 'filtered',
     summary: 'List the projects, with their usage.',
     reply: [ProjectSchema],
   },
   'GET /v1/projects/:project': {
     role: 'viewer',
+    members: 'checked',
     summary: 'Get a project.',
     params: ProjectParamsSchema,
     reply: ProjectSchema,

@@ -101,11 +101,13 @@ export const signInRoutes = {
   },
   'GET /v1/session/second-factor': {
     role: 'viewer',
+    members: 'open',
     summary: 'Get whether the caller has a second factor.',
     reply: OwnSecondFactorSchema,
   },
   'POST /v1/session/second-factor/remove': {
     role: 'viewer',
+    members: 'open',
     summary: "Remove the caller's second factor, which ends all logins of that user.",
     operationId: 'removeOwnSecondFactor',
     body: SecondFactorRemovalSchema,

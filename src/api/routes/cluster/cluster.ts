@@ -7,6 +7,7 @@ import type { RouteTable } from '../route.ts';
 export const clusterRoutes = {
   'GET /v1/cluster': {
     role: 'viewer',
+    members: 'filtered',
     summary: 'Get the status of the cluster.',
     reply: ClusterStatusSchema,
   },
@@ -17,6 +18,7 @@ export const clusterRoutes = {
   },
   'GET /v1/cluster/upgrade': {
     role: 'viewer',
+    members: 'open',
     summary: 'Get the state of a rolling upgrade.',
     reply: UpgradeStatusSchema,
   },

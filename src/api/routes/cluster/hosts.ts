@@ -17,6 +17,7 @@ import type { RouteTable } from '../route.ts';
 export const hostRoutes = {
   'GET /v1/hosts': {
     role: 'viewer',
+    members: 'filtered',
     summary: 'List the hosts.',
     query: HostQuerySchema,
     reply: [HostInfoSchema],

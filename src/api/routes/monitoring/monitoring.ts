@@ -12,6 +12,7 @@ import type { RouteTable } from '../route.ts';
 export const monitoringRoutes = {
   'GET /metrics': {
     role: 'viewer',
+    members: 'filtered',
     summary: 'Get the metrics of this host.',
     reply: 'The Prometheus text format.',
   },
@@ -27,6 +28,7 @@ export const monitoringRoutes = {
   },
   'GET /v1/vms/:vm/stats': {
     role: 'viewer',
+    members: 'checked',
     summary: 'Get the CPU, disk and network load of a VM over time.',
     query: StatsQuerySchema,
     reply: VmStatsSchema,
@@ -39,11 +41,13 @@ export const monitoringRoutes = {
   },
   'GET /v1/cluster/load': {
     role: 'viewer',
+    members: 'filtered',
     summary: 'Get the present load of all hosts and VMs.',
     reply: ClusterLoadSchema,
   },
   'GET /v1/openapi.json': {
     role: 'viewer',
+    members: 'open',
     summary: 'Get the description of this API.',
     operationId: 'getOpenApi',
     reply: 'an OpenAPI 3.1 document',

@@ -10,6 +10,7 @@ import type { RouteTable } from '../route.ts';
 export const whyRoutes = {
   'GET /v1/vms/:vm/why': {
     role: 'viewer',
+    members: 'filtered',
     summary: 'Explain whether a VM runs and is protected, what it waits for, and what to do.',
     operationId: 'explainVm',
     reply: VmExplanationSchema,

@@ -32,6 +32,7 @@ export const standbyRoutes = {
   },
   'PATCH /v1/standbys/:vm': {
     role: 'admin',
+    checks: { standby: 'skip' },
     summary: 'Change the standby settings of a VM.',
     details: 'A mapping is replaced as a whole, and applies from the next recovery point on.',
     body: StandbyChangeSchema,
@@ -39,12 +40,14 @@ export const standbyRoutes = {
   },
   'POST /v1/standbys/:vm/update': {
     role: 'operator',
+    checks: { standby: 'skip' },
     summary: 'Apply the newest backup to a VM, which must be a standby VM.',
     operationId: 'applyNewestBackup',
     taskResult: StandbySchema,
   },
   'DELETE /v1/standbys/:vm': {
     role: 'admin',
+    checks: { standby: 'skip' },
     summary: 'Remove a standby VM with its disks and recovery points.',
     auditAs: 'remove the standby copy of a VM',
   },

@@ -15,6 +15,7 @@ const change = { role: 'admin', params: BackupJobParamsSchema, reply: JobSavedSc
 export const backupJobRoutes = {
   'GET /v1/backup-jobs': {
     role: 'viewer',
+    members: 'filtered',
     summary: 'List the backup jobs, with the state of each VM that they cover.',
     query: BackupJobQuerySchema,
     reply: [BackupJobSchema],
@@ -33,6 +34,7 @@ export const backupJobRoutes = {
   },
   'POST /v1/vms/:vm/backup-jobs/:job/run': {
     role: 'admin',
+    members: 'filtered',
     summary: "Make a job's backup of one VM due now. The reply does not wait for it.",
     params: JobVmParamsSchema,
     reply: BackupJobSchema,

@@ -29,6 +29,8 @@ const resultKeys = Object.keys(CreatedBackupSchema.properties).join(', ');
 export const backupRoutes = {
   'POST /v1/vms/:vm/backups': {
     role: 'admin',
+    members: 'checked',
+    checks: { standby: 'asBackup', temporary: 'skip' },
     summary: 'Back up a VM, also while it runs.',
     details: `A directory that is new or empty becomes a repository. The reply is the task that does the backup. Its result is \`{${resultKeys}}\`.`,
     body: BackupRequestSchema,
@@ -36,6 +38,7 @@ export const backupRoutes = {
   },
   'GET /v1/backups': {
     role: 'admin',
+    members: 'filtered',
     summary: 'List the backups in a repository.',
     operationId: 'listBackups',
     query: BackupQuerySchema,
@@ -70,6 +73,7 @@ export const backupRoutes = {
   },
   'GET /v1/backups/:backup/screenshot': {
     role: 'admin',
+    members: 'checked',
     summary: "Get the display at the end of a backup's last test.",
     params: BackupParamsSchema,
     query: ScreenshotQuerySchema,
@@ -77,12 +81,14 @@ export const backupRoutes = {
   },
   'GET /v1/backup-schedules': {
     role: 'viewer',
+    members: 'filtered',
     summary: 'List the backup schedules, with their last and next runs.',
     query: BackupScheduleQuerySchema,
     reply: [BackupScheduleSchema],
   },
   'PUT /v1/vms/:vm/backup-schedules/:schedule': {
     role: 'admin',
+    members: 'checked',
     summary: 'Create or replace a backup schedule of a VM.',
     details:
       'An empty or missing directory becomes a repository, unless the cluster had one there.',
@@ -92,6 +98,7 @@ export const backupRoutes = {
   },
   'POST /v1/vms/:vm/backup-schedules/:schedule/run': {
     role: 'admin',
+    members: 'checked',
     summary: 'Make a run of a backup schedule due now. The reply does not wait for it.',
     params: BackupScheduleParamsSchema,
     reply: BackupScheduleSchema,
@@ -99,12 +106,14 @@ export const backupRoutes = {
   },
   'POST /v1/vms/:vm/backup-schedules/:schedule/pause': {
     role: 'admin',
+    members: 'checked',
     summary: 'Pause a backup schedule. A backup that has begun goes on.',
     params: BackupScheduleParamsSchema,
     reply: BackupScheduleSchema,
   },
   'POST /v1/vms/:vm/backup-schedules/:schedule/resume': {
     role: 'admin',
+    members: 'checked',
     summary: 'Resume a backup schedule at its next time.',
     params: BackupScheduleParamsSchema,
     reply: BackupScheduleSchema,
@@ -112,6 +121,8 @@ export const backupRoutes = {
   },
   'DELETE /v1/vms/:vm/backup-schedules/:schedule': {
     role: 'admin',
+    members: 'checked',
+    checks: { standby: 'skip' },
     summary: 'Remove a backup schedule. Its backups stay.',
     params: BackupScheduleParamsSchema,
     reply: BackupScheduleSchema,

@@ -18,6 +18,7 @@ const checks =
 export const cephRoutes = {
   'GET /v1/storages': {
     role: 'viewer',
+    members: 'filtered',
     summary: 'List the storages, the built-in store first.',
     reply: [StorageSchema],
   },

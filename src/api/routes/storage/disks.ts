@@ -19,6 +19,8 @@ import type { RouteTable } from '../route.ts';
 export const diskRoutes = {
   'POST /v1/vms/:vm/disks/:disk/policy': {
     role: 'operator',
+    members: 'checked',
+    checks: { standby: 'skip' },
     summary: "Change a disk's storage policy. The data moves in the background.",
     operationId: 'setVmDiskPolicy',
     body: DiskPolicyRequestSchema,
@@ -33,6 +35,7 @@ export const diskRoutes = {
   },
   'POST /v1/vms/:vm/disks/:disk/move': {
     role: 'operator',
+    members: 'checked',
     summary: 'Move a disk of a VM to other storage.',
     details: 'The reply is the task that does it.',
     body: DiskMoveRequestSchema,
@@ -40,6 +43,7 @@ export const diskRoutes = {
   },
   'POST /v1/vms/:vm/disks/:disk/resize': {
     role: 'operator',
+    members: 'checked',
     summary: 'Grow a disk, also while its VM runs.',
     details:
       'The reply is the task that does it. Its result has `disk`, `fromBytes`, `sizeBytes` and `needsRestart`.',
@@ -48,6 +52,7 @@ export const diskRoutes = {
   },
   'POST /v1/vms/:vm/disks/:disk/serve': {
     role: 'admin',
+    checks: { standby: 'unlessSnapshot' },
     summary:
       'Serve a disk of a powered-off VM or of a snapshot over NBD, while this connection is open.',
     details:
@@ -59,11 +64,13 @@ export const diskRoutes = {
   },
   'DELETE /v1/vms/:vm/disks/:disk/serve': {
     role: 'admin',
+    checks: { standby: 'skip' },
     summary: 'Stop serving a disk, once all writes to it are durable.',
     query: ServeEndQuerySchema,
   },
   'POST /v1/vms/:vm/disks': {
     role: 'operator',
+    members: 'checked',
     summary: 'Add a disk to a VM, and hot-plug it if the VM runs.',
     details:
       "The reply is the task that does it. Its result has the new disk's name, and whether a guest has the disk: `{disk, isAttached}`.",
@@ -72,6 +79,7 @@ export const diskRoutes = {
   },
   'DELETE /v1/vms/:vm/disks/:disk': {
     role: 'operator',
+    members: 'checked',
     summary: 'Remove a disk from a VM, and delete its data.',
     details:
       'The reply is the task that does it. A running guest must release the disk. A file and an adopted image are not deleted.',

@@ -1,7 +1,7 @@
 // Routes of the image library, and of the ISO images in a VM's drives.
 
 import { Type } from 'typebox';
-import { closed, field, VmNameOrId } from '../../../schema/common.ts';
+import { closed, field, marked, VmNameOrId } from '../../../schema/common.ts';
 import {
   CatalogueEntrySchema,
   Drive,
@@ -15,18 +15,20 @@ import { ImportBegunSchema } from '../../../schema/vm/vm-change.ts';
 import type { RouteTable } from '../route.ts';
 
 const imageParams = closed({
-  image: field(Type.String({ minLength: 1 }), 'Name or id of the image.'),
+  image: field(marked('image', Type.String({ minLength: 1 })), 'Name or id of the image.'),
 });
 const driveParams = closed({ vm: field(VmNameOrId, 'Name or id of the VM.'), drive: Drive });
 
 export const imageRoutes = {
   'GET /v1/images': {
     role: 'viewer',
+    members: 'filtered',
     summary: 'List the images of the library.',
     reply: [ImageSchema],
   },
   'GET /v1/images/:image': {
     role: 'viewer',
+    members: 'checked',
     summary: 'Get an image.',
     params: imageParams,
     reply: ImageSchema,
@@ -60,6 +62,7 @@ export const imageRoutes = {
   },
   'PUT /v1/vms/:vm/drives/:drive': {
     role: 'operator',
+    members: 'checked',
     summary: 'Copy an ISO image into a CD-ROM drive, in the place of the one that it has.',
     params: driveParams,
     body: InsertRequestSchema,
@@ -68,6 +71,7 @@ export const imageRoutes = {
   },
   'DELETE /v1/vms/:vm/drives/:drive': {
     role: 'operator',
+    members: 'checked',
     summary: "Empty a CD-ROM drive, and delete the VM's copy of the ISO image.",
     params: driveParams,
     taskResult: closed({ drive: Drive }),

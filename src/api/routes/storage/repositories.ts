@@ -19,6 +19,7 @@ const settings =
 export const repositoryRoutes = {
   'GET /v1/backup-repositories': {
     role: 'viewer',
+    members: 'filtered',
     summary: 'List the named repositories, without their keys and credentials.',
     reply: [RepositorySchema],
   },

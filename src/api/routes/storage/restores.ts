@@ -12,6 +12,7 @@ import type { RouteTable } from '../route.ts';
 export const restoreRoutes = {
   'POST /v1/backups/:backup/restore': {
     role: 'admin',
+    members: 'checked',
     summary: 'Create a VM from a backup, powered off.',
     details:
       'The reply is the task that does it. Its result is `{vm, name, backup, notes}`; the notes say how the VM differs from the one that was backed up. After a salvage, `lost` has `{bytes, ranges}`. If it fails, there is no VM.',
@@ -22,6 +23,7 @@ export const restoreRoutes = {
   },
   'POST /v1/vms/:vm/restore': {
     role: 'admin',
+    members: 'checked',
     summary: 'Replace the disks of a powered-off VM with those of a backup.',
     details:
       'The reply is the task that does it. Its result is that of a restore into a new VM. If it fails or is cancelled, the VM keeps all its former disks.',

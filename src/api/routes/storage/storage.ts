@@ -20,12 +20,14 @@ const maxChangesBytes = 1024 * 1024;
 export const storageRoutes = {
   'GET /v1/objects': {
     role: 'viewer',
+    members: 'filtered',
     summary: 'List the storage objects.',
     query: ObjectQuerySchema,
     reply: [ObjectInfoSchema],
   },
   'GET /v1/objects/:object': {
     role: 'viewer',
+    members: 'checked',
     summary: 'Get a storage object by its id, or as `web%2Fdisk0`.',
     params: ObjectParamsSchema,
     reply: ObjectInfoSchema,
@@ -46,6 +48,7 @@ export const storageRoutes = {
   },
   'GET /v1/policies': {
     role: 'viewer',
+    members: 'filtered',
     summary: 'List the storage policies.',
     reply: [PolicyInfoSchema],
   },

@@ -17,6 +17,7 @@ const socketDetails =
 export const consoleRoutes = {
   'GET /v1/vms/:vm/logs': {
     role: 'operator',
+    members: 'checked',
     summary: "Read a page of a VM's log.",
     details:
       'A serial console is a loop over this route with `follow=true` and `cursor`, plus one `console/input` request at a time.',
@@ -25,6 +26,7 @@ export const consoleRoutes = {
   },
   'GET /v1/vms/:vm/console': {
     role: 'operator',
+    members: 'checked',
     summary: 'Check that the serial console or the display can be used now.',
     details:
       'The console routes fail with `not-running` (the VM is off, paused or starting, or has no log), `unreachable` (its host is down), `upgrade-required` (its host has no consoles), `conflict` (the guest has no such device), `timeout` (the guest does not read its input) or `no-capacity` (too many open consoles).',
@@ -33,6 +35,8 @@ export const consoleRoutes = {
   },
   'POST /v1/vms/:vm/console/input': {
     role: 'operator',
+    members: 'checked',
+    checks: { temporary: 'skip' },
     summary: 'Send input to the serial console.',
     details: 'The reply comes when the serial port has received the bytes.',
     operationId: 'sendVmConsoleInput',
@@ -41,11 +45,13 @@ export const consoleRoutes = {
   },
   'GET /v1/vms/:vm/screenshot': {
     role: 'operator',
+    members: 'checked',
     summary: 'Take a screenshot of the display.',
     reply: '`image/png`',
   },
   'GET /v1/vms/:vm/vnc': {
     role: 'operator',
+    members: 'checked',
     summary: 'Connect to the display.',
     details: 'Send `Connection: Upgrade` and `Upgrade: rfb`.',
     isUpgrade: true,
@@ -54,6 +60,7 @@ export const consoleRoutes = {
   },
   'GET /v1/vms/:vm/console/websocket': {
     role: 'operator',
+    members: 'checked',
     summary: 'Connect a browser to the serial console.',
     details: `It follows the VM through restarts and migrations. ${socketDetails}`,
     query: closed({ lines: LogQuerySchema.properties.lines }),
@@ -64,6 +71,7 @@ export const consoleRoutes = {
   },
   'GET /v1/vms/:vm/vnc/websocket': {
     role: 'operator',
+    members: 'checked',
     summary: 'Connect a browser to the display.',
     details: socketDetails,
     isUpgrade: true,

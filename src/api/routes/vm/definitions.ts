@@ -11,6 +11,7 @@ const maxPlanBytes = 4 * 1024 * 1024;
 export const definitionRoutes = {
   'POST /v1/conversions': {
     role: 'operator',
+    members: 'open',
     summary: 'Convert the definition of a VM from libvirt, Proxmox or OVF.',
     details:
       'This changes nothing and reads no file. The request that it returns is checked when the VM is created. The body may have up to 1 MiB.',
@@ -21,6 +22,7 @@ export const definitionRoutes = {
   },
   'POST /v1/plans': {
     role: 'operator',
+    members: 'checked',
     summary: 'Check VM definitions, and list what it takes to make the VMs match them.',
     details:
       'This changes and reserves nothing. VMs are matched by name, and the plans are in the order of the definitions. The body may have up to 4 MiB.',

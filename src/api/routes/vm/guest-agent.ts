@@ -15,6 +15,8 @@ const timeout = `timeoutMs (at most ${agentLimits.maxTimeoutMs})`;
 export const guestAgentRoutes = {
   'POST /v1/vms/:vm/agent/ping': {
     role: 'operator',
+    members: 'checked',
+    checks: { temporary: 'skip' },
     summary: 'Check that the guest agent answers.',
     details:
       'The agent routes fail with `not-running`, `conflict` (the guest runs no agent, or it reports an error), `timeout`, `outcome-unknown` or `upgrade-required`.',
@@ -24,6 +26,8 @@ export const guestAgentRoutes = {
   },
   'POST /v1/vms/:vm/agent/exec': {
     role: 'operator',
+    members: 'checked',
+    checks: { temporary: 'skip' },
     summary: 'Run a program in the guest, and wait for its end.',
     details: 'The status is 200 whatever its exit code. A timeout does not end the program.',
     body: ExecRequestSchema,
@@ -34,6 +38,8 @@ export const guestAgentRoutes = {
   },
   'POST /v1/vms/:vm/agent/set-password': {
     role: 'operator',
+    members: 'checked',
+    checks: { temporary: 'skip' },
     summary: 'Set the password of a user of the guest.',
     operationId: 'setVmAgentPassword',
     body: GuestPasswordSchema,

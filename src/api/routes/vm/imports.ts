@@ -14,6 +14,7 @@ const remoteWrites = 'Writing to an import through the API';
 export const importRoutes = {
   'POST /v1/imports': {
     role: 'operator',
+    members: 'checked',
     summary: 'Create a VM and serve its disks over NBD, to be filled.',
     details:
       'The reply is lines of JSON; empty lines are keep-alives. Write the content to the sockets in the first line, then call `finish`. The last line is `{created: VM}` or `{ended: ERROR}`. If the connection closes before, the VM is removed.',
@@ -26,6 +27,7 @@ export const importRoutes = {
   },
   'POST /v1/vms/:vm/disk-imports': {
     role: 'operator',
+    members: 'checked',
     summary: 'Add a disk to a VM and serve it over NBD, to be filled.',
     details:
       'The reply is lines of JSON, and the import continues like `POST /v1/imports`; `created` is the VM with its new disk. If the connection closes before, the disk is deleted. For a running VM, ask its host.',
@@ -36,15 +38,20 @@ export const importRoutes = {
   },
   'POST /v1/imports/:vm/finish': {
     role: 'operator',
+    members: 'checked',
+    checks: { standby: 'skip' },
     summary: 'Complete an import. `:vm` is its id.',
   },
   'DELETE /v1/imports/:vm': {
     role: 'operator',
+    members: 'checked',
+    checks: { standby: 'skip' },
     summary: 'Cancel an import and remove its VM.',
     auditAs: 'cancel an import',
   },
   'GET /v1/imports/:vm/disks/:disk': {
     role: 'operator',
+    members: 'checked',
     needs: remoteWrites,
     summary: 'Connect to a disk of an import, from another machine.',
     details: 'Send `Connection: Upgrade` and `Upgrade: nbd`.',
@@ -54,6 +61,8 @@ export const importRoutes = {
   },
   'PUT /v1/imports/:vm/disks/:disk': {
     role: 'operator',
+    members: 'checked',
+    checks: { standby: 'skip' },
     needs: remoteWrites,
     summary: 'Write bytes to a disk of an import.',
     details: `The body is 1 byte to 8 MiB of raw disk content, as \`${binaryType}\`. With curl, add \`--data-binary @FILE\` and that type. Parts may come in any order. What is not written reads as zeros.`,

@@ -12,6 +12,7 @@ import type { RouteTable } from '../route.ts';
 export const migrationRoutes = {
   'POST /v1/vms/:vm/migrate': {
     role: 'operator',
+    checks: { temporary: 'skip' },
     summary: 'Migrate a running VM to another host.',
     details:
       "The reply comes when the migration is queued. It lists the VM's own migration, and then those of its `together` group.",
@@ -23,6 +24,7 @@ export const migrationRoutes = {
   },
   'POST /v1/vms/:vm/migrate/cancel': {
     role: 'operator',
+    checks: { temporary: 'skip' },
     summary: 'Cancel the migration of a VM and of its `together` group.',
     details: 'It fails with `conflict` if there is none, or the target is already taking over.',
     operationId: 'cancelVmMigration',
@@ -30,6 +32,7 @@ export const migrationRoutes = {
   },
   'GET /v1/migrations': {
     role: 'viewer',
+    members: 'filtered',
     summary: 'List the queued, running and recently ended migrations, oldest first.',
     reply: [MigrationSchema],
   },

@@ -7,6 +7,7 @@ import type { RouteTable } from '../route.ts';
 export const powerRoutes = {
   'POST /v1/vms/:vm/suspend': {
     role: 'operator',
+    members: 'checked',
     summary: "Save a running VM's memory, and power it off.",
     details:
       'The reply is the task that does it. The VM then has `suspended`, and its next start continues from that memory. A stop with `force` discards it.',
@@ -15,6 +16,7 @@ export const powerRoutes = {
   },
   'POST /v1/vms/:vm/resume': {
     role: 'operator',
+    members: 'checked',
     summary: 'Let a suspended VM continue from its saved memory.',
     details:
       'The reply is the task that does it, with the result `{power, host}`. Unlike a start, it fails if the VM is not suspended.',
@@ -24,6 +26,8 @@ export const powerRoutes = {
   },
   'POST /v1/vms/:vm/start': {
     role: 'operator',
+    members: 'checked',
+    checks: { standby: 'skip' },
     summary: 'Start a VM, or resume a suspended one.',
     body: StartRequestSchema,
     reply: VmInfoSchema,
@@ -31,6 +35,8 @@ export const powerRoutes = {
   },
   'POST /v1/vms/:vm/stop': {
     role: 'operator',
+    members: 'checked',
+    checks: { standby: 'skip', temporary: 'skip' },
     summary: 'Shut a VM down.',
     details: 'With `force`, the saved memory of a suspended VM is discarded.',
     body: StopRequestSchema,
@@ -40,6 +46,7 @@ export const powerRoutes = {
   },
   'POST /v1/vms/:vm/reboot': {
     role: 'operator',
+    members: 'checked',
     summary: 'Shut a VM down and start it again, with its pending changes.',
     reply: VmInfoSchema,
     supports: ['task', 'respond-async'],
@@ -47,6 +54,8 @@ export const powerRoutes = {
   },
   'POST /v1/vms/:vm/reset': {
     role: 'operator',
+    members: 'checked',
+    checks: { temporary: 'skip' },
     summary: 'Hard-reset the guest.',
     reply: VmInfoSchema,
     auditAs: 'reset a VM',

@@ -14,6 +14,8 @@ import type { RouteTable } from '../route.ts';
 export const snapshotRoutes = {
   'POST /v1/vms/:vm/clone': {
     role: 'operator',
+    members: 'checked',
+    checks: { standby: 'unlessSnapshot', temporary: 'skip' },
     summary: 'Create a full copy of a VM, template or snapshot.',
     details:
       'The reply is the task that does it. Its result is `{vm, name, host, notes}`: the id and name of the clone, the host that it was started on, and what it has not got from its source.',
@@ -23,11 +25,13 @@ export const snapshotRoutes = {
   },
   'GET /v1/vms/:vm/snapshots': {
     role: 'viewer',
+    members: 'checked',
     summary: "List a VM's snapshots, the oldest first.",
     reply: Type.Array(SnapshotSchema),
   },
   'POST /v1/vms/:vm/snapshots': {
     role: 'operator',
+    members: 'checked',
     summary: 'Take a snapshot of all disks of a VM, also while it runs.',
     details: 'The reply is the task that does it. Its result has the name: `{snapshot}`.',
     body: SnapshotRequestSchema,
@@ -36,6 +40,7 @@ export const snapshotRoutes = {
   },
   'POST /v1/vms/:vm/snapshots/:snapshot/revert': {
     role: 'operator',
+    members: 'checked',
     summary: 'Revert a VM to a snapshot, and discard what it has written since.',
     details:
       'The reply is the task that does it. A running guest is killed, and the VM is started again.',
@@ -45,6 +50,7 @@ export const snapshotRoutes = {
   },
   'DELETE /v1/vms/:vm/snapshots/:snapshot': {
     role: 'operator',
+    members: 'checked',
     summary: 'Remove a snapshot. The VM keeps its present data.',
     details:
       "The reply is the task that follows the merge of the snapshot's layers. Once the snapshot is `removing`, the merge goes on even if the task fails.",

@@ -13,18 +13,21 @@ import type { RouteTable } from '../route.ts';
 export const vmRoutes = {
   'GET /v1/vms': {
     role: 'viewer',
+    members: 'filtered',
     summary: 'List the VMs.',
     query: VmListQuerySchema,
     reply: [VmInfoSchema],
   },
   'GET /v1/vms/:vm': {
     role: 'viewer',
+    members: 'checked',
     summary: 'Get a VM with its objects.',
     reply: VmDetailSchema,
     supports: ['etag'],
   },
   'POST /v1/vms': {
     role: 'operator',
+    members: 'checked',
     summary: 'Create a VM, powered off.',
     body: VmRequestSchema,
     status: 201,
@@ -34,11 +37,14 @@ export const vmRoutes = {
   },
   'DELETE /v1/vms/:vm': {
     role: 'operator',
+    members: 'checked',
+    checks: { temporary: 'skip' },
     summary: 'Remove a VM that is powered off, and destroy its disk objects.',
     supports: ['if-match', 'task', 'respond-async'],
   },
   'PATCH /v1/vms/:vm': {
     role: 'operator',
+    members: 'checked',
     summary: "Change a VM's settings.",
     details:
       'Absent fields stay as they are. Memory, CPUs, network cards, hardware and boot settings take effect at the next start; until then the reply lists them in `pending`.',
@@ -48,6 +54,7 @@ export const vmRoutes = {
   },
   'POST /v1/vms/:vm/boot': {
     role: 'operator',
+    members: 'checked',
     summary: 'Set what a VM boots. This works at every feature level.',
     operationId: 'setVmBoot',
     body: BootRequestSchema,
@@ -56,6 +63,7 @@ export const vmRoutes = {
   },
   'POST /v1/vms/:vm/required': {
     role: 'operator',
+    members: 'checked',
     summary: 'Make a disk required or optional.',
     operationId: 'setVmDiskRequired',
     body: RequiredRequestSchema,
@@ -69,6 +77,7 @@ export const vmRoutes = {
   },
   'POST /v1/vms/:vm/cdrom': {
     role: 'operator',
+    members: 'checked',
     summary: 'Eject or insert the CD-ROM.',
     operationId: 'setVmCdrom',
     body: CdromRequestSchema,

@@ -14,6 +14,7 @@ import { checkRequest } from '../projects/request-checks.ts';
 import { Scope, scopes } from '../projects/scope.ts';
 import { isLocal, setToken } from './callers.ts';
 import { hostReach } from './host-reach.ts';
+import { markedFields } from './marked-fields.ts';
 
 /** Requests in progress, streams included. */
 export const maxRequestsPerUser = 128;
@@ -85,10 +86,10 @@ export function addGuard(
     const needed = roleFor(request);
     if (needed === 'anyone') return;
     // The token is checked again: it may have been revoked while the body arrived.
-    const reach = request.routeOptions.schema?.body === undefined ? null : validReach(request);
-    authorise(request, needed, reach);
+    const fields = markedFields(request);
+    authorise(request, needed, hostReach(fields));
     const scope = scopes.get(request);
-    if (scope !== undefined) await checkRequest(scope, request);
+    if (scope !== undefined) await checkRequest(scope, request.method, fields);
   });
 
   app.addHook('onSend', async (request, reply) => {
@@ -131,7 +132,7 @@ function admits(
 ): boolean {
   scopes.delete(request);
   if (stillAdmits(request, token, needed)) return true;
-  if (!request.routeOptions.config.route?.projectAccess) return false;
+  if (!request.routeOptions.config.route?.members) return false;
   const scope = new Scope(manager, token, needed);
   scopes.set(request, scope);
   return scope.isValid();
@@ -144,16 +145,11 @@ function stillAdmits(request: FastifyRequest, token: TokenInfo, needed: Role): b
     scope.token = token;
     return scope.isValid();
   }
-  const isOpen = request.is404 || request.routeOptions.config.route?.projectAccess === 'open';
+  const isOpen = request.is404 || request.routeOptions.config.route?.members === 'open';
   return includesRole(token.role, needed) || (isOpen && needed === 'viewer');
 }
 
 /** Any user may learn that a path does not exist. A route from outside the table is for admins. */
 function roleFor({ routeOptions: { url, config } }: FastifyRequest): Route['role'] {
   return url === undefined ? 'viewer' : (config.route?.role ?? 'admin');
-}
-
-/** The handler refuses a body that has failed its schema. */
-function validReach(request: FastifyRequest): string | null {
-  return request.validationError === undefined ? hostReach(request.body) : null;
 }

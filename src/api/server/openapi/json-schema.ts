@@ -56,8 +56,14 @@ export function jsonSchema(schema: object, use: Use): JsonSchema {
 }
 
 function inline(schema: object, use: Use): JsonSchema {
-  const { meaning, defaultText, aliasOf, description, ...rest } = schema as KeyNotes &
-    Record<string, unknown>;
+  const {
+    meaning,
+    defaultText,
+    aliasOf,
+    mark: _,
+    description,
+    ...rest
+  } = schema as KeyNotes & Record<string, unknown>;
   const inner = (part: unknown) => jsonSchema(part as object, use);
   const result: Record<string, unknown> = {};
   for (const [key, value] of Object.entries(rest)) {

@@ -6,17 +6,15 @@ import { vmWarnings } from '../../../manager/warnings/vms.ts';
 import type { BackupJobReply } from '../../../schema/backup/jobs.ts';
 import type { ClusterReply, HostReply } from '../../../schema/cluster/cluster.ts';
 import type { VmExplanationReply } from '../../../schema/monitoring/why.ts';
-import type { projectAccess } from '../../routes/access/project-access.ts';
 import type { ReplyOf } from '../../routes/call.ts';
-import type { RouteKey } from '../../routes/table.ts';
+import type { RouteKey, Routes } from '../../routes/table.ts';
 import type { AnyHandler } from '../handlers.ts';
 import { type Scope, scopes } from './scope.ts';
 
 type Filter<Reply> = (reply: Reply, scope: Scope) => Reply | Promise<Reply>;
-type FilteredKey =
-  | (typeof projectAccess.list)[number]
-  | 'GET /v1/vms/:vm/why'
-  | 'POST /v1/vms/:vm/backup-jobs/:job/run';
+type FilteredKey = {
+  [Key in RouteKey]: Routes[Key] extends { members: 'filtered' } ? Key : never;
+}[RouteKey];
 
 const ofOwnVms = <Item extends { readonly vm: string }>(
   items: readonly Item[],

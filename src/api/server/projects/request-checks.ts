@@ -1,43 +1,28 @@
-// The guard's checks of a request that rests on roles in projects. What is foreign and what does not exist are refused by
-// the same line. A VM's name is replaced by its id, so that the handler, and any host that it forwards to, acts on the VM
-// that was checked.
+// The guard's checks of a request that rests on roles in projects: one for each mark that a schema can give a field. What
+// is foreign and what does not exist are refused by the same line. A VM's name is replaced by its id, so that the handler,
+// and any host that it forwards to, acts on the VM that was checked.
 
-import type { FastifyRequest } from 'fastify';
 import { HoldfastError, isError } from '../../../model/errors.ts';
 import { notAllowed, unknownProject } from '../../../model/settings/projects.ts';
 import { separateLabels, type VmSpec } from '../../../model/vm/vm.ts';
-import type { ProjectAccess } from '../../routes/access/project-access.ts';
-import type { Route } from '../../routes/route-list.ts';
+import type { Mark } from '../../../schema/marks.ts';
+import type { MarkedField } from '../access/marked-fields.ts';
 import type { Scope } from './scope.ts';
 
-/** The keys of bodies and queries that matter here. They have passed their route's schema. */
-interface Input {
-  project?: string | null;
-  vm?: string;
-  name?: string;
-  after?: readonly string[] | null;
-  together?: string | null;
-  separate?: string | readonly string[] | null;
-  from?: string;
-  disks?: Readonly<Record<string, Input>>;
-  cdrom?: Input;
-  cdrom2?: Input;
-  vms?: Input[];
-  backup?: string;
-  repository?: string;
-  copyTo?: string;
-  keyFile?: string;
-  test?: string;
+/** A request, and what its checks have found so far. */
+interface Checked {
+  readonly scope: Scope;
+  readonly method: string;
+  readonly repositories: string[];
+  /** The names in a plan, up to the VM that is being checked. */
+  readonly planned: string[];
+  /** The VM that is changed or planned. It may keep what it has. */
+  present?: VmSpec | undefined;
+  /** The name that a VM gets from its backup. */
+  restoredName?: string;
 }
 
-interface Checked {
-  readonly route: Route;
-  readonly params: Record<'vm' | 'id' | 'object' | 'image' | 'project' | 'backup', string> & {
-    schedule?: string;
-    job?: string;
-  };
-  readonly input: Input;
-}
+type Check = (request: Checked, field: MarkedField) => void | Promise<void>;
 
 /** Of the tasks that need an admin to cancel them, members begin these. */
 const ownTasks = ['backup.create', 'backup.restore'];
@@ -45,77 +30,39 @@ const ownTasks = ['backup.create', 'backup.restore'];
 const forbidden = (what: string): HoldfastError =>
   new HoldfastError('forbidden', `${what} needs a role for the cluster`);
 
-export const requestChecks: Record<
-  ProjectAccess,
-  (scope: Scope, request: Checked) => void | Promise<void>
-> = {
-  open() {},
+/** The check of a field that may be left out. */
+const ifGiven =
+  (check: (request: Checked, name: string, field: MarkedField) => void | Promise<void>): Check =>
+  (request, field) =>
+    field.name === undefined ? undefined : check(request, field.name, field);
 
-  list(scope, { route, input }) {
-    if (route.key === 'GET /v1/backups') assertRepositories(scope, input);
-    // These also find removed VMs, and refuse no name.
-    if (/tasks|history|backups/.test(route.url) || typeof input.vm !== 'string') return;
-    input.vm = input.vm
-      .split(',')
-      .map((name) => scope.findVm(name).vm)
-      .join(',');
+/** They run in this order. Those up to `project` find the project that the request acts on, and the others need it.
+ * Null: members are treated like everybody else. */
+export const requestChecks: Record<Mark, Check | null> = {
+  plannedVm(request, { inner }) {
+    const { scope } = request;
+    const name = inner.find(({ mark }) => mark === 'newVm')?.name ?? '';
+    request.planned.push(name);
+    request.present = scope.manager.projects
+      .vmsCalled(name)
+      .find((one) => one.name === name && scope.sees(one.spec.project))?.spec;
+    scope.target = null;
+    if (request.present) scope.enter(request.present.project);
   },
 
-  async vm(scope, { route, params, input }) {
-    const { vm, spec } = scope.findVm(params.vm);
-    const project = scope.enter(spec.project, vm);
-    params.vm = vm;
-    if (input.project !== undefined && input.project !== project)
-      throw forbidden('Moving a VM between projects');
-    // Otherwise this request could undo a move that overtakes it.
-    delete input.project;
-    if (!route.url.endsWith('/snapshots')) assertNameFree(scope, project, input.name);
-    assertRules(scope, project, input, spec);
-    assertImages(scope, input);
-    assertRepositories(scope, input);
-    if (input.backup !== undefined) await findBackup(scope, input, input.backup);
-    if (params.job !== undefined) {
-      const job = (await scope.manager.backupJobs.list(vm)).find(({ name }) => name === params.job);
-      if (job === undefined)
-        throw new HoldfastError('unknown-object', `No backup job ${params.job} covers this VM`);
-      assertRepositories(scope, job);
+  vm: ifGiven((request, names, { isInPath, holder, key }) => {
+    const { scope } = request;
+    const views = (isInPath ? [names] : names.split(',')).map((name) => scope.findVm(name));
+    holder[key] = views.map(({ vm }) => vm).join(',');
+    for (const { vm, spec } of views) {
+      if (isInPath) {
+        scope.enter(spec.project, vm);
+        request.present = spec;
+      } else if (!scope.has(spec.project)) throw forbidden('This VM');
     }
-    if (params.schedule === undefined) return;
-    const schedules = await scope.manager.backupSchedules.list(vm);
-    assertRepositories(scope, schedules.find(({ name }) => name === params.schedule) ?? {});
-  },
+  }),
 
-  definition(scope, { input }) {
-    const earlier: Input[] = [];
-    for (const vm of input.vms ?? [input]) {
-      const present =
-        input.vms &&
-        scope.manager.projects
-          .vmsCalled(vm.name ?? '')
-          .find(({ name, spec }) => name === vm.name && scope.sees(spec.project))?.spec;
-      const project = present ? scope.enter(present.project) : enterNamed(scope, vm.project);
-      if ((vm.project ?? project) !== project) throw forbidden('Moving a VM between projects');
-      vm.project = project;
-      assertNameFree(scope, project, vm.name);
-      const after = vm.after?.filter((name) => !earlier.some((one) => one.name === name)) ?? [];
-      assertRules(scope, project, { ...vm, after }, present);
-      if (!present) assertImages(scope, vm);
-      earlier.push(vm);
-    }
-  },
-
-  async backup(scope, { route, params, input }) {
-    assertRepositories(scope, input);
-    const { project, vmName } = await findBackup(scope, input, params.backup);
-    scope.enter(project);
-    assertRepositories(scope, input);
-    if (route.method === 'GET') return;
-    if ((input.project ?? project) !== project) throw forbidden('Moving a VM between projects');
-    input.project = project;
-    assertNameFree(scope, project, input.name ?? vmName);
-  },
-
-  async task(scope, { route, params: { id } }) {
+  task: ifGiven(async ({ scope, method }, id) => {
     const task = await scope.manager.tasks.get(id).catch((error: unknown) => {
       if (!isError(error, 'unknown-task')) throw error;
     });
@@ -124,37 +71,117 @@ export const requestChecks: Record<
     scope.enter(scope.projectOfTask(task));
     const isOwn =
       task.cancelRole === 'admin' ? ownTasks.includes(task.kind) : task.kind !== 'vm.migrate';
-    if (route.method !== 'GET' && !isOwn) throw forbidden('Cancelling this task');
+    if (method !== 'GET' && !isOwn) throw forbidden('Cancelling this task');
+  }),
+
+  object: ifGiven(({ scope }, id, { holder, key }) => {
+    const [, name, label] = /^([^/]*)\/(.*)$/s.exec(id) ?? [];
+    if (name !== undefined) holder[key] = `${scope.findVm(name).vm}/${label}`;
+    else if (!scope.manager.objects({}).some(({ object, vm }) => object === id && scope.hasVm(vm)))
+      throw new HoldfastError('unknown-object', `There is no object ${id}`);
+  }),
+
+  keyFile: ifGiven(({ scope }, keyFile) => assertRepositories(scope, { keyFile })),
+  backupTest: ifGiven(({ scope }, test) => assertRepositories(scope, { test })),
+  repository: ifGiven(({ scope, repositories }, repository) => {
+    assertRepositories(scope, { repository });
+    repositories.push(repository);
+  }),
+
+  backup: ifGiven(async (request, id) => {
+    const { scope, repositories } = request;
+    const { project, vmName } = await findBackup(scope, repositories[0] ?? '', id);
+    if (scope.target !== null) return;
+    scope.enter(project);
+    request.restoredName = vmName;
+    // So far, any project of the caller could allow them.
+    for (const repository of repositories) assertRepositories(scope, { repository });
+  }),
+
+  project({ scope }, { holder, key, name }) {
+    const project = scope.target?.project ?? enterNamed(scope, name);
+    if (holder[key] !== undefined && name !== project)
+      throw forbidden('Moving a VM between projects');
+    if (scope.target?.vm === undefined) holder[key] = project;
+    // Otherwise this request could undo a move that overtakes it.
+    else delete holder[key];
   },
 
-  object(scope, { params }) {
-    const [, name, label] = /^([^/]*)\/(.*)$/s.exec(params.object) ?? [];
-    if (name !== undefined) params.object = `${scope.findVm(name).vm}/${label}`;
-    else if (
-      !scope.manager
-        .objects({})
-        .some(({ object, vm }) => object === params.object && scope.hasVm(vm))
-    )
-      throw new HoldfastError('unknown-object', `There is no object ${params.object}`);
-  },
+  newVm: ({ scope, restoredName }, { name }) =>
+    assertNameFree(scope, targetOf(scope).project, name ?? restoredName),
 
-  image: (scope, { params }) => assertImages(scope, { from: params.image }),
-  project: (scope, { params }) => void enterNamed(scope, params.project),
+  dependency: ifGiven(({ scope, planned, present }, name) => {
+    const { project } = targetOf(scope);
+    const isOwn = scope.manager.projects
+      .vmsCalled(name)
+      .some((one) => one.name === name && one.spec.project === project);
+    if (isOwn || present?.after?.includes(name) || planned.slice(0, -1).includes(name)) return;
+    throw new HoldfastError('bad-request', `after: project ${project} has no VM ${name}`, {
+      hint: 'Create that VM first.',
+    });
+  }),
+
+  together: ifGiven(({ scope, present }, label) => assertGroup(scope, label, [present?.together])),
+  separate: ifGiven(({ scope, present = {} }, label) =>
+    assertGroup(scope, label, separateLabels(present)),
+  ),
+
+  image: ifGiven(({ scope, planned, present }, source) => {
+    const name = source.replace(/^image:/, '');
+    // The plan for a VM that exists copies no image.
+    if (scope.allows('images', name) || (planned.length > 0 && present)) return;
+    throw new HoldfastError('unknown-image', `Your project has no image ${name}`);
+  }),
+
+  backupJob: ifGiven(async ({ scope }, name) => {
+    const jobs = await scope.manager.backupJobs.list(targetOf(scope).vm);
+    const job = jobs.find((one) => one.name === name);
+    if (job === undefined)
+      throw new HoldfastError('unknown-object', `No backup job ${name} covers this VM`);
+    assertRepositories(scope, job);
+  }),
+
+  backupSchedule: ifGiven(async ({ scope }, name) => {
+    const schedules = await scope.manager.backupSchedules.list(targetOf(scope).vm);
+    assertRepositories(scope, schedules.find((one) => one.name === name) ?? {});
+  }),
+
+  // The reply has only the caller's VMs.
+  vmFilter: null,
+  // The project's limits are checked when the VM's definition is written, whoever asks.
+  network: null,
+  policy: null,
+  storage: null,
+  // host-reach.ts has refused what needs an admin.
+  card: null,
+  bootImage: null,
+  diskPath: null,
+  rbdImage: null,
 };
 
-export async function checkRequest(scope: Scope, request: FastifyRequest): Promise<void> {
-  const { route } = request.routeOptions.config;
-  if (!route?.projectAccess) throw forbidden('This request');
-  const isValid = request.validationError === undefined;
-  const input = (isValid && (route.body ? request.body : route.query && request.query)) || {};
-  await requestChecks[route.projectAccess](scope, {
-    route,
-    params: request.params as Checked['params'],
-    input,
-  });
+export function checkRequest(
+  scope: Scope,
+  method: string,
+  fields: readonly MarkedField[],
+): Promise<void> {
+  return checkFields({ scope, method, repositories: [], planned: [] }, fields);
 }
 
-function enterNamed(scope: Scope, name: string | null | undefined): string {
+async function checkFields(request: Checked, fields: readonly MarkedField[]): Promise<void> {
+  for (const [mark, check] of Object.entries(requestChecks)) {
+    for (const field of fields.filter((one) => one.mark === mark)) {
+      await check?.(request, field);
+      if (field.inner.length > 0) await checkFields(request, field.inner);
+    }
+  }
+}
+
+function targetOf({ target }: Scope): NonNullable<Scope['target']> {
+  if (target === null) throw forbidden('This request');
+  return target;
+}
+
+function enterNamed(scope: Scope, name: string | undefined): string {
   if (name && !scope.sees(name)) throw unknownProject(name);
   if (name || scope.projects.length === 1) return scope.enter(name ?? scope.projects[0]);
   throw new HoldfastError('bad-request', `project: expected one of ${scope.projects.join(', ')}`, {
@@ -176,41 +203,22 @@ function assertNameFree(scope: Scope, project: string, name: string | undefined)
   });
 }
 
-/** The VM may keep the rules that it has. */
-function assertRules(scope: Scope, project: string, rules: Input, present?: VmSpec): void {
-  for (const name of rules.after ?? []) {
-    const isOwn = scope.manager.projects
-      .vmsCalled(name)
-      .some((one) => one.name === name && one.spec.project === project);
-    if (isOwn || present?.after?.includes(name)) continue;
-    throw new HoldfastError('bad-request', `after: project ${project} has no VM ${name}`, {
-      hint: 'Create that VM first.',
-    });
-  }
-  const joined = [
-    ...[rules.together ?? []].flat().filter((label) => label !== present?.together),
-    ...[rules.separate ?? []]
-      .flat()
-      .filter((label) => !separateLabels(present ?? {}).includes(label)),
-  ];
-  const foreign = joined.find((label) => !label.startsWith(`${project}/`));
-  if (foreign === undefined) return;
+function assertGroup(scope: Scope, label: string, kept: readonly (string | undefined)[]): void {
+  const { project } = targetOf(scope);
+  if (kept.includes(label) || label.startsWith(`${project}/`)) return;
   throw new HoldfastError('bad-request', `The groups of project ${project} begin with its name`, {
-    hint: `Call this one ${project}/${foreign}.`,
+    hint: `Call this one ${project}/${label}.`,
   });
-}
-
-function assertImages(scope: Scope, input: Input): void {
-  for (const disk of [input, input.cdrom, input.cdrom2, ...Object.values(input.disks ?? {})]) {
-    const name = disk?.from?.replace(/^image:/, '');
-    if (name === undefined || scope.allows('images', name)) continue;
-    throw new HoldfastError('unknown-image', `Your project has no image ${name}`);
-  }
 }
 
 function assertRepositories(
   scope: Scope,
-  { repository, copyTo, keyFile, test }: Omit<Input, 'vms'>,
+  {
+    repository,
+    copyTo,
+    keyFile,
+    test,
+  }: Partial<Record<'repository' | 'copyTo' | 'keyFile' | 'test', string>>,
 ): void {
   if (keyFile !== undefined || repository?.includes('/')) throw forbidden('A repository at a path');
   // Its temporary VM is outside the quota.
@@ -225,7 +233,7 @@ function assertRepositories(
 
 async function findBackup(
   scope: Scope,
-  { repository = '' }: Input,
+  repository: string,
   id: string,
 ): Promise<{ project: string; vmName: string }> {
   const found = await scope.manager.projects.ofBackupIn(repository, id).catch((error: unknown) => {

@@ -117,10 +117,11 @@ async function leaksOf(
 ): Promise<string[]> {
   const leaks: string[] = [];
   for (const route of routes) {
-    const { key, projectAccess: kind } = route;
-    const isAimed = kind !== 'open' && kind !== 'list' && key !== 'POST /v1/plans';
-    const absent = kind && (await replyTo(world, route, nothing));
-    for (const aim of kind === null || kind === 'open' ? aims.slice(0, 1) : aims) {
+    const { key, members, params } = route;
+    const isList = members === 'filtered' && params === undefined;
+    const isAimed = members !== 'open' && !isList && key !== 'POST /v1/plans';
+    const absent = members ? await replyTo(world, route, nothing) : null;
+    for (const aim of members === undefined || members === 'open' ? aims.slice(0, 1) : aims) {
       const reply = await replyTo(world, route, aim);
       // Status 400 would mean that the request has not reached the check.
       const isRight =
@@ -131,9 +132,9 @@ async function leaksOf(
             : reply.startsWith(absent.slice(0, 3));
       if (!isRight || traces.test(reply)) leaks.push(`${key}: ${reply.slice(0, 300)}`);
     }
-    if (route.method !== 'GET' || (kind !== 'list' && kind !== 'vm') || route.role === 'operator')
-      continue;
-    for (const own of kind === 'list' ? [{}, { vm: 'web' }] : [{ vm: 'web' }]) {
+    const isOfVm = members !== undefined && route.url.includes(':vm');
+    if (route.method !== 'GET' || !(isList || isOfVm) || route.role === 'operator') continue;
+    for (const own of isList ? [{}, { vm: 'web' }] : [{ vm: 'web' }]) {
       const reply = await replyTo(world, route, own);
       if (!reply.startsWith('200') || traces.test(reply))
         leaks.push(`own ${key}: ${reply.slice(0, 300)}`);
@@ -195,13 +196,15 @@ it('finds no access to another project and no trace of it, unless a check is rem
     () => 'shop',
     ({ url }) => url === '/v1/tasks',
   );
-  for (const name of Object.keys(requestChecks).filter((one) => one !== 'open')) {
-    await plant(
-      requestChecks,
-      name,
-      () => {},
-      ({ projectAccess, url }) =>
-        name === 'list' ? url === '/v1/objects' : projectAccess === name,
-    );
+  // members.test.ts has the other marks.
+  for (const [mark, route] of Object.entries({
+    vm: 'GET /v1/vms/:vm',
+    task: 'GET /v1/tasks/:id',
+    object: 'GET /v1/objects/:object',
+    backup: 'GET /v1/backups/:backup/screenshot',
+    project: 'GET /v1/projects/:project',
+    image: 'GET /v1/images/:image',
+  })) {
+    await plant(requestChecks, mark, null, ({ key }) => key === route);
   }
 });

@@ -1,0 +1,36 @@
+// What a field of a request can name. For each mark, api/server/projects/request-checks.ts has what the member of a
+// project may name, and api/server/access/host-reach.ts what needs an admin.
+
+export type Mark =
+  | 'vm'
+  /** A VM that may have been removed, and only selects from the reply. */
+  | 'vmFilter'
+  /** The name that a VM is to get. */
+  | 'newVm'
+  /** An object: the definition of a VM that may exist. */
+  | 'plannedVm'
+  /** A VM that another starts after. */
+  | 'dependency'
+  /** The label of a placement rule of this kind. */
+  | 'together'
+  | 'separate'
+  | 'project'
+  | 'task'
+  | 'object'
+  /** An image of the library, or a URL. */
+  | 'image'
+  | 'bootImage'
+  | 'rbdImage'
+  | 'diskPath'
+  /** An object: a network card. */
+  | 'card'
+  | 'network'
+  | 'policy'
+  | 'storage'
+  | 'repository'
+  | 'keyFile'
+  | 'backup'
+  | 'backupSchedule'
+  | 'backupJob'
+  /** When a schedule tests its backups. */
+  | 'backupTest';

@@ -1,0 +1,137 @@
+// The API authorises a request by the marks in its schemas. So each text field that members or operators can send has a
+// mark, or is listed here as plain: it names nothing that belongs to a project or reaches a host.
+
+import { Type } from 'typebox';
+import { expect, it } from 'vitest';
+import { type Route, routeList } from '../../../../src/api/routes/route-list.ts';
+import { closed, Name, optional } from '../../../../src/schema/common.ts';
+
+const cloudInit = 'cloudInit.sshKeys cloudInit.userData cloudInit.ip.*';
+const addresses = 'cloudInit.ip.*.address cloudInit.ip.*.gateway cloudInit.ip.*.dns';
+const cards = (key: string) => `${key}.mac ${key}.forwards.hostAddress`;
+const settings = `${cloudInit} ${addresses} cpuModel cpuFlags machineType uuid tags description checks
+  affinity.hosts affinity.ranks.*`;
+const definition = `${settings} ${cards('nics')} disks.serial baseCpuFlags hosts objectHosts.*
+  cloudInit.instanceId cloudInit.removedKeys`;
+
+/** These are plain in every path and query. */
+const plainEverywhere = ':disk :snapshot :host :device ?limit ?cursor';
+
+/** `:` is a parameter of the path, `?` one of the query, and `*` any key. */
+const plain: Readonly<Record<string, string>> = {
+  'POST /v1/vms': definition,
+  'POST /v1/imports': definition,
+  'POST /v1/plans': `imports ${definition.replace(/\S+/g, 'vms.$&')}`,
+  'PATCH /v1/vms/:vm': `${settings} ${cards('nics.*')} ${cards('addNics')} nics.* disks.* disks.*.serial
+    addTags removeTags cloudInit.addSshKeys cloudInit.removeSshKeys`,
+  'POST /v1/vms/:vm/clone': `${cloudInit} ${addresses} snapshot tags description`,
+  'POST /v1/vms/:vm/required': 'disk',
+  'POST /v1/vms/:vm/start': 'on',
+  'POST /v1/vms/:vm/resume': 'on',
+  'POST /v1/vms/:vm/snapshots': 'name description',
+  'POST /v1/vms/:vm/disks': 'serial',
+  'POST /v1/vms/:vm/disk-imports': 'serial',
+  'PUT /v1/imports/:vm/disks/:disk': '?offset',
+  'GET /v1/vms/:vm/logs': '?lines ?host',
+  'GET /v1/vms/:vm/stats': '?after',
+  'GET /v1/vms/:vm/console/websocket': '?lines',
+  'POST /v1/vms/:vm/console/input': 'data',
+  'POST /v1/vms/:vm/agent/exec': 'program args input',
+  'POST /v1/vms/:vm/agent/set-password': 'user password',
+  'PUT /v1/vms/:vm/backup-schedules/:schedule': 'calendar verify',
+  'GET /v1/backups/:backup/files': '?path ?after',
+  'GET /v1/backups/:backup/files/content': '?path',
+  // It only rewrites the text that it gets.
+  'POST /v1/conversions': 'definition name vm networks.* disks.*',
+
+  // These select from a reply that is filtered.
+  'GET /v1/vms': '?project ?tags',
+  'GET /v1/backups': '?cluster',
+  'GET /v1/tasks': '?kind',
+  'GET /v1/history': '?since ?until ?host ?type',
+  'GET /v1/history/stream': '?host ?type',
+  'GET /v1/availability': '?since ?until',
+
+  // The manager holds these to the caller's own account.
+  'PUT /v1/session/password': 'currentPassword password',
+  'POST /v1/session/second-factor/remove': 'password code',
+  'POST /v1/tokens': 'name user project',
+  'DELETE /v1/tokens/:id': ':id',
+  'POST /v1/login-links': 'user',
+
+  // These are closed to members, so it only matters that they reach no host.
+  'POST /v1/vms/:vm/migrate': 'to',
+  'POST /v1/cluster/balance/moves': 'to',
+  'POST /v1/image-imports': 'name source checksum',
+  'PUT /v1/metadata': 'changes.service changes.key changes.value changes.expected',
+};
+
+interface Schema {
+  readonly mark?: string;
+  readonly type?: string;
+  readonly enum?: unknown;
+  readonly const?: unknown;
+  readonly anyOf?: readonly Schema[];
+  readonly items?: Schema;
+  readonly properties?: Readonly<Record<string, Schema>>;
+  readonly patternProperties?: Readonly<Record<string, Schema>>;
+  readonly additionalProperties?: unknown;
+}
+
+/** A schema of a kind that the server does not search for marks counts as text without one. */
+function unmarkedIn(schema: Schema, path: string): string[] {
+  const { type = '', anyOf, items, properties, patternProperties } = schema;
+  const at = (key: string) => path.replace(/[^:?]$/, '$&.') + key;
+  if (anyOf) return anyOf.flatMap((branch) => unmarkedIn(branch, path));
+  if (items) return unmarkedIn(items, path);
+  if (patternProperties)
+    return [
+      at('*'),
+      ...Object.values(patternProperties).flatMap((one) => unmarkedIn(one, at('*'))),
+    ];
+  if (properties) {
+    const isOpen = schema.additionalProperties !== false && path !== '?';
+    const inner = Object.entries(properties).flatMap(([key, one]) => unmarkedIn(one, at(key)));
+    return isOpen ? [at('*'), ...inner] : inner;
+  }
+  const isText = !['integer', 'number', 'boolean', 'null'].includes(type);
+  const isFixed = schema.enum !== undefined || schema.const !== undefined;
+  return !isText || isFixed || (type === 'string' && schema.mark) ? [] : [path];
+}
+
+function unmarkedOf({ url, params, query, body }: Route): string[] {
+  const undeclared = (url.match(/:\w+/g) ?? []).filter((one) => !params?.properties[one.slice(1)]);
+  const all = Object.entries({ ':': params, '?': query, '': body }).flatMap(([prefix, schema]) =>
+    schema ? unmarkedIn(schema as Schema, prefix) : [],
+  );
+  return [...new Set([...undeclared, ...all])]
+    .filter((field) => !plainEverywhere.split(' ').includes(field))
+    .sort();
+}
+
+it('has a mark on each text field that is not known to be plain', () => {
+  const found = routeList
+    .filter(({ role, members, method }) => members || (role === 'operator' && method !== 'GET'))
+    .map((route) => [route.key, unmarkedOf(route)] as const)
+    .filter(([, fields]) => fields.length > 0);
+  const listed = Object.entries(plain).map(([key, fields]) => [key, fields.split(/\s+/).sort()]);
+  expect(Object.fromEntries(found)).toEqual(Object.fromEntries(listed));
+});
+
+it('finds a new field without a mark, wherever it is', () => {
+  const route = routeList.find(({ key }) => key === 'POST /v1/vms/:vm/backups')!;
+  const body = closed({
+    mirror: optional(Name, ''),
+    targets: Type.Array(Type.Union([Type.Null(), closed({ to: Name })])),
+    anything: Type.Unknown(),
+  });
+  expect(unmarkedOf({ ...route, body })).toEqual(['anything', 'mirror', 'targets.to']);
+});
+
+it('has no mark on a route whose fields are not checked', () => {
+  const open = routeList.filter(({ members }) => members === 'open');
+  const marked = open.filter(({ params, query, body }) =>
+    JSON.stringify([params, query, body]).includes('"mark":'),
+  );
+  expect(marked.map(({ key }) => key)).toEqual([]);
+});
