@@ -143,6 +143,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     // Hosts and the cluster
     projects: new Projects(context),
     status: context.status,
+    causesOf: context.causesOf,
     hosts: context.hosts,
     address: new ClusterAddress(background),
     removeHost: removal.remove.bind(removal),

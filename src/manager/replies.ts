@@ -27,7 +27,7 @@ export interface ClusterStatus extends Omit<ClusterReply, 'tolerance'> {
   readonly answeredBy: HostId;
   readonly master: HostId | null;
   readonly hosts: readonly HostInfo[];
-  readonly waiting: readonly Waiting[];
+  readonly waiting: readonly (Waiting & ClusterReply['waiting'][number])[];
   readonly migrations: readonly Migration[];
   readonly warnings: readonly Warning[];
 }

@@ -1,6 +1,9 @@
 // The status of the cluster and of its hosts: joins what HA, the store and the upgrade know of each host.
 
 import type { HaHostView } from '../ha/api.ts';
+import { ruleSubjects } from '../model/facts/rule-subjects.ts';
+import { hostSubject, type Subject } from '../model/facts/subject.ts';
+import { type VmId } from '../model/ids.ts';
 import { timingProfileOf } from '../model/settings/timing-profile.ts';
 import type { StorageHostView } from '../storage/api/storage.ts';
 import { addressStatus, addressWarnings } from './address/status.ts';
@@ -61,6 +64,24 @@ export function createStatus(context: VmContext) {
       .sort(byName);
   }
 
+  /** The hosts out of reach on which the VM last ran, or which have a replica or a vote of it. */
+  function causesOf(vm: VmId): Subject[] {
+    const reachable = storage.reachableHosts();
+    const away = ha.hosts().filter(({ host }) => host !== self && !reachable.includes(host));
+    if (away.length === 0) return [];
+    const parts = storage.objects(vm).flatMap(({ components, votes }) => [...components, ...votes]);
+    const used = [storage.vm(vm)?.lock.holder, ...parts.map(({ host }) => host)];
+    return away.flatMap(({ host }) => (used.includes(host) ? hostSubject(host) : []));
+  }
+
+  function waiting(): ClusterStatus['waiting'] {
+    const boundTo = ruleSubjects(storage);
+    return ha.waiting().map((one) => {
+      const view = storage.vm(one.vm);
+      return { ...one, ...(view && { subjects: boundTo(view) }), causes: causesOf(one.vm) };
+    });
+  }
+
   function status(vms: readonly VmInfo[] = views.infos()): ClusterStatus {
     const all = hosts();
     const profile = timingProfileOf(context.settings);
@@ -83,7 +104,7 @@ export function createStatus(context: VmContext) {
         protected: vms.filter((vm) => vm.protection.status === 'protected').length,
         degraded: vms.filter((vm) => vm.redundancy.state === 'degraded').length,
       },
-      waiting: ha.waiting(),
+      waiting: waiting(),
       migrations: ha.migrations.active(),
       ...(storages.length === 0 ? {} : { storages }),
     };
@@ -97,6 +118,7 @@ export function createStatus(context: VmContext) {
           isShutDown: context.settings.get('shutdown') !== null,
           status,
           vms,
+          causesOf,
           damaged: context.storage.damagedDisks(),
           violations: ha.migrations.violations(),
           schedules: scheduleInfos(context),
@@ -113,7 +135,7 @@ export function createStatus(context: VmContext) {
     };
   }
 
-  return { status, hosts };
+  return { status, hosts, causesOf };
 }
 
 /** The status is polled often, and the lists of CPU models and flags would be most of it. */

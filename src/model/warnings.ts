@@ -1,6 +1,9 @@
 // The warnings of the cluster status: conditions that last, and that need an administrator's attention. Scripts branch
 // on a warning's `code`; people read its text and its fix. docs/reference/states.md explains each code.
 
+import { type Action, advise, type Hint } from './facts/action.ts';
+import { type Subject } from './facts/subject.ts';
+
 export const warningCodes = [
   'ha-disarmed',
   'settings-damaged',
@@ -53,6 +56,20 @@ export interface Warning {
   readonly code: WarningCode;
   /** What is wrong, and with which host, device or VM. */
   readonly text: string;
-  /** What to do, with the command in backticks. */
+  /** What to do, with the commands of `actions` in backticks. */
   readonly fix: string;
+  readonly actions: readonly Action[];
+  readonly subjects: readonly Subject[];
+  /** The failed hosts that it follows from. */
+  readonly causes: readonly Subject[];
+}
+
+export function warning(
+  code: WarningCode,
+  text: string,
+  fix: Hint | string,
+  ...subjects: Subject[]
+): Warning {
+  const { hint, actions } = advise`${fix}`;
+  return { code, text, fix: hint, actions, subjects, causes: [] };
 }

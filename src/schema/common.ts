@@ -128,6 +128,17 @@ export const SubjectSchema = closed({
   id: optional(Type.String(), 'The id of a VM.'),
 });
 
+/** For an object with sentences, some of which may come from a host of an older release. */
+export const subjects = optional(
+  Type.Array(SubjectSchema),
+  'What its sentences name. Absent if that is not known; the member of a project then does not get them.',
+);
+
+export const causes = optional(
+  Type.Array(SubjectSchema),
+  'The hosts or storages from whose failure it follows. Each has a warning of its own.',
+);
+
 const Arguments = Type.Record(Type.String(), Type.Unknown());
 
 export const ActionSchema = closed({

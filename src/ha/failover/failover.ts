@@ -212,7 +212,7 @@ export class Failover {
       : `no host reports it${where}`;
     this.#log.info(`${name}: missing (protected, and ${why})`, { vm });
     if (pauseMs === 0 || this.#attempts.isExhausted(vm, candidate)) return;
-    const text = `its guest keeps exiting soon after it starts; next attempt in ${pauseMs / 1000} s`;
+    const text = `its guest keeps exiting soon after it starts, so HA pauses for ${pauseMs / 1000} s`;
     const notBeforeMs = nowMs + pauseMs;
     this.#waitList.add(entry, { reason: 'retry', text, freeLock: null, notBeforeMs }, nowMs);
   }

@@ -1,5 +1,6 @@
 // Live migrations as the layers above HA see them. See docs/internals/protocols/moves.md.
 
+import { type Subject } from '../../model/facts/subject.ts';
 import type { Migration, MigrationReason, MigrationRequest } from '../../model/ha/migration.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 
@@ -12,6 +13,8 @@ export interface RuleViolation {
   readonly rule: string;
   /** Why it is not migrated. */
   readonly obstacle: string;
+  /** The other VMs that these sentences can name. An older master does not say. */
+  readonly subjects?: readonly Subject[];
 }
 
 /** Works on any host. Changes go to the master. */

@@ -5,6 +5,7 @@
 // of them ends.
 
 import { asHoldfastError } from '../../model/errors.ts';
+import { ruleSubjects } from '../../model/facts/rule-subjects.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { append } from '../../model/primitives/multimap.ts';
 import { affinityScore } from '../../model/vm/vm.ts';
@@ -113,11 +114,13 @@ export class RuleMigrations {
         if (suspect.obstacle === null) check = this.#rulesAfterMigrations(ruled);
       }
     }
+    const boundTo = ruleSubjects(this.#context.storage);
     const violations = suspects.flatMap(([vm, { obstacle }]) => {
       const offender = obstacle === null ? null : this.#offender(vm, check);
       const rule = offender?.broken.find(({ isHard }) => isHard)?.text;
       if (offender === null || obstacle === null || rule === undefined) return [];
-      return [{ vm, name: offender.ruled.name, host: offender.host, rule, obstacle }];
+      const { ruled: spec, host } = offender;
+      return [{ vm, name: spec.name, host, rule, obstacle, subjects: boundTo({ vm, spec }) }];
     });
     this.violations = violations.slice(0, migrationLimits.violationsKept);
   }

@@ -1,14 +1,14 @@
 // Emits an event when a host's quarantine begins or ends. Every host does so for every host that it hears.
 
-import type { EventType } from '../../model/events.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { Quarantine, QuarantineCause } from '../../model/link-health.ts';
+import { type Emit } from '../events.ts';
 
 export class QuarantineEvents {
-  readonly #emit: (type: EventType, text: string) => void;
+  readonly #emit: Emit;
   readonly #causes = new Map<HostId, QuarantineCause>();
 
-  constructor(emit: (type: EventType, text: string) => void) {
+  constructor(emit: Emit) {
     this.#emit = emit;
   }
 
@@ -22,6 +22,11 @@ export class QuarantineEvents {
     }
     this.#causes.set(host, quarantine.cause);
     const end = `The quarantine ends ${Math.round(quarantine.remainingMs / 60_000)} min after the last fault`;
-    this.#emit('host.quarantined', `${host} is quarantined: ${quarantine.reason}. ${end}.`);
+    this.#emit(
+      'host.quarantined',
+      `${host} is quarantined: ${quarantine.reason}. ${end}.`,
+      undefined,
+      { host },
+    );
   }
 }

@@ -1,7 +1,8 @@
 // The cluster address in the status of the cluster, from this host's memory.
 
+import { action, advise } from '../../model/facts/action.ts';
 import type { HostId } from '../../model/ids.ts';
-import type { Warning } from '../../model/warnings.ts';
+import { type Warning, warning } from '../../model/warnings.ts';
 import type { HostContext } from '../context/host.ts';
 import { addressRecord } from './record.ts';
 
@@ -19,5 +20,5 @@ export function addressWarnings(context: HostContext): Warning[] {
   const status = addressStatus(context);
   if (status?.holder !== null) return [];
   const text = `No host that ${context.self} reaches holds the cluster address ${status.address}`;
-  return [{ code: 'address-down', text, fix: '`holdfast cluster address show` says why.' }];
+  return [warning('address-down', text, advise`${action('GET /v1/cluster/address')} says why.`)];
 }

@@ -5,9 +5,10 @@ import { FailureModel } from '../../ha/capacity/failure-model.ts';
 import { inSlices, type Work } from '../../ha/capacity/slices.ts';
 import { fingerprint, takeSnapshot } from '../../ha/capacity/snapshot.ts';
 import { reserveProblem, toleranceOf } from '../../ha/capacity/tolerance.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import { reserveText } from '../../model/ha/capacity.ts';
 import { isDisarmed } from '../../model/settings/settings.ts';
-import type { Warning } from '../../model/warnings.ts';
+import { type Warning, warning } from '../../model/warnings.ts';
 import type { Tolerance } from '../../schema/cluster/capacity.ts';
 import type { VmContext } from '../context/vm.ts';
 import { snapshotSource } from './snapshot-source.ts';
@@ -51,12 +52,13 @@ export class Forecaster {
     const tolerance = yield* toleranceOf(model);
     const problem =
       tolerance.hostFailures >= hostFailures ? null : yield* reserveProblem(model, hostFailures);
-    const warning: Warning = {
-      code: 'reserve-broken',
-      text: `The reserve for ${reserveText(hostFailures)} is broken: ${problem}`,
-      fix: 'Bring back or add hosts, or stop VMs. `holdfast cluster what-if` lists the VMs at risk.',
-    };
-    const forecast = { tolerance, warnings: problem === null ? [] : [warning] };
+    const broken = warning(
+      'reserve-broken',
+      `The reserve for ${reserveText(hostFailures)} is broken: ${problem}`,
+      advise`Bring back or add hosts, or stop VMs. ${action('POST /v1/cluster/what-if')} lists the VMs at risk.`,
+      { kind: 'cluster', name: this.#context.cluster },
+    );
+    const forecast = { tolerance, warnings: problem === null ? [] : [broken] };
     this.#last = { key, forecast };
     return forecast;
   }

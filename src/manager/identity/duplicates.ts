@@ -1,6 +1,7 @@
 // Reports VMs that share a UUID or a MAC address. Hosts that could not reach each other may both have given it out.
 
-import type { Warning } from '../../model/warnings.ts';
+import { vmSubject } from '../../model/facts/subject.ts';
+import { type Warning, warning } from '../../model/warnings.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { VmInfo } from '../vm/info.ts';
 import { firstFew } from '../warnings/vms.ts';
@@ -18,7 +19,7 @@ export function duplicateWarnings(vms: readonly VmInfo[]): Warning[] {
       else warnings.push(warningOf(value, owner, vm));
     }
   }
-  return firstFew(code, warnings, 'holdfast vm list --json');
+  return firstFew(code, warnings);
 }
 
 /** For the user who starts the VM; null if its identity is its own. */
@@ -38,9 +39,11 @@ function valuesOf({ id, spec, pending }: VmInfo): Iterable<string> {
 function warningOf(value: string, a: VmInfo, b: VmInfo): Warning {
   const names = (a.name === b.name ? [a.id, b.id] : [a.name, b.name]).sort();
   const option = isMac(value) ? '--nic nicN,bridge=BRIDGE,mac=MAC' : '--uuid UUID';
-  return {
+  return warning(
     code,
-    text: `VMs ${names.join(' and ')} have the same ${identityText(value)}`,
-    fix: `Remove one of them, or change it with \`holdfast vm set NAME ${option}\` and restart it.`,
-  };
+    `VMs ${names.join(' and ')} have the same ${identityText(value)}`,
+    `Remove one of them, or change it with \`holdfast vm set NAME ${option}\` and restart it.`,
+    vmSubject(a),
+    vmSubject(b),
+  );
 }

@@ -121,7 +121,7 @@ export class ClusterUpdate {
       const isAsked = name === working && name === current && isUpdating(state);
       return { name, step, since, detail: isAsked ? detail : null, hasRebooted };
     });
-    const nextStep = nextStepOf(context, status);
+    const nextStep = nextStepOf(context, status)?.hint ?? null;
     return { state, since: order.since, current, problem, nextStep, hosts };
   }
 

@@ -1,5 +1,7 @@
 // Where an update stands, derived from the order and the hosts' progress in this host's settings.
 
+import { action, advise, type Hint } from '../../model/facts/action.ts';
+import { hostSubject } from '../../model/facts/subject.ts';
 import {
   type UpdateOrder,
   type UpdateProgress,
@@ -7,7 +9,7 @@ import {
   updateLimits,
 } from '../../model/ha/update.ts';
 import { formatDuration } from '../../model/quantities.ts';
-import type { Warning } from '../../model/warnings.ts';
+import { type Warning, warning } from '../../model/warnings.ts';
 import type { HostContext } from '../context/host.ts';
 
 export interface UpdateStatus {
@@ -71,22 +73,25 @@ export function isLeftInMaintenance({ settings }: HostContext, host: string): bo
 }
 
 /** Null if there is nothing to do. */
-export function nextStepOf(context: HostContext, status: UpdateStatus): string | null {
+export function nextStepOf(context: HostContext, status: UpdateStatus): Hint | null {
   const { state, current, order } = status;
   if (current === null || state === 'cancelled') {
     const left = context.members().filter((host) => isLeftInMaintenance(context, host));
     const texts = left.map(
-      (it) => `When ${it} is well, run \`holdfast host maintenance off ${it}\`.`,
+      (it) =>
+        advise`When ${it} is well, run ${action('PUT /v1/hosts/:host/maintenance', { host: it, body: { on: false } })}.`,
     );
-    return texts.join(' ') || null;
+    return texts.length === 0 ? null : texts.reduce((all, one) => advise`${all} ${one}`);
   }
-  const resume = 'holdfast cluster update resume';
-  if (state === 'paused') return `Go on with \`${resume}\`.`;
+  const resume = action('POST /v1/cluster/update/resume');
+  if (state === 'paused') return advise`Go on with ${resume}.`;
   const progress = progressOf(context, order, current);
   if (state === 'failed') {
     const log =
-      progress?.step === 'installing' ? `Read \`holdfast cluster update log ${current}\`. ` : '';
-    return `${log}Remove the cause and run \`${resume}\`, which can also leave a host out (--skip). \`holdfast cluster update cancel\` gives up.`;
+      progress?.step === 'installing'
+        ? advise`Read ${action('GET /v1/hosts/:host/update-log', { host: current })}. `
+        : '';
+    return advise`${log}Remove the cause and run ${resume}, which can also leave a host out (--skip). ${action('POST /v1/cluster/update/cancel')} gives up.`;
   }
   return null;
 }
@@ -99,5 +104,12 @@ export function updateWarnings(context: HostContext): Warning[] {
     problem === null
       ? `The cluster update is paused before ${current}`
       : `The cluster update has failed: ${problem}`;
-  return [{ code: 'update-stopped', text, fix: nextStepOf(context, status) ?? '' }];
+  return [
+    warning(
+      'update-stopped',
+      text,
+      nextStepOf(context, status) ?? '',
+      ...(current ? [hostSubject(current)] : []),
+    ),
+  ];
 }

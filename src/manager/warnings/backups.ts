@@ -2,14 +2,16 @@
 
 import { namesText } from '../../model/backup/job-run.ts';
 import { utcText } from '../../model/calendar/local-time.ts';
-import type { Warning } from '../../model/warnings.ts';
+import { action, advise } from '../../model/facts/action.ts';
+import { type Subject, vmSubject } from '../../model/facts/subject.ts';
+import { type Warning, warning } from '../../model/warnings.ts';
 import type { BackupJobReply } from '../../schema/backup/jobs.ts';
 import type { ScheduleInfo } from '../backup/schedules/api.ts';
 import { firstFew } from './vms.ts';
 
 export function backupWarnings(schedules: readonly ScheduleInfo[]): Warning[] {
   const all = schedules.flatMap((schedule) => [...ofFailure(schedule), ...ofMiss(schedule)]);
-  const list = 'holdfast backup schedule list';
+  const list = action('GET /v1/backup-schedules');
   return [...firstFew('backup-failed', all, list), ...firstFew('backup-missed', all, list)];
 }
 
@@ -27,14 +29,29 @@ function vmsText(vms: BackupJobReply['vms']): string {
   return `${vms.length === 1 ? 'VM' : 'VMs'} ${namesText(names, maxNames)}`;
 }
 
+function subjectsOf(job: string, vms: BackupJobReply['vms']): Subject[] {
+  const named = vms.slice(0, maxNames).map(({ vm, vmName }) => vmSubject({ vm, name: vmName }));
+  return [{ kind: 'backupJob', name: job }, ...named];
+}
+
 function ofJobFailures({ name, vms }: BackupJobReply, isMember: boolean): Warning[] {
   const failed = vms.filter(({ error }) => error !== null);
   const [first] = failed;
   if (first === undefined) return [];
   const isOne = failed.length === 1;
   const text = `Backup job ${name} failed for ${vmsText(failed)}${isOne ? '' : `. VM ${first.vmName}`}: ${first.error}`;
-  const fix = `Remove the cause, then \`holdfast backup job run ${name}${isOne || isMember ? ` ${first.vmName}` : ''}\`.`;
-  return [{ code: 'backup-failed', text, fix }];
+  const run =
+    isOne || isMember
+      ? action('POST /v1/vms/:vm/backup-jobs/:job/run', { vm: first.vmName, job: name })
+      : action('POST /v1/backup-jobs/:job/run', { job: name });
+  return [
+    warning(
+      'backup-failed',
+      text,
+      advise`Remove the cause, then ${run}.`,
+      ...subjectsOf(name, failed),
+    ),
+  ];
 }
 
 function ofJobMisses({ name, vms }: BackupJobReply): Warning[] {
@@ -42,20 +59,20 @@ function ofJobMisses({ name, vms }: BackupJobReply): Warning[] {
   if (missed.length === 0) return [];
   const since = utcText(Math.min(...missed.map(({ nextAt }) => nextAt)));
   const text = `Backup job ${name} has been due for ${vmsText(missed)} since ${since}`;
-  const fix = `It backs them up as soon as it can; \`holdfast backup job show ${name}\` lists them.`;
-  return [{ code: 'backup-missed', text, fix }];
+  const fix = advise`It backs them up as soon as it can; ${action('GET /v1/backup-jobs', { job: name })} lists them.`;
+  return [warning('backup-missed', text, fix, ...subjectsOf(name, missed))];
 }
 
-function ofFailure({ vmName, name, last, paused }: ScheduleInfo): Warning[] {
+function ofFailure({ vm, vmName, name, last, paused }: ScheduleInfo): Warning[] {
   if (paused !== undefined || last === null || last.error === null) return [];
   const text = `Backup schedule ${name} of VM ${vmName} failed at ${utcText(last.startedAt)}: ${last.error}`;
-  const fix = `Remove the cause, then \`holdfast backup schedule run ${vmName} ${name}\`.`;
-  return [{ code: 'backup-failed', text, fix }];
+  const fix = advise`Remove the cause, then ${action('POST /v1/vms/:vm/backup-schedules/:schedule/run', { vm: vmName, schedule: name })}.`;
+  return [warning('backup-failed', text, fix, vmSubject({ vm, name: vmName }))];
 }
 
-function ofMiss({ vmName, name, state, nextAt }: ScheduleInfo): Warning[] {
+function ofMiss({ vm, vmName, name, state, nextAt }: ScheduleInfo): Warning[] {
   if (state !== 'missed') return [];
   const text = `Backup schedule ${name} of VM ${vmName} has been due since ${utcText(nextAt)}`;
-  const fix = `It runs as soon as it can; \`holdfast events --vm ${vmName}\` shows what it waits for.`;
-  return [{ code: 'backup-missed', text, fix }];
+  const fix = advise`It runs as soon as it can; ${action('GET /v1/history', { query: { vm: vmName } })} shows what it waits for.`;
+  return [warning('backup-missed', text, fix, vmSubject({ vm, name: vmName }))];
 }

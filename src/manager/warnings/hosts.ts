@@ -1,15 +1,18 @@
 // Warnings about hosts, their networks and their devices.
 
 import { mainDeviceName } from '../../model/device.ts';
+import { action, advise } from '../../model/facts/action.ts';
+import { hostSubject } from '../../model/facts/subject.ts';
 import type { HostId } from '../../model/ids.ts';
 import { blackHoleText } from '../../model/link-health.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { scrubProblems, scrubProgressText } from '../../model/text/scrub-text.ts';
 import { hostStateText } from '../../model/text/state-words.ts';
 import { afterDrainFix, unreadableText } from '../../model/text/unreadable-text.ts';
-import type { Warning } from '../../model/warnings.ts';
+import { type Warning, warning } from '../../model/warnings.ts';
 import type { DamagedDisk } from '../../storage/api/storage.ts';
 import type { ClusterStatus, HostInfo } from '../replies.ts';
+import { ownerOf } from './unreadable.ts';
 
 export function hostWarnings(
   { master, answeredBy, hosts }: Pick<ClusterStatus, 'master' | 'answeredBy' | 'hosts'>,
@@ -31,8 +34,8 @@ export function hostWarnings(
   );
   if (master !== null) return warnings;
   const text = 'No HA master is elected, so no VM is restarted';
-  const fix = 'If this lasts, check the HA network; `holdfast events` shows the elections.';
-  return [{ code: 'no-master', text, fix }, ...warnings];
+  const fix = advise`If this lasts, check the HA network; ${action('GET /v1/history')} shows the elections.`;
+  return [warning('no-master', text, fix), ...warnings];
 }
 
 function isDown({ state, storage }: HostInfo): boolean {
@@ -40,66 +43,85 @@ function isDown({ state, storage }: HostInfo): boolean {
 }
 
 function down({ name }: HostInfo, self: HostId): Warning {
-  return {
-    code: 'host-down',
-    text: `${name} does not answer ${self} on either network`,
-    fix: `Bring it back. If it is lost permanently: \`holdfast host remove ${name}\`.`,
-  };
+  return warning(
+    'host-down',
+    `${name} does not answer ${self} on either network`,
+    advise`Bring it back. If it is lost permanently: ${action('DELETE /v1/hosts/:host', { host: name })}.`,
+    hostSubject(name),
+  );
 }
 
 function partitioned({ name, state, storage }: HostInfo, self: HostId): Warning[] {
-  const fix = `Repair the network; \`holdfast host why ${name}\` shows who sees it.`;
+  const fix = advise`Repair the network; ${action('GET /v1/hosts/:host/why', { host: name })} shows who sees it.`;
   const code = 'host-partitioned';
   if (storage === 'unreachable') {
-    return [{ code, text: `${name} does not answer ${self} on the storage network`, fix }];
+    return [
+      warning(
+        code,
+        `${name} does not answer ${self} on the storage network`,
+        fix,
+        hostSubject(name),
+      ),
+    ];
   }
   if (state === 'master' || state === 'connectedToMaster' || state === 'election') return [];
   return [
-    { code, text: `${name} is not connected to the HA master (${hostStateText(state)})`, fix },
+    warning(
+      code,
+      `${name} is not connected to the HA master (${hostStateText(state)})`,
+      fix,
+      hostSubject(name),
+    ),
   ];
 }
 
 function faultyLink({ name, quarantine, blackHoles }: HostInfo): Warning[] {
   if (quarantine !== null) {
     const text = `${name} is quarantined: ${quarantine.reason}`;
-    const fix = `Repair its storage link; \`holdfast host show ${name}\` shows when the quarantine ends.`;
-    return [{ code: 'host-quarantined', text, fix }];
+    const fix = advise`Repair its storage link; ${action('GET /v1/hosts', { host: name })} shows when the quarantine ends.`;
+    return [warning('host-quarantined', text, fix, hostSubject(name))];
   }
   if (blackHoles.length === 0) return [];
   const fix = 'Give the storage ports of all hosts and switches the same MTU.';
-  return [{ code: 'path-black-hole', text: `${name}: ${blackHoleText(blackHoles)}`, fix }];
+  return [
+    warning('path-black-hole', `${name}: ${blackHoleText(blackHoles)}`, fix, hostSubject(name)),
+  ];
 }
 
 function devices(host: HostInfo): Warning[] {
   const { name, storage, problem } = host;
   if (storage === 'failed') {
     const text = `The store of ${name} has failed${problem === null ? '' : `: ${problem}`}`;
-    const fix =
-      'Repair or replace its main device; `holdfast object list --problems` shows the effect.';
-    return [{ code: 'store-failed', text, fix }];
+    const fix = advise`Repair or replace its main device; ${action('GET /v1/objects', { query: { problems: true } })} shows the effect.`;
+    return [warning('store-failed', text, fix, hostSubject(name))];
   }
   return host.devices.flatMap((device): Warning[] => {
     const which = `Device ${device.name} of ${name}`;
     if (device.problem !== null) {
-      const fix = `Repair or replace it; \`holdfast host show ${name}\` shows its components.`;
-      return [{ code: 'device-failed', text: `${which} has failed: ${device.problem}`, fix }];
+      const fix = advise`Repair or replace it; ${action('GET /v1/hosts', { host: name })} shows its components.`;
+      return [
+        warning('device-failed', `${which} has failed: ${device.problem}`, fix, hostSubject(name)),
+      ];
     }
     if (device.fill === 'ok') return [];
     const state = device.fill === 'full' ? 'full and takes no new objects' : 'nearly full';
     const text = `${which} is ${state}: ${roundSize(device.freeBytes)} free`;
     const fix = 'Add a device with `holdfast host add-device`, or remove VMs.';
-    return [{ code: 'device-full', text, fix }];
+    return [warning('device-full', text, fix, hostSubject(name))];
   });
 }
 
 function slowDevices({ name, devices }: HostInfo): Warning[] {
   return devices
     .filter(({ slow }) => slow)
-    .map((device) => ({
-      code: 'device-slow',
-      text: `Device ${device.name} of ${name} is much slower than its peers: a test write takes ${Math.round(device.probeMs ?? 0)} ms`,
-      fix: `Check or replace it; \`holdfast host show ${name}\` shows how many components it still has.`,
-    }));
+    .map((device) =>
+      warning(
+        'device-slow',
+        `Device ${device.name} of ${name} is much slower than its peers: a test write takes ${Math.round(device.probeMs ?? 0)} ms`,
+        advise`Check or replace it; ${action('GET /v1/hosts', { host: name })} shows how many components it still has.`,
+        hostSubject(name),
+      ),
+    );
 }
 
 function scrubs({ name, devices }: HostInfo): Warning[] {
@@ -111,7 +133,9 @@ function scrubs({ name, devices }: HostInfo): Warning[] {
       scrub.skipped.length > 0 || !scrub.saved
         ? `The log of ${name} has the error. Check the device and its free space.`
         : 'It catches up after an outage. Otherwise check the device, lower its load, or raise `timings.scrubInterval`.';
-    return [{ code: scrub.overdue ? 'scrub-overdue' : 'scrub-failing', text, fix }];
+    return [
+      warning(scrub.overdue ? 'scrub-overdue' : 'scrub-failing', text, fix, hostSubject(name)),
+    ];
   });
 }
 
@@ -124,17 +148,19 @@ function drainedDevices(
     const lost = damaged.filter(({ stores }) => stores.some((one) => one === store));
     if (drain === 'drained' && lost.length > 0) {
       const text = `Device ${name} of ${host} is drained, but ${unreadableText(lost)}`;
-      return [{ code: 'device-draining', text, fix: afterDrainFix }];
+      return [
+        warning('device-draining', text, afterDrainFix, hostSubject(host), ...lost.map(ownerOf)),
+      ];
     }
-    const command = `holdfast host drain-device ${host} ${name}`;
+    const device = { host, device: name };
     const fix =
       drain === 'draining'
-        ? `\`${command} --status\` shows what is left.`
+        ? advise`${action('GET /v1/hosts/:host/devices/:device/drain', device)} shows what is left.`
         : name === mainDeviceName
-          ? `When its drive is replaced: \`${command} --cancel\`.`
-          : `Take it out with \`holdfast host remove-device ${host} ${name}\`.`;
+          ? advise`When its drive is replaced: ${action('DELETE /v1/hosts/:host/devices/:device/drain', device)}.`
+          : advise`Take it out with ${action('DELETE /v1/hosts/:host/devices/:device', device)}.`;
     const text = `Device ${name} of ${host} is ${drain === 'draining' ? 'being ' : ''}drained`;
-    return [{ code: 'device-draining', text, fix }];
+    return [warning('device-draining', text, fix, hostSubject(host))];
   });
 }
 
@@ -142,5 +168,7 @@ function emulating({ name, capabilities }: HostInfo): Warning[] {
   const reason = capabilities?.fallbackReason;
   if (reason === undefined) return [];
   const fix = 'Enable KVM there, or set `hypervisor.accelerator: tcg`, and restart its daemon.';
-  return [{ code: 'host-emulating', text: `${name} emulates its guests: ${reason}`, fix }];
+  return [
+    warning('host-emulating', `${name} emulates its guests: ${reason}`, fix, hostSubject(name)),
+  ];
 }

@@ -2,7 +2,9 @@
 // created, or an update of its microcode or kernel may have removed a feature.
 
 import { type GuestCpu, guestCpuOf, unmetCpu } from '../../model/cpu/cpu.ts';
-import type { Warning } from '../../model/warnings.ts';
+import { action, advise } from '../../model/facts/action.ts';
+import { hostSubject, vmSubject } from '../../model/facts/subject.ts';
+import { type Warning, warning } from '../../model/warnings.ts';
 import type { HostInfo } from '../replies.ts';
 import type { VmInfo } from '../vm/info.ts';
 import { maxVmsPerCode } from './vms.ts';
@@ -32,13 +34,14 @@ function ofHost({ name: host, capabilities }: HostInfo, groups: readonly Group[]
     affinity?.required !== true || affinity.hosts.includes(host);
   return groups.flatMap(({ cpu, vms }): Warning[] => {
     const unmet = unmetCpu(cpu, capabilities);
-    const names = unmet === null ? [] : vms.filter(mayUseHost).map(({ name }) => name);
-    if (names.length === 0) return [];
-    const more = names.length > maxVmsPerCode ? ` and ${names.length - maxVmsPerCode} more` : '';
-    const text = `${host} cannot run ${names.slice(0, maxVmsPerCode).join(', ')}${more}: it has no ${unmet}`;
-    const change = cpu.cpuFlags === undefined ? '' : ' --unset cpu-flags';
-    const fix = `Use \`holdfast vm set ${names[0]} --cpu-model auto${change}\`, or keep the VM off ${host} with a required affinity.`;
-    return [{ code: 'host-lacks-cpu', text, fix }];
+    const all = unmet === null ? [] : vms.filter(mayUseHost);
+    if (all.length === 0) return [];
+    const named = all.slice(0, maxVmsPerCode).map(vmSubject);
+    const more = all.length > maxVmsPerCode ? ` and ${all.length - maxVmsPerCode} more` : '';
+    const text = `${host} cannot run ${named.map(({ name }) => name).join(', ')}${more}: it has no ${unmet}`;
+    const body = { cpuModel: 'auto', ...(cpu.cpuFlags && { cpuFlags: [] as [] }) };
+    const fix = advise`Use ${action('PATCH /v1/vms/:vm', { vm: all[0]?.name, body })}, or keep the VM off ${host} with a required affinity.`;
+    return [warning('host-lacks-cpu', text, fix, hostSubject(host), ...named)];
   });
 }
 

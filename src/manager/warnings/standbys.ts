@@ -1,8 +1,10 @@
 // Warnings about standby VMs that miss their recovery point objective, or are about to.
 
+import { action, advise } from '../../model/facts/action.ts';
+import { vmSubject } from '../../model/facts/subject.ts';
 import { formatDuration } from '../../model/quantities.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
-import type { Warning } from '../../model/warnings.ts';
+import { type Warning, warning } from '../../model/warnings.ts';
 import type { StandbyReply, StandbyTagReply } from '../../schema/standby/standbys.ts';
 import { firstFew } from './vms.ts';
 
@@ -13,37 +15,42 @@ export function standbyWarnings(
   tags: readonly StandbyTagReply[],
 ): Warning[] {
   const all = [...standbys.flatMap(warningsOf), ...tags.flatMap(gapWarnings)];
-  return codes.flatMap((code) => firstFew(code, all, 'holdfast standby list'));
+  return codes.flatMap((code) => firstFew(code, all, action('GET /v1/standbys')));
 }
 
 function gapWarnings({ tag, repository, missing, problem }: StandbyTagReply): Warning[] {
-  const unread: Warning = {
-    code: 'standby-missing',
-    text: `New VMs with the tag ${tag} get no standby VM: ${problem}`,
-    fix: `\`holdfast backup repository check ${repository}\` tests the repository.`,
-  };
+  const unread = warning(
+    'standby-missing',
+    `New VMs with the tag ${tag} get no standby VM: ${problem}`,
+    advise`${action('POST /v1/backup-repositories/:repository/check', { repository })} tests the repository.`,
+    { kind: 'repository', name: repository },
+  );
   const known = missing.map(
-    ({ origin, name, reason }): Warning => ({
-      code: 'standby-missing',
-      text: `VM ${name} has the tag ${tag}, but no standby VM: ${reason}`,
-      fix: `Unless \`holdfast task list\` shows its copy, remove the cause and run \`holdfast standby add ${origin} --from ${repository}\`. --as gives it another name.`,
-    }),
+    ({ origin, name, reason }): Warning =>
+      warning(
+        'standby-missing',
+        `VM ${name} has the tag ${tag}, but no standby VM: ${reason}`,
+        advise`Unless ${action('GET /v1/tasks')} shows its copy, remove the cause and run \`holdfast standby add ${origin} --from ${repository}\`. --as gives it another name.`,
+        vmSubject({ id: origin, name }),
+      ),
   );
   return problem === null ? known : [unread, ...known];
 }
 
-function warningsOf({ name, ageMs, rpoMs, isLate, problem }: StandbyReply): Warning[] {
-  const update = `\`holdfast standby update ${name}\``;
+function warningsOf({ vm, name, ageMs, rpoMs, isLate, problem }: StandbyReply): Warning[] {
+  const update = action('POST /v1/standbys/:vm/update', { vm: name });
   const age = ageMs === null ? 'has no recovery point' : `is ${roughDuration(ageMs)} behind`;
-  const failed: Warning = {
-    code: 'standby-failed',
-    text: `Standby VM ${name} is not updated: ${problem}`,
-    fix: `Remove the cause, then ${update}.`,
-  };
-  const late: Warning = {
-    code: 'standby-late',
-    text: `Standby VM ${name} ${age}, and its RPO is ${formatDuration(rpoMs)}`,
-    fix: `Check the backup schedule of its original. ${update} applies the newest backup.`,
-  };
+  const failed = warning(
+    'standby-failed',
+    `Standby VM ${name} is not updated: ${problem}`,
+    advise`Remove the cause, then ${update}.`,
+    vmSubject({ vm, name }),
+  );
+  const late = warning(
+    'standby-late',
+    `Standby VM ${name} ${age}, and its RPO is ${formatDuration(rpoMs)}`,
+    advise`Check the backup schedule of its original. ${update} applies the newest backup.`,
+    vmSubject({ vm, name }),
+  );
   return [...(problem === null ? [] : [failed]), ...(isLate ? [late] : [])];
 }

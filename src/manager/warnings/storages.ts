@@ -1,8 +1,10 @@
 // Warnings about Ceph storages. A pool that no host can use is told apart from hosts that cannot use a working pool.
 
+import { action, advise } from '../../model/facts/action.ts';
+import { hostSubject } from '../../model/facts/subject.ts';
 import { isNotProbed, problemText, type StorageProblem } from '../../model/storage/problem.ts';
 import { remedyOf } from '../../model/storage/remedy.ts';
-import type { Warning } from '../../model/warnings.ts';
+import { type Warning, warning } from '../../model/warnings.ts';
 import type { HostInfo } from '../replies.ts';
 
 export function storageWarnings(hosts: readonly HostInfo[]): Warning[] {
@@ -24,10 +26,12 @@ function warningsOf(storage: string, hosts: readonly HostInfo[]): Warning[] {
   }
   return [...byText].map(([text, { problem, hosts: names }]) => {
     const who = isUsable || byText.size > 1 ? `${names.join(', ')} cannot` : 'No host can';
-    return {
-      code: isUsable ? 'storage-unreachable' : 'storage-unavailable',
-      text: `${who} use storage ${storage}: ${text}`,
-      fix: `${remedyOf(problem)}. \`holdfast storage show ${storage}\` shows what each host finds.`,
-    };
+    return warning(
+      isUsable ? 'storage-unreachable' : 'storage-unavailable',
+      `${who} use storage ${storage}: ${text}`,
+      advise`${remedyOf(problem)}. ${action('GET /v1/storages/:storage', { storage })} shows what each host finds.`,
+      { kind: 'storage', name: storage },
+      ...names.map(hostSubject),
+    );
   });
 }

@@ -1,21 +1,34 @@
 // Warnings about disks with blocks that no replica can read.
 
-import {
-  type UnreadableDisk,
-  unreadableFix,
-  unreadableText,
-} from '../../model/text/unreadable-text.ts';
-import type { Warning } from '../../model/warnings.ts';
+import { action, advise, type Hint } from '../../model/facts/action.ts';
+import { type Subject, vmSubject } from '../../model/facts/subject.ts';
+import { unreadableFix, unreadableText } from '../../model/text/unreadable-text.ts';
+import { type Warning, warning } from '../../model/warnings.ts';
+import { type DamagedDisk } from '../../storage/api/storage.ts';
 import { maxVmsPerCode } from './vms.ts';
 
-/** The disks are named `VM/DISK`. */
-export function unreadableWarnings(disks: readonly UnreadableDisk[]): Warning[] {
-  const warning = (some: readonly UnreadableDisk[], details: string): Warning => ({
-    code: 'disk-unreadable',
-    text: `Data is lost: ${unreadableText(some)}`,
-    fix: `${unreadableFix} ${details}`,
-  });
+/** The disk is named `VM/DISK`. */
+export const ownerOf = ({ disk, vm }: Damaged): Subject =>
+  vmSubject({ vm, name: disk.split('/')[0] ?? '' });
+
+type Damaged = Omit<DamagedDisk, 'stores'>;
+
+export function unreadableWarnings(disks: readonly Damaged[]): Warning[] {
+  const lost = (some: readonly Damaged[], details: Hint): Warning =>
+    warning(
+      'disk-unreadable',
+      `Data is lost: ${unreadableText(some)}`,
+      advise`${unreadableFix} ${details}`,
+      ...some.map(ownerOf),
+    );
   if (disks.length > maxVmsPerCode)
-    return [warning(disks, '`holdfast object list --problems` shows all disks.')];
-  return disks.map((one) => warning([one], `\`holdfast object show ${one.disk}\` lists them.`));
+    return [
+      lost(
+        disks,
+        advise`${action('GET /v1/objects', { query: { problems: true } })} shows all disks.`,
+      ),
+    ];
+  return disks.map((one) =>
+    lost([one], advise`${action('GET /v1/objects/:object', { object: one.disk })} lists them.`),
+  );
 }

@@ -1,12 +1,30 @@
 // Warnings about VMs. One failed host degrades hundreds of them, so only the first few of each code are listed.
 
-import type { Waiting } from '../../ha/api.ts';
-import { type Warning, type WarningCode, warningCodes } from '../../model/warnings.ts';
+import { action, advise } from '../../model/facts/action.ts';
+import { type Subject, vmSubject } from '../../model/facts/subject.ts';
+import { type VmId } from '../../model/ids.ts';
+import { type Warning, type WarningCode, warning, warningCodes } from '../../model/warnings.ts';
+import { type ClusterReply } from '../../schema/cluster/cluster.ts';
 import type { VmInfo } from '../vm/info.ts';
 
 export const maxVmsPerCode = 5;
 
-export function vmWarnings(vms: readonly VmInfo[], waiting: readonly Waiting[]): Warning[] {
+/** What the failure of a host can do to a VM. */
+const consequences: readonly WarningCode[] = [
+  'vm-inaccessible',
+  'vm-waiting',
+  'vm-paused',
+  'vm-degraded',
+];
+
+type WaitingVm = ClusterReply['waiting'][number];
+
+/** `causesOf`: the failed hosts on which a VM depends. */
+export function vmWarnings(
+  vms: readonly VmInfo[],
+  waiting: readonly WaitingVm[],
+  causesOf: (vm: VmId) => Subject[],
+): Warning[] {
   const reasons = new Map(waiting.map((one) => [one.vm, one]));
   const all = vms
     .map((vm) => ({
@@ -20,7 +38,13 @@ export function vmWarnings(vms: readonly VmInfo[], waiting: readonly Waiting[]):
     }))
     .filter(({ warnings }) => warnings.length > 0)
     .sort((a, b) => mostExposedFirst(a.vm, b.vm))
-    .flatMap(({ warnings }) => warnings);
+    .flatMap(({ vm, warnings }) =>
+      warnings.map((one) => ({
+        ...one,
+        subjects: [vmSubject(vm), ...one.subjects],
+        causes: consequences.includes(one.code) ? causesOf(vm.id) : [],
+      })),
+    );
   return warningCodes.flatMap((code) => firstFew(code, all));
 }
 
@@ -31,55 +55,66 @@ function mostExposedFirst(a: VmInfo, b: VmInfo): number {
 export function firstFew(
   code: WarningCode,
   all: readonly Warning[],
-  list = 'holdfast vm list',
+  list = action('GET /v1/vms'),
 ): Warning[] {
-  const warnings = all.filter((warning) => warning.code === code);
+  const warnings = all.filter((one) => one.code === code);
   if (warnings.length <= maxVmsPerCode + 1) return warnings;
   const text = `The same holds for ${warnings.length - maxVmsPerCode} more VMs`;
-  const rest = { code, text, fix: `\`${list}\` shows all of them.` };
+  const causes = warnings.slice(maxVmsPerCode).flatMap((one) => one.causes);
+  const rest = {
+    ...warning(code, text, advise`${list} shows all of them.`),
+    causes: [...new Map(causes.map((one) => [one.name, one])).values()],
+  };
   return [...warnings.slice(0, maxVmsPerCode), rest];
 }
 
 function ofError({ name, protection }: VmInfo): Warning[] {
   if (protection.status !== 'protected' || protection.error === undefined) return [];
   const text = `VM ${name} is in the error state: ${protection.error}`;
-  const fix = `Remove the cause, then \`holdfast vm start ${name}\`; or leave it off: \`holdfast vm stop ${name}\`.`;
-  return [{ code: 'vm-error', text, fix }];
+  const fix = advise`Remove the cause, then ${action('POST /v1/vms/:vm/start', { vm: name })}; or leave it off: ${action('POST /v1/vms/:vm/stop', { vm: name })}.`;
+  return [warning('vm-error', text, fix)];
 }
 
-function ofGuest({ name, power, host }: VmInfo, wait: Waiting | undefined): Warning[] {
+function ofGuest({ name, power, host }: VmInfo, wait: WaitingVm | undefined): Warning[] {
   if (wait?.reason === 'disarmed') {
-    const fix = `Arm HA with \`holdfast ha arm\`, or start only this VM: \`holdfast vm start ${name}\`.`;
-    return [{ code: 'vm-waiting', text: `VM ${name} is down, and HA is disarmed`, fix }];
+    const fix = advise`Arm HA with ${action('POST /v1/ha/arm')}, or start only this VM: ${action('POST /v1/vms/:vm/start', { vm: name })}.`;
+    return [warning('vm-waiting', `VM ${name} is down, and HA is disarmed`, fix)];
   }
   if (wait !== undefined) {
-    const fix = `\`holdfast vm why ${name}\` says what you can do. To give up its restart: \`holdfast vm stop ${name}\`.`;
-    return [{ code: 'vm-waiting', text: `HA cannot restart VM ${name} yet: ${wait.text}`, fix }];
+    const fix = advise`${action('GET /v1/vms/:vm/why', { vm: name })} says what you can do. To give up its restart: ${action('POST /v1/vms/:vm/stop', { vm: name })}.`;
+    return [
+      warning(
+        'vm-waiting',
+        `HA cannot restart VM ${name} yet: ${wait.text}`,
+        fix,
+        ...(wait.subjects ?? []),
+      ),
+    ];
   }
-  if (power !== 'paused') return [];
-  const fix = `Restore the storage network of ${host}; \`holdfast vm why ${name}\` shows the cause.`;
-  return [{ code: 'vm-paused', text: `VM ${name} is paused on ${host}`, fix }];
+  if (power !== 'paused' || host === null) return [];
+  const fix = advise`Restore the storage network of ${host}; ${action('GET /v1/vms/:vm/why', { vm: name })} shows the cause.`;
+  return [warning('vm-paused', `VM ${name} is paused on ${host}`, fix)];
 }
 
 function ofService({ name, service }: VmInfo): Warning[] {
   if (service?.state !== 'failing' && service?.state !== 'unknown') return [];
   const what = service.state === 'failing' ? 'is failing' : 'cannot be checked';
   const text = `The service of VM ${name} ${what}: ${service.problem}`;
-  const fix = `\`holdfast vm why ${name}\` says what you can do.`;
-  return [{ code: `vm-service-${service.state}`, text, fix }];
+  const fix = advise`${action('GET /v1/vms/:vm/why', { vm: name })} says what you can do.`;
+  return [warning(`vm-service-${service.state}`, text, fix)];
 }
 
 function ofObjects({ name, spec, redundancy: { state, text } }: VmInfo): Warning[] {
   if (state === 'inaccessible') {
-    const fix = `Bring back the missing hosts; \`holdfast vm why ${name}\` says what else you can do.`;
-    return [{ code: 'vm-inaccessible', text: `VM ${name} is inaccessible: ${text}`, fix }];
+    const fix = advise`Bring back the missing hosts; ${action('GET /v1/vms/:vm/why', { vm: name })} says what else you can do.`;
+    return [warning('vm-inaccessible', `VM ${name} is inaccessible: ${text}`, fix)];
   }
   if (state === 'degraded') {
-    const fix = `Bring back what is missing, or wait for the repair: \`holdfast object list --problems\`.`;
-    return [{ code: 'vm-degraded', text: `VM ${name} is degraded: ${text}`, fix }];
+    const fix = advise`Bring back what is missing, or wait for the repair: ${action('GET /v1/objects', { query: { problems: true } })}.`;
+    return [warning('vm-degraded', `VM ${name} is degraded: ${text}`, fix)];
   }
   // Without HA, a single replica is a choice. With HA, it breaks the promise of a restart.
   if (state !== 'none' || !spec.protected) return [];
-  const fix = `Use \`holdfast disk set-policy ${name}/DISK mirror\`, or accept it: \`holdfast vm set ${name} --protected no\`.`;
-  return [{ code: 'vm-not-redundant', text: `VM ${name} is not redundant: ${text}`, fix }];
+  const fix = advise`Use ${action('POST /v1/vms/:vm/disks/:disk/policy', { vm: name, disk: undefined, body: { policy: 'mirror' } })}, or accept it: ${action('PATCH /v1/vms/:vm', { vm: name, body: { protected: false } })}.`;
+  return [warning('vm-not-redundant', `VM ${name} is not redundant: ${text}`, fix)];
 }

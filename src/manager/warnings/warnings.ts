@@ -2,7 +2,8 @@
 // warning ends when its cause does, and nothing is stored.
 
 import type { RuleViolation } from '../../ha/migration/api.ts';
-import type { HostId } from '../../model/ids.ts';
+import { type Subject } from '../../model/facts/subject.ts';
+import { type HostId, type VmId } from '../../model/ids.ts';
 import type { Warning } from '../../model/warnings.ts';
 import type { DamagedDisk } from '../../storage/api/storage.ts';
 import type { ScheduleInfo } from '../backup/schedules/api.ts';
@@ -22,6 +23,7 @@ import { vmWarnings } from './vms.ts';
 export interface ClusterFacts {
   readonly status: Omit<ClusterStatus, 'warnings'>;
   readonly vms: readonly VmInfo[];
+  readonly causesOf: (vm: VmId) => Subject[];
   readonly damaged: readonly DamagedDisk[];
   readonly violations: readonly RuleViolation[];
   readonly schedules: readonly ScheduleInfo[];
@@ -38,7 +40,7 @@ const sources: readonly ((facts: ClusterFacts) => Warning[])[] = [
   ({ damaged }) => unreadableWarnings(damaged),
   ({ status, vms }) => processorWarnings(status.hosts, vms),
   ({ status }) => storageWarnings(status.hosts),
-  ({ status, vms }) => vmWarnings(vms, status.waiting),
+  ({ status, vms, causesOf }) => vmWarnings(vms, status.waiting, causesOf),
   ({ vms }) => duplicateWarnings(vms),
   ({ violations }) => ruleWarnings(violations),
   ({ schedules }) => backupWarnings(schedules),

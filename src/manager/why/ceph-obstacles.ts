@@ -1,5 +1,6 @@
 // What the hosts' probes of Ceph mean for a VM or a host.
 
+import { type Subject } from '../../model/facts/subject.ts';
 import {
   imageProblem,
   isNotProbed,
@@ -14,8 +15,15 @@ import type { Condition, HostFacts } from './host-facts.ts';
 import type { VmFacts } from './vm-facts.ts';
 
 function advice(storage: string, problem: StorageProblem): Advice[] {
-  return [byHand(remedyOf(problem)), run('See what each host finds', `storage show ${storage}`)];
+  return [
+    byHand(remedyOf(problem)),
+    run('See what each host finds', 'GET /v1/storages/:storage', { storage }),
+  ];
 }
+
+const causeOf = ({ storage }: { storage: string }): Subject[] => [
+  { kind: 'storage', name: storage },
+];
 
 /** Null if one of the hosts that could run the VM can use its images. */
 export function cephObstacle({ need, targets }: VmFacts): Obstacle | null {
@@ -24,7 +32,7 @@ export function cephObstacle({ need, targets }: VmFacts): Obstacle | null {
   const found = imageProblem(images, targets[0]?.offer?.storages);
   if (cause === null || found === null) return null;
   const actions = advice(found.storage, found.problem);
-  return { reason: 'storage', awaited: 'storage', cause, actions };
+  return { reason: 'storage', awaited: 'storage', cause, actions, causes: causeOf(found) };
 }
 
 /** What blocks the I/O of a guest that runs on this host; null if nothing is known to. */
@@ -39,6 +47,7 @@ export function cephStall(facts: VmFacts, host: string): (Obstacle & { next: str
     reason: 'storage',
     awaited: 'storage',
     actions: advice(storage, problem),
+    causes: causeOf(found),
   } as const;
   const able = targets.filter(({ offer }) => imageProblem(images, offer?.storages) === null);
   const text = `storage ${storage}: ${problemText(problem)}`;

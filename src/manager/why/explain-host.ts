@@ -1,5 +1,6 @@
 // `host why`: a pure function from the facts about a host to the words that the CLI, the API and every other client show.
 
+import { hostSubject } from '../../model/facts/subject.ts';
 import { type Intake, intakes } from '../../model/monitoring/explanation.ts';
 import type { HostExplanationReply } from '../../schema/monitoring/why.ts';
 import { storages } from './ceph-obstacles.ts';
@@ -31,7 +32,14 @@ export function explainHost(facts: HostFacts): HostExplanationReply {
     storageNetwork: contactsOf(facts, 'storage'),
     takesVms,
     takesData,
-    findings,
+    findings: findings.map((it) => ({
+      ...it,
+      subjects: [
+        ...[...new Set([host.name, ...it.hosts])].map(hostSubject),
+        ...(it.subjects ?? []),
+      ],
+      causes: it.reason === 'peer-partitioned' ? it.hosts.map(hostSubject) : [],
+    })),
     view: viewpointOf(survey),
     at,
   };

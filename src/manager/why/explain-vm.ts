@@ -1,9 +1,11 @@
 // `vm why`: a pure function from the facts about a VM to the words that the CLI, the API and every other client show.
 
+import { hostSubject, vmSubject } from '../../model/facts/subject.ts';
 import type { HostId } from '../../model/ids.ts';
-import type { VmExplanationReply } from '../../schema/monitoring/why.ts';
+import { type VmReason } from '../../model/monitoring/explanation.ts';
+import { type Finding, type VmExplanationReply } from '../../schema/monitoring/why.ts';
 import { supersededWarning } from '../standby/promotion/ownership.ts';
-import { finding, run } from './finding.ts';
+import { byCommand, finding, run } from './finding.ts';
 import { viewpointOf } from './survey.ts';
 import type { VmFacts } from './vm-facts.ts';
 import { risksOf } from './vm-risks.ts';
@@ -25,9 +27,24 @@ export function explainVm(facts: VmFacts): VmExplanationReply {
     host: place?.host ?? null,
     protection: info.protection,
     wouldStartOn,
-    findings: [main, ...risks.map((risk) => risk.finding)],
+    findings: [main, ...risks.map((risk) => risk.finding)].map((it) => withSubjects(it, facts)),
     view: viewpointOf(survey),
     at,
+  };
+}
+
+/** Adds the VM and the finding's hosts. Those of them that have failed are its cause, and so is the host that HA took it from. */
+function withSubjects(found: Finding<VmReason>, facts: VmFacts): Finding<VmReason> {
+  const { hosts, subjects = [], causes = [] } = found;
+  const { missingOnHa, missingOnStorage } = viewpointOf(facts.survey);
+  const from = found.reason === 'degraded' ? [] : (facts.failover?.from ?? []);
+  const failed = [...new Set([hosts, from].flat())].filter(
+    (host) => missingOnHa.includes(host) || missingOnStorage.includes(host),
+  );
+  return {
+    ...found,
+    subjects: [vmSubject(facts.view), ...subjects, ...hosts.map(hostSubject)],
+    causes: [...causes, ...failed.map(hostSubject)],
   };
 }
 
@@ -45,15 +62,17 @@ function verdictOf(facts: VmFacts): Verdict & { readonly wouldStartOn?: HostId }
   if (view.lifecycle === 'removing') {
     const main = finding('removing', `VM ${view.name} is being removed`, {
       next: 'It disappears when the removal of all its objects is recorded.',
-      actions: [run('If this lasts, see which of its objects are left', `vm show ${ref}`)],
+      actions: [
+        run('If this lasts, see which of its objects are left', 'GET /v1/vms/:vm', { vm: ref }),
+      ],
     });
     return { state: 'removing', main };
   }
   if (facts.superseded !== null) {
-    const { text } = supersededWarning(view.name, facts.superseded, place !== null);
+    const { text } = supersededWarning(view, facts.superseded, place !== null);
     const actions = [
-      run('Make this copy the standby', `standby demote ${ref}`),
-      run('Or stop the other copy, and use this one', `standby promote ${ref} --force`),
+      byCommand('Make this copy the standby', `standby demote ${ref}`),
+      byCommand('Or stop the other copy, and use this one', `standby promote ${ref} --force`),
     ];
     const state = place === null ? 'off' : guestVerdict(facts, place).state;
     return { state, main: finding('superseded', text, { actions }) };

@@ -4,6 +4,7 @@
 
 import { addressRecordName } from '../../model/cluster-address.ts';
 import { HoldfastError, isError } from '../../model/errors.ts';
+import { vmSubject } from '../../model/facts/subject.ts';
 import type { VmId } from '../../model/ids.ts';
 import type {
   ClusterNetworksReply,
@@ -11,6 +12,7 @@ import type {
   VmExplanationReply,
 } from '../../schema/monitoring/why.ts';
 import type { ManagerContext } from '../context/manager.ts';
+import { byName } from '../name-order.ts';
 import { explainHost } from './explain-host.ts';
 import { explainVm } from './explain-vm.ts';
 import type { Observation } from './messages.ts';
@@ -92,7 +94,7 @@ export function createExplainer(context: ManagerContext) {
       silentForMs: ha.hosts().find((it) => it.host === name)?.silentForMs ?? null,
       maintenance: settings.get('maintenance', name),
       shutdown: settings.get('shutdown'),
-      lockedVms: locked.map((view) => view.name).sort(),
+      lockedVms: locked.toSorted(byName).map(vmSubject),
     });
   }
 

@@ -1,5 +1,11 @@
 // Builders for the findings of an explanation.
 
+import {
+  type ActionArguments,
+  type ActionRoute,
+  action,
+  commandOf,
+} from '../../model/facts/action.ts';
 import type { VmReason } from '../../model/monitoring/explanation.ts';
 import type { Advice, Finding } from '../../schema/monitoring/why.ts';
 
@@ -20,7 +26,17 @@ export function sentence(text: string): string {
   return text.endsWith('.') ? text : `${text}.`;
 }
 
-export function run(text: string, command: string): Advice {
+export function run<Route extends ActionRoute>(
+  text: string,
+  route: Route,
+  ...input: ActionArguments<Route>
+): Advice {
+  const made = action(route, ...input);
+  return { text, command: commandOf(made), action: made };
+}
+
+/** For a command that must be run on a certain host, or that is more than one request. */
+export function byCommand(text: string, command: string): Advice {
   return { text, command: `holdfast ${command}` };
 }
 
@@ -36,12 +52,14 @@ export function named(names: readonly string[]): string {
 export function inspectHosts(hosts: readonly string[]): Advice[] {
   return hosts
     .slice(0, maxNamed)
-    .map((host) => run(`See what is wrong with ${host}`, `host why ${host}`));
+    .map((host) => run(`See what is wrong with ${host}`, 'GET /v1/hosts/:host/why', { host }));
 }
 
 /** What keeps a VM from starting. */
 export interface Obstacle
-  extends Partial<Pick<Finding<VmReason>, 'details' | 'hosts' | 'vms' | 'object'>> {
+  extends Partial<
+    Pick<Finding<VmReason>, 'details' | 'hosts' | 'vms' | 'object' | 'subjects' | 'causes'>
+  > {
   readonly reason: VmReason;
   /** Completes "it waits for". */
   readonly awaited: string;

@@ -5,14 +5,16 @@ import { drainText } from '../../model/ha/drain.ts';
 import { blackHoleText } from '../../model/link-health.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
-import { byHand, finding, run } from './finding.ts';
+import { byCommand, byHand, finding, run } from './finding.ts';
 import type { Condition, HostFacts } from './host-facts.ts';
 
 function loggedAt({ report }: HostFacts, type: EventType): number | null {
   return report?.events[type] ?? null;
 }
 
-const seeObjects = run('See which objects are affected', 'object list --problems');
+const seeObjects = run('See which objects are affected', 'GET /v1/objects', {
+  query: { problems: true },
+});
 
 export function failures(facts: HostFacts): Condition[] {
   const { name, storage, problem, state } = facts.host;
@@ -52,14 +54,14 @@ export function downtime(facts: HostFacts): Condition[] {
     const stopped = finding('cluster-shutdown', `${name} ${drainText(drain)}`, {
       since: shutdown?.since ?? null,
       next: 'The VMs start again when the hosts have rebooted.',
-      actions: [run('End the cluster shutdown now', 'cluster shutdown --cancel')],
+      actions: [run('End the cluster shutdown now', 'DELETE /v1/cluster/shutdown')],
     });
     conditions.push({ finding: stopped, vms: 'no' });
   } else if (drain === 'shutdown') {
     const leaving = finding('shutting-down', `${name} ${drainText(drain)}`, {
       since: loggedAt(facts, 'host.shuttingDown'),
       next: 'Its guests migrate or are shut down. It takes VMs again when its daemon starts.',
-      actions: [run(`Keep it up: run this on ${name}`, 'host shutdown --cancel')],
+      actions: [byCommand(`Keep it up: run this on ${name}`, 'host shutdown --cancel')],
     });
     conditions.push({ finding: leaving, vms: 'no' });
   }
@@ -71,8 +73,13 @@ export function downtime(facts: HostFacts): Condition[] {
     since: maintenance?.since ?? null,
     next: 'It takes no VMs until the maintenance is ended, even after a reboot.',
     actions: [
-      ...(vms === 0 ? [] : [run('See why VMs are left', `host maintenance status ${name}`)]),
-      run('End the maintenance', `host maintenance off ${name}`),
+      ...(vms === 0
+        ? []
+        : [run('See why VMs are left', 'GET /v1/hosts/:host/maintenance', { host: name })]),
+      run('End the maintenance', 'PUT /v1/hosts/:host/maintenance', {
+        host: name,
+        body: { on: false },
+      }),
     ],
   });
   return [...conditions, { finding: emptied, vms: 'no', data: 'limited' }];
@@ -132,7 +139,7 @@ export function devices(facts: HostFacts): Condition[] {
           : 'When it is full, it takes no new objects.',
         actions: [
           byHand('Remove VMs, or add a device with `holdfast host add-device`'),
-          run('See which replicas could move to other devices', 'cluster balance --only disks'),
+          run('See which replicas could move to other devices', 'GET /v1/cluster/balance/disks'),
         ],
       });
     }),
@@ -148,7 +155,10 @@ export function devices(facts: HostFacts): Condition[] {
         since: sinceIfSole('storage.drainStarted', drained),
         next: 'It takes no new replicas until its drain is cancelled.',
         actions: [
-          run('See what is left on it', `host drain-device ${name} ${device.name} --status`),
+          run('See what is left on it', 'GET /v1/hosts/:host/devices/:device/drain', {
+            host: name,
+            device: device.name,
+          }),
         ],
       }),
     ),
@@ -168,7 +178,7 @@ export function abilities({ host, hosts, isWitness }: HostFacts): Condition[] {
     const emulating = finding('emulating', text, {
       next: 'Its guests are slow, and hosts with KVM are preferred to it.',
       actions: [
-        run(`Find the cause: run this on ${name}`, 'doctor'),
+        byCommand(`Find the cause: run this on ${name}`, 'doctor'),
         byHand('Enable KVM, and restart its daemon'),
       ],
     });
@@ -181,7 +191,7 @@ export function abilities({ host, hosts, isWitness }: HostFacts): Condition[] {
       next: 'It takes no VM that needs a newer release, and the upgrade cannot be finished.',
       actions: [
         byHand(`Install release ${newer.version} on ${name}, and restart its daemon`),
-        run('See what is left of the upgrade', 'cluster upgrade status'),
+        run('See what is left of the upgrade', 'GET /v1/cluster/upgrade'),
       ],
     });
     conditions.push({ finding: older });

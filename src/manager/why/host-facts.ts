@@ -1,5 +1,6 @@
 // All that the explanation of a host rests on, and the form of what is found.
 
+import { type Subject } from '../../model/facts/subject.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { HostReason, Intake } from '../../model/monitoring/explanation.ts';
 import type { SettingValues } from '../../model/settings/settings.ts';
@@ -25,7 +26,7 @@ export interface HostFacts {
   readonly maintenance: SettingValues['maintenance'] | null;
   readonly shutdown: SettingValues['shutdown'] | null;
   /** The VMs whose locks still name it. */
-  readonly lockedVms: readonly string[];
+  readonly lockedVms: readonly Subject[];
 }
 
 /** A finding, with its effect on what the host takes; absent: none. */

@@ -23,7 +23,8 @@ export function contactsOf({ survey, host, report }: HostFacts, network: Network
 
 /** The condition of a host that no other host sees on either network; null if one does, or it has no peers. */
 export function absence(facts: HostFacts): Condition | null {
-  const { host, survey, report, silentForMs, at, timings, lockedVms } = facts;
+  const { host, survey, report, silentForMs, at, timings } = facts;
+  const lockedVms = facts.lockedVms.map((vm) => vm.name);
   const { name } = host;
   const isSeen = (network: Network) => contactsOf(facts, network).seenBy.length > 0;
   if (isSeen('ha') || isSeen('storage') || survey.members.length === 1) return null;
@@ -46,7 +47,9 @@ export function absence(facts: HostFacts): Condition | null {
       details: [`Only ${up.size} of ${survey.members.length} hosts are in contact here.`],
       next: 'Each partition runs the VMs whose objects it can reach.',
       actions: [
-        run(`Ask on ${name}, or on a host that is missing here`, `host why ${name}`),
+        run(`Ask on ${name}, or on a host that is missing here`, 'GET /v1/hosts/:host/why', {
+          host: name,
+        }),
         byHand(`Check the power of ${name}, and the networks of ${survey.own.by}`),
       ],
     });
@@ -59,10 +62,13 @@ export function absence(facts: HostFacts): Condition | null {
     details: lockedVms.length === 0 ? [] : [`Not restarted elsewhere: ${named(lockedVms)}.`],
     next: `Its protected VMs are restarted where possible. After ${delay} absence, its replicas are rebuilt on other hosts, if there are enough.`,
     vms: lockedVms,
+    subjects: facts.lockedVms,
     actions: [
       byHand('Check its power, its networks and its daemon'),
-      ...lockedVms.slice(0, 3).map((vm) => run(`See what holds up ${vm}`, `vm why ${vm}`)),
-      run('If it is lost permanently, remove it', `host remove ${name}`),
+      ...lockedVms
+        .slice(0, 3)
+        .map((vm) => run(`See what holds up ${vm}`, 'GET /v1/vms/:vm/why', { vm })),
+      run('If it is lost permanently, remove it', 'DELETE /v1/hosts/:host', { host: name }),
     ],
   });
   return { finding: down, ...nothing };

@@ -66,8 +66,8 @@ export class Surveyor {
     const isSelf = 'host' in subject && subject.host === by;
     const log = this.#context.events.all();
     // Every host logs the quarantines of all hosts.
-    const isOwn = ({ type, text }: ClusterEvent) =>
-      type !== 'host.quarantined' || text.startsWith(`${by} `);
+    const isOwn = ({ type, details }: ClusterEvent) =>
+      type !== 'host.quarantined' || details?.['host'] === by;
     const isRelevant = (event: ClusterEvent) =>
       vm === null ? isSelf && isOwn(event) : event.vm === vm.id;
     return {

@@ -4,11 +4,12 @@ import type { FailoverProgress, Ha, HaHostView, RunningVm } from '../../ha/api.t
 import type { RuleViolation } from '../../ha/migration/api.ts';
 import { type Need, placeable, type Target } from '../../ha/placement/placement.ts';
 import type { GuestCpu } from '../../model/cpu/cpu.ts';
+import { ruleSubjects } from '../../model/facts/rule-subjects.ts';
+import { type Subject } from '../../model/facts/subject.ts';
 import { restartFacts } from '../../model/ha/protection.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import { isDisarmed, type SettingValues } from '../../model/settings/settings.ts';
-import type { VmSpec } from '../../model/vm/vm.ts';
 import type { ObjectView, VmView } from '../../storage/api/storage.ts';
 import type { AdmissionPreview } from '../capacity/admission.ts';
 import type { ManagerContext } from '../context/manager.ts';
@@ -47,8 +48,12 @@ export interface VmFacts {
   readonly need: Need;
   /** What `--cpu-model auto` would give a VM that lacks the mitigation flags. */
   readonly betterCpu: GuestCpu | null;
-  /** The definitions of the VMs that run on the targets. */
-  readonly specs: ReadonlyMap<string, VmSpec>;
+  /** The VMs that run on the targets. */
+  readonly rivals: ReadonlyMap<string, VmView>;
+  /** The VMs that a sentence of HA about its rules can name. */
+  readonly bound: readonly Subject[];
+  /** Stands for every VM, in a sentence about the reserve. */
+  readonly cluster: Subject;
   /** What a user's start would come to; null if no host would be found. */
   readonly start: AdmissionPreview | null;
   /** By which another cluster has taken the VM over. */
@@ -95,9 +100,9 @@ export async function vmFacts(
       hosts.some(({ host }) => host === name),
     ),
     betterCpu: suggestedCpu(view.spec, hypervisorsOf(hosts, context)),
-    specs: new Map(
-      rivals.flatMap((it) => storage.vm(it.vm) ?? []).map((it) => [it.vm, it.spec] as const),
-    ),
+    rivals: new Map(rivals.flatMap((it) => storage.vm(it.vm) ?? []).map((it) => [it.vm, it])),
+    bound: ruleSubjects(storage)(view),
+    cluster: { kind: 'cluster', name: context.cluster },
     superseded:
       view.spec.standby || !successorOf(context, view.vm) ? null : ownershipOf(context, view.vm),
     ruleObstacle: needsHost ? ha.dryRun(view.vm, () => ha.ruleObstacle(view.vm)) : null,

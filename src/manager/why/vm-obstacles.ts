@@ -1,21 +1,22 @@
 // What keeps a VM from starting: its storage, or the lack of a host. The same obstacles stop HA and a user's start.
 
 import { fits, isSuited, type Target } from '../../ha/placement/placement.ts';
+import { type Subject, vmSubject } from '../../model/facts/subject.ts';
 import { drainText } from '../../model/ha/drain.ts';
 import { footprintBytes, footprintText, overheadBytes } from '../../model/ha/footprint.ts';
 import type { HostId } from '../../model/ids.ts';
-import { formatSize, roundSize } from '../../model/quantities.ts';
+import { roundSize } from '../../model/quantities.ts';
 import { savedMemoryOf } from '../../model/snapshots/saved-memory.ts';
 import { unmetRequirement, unmetText } from '../../model/vm/capabilities.ts';
 import { hardDisks, objectDisks, restartPriorities } from '../../model/vm/vm.ts';
 import type { Advice } from '../../schema/monitoring/why.ts';
 import { isOnline } from '../vm/views.ts';
-import { byHand, inspectHosts, named, type Obstacle, run } from './finding.ts';
+import { byCommand, byHand, inspectHosts, named, type Obstacle, run } from './finding.ts';
 import type { VmFacts } from './vm-facts.ts';
 
 /** The fields that a finding takes from an obstacle. */
-export function about({ details = [], hosts = [], vms = [], object = null, actions }: Obstacle) {
-  return { details, hosts, vms, object, actions };
+export function about({ reason: _, awaited: __, cause: ___, ...fields }: Obstacle) {
+  return fields;
 }
 
 /** Null if this host reaches all objects that the VM requires. */
@@ -35,11 +36,18 @@ export function storageObstacle(facts: VmFacts): Obstacle | null {
   const isDataDisk = hardDisks(view.spec.disks)
     .slice(1)
     .some(({ name }) => name === disk);
-  const without = run(`Let it start without ${disk}`, `vm set ${ref} --disk ${disk} --required no`);
+  const without = run(`Let it start without ${disk}`, 'POST /v1/vms/:vm/required', {
+    vm: ref,
+    body: { disk, required: false },
+  });
   const hasRecord = objects.some((it) => it.kind === 'namespace' && it.accessible.accessible);
   const actions = [
     ...(hosts.length === 0
-      ? [run('List the objects that lack replicas or voters', 'object list --problems')]
+      ? [
+          run('List the objects that lack replicas or voters', 'GET /v1/objects', {
+            query: { problems: true },
+          }),
+        ]
       : [
           byHand(
             hosts.every(isUp)
@@ -52,7 +60,13 @@ export function storageObstacle(facts: VmFacts): Obstacle | null {
       ? [atNextBoot(facts, without)]
       : []),
     ...(hosts.length === 0 || hosts.some((host) => !isUp(host))
-      ? [run('If the hosts are lost permanently, see what can be recovered', `vm recover ${ref}`)]
+      ? [
+          run(
+            'If the hosts are lost permanently, see what can be recovered',
+            'GET /v1/vms/:vm/survivors',
+            { vm: ref },
+          ),
+        ]
       : []),
   ];
   return {
@@ -71,7 +85,8 @@ function atNextBoot({ view, ref }: VmFacts, change: Advice): Advice {
   if (savedMemoryOf(view.spec) === null) return change;
   return run(
     'Discard its saved memory, which ties it to what it ran with',
-    `vm stop ${ref} --force`,
+    'POST /v1/vms/:vm/stop',
+    { vm: ref, body: { force: true } },
   );
 }
 
@@ -89,7 +104,7 @@ export function shutdownObstacle({ shutdown, hosts }: VmFacts): Obstacle | null 
         ? `the cluster is starting, and ${named(awaited)} must come back first`
         : 'the cluster is shut down until its hosts have rebooted',
     hosts: awaited,
-    actions: [run('End the cluster shutdown now', 'cluster shutdown --cancel')],
+    actions: [run('End the cluster shutdown now', 'DELETE /v1/cluster/shutdown')],
   };
 }
 
@@ -106,13 +121,14 @@ export function hostObstacle(facts: VmFacts, masterText: string | null): Obstacl
   const drained = targets.filter((it) => it.isDraining && fits(need, { ...it, isDraining: false }));
   if (ruleObstacle !== null) {
     const actions = [...bringBack, ...drainObstacle(facts, drained).actions, ...ruleChanges(facts)];
-    return { ...common, ...byRule, cause: ruleObstacle, actions };
+    return { ...common, ...byRule, cause: ruleObstacle, actions, subjects: facts.bound };
   }
   if (targets.some((target) => fits(need, target))) {
     // The master plans for all waiting VMs, and for whole groups.
     const cause = masterText ?? 'the free memory is reserved for VMs that are starting';
-    const actions = [...bringBack, run('See which other VMs wait', 'ha status')];
-    return { ...common, reason: 'capacity', awaited: 'capacity', cause, actions };
+    const actions = [...bringBack, run('See which other VMs wait', 'GET /v1/ha')];
+    const subjects = masterText === null ? [] : facts.bound;
+    return { ...common, reason: 'capacity', awaited: 'capacity', cause, actions, subjects };
   }
   if (drained.length > 0) return { ...drainObstacle(facts, drained), details };
   const suited = targets.filter((target) => isSuited(need, target));
@@ -121,7 +137,10 @@ export function hostObstacle(facts: VmFacts, masterText: string | null): Obstacl
     const isOne = affinity.hosts.length === 1;
     const lack = suited.length === 0 ? 'cannot run it' : `${isOne ? 'lacks' : 'lack'} free memory`;
     const cause = `its affinity allows only ${named(affinity.hosts)}, which ${lack}`;
-    const lift = run('Let it run on any host', `vm set ${ref} --unset affinity`);
+    const lift = run('Let it run on any host', 'PATCH /v1/vms/:vm', {
+      vm: ref,
+      body: { affinity: null },
+    });
     const actions = [...bringBack, ...freeMemory(facts, suited).actions, lift];
     return { ...common, ...byRule, cause, actions };
   }
@@ -135,7 +154,12 @@ export function hostObstacle(facts: VmFacts, masterText: string | null): Obstacl
   const cpus = Math.max(0, ...targets.map((it) => (it.isDraining ? 0 : it.cpus)));
   const lacksCpus = cpus > 0 && cpus < need.cpus;
   const shrink = lacksCpus
-    ? [atNextBoot(facts, run(`Give it fewer CPUs`, `vm set ${ref} --cpus ${cpus}`))]
+    ? [
+        atNextBoot(
+          facts,
+          run(`Give it fewer CPUs`, 'PATCH /v1/vms/:vm', { vm: ref, body: { cpus } }),
+        ),
+      ]
     : [];
   const shortage = lacksCpus
     ? `it has ${need.cpus} CPUs, and the largest host has ${cpus}`
@@ -156,18 +180,24 @@ const isOn = (host: HostId) => (target: Target) => target.host === host;
 
 /** Commands that lift the VM's hard rules between VMs. */
 export function ruleChanges({ view: { spec }, ref }: VmFacts): Advice[] {
-  const unset = (option: string) => `vm set ${ref} --unset ${option}`;
+  const unset = (text: string, rule: 'separate' | 'together' | 'affinity') =>
+    run(text, 'PATCH /v1/vms/:vm', { vm: ref, body: { [rule]: null } });
   return [
     ...(spec.separateRequired === true
-      ? [run('Make its anti-affinity a preference', `vm set ${ref} --separate-required no`)]
+      ? [
+          run('Make its anti-affinity a preference', 'PATCH /v1/vms/:vm', {
+            vm: ref,
+            body: { separateRequired: false },
+          }),
+        ]
       : []),
     ...(spec.separate === undefined
       ? []
-      : [run('Take it out of its anti-affinity groups', unset('anti-affinity'))]),
+      : [unset('Take it out of its anti-affinity groups', 'separate')]),
     ...(spec.together === undefined
       ? []
-      : [run(`Take it out of the group ${spec.together}`, unset('together'))]),
-    ...(spec.affinity?.required === true ? [run('Let it run on any host', unset('affinity'))] : []),
+      : [unset(`Take it out of the group ${spec.together}`, 'together')]),
+    ...(spec.affinity?.required === true ? [unset('Let it run on any host', 'affinity')] : []),
   ];
 }
 
@@ -182,8 +212,11 @@ function drainObstacle({ hosts: all }: VmFacts, drained: readonly Target[]): Obs
     cause: `only ${named(hosts)} could run it, and ${named(states)}`,
     actions: hosts.map((host) =>
       drainOf(host) === 'maintenance'
-        ? run(`End the maintenance of ${host}`, `host maintenance off ${host}`)
-        : run(`Keep ${host} up: run this there`, 'host shutdown --cancel'),
+        ? run(`End the maintenance of ${host}`, 'PUT /v1/hosts/:host/maintenance', {
+            host,
+            body: { on: false },
+          })
+        : byCommand(`Keep ${host} up: run this there`, 'host shutdown --cancel'),
     ),
   };
 }
@@ -216,33 +249,39 @@ function freeMemory(
   const stepBytes = 128 * 2 ** 20;
   const guestBytes = best.freeMemoryBytes - overheadBytes(facts.need, best.offer);
   const fitBytes = Math.floor(guestBytes / stepBytes) * stepBytes;
-  const size = formatSize(fitBytes);
+  const less = { vm: facts.ref, body: { memoryBytes: fitBytes } };
   const actions = [
-    ...(stop === undefined
-      ? []
-      : [run(`Free memory on ${stop.host} by stopping VMs`, `vm stop ${stop.vms.join(' ')}`)]),
+    ...(stop === undefined ? [] : [stopVms(stop.host, stop.vms)]),
     ...(fitBytes > 0
-      ? [atNextBoot(facts, run('Give it less memory', `vm set ${facts.ref} --memory ${size}`))]
+      ? [atNextBoot(facts, run('Give it less memory', 'PATCH /v1/vms/:vm', less))]
       : []),
   ];
-  return { vms: stop?.vms ?? [], actions };
+  return { vms: stop?.vms.map(({ name }) => name) ?? [], actions };
+}
+
+function stopVms(host: HostId, subjects: readonly Subject[]): Advice {
+  const text = `Free memory on ${host} by stopping VMs`;
+  const names = subjects.map(({ name }) => name);
+  return names.length === 1
+    ? { ...run(text, 'POST /v1/vms/:vm/stop', { vm: names[0] }), subjects }
+    : { ...byCommand(text, `vm stop ${names.join(' ')}`), subjects };
 }
 
 /** `rank` is the index of the highest priority among the VMs. A VM that outranks this one, or that it starts after, is never proposed. */
 function evictionOn(
-  { specs, need, view }: VmFacts,
+  { rivals, need, view }: VmFacts,
   { host, running, freeMemoryBytes, offer }: Target,
-): { host: HostId; vms: string[]; rank: number } | null {
+): { host: HostId; vms: Subject[]; rank: number } | null {
   const candidates = running
-    .flatMap(({ vm }) => specs.get(vm) ?? [])
+    .flatMap(({ vm }) => rivals.get(vm) ?? [])
     .filter(({ name }) => view.spec.after?.includes(name) !== true)
-    .map((spec) => ({ spec, rank: restartPriorities.indexOf(spec.priority) }))
+    .map(({ vm, spec }) => ({ vm, spec, rank: restartPriorities.indexOf(spec.priority) }))
     .filter(({ rank }) => rank >= restartPriorities.indexOf(view.spec.priority))
     .sort((a, b) => b.rank - a.rank || b.spec.memoryBytes - a.spec.memoryBytes);
-  const vms: string[] = [];
+  const vms: Subject[] = [];
   let freeBytes = freeMemoryBytes;
-  for (const { spec, rank } of candidates) {
-    vms.push(spec.name);
+  for (const { vm, spec, rank } of candidates) {
+    vms.push(vmSubject({ vm, name: spec.name }));
     freeBytes += footprintBytes(spec, offer);
     if (freeBytes >= footprintBytes(need, offer)) return { host, vms, rank };
   }

@@ -45,7 +45,7 @@ function lostData({ view, ref }: VmFacts): Risk[] {
     next: 'Reads of these blocks fail until they are overwritten.',
     object: `${view.name}/${first.disk}`,
     actions: [
-      run('List the blocks', `object show ${ref}/${first.disk}`),
+      run('List the blocks', 'GET /v1/objects/:object', { object: `${ref}/${first.disk}` }),
       byHand(unreadableFix.slice(0, -1)),
     ],
   });
@@ -76,7 +76,7 @@ function service({ view, info, ref, disarmed }: VmFacts): Risk[] {
           byHand(
             "For tcp and http, give each host an address in the guest's subnet, or forward the port of a user-mode card; for exec, run qemu-guest-agent in the guest",
           ),
-          run('Remove its checks', `vm set ${ref} --unset check`),
+          run('Remove its checks', 'PATCH /v1/vms/:vm', { vm: ref, body: { checks: [] } }),
         ],
       },
     );
@@ -87,8 +87,8 @@ function service({ view, info, ref, disarmed }: VmFacts): Risk[] {
       ? `HA restarts it when it has been failing for ${grace}, at most ${haLimits.hungRestarts} times in an hour.`
       : 'HA does not restart it for this.',
     actions: [
-      run("Read the guest's console", `vm logs ${ref}`),
-      run('Reboot it', `vm reboot ${ref}`),
+      run("Read the guest's console", 'GET /v1/vms/:vm/logs', { vm: ref }),
+      run('Reboot it', 'POST /v1/vms/:vm/reboot', { vm: ref }),
     ],
   });
 }
@@ -97,7 +97,12 @@ function basicCpu({ view, ref, betterCpu }: VmFacts): Risk[] {
   if (betterCpu === null) return [];
   const text = `Its CPU model ${view.spec.hardware?.cpuModel} has no flags for speculation mitigations; all hosts can run ${betterCpu.cpuModel} with them`;
   return risk(null, 'basic-cpu', text, {
-    actions: [run('Use that from its next start on', `vm set ${ref} --cpu-model auto`)],
+    actions: [
+      run('Use that from its next start on', 'PATCH /v1/vms/:vm', {
+        vm: ref,
+        body: { cpuModel: 'auto' },
+      }),
+    ],
   });
 }
 
@@ -105,7 +110,7 @@ function protection({ view, info, ref, disarmed, survey, at }: VmFacts): Risk[] 
   if (info.protection.status !== 'protected' && !view.spec.protected) {
     return risk(null, 'unprotected', 'HA is disabled for it', {
       next: 'If its host or its guest fails, it stays off.',
-      actions: [run('Protect it', `vm set ${ref} --protected yes`)],
+      actions: [run('Protect it', 'PATCH /v1/vms/:vm', { vm: ref, body: { protected: true } })],
     });
   }
   if (info.protection.status !== 'protected') {
@@ -118,13 +123,17 @@ function protection({ view, info, ref, disarmed, survey, at }: VmFacts): Risk[] 
     return risk('HA is disarmed', 'disarmed', disarmedText(disarmed.until, at), {
       since: disarmed.since,
       next: 'If the VM fails, it stays down until HA is armed.',
-      actions: [run('Arm HA', 'ha arm')],
+      actions: [run('Arm HA', 'POST /v1/ha/arm')],
     });
   }
   if (survey.own.master !== null) return [];
   return risk('no HA master is elected', 'no-master', 'No HA master is elected', {
     next: 'An election takes a few seconds. No VM is restarted until then.',
-    actions: [run('If this lasts, check the HA network', `host why ${survey.own.by}`)],
+    actions: [
+      run('If this lasts, check the HA network', 'GET /v1/hosts/:host/why', {
+        host: survey.own.by,
+      }),
+    ],
   });
 }
 
@@ -134,7 +143,11 @@ function redundancy({ view, info, objects, ref, hosts: all, timings, at }: VmFac
     const single = objects.filter((it) => it.kind === 'disk' && it.policy.failuresToTolerate === 0);
     return risk('it is not redundant', 'not-redundant', `It is not redundant: ${text}`, {
       actions: single.map(({ name }) =>
-        run(`Mirror ${name}`, `disk set-policy ${ref}/${name} mirror`),
+        run(`Mirror ${name}`, 'POST /v1/vms/:vm/disks/:disk/policy', {
+          vm: ref,
+          disk: name,
+          body: { policy: 'mirror' },
+        }),
       ),
     });
   }
@@ -162,7 +175,10 @@ function redundancy({ view, info, objects, ref, hosts: all, timings, at }: VmFac
     since: silences.length === 0 ? null : at - Math.max(...silences),
     details: affected.flatMap((it) => it.problems.map((one) => sentence(`${label(it)}: ${one}`))),
     object: worst === undefined ? null : `${view.name}/${label(worst)}`,
-    actions: [...inspectHosts(hosts), run('Follow the repair', 'object list --problems')],
+    actions: [
+      ...inspectHosts(hosts),
+      run('Follow the repair', 'GET /v1/objects', { query: { problems: true } }),
+    ],
   });
 }
 
@@ -177,8 +193,11 @@ function placement(facts: VmFacts): Risk[] {
       next: 'It keeps running there until another host can take it.',
       hosts: [host],
       actions: [
-        run('See why it has not moved', `host maintenance status ${host}`),
-        run('End the maintenance', `host maintenance off ${host}`),
+        run('See why it has not moved', 'GET /v1/hosts/:host/maintenance', { host }),
+        run('End the maintenance', 'PUT /v1/hosts/:host/maintenance', {
+          host,
+          body: { on: false },
+        }),
       ],
     });
   }
@@ -186,8 +205,12 @@ function placement(facts: VmFacts): Risk[] {
   return risk('it breaks a rule', 'rule', `It breaks a rule on ${host}: ${violation.rule}`, {
     details: [sentence(`It is not migrated: ${violation.obstacle}`)],
     next: 'It keeps running there until HA can migrate it.',
+    subjects: violation.subjects ?? [facts.cluster],
     hosts: [host],
-    actions: [run('Remove the obstacle, and move it', `vm migrate ${ref}`), ...ruleChanges(facts)],
+    actions: [
+      run('Remove the obstacle, and move it', 'POST /v1/vms/:vm/migrate', { vm: ref }),
+      ...ruleChanges(facts),
+    ],
   });
 }
 
@@ -196,7 +219,11 @@ function detached({ view, info }: VmFacts): Risk[] {
     risk(`it lacks ${disk}`, 'disk-detached', `It was started without its optional ${disk}`, {
       next: 'The disk is attached when it is accessible.',
       object: `${view.name}/${disk}`,
-      actions: [run('See what the disk lacks', `object show ${view.name}/${disk}`)],
+      actions: [
+        run('See what the disk lacks', 'GET /v1/objects/:object', {
+          object: `${view.name}/${disk}`,
+        }),
+      ],
     }),
   );
 }

@@ -110,6 +110,7 @@ function paused(facts: VmFacts, place: Place): Finding<VmReason> {
     details: failover?.wait == null ? [] : [sentence(`HA's restart waits: ${failover.wait.text}`)],
     next: isMoved ? `${resumes}, unless HA has restarted it on another host.` : `${resumes}.`,
     hosts: blocked?.hosts ?? [host],
+    subjects: failover?.wait == null ? [] : facts.bound,
     object: blocked?.object ?? null,
     actions: [...repair, ...(shortage?.actions.filter(isNew) ?? [])],
   });
@@ -132,7 +133,12 @@ function stopping(facts: VmFacts, { host }: Place): Finding<VmReason> {
     details: drain === undefined ? [] : [`${host} ${drainText(drain)}.`],
     next: `Its guest is killed if it has not shut down within ${roughDuration(timings.powerOffGraceMs)}.`,
     hosts: [host],
-    actions: [run('Kill the guest now, like a power cut', `vm stop ${ref} --force`)],
+    actions: [
+      run('Kill the guest now, like a power cut', 'POST /v1/vms/:vm/stop', {
+        vm: ref,
+        body: { force: true },
+      }),
+    ],
   });
 }
 
@@ -154,8 +160,8 @@ function hung(facts: VmFacts, place: Place): Finding<VmReason> {
         : `HA does not restart it, because ${leftAlone}.`,
     hosts: [place.host],
     actions: [
-      run("Read the guest's console", `vm logs ${ref}`),
-      run('Reset it', `vm reset ${ref}`),
+      run("Read the guest's console", 'GET /v1/vms/:vm/logs', { vm: ref }),
+      run('Reset it', 'POST /v1/vms/:vm/reset', { vm: ref }),
     ],
   });
 }
@@ -179,6 +185,9 @@ function migrating({ view, ref }: VmFacts, migration: Migration): Finding<VmReas
     since: startedAt,
     next: `When its memory is copied, it pauses briefly and continues on ${to}.`,
     hosts: [from, to],
-    actions: phase === 'switching' ? [] : [run(`Keep it on ${from}`, `vm migrate ${ref} --cancel`)],
+    actions:
+      phase === 'switching'
+        ? []
+        : [run(`Keep it on ${from}`, 'POST /v1/vms/:vm/migrate/cancel', { vm: ref })],
   });
 }

@@ -6,7 +6,16 @@ import { savedMemoryOf } from '../../model/snapshots/saved-memory.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
 import type { Advice, Finding } from '../../schema/monitoring/why.ts';
 import { cephObstacle } from './ceph-obstacles.ts';
-import { byHand, finding, inspectHosts, named, type Obstacle, run, sentence } from './finding.ts';
+import {
+  byCommand,
+  byHand,
+  finding,
+  inspectHosts,
+  named,
+  type Obstacle,
+  run,
+  sentence,
+} from './finding.ts';
 import type { Failover, VmFacts } from './vm-facts.ts';
 import { about, hostObstacle, shutdownObstacle, storageObstacle } from './vm-obstacles.ts';
 import type { Verdict } from './vm-with-guest.ts';
@@ -31,7 +40,10 @@ export function guestlessVerdict(facts: VmFacts): Verdict & { readonly wouldStar
     const main = finding('other-partition', text, {
       next: `No other host starts it while ${holder} renews its lease.`,
       hosts: [holder],
-      actions: [run(`Ask on ${holder}`, `vm why ${facts.ref}`), ...inspectHosts([holder])],
+      actions: [
+        run(`Ask on ${holder}`, 'GET /v1/vms/:vm/why', { vm: facts.ref }),
+        ...inspectHosts([holder]),
+      ],
     });
     return { state: 'unknown', main };
   }
@@ -94,24 +106,25 @@ function error({ view, ref, survey }: VmFacts, text: string): Finding<VmReason> 
     next: 'HA does not restart it again.',
     actions: [
       ...readLogs(ref),
-      run('Remove the cause, then start it', `vm start ${ref}`),
-      run('Leave it off, and clear the error', `vm stop ${ref}`),
+      run('Remove the cause, then start it', 'POST /v1/vms/:vm/start', { vm: ref }),
+      run('Leave it off, and clear the error', 'POST /v1/vms/:vm/stop', { vm: ref }),
     ],
   });
 }
 
 function readLogs(ref: string): Advice[] {
   return [
-    run("Read the guest's console", `vm logs ${ref}`),
-    run("Read QEMU's messages", `vm logs ${ref} --qemu`),
+    run("Read the guest's console", 'GET /v1/vms/:vm/logs', { vm: ref }),
+    run("Read QEMU's messages", 'GET /v1/vms/:vm/logs', { vm: ref, query: { source: 'qemu' } }),
   ];
 }
 
 function awaitingRestart(facts: VmFacts): Finding<VmReason> {
   const { view, ref, failover, survey, disarmed } = facts;
   const down = `VM ${view.name} is down`;
-  const giveUp = run('Give up its restart', `vm stop ${ref}`);
-  const startNow = (text: string) => (facts.start === null ? [] : [run(text, `vm start ${ref}`)]);
+  const giveUp = run('Give up its restart', 'POST /v1/vms/:vm/stop', { vm: ref });
+  const startNow = (text: string) =>
+    facts.start === null ? [] : [run(text, 'POST /v1/vms/:vm/start', { vm: ref })];
   const waitsFor = (obstacle: Obstacle, since: number | null = null) =>
     blocked(`${down} and waits for ${obstacle.awaited}`, obstacle, {
       since,
@@ -126,7 +139,7 @@ function awaitingRestart(facts: VmFacts): Finding<VmReason> {
     const expiry = until === null ? '' : `, at the latest in ${roughDuration(until - facts.at)}`;
     return finding('disarmed', `${down}, and HA does not restart it because HA is disarmed`, {
       next: `HA restarts it when it is armed${expiry}.`,
-      actions: [run('Arm HA', 'ha arm'), ...startNow('Start only this VM'), giveUp],
+      actions: [run('Arm HA', 'POST /v1/ha/arm'), ...startNow('Start only this VM'), giveUp],
     });
   }
   const storage = storageObstacle(facts) ?? cephObstacle(facts);
@@ -135,7 +148,11 @@ function awaitingRestart(facts: VmFacts): Finding<VmReason> {
     const text = `${down} and waits for the election of an HA master`;
     return finding('no-master', text, {
       next: 'An election takes a few seconds. Then the new master restarts it.',
-      actions: [run('If this lasts, check the HA network', `host why ${survey.own.by}`)],
+      actions: [
+        run('If this lasts, check the HA network', 'GET /v1/hosts/:host/why', {
+          host: survey.own.by,
+        }),
+      ],
     });
   }
   if (failover === null || wait === null) {
@@ -150,9 +167,11 @@ function awaitingRestart(facts: VmFacts): Finding<VmReason> {
     case 'capacity':
       return waitsFor(hostObstacle(facts, wait.text));
     case 'storage': {
-      const actions = wait.text.includes('cannot be fenced')
-        ? [byHand("Check Ceph's monitors, and that the storage's key may use `osd blocklist`")]
-        : [run('See which hosts lack the storage network', 'host list')];
+      const ceph = "Check Ceph's monitors, and that the storage's key may use `osd blocklist`";
+      const actions = [
+        ...(facts.need.requires?.images === undefined ? [] : [byHand(ceph)]),
+        run('See which hosts lack the storage network', 'GET /v1/hosts'),
+      ];
       return waitsFor({ reason: 'storage', awaited: 'storage', cause: wait.text, actions });
     }
     case 'lock':
@@ -160,21 +179,12 @@ function awaitingRestart(facts: VmFacts): Finding<VmReason> {
     case 'dependency':
       return awaitingDependency(facts, failover, wait.text, startNow('Start it without waiting'));
     case 'retry':
-      return finding(
-        'retry',
-        `${down} and waits for HA's next attempt: ${withoutDelay(wait.text)}`,
-        {
-          details: failedStarts(failover),
-          next: `HA tries again ${soon(failover.waitEndsInMs)}.`,
-          actions: [...readLogs(ref), ...startNow('Remove the cause, and try at once'), giveUp],
-        },
-      );
+      return finding('retry', `${down} and waits for HA's next attempt: ${wait.text}`, {
+        details: failedStarts(failover),
+        next: `HA tries again ${soon(failover.waitEndsInMs)}.`,
+        actions: [...readLogs(ref), ...startNow('Remove the cause, and try at once'), giveUp],
+      });
   }
-}
-
-/** The wait list has the delay as it was at first, which is out of date. */
-function withoutDelay(text: string): string {
-  return text.replace(/; next attempt in .*$/, '');
 }
 
 function failedStarts({ failedAttempts: count }: Failover): string[] {
@@ -192,18 +202,23 @@ function awaitingLock({ view, leaseLeftMs }: VmFacts, text: string): Finding<VmR
 }
 
 function awaitingDependency(
-  { view }: VmFacts,
+  { view, bound, hosts }: VmFacts,
   { waitEndsInMs }: Failover,
   text: string,
   startNow: readonly Advice[],
 ): Finding<VmReason> {
-  const vms = (view.spec.after ?? []).filter((name) => text.includes(` ${name},`));
+  const running = hosts.flatMap((it) => it.running).filter(({ state }) => state === 'running');
+  const after = bound.filter(({ name }) => view.spec.after?.includes(name));
+  const down = after.filter(({ id }) => !running.some(({ vm }) => vm === id));
+  // If all of them run, one is not ready yet.
+  const vms = (down.length > 0 ? down : after).map(({ name }) => name);
   const limit = waitEndsInMs === null ? '' : `, or without it in ${roughDuration(waitEndsInMs)}`;
   return finding('dependency', `VM ${view.name} is down and waits for another VM: ${text}`, {
     next: `HA restarts it when that VM is ready${limit}.`,
     vms,
+    subjects: bound,
     actions: [
-      ...vms.map((name) => run(`See what holds up ${name}`, `vm why ${name}`)),
+      ...vms.map((name) => run(`See what holds up ${name}`, 'GET /v1/vms/:vm/why', { vm: name })),
       ...startNow,
     ],
   });
@@ -215,7 +230,7 @@ function off(facts: VmFacts, holder: HostId | null): Verdict & { readonly wouldS
   if (view.spec.standby !== undefined) {
     const main = finding('off', `VM ${view.name} is a standby VM`, {
       next: 'It follows the backups of its original, and runs only after a promotion.',
-      actions: [run('Show its recovery points', `standby show ${ref}`)],
+      actions: [run('Show its recovery points', 'GET /v1/standbys/:vm', { vm: ref })],
     });
     return { state: 'off', main };
   }
@@ -223,8 +238,8 @@ function off(facts: VmFacts, holder: HostId | null): Verdict & { readonly wouldS
     const main = finding('off', `VM ${view.name} is a template`, {
       next: 'It cannot be started.',
       actions: [
-        run('Make a VM from it', `vm clone ${ref} NAME`),
-        run('Unmark it', `vm set ${ref} --template no`),
+        byCommand('Make a VM from it', `vm clone ${ref} NAME`),
+        run('Unmark it', 'PATCH /v1/vms/:vm', { vm: ref, body: { template: false } }),
       ],
     });
     return { state: 'off', main };
@@ -234,7 +249,7 @@ function off(facts: VmFacts, holder: HostId | null): Verdict & { readonly wouldS
     const main = finding('off', `VM ${view.name} is off, and ${work}`, {
       next: 'It stays off until it is started.',
       hosts: [holder],
-      actions: [run('See the work', 'task list')],
+      actions: [run('See the work', 'GET /v1/tasks')],
     });
     return { state: 'off', main };
   }
@@ -272,21 +287,25 @@ function off(facts: VmFacts, holder: HostId | null): Verdict & { readonly wouldS
   const main = finding(hasFailed ? 'host-failed' : 'off', text, {
     ...common,
     details: start.breach === null ? [] : [sentence(`The start would break ${start.breach}`)],
+    subjects: start.breach === null ? [] : [facts.cluster],
     hosts: hasFailed ? [failed.host] : [],
-    actions: [run('Start it', `vm start ${ref}`)],
+    actions: [run('Start it', 'POST /v1/vms/:vm/start', { vm: ref })],
   });
   return { state: 'off', main, wouldStartOn: start.host };
 }
 
-function reserveObstacle({ start }: VmFacts): Obstacle | null {
+function reserveObstacle({ start, cluster }: VmFacts): Obstacle | null {
   if (start?.isRefused !== true) return null;
   return {
     reason: 'reserve',
     awaited: 'capacity',
     cause: `it would break ${start.breach}`,
+    subjects: [cluster],
     actions: [
       byHand('Stop other VMs, or add a host'),
-      run('Let starts use the reserve, with a warning', 'cluster admission --action warn'),
+      run('Let starts use the reserve, with a warning', 'PATCH /v1/cluster/admission', {
+        body: { action: 'warn' },
+      }),
     ],
   };
 }

@@ -133,10 +133,13 @@ export interface Action {
   readonly body?: Readonly<Record<string, unknown>>;
 }
 
+export type ActionArguments<Route extends ActionRoute> =
+  object extends Input<Route> ? [input?: Input<Route>] : [input: Input<Route>];
+
 /** Takes its arguments like a client's `call`: `action('POST /v1/vms/:vm/stop', { vm, body: { force: true } })`. */
 export function action<Route extends ActionRoute>(
   route: Route,
-  ...[input]: object extends Input<Route> ? [input?: Input<Route>] : [input: Input<Route>]
+  ...[input]: ActionArguments<Route>
 ): Action {
   const { query, body, ...given }: Pick<Action, 'query' | 'body'> = input ?? {};
   const known = Object.entries<string>(given).filter(([, value]) => value !== undefined);

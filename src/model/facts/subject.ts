@@ -1,6 +1,14 @@
 // What an error, a warning, a finding or an event is about. Programs filter and group by subjects, never by sentences.
 
-export const subjectKinds = ['vm', 'host', 'storage', 'image', 'repository', 'backupJob'] as const;
+/** `cluster`: the sentence may name any VM of the cluster. */
+export const subjectKinds = [
+  'vm',
+  'host',
+  'storage',
+  'repository',
+  'backupJob',
+  'cluster',
+] as const;
 
 /** A sentence that names a VM must list it: the member of a project reads the sentence only if all its VMs are theirs. */
 export interface Subject {

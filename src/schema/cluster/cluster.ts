@@ -3,6 +3,8 @@
 import { Type } from 'typebox';
 import { AuditSchema } from '../access/access.ts';
 import {
+  ActionSchema,
+  causes,
   closed,
   DeviceClass,
   field,
@@ -12,6 +14,7 @@ import {
   number,
   optional,
   QueryFlag,
+  subjects,
   text,
   textOrNull,
   texts,
@@ -124,6 +127,9 @@ const Warning = closed({
   code: text('The kind of warning. Scripts should branch on this; later releases add codes.'),
   text: text('What is wrong. The wording may change between releases.'),
   fix: text('What to do, with the command.'),
+  actions: optional(Type.Array(ActionSchema), 'The requests that `fix` suggests.'),
+  subjects,
+  causes,
 });
 
 export const ClusterStatusSchema = closed({
@@ -163,6 +169,8 @@ export const ClusterStatusSchema = closed({
           'What it waits for.',
         ),
         text: text('The same as a sentence.'),
+        subjects,
+        causes,
       }),
     ),
     'Protected VMs that HA cannot restart yet.',

@@ -4,13 +4,18 @@ import { Type } from 'typebox';
 import { hostReasons, intakes, vmReasons, vmStates } from '../../model/monitoring/explanation.ts';
 import { HostInfoSchema } from '../cluster/cluster.ts';
 import {
+  ActionSchema,
   boolean,
+  causes,
   closed,
   field,
   HostIdText,
   type Infer,
   nullable,
   number,
+  optional,
+  SubjectSchema,
+  subjects,
   text,
   textOrNull,
   texts,
@@ -20,6 +25,8 @@ import { VmInfoSchema } from '../vm/vm.ts';
 const Advice = closed({
   text: text('What to do.'),
   command: textOrNull('A command line that does it; null if it is not done with Holdfast.'),
+  action: optional(ActionSchema, 'The same as a request; absent if the API has none for it.'),
+  subjects: optional(Type.Array(SubjectSchema), 'The VMs that only this advice names.'),
 });
 
 const Viewpoint = closed({
@@ -42,6 +49,8 @@ function explanation<Code extends string>(reasons: readonly Code[]) {
     vms: texts('The other VMs that it is about.'),
     object: textOrNull('The object that it is about, such as `web/disk0`.'),
     actions: field(Type.Array(Advice), 'What a person can do, the best first.'),
+    subjects,
+    causes,
   });
   return {
     summary: text('The answer in one sentence.'),

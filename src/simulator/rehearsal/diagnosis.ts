@@ -2,7 +2,7 @@
 // there, and keeps the commands after which the VM runs. So the cures of one fault do not compete for the same memory.
 
 import type { Manager } from '../../manager/api.ts';
-import { byHand, run } from '../../manager/why/finding.ts';
+import { byCommand, byHand } from '../../manager/why/finding.ts';
 import type { Remedy, Weakness } from '../../model/ha/rehearsal.ts';
 import { parseSize } from '../../model/quantities.ts';
 import { restartPriorities } from '../../model/vm/vm.ts';
@@ -155,7 +155,7 @@ function rankOf({ isProtected, rules }: ModelVm): number {
   return isProtected ? restartPriorities.indexOf(rules.priority) : restartPriorities.length;
 }
 
-const protect = ({ name }: ModelVm) => run('Protect it', `vm set ${name} --protected yes`);
+const protect = ({ name }: ModelVm) => byCommand('Protect it', `vm set ${name} --protected yes`);
 
 /** Its cures are those for a VM that no command helps. */
 function* explain(copy: ClusterCopy, vm: ModelVm): Script<Weakness> {

@@ -1,7 +1,7 @@
 // What would keep a VM's objects accessible without some hosts.
 
 import { isBroken, lostQuorumText } from '../../ha/capacity/failure-model.ts';
-import { byHand, named, run } from '../../manager/why/finding.ts';
+import { byCommand, byHand, named } from '../../manager/why/finding.ts';
 import type { Remedy, Weakness } from '../../model/ha/rehearsal.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { ClusterModel, ModelHost, ModelObject, ModelVm } from '../../schema/cluster/model.ts';
@@ -55,7 +55,9 @@ function objectRemedies(
       ...(isSmall ? [byHand('Add hosts until there are three; one may be a witness')] : addSites),
       ...(disk == null
         ? []
-        : [run(`Give ${disk} a second replica`, `disk set-policy ${vm.name}/${disk} mirror`)]),
+        : [
+            byCommand(`Give ${disk} a second replica`, `disk set-policy ${vm.name}/${disk} mirror`),
+          ]),
     ];
   }
   if (failed.filter(({ name }) => voters.includes(name)).length > failuresToTolerate) {
@@ -63,7 +65,7 @@ function objectRemedies(
     if (object.isPinned) {
       return [
         ...addSites,
-        run('Let its replicas and voters spread over the sites', `disk unpin ${vm.name}`),
+        byCommand('Let its replicas and voters spread over the sites', `disk unpin ${vm.name}`),
       ];
     }
     if (lacksSites) return addSites;

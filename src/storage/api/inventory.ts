@@ -107,6 +107,7 @@ export interface StorageHostView {
 
 /** A disk, named `VM/DISK`, with blocks that no replica can read. */
 export interface DamagedDisk extends UnreadableDisk {
+  readonly vm: VmId;
   /** The devices that have, or recently had, a replica of it. */
   readonly stores: readonly StoreId[];
 }

@@ -67,7 +67,8 @@ export class ObjectViews {
       if (record.kind !== 'disk' || record.unreadable === undefined) continue;
       const { bytes, stores } = record.unreadable;
       const vm = directory.namespace(record.vm);
-      disks.push({ disk: vm === null ? record.id : `${vm.name}/${record.name}`, bytes, stores });
+      const disk = vm === null ? record.id : `${vm.name}/${record.name}`;
+      disks.push({ vm: record.vm, disk, bytes, stores });
     }
     return disks.sort((a, b) => (a.disk < b.disk ? -1 : 1));
   }

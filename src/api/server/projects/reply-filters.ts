@@ -151,11 +151,11 @@ async function ownStatus(whole: ClusterReply, scope: Scope): Promise<ClusterRepl
     migrations: ofOwnVms(whole.migrations, scope),
     warnings: [
       ...unreadableWarnings(
-        vms.flatMap(({ name, unreadable = [] }) =>
-          unreadable.map(({ disk, bytes }) => ({ disk: `${name}/${disk}`, bytes })),
+        vms.flatMap(({ id, name, unreadable = [] }) =>
+          unreadable.map(({ disk, bytes }) => ({ vm: id, disk: `${name}/${disk}`, bytes })),
         ),
       ),
-      ...vmWarnings(vms, waiting),
+      ...vmWarnings(vms, waiting, scope.manager.causesOf),
       ...backupWarnings(schedules),
       ...jobWarnings(jobs, true),
     ],

@@ -108,7 +108,7 @@ export class LogComparison {
   async #note(entry: Handover | null): Promise<void> {
     const context = this.#context;
     const view = context.views.find(this.#view.vm);
-    const { vm, name } = view;
+    const { vm } = view;
     if (entry === null || entry.vm === vm || entry.kind === 'damaged') return;
     const guest = context.views.running(view)?.guest;
     const isRunning = this.#isFailover || (guest?.state ?? 'starting') !== 'starting';
@@ -121,7 +121,7 @@ export class LogComparison {
     const wasBarred = before !== null && before.entry.vm !== vm && !before.mayRun;
     if (!hasChanged || after === null || after.entry.vm === vm) return;
     if (wasBarred || view.spec.standby) return;
-    const { text } = supersededWarning(name, after, isRunning);
+    const { text } = supersededWarning(view, after, isRunning);
     context.emit('standby.superseded', text, view, { cluster: entry.cluster, isRunning });
   }
 

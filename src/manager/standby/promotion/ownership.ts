@@ -8,10 +8,11 @@ import {
   type Site,
 } from '../../../model/backup/handover.ts';
 import { utcText } from '../../../model/calendar/local-time.ts';
+import { vmSubject } from '../../../model/facts/subject.ts';
 import type { VmId } from '../../../model/ids.ts';
 import { recoveryPoints } from '../../../model/standby/recovery-points.ts';
 import { originOf, type StandbySettings } from '../../../model/standby/standby.ts';
-import type { Warning } from '../../../model/warnings.ts';
+import { type Warning, warning } from '../../../model/warnings.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import { changeValue, type RecordsContext, readValues } from '../../backup/metadata.ts';
 import type { HostContext } from '../../context/host.ts';
@@ -154,26 +155,28 @@ export function takeoverText(entry: Handover): string {
   return `cluster ${cluster} has ${isRelease(entry) ? 'released it to its standby' : verb} (recorded at ${utcText(at)})`;
 }
 
-export function supersededWarning(name: string, ownership: Ownership, isRunning: boolean): Warning {
+export function supersededWarning(
+  { vm, name }: { vm: string; name: string },
+  ownership: Ownership,
+  isRunning: boolean,
+): Warning {
   const stopped = ownership.mayRun ? 'exists in two clusters' : 'does not start here';
   const state = isRunning ? 'may be running in two clusters' : stopped;
   const [demote, force] = [
     `\`holdfast standby demote ${name}\``,
     `\`holdfast standby promote ${name} --force\``,
   ];
-  return {
-    code: isRunning ? 'vm-runs-twice' : 'vm-superseded',
-    text: `VM ${name} ${state}: ${takeoverText(ownership.entry)}`,
-    fix: ownership.mayRun
-      ? `If the other copy is a rehearsal, remove it and run ${force}. If it is the real one, ${demote} makes this copy its standby.`
-      : `${demote} makes this copy the standby. To use this copy instead, stop the other and run ${force}.`,
-  };
+  const fix = ownership.mayRun
+    ? `If the other copy is a rehearsal, remove it and run ${force}. If it is the real one, ${demote} makes this copy its standby.`
+    : `${demote} makes this copy the standby. To use this copy instead, stop the other and run ${force}.`;
+  const text = `VM ${name} ${state}: ${takeoverText(ownership.entry)}`;
+  return warning(isRunning ? 'vm-runs-twice' : 'vm-superseded', text, fix, vmSubject({ vm, name }));
 }
 
 export function supersededWarnings(context: VmContext): Warning[] {
   return [...ownerships(context)].flatMap(([vm, ownership]) => {
     const view = context.storage.vm(vm);
     if (view?.lifecycle !== 'ready' || view.spec.standby || ownership.entry.vm === vm) return [];
-    return supersededWarning(view.name, ownership, context.views.running(view) !== null);
+    return supersededWarning(view, ownership, context.views.running(view) !== null);
   });
 }

@@ -117,7 +117,7 @@ export class TakeoverWatch {
       if (now === null || now.entry.vm === vm || now.mayRun) return;
       // HA would try again and again.
       if (proof) clock.after(0, () => void context.power.stop(vm, false).catch(() => undefined));
-      const { text, fix } = supersededWarning(context.views.find(vm).name, now, false);
+      const { text, fix } = supersededWarning(context.views.find(vm), now, false);
       throw new HoldfastError('conflict', text, { hint: fix });
     };
     decide();
