@@ -1,15 +1,15 @@
 // docs/reference/feature-levels.md.
 
 import { knownNeeds, supportedLevel } from '../../src/model/feature-level.ts';
-import { type Feature, featureLevels } from '../../src/model/older-releases.ts';
+import { type Feature, features } from '../../src/model/older-releases.ts';
 import { described, page, table } from './markdown.ts';
 
-/** For the features whose name makes sense only in their refusal. */
+/** For the features whose subject makes sense only in their refusal. */
 const titles: Partial<Record<Feature, string>> = {
-  'Advanced placement rules':
+  advancedPlacement:
     'Several or required anti-affinity groups, `together`, ranks, failback and restart limits',
-  'This setting': 'Any other cluster setting',
-  'This setting of the virtual hardware': 'Optional guest hardware and I/O limits',
+  clusterSetting: 'Any other cluster setting',
+  guestDevices: 'Optional guest hardware and I/O limits',
 };
 
 const needs = {
@@ -24,10 +24,10 @@ const needs = {
 };
 
 function levelSection(level: number): string[] {
-  const features = (Object.keys(featureLevels) as Feature[])
-    .filter((feature) => featureLevels[feature] === level)
-    .map((feature) => `- ${titles[feature] ?? feature}`);
-  return [`### Level ${level}`, features.join('\n')];
+  const items = (Object.keys(features) as Feature[])
+    .filter((feature) => features[feature].level === level)
+    .map((feature) => `- ${titles[feature] ?? features[feature].subject}`);
+  return [`### Level ${level}`, items.join('\n')];
 }
 
 export function featureLevelsPage(): string {

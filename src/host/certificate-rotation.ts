@@ -4,7 +4,6 @@
 
 import { asHoldfastError, HoldfastError } from '../model/errors.ts';
 import type { HostId } from '../model/ids.ts';
-import { featureLevels } from '../model/older-releases.ts';
 import { type TypedPeer, typedPeer } from '../peer/typed-peer.ts';
 import { noCaKeyHolder } from './ca-key-sharing.ts';
 import type { MemberMessages } from './messages.ts';
@@ -55,7 +54,7 @@ export class CertificateRotation {
       throw new HoldfastError('unknown-host', `The cluster has no host ${name}`);
     }
     try {
-      if (this.#base.upgrade.levels.level >= featureLevels['Revoking a certificate']) {
+      if (this.#base.upgrade.has('revocation')) {
         const next = await this.#peer.ask(host, 'cluster.nextCertificate', null, rotateTimeoutMs);
         this.#revokeBefore(host, next);
         return { host, certificateFingerprint: next.certificateFingerprint, oldRevoked: true };

@@ -159,7 +159,7 @@ export class Host {
   async rotateCertificate(host: string): Promise<RotatedCertificate> {
     if (this.#certificateRotation === undefined)
       throw new HoldfastError('bad-request', 'The cluster has no CA');
-    this.#base.upgrade.require('Certificate rotation');
+    this.#base.upgrade.require('certificateRotation');
     return this.#certificateRotation.rotate(host);
   }
 

@@ -54,7 +54,7 @@ export async function openBase(ports: HostPorts, options: HostOptions, onLevelCh
     clock: ports.clock,
     timings: options.timings,
     log: log.child('settings'),
-    requireLevel: (): void => upgrade.require('This setting'),
+    requireLevel: (): void => upgrade.require('clusterSetting'),
   });
   const cephPools = new CephPools({
     self,

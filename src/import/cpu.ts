@@ -8,7 +8,7 @@ import {
   unmetCpu,
 } from '../model/cpu/cpu.ts';
 import { canonicalFlags, cpuFlagPattern } from '../model/cpu/flags.ts';
-import { featureLevels } from '../model/older-releases.ts';
+import { hasFeature } from '../model/older-releases.ts';
 import type { ForeignVm, Omissions } from './foreign-vm.ts';
 
 export interface Destination {
@@ -29,7 +29,7 @@ export function cpuOf(
 ): Partial<GuestCpu> {
   const { level = 3, hosts = [] } = destination ?? {};
   const isOffered = (cpu: Partial<GuestCpu>): boolean =>
-    level >= featureLevels['A CPU model of the hosts'] &&
+    hasFeature(level, 'hostCpuModels') &&
     hosts.every(({ capabilities }) => !capabilities || unmetCpu(cpu, capabilities) === null);
   const isKept = (model: string): boolean =>
     basicCpuModels.includes(model) ||

@@ -4,7 +4,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import type { Levels } from '../../model/feature-level.ts';
 import type { HostId } from '../../model/ids.ts';
 import { foldName, levelForHostName } from '../../model/names.ts';
-import { featureLevels } from '../../model/older-releases.ts';
+import { features, hasFeature } from '../../model/older-releases.ts';
 import { installationOf, type Member, type Members } from '../../platform/net/members.ts';
 import type { HostConfig } from '../config.ts';
 
@@ -29,8 +29,6 @@ export interface Issuer {
 }
 
 /** Older releases cannot tell two installations of a name apart, so no host may be rolled back to them afterwards. */
-const levelForNameReuse = featureLevels["Reusing a host's name"];
-
 /** Throws if some member may be unable to read this name, or if users could mistake it for that of a member. */
 export function assertUsableName(context: Issuer, name: HostId): void {
   const { members, levels } = context;
@@ -66,8 +64,8 @@ export async function claimName(
       const text = `The host "${name}" was removed from the cluster, and its name cannot be used again by this release. Upgrade Holdfast on the joining machine, or choose another name`;
       throw new HoldfastError('name-in-use', text);
     }
-    if (levels().level < levelForNameReuse) {
-      const text = `The host "${name}" was removed from the cluster, and using its name again needs feature level ${levelForNameReuse}. Upgrade all hosts and run \`holdfast cluster upgrade finish\`, or choose another name`;
+    if (!hasFeature(levels().level, 'hostNameReuse')) {
+      const text = `The host "${name}" was removed from the cluster, and using its name again needs feature level ${features.hostNameReuse.level}. Upgrade all hosts and run \`holdfast cluster upgrade finish\`, or choose another name`;
       throw new HoldfastError('upgrade-required', text);
     }
     await host.agreeOnReuse(name);

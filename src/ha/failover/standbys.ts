@@ -2,7 +2,7 @@
 // standby guests. That only saves time: the start is ordered and checked as without them.
 
 import type { HostId, VmId } from '../../model/ids.ts';
-import { featureLevels } from '../../model/older-releases.ts';
+import { hasFeature } from '../../model/older-releases.ts';
 import { haLimits } from '../limits.ts';
 import { accessibilityOf, type FailoverContext } from './context.ts';
 import { isHeldByDisarm } from './disarm.ts';
@@ -29,8 +29,8 @@ export class StandbyOrders {
     this.#withdraw();
     if (entries.size === 0) return this.#plan.discard();
     const level = world.level?.() ?? 0;
-    if (!mayPlace || level < featureLevels['A standby guest']) return;
-    const isQueued = level >= featureLevels['A queue of standby guests'];
+    if (!mayPlace || !hasFeature(level, 'prestartedGuest')) return;
+    const isQueued = hasFeature(level, 'prestartQueue');
     const perHost = isQueued ? haLimits.standbysPerHost : haLimits.unqueuedStandbysPerHost;
     const due = entries.inOrder().filter((it) => awaitsExpiry(it) && !this.#considered.has(it));
     if (due.length === 0) return;

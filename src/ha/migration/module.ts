@@ -9,7 +9,7 @@ import {
   type MigrationRequest,
 } from '../../model/ha/migration.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import { featureLevels } from '../../model/older-releases.ts';
+import { features, hasFeature } from '../../model/older-releases.ts';
 import type { TypedReply } from '../../peer/typed-peer.ts';
 import { pause } from '../../ports/clock.ts';
 import type { OrderedStart } from '../failover/io.ts';
@@ -28,8 +28,6 @@ import { MigrationQueue } from './queue.ts';
 import { RuleMigrations } from './rule-migrations.ts';
 import { SourceAgent } from './source-agent.ts';
 import { MigrationTable } from './table.ts';
-
-const migrationLevel = featureLevels['Live migration'];
 
 interface Mastership {
   readonly queue: MigrationQueue;
@@ -80,14 +78,14 @@ export class MigrationModule implements HaMigrations {
     reason: MigrationReason,
     request: MigrationRequest = {},
   ): Promise<Migration[]> {
-    if (this.#context.level() < migrationLevel) throw this.#levelTooLow();
+    if (!hasFeature(this.#context.level(), 'migration')) throw this.#levelTooLow();
     const orders = await this.#askMaster('moves.request', { vm, reason, request });
     this.#copy(orders.filter(({ migration }) => this.#table.get(migration.id) === undefined));
     return orders.map(({ migration }) => migration);
   }
 
   refusal(vm: VmId, to?: HostId): string | null {
-    if (this.#context.level() < migrationLevel) return this.#levelTooLow().message;
+    if (!hasFeature(this.#context.level(), 'migration')) return this.#levelTooLow().message;
     try {
       new MigrationPlanner(this.#context, this.#table.active()).plan(vm, { to });
       return null;
@@ -97,7 +95,7 @@ export class MigrationModule implements HaMigrations {
   }
 
   async cancel(vm: VmId): Promise<void> {
-    if (this.#context.level() < migrationLevel) throw this.#levelTooLow();
+    if (!hasFeature(this.#context.level(), 'migration')) throw this.#levelTooLow();
     const orders = await this.#askMaster('moves.cancel', { vm });
     await Promise.all(orders.map((id) => this.wait(id)));
   }
@@ -177,7 +175,7 @@ export class MigrationModule implements HaMigrations {
     const mastership = this.#mastership;
     if (mastership === null || failovers === null) return this.#settleOrphans(nowMs);
     mastership.isReady = failovers.isReady;
-    if (!failovers.isReady || this.#context.level() < migrationLevel) return;
+    if (!failovers.isReady || !hasFeature(this.#context.level(), 'migration')) return;
     mastership.busySinceMs = failovers.isBusy ? (mastership.busySinceMs ?? nowMs) : null;
     const isHeld =
       nowMs - (mastership.busySinceMs ?? Number.NEGATIVE_INFINITY) < migrationLimits.failoverHoldMs;
@@ -216,7 +214,7 @@ export class MigrationModule implements HaMigrations {
   async #fetch(which: { readonly id?: string }): Promise<void> {
     const { peer, level } = this.#context;
     const master = this.#context.master();
-    if (master === null || level() < migrationLevel) return;
+    if (master === null || !hasFeature(level(), 'migration')) return;
     this.#copy(
       await peer.ask(master, 'moves.list', which, migrationLimits.reachTimeoutMs).catch(() => []),
     );
@@ -278,7 +276,7 @@ export class MigrationModule implements HaMigrations {
   }
 
   #levelTooLow(): HoldfastError {
-    const text = `Live migration requires feature level ${migrationLevel}, and the cluster is at level ${this.#context.level()}`;
+    const text = `Live migration requires feature level ${features.migration.level}, and the cluster is at level ${this.#context.level()}`;
     return new HoldfastError('upgrade-required', text);
   }
 }

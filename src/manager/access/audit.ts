@@ -2,7 +2,7 @@
 // the bounded history.
 
 import type { ClusterEvent, EventType } from '../../model/events.ts';
-import { featureLevels } from '../../model/older-releases.ts';
+import { hasFeature } from '../../model/older-releases.ts';
 import type { AuditRecord } from '../../model/settings/access.ts';
 import { printable } from '../../model/text/printable.ts';
 import type { AccessContext } from './context.ts';
@@ -25,7 +25,7 @@ export function createAudit({ self, clock, level, addEvent }: AccessContext): Au
   const refusals = new RateLimit(clock, refusalsPerMinute);
   const repeats = new RateLimit(clock, 1, repeatIntervalMs);
   return (kind, audit, text, vm) => {
-    if (level() < featureLevels['Remote access']) return;
+    if (!hasFeature(level(), 'remoteAccess')) return;
     const { userId, tokenId, source, path, result } = audit;
     const isDone = result === 'ok' || result === 'opened';
     const isOpenToAll = kind === 'login' || kind === 'account';

@@ -32,7 +32,7 @@ export function assertIntact({ settings, self }: AccessContext): void {
 }
 
 export function assertWritable(context: AccessContext): void {
-  context.upgrade.require('Remote access');
+  context.upgrade.require('remoteAccess');
   assertIntact(context);
 }
 

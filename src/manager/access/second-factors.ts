@@ -131,6 +131,6 @@ export class SecondFactors {
 
   #assertAvailable(): void {
     assertWritable(this.#context);
-    this.#context.upgrade.require('A second factor');
+    this.#context.upgrade.require('secondFactor');
   }
 }

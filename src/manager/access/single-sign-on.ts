@@ -53,7 +53,7 @@ export class SingleSignOn {
   async configure(change: SsoRequestBody): Promise<SettingWrite> {
     const { settings, upgrade } = this.#context;
     assertWritable(this.#context);
-    upgrade.require('Single sign-on');
+    upgrade.require('singleSignOn');
     const before = settings.get('singleSignOn');
     const wanted = this.#changed(change);
     if (wanted.issuer !== before?.issuer || wanted.ca !== before.ca)

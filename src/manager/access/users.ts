@@ -111,7 +111,7 @@ export class Users {
     const { name, role, password } = request;
     const { settings, clock } = this.#context;
     assertWritable(this.#context);
-    if (role === 'none') this.#context.upgrade.require('A user without a role');
+    if (role === 'none') this.#context.upgrade.require('userWithoutRole');
     if (this.named(name).length > 0 || this.#creating.has(foldName(name))) {
       throw new HoldfastError('name-in-use', `User ${name} already exists`);
     }
@@ -138,7 +138,7 @@ export class Users {
     assertWritable(this.#context);
     const user = this.find(nameOrId);
     assertLocal(user, 'role');
-    if (role === 'none') this.#context.upgrade.require('A user without a role');
+    if (role === 'none') this.#context.upgrade.require('userWithoutRole');
     const written = await this.#context.settings.set('userRole', { role }, user.id);
     return { ...this.info({ ...user, role }), ...written };
   }

@@ -64,7 +64,7 @@ export class ClusterAddress {
     const { storage, settings, upgrade } = this.#context;
     const { ip, prefixLength } = readClusterAddress(text);
     const address = `${ip}/${prefixLength}`;
-    upgrade.require('A cluster address');
+    upgrade.require('clusterAddress');
     await storage.caughtUp();
     await this.#assertUsable(address, ip);
     if (settings.get('addressCertificate', ip) === null) {

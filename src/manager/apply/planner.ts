@@ -57,9 +57,7 @@ function withRulesCompared(
       return { ...plan, action: 'refuse', refusals: [errorData(error, 'internal')] };
     }
     const skips =
-      hasDetour &&
-      context.upgrade.has('Advanced placement rules') &&
-      hasLabels(definitions[index] ?? {});
+      hasDetour && context.upgrade.has('advancedPlacement') && hasLabels(definitions[index] ?? {});
     return skips ? { ...plan, change: { ...plan.change, skipRuleCheck: true } } : plan;
   });
 }
@@ -135,7 +133,7 @@ class Planner {
       refusals.push(errorData(error, 'internal'));
     }
     const action = refusals.length > 0 ? 'refuse' : differences.length > 0 ? 'update' : 'none';
-    const isTagged = action === 'update' && this.#context.upgrade.has('If-Match');
+    const isTagged = action === 'update' && this.#context.upgrade.has('ifMatch');
     const etag = isTagged ? { etag: vmEntityTag(id, spec) } : {};
     return { name, id, ...etag, action, differences, change, disks, notes, refusals };
   }

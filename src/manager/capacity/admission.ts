@@ -63,7 +63,7 @@ export class AdmissionControl {
 
   async set(change: Partial<Reserve>): Promise<AdmissionReply> {
     const { settings, upgrade, ha, emit } = this.#context;
-    upgrade.require('Admission control');
+    upgrade.require('admissionControl');
     const before = settings.get('admission');
     const { hostFailures = before?.hostFailures ?? 1, action = before?.action ?? 'warn' } = change;
     const hosts = ha.hosts().length;

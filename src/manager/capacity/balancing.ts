@@ -50,7 +50,7 @@ export class Balancing {
 
   async plan(): Promise<BalancePlanReply> {
     const { clock, settings, upgrade } = this.#context;
-    upgrade.require('Balancing');
+    upgrade.require('balancing');
     const plan = await inSlices(clock, planBalance((await this.#input()).input));
     return { isAutomatic: settings.get('balancing')?.vms === true, ...plan };
   }
@@ -58,14 +58,14 @@ export class Balancing {
   /** Resolves when the VM and its group run on `to`. */
   async move(nameOrId: string, to: HostId): Promise<void> {
     const { upgrade, views } = this.#context;
-    upgrade.require('Balancing');
+    upgrade.require('balancing');
     const { vm, name } = views.find(nameOrId);
     await this.#move(vm, name, to, () => true);
   }
 
   async setAutomatic(isOn: boolean): Promise<void> {
     const { settings, upgrade, emit } = this.#context;
-    upgrade.require('Balancing');
+    upgrade.require('balancing');
     await settings.set('balancing', { disks: false, ...settings.get('balancing'), vms: isOn });
     emit('balancing.changed', `Automatic balancing of VMs is ${isOn ? 'on' : 'off'}`);
   }

@@ -56,7 +56,7 @@ export class NamedStorages {
   async add(request: StorageRequestBody): Promise<StorageSavedReply> {
     const { settings, upgrade, clock, emit } = this.#context;
     const { name, force = false } = request;
-    upgrade.require('A Ceph storage');
+    upgrade.require('cephStorage');
     if (!labelRule.allows(name)) throw refused('name', `expected ${labelRule.syntax}`);
     const assertFree = ({ fsid, pool }: Partial<StorageDefinition>): void => {
       if (name === builtInStorage || settings.get('storage', name) !== null) {

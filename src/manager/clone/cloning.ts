@@ -15,7 +15,7 @@ export function createCloning(context: ManagerContext) {
   const clone = context.dispatcher.define<{ request: CloneRequestBody }, CloneResult>({
     kind: 'vm.clone',
     addsObjectsTo: (_source, { vm }) => vm,
-    feature: 'Cloning a VM',
+    feature: 'clone',
     message: 'manager.cloneVm',
     whileOff: 'lockHolder',
     endsWithDaemon: true,

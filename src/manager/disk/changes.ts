@@ -45,7 +45,7 @@ interface Removal {
 }
 
 const diskChange = {
-  feature: 'Adding or removing a disk',
+  feature: 'diskChange',
   message: 'manager.changeDisks',
   whileOff: 'lockHolder',
 } as const;
@@ -119,7 +119,7 @@ function defineCopy(context: ManagerContext) {
   const { dispatcher, imageSources } = context;
   const copy = dispatcher.define<{ request: DiskRequest; from: string }, AddedDisk>({
     kind: 'disk.add',
-    feature: 'An image from the library or a URL',
+    feature: 'imageLibrary',
     message: 'manager.addDiskFrom',
     whileOff: 'lockHolder',
     addsObjectsTo: ({ vm }) => vm,

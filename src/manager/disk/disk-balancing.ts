@@ -9,7 +9,7 @@ export function createDiskBalancing(context: HostContext) {
   const { storage, settings, upgrade } = context;
 
   async function balance(apply: boolean): Promise<DiskBalanceStatus> {
-    upgrade.require('Balancing');
+    upgrade.require('balancing');
     const state = await storage.balanceDisks({ apply });
     return { ...state, isAutomatic: settings.get('balancing')?.disks === true };
   }
@@ -20,11 +20,11 @@ export function createDiskBalancing(context: HostContext) {
     apply: () => balance(true),
     /** The move that is under way is the last. */
     async cancel() {
-      upgrade.require('Cancelling a rebalancing');
+      upgrade.require('rebalancingCancel');
       await storage.balanceDisks({ apply: false, cancel: true });
     },
     async setAutomatic(isOn: boolean) {
-      upgrade.require('Balancing');
+      upgrade.require('balancing');
       await settings.set('balancing', { vms: false, ...settings.get('balancing'), disks: isOn });
     },
   };

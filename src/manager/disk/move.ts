@@ -19,7 +19,7 @@ export function createDiskMoving(context: ManagerContext) {
   const assertShared = createSharedPathCheck(context);
   const move = dispatcher.define<MoveOrder, { disk: string; to: string }>({
     kind: 'disk.move',
-    feature: 'Moving a disk',
+    feature: 'diskMove',
     message: 'manager.moveDisk',
     whileOff: 'lockHolder',
     describe: ({ name }, { disk, to }) => ({

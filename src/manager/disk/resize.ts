@@ -11,7 +11,7 @@ import { diskNamed } from './disk-named.ts';
 export function createDiskResizing({ dispatcher, runner, views, projectLimits }: ManagerContext) {
   const resize = dispatcher.define<{ disk: string; change: SizeChange }, DiskResized>({
     kind: 'disk.resize',
-    feature: 'Resizing a disk',
+    feature: 'diskResize',
     message: 'manager.resizeDisk',
     whileOff: 'lockHolder',
     describe: ({ name }, { disk }) => ({ title: `Resize ${name}/${disk}` }),

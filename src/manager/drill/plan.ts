@@ -49,7 +49,7 @@ export function faultOf(
   { kind, name }: DrillSubject,
 ): Fault & DrillSubject {
   const { views, ha, upgrade } = context;
-  upgrade.require('A drill');
+  upgrade.require('drill');
   if (kind === 'vm') {
     const view = views.find(name);
     const host = views.running(view)?.host;

@@ -14,7 +14,7 @@ export async function assertMayChangeFirmware(
   { upgrade, views, inUse }: VmContext,
   vm: VmId,
 ): Promise<void> {
-  upgrade.require('UEFI firmware or a TPM');
+  upgrade.require('firmware');
   const view = views.find(vm);
   const at = views.running(view);
   if (at !== null && !(await inUse.isOffUnrecorded(view, at))) {

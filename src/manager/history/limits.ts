@@ -1,12 +1,12 @@
 // The bounds of the history.
 
-import { featureLevels } from '../../model/older-releases.ts';
+import { features } from '../../model/older-releases.ts';
 
 const dayMs = 86_400_000;
 
 export const historyLimits = {
   /** The feature level from which events are written and sent. */
-  level: featureLevels['A durable history'],
+  level: features.durableHistory.level,
   retentionMs: 90 * dayMs,
   /** For the events of one host, and for all files on a host. */
   maxBytesOfHost: 32 * 2 ** 20,

@@ -35,7 +35,7 @@ export class DeviceDrains {
    * them could not. */
   async start(host: string, device: string, { force }: Request = {}): Promise<DeviceDrainReply> {
     const { settings, storage, upgrade, clock, events } = this.#context;
-    upgrade.require('Draining a device');
+    upgrade.require('deviceDrain');
     await storage.caughtUp();
     const found = this.#find(host, device);
     const store = idOf(found);
@@ -66,7 +66,7 @@ export class DeviceDrains {
 
   async remove(host: string, device: string, { force = false }: Request = {}): Promise<void> {
     const { settings, storage, upgrade } = this.#context;
-    upgrade.require('Removing a device');
+    upgrade.require('deviceRemoval');
     const found = this.#find(host, device);
     const { name, store } = found;
     if (name === mainDeviceName) {

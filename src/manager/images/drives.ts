@@ -12,7 +12,7 @@ import { toCdrom } from '../vm/spec.ts';
 import { assertKind, knownFacts } from './lookup.ts';
 
 const common = {
-  feature: 'Replacing or deleting an ISO image',
+  feature: 'isoReplacement',
   whileOff: 'lockHolder',
   toleratesLostDisks: true,
 } as const;

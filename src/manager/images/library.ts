@@ -85,7 +85,7 @@ export class ImageLibrary {
   /** Refuses what is known to fail, whatever the image's size. */
   async #define(name: string, policy: ImageUploadBody['policy']): Promise<VmSpec> {
     const { storage, upgrade, policies } = this.#context;
-    upgrade.require('An image from the library or a URL', 'The image library');
+    upgrade.require('imageLibrary', 'The image library');
     assertName(name);
     await storage.caughtUp();
     const [other] = storage.vmsNamed(imagePrefix + name).map((it) => shortName(it.name));

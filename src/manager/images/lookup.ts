@@ -55,7 +55,7 @@ export function readyImage(storage: StorageCatalog, from: string): ImageView {
 
 export function knownFacts({ storage, upgrade }: HostContext): FactsOf {
   return (from) => {
-    upgrade.require('An image from the library or a URL');
+    upgrade.require('imageLibrary');
     return isUrl(from) ? undefined : readyImage(storage, from).spec.libraryImage;
   };
 }

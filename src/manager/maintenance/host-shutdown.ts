@@ -63,7 +63,7 @@ export class HostShutdown {
   /** Begins the shutdown or joins it. `advance` does the work. */
   async begin({ timeoutMs = shutdownMigrateMs }: ShutdownRequest): Promise<HostShutdownReply> {
     const { self, upgrade, runner, clock, emit } = this.#context;
-    upgrade.require('A clean shutdown');
+    upgrade.require('cleanShutdown');
     if (this.phase === 'done') return this.status();
     if (this.#run === null) emit('host.shuttingDown', `${self} is shutting down`);
     this.#run ??= {

@@ -80,7 +80,7 @@ export function createMaintenance(context: HostContext, origins: Origins): Maint
   return {
     async set(name, request) {
       const host = findHost(context, name);
-      upgrade.require('Maintenance');
+      upgrade.require('maintenance');
       if (request.on) await turnOn(host, request);
       else await settings.set('maintenance', null, host);
       return status(host);

@@ -30,7 +30,7 @@ export function createMigrations(context: ManagerContext): Migrations {
   return {
     defaults,
     async setDefaults(change) {
-      upgrade.require('A default limit for migrations');
+      upgrade.require('defaultMigrationLimit');
       const { bandwidthBytesPerSecond, ...others } = {
         ...settings.get('migrationLimits'),
         ...change,
@@ -42,12 +42,12 @@ export function createMigrations(context: ManagerContext): Migrations {
       return defaults();
     },
     start: forwarding.routed('startMigration', async (nameOrId, request) => {
-      upgrade.require('Live migration');
-      if (request.maxDowntimeMs !== undefined) upgrade.require('A downtime limit');
+      upgrade.require('migration');
+      if (request.maxDowntimeMs !== undefined) upgrade.require('downtimeLimit');
       return migrations.request(views.find(nameOrId).vm, 'user', request);
     }),
     cancel: forwarding.routed('cancelMigration', async (nameOrId) => {
-      upgrade.require('Live migration');
+      upgrade.require('migration');
       await migrations.cancel(views.find(nameOrId).vm);
     }),
     list: () => migrations.list(),

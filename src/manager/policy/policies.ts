@@ -124,7 +124,7 @@ class NamedPolicies implements Policies {
     if (replicas === undefined || replicas === replicaCount(plain)) return plain;
     const problem = replicasProblem(policy);
     if (problem !== null) throw new HoldfastError('bad-request', `${key}: ${problem}`);
-    this.#upgrade.require('A policy with extra replicas');
+    this.#upgrade.require('extraReplicas');
     return policy;
   }
 

@@ -161,7 +161,7 @@ export class Projects {
   }
 
   #inTurn(change: () => Saved): Saved {
-    this.#context.upgrade.require('A project');
+    this.#context.upgrade.require('project');
     const done = this.#lastChange.then(change);
     this.#lastChange = done.catch(() => undefined);
     return done;

@@ -15,7 +15,7 @@ function suspendTask(
   return {
     kind: 'vm.suspend',
     addsObjectsTo: ({ vm }) => vm,
-    feature: 'Suspending a VM',
+    feature: 'suspend',
     message: 'manager.suspend',
     whileOff: 'here',
     describe: ({ name }) => ({ title: `Suspend VM ${name}`, bytesVerb: 'saved' }),

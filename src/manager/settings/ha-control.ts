@@ -30,7 +30,7 @@ export function createHaControl(context: HostContext) {
   async function write(
     value: SettingValues['disarmed'] | null,
   ): Promise<HaStatusReply & SettingWrite> {
-    upgrade.require('Disarming HA');
+    upgrade.require('disarm');
     const written = await settings.set('disarmed', value);
     return { ...status(), ...written };
   }
@@ -45,7 +45,7 @@ export function createHaControl(context: HostContext) {
     },
     arm: () => write(null),
     async setTimingProfile(name: TimingProfile) {
-      upgrade.require('A timing profile');
+      upgrade.require('timingProfile');
       const written = await settings.set('timingProfile', name === 'default' ? null : { name });
       return { ...status(), ...written };
     },

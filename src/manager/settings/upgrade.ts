@@ -7,7 +7,12 @@ import type { Emit } from '../../model/events.ts';
 import type { Build, Levels } from '../../model/feature-level.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
-import { type Feature, featureLevels, isFromOlderRelease } from '../../model/older-releases.ts';
+import {
+  type Feature,
+  features,
+  hasFeature,
+  isFromOlderRelease,
+} from '../../model/older-releases.ts';
 import { AnyNetwork } from '../../peer/any-network.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { pause } from '../../ports/clock.ts';
@@ -98,12 +103,12 @@ export class Upgrade {
   }
 
   has(feature: Feature): boolean {
-    return this.level >= featureLevels[feature];
+    return hasFeature(this.level, feature);
   }
 
-  /** Throws `upgrade-required` if the cluster's level is too low. `subject` begins the message in place of the name. */
-  require(feature: Feature, subject: string = feature): void {
-    const level = featureLevels[feature];
+  /** Throws `upgrade-required` if the cluster's level is too low. `subject` begins the message in place of the table's. */
+  require(feature: Feature, subject: string = features[feature].subject): void {
+    const { level } = features[feature];
     if (this.level >= level) return;
     const members = this.#options.members().map((name) => this.#lastKnown(name));
     throw upgradeRequired({ level, feature: subject }, this.levels, this.#options.build, members);

@@ -33,7 +33,7 @@ export interface VmSnapshots {
 type SnapshotTask<Change> = TaskDefinition<{ readonly change: Change }, { snapshot: string }>;
 
 const common = {
-  feature: 'A snapshot',
+  feature: 'snapshot',
   message: 'manager.snapshot',
   whileOff: 'lockHolder',
 } as const;

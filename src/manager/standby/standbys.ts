@@ -205,7 +205,7 @@ export class StandbyVms {
   }
 
   async #find(nameOrId: string): Promise<VmView> {
-    const view = await this.#context.dispatcher.find('A standby VM', nameOrId);
+    const view = await this.#context.dispatcher.find('standbyVm', nameOrId);
     standbyOf(view.spec);
     return view;
   }

@@ -8,7 +8,7 @@ import { assertAccessible } from '../vm/in-use.ts';
 
 export function hostFor(context: VmContext, view: VmView, whileOff: 'lockHolder' | 'here'): HostId {
   const { peer, views, upgrade } = context;
-  const mayQueue = whileOff === 'lockHolder' && upgrade.has('Queueing the tasks of a stopped VM');
+  const mayQueue = whileOff === 'lockHolder' && upgrade.has('stoppedVmTaskQueue');
   return views.running(view)?.host ?? (mayQueue ? workerOn(context, view) : null) ?? peer.self;
 }
 

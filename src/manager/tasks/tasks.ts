@@ -217,7 +217,7 @@ export class Tasks {
     type: Name,
     body: TaskMessages[Name]['request'],
   ) {
-    if (!this.#context.upgrade.has('The tasks of other hosts')) {
+    if (!this.#context.upgrade.has('clusterTasks')) {
       const text = `${host} was not asked: the tasks of other hosts need \`holdfast cluster upgrade finish\``;
       throw new HoldfastError('upgrade-required', text);
     }

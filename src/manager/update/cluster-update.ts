@@ -48,7 +48,7 @@ export class ClusterUpdate {
   }
 
   async plan(request: UpdateRequest): Promise<UpdatePlan> {
-    this.#context.upgrade.require('A cluster update');
+    this.#context.upgrade.require('clusterUpdate');
     const plan = await planUpdate(this.#context, request);
     const state = updateStatusOf(this.#context)?.state ?? 'none';
     if (state === 'none' || state === 'done' || state === 'cancelled') return plan;
@@ -140,7 +140,7 @@ export class ClusterUpdate {
 
   async output(name: string): Promise<{ output: string }> {
     const { network, upgrade } = this.#context;
-    upgrade.require('A cluster update');
+    upgrade.require('clusterUpdate');
     const host = findHost(this.#context, name);
     return { output: await network.ask(host, 'update.output', null, requestTimeoutMs) };
   }

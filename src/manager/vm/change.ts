@@ -82,7 +82,7 @@ export function createVmChanges(context: VmContext): VmChanges {
         return { ...spec, boot };
       };
       const check = specCheck(vm, condition);
-      if (upgrade.has("Changing a VM's definition")) await storage.changeSpec(vm, withBoot, check);
+      if (upgrade.has('definitionChange')) await storage.changeSpec(vm, withBoot, check);
       else await storage.changeSpec(vm, { boot }, check);
     },
     async setCdromEjected({ vm, name, spec }, wanted, condition) {
@@ -91,7 +91,7 @@ export function createVmChanges(context: VmContext): VmChanges {
       const cdrom = cdromOf(spec, drive);
       const what = drive === cdromName ? 'CD-ROM' : 'second CD-ROM';
       if (cdrom === null) {
-        const hint = upgrade.has('Replacing or deleting an ISO image')
+        const hint = upgrade.has('isoReplacement')
           ? `Name an ISO image: \`holdfast vm cdrom insert ${name} FILE --drive ${drive}\`.`
           : `A VM gets one when it is created: \`holdfast vm create --${drive} FILE\`.`;
         throw new HoldfastError('bad-request', `VM ${name} has no ${what}`, { hint });
@@ -165,8 +165,8 @@ async function changeVm(
 
 async function checkedEditor(context: VmContext, vm: VmId, wanted: VmChange): Promise<SpecEditor> {
   const { storage, upgrade } = context;
-  upgrade.require("Changing a VM's definition");
-  if (wanted.cloudInit !== undefined) upgrade.require('Changing cloud-init settings');
+  upgrade.require('definitionChange');
+  if (wanted.cloudInit !== undefined) upgrade.require('cloudInitChange');
   if (wanted.boot !== undefined) await assertBootable(context, wanted.boot);
   await storage.caughtUp(); // for the names and MAC addresses of other VMs
   assertValues(context, vm, wanted);

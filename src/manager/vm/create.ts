@@ -45,12 +45,12 @@ export interface VmCreation {
 
 /** The features that the fields of a request use. */
 const fieldFeatures = {
-  nics: 'A network card',
-  cdrom: 'A CD-ROM',
-  cloudInit: 'cloud-init',
-  bootOrder: 'A boot order',
-  cpuModel: 'A CPU model',
-  machineType: 'A machine type',
+  nics: 'nic',
+  cdrom: 'cdrom',
+  cloudInit: 'cloudInit',
+  bootOrder: 'bootOrder',
+  cpuModel: 'cpuModel',
+  machineType: 'machineType',
 } as const;
 
 export function createVmCreation(context: VmContext): VmCreation {
@@ -124,11 +124,11 @@ async function define(
     const isUsed = key === 'nics' ? hasNics : request[key as keyof VmRequest] !== undefined;
     if (isUsed) upgrade.require(feature);
   }
-  if (request.cpuFlags !== undefined) upgrade.require('A CPU model', 'A CPU flag'); // the list may be empty
+  if (request.cpuFlags !== undefined) upgrade.require('cpuModel', 'A CPU flag'); // the list may be empty
   let base = withDiskLayout(normalised(await toSpec(request, policies)), request.layout);
   const hasImages = rbdDisks(base.disks).length > 0;
-  if (hasImages) upgrade.require('A disk on Ceph');
-  if (base.disks.some(isFirmwareState)) upgrade.require('UEFI firmware or a TPM');
+  if (hasImages) upgrade.require('cephDisk');
+  if (base.disks.some(isFirmwareState)) upgrade.require('firmware');
   assertPlacementRules(base, upgrade);
   assertMachineLevel(base, upgrade);
   if (base.uuid !== undefined) {
@@ -144,10 +144,10 @@ async function define(
   if (hasImages) base = await withImages(base, id as VmId, runner.cephPools, () => storage.vms());
   if (hasImages && origin.isTakeOver !== true)
     await assertUnowned(base, id as VmId, runner.cephPools);
-  if (request.cloudInit?.instanceId !== undefined) upgrade.require('A cloud-init instance id');
-  if (upgrade.has('A generation id')) base = withNextGeneration(base);
+  if (request.cloudInit?.instanceId !== undefined) upgrade.require('cloudInitInstanceId');
+  if (upgrade.has('generationId')) base = withNextGeneration(base);
   return {
-    spec: upgrade.has('A machine type') ? withDevices(context, base, request, id) : base,
+    spec: upgrade.has('machineType') ? withDevices(context, base, request, id) : base,
     id,
   };
 }
@@ -182,6 +182,6 @@ function withDevices(
   assertBootOrder(spec);
   assertMachineLevel(spec, upgrade);
   assertSomeHostCanRun(spec, hosts);
-  const hasDrive = spec.hardware !== undefined && upgrade.has('An empty CD-ROM drive');
+  const hasDrive = spec.hardware !== undefined && upgrade.has('emptyDrive');
   return withNicQueues(hasDrive ? { ...spec, drives: ['cdrom'] } : spec, upgrade.level);
 }

@@ -3,7 +3,7 @@
 import type { HaHostView } from '../../ha/api.ts';
 import { cpuChoiceOf, offeredModels, unmetCpu } from '../../model/cpu/cpu.ts';
 import { footprintBytes, footprintText, hypervisorOf } from '../../model/ha/footprint.ts';
-import { featureLevels } from '../../model/older-releases.ts';
+import { hasFeature } from '../../model/older-releases.ts';
 import {
   type HostCapabilities,
   type Offer,
@@ -111,8 +111,7 @@ function similarModelsHint({ hardware }: VmSpec, hosts: Hosts): string {
 
 /** From feature level 2 on, a VM gets free ports when it is created, or when its cards change anyway. */
 export function withSpareNicPorts(spec: VmSpec, level: number): VmSpec {
-  if (spec.hardware === undefined || level < featureLevels['Hot-plugging a network card'])
-    return spec;
+  if (spec.hardware === undefined || !hasFeature(level, 'nicHotplug')) return spec;
   return { ...spec, hardware: { ...spec.hardware, spareNicPorts: 2 } };
 }
 

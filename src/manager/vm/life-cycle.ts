@@ -123,7 +123,7 @@ async function setRequired(
   const view = views.find(nameOrId);
   assertObjectDisk(view, disk);
   if (!required && view.spec.snapshots && disk.startsWith('disk')) {
-    upgrade.require('An optional disk with snapshots');
+    upgrade.require('optionalDiskWithSnapshots');
   }
   await storage.changeSpec(view.vm, { disk, required }, specCheck(view.vm, condition));
   return views.again(view.vm);

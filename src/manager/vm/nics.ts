@@ -1,7 +1,7 @@
 // Builds the network cards of a VM's definition from a request, and checks them against the other VMs.
 
 import type { VmId } from '../../model/ids.ts';
-import { featureLevels } from '../../model/older-releases.ts';
+import { hasFeature } from '../../model/older-releases.ts';
 import { crc32 } from '../../model/primitives/crc32.ts';
 import { maxNics, type Nic, type NicModel, type PortForward } from '../../model/vm/nic.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
@@ -62,8 +62,7 @@ export function changedNics(
 
 /** From feature level 3 on, a new VM's cards have several queues and may use vhost-net. */
 export function withNicQueues(spec: VmSpec, level: number): VmSpec {
-  if (spec.hardware === undefined || level < featureLevels['A network card with `queues`'])
-    return spec;
+  if (spec.hardware === undefined || !hasFeature(level, 'nicQueues')) return spec;
   return { ...spec, hardware: { ...spec.hardware, nicQueueLimit: 8 } };
 }
 

@@ -58,8 +58,8 @@ export function assertPlacementRules(rules: Rules, upgrade: Pick<Upgrade, 'requi
     Failback: affinity?.failback,
     'A restart limit': maxRestarts,
   };
-  for (const [feature, value] of Object.entries(advanced)) {
-    if (value !== undefined) upgrade.require('Advanced placement rules', feature);
+  for (const [subject, value] of Object.entries(advanced)) {
+    if (value !== undefined) upgrade.require('advancedPlacement', subject);
   }
   if (separateRequired === true && separate === undefined) {
     const hint = 'Give it one with `--anti-affinity GROUP`, or with `antiAffinity` in its file.';

@@ -35,7 +35,7 @@ export class Surveyor {
   async survey(subject: Subject): Promise<Survey> {
     const { ha, upgrade } = this.#context;
     const before = this.#observe(subject);
-    const hasAsked = upgrade.has('Asking other hosts why');
+    const hasAsked = upgrade.has('whySurvey');
     const reached = hasAsked ? new Set([...before.ha, ...before.storage]) : new Set<HostId>();
     reached.delete(before.by);
     const answers = await Promise.all(

@@ -160,7 +160,7 @@ export class DiskChanges implements DiskChanger {
     what: string,
     work: (held: Held) => Promise<T>,
   ): Promise<T> {
-    this.#context.requireLevel('Adding or removing a disk');
+    this.#context.requireLevel('diskChange');
     const { name } = this.#view(vm);
     try {
       return await this.#parts.operations.run(vm, kind, control, (it) =>
@@ -180,7 +180,7 @@ export class DiskChanges implements DiskChanger {
     const { vms, disks } = this.#parts;
     const { running } = operation;
     if (this.#view(operation.vm).spec.snapshots !== undefined) {
-      this.#context.requireLevel('Changing the disks of a VM with snapshots');
+      this.#context.requireLevel('diskChangeWithSnapshots');
     }
     if (running === null) return work({ ...operation, running });
     const { entry, guest } = running;

@@ -36,7 +36,7 @@ export class DiskMoves implements DiskMover {
   }
 
   check(vm: VmId, disk: string, to: MoveDestination): void {
-    this.#context.requireLevel('Moving a disk');
+    this.#context.requireLevel('diskMove');
     try {
       this.#source(vm, disk, to);
     } catch (error) {

@@ -67,7 +67,7 @@ export class DiskResizes {
   /** The VM must run on this host, or be off. */
   async resize(vm: VmId, disk: string, change: SizeChange, control: Control): Promise<DiskResized> {
     const { storage, requireLevel } = this.#context;
-    requireLevel('Resizing a disk');
+    requireLevel('diskResize');
     let hasBegun = false;
     const resize = (operation: Operation): Promise<DiskResized> => {
       operation.commit();

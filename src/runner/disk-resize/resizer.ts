@@ -63,7 +63,7 @@ export class Resizer {
     if (isRemovedDisk(disk)) throw this.#refused(name, 'it was removed meanwhile');
     const { spec } = locked.objects;
     if (spec.snapshots !== undefined && !isScratch(disk)) {
-      this.#context.requireLevel('Changing the disks of a VM with snapshots');
+      this.#context.requireLevel('diskChangeWithSnapshots');
       assertNotReverting(spec);
       await locked.objects.edit(withDisksNoted);
     }

@@ -55,7 +55,7 @@ export class Suspensions implements Suspender {
 
   check(vm: VmId): void {
     const { storage, requireLevel } = this.#context;
-    requireLevel('Suspending a VM');
+    requireLevel('suspend');
     const view = storage.vm(vm);
     if (view === null) throw new HoldfastError('unknown-vm', `VM ${vm} is not known on this host`);
     try {

@@ -104,7 +104,7 @@ export class Snapshots implements Snapshotter {
 
   async create(vm: VmId, request: SnapshotRequest, control: Control): Promise<VmSnapshot> {
     const { clock, log, emit, requireLevel } = this.#context;
-    requireLevel('A snapshot');
+    requireLevel('snapshot');
     assertMaySnapshot(this.#view(vm).spec, request.name);
     const create = async (held: SnapshotVm): Promise<VmSnapshot> => {
       await this.#steps.abandonCreations(held);
@@ -138,7 +138,7 @@ export class Snapshots implements Snapshotter {
   }
 
   async revert(vm: VmId, name: string, removeLater: boolean, control: Control): Promise<void> {
-    this.#context.requireLevel('A snapshot');
+    this.#context.requireLevel('snapshot');
     const { spec } = this.#view(vm);
     const { id } = assertMayRevert(spec, name, removeLater);
     const begin = async (held: SnapshotVm): Promise<void> => {
@@ -197,7 +197,7 @@ export class Snapshots implements Snapshotter {
 
   async remove(vm: VmId, name: string, control: Control): Promise<void> {
     const { storage, requireLevel } = this.#context;
-    requireLevel('A snapshot');
+    requireLevel('snapshot');
     const { spec } = this.#view(vm);
     const { id, state, stopped } = snapshotNamed(spec, name);
     const what = `Cannot remove snapshot ${name} of VM ${spec.name}`;
@@ -273,7 +273,7 @@ export class Snapshots implements Snapshotter {
   #skippedDisks({ objects, running }: SnapshotVm): Pick<VmSnapshot, 'disks'> {
     const { spec } = objects;
     const optional = objectDisks(coveredDisks(spec)).filter(({ required }) => required === false);
-    if (optional.length > 0) this.#context.requireLevel('An optional disk with snapshots');
+    if (optional.length > 0) this.#context.requireLevel('optionalDiskWithSnapshots');
     const missing = optional.filter(({ name }) =>
       running === null ? objects.lossOf(chainOf(spec, name)) !== null : !objects.isInGuest(name),
     );

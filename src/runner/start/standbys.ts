@@ -196,7 +196,7 @@ export class Standbys {
 
   #admitted(vm: VmId): VmView | null {
     try {
-      this.#context.requireLevel('A standby guest');
+      this.#context.requireLevel('prestartedGuest');
       return this.#admission.admit(vm);
     } catch (error) {
       this.#context.log.debug(`no standby guest: ${String(error)}`, { vm });

@@ -9,7 +9,7 @@ import { DiskRequestSchema, VmRequestSchema } from '../../../schema/vm/vm-reques
 import type { RouteTable } from '../route.ts';
 
 const Offset = Type.String({ pattern: '^\\d{1,15}$', description: 'a number of bytes' });
-const remoteWrites = 'Writing to an import through the API';
+const remoteWrites = 'remoteImportWrite';
 
 export const importRoutes = {
   'POST /v1/imports': {

@@ -20,7 +20,7 @@ export async function tagged<Vm extends VmInfo>(
 export function conditionOf(manager: Manager, request: FastifyRequest): [] | [VmCondition] {
   const ifMatch = ifMatchOf(request);
   if (ifMatch === null) return [];
-  manager.upgrade.require('If-Match');
+  manager.upgrade.require('ifMatch');
   return [{ ifMatch }];
 }
 
@@ -31,6 +31,6 @@ export function withIdempotency(
 ): VmRequest {
   const idempotency = idempotencyOf(request);
   if (idempotency === null) return vm;
-  manager.upgrade.require('Idempotency-Key');
+  manager.upgrade.require('idempotencyKey');
   return { ...vm, idempotency };
 }

@@ -34,7 +34,7 @@ export class BackupTests {
 
   async start(request: TestRequestBody, user: string | null): Promise<Task<TestTaskResult>> {
     const { tasks, upgrade, storage } = this.#context;
-    upgrade.require('A backup test');
+    upgrade.require('backupTest');
     await storage.caughtUp();
     const { id, problem } = await this.#choose(request);
     const order = await this.#order(request, id);

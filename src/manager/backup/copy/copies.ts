@@ -31,7 +31,7 @@ export class BackupCopies {
 
   async copy(request: CopyRequestBody, user: string | null): Promise<Task<CopyTaskResult>> {
     const context = this.#context;
-    context.upgrade.require('A backup repository');
+    context.upgrade.require('backupRepository');
     const from = await this.listed(addressOf(request.repository, request.keyFile));
     const ids = selected(context, from.list, request);
     const target = addressOf(request.to, request.toKeyFile);

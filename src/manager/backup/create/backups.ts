@@ -42,7 +42,7 @@ function backupTask(
   const { emit } = context;
   return {
     kind: 'backup.create',
-    feature: 'A backup',
+    feature: 'backup',
     message: 'manager.backUpVm',
     whileOff: 'here',
     endsWithDaemon: true,

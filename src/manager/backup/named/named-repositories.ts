@@ -56,7 +56,7 @@ export class NamedRepositories {
     ...request
   }: RepositoryRequestBody): Promise<RepositorySavedReply> {
     const { settings, upgrade, emit } = this.#context;
-    upgrade.require('A named repository');
+    upgrade.require('namedRepository');
     if (settings.get('backupRepository', name) !== null) {
       const hint = `Change it with \`holdfast backup repository set ${name}\`.`;
       throw new HoldfastError('name-in-use', `There is a repository named ${name} already`, {
@@ -166,7 +166,7 @@ export class NamedRepositories {
 
   #trialOf(access: RepositoryAccess): RepositoryAccess {
     if (access.s3?.sessionToken !== undefined || access.s3?.virtualHost === true)
-      this.#context.upgrade.require('A session token or a virtual-host URL');
+      this.#context.upgrade.require('s3SessionOptions');
     return { ...access, isTrial: true };
   }
 

@@ -16,7 +16,7 @@ export function addressOf({ repository: path, keyFile }: RepositoryRequest): Rep
 export function repositoriesOf(
   context: ManagerContext,
 ): NonNullable<ManagerContext['repositories']> {
-  context.upgrade.require('A backup repository');
+  context.upgrade.require('backupRepository');
   return requireRepositories(context);
 }
 

@@ -36,7 +36,7 @@ import { addressOf, betweenDisks, repositoriesOf } from '../repository/requests.
 import { planRestore } from '../repository/restore-plan.ts';
 import { refreshAfterDamage, reportRestored } from './report.ts';
 
-const feature = "Replacing a VM's disks";
+const feature = 'diskReplacement';
 
 interface Order {
   readonly at: RepositoryAddress;

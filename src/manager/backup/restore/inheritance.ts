@@ -88,7 +88,7 @@ export function inheritanceOf(
 ): Inheritance | null {
   const { storage, upgrade, settings } = context;
   const origin = lineageIdOf(backup);
-  if (!upgrade.has('The lineage of a VM')) return null;
+  if (!upgrade.has('lineage')) return null;
   if (storage.vms().some(({ vm, spec }) => originOf(vm, spec) === origin)) return null;
   const { head, at: repository } = headIn(found, origin);
   const members = found.sources.flatMap(({ listing }) => listing.backups.get(origin) ?? []);

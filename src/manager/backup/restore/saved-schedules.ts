@@ -113,7 +113,7 @@ export async function restoreSchedules(
     }
     const subject = `Its backup schedule ${schedule.name} (${schedule.calendar}, to ${schedule.repository})`;
     try {
-      context.upgrade.require('A paused backup schedule');
+      context.upgrade.require('pausedSchedule');
       for (const calendar of [schedule.verify, schedule.test])
         if (calendar) parseCalendar(calendar);
       await changeSchedule(context, vm, schedule.name, () => ({

@@ -60,7 +60,7 @@ export class BackupJobs {
     const { defaultParallel, defaultRetries } = jobLimits;
     const { newRepository, tag, project, exclude: excluded = [], ...rest } = request;
     const { parallel = defaultParallel, retries = defaultRetries, ...settings } = rest;
-    context.upgrade.require('A backup job');
+    context.upgrade.require('backupJob');
     checkSettings(context, name, settings);
     await context.storage.caughtUp();
     if (project !== undefined && context.settings.get('project', project) === null)

@@ -94,7 +94,7 @@ export class Scheduler {
     const all = withJobs(ownSchedules(this.#context), jobs);
     if (all.length === 0 && jobs.length === 0) return;
     this.#timer = clock.after(pollIntervalMs, () => this.#poll());
-    if (!upgrade.has('A backup schedule') || clock.now() - upSinceMs() < settleMs) return;
+    if (!upgrade.has('backupSchedule') || clock.now() - upSinceMs() < settleMs) return;
     this.#visit(all);
     this.#summaries.visit(jobs);
   }

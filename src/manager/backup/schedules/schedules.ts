@@ -103,7 +103,7 @@ class Schedules {
 
   async setPaused(nameOrId: string, name: string, isPaused: boolean): Promise<ScheduleInfo> {
     const { clock, emit, upgrade } = this.#context;
-    upgrade.require('A paused backup schedule');
+    upgrade.require('pausedSchedule');
     const view = await this.#find(nameOrId);
     const info = await this.#change(view, name, (current) => {
       if (current === null) throw unknownSchedule(view, name);
@@ -128,7 +128,7 @@ class Schedules {
 
   async #find(nameOrId: string): Promise<VmView> {
     const { upgrade, storage, views } = this.#context;
-    upgrade.require('A backup schedule');
+    upgrade.require('backupSchedule');
     await storage.caughtUp();
     return views.find(nameOrId);
   }

@@ -30,7 +30,7 @@ export function checkSettings(
   for (const check of [verify, test]) {
     if (check === undefined) continue;
     parseCalendar(check);
-    context.upgrade.require('A schedule that verifies or tests');
+    context.upgrade.require('scheduledChecks');
   }
 }
 

@@ -49,7 +49,7 @@ export class EmailNotifications {
 
   async create(request: EmailRequestBody): Promise<EmailReply & SettingWrite> {
     const { upgrade, clock } = this.#context;
-    upgrade.require('An e-mail notification');
+    upgrade.require('email');
     const notification = notificationOf(request, Math.round(clock.wallTime()));
     const written = await this.#channel.create(request.name, notification);
     return { ...this.#info(request.name, notification), ...written };

@@ -48,7 +48,7 @@ export class LoadStats {
 
   async ofVm(nameOrId: string, period: Period): Promise<VmStatsReply> {
     const { views, upgrade, members, isWitness } = this.#context;
-    upgrade.require('Reading the statistics of a VM');
+    upgrade.require('vmStats');
     const view = views.find(nameOrId);
     const { vm, name } = view;
     const host = hostOf(views, view);

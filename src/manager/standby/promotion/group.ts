@@ -27,7 +27,7 @@ export async function selected(
   kind = 'standby VM',
   applies = (view: VmView): boolean => view.spec.standby !== undefined,
 ): Promise<VmView[]> {
-  upgrade.require('A standby VM');
+  upgrade.require('standbyVm');
   if ([vms, tag, all].filter(Boolean).length !== 1)
     throw refused('vms', 'expected one of vms, tag and all');
   await storage.caughtUp();

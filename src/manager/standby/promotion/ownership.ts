@@ -93,7 +93,7 @@ export function placeOf(
   context: HostContext,
   { vm, spec, revision }: VmView,
 ): Pick<BackupHeader, 'position' | 'heldUnder'> {
-  if (!context.upgrade.has('The lineage of a VM')) return {};
+  if (!context.upgrade.has('lineage')) return {};
   const now = ownershipOf(context, vm);
   const entry = now?.entry.vm === vm ? now.entry : now?.own;
   if (entry === undefined) {

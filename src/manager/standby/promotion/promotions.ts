@@ -83,7 +83,7 @@ export class Promotions {
     this.#parts = parts;
     this.#activate = context.dispatcher.define({
       kind: 'standby.activate',
-      feature: 'A standby VM',
+      feature: 'standbyVm',
       message: 'manager.activateStandby',
       whileOff: 'lockHolder',
       describe: ({ name }, { backup }) => ({
@@ -279,7 +279,7 @@ export class Promotions {
     const before = ownershipOf(context, view.vm);
     const repository = standby ? namedAddress(context, standby.repository) : before?.repository;
     if (repository === undefined || (kind === 'promoted' && point === null)) return;
-    const skipped = context.upgrade.has('The lineage of a VM') ? highest + forcedSkip : 0;
+    const skipped = context.upgrade.has('lineage') ? highest + forcedSkip : 0;
     // An entry that gets its number later must still come after these.
     if (kind === 'forced' && skipped === 0) await noteSeen(context, view.vm, highest);
     const wanted = newEntry(context, copyOf(view), {

@@ -37,7 +37,7 @@ export class StandbyTests {
     this.#temporaryVms = temporaryVms;
     this.#copy = context.dispatcher.define({
       kind: 'standby.copy',
-      feature: 'A standby VM',
+      feature: 'standbyVm',
       message: 'manager.copyStandby',
       whileOff: 'lockHolder',
       endsWithDaemon: true,

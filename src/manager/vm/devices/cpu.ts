@@ -71,9 +71,9 @@ function modelOf(wanted: CpuRequest, hosts: Hypervisors, before: GuestCpu | unde
   const { cpuModel = before?.cpuModel ?? autoCpuModel } = wanted;
   if (cpuModel === before?.cpuModel) return before;
   if (cpuModel !== autoCpuModel) return { cpuModel, baseCpuFlags: wanted.baseCpuFlags ?? [] };
-  if (upgrade.has('A CPU model of the hosts') && unknown.length === 0) return baselineCpu(offers);
+  if (upgrade.has('hostCpuModels') && unknown.length === 0) return baselineCpu(offers);
   if (before === undefined) return portableCpu(offers);
-  upgrade.require('A CPU model of the hosts', `The CPU model ${autoCpuModel}`);
+  upgrade.require('hostCpuModels', `The CPU model ${autoCpuModel}`);
   const text = `cpuModel: the processor of ${unknown.join(', ')} is unknown`;
   throw new HoldfastError('unreachable', text, {
     hint: 'Try again when all hosts are up, or name a model.',
@@ -93,12 +93,10 @@ export function chooseCpu(
   const conflict = flagConflict(cpuFlags);
   if (conflict !== null) throw refused('cpuFlags', conflict);
   if (!basicCpuModels.includes(cpuModel))
-    upgrade.require('A CPU model of the hosts', `The CPU model ${cpuModel}`);
-  if (cpuFlags.length + baseCpuFlags.length > 0) upgrade.require('A CPU flag');
+    upgrade.require('hostCpuModels', `The CPU model ${cpuModel}`);
+  if (cpuFlags.length + baseCpuFlags.length > 0) upgrade.require('cpuFlags');
   const hasThreads =
-    (spec.topology?.threads ?? 1) > 1 &&
-    upgrade.has('A CPU model of the hosts') &&
-    unknown.length === 0;
+    (spec.topology?.threads ?? 1) > 1 && upgrade.has('hostCpuModels') && unknown.length === 0;
   const forThreads = hasThreads && threadsNeedTopoext(offers) ? ['+topoext'] : [];
   const cpu = cpuChoiceOf({
     cpuModel,
@@ -108,11 +106,8 @@ export function chooseCpu(
   const memoryBytes = addressedBytes(spec);
   if (memoryBytes <= maxNarrowMemoryBytes) return cpu;
   // Under KVM this model has the address width of its host, in every release.
-  if (cpuModel === 'host' && !upgrade.has('Wide physical addresses')) return cpu;
-  upgrade.require(
-    'Wide physical addresses',
-    `More than ${formatSize(maxNarrowMemoryBytes)} of memory`,
-  );
+  if (cpuModel === 'host' && !upgrade.has('wideAddresses')) return cpu;
+  upgrade.require('wideAddresses', `More than ${formatSize(maxNarrowMemoryBytes)} of memory`);
   return { ...cpu, addressBits: addressBitsFor(memoryBytes) };
 }
 
@@ -120,7 +115,7 @@ export function suggestedCpu(
   { hardware }: VmSpec,
   { offers, unknown, upgrade }: Hypervisors,
 ): GuestCpu | null {
-  return hardware && upgrade.has('A CPU model of the hosts') && unknown.length === 0
+  return hardware && upgrade.has('hostCpuModels') && unknown.length === 0
     ? betterCpu(hardware, offers)
     : null;
 }

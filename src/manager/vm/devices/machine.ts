@@ -93,17 +93,17 @@ export function assertChecks({ checks = [] }: CheckSettings): void {
 }
 
 export function assertMachineLevel(spec: VmSpec, upgrade: Pick<Upgrade, 'require'>): void {
-  if (canGrow(spec)) upgrade.require('A maximum of vCPUs or memory');
+  if (canGrow(spec)) upgrade.require('growth');
   if (spec.cloudInit?.removedKeys ?? spec.cloudInit?.userDataRevision)
-    upgrade.require('Changing cloud-init settings');
-  if (usesGuestDevices(spec)) upgrade.require('This setting of the virtual hardware');
-  if ((spec.tags ?? spec.description) !== undefined) upgrade.require('A tag or a description');
-  if (spec.project !== undefined) upgrade.require('A project');
-  if (spec.template === true) upgrade.require('A template');
-  if (Object.keys(checkSettingsOf(spec)).length > 0) upgrade.require('A service check');
-  if (spec.freeze === false) upgrade.require('Turning off the freeze');
-  if (spec.generation !== undefined) upgrade.require('A generation id');
-  if (spec.nics?.some((nic) => 'queues' in nic)) upgrade.require('A network card with `queues`');
+    upgrade.require('cloudInitChange');
+  if (usesGuestDevices(spec)) upgrade.require('guestDevices');
+  if ((spec.tags ?? spec.description) !== undefined) upgrade.require('labels');
+  if (spec.project !== undefined) upgrade.require('project');
+  if (spec.template === true) upgrade.require('template');
+  if (Object.keys(checkSettingsOf(spec)).length > 0) upgrade.require('serviceCheck');
+  if (spec.freeze === false) upgrade.require('freezeOff');
+  if (spec.generation !== undefined) upgrade.require('generationId');
+  if (spec.nics?.some((nic) => 'queues' in nic)) upgrade.require('nicQueues');
 }
 
 /** The directory may lag, so this catches mistakes, such as a second import, and guarantees nothing. */

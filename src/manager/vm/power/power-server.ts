@@ -20,7 +20,7 @@ export function servePowerRequests(context: HostContext): void {
     // The requester cannot know of an operation that is still taking the lock.
     if (runner.operations.busyWith(vm) !== null) await runner.operations.makeWay(vm, 'start');
     // The runner lists the VM before this handler returns, so of two rivals that arrive at once, the second is refused.
-    const refusal = context.upgrade.has('Advanced placement rules') ? ha.ruleRefusal(vm) : null;
+    const refusal = context.upgrade.has('advancedPlacement') ? ha.ruleRefusal(vm) : null;
     if (refusal !== null) {
       const text = `VM ${storage.vm(vm)?.name ?? vm} cannot start on ${self}: ${refusal}`;
       throw new HoldfastError('rule-violation', text);

@@ -49,7 +49,7 @@ describe('before finish', () => {
       '0.1.0',
       '0.1.0',
     ]);
-    expect(() => manager.upgrade.require('A network card')).toThrow(
+    expect(() => manager.upgrade.require('nic')).toThrow(
       expect.objectContaining({
         code: 'upgrade-required',
         message:
@@ -63,7 +63,7 @@ describe('before finish', () => {
     for (const name of ['host-2', 'host-3']) await install(cluster, name, thisBuild);
     await cluster.run(60_000);
     expect(await status(cluster)).toMatchObject({ state: 'ready', level: 0 });
-    expect(() => manager.upgrade.require('A network card')).toThrow('is not finished');
+    expect(() => manager.upgrade.require('nic')).toThrow('is not finished');
     for (const { name } of cluster.machines) expect(await rollBack(cluster, name)).toBe(true);
     expect(cluster.boots('web')).toBe(1);
   });

@@ -4,8 +4,7 @@ import { afterEach, expect, it } from 'vitest';
 import type { VmRequest } from '../../../../src/manager/api.ts';
 import { chooseCpu } from '../../../../src/manager/vm/devices/cpu.ts';
 import { withOfferedHardware } from '../../../../src/manager/vm/hardware.ts';
-import type { Feature } from '../../../../src/model/older-releases.ts';
-import { featureLevels } from '../../../../src/model/older-releases.ts';
+import { type Feature, features } from '../../../../src/model/older-releases.ts';
 import type { Cluster } from '../../../support/cluster.ts';
 import { disks, MiB, offer, threeHosts } from './support.ts';
 
@@ -122,7 +121,7 @@ it('allows 1 TiB at feature level 2 only with the model host', async () => {
   const upgrade = {
     level: 2,
     has: () => false,
-    require: (feature: Feature) => expect.unreachable(`level ${featureLevels[feature]}`),
+    require: (feature: Feature) => expect.unreachable(`level ${features[feature].level}`),
   };
   const choose = (cpuModel: string) =>
     chooseCpu(spec, { cpuModel }, { offers: [], unknown: [], upgrade });
