@@ -38,7 +38,7 @@ function profileRows(): string[][] {
 
 const fixed = {
   'Concurrent starts on a host in a failover': `${haLimits.startsAtFirst} at first, then ${haLimits.startsAtLeast} to ${haLimits.startsAtMost}; fewer if they take more than ${formatDuration(haLimits.slowStartMs)}`,
-  'Standby guests on a host': String(haLimits.standbysPerHost),
+  'Prestarted guests on a host': String(haLimits.prestartsPerHost),
   'Wait for a host to say which VMs it reaches': range(haLimits.reachTimeout),
   'Wait for a start': `${formatDuration(haLimits.startTimeoutMs)}, or ${formatDuration(haLimits.longestStartMs)} while the host reports that it is starting the VM`,
   'Wait for the VMs in `after`': formatDuration(haLimits.dependencyMs),

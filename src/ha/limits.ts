@@ -30,11 +30,11 @@ export const haLimits = {
   protectBatchMs: 250,
   /** A start that takes longer is slow. It counts from the order to the answer: lock, disks and process. */
   slowStartMs: 3000,
-  /** Standby guests per target, and how long one is kept after the lease should have expired. */
-  standbysPerHost: 128,
-  standbyKeptMs: 20_000,
-  /** Release 0.3.0 launches all its standby guests at once. */
-  unqueuedStandbysPerHost: 16,
+  /** Prestarted guests per target, and how long one is kept after the lease should have expired. */
+  prestartsPerHost: 128,
+  prestartedKeptMs: 20_000,
+  /** Release 0.3.0 launches all its prestarted guests at once. */
+  unqueuedPrestartsPerHost: 16,
   /** For how many VMs the lock is queried at once. */
   lockQueriesInFlight: 64,
   /** Timeout of `ha.start`, unless the target reports that it is still starting the VM. */

@@ -39,7 +39,7 @@ export interface HaMessages {
   'ha.canReach': Message<ReachQuestion, ReachQuestion>;
   /** A failure carries the runner's error code. */
   'ha.start': Message<StartOrder, StartAnswer>;
-  /** One way: launches a standby guest and keeps it for this time, or with 0 discards it. */
+  /** One way: launches a prestarted guest and keeps it for this time, or with 0 discards it. */
   'ha.standby': Message<{ readonly vm: VmId; readonly forMs: number }>;
   /** Kills a hung guest. Refused if the guest is not hung. */
   'ha.endHung': Message<KillHungOrder>;

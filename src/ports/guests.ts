@@ -82,7 +82,7 @@ export interface GuestLaunch {
   /** The guest has a TPM, whose state is the one of `disks` that is named `tpm`. */
   readonly tpm?: true;
   /** The guest waits for `Guest.begin`, and is no instance of the VM until then. */
-  readonly isStandby?: true;
+  readonly isPrestarted?: true;
   /** Time until which the guest may run, by the host's `Clock.now()`. */
   readonly deadlineMs: number;
 }
@@ -141,7 +141,7 @@ export interface Guest {
   /** I/O on the guest's disks at paths and on Ceph, which bypasses the daemon; null if unknown at the moment. A request
    * in flight may not be counted until it completes. */
   pathActivity(): Promise<DiskActivity | null>;
-  /** Lets the processors of a standby guest, or one with RBD disks, run for the first time. Until then its process has the images open,
+  /** Lets the processors of a prestarted guest, or one with RBD disks, run for the first time. Until then its process has the images open,
    * but writes nothing, not even after `resume`. It never lifts a pause by the guard: a paused guest begins at its next
    * `resume`. Not called for incoming guests, which `activate` starts. */
   begin?(): Promise<void>;
@@ -155,7 +155,7 @@ export interface Guest {
   readonly memoryBytes: number;
   /** Stops the guest's processors at once (SIGSTOP); resolves when they have stopped. */
   pause(): Promise<void>;
-  /** Resumes a paused guest until the deadline. That replaces the deadline of a standby guest, even by an earlier one. */
+  /** Resumes a paused guest until the deadline. That replaces the deadline of a prestarted guest, even by an earlier one. */
   resume(deadlineMs: number): Promise<void>;
   /** Asks the guest to power off (ACPI). */
   powerDown(): Promise<void>;

@@ -36,7 +36,7 @@ function commandLine(launch: MachineLaunch, files: RunFiles, image: BootImage | 
     ...['--append', image.append ?? ''],
     ...launch.disks.flatMap((disk) => diskArguments(launch, disk, files)),
     ...launch.absentDisks.flatMap((name) => ['--slot', name]),
-    ...(launch.isStandby === true ? ['--wait-for', 'cont'] : []),
+    ...(launch.isPrestarted === true ? ['--wait-for', 'cont'] : []),
     ...(launch.incoming === undefined ? [] : ['--incoming', files.receiveSocket]),
   ];
 }

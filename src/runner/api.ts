@@ -210,7 +210,7 @@ export interface VmRunner {
    * `no-capacity`, `already-running`, `guest-failed`, ...; then nothing runs and the lock is released. */
   start(vm: VmId, options: StartOptions): Promise<Epoch>;
   /** Processes that are launched ahead of a start by HA, and run nothing until then. A host may decline. */
-  readonly standbys?: {
+  readonly prestartedGuests?: {
     /** The guest is discarded after this time unless a start has taken it. */
     prepare(vm: VmId, forMs: number): void;
     discard(vm: VmId): Promise<void>;

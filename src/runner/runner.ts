@@ -52,7 +52,7 @@ import { firmwareParticipant } from './snapshots/firmware-state.ts';
 import { flatten } from './snapshots/flatten.ts';
 import { Snapshots } from './snapshots/snapshots.ts';
 import { Admission } from './start/admission.ts';
-import { Standbys } from './start/standbys.ts';
+import { PrestartedGuests } from './start/prestarted-guests.ts';
 import { Starter } from './start/start.ts';
 import { closeRelays, Teardown } from './teardown.ts';
 
@@ -97,7 +97,7 @@ function createSharedParts(context: RunnerContext) {
 function createParts(context: RunnerContext) {
   const shared = createSharedParts(context);
   const { vms, operations, writers, backendOf, garbage, diskSets, admission } = shared;
-  const standbys = new Standbys(context, vms, admission);
+  const prestartedGuests = new PrestartedGuests(context, vms, admission);
   const snapshots: Snapshots = new Snapshots(context, {
     ...shared,
     participants: [
@@ -107,7 +107,7 @@ function createParts(context: RunnerContext) {
     ],
     restart: (vm, beforeKill) => control.reboot(vm, beforeKill),
   });
-  const starter = new Starter(context, { ...shared, snapshots, standbys });
+  const starter = new Starter(context, { ...shared, snapshots, prestartedGuests });
   const diskMoves = new DiskMoves(context, shared);
   const diskResizes = new DiskResizes(context, operations, backendOf, diskSets);
   const captures = new Captures(context, { ...shared, snapshots });
@@ -123,8 +123,8 @@ function createParts(context: RunnerContext) {
   const powerOff = new PowerOff(context, shared);
   const control = createGuestControl(context, { ...shared, starter, powerOff });
   const outgoing = new OutgoingMigrations(context, shared);
-  const incoming = new IncomingMigrations(context, { ...shared, standbys });
-  const features = { standbys, diskMoves, diskResizes, suspensions, snapshots, captures };
+  const incoming = new IncomingMigrations(context, { ...shared, prestartedGuests });
+  const features = { prestartedGuests, diskMoves, diskResizes, suspensions, snapshots, captures };
   return { ...shared, features, starter, adopter, powerOff, control, outgoing, incoming };
 }
 
@@ -212,7 +212,7 @@ export function createRunner(context: RunnerContext): Runner {
         incoming.refuse(why, Number.POSITIVE_INFINITY),
       ]);
       vms.close();
-      await Promise.all([starter.drain(), parts.features.standbys.discardAll()]);
+      await Promise.all([starter.drain(), parts.features.prestartedGuests.discardAll()]);
       const detached = [...vms.all()].map((entry) => entry.guest?.detach());
       const open = [...vms.all()].flatMap((entry) => entry.disks ?? []);
       await Promise.allSettled([

@@ -48,8 +48,8 @@ export function serveMasterRequests(options: {
 
   peer.on('ha.standby', (from, { vm, forMs }) => {
     if (options.master() !== from) return;
-    if (forMs > 0) runner.standbys?.prepare(vm, forMs);
-    else void runner.standbys?.discard(vm);
+    if (forMs > 0) runner.prestartedGuests?.prepare(vm, forMs);
+    else void runner.prestartedGuests?.discard(vm);
   });
 
   forMaster('ha.endHung', async ({ vm, epoch }) => {

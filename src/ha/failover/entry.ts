@@ -160,8 +160,8 @@ interface PlacementHistory {
   reachTimeouts: number;
   /** Since when the VM has been blocked by its start dependencies; null if it is not. */
   blockedSinceMs: number | null;
-  /** The target that was asked for a standby guest, until a start is ordered or that request is withdrawn. */
-  standbyOn: HostId | null;
+  /** The target that was asked for a prestarted guest, until a start is ordered or that request is withdrawn. */
+  prestartedOn: HostId | null;
 }
 
 /** Which hosts can reach the VM's objects (`hosts`), of those that answered. */
@@ -196,7 +196,7 @@ export class Entry {
     reach: null,
     reachTimeouts: 0,
     blockedSinceMs: null,
-    standbyOn: null,
+    prestartedOn: null,
   };
   /** What users have been told, so that no event is repeated. */
   readonly reported = { failure: false, waitText: '' };

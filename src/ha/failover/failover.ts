@@ -24,9 +24,9 @@ import { EntryTable } from './entry-table.ts';
 import type { Action, LockAnswer, OrderedStart, StartResult, World } from './io.ts';
 import { LockWait } from './lock-wait.ts';
 import { Outbox } from './outbox.ts';
+import { PrestartOrders } from './prestart-orders.ts';
 import { progressOf } from './progress.ts';
 import { RestartList } from './restart-list.ts';
-import { StandbyOrders } from './standbys.ts';
 import { StartOutcomes } from './start-outcomes.ts';
 import { StartThrottle } from './start-throttle.ts';
 import { WaitList } from './wait-list.ts';
@@ -41,7 +41,7 @@ export class Failover {
   readonly #restartList: RestartList;
   readonly #lockWait: LockWait;
   readonly #starts: StartOutcomes;
-  readonly #standbys: StandbyOrders;
+  readonly #prestarts: PrestartOrders;
   #hasStorageChanged = false;
 
   constructor(world: World, leaseDurationMs: () => number, random: Random, log: Log, probe: Probe) {
@@ -56,7 +56,7 @@ export class Failover {
     this.#restartList = new RestartList(context, this.#waitList, throttle);
     this.#lockWait = new LockWait(context, this.#waitList, this.#restartList);
     this.#starts = new StartOutcomes(context, this.#waitList, this.#restartList, throttle);
-    this.#standbys = new StandbyOrders(context, this.#restartList);
+    this.#prestarts = new PrestartOrders(context, this.#restartList);
   }
 
   // ---- input --------------------------------------------------------------------------------------
@@ -134,7 +134,7 @@ export class Failover {
       this.#settleAndQueryLocks(nowMs);
       if (mayPlace) this.#restartList.placeAll(nowMs);
     }
-    this.#standbys.advance(nowMs, mayPlace);
+    this.#prestarts.advance(nowMs, mayPlace);
     for (const save of this.#attempts.toSave(nowMs)) this.#outbox.push({ kind: 'save', save });
     return this.#outbox.take();
   }

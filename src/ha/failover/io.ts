@@ -88,7 +88,7 @@ export type Action =
       readonly lock: LockStatus;
     }
   /** `forMs` 0: discard it. */
-  | { readonly kind: 'standby'; readonly vm: VmId; readonly host: HostId; readonly forMs: number }
+  | { readonly kind: 'prestart'; readonly vm: VmId; readonly host: HostId; readonly forMs: number }
   | { readonly kind: 'save'; readonly save: AttemptsToSave }
   | { readonly kind: 'note'; readonly note: Note };
 

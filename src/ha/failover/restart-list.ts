@@ -170,7 +170,7 @@ export class RestartList {
     if (entry.stage.name !== 'restart') return;
     const listed = { entry, freeLock: entry.stage.freeLock };
     const isFailing = this.#throttle.isFailing(planned);
-    if (entry.placement.standbyOn === planned && !open.has(planned) && !isFailing) return;
+    if (entry.placement.prestartedOn === planned && !open.has(planned) && !isFailing) return;
     // The throttle delays a start and does not override the VM's rules, unless the starts on that host do not succeed.
     const target = open.has(planned)
       ? planned

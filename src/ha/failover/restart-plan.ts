@@ -146,7 +146,7 @@ export class RestartPlan {
       const hosts = vms.get(entry)?.hosts;
       if (hosts === undefined) return;
       const { vm, cpus, memoryBytes, affinity } = entry.candidate;
-      const prefer = entry.candidate.prefer ?? entry.placement.standbyOn;
+      const prefer = entry.candidate.prefer ?? entry.placement.prestartedOn;
       const history = { failedHosts: attempts.failedHosts(vm), dataHosts: world.dataHosts(vm) };
       demands.set(entry, { vm, cpus, memoryBytes, hosts, prefer, affinity, ...history });
     });

@@ -295,7 +295,7 @@ export class Master {
         return this.#askReach(action);
       case 'start':
         return this.#start(action);
-      case 'standby':
+      case 'prestart':
         return this.#peer.send(action.host, 'ha.standby', {
           vm: action.vm,
           forMs: action.forMs,

@@ -23,7 +23,7 @@ import type { Admission } from '../start/admission.ts';
 import { assertMayRun } from '../start/assertions.ts';
 import { StartCancellation } from '../start/cancellation.ts';
 import { launchOf } from '../start/launch.ts';
-import type { Standbys } from '../start/standbys.ts';
+import type { PrestartedGuests } from '../start/prestarted-guests.ts';
 import type { Teardown } from '../teardown.ts';
 import { Abort } from './abort.ts';
 import type { Commit, Preparation, Prepared } from './messages.ts';
@@ -36,7 +36,7 @@ const unlistedMs = 100;
 export interface TargetParts {
   readonly vms: LocalVms;
   readonly admission: Admission;
-  readonly standbys: Standbys;
+  readonly prestartedGuests: PrestartedGuests;
   readonly writers: ImageWriters;
   readonly teardown: Teardown;
   readonly fencing: Fencing;
@@ -146,7 +146,7 @@ export class MigrationTarget {
       const text = `${self} runs its guests with ${guests.accelerator}, and ${from} with ${accelerator}`;
       throw new HoldfastError('conflict', text);
     }
-    await this.#parts.standbys.makeWayFor(vm);
+    await this.#parts.prestartedGuests.makeWayFor(vm);
     await admission.assertResources(view);
     const parked = await storage.parkDisks(vm, disks);
     this.#parked = parked;

@@ -26,7 +26,7 @@ import { closeDisks } from '../teardown.ts';
 import { assertMayRun, assertNoEntry } from './assertions.ts';
 import { StartCancellation } from './cancellation.ts';
 import { launchOf, missingDisks } from './launch.ts';
-import type { Standby } from './standbys.ts';
+import type { PrestartedGuest } from './prestarted-guests.ts';
 
 /** How long a stopping daemon waits for starts in progress. */
 const drainTimeoutMs = 10_000;
@@ -80,10 +80,10 @@ export class Starter {
 
   async #start(vm: VmId, options: StartOptions): Promise<Epoch> {
     const { storage } = this.#context;
-    const { vms, admission, standbys, fencing, teardown } = this.#parts;
+    const { vms, admission, prestartedGuests, fencing, teardown } = this.#parts;
     const start = this.#admit(vm, options);
     const { entry, view, cancellation } = start;
-    const standby = standbys.take(vm);
+    const prestarted = prestartedGuests.take(vm);
     let epoch: Epoch | null = null;
     try {
       await admission.assertResources(view);
@@ -100,7 +100,7 @@ export class Starter {
 
       const held = { vm, name: view.name, epoch, isOver: () => entry.isLost || vms.isClosed };
       if (entry.spec.snapshots?.some(({ state }) => state === 'reverting') === true) {
-        await standby?.discard();
+        await prestarted?.discard();
         await this.#parts.snapshots.completeRevert(held);
         entry.spec = this.#specOf(start);
       }
@@ -111,16 +111,16 @@ export class Starter {
       if (object !== undefined) {
         entry.spec = locked;
         start.resume = new Resume(this.#context, this.#parts, { entry, held, object });
-        await standby?.discard();
+        await prestarted?.discard();
       } else if (entry.spec.disks.some(isScratch)) {
         await renewScratchDisks(this.#context, this.#parts.diskSets, held);
       }
 
       cancellation.assertMay('openDisks');
       const guest =
-        (standby === null || start.resume
+        (prestarted === null || start.resume
           ? null
-          : await this.#beginStandby(start, epoch, standby)) ??
+          : await this.#beginPrestarted(start, epoch, prestarted)) ??
         (await this.#openAndLaunch(start, epoch));
 
       if (start.resume) await start.resume.activate(guest);
@@ -135,7 +135,7 @@ export class Starter {
         fencing.queueResume(entry);
       }
     } catch (error) {
-      await standby?.discard();
+      await prestarted?.discard();
       await teardown.run(entry, epoch).catch(() => {
         vms.step(entry, 'teardown after a failed start', () => teardown.run(entry, epoch));
       });
@@ -170,10 +170,10 @@ export class Starter {
   }
 
   async #openAndLaunch(start: Start, epoch: Epoch): Promise<Guest> {
-    const { disks, standbys, writers } = this.#parts;
+    const { disks, prestartedGuests, writers } = this.#parts;
     const { entry, view } = start;
     const { vm, name } = view;
-    await standbys.makeWayFor(vm);
+    await prestartedGuests.makeWayFor(vm);
     entry.disks = await disks.open(entry);
     await recordAbsentDisks(
       this.#context,
@@ -187,20 +187,24 @@ export class Starter {
       : this.#launch(start, epoch, spec, entry.disks);
   }
 
-  /** Lets the standby guest run once all its disks are fenced and its guard has the lease's deadline. Null: it does not
+  /** Lets the prestarted guest run once all its disks are fenced and its guard has the lease's deadline. Null: it does not
    * fit this start, and nothing is left of it. */
-  async #beginStandby(start: Start, epoch: Epoch, standby: Standby): Promise<Guest | null> {
+  async #beginPrestarted(
+    start: Start,
+    epoch: Epoch,
+    prestarted: PrestartedGuest,
+  ): Promise<Guest | null> {
     const { disks, writers } = this.#parts;
     const { entry, view } = start;
     const spec = this.#specOf(start);
     const hasWriters = writers.listed(view.vm).length > 0; // of images that it had before
-    const parked = hasWriters ? null : await standby.disksFor(epoch, spec);
+    const parked = hasWriters ? null : await prestarted.disksFor(epoch, spec);
     entry.disks = parked === null ? null : await disks.openAllParked(entry, parked);
     const isSame = JSON.stringify(spec) === JSON.stringify(this.#specOf(start));
     const deadlineMs = entry.disks !== null && isSame ? this.#deadlineToLaunch(start, epoch) : null;
-    const guest = deadlineMs === null ? null : standby.release();
+    const guest = deadlineMs === null ? null : prestarted.release();
     if (deadlineMs === null || guest === null) {
-      await standby.discard();
+      await prestarted.discard();
       await closeDisks(entry);
       return null;
     }

@@ -63,7 +63,7 @@ export class VirtualGuest implements DiskWriter {
   readonly #process: Process;
   readonly #disks: AttachedDisk[];
   readonly #images = new Map<string, GuestImage>();
-  /** It waits for `begin`: a standby guest, or one that has opened its disks on Ceph. */
+  /** It waits for `begin`: a prestarted guest, or one that has opened its disks on Ceph. */
   #isHeld = false;
   #isFrozenWithGuard = false;
   #state: Guest['state'] = 'running';
@@ -103,7 +103,7 @@ export class VirtualGuest implements DiskWriter {
     this.#busyBeforeMs = surroundings.load.busyMs(surroundings.time.now());
     this.hasMigratedIn = isIncoming;
     this.#bootedAtMs = surroundings.time.now();
-    this.#isIncoming = isIncoming || launch.isStandby === true;
+    this.#isIncoming = isIncoming || launch.isPrestarted === true;
     this.#with = surroundings;
     this.#process = new Process(surroundings.time, surroundings.clock);
     this.#disks = launch.disks
@@ -143,7 +143,7 @@ export class VirtualGuest implements DiskWriter {
       },
       launch.absentDisks,
     );
-    this.#isHeld = !isIncoming && (this.#images.size > 0 || launch.isStandby === true);
+    this.#isHeld = !isIncoming && (this.#images.size > 0 || launch.isPrestarted === true);
     if (!isIncoming && !this.#isHeld) this.#program.boot();
   }
 
@@ -319,8 +319,8 @@ export class VirtualGuest implements DiskWriter {
   }
 
   resume(deadlineMs: number): void {
-    const isStandby = this.#isHeld && this.#isIncoming && this.#state === 'running';
-    if ((this.#state !== 'paused' && !isStandby) || deadlineMs <= this.#with.clock.now()) return;
+    const isPrestarted = this.#isHeld && this.#isIncoming && this.#state === 'running';
+    if ((this.#state !== 'paused' && !isPrestarted) || deadlineMs <= this.#with.clock.now()) return;
     this.#isFrozenWithGuard = false;
     this.#deadlineMs = deadlineMs;
     this.#enter('running');

@@ -148,7 +148,7 @@ export class Hypervisor {
       return failure(launch, 'is past its deadline');
     const cpuVendor = this.#host.capabilities.cpu?.vendor;
     const guest = new VirtualGuest({ ...surroundings, cpuVendor }, launch, request !== null);
-    if (launch.isStandby === true) incoming.set(guest, null);
+    if (launch.isPrestarted === true) incoming.set(guest, null);
     else if (request === null) {
       guests.set(launch.vm, guest);
       surroundings.changed(guest);

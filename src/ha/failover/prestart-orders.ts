@@ -1,5 +1,5 @@
 // While the lease of a silent host runs out, the master plans where its VMs will restart, and has those hosts launch
-// standby guests. That only saves time: the start is ordered and checked as without them.
+// prestarted guests. That only saves time: the start is ordered and checked as without them.
 
 import type { HostId, VmId } from '../../model/ids.ts';
 import { hasFeature } from '../../model/older-releases.ts';
@@ -10,7 +10,7 @@ import type { Entry } from './entry.ts';
 import type { RestartList } from './restart-list.ts';
 import { RestartPlan } from './restart-plan.ts';
 
-export class StandbyOrders {
+export class PrestartOrders {
   readonly #context: FailoverContext;
   readonly #restartList: RestartList;
   readonly #plan: RestartPlan;
@@ -31,7 +31,7 @@ export class StandbyOrders {
     const level = world.level?.() ?? 0;
     if (!mayPlace || !hasFeature(level, 'prestartedGuest')) return;
     const isQueued = hasFeature(level, 'prestartQueue');
-    const perHost = isQueued ? haLimits.standbysPerHost : haLimits.unqueuedStandbysPerHost;
+    const perHost = isQueued ? haLimits.prestartsPerHost : haLimits.unqueuedPrestartsPerHost;
     const due = entries.inOrder().filter((it) => awaitsExpiry(it) && !this.#considered.has(it));
     if (due.length === 0) return;
     const plan = this.#plan.current(this.#restartList.capacities(), nowMs);
@@ -59,10 +59,10 @@ export class StandbyOrders {
 
   #order(entry: Entry, host: HostId, nowMs: number): void {
     const { vm } = entry;
-    const forMs = Math.ceil((entry.lock.expiresAtMs ?? nowMs) - nowMs) + haLimits.standbyKeptMs;
-    entry.placement.standbyOn = host;
+    const forMs = Math.ceil((entry.lock.expiresAtMs ?? nowMs) - nowMs) + haLimits.prestartedKeptMs;
+    entry.placement.prestartedOn = host;
     this.#ordered.set(vm, { entry, host });
-    this.#context.outbox.push({ kind: 'standby', vm, host, forMs });
+    this.#context.outbox.push({ kind: 'prestart', vm, host, forMs });
   }
 
   /** Forgets the guests that a start has taken, and discards those that none is about to take. */
@@ -74,8 +74,8 @@ export class StandbyOrders {
         entry.stage.name === 'waiting' ? awaitsExpiry(entry) : entry.target === null;
       if (isCurrent && isOnItsWay) continue;
       this.#ordered.delete(vm);
-      entry.placement.standbyOn = null;
-      if (entry.target !== host) outbox.push({ kind: 'standby', vm, host, forMs: 0 });
+      entry.placement.prestartedOn = null;
+      if (entry.target !== host) outbox.push({ kind: 'prestart', vm, host, forMs: 0 });
     }
   }
 }

@@ -1,6 +1,6 @@
-// Standby guests: the process of a VM that HA is about to restart here, launched while the failed host's lease runs out.
+// Prestarted guests: the process of a VM that HA is about to restart here, launched while the failed host's lease runs out.
 // Its processors are stopped and its exports are parked, so it is no instance of the VM, and may be discarded at any
-// time. Only a start that has the lock uses it. See "Standby guests" in docs/internals/protocols/ha.md.
+// time. Only a start that has the lock uses it. See "Prestarted guests" in docs/internals/protocols/ha.md.
 
 import { footprintBytes } from '../../model/ha/footprint.ts';
 import type { Epoch, VmId } from '../../model/ids.ts';
@@ -26,14 +26,14 @@ const launchesAtOnce = 16;
  * variables or a TPM, nor any need that is not listed here. */
 const harmlessNeeds: readonly string[] = [guestDevicesNeed];
 
-function allowsStandby({ spec, needs }: VmView): boolean {
+function allowsPrestart({ spec, needs }: VmView): boolean {
   return (
     objectDisks(spec.disks).length === spec.disks.length &&
     needs.every((need) => harmlessNeeds.includes(need))
   );
 }
 
-export class Standby {
+export class PrestartedGuest {
   readonly memoryBytes: number;
   readonly #context: RunnerContext;
   readonly #view: VmView;
@@ -51,7 +51,7 @@ export class Standby {
     this.#epoch = (view.lock.epoch + 1) as Epoch;
     this.memoryBytes = footprintBytes(view.spec, context.guests.capabilities());
     this.launching = this.#launch(admission).catch((error: unknown) => {
-      context.log.debug(`${view.name}: no standby guest: ${String(error)}`, { vm: view.vm });
+      context.log.debug(`${view.name}: no prestarted guest: ${String(error)}`, { vm: view.vm });
     });
   }
 
@@ -101,28 +101,28 @@ export class Standby {
       vm,
       epoch: this.#epoch,
       deadlineMs: clock.now() + guardedForMs,
-      isStandby: true,
+      isPrestarted: true,
     });
-    log.debug(`${name}: its standby guest is ready`, { vm });
+    log.debug(`${name}: its prestarted guest is ready`, { vm });
   }
 
   /** Resolves after the first attempt. */
   async #kill(): Promise<void> {
     const { clock, log, timings } = this.#context;
     await this.#guest?.kill().catch((error: unknown) => {
-      log.warn(`${this.#view.name}: cannot kill its standby guest: ${String(error)}`);
+      log.warn(`${this.#view.name}: cannot kill its prestarted guest: ${String(error)}`);
       clock.after(timings.changeTimeoutMs, () => void this.#kill());
     });
   }
 }
 
-/** The standby guests that no start has taken. They reserve no memory: they yield it to any real guest. */
-export class Standbys {
+/** The prestarted guests that no start has taken. They reserve no memory: they yield it to any real guest. */
+export class PrestartedGuests {
   readonly #context: RunnerContext;
   readonly #vms: LocalVms;
   readonly #admission: Admission;
   /** An entry stays until its guest and its exports are gone. */
-  readonly #all = new Map<VmId, { readonly standby: Standby; readonly expiry: Timer }>();
+  readonly #all = new Map<VmId, { readonly prestarted: PrestartedGuest; readonly expiry: Timer }>();
   /** Orders that wait for their launch, with the time at which each expires. */
   readonly #queued = new Map<VmId, number>();
   #launchCount = 0;
@@ -133,7 +133,7 @@ export class Standbys {
     this.#admission = admission;
   }
 
-  /** See `VmRunner.standbys`. */
+  /** See `VmRunner.prestartedGuests`. */
   prepare(vm: VmId, forMs: number): void {
     this.#queued.set(vm, this.#context.clock.now() + forMs);
     this.#launchQueued();
@@ -150,25 +150,25 @@ export class Standbys {
   #launch(vm: VmId, forMs: number): void {
     if (forMs <= 0 || this.#all.has(vm) || this.#vms.isClosed) return;
     const view = this.#admitted(vm);
-    if (view === null || !allowsStandby(view)) return;
+    if (view === null || !allowsPrestart(view)) return;
     if (footprintBytes(view.spec, this.#context.guests.capabilities()) > this.#freeBytes()) return;
-    const standby = new Standby(this.#context, this.#admission, view);
+    const prestarted = new PrestartedGuest(this.#context, this.#admission, view);
     const expiry = this.#context.clock.after(forMs, () => void this.discard(vm));
-    this.#all.set(vm, { standby, expiry });
+    this.#all.set(vm, { prestarted, expiry });
     this.#launchCount += 1;
-    void standby.launching.then(() => {
+    void prestarted.launching.then(() => {
       this.#launchCount -= 1;
       this.#launchQueued();
     });
   }
 
   /** The caller must release or discard it. */
-  take(vm: VmId): Standby | null {
+  take(vm: VmId): PrestartedGuest | null {
     this.#queued.clear(); // from now on the starts need the processors
     const known = this.#all.get(vm);
     known?.expiry.cancel();
     this.#all.delete(vm);
-    return known?.standby ?? null;
+    return known?.prestarted ?? null;
   }
 
   async discard(vm: VmId): Promise<void> {
@@ -176,7 +176,7 @@ export class Standbys {
     const known = this.#all.get(vm);
     if (known === undefined) return;
     known.expiry.cancel();
-    await known.standby.discard();
+    await known.prestarted.discard();
     if (this.#all.get(vm) === known) this.#all.delete(vm);
   }
 
@@ -199,14 +199,14 @@ export class Standbys {
       this.#context.requireLevel('prestartedGuest');
       return this.#admission.admit(vm);
     } catch (error) {
-      this.#context.log.debug(`no standby guest: ${String(error)}`, { vm });
+      this.#context.log.debug(`no prestarted guest: ${String(error)}`, { vm });
       return null;
     }
   }
 
   #freeBytes(): number {
     let bytes = this.#context.guests.capacity().memoryBytes - this.#vms.usedMemoryBytes();
-    for (const { standby } of this.#all.values()) bytes -= standby.memoryBytes;
+    for (const { prestarted } of this.#all.values()) bytes -= prestarted.memoryBytes;
     return bytes;
   }
 }
