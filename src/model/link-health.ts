@@ -6,7 +6,7 @@ import type { HostId } from './ids.ts';
 /** `flapping`: the link keeps going down. `mtu`: it passes small frames and drops large ones. */
 export type QuarantineCause = 'flapping' | 'mtu';
 
-/** A quarantined host is the last choice for VMs, and hands its VMs over to healthy hosts. */
+/** A quarantined host is the last choice for VMs, and transfers its VMs to healthy hosts. */
 export interface Quarantine {
   readonly cause: QuarantineCause;
   /** A clause about the host, such as `its storage link went down 3 times in 16 s`. */

@@ -52,7 +52,7 @@ export class Adopter {
     const { vms, guestEvents, onPoweredOn } = this.#parts;
     const { vm, name, epoch } = guest;
     const entry = vms.newEntry(vm, name, epoch, guest.state === 'paused' ? 'paused' : 'running');
-    // The earlier daemon may have paused it for a hand-over, whose target may still try to take the lock.
+    // The earlier daemon may have paused it for a lock transfer, whose target may still try to take the lock.
     entry.isYielded = guest.state === 'paused' || guest.wasMigrating === true;
     if (guest.state === 'exited') entry.exit = 'killed'; // its event does not tell a forced power-off from a shutdown
     vms.add(entry);

@@ -17,15 +17,15 @@ import type { StorageRelocation } from '../storage/api/relocation.ts';
 import type {
   StorageCatalog,
   StorageDisks,
-  StorageHandover,
   StorageInventory,
   StorageLocks,
+  StorageLockTransfer,
   StorageMetadata,
 } from '../storage/api/storage.ts';
 import type { CephPools } from './ceph/ceph-pools.ts';
 
 export type RunnerStorage = StorageLocks &
-  StorageHandover &
+  StorageLockTransfer &
   Pick<StorageCatalog, 'vm' | 'changeSpec' | 'exportEntries' | 'importEntries'> &
   Pick<StorageRelocation, 'gatherScratchDisks'> &
   Pick<StorageInventory, 'objects'> &

@@ -104,9 +104,9 @@ export class Fencing implements LeaseEvents {
     markLost(entry);
     if (!entry.life.is('stopping')) {
       entry.life.become('stopping', why);
-      // After a hand-over this is expected, and the migration reports its outcome.
+      // After a lock transfer this is expected, and the migration reports its outcome.
       const text = `VM ${entry.name} was killed on this host: ${why}`;
-      if (!isHandingOver(entry)) this.#context.emit('vm.lost', text, entry);
+      if (!isTransferringLock(entry)) this.#context.emit('vm.lost', text, entry);
     }
     this.#vms.changed(entry);
     await killAndCloseDisks(entry);
@@ -152,7 +152,7 @@ export class Fencing implements LeaseEvents {
   }
 
   #queueKillLost(entry: LocalVm): void {
-    if (isHandingOver(entry) && !entry.isLost && entry.life.is('running'))
+    if (isTransferringLock(entry) && !entry.isLost && entry.life.is('running'))
       this.#vms.keepListed(entry);
     markLost(entry);
     this.#vms.changed(entry);
@@ -166,7 +166,7 @@ export class Fencing implements LeaseEvents {
   }
 }
 
-function isHandingOver({ isYielded, migratingTo }: LocalVm): boolean {
+function isTransferringLock({ isYielded, migratingTo }: LocalVm): boolean {
   return isYielded && migratingTo !== null;
 }
 

@@ -49,9 +49,9 @@ export interface LocalVm extends GuestWatch {
   isDrilled: boolean;
   /** The RBD images that this daemon serves to the guest, by the id of the move that has made each. */
   readonly relays: Map<string, { readonly disk: string; close(): Promise<void> }>;
-  /** The guest is paused for a hand-over, and must not be resumed before its ticket is revoked. */
+  /** The guest is paused for a lock transfer, and must not be resumed before its ticket is revoked. */
   isYielded: boolean;
-  /** Reports the guest as paused if its last hand-over has left it so. */
+  /** Reports the guest as paused if its last lock transfer has left it so. */
   yieldTimer: Timer | null;
   /** Settles when no hot-plug or CD-ROM change is under way. An operation waits for that. */
   hardwareChange: Promise<unknown>;
@@ -85,8 +85,8 @@ export class LocalVms {
   readonly #context: RunnerContext;
   readonly #entries = new Map<VmId, LocalVm>();
   readonly #incoming = new Map<VmId, IncomingVm>();
-  /** The last rows of VMs that have just been handed over. */
-  readonly #handedOver = new Map<VmId, RunningVm>();
+  /** The last rows of VMs that have just been transferred. */
+  readonly #transferred = new Map<VmId, RunningVm>();
   readonly #listeners: (() => void)[] = [];
   #isClosed = false;
   /** The rows of all VMs, cached until one changes: HA asks for them many times in each turn. */
@@ -176,13 +176,13 @@ export class LocalVms {
   /** Does not notify the listeners. The entry of an incoming VM is listed only once `unreserve` is called. */
   add(entry: LocalVm): void {
     this.#entries.set(entry.vm, entry);
-    if (this.#handedOver.delete(entry.vm)) this.#rows = null;
+    if (this.#transferred.delete(entry.vm)) this.#rows = null;
   }
 
   /** Reserves memory for a VM that is migrating here. */
   reserve(incoming: IncomingVm): void {
     this.#incoming.set(incoming.vm, incoming);
-    this.#handedOver.delete(incoming.vm);
+    this.#transferred.delete(incoming.vm);
     this.notify();
   }
 
@@ -198,20 +198,20 @@ export class LocalVms {
     return [...this.#incoming.values()];
   }
 
-  /** Keeps the present row of a VM that has been handed over in the list, whatever becomes of its entry: the master must
+  /** Keeps the present row of a VM that has been transferred in the list, whatever becomes of its entry: the master must
    * not miss the VM before the target lists it. A target that is silent for as long as this lasts counts as failed. */
   keepListed(entry: LocalVm): void {
-    this.#handedOver.set(entry.vm, this.#rowOf(entry));
+    this.#transferred.set(entry.vm, this.#rowOf(entry));
     this.unlistAfter(entry.vm, this.#context.timings.failAfterMs);
   }
 
   /** Ends `keepListed` after this time at the latest. */
   unlistAfter(vm: VmId, ms: number): void {
-    const row = this.#handedOver.get(vm);
+    const row = this.#transferred.get(vm);
     if (row === undefined) return;
     this.#context.clock.after(ms, () => {
-      if (this.#handedOver.get(vm) !== row) return;
-      this.#handedOver.delete(vm);
+      if (this.#transferred.get(vm) !== row) return;
+      this.#transferred.delete(vm);
       this.notify();
     });
   }
@@ -276,9 +276,9 @@ export class LocalVms {
   rows(): readonly RunningVm[] {
     if (this.#rows !== null) return this.#rows;
     const isListed = (entry: LocalVm) =>
-      !isSuperseded(entry) && !this.#handedOver.has(entry.vm) && !this.#incoming.has(entry.vm);
+      !isSuperseded(entry) && !this.#transferred.has(entry.vm) && !this.#incoming.has(entry.vm);
     const entries = [...this.all()].filter(isListed);
-    const rows = [...entries.map((entry) => this.#rowOf(entry)), ...this.#handedOver.values()];
+    const rows = [...entries.map((entry) => this.#rowOf(entry)), ...this.#transferred.values()];
     if (entries.every((entry) => entry.row !== null)) this.#rows = rows;
     return rows;
   }

@@ -10,9 +10,9 @@ import type {
   StorageAccess,
   StorageCatalog,
   StorageDisks,
-  StorageHandover,
   StorageInventory,
   StorageLocks,
+  StorageLockTransfer,
   StorageMetadata,
 } from './api/storage.ts';
 import { storeFailure } from './devices/open.ts';
@@ -20,8 +20,8 @@ import { requireVm } from './directory/directory.ts';
 import { decodeEntries, encodeEntries } from './directory/messages.ts';
 import { assertSupported } from './directory/needs.ts';
 import { type Floor, floorOf } from './journal/floor.ts';
-import { LockHandover } from './lock/handover.ts';
 import { leaseForRestart } from './lock/restart-lease.ts';
+import { LockTransfer } from './lock/transfer.ts';
 import { createDiskSizes } from './objects/disk-sizes.ts';
 import { createSpareDisks } from './objects/spare-disks.ts';
 import { changedSpec } from './objects/spec-change.ts';
@@ -62,7 +62,7 @@ export async function createStore(options: StoreOptions): Promise<Store> {
     ...locksApi(parts),
     ...accessApi(parts),
     ...disksApi(parts),
-    ...handoverApi(parts),
+    ...lockTransferApi(parts),
     ...inventoryApi(parts),
     ...parts.relocation.api,
     removeDevice: parts.deviceRemover.removeDevice,
@@ -169,16 +169,16 @@ function disksApi(parts: StoreParts): StorageDisks {
   };
 }
 
-function handoverApi(parts: StoreParts): StorageHandover {
+function lockTransferApi(parts: StoreParts): StorageLockTransfer {
   const { self, directory, disks } = parts;
-  const handover = new LockHandover(parts);
+  const transfer = new LockTransfer(parts);
   return {
     parkDisks: async (vm, names) => disks.park(requireVm(directory, vm, self), names),
-    requestTicket: (vm, from, epoch) => handover.requestTicket(vm, from, epoch),
-    yieldLock: (vm, epoch) => handover.yieldLock(vm, epoch),
-    takeOverLock: (ticket, onTaken) => handover.takeOver(ticket, onTaken),
-    revokeTicket: (vm, epoch) => handover.revokeTicket(vm, epoch),
-    wasTicketUsed: (ticket) => handover.wasUsed(ticket),
+    requestTicket: (vm, from, epoch) => transfer.requestTicket(vm, from, epoch),
+    yieldLock: (vm, epoch) => transfer.yieldLock(vm, epoch),
+    takeOverLock: (ticket, onTaken) => transfer.takeOver(ticket, onTaken),
+    revokeTicket: (vm, epoch) => transfer.revokeTicket(vm, epoch),
+    wasTicketUsed: (ticket) => transfer.wasUsed(ticket),
   };
 }
 

@@ -29,7 +29,7 @@ export function serveMasterRequests(options: {
   peer.on('ha.canReach', (_from, { vms }, _payload, reply) => {
     // Without a store, this host cannot open the objects that it reaches.
     const access = storage.hasStore() ? storage.accessibility(vms) : new Map();
-    // A quarantined host must not be sent the VMs that it is handing over.
+    // A quarantined host must not be sent the VMs that it is giving up.
     const here = storage.linkHealth().quarantine === null ? [] : runner.running();
     const isOffered = (vm: VmId) => here.some((one) => one.vm === vm);
     reply.ok({ vms: vms.filter((vm) => access.get(vm)?.accessible === true && !isOffered(vm)) });

@@ -94,8 +94,8 @@ export class ProtectionAgent {
     for (const [vm, wanted] of open) {
       const state = current.get(vm);
       if (state !== undefined) {
-        const isHandedOver = wanted.isMigrating && state.epoch > wanted.epoch;
-        const isCommitted = state.protected && (state.epoch === wanted.epoch || isHandedOver);
+        const isTransferred = wanted.isMigrating && state.epoch > wanted.epoch;
+        const isCommitted = state.protected && (state.epoch === wanted.epoch || isTransferred);
         if (isCommitted && !wanted.committed) {
           this.#ports.onProtected(vm, this.#ports.vm(vm)?.name ?? vm);
         }

@@ -49,7 +49,7 @@ export class VmLocations {
   readonly #lapsed = new Map<HostId, ReadonlySet<VmId>>();
   /** By host: VMs that are stopping, with their epochs. Their records may not yet say that they are powered off. */
   readonly #stopping = new Map<HostId, ReadonlyMap<VmId, Epoch>>();
-  /** By host: VMs that are migrating away, with their epochs. A source lists its VM for a moment after the hand-over. */
+  /** By host: VMs that are migrating away, with their epochs. A source lists its VM for a moment after the lock transfer. */
   readonly #migrating = new Map<HostId, ReadonlyMap<VmId, Epoch>>();
   /** By host: VMs whose guests are hung, with the time of each guest's last sign of life. */
   readonly #hung = new Map<HostId, ReadonlyMap<VmId, number>>();

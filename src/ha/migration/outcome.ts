@@ -15,7 +15,7 @@ export function inferOutcome(
   const { vm, from, to } = order.migration;
   const report = context.membership.vms.report(vm);
   const ended = { endedAt: context.clock.wallTime(), progress: null };
-  // The lock shows a hand-over between hosts that only the storage network reaches.
+  // The lock shows a lock transfer between hosts that only the storage network reaches.
   const lock = context.storage.vm(vm)?.lock;
   const isOnTarget =
     report === null ? lock?.holder === to : report.host === to && report.row.state !== 'starting';

@@ -1,6 +1,6 @@
 // Evacuation: a host that is quarantined, or cut off from Ceph, hands its protected VMs over to healthy hosts. It pauses a guest and withholds its
 // lease for a while. To the master that is a VM on a host that is cut off, which it restarts elsewhere. The guest is
-// killed only when another host has taken its lock; if none does, it resumes. A `together` group is handed over as a
+// killed only when another host has taken its lock; if none does, it resumes. A `together` group is transferred as a
 // whole or not at all.
 
 import type { EventType } from '../../model/events.ts';
@@ -19,10 +19,10 @@ import type { VmRules } from '../placement/rule-index.ts';
 import { CutOffVms } from './cut-off-vms.ts';
 
 /** How long a guest stays paused for another host to take its lock. */
-const handoverMs = 20_000;
+const offerMs = 20_000;
 /** Pause before a VM that no host took is offered again. */
 const retryMs = 300_000;
-/** Guests that are paused for a handover at the same time. */
+/** Guests that are paused for a lock transfer at the same time. */
 const vmsAtOnce = 8;
 /** A flapping link is a reason to restart only those VMs whose leases have lapsed within this time. */
 const recentLapseMs = 60_000;
@@ -67,7 +67,7 @@ export class Evacuation {
     if (row !== undefined) this.#history(row).lapsedAtMs = nowMs;
   }
 
-  /** Call it once per heartbeat interval, with this host's quarantine. Nothing is handed over while HA is disarmed. */
+  /** Call it once per heartbeat interval, with this host's quarantine. Nothing is transferred while HA is disarmed. */
   advance(quarantine: Quarantine | null, isArmed: boolean, nowMs: number): void {
     const { self, storage, runner, targets } = this.#options;
     for (const [vm, { lapsedAtMs, offeredAtMs }] of this.#histories) {
@@ -75,26 +75,21 @@ export class Evacuation {
     }
     const cutOff = this.#cutOff.update({ self, storage, runner, targets }, nowMs);
     if (!isArmed) return;
-    if (cutOff.size > 0)
-      this.#handOver(this.#refuges([]), ({ vm }) => cutOff.get(vm) ?? null, nowMs);
+    if (cutOff.size > 0) this.#offer(this.#refuges([]), ({ vm }) => cutOff.get(vm) ?? null, nowMs);
     if (quarantine === null) return;
     // The quarantine outlasts the fault, and a guest on a repaired link is healthy.
     if (quarantine.cause === 'mtu' && !storage.dropsLargeFrames()) return;
     const isSpared = (row: RunningVm) =>
       quarantine.cause === 'flapping' && nowMs - this.#history(row).lapsedAtMs > recentLapseMs;
     const why = (row: RunningVm) => (isSpared(row) ? null : `${self} is quarantined`);
-    this.#handOver(this.#refuges([self]), why, nowMs);
+    this.#offer(this.#refuges([self]), why, nowMs);
   }
 
   /** `why` returns the reason for which a VM must leave; null if it need not. */
-  #handOver(
-    refuges: readonly Refuge[],
-    why: (row: RunningVm) => string | null,
-    nowMs: number,
-  ): void {
+  #offer(refuges: readonly Refuge[], why: (row: RunningVm) => string | null, nowMs: number): void {
     const { storage, runner, isProtected, emit } = this.#options;
     const sinceOfferMs = (row: RunningVm) => nowMs - this.#history(row).offeredAtMs;
-    const offered = runner.running().filter((row) => sinceOfferMs(row) < handoverMs);
+    const offered = runner.running().filter((row) => sinceOfferMs(row) < offerMs);
     const rows = new Map(runner.running().map((row) => [row.vm, row]));
     const views = [...rows.keys()].flatMap((vm) => storage.vm(vm) ?? []);
     const rules = this.#options.rules(views.map(({ vm, spec }) => ({ ...spec, vm })));
@@ -123,7 +118,7 @@ export class Evacuation {
         this.#history(member).offeredAtMs = nowMs;
         const text = `VM ${name} is paused for a restart on another host: ${reason}.`;
         emit('vm.evacuating', text, { id: vm, name });
-        storage.withhold(vm, handoverMs);
+        storage.withhold(vm, offerMs);
       }
     }
   }

@@ -69,7 +69,7 @@ class Replay extends RunCounts {
 
   #migrated(instance: Instance, at: number, source: Instance | undefined): void {
     this.#current.set(instance.vm, instance);
-    // The guard pauses the source in every hand-over.
+    // The guard pauses the source in every lock transfer.
     const last = source?.states.findLast(({ state }) => state !== 'gone');
     if (at >= this.#zero && last?.state === 'paused') this.counters.pauses -= 1;
   }

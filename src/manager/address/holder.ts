@@ -18,7 +18,7 @@ const auditMs = 15_000;
 const backOffMs = 5000;
 /** Hosts take turns, so that they seldom compete for the lock. */
 const turnMs = 250;
-/** The request that causes a hand-over may have come through the address, and still gets its reply. */
+/** The request that moves the address may have come through it, and still gets its reply. */
 const replyMs = 500;
 const stopMs = 2000;
 

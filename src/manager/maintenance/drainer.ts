@@ -1,5 +1,5 @@
 // Empties this host by live migration. The host drives that itself and derives the work from its list of guests, so a
-// new master or a restarted daemon needs no hand-over. The master chooses the targets and limits the migrations.
+// new master or a restarted daemon needs nothing from its predecessor. The master chooses the targets and limits the migrations.
 
 import { hasEnded, type Migration } from '../../model/ha/migration.ts';
 import type { VmId } from '../../model/ids.ts';

@@ -11,7 +11,7 @@ import type { HostContext } from '../context/host.ts';
 
 /** What 1 Gbit/s carries. */
 const assumedBytesPerSecond = 110 * 2 ** 20;
-/** The start of the target's process, and the hand-over. */
+/** The start of the target's process, and the lock transfer. */
 const overheadMs = 1000;
 /** Less says more about the overhead than about the network. */
 const minSampleBytes = 512 * 2 ** 20;

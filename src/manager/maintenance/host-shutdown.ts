@@ -151,7 +151,7 @@ export class HostShutdown {
     return { name: 'stopping', untilMs: nowMs + stopMs + teardownMs, stop };
   }
 
-  /** Whether this host has yet to hand over as master, has votes and replicas that guests need which are shutting down
+  /** Whether this host has yet to step down as master, has votes and replicas that guests need which are shutting down
    * elsewhere, or is the source of a resynchronisation. */
   #isNeeded(phase: Extract<Phase, { name: 'waiting' }>): boolean {
     const { self, ha, clock, timings } = this.#context;

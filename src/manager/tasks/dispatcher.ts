@@ -1,5 +1,5 @@
 // Runs tasks where their VMs are: checks the feature level and the request, sends the order to the VM's host, and
-// begins the task there. A task whose VM leaves while it waits is handed over to the new host, under the same id. An
+// begins the task there. A task whose VM leaves while it waits is passed on to the new host, under the same id. An
 // order is sent once, and only by a host that has done none of its work, so it is carried out at most once.
 
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
@@ -164,7 +164,7 @@ export class TaskDispatcher {
       }
       await this.#awaitVm(job.vm, task, giveUpAtMs);
       const host = await this.#place(job);
-      if (host !== this.#peer.self) return { successor: await this.#handOver(host, job, task) };
+      if (host !== this.#peer.self) return { successor: await this.#passOn(host, job, task) };
       await this.#admit(job);
       task.control.reportWait(null);
     }
@@ -184,7 +184,7 @@ export class TaskDispatcher {
     } while (isInTransit(this.#context, views.find(vm)) && clock.now() <= giveUpAtMs);
   }
 
-  async #handOver(host: HostId, job: Job, task: TaskControl): Promise<Task> {
+  async #passOn(host: HostId, job: Job, task: TaskControl): Promise<Task> {
     const { id, startedAt, control } = task;
     control.assertWanted();
     const moved = { ...job, continues: { id, startedAt } };
@@ -193,7 +193,7 @@ export class TaskDispatcher {
       const text = `The task has followed its VM to ${host}, which does not answer`;
       throw new HoldfastError('outcome-unknown', text, { cause });
     });
-    task.handOver(successor);
+    task.passOn(successor);
     // It was cancelled while the order was on its way. If that is too late now, the task says so.
     if (control.cancellation !== null) await this.#context.tasks.cancel(id).catch(() => undefined);
     return successor;

@@ -6,7 +6,7 @@ import type { Task } from '../../schema/tasks.ts';
 export interface TaskMessages {
   /** The receiver's own tasks. */
   'tasks.list': Message<null, readonly Task[]>;
-  /** The receiver passes these two on if it has handed the task over. */
+  /** The receiver forwards these two if it has passed the task on. */
   'tasks.get': Message<{ readonly id: string }, Task>;
   /** The sender has checked the user's role. */
   'tasks.cancel': Message<{ readonly id: string }, Task>;

@@ -55,7 +55,7 @@ export interface TaskControl {
   /** Whether the work has passed its point of no return. */
   isCommitted(): boolean;
   /** Another host has taken the task over, and answers for it from now on. */
-  handOver(successor: TaskAddress): void;
+  passOn(successor: TaskAddress): void;
 }
 
 export type TaskAddress = Pick<Task, 'host' | 'id'>;
@@ -126,7 +126,7 @@ class Entry implements TaskControl {
     return this.task.finalStep !== undefined;
   }
 
-  handOver(successor: TaskAddress): void {
+  passOn(successor: TaskAddress): void {
     this.successor = successor;
   }
 }
@@ -195,7 +195,7 @@ export class TaskRegistry {
     return { id: entry.id, done };
   }
 
-  /** Newest first, without those that were handed over. */
+  /** Newest first, without those that were passed on. */
   list(): Task[] {
     this.#prune();
     return [...this.#entries.values()]

@@ -192,9 +192,9 @@ function placeOf({ lock }: VmView, reports: readonly Place[]): Place | null {
   let place: Place | null = null;
   for (const one of reports) {
     const { epoch, state, migratingTo } = one.guest;
-    const isHandedOver =
+    const isTransferred =
       state === 'running' && migratingTo === lock.holder && epoch === lock.epoch - 1;
-    if (epoch !== 0 && epoch < lock.epoch && !isHandedOver) continue;
+    if (epoch !== 0 && epoch < lock.epoch && !isTransferred) continue;
     if (place === null || epoch > place.guest.epoch) place = one;
   }
   return place;

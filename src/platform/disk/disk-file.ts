@@ -19,7 +19,7 @@ import { PolledWait } from '../polling.ts';
 import { atEndOfTurn } from '../turn.ts';
 import { CallBatcher } from './batcher.ts';
 
-/** Larger reads and writes are not batched: for them the hand-over to a thread is a small part of the cost. */
+/** Larger reads and writes are not batched: for them the switch to a thread is a small part of the cost. */
 const maxSmallBytes = 16 * 1024;
 
 /** From this size on, reads look for a hole first. It is the size of a region, which is what copying a disk reads at

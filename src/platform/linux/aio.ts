@@ -1,5 +1,5 @@
 // Batched file I/O: several reads or writes in one io_submit(2), on one of libuv's threads. Nearly all the cost of a
-// small read or write is the hand-over to such a thread and back (8 of 10 us), so a batch shares one. The I/O is not
+// small read or write is the switch to such a thread and back (8 of 10 us), so a batch shares one. The I/O is not
 // asynchronous: without O_DIRECT the kernel performs the requests in turn before the call returns.
 //
 // This is only a fast path. A request that is not reported as complete must be repeated with an ordinary call, which

@@ -7,7 +7,7 @@ import type { ServiceStatus } from '../../model/vm/service-checks.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
 import type { Message } from '../../peer/typed-peer.ts';
 import type { MachineState, StreamEndpoint } from '../../ports/hypervisor/migration.ts';
-import type { HandoverTicket } from '../../storage/api/storage.ts';
+import type { TransferTicket } from '../../storage/api/storage.ts';
 
 export interface MigrationMessages {
   /** Reserves memory, and starts a process that waits for the stream. */
@@ -44,7 +44,7 @@ export interface Preparation extends Attempt {
 
 export interface Prepared {
   readonly endpoint: StreamEndpoint;
-  readonly ticket: HandoverTicket;
+  readonly ticket: TransferTicket;
 }
 
 /** With what the source knows of the guest's agent. */

@@ -1,5 +1,5 @@
 // The source's side of one live migration: prepare the target, copy the memory, and switch over. Up to the switch-over
-// any failure just ends the stream. source-handover.ts has the part in which the lock is at stake.
+// any failure just ends the stream. source-transfer.ts has the part in which the lock is at stake.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import {
@@ -24,7 +24,7 @@ import type { LocalVm, LocalVms } from '../local-vms.ts';
 import { Abort } from './abort.ts';
 import { Convergence } from './convergence.ts';
 import type { Attempt, MigrationMessages, Prepared } from './messages.ts';
-import { type HandoverEnd, SourceHandover } from './source-handover.ts';
+import { SourceTransfer, type TransferEnd } from './source-transfer.ts';
 
 const prepareTimeoutMs = 60_000;
 /** How long the guest's processors may be stopped for the flush and the rest of the stream, on top of a raised
@@ -118,7 +118,7 @@ export class MigrationSource {
     this.#context.emit('vm.migrating', text, entry, this.#details('preparing'));
     this.#update({});
     this.#reached('migration.begun');
-    const end = await this.#migrate().catch(async (error: unknown): Promise<HandoverEnd> => {
+    const end = await this.#migrate().catch(async (error: unknown): Promise<TransferEnd> => {
       this.#abort.signal(asHoldfastError(error).message);
       this.#ticker?.cancel();
       await this.#rollBack();
@@ -129,7 +129,7 @@ export class MigrationSource {
     return this.#ended(end);
   }
 
-  async #migrate(): Promise<HandoverEnd> {
+  async #migrate(): Promise<TransferEnd> {
     const { endpoint, ticket } = await this.#prepare();
     this.#reached('migration.prepared');
     const variableWrites = this.#variableWrites();
@@ -144,7 +144,7 @@ export class MigrationSource {
     }
     this.#reached('migration.sent');
     this.#abort.assertNone();
-    return new SourceHandover(this.#context, {
+    return new SourceTransfer(this.#context, {
       ...this.#parts,
       ...this.#departure,
       ticket,
@@ -301,7 +301,7 @@ export class MigrationSource {
     }
   }
 
-  #ended(end: HandoverEnd): Migration {
+  #ended(end: TransferEnd): Migration {
     const { clock, emit } = this.#context;
     const { entry } = this.#departure;
     const { name, from, to } = this.#state;

@@ -10,7 +10,7 @@ import { pause, type Timer } from '../../ports/clock.ts';
 import type { Guest } from '../../ports/guests.ts';
 import type { IncomingMigration } from '../../ports/hypervisor/migration.ts';
 import type { MigrationStep } from '../../ports/probe.ts';
-import type { HandoverTicket, ParkedDisks } from '../../storage/api/storage.ts';
+import type { ParkedDisks, TransferTicket } from '../../storage/api/storage.ts';
 import type { PowerListener } from '../api.ts';
 import type { ImageWriters } from '../ceph/image-writers.ts';
 import type { RunnerContext } from '../context.ts';
@@ -50,7 +50,7 @@ interface Receiver {
   readonly guest: Guest;
   readonly incoming: IncomingMigration;
   readonly parked: ParkedDisks;
-  readonly ticket: HandoverTicket;
+  readonly ticket: TransferTicket;
 }
 
 export class MigrationTarget {

@@ -140,7 +140,7 @@ export class Disks {
       if (!record.inSync.includes(copy.id) || !this.#copies.hasUnsynced(copy, last.stamp)) continue;
       this.#report(
         'flushed-is-durable',
-        `${record.vm} ${record.name}: its lock is handed over, but the in-sync replica on ${copy.host} may lose write ${last.stamp.serial}`,
+        `${record.vm} ${record.name}: its lock is transferred, but the in-sync replica on ${copy.host} may lose write ${last.stamp.serial}`,
       );
     }
   }

@@ -39,7 +39,7 @@ export const invariantNames = [
   /** The record names the new in-sync set before a write is acknowledged without the other replicas. */
   'in-sync-before-acknowledge',
   /** When a write-through (FUA) is acknowledged, it is durable on each in-sync replica. So is a guest's last write
-   * when its lock is handed over. */
+   * when its lock is transferred. */
   'flushed-is-durable',
   /** Daemons fail only in ways that they know of. An error that nobody catches ends a daemon, and leaves all of its VMs
    * alone; one that is caught far from its cause leaves something half done. */

@@ -62,7 +62,7 @@ export class RunRecord extends RunCounts implements Observer {
   #began(machine: Machine, guest: VirtualGuest, before: Instance | undefined): void {
     this.#instances.set(guest.name, { machine: machine.name, guest, stoodSinceMs: null });
     if (guest.hasMigratedIn) {
-      // The guard pauses the source in every hand-over.
+      // The guard pauses the source in every lock transfer.
       if (this.#isOn && before?.wasPaused === true) this.counters.pauses -= 1;
       return;
     }

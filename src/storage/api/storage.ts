@@ -5,8 +5,8 @@ import type { StorageAccess } from './access.ts';
 import type { StorageCatalog } from './catalog.ts';
 import type { StorageDevices } from './devices.ts';
 import type { StorageDisks } from './disks.ts';
-import type { StorageHandover } from './handover.ts';
 import type { StorageInventory } from './inventory.ts';
+import type { StorageLockTransfer } from './lock-transfer.ts';
 import type { StorageLocks } from './locks.ts';
 import type { StorageMetadata } from './metadata.ts';
 import type { StorageRedundancy } from './redundancy.ts';
@@ -17,8 +17,8 @@ export type * from './access.ts';
 export type * from './catalog.ts';
 export type * from './devices.ts';
 export type * from './disks.ts';
-export type * from './handover.ts';
 export type * from './inventory.ts';
+export type * from './lock-transfer.ts';
 export type * from './locks.ts';
 export type * from './metadata.ts';
 export type * from './redundancy.ts';
@@ -32,7 +32,7 @@ export interface Storage
     StorageAccess,
     StorageDevices,
     StorageDisks,
-    StorageHandover,
+    StorageLockTransfer,
     StorageSalvage,
     StorageInventory,
     StorageRelocation,

@@ -6,7 +6,7 @@ import type { Epoch, ObjectId, VmId } from '../../model/ids.ts';
 import type { DiskRecord, NamespaceRecord } from '../../model/record.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
 import type { OpenDisks } from '../api/disks.ts';
-import type { ParkedDisks } from '../api/handover.ts';
+import type { ParkedDisks } from '../api/lock-transfer.ts';
 import type { BadBlock, ComponentMessages } from '../block/messages.ts';
 import type { OpenDisk } from '../disk/open-disk.ts';
 import type { ObjectResync } from '../objects/resync-progress.ts';

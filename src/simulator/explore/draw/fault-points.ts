@@ -3,7 +3,7 @@ import type { Step } from '../../../scenario/scenario.ts';
 import type { SeededRandom } from '../../world/random.ts';
 import type { FaultPoint, FaultPointAction } from '../fault-points/actions.ts';
 import {
-  handOverPoints,
+  lockTransferPoints,
   migrationActions,
   migrationPoints,
   rollbackPoints,
@@ -145,8 +145,10 @@ export function drawMigrationFaultPoints(
       fromMs,
     });
     if (own.chance(0.5)) return [];
-    const first = drawAt(own.pick([migrationPoints, handOverPoints]));
-    return own.chance(0.3) ? [first, drawAt(own.pick([rollbackPoints, handOverPoints]))] : [first];
+    const first = drawAt(own.pick([migrationPoints, lockTransferPoints]));
+    return own.chance(0.3)
+      ? [first, drawAt(own.pick([rollbackPoints, lockTransferPoints]))]
+      : [first];
   });
 }
 
@@ -156,7 +158,7 @@ export function drawCephFaultPoints(
   steps: readonly Step[],
   durationMs: number,
 ): FaultPoint[] {
-  const at = ['lock.taken', 'guest.starting', 'guest.started', ...handOverPoints] as const;
+  const at = ['lock.taken', 'guest.starting', 'guest.started', ...lockTransferPoints] as const;
   const anywhere = Array.from({ length: random.pick([0, 1, 2, 4]) }, (_, index) => {
     const own = random.stream(`point ${index}`);
     const point = own.pick(own.chance(0.7) ? at.slice(0, 3) : at);

@@ -10,7 +10,7 @@ export type MigrationPoint = Extract<Point, { readonly from: string; readonly to
 export const migrationPoints = Object.keys(migrationSteps) as readonly MigrationPoint['at'][];
 
 /** From the last moment at which the source could simply continue to the first at which the target runs. */
-export const handOverPoints: readonly MigrationPoint['at'][] = [
+export const lockTransferPoints: readonly MigrationPoint['at'][] = [
   'migration.received',
   'migration.sent',
   'migration.yielded',

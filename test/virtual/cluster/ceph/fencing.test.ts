@@ -142,7 +142,7 @@ it("a live migration passes on an image's exclusive lock, and blocklists the sou
   expect(web.cluster.boots('web')).toBe(1);
 });
 
-it('a target that is cut off after the hand-over leaves no short entry that stops the failover', async () => {
+it('a target that is cut off after the lock transfer leaves no short entry that stops the failover', async () => {
   const { web, source } = await migratingWithLock();
   const { cluster, ceph } = web;
   cluster.world.observe({

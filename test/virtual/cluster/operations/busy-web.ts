@@ -16,7 +16,7 @@ export async function busyWeb() {
   });
   const cluster = await QuietCluster.started({ hosts: 3, parts });
   await cluster.runVm('web', 1);
-  await cluster.run(4000); // voters that have just started hand over no lock
+  await cluster.run(4000); // voters that have just started transfer no lock
 
   function begin(kind: OperationKind, rank: Rank = 'user', name = 'web') {
     const onWait = (reason: string | null) => {

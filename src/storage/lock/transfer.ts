@@ -11,7 +11,7 @@ import { detachedKey, runnerService, startedWithKey } from '../../model/vm/vm.ts
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Probe } from '../../ports/probe.ts';
-import type { HandoverTicket } from '../api/handover.ts';
+import type { TransferTicket } from '../api/lock-transfer.ts';
 import { type Directory, requireVm } from '../directory/directory.ts';
 import { assertSupportedWithDisks } from '../directory/needs.ts';
 import type { Records } from '../directory/records.ts';
@@ -30,7 +30,7 @@ type StoredTicket = {
   readonly isUsed?: true;
 };
 
-interface HandoverParts {
+interface TransferParts {
   readonly self: HostId;
   readonly clock: Clock;
   readonly log: Log;
@@ -43,12 +43,12 @@ interface HandoverParts {
   readonly locks: Locks;
 }
 
-export class LockHandover {
-  readonly #parts: HandoverParts;
+export class LockTransfer {
+  readonly #parts: TransferParts;
   /** Called when the lease of a lock that was just taken over is valid, or lost. */
   readonly #awaited = new Map<VmId, () => void>();
 
-  constructor(parts: HandoverParts) {
+  constructor(parts: TransferParts) {
     this.#parts = parts;
     const decided = (vm: VmId) => this.#awaited.get(vm)?.();
     parts.holder.onLease({ extended: decided, lapsed: decided, regained: decided, lost: decided });
@@ -56,7 +56,7 @@ export class LockHandover {
 
   /** The target writes the ticket itself. So it knows early that it can change the record, and its takeover needs no
    * prepare phase. */
-  async requestTicket(vm: VmId, from: HostId, epoch: Epoch): Promise<HandoverTicket> {
+  async requestTicket(vm: VmId, from: HostId, epoch: Epoch): Promise<TransferTicket> {
     const { self, directory, records } = this.#parts;
     const record = await records.changeNamespace(vm, (current) => {
       assertSupportedWithDisks(directory, current);
@@ -89,13 +89,13 @@ export class LockHandover {
     });
   }
 
-  async takeOver(ticket: HandoverTicket, onTaken: (epoch: Epoch) => void): Promise<void> {
+  async takeOver(ticket: TransferTicket, onTaken: (epoch: Epoch) => void): Promise<void> {
     const { self, log, probe, records, holder, locks } = this.#parts;
     const { vm } = ticket;
     await locks.whileTaking(vm, async () => {
       try {
         const record = await records.changeNamespace(vm, (current) =>
-          handedOver(current, ticket, self),
+          transferred(current, ticket, self),
         );
         const { epoch } = record.lock;
         probe.reached({ at: 'lock.taken', vm, epoch, byHa: false });
@@ -122,7 +122,7 @@ export class LockHandover {
     heartbeats.beatNow(votersOf(requireVm(directory, vm, self)).map(({ host }) => host));
   }
 
-  wasUsed({ vm, serial }: HandoverTicket): boolean {
+  wasUsed({ vm, serial }: TransferTicket): boolean {
     const record = this.#parts.directory.namespace(vm);
     const stored = record === null ? undefined : ticketIn(record);
     return stored?.serial === serial && stored.isUsed === true;
@@ -162,7 +162,11 @@ function withoutTicket(record: NamespaceRecord): NamespaceRecord {
 
 /** The record with the lock taken by `to`. It is the same guest, so all that is noted under its epoch moves to the new
  * one: its protection, the definition that it was started with, and the disks that it lacks. */
-function handedOver(current: NamespaceRecord, ticket: HandoverTicket, to: HostId): NamespaceRecord {
+function transferred(
+  current: NamespaceRecord,
+  ticket: TransferTicket,
+  to: HostId,
+): NamespaceRecord {
   const stored = ticketIn(current);
   const isValid = stored?.serial === ticket.serial && stored.to === to;
   if (!isValid || !isLockedBy(current, ticket.from, ticket.epoch)) {

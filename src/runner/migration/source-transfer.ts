@@ -1,4 +1,4 @@
-// The source's side of the hand-over: pause the guest, yield the lock, and learn who has it afterwards.
+// The source's side of the lock transfer: pause the guest, yield the lock, and learn who has it afterwards.
 //
 // From the pause on, the guest runs here again only after its ticket is revoked. The VM's register orders the
 // revocation and the target's takeover, and only the first of them succeeds.
@@ -8,7 +8,7 @@ import type { HostId } from '../../model/ids.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import { pause, settlesWithin } from '../../ports/clock.ts';
 import type { Guest } from '../../ports/guests.ts';
-import type { HandoverTicket } from '../../storage/api/storage.ts';
+import type { TransferTicket } from '../../storage/api/storage.ts';
 import type { RunnerContext } from '../context.ts';
 import type { Fencing } from '../fencing.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
@@ -21,20 +21,20 @@ const stillListedMs = 250;
 const inquiryMs = 60_000;
 const resumePollMs = 10;
 
-export type HandoverEnd =
+export type TransferEnd =
   /** `resumedAtMs`: when the guest's processors were started on the target; null if unknown. */
   | { readonly is: 'arrived'; readonly resumedAtMs: number | null }
   /** The target has not taken the lock, and never will. */
   | { readonly is: 'kept' }
   | { readonly is: 'lost'; readonly error: string };
 
-interface Handover {
+interface Transfer {
   readonly vms: LocalVms;
   readonly fencing: Fencing;
   readonly entry: LocalVm;
   readonly guest: Guest;
   readonly to: HostId;
-  readonly ticket: HandoverTicket;
+  readonly ticket: TransferTicket;
   readonly attempt: Attempt;
   readonly abort: Abort;
   /** Called just before the target is told to take the lock. */
@@ -43,23 +43,23 @@ interface Handover {
   readonly rollBack: () => Promise<void>;
 }
 
-export class SourceHandover {
+export class SourceTransfer {
   readonly #context: RunnerContext;
-  readonly #handover: Handover;
+  readonly #transfer: Transfer;
   readonly #peer: TypedPeer<MigrationMessages>;
   /** The target's answer to the commit, or null if none came. Null itself until the commit is sent. */
-  #answer: Promise<HandoverEnd | null> | null = null;
+  #answer: Promise<TransferEnd | null> | null = null;
 
-  constructor(context: RunnerContext, handover: Handover) {
+  constructor(context: RunnerContext, transfer: Transfer) {
     this.#context = context;
-    this.#handover = handover;
+    this.#transfer = transfer;
     this.#peer = typedPeer<MigrationMessages>(context.peer);
   }
 
   /** Never rejects. */
-  async run(): Promise<HandoverEnd> {
+  async run(): Promise<TransferEnd> {
     const { clock, timings } = this.#context;
-    const { vms, entry, fencing, abort, rollBack } = this.#handover;
+    const { vms, entry, fencing, abort, rollBack } = this.#transfer;
     entry.isYielded = true;
     this.#reportIfStillPaused();
     await this.#offer().catch((error: unknown) => abort.signal(asHoldfastError(error).message));
@@ -80,7 +80,7 @@ export class SourceHandover {
   /** Resolves when the lock is lost, or the target is unlikely to take it. */
   async #offer(): Promise<void> {
     const { storage, clock, timings } = this.#context;
-    const { entry, guest, to, attempt, abort, onOffered } = this.#handover;
+    const { entry, guest, to, attempt, abort, onOffered } = this.#transfer;
     await guest.pause();
     if (guest.state !== 'paused') throw new Error('the guest has ended');
     abort.assertNone();
@@ -114,7 +114,7 @@ export class SourceHandover {
   /** Tries until the register has decided, or the guest has ended here. Returns whether this host still has the lock. */
   async #revoke(): Promise<boolean> {
     const { storage, clock, log, timings } = this.#context;
-    const { vms, entry, ticket } = this.#handover;
+    const { vms, entry, ticket } = this.#transfer;
     if (!entry.isLost) this.#reached('migration.revoking');
     while (!entry.isLost && !vms.isClosed) {
       try {
@@ -134,7 +134,7 @@ export class SourceHandover {
    * neither be shut down nor be prepared for a restart of the daemon. */
   async #awaitResume(): Promise<void> {
     const { clock, timings } = this.#context;
-    const { vms, entry, guest } = this.#handover;
+    const { vms, entry, guest } = this.#transfer;
     const untilMs = clock.now() + timings.suspectAfterMs;
     while (guest.state === 'paused' && !vms.isStopping(entry) && clock.now() < untilMs) {
       await pause(clock, resumePollMs);
@@ -142,11 +142,11 @@ export class SourceHandover {
     await settlesWithin(clock, Math.max(0, untilMs - clock.now()), entry.steps);
   }
 
-  /** HA sees no pause during a hand-over. One that lasts becomes an ordinary lapse: other hosts may restart the VM, and
+  /** HA sees no pause during a lock transfer. One that lasts becomes an ordinary lapse: other hosts may restart the VM, and
    * its isolation response applies. */
   #reportIfStillPaused(): void {
     const { clock, timings } = this.#context;
-    const { vms, entry, fencing } = this.#handover;
+    const { vms, entry, fencing } = this.#transfer;
     entry.yieldTimer?.cancel();
     entry.yieldTimer = clock.after(timings.leaseDurationMs - timings.safetyMarginMs, () => {
       const isPaused = entry.life.is('running') && entry.guest?.state === 'paused';
@@ -155,9 +155,9 @@ export class SourceHandover {
   }
 
   /** What became of the guest, after it has ended here. Only reports depend on this. */
-  async #outcome(): Promise<HandoverEnd> {
+  async #outcome(): Promise<TransferEnd> {
     const { clock, timings } = this.#context;
-    const { vms, to, attempt, abort } = this.#handover;
+    const { vms, to, attempt, abort } = this.#transfer;
     if (this.#answer === null) return { is: 'lost', error: abort.reason ?? 'the lock was lost' };
     const answer = await this.#answer;
     if (answer !== null) return answer;
@@ -176,9 +176,9 @@ export class SourceHandover {
   }
 
   /** Null: the voters do not answer. */
-  async #outcomeByLock(): Promise<HandoverEnd | null> {
+  async #outcomeByLock(): Promise<TransferEnd | null> {
     const { storage } = this.#context;
-    const { to, ticket } = this.#handover;
+    const { to, ticket } = this.#transfer;
     const lock = await storage.lockStatus(ticket.vm).catch(() => null);
     if (lock === null) return null;
     if (!storage.wasTicketUsed(ticket)) {
@@ -189,13 +189,13 @@ export class SourceHandover {
     return { is: 'lost', error: `${to} failed after it had taken the lock` };
   }
 
-  #endOf(arrived: Arrived): HandoverEnd {
+  #endOf(arrived: Arrived): TransferEnd {
     if (!arrived.isRunning) return { is: 'lost', error: arrived.error };
     return { is: 'arrived', resumedAtMs: this.#context.clock.now() - arrived.ranForMs };
   }
 
   #reached(at: 'migration.yielded' | 'migration.revoking' | 'migration.revoked'): void {
-    const { to, ticket } = this.#handover;
+    const { to, ticket } = this.#transfer;
     this.#context.probe.reached({ at, vm: ticket.vm, from: ticket.from, to });
   }
 }

@@ -5,7 +5,7 @@ import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { OpenDisks, OpenDisksOptions } from './disks.ts';
 
 /** The right of one host to take over one lock, until its holder revokes it. */
-export interface HandoverTicket {
+export interface TransferTicket {
   readonly vm: VmId;
   readonly from: HostId;
   readonly epoch: Epoch;
@@ -29,21 +29,21 @@ export interface ParkedDisks {
   close(): Promise<void>;
 }
 
-export interface StorageHandover {
+export interface StorageLockTransfer {
   /** On the target. Rejects with `inaccessible` if this host cannot reach one of the disks. */
   parkDisks(vm: VmId, names: readonly string[]): Promise<ParkedDisks>;
   /** On the target: writes a ticket into the VM's record. Rejects with `conflict` unless `from` holds the lock at this
    * epoch. */
-  requestTicket(vm: VmId, from: HostId, epoch: Epoch): Promise<HandoverTicket>;
+  requestTicket(vm: VmId, from: HostId, epoch: Epoch): Promise<TransferTicket>;
   /** On the source, whose guest must be paused: ends the lease until `revokeTicket`. Resolves when a majority of the
    * voters knows that, and rejects with `inaccessible`. */
   yieldLock(vm: VmId, epoch: Epoch): Promise<void>;
   /** On the target: takes the lock if the record still has the ticket, and calls `onTaken` once that is committed.
    * Resolves when the lease is valid. Rejects as `lock` does. */
-  takeOverLock(ticket: HandoverTicket, onTaken: (epoch: Epoch) => void): Promise<void>;
+  takeOverLock(ticket: TransferTicket, onTaken: (epoch: Epoch) => void): Promise<void>;
   /** On the source: removes any ticket from the record, and then requests the lease again. Once this has resolved, no
    * target can take the lock with a ticket that it has used so far. Rejects with `fenced` if the lock is lost. */
   revokeTicket(vm: VmId, epoch: Epoch): Promise<void>;
   /** Whether the directory shows that the lock was taken with this ticket. For reports only: it may lag. */
-  wasTicketUsed(ticket: HandoverTicket): boolean;
+  wasTicketUsed(ticket: TransferTicket): boolean;
 }

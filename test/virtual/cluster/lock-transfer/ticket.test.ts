@@ -3,7 +3,7 @@
 
 import { afterEach, expect, it, vi } from 'vitest';
 import { GuestHandle } from '../../../../src/simulator/world/guest/guest-handle.ts';
-import { LockHandover } from '../../../../src/storage/lock/handover.ts';
+import { LockTransfer } from '../../../../src/storage/lock/transfer.ts';
 import { mustBeCalled } from '../../../support/must-happen.ts';
 import { Migrating } from './support.ts';
 
@@ -11,13 +11,13 @@ afterEach(() => void vi.restoreAllMocks());
 
 /** Holds the target's takeover back, as a slow network or device would. Returns the function that lets it go on. */
 function delayTakeover(): () => void {
-  const { takeOver } = LockHandover.prototype;
+  const { takeOver } = LockTransfer.prototype;
   let release = () => {};
   const released = new Promise<void>((resolve) => {
     release = resolve;
   });
-  mustBeCalled(vi.spyOn(LockHandover.prototype, 'takeOver')).mockImplementation(async function (
-    this: LockHandover,
+  mustBeCalled(vi.spyOn(LockTransfer.prototype, 'takeOver')).mockImplementation(async function (
+    this: LockTransfer,
     ...request
   ) {
     await released;
@@ -57,7 +57,7 @@ it('is refused if a new daemon has not found the guest paused', async () => {
   const web = await Migrating.setUp();
   const { cluster, source } = web;
   delayTakeover();
-  const revoke = vi.spyOn(LockHandover.prototype, 'revokeTicket');
+  const revoke = vi.spyOn(LockTransfer.prototype, 'revokeTicket');
   await web.begin();
   await cluster.until(() => web.hasReached('migration.taking'), 2000);
   // As after a stray SIGCONT, which the guard has not undone yet.
@@ -77,7 +77,7 @@ it('lets the next attempt wait until the guest of a refused takeover is gone', a
   const web = await Migrating.setUp();
   const { cluster, target } = web;
   const { kill } = GuestHandle.prototype;
-  vi.spyOn(LockHandover.prototype, 'takeOver').mockRejectedValueOnce(new Error('no quorum'));
+  vi.spyOn(LockTransfer.prototype, 'takeOver').mockRejectedValueOnce(new Error('no quorum'));
   vi.spyOn(GuestHandle.prototype, 'kill').mockImplementationOnce(function (this: GuestHandle) {
     return new Promise((resolve) => cluster.world.time.after(3000, () => resolve(kill.call(this))));
   });
@@ -105,7 +105,7 @@ it('keeps the guest paused until the revocation is committed', async () => {
   await web.expectWorking(source, 1, 2);
 });
 
-it('applies the isolation response only to a hand-over that does not end', async () => {
+it('applies the isolation response only to a lock transfer that does not end', async () => {
   const web = await Migrating.setUp({ vm: { isolationResponse: 'kill' } });
   const { cluster, source, target } = web;
   web.at('migration.taking', () => {
