@@ -32,7 +32,7 @@ export const haLimits = {
   slowStartMs: 3000,
   /** Prestarted guests per target, and how long one is kept after the lease should have expired. */
   prestartsPerHost: 128,
-  prestartedKeptMs: 20_000,
+  prestartKeptMs: 20_000,
   /** Release 0.3.0 launches all its prestarted guests at once. */
   unqueuedPrestartsPerHost: 16,
   /** For how many VMs the lock is queried at once. */

@@ -59,7 +59,7 @@ export class PrestartOrders {
 
   #order(entry: Entry, host: HostId, nowMs: number): void {
     const { vm } = entry;
-    const forMs = Math.ceil((entry.lock.expiresAtMs ?? nowMs) - nowMs) + haLimits.prestartedKeptMs;
+    const forMs = Math.ceil((entry.lock.expiresAtMs ?? nowMs) - nowMs) + haLimits.prestartKeptMs;
     entry.placement.prestartedOn = host;
     this.#ordered.set(vm, { entry, host });
     this.#context.outbox.push({ kind: 'prestart', vm, host, forMs });
