@@ -2,25 +2,35 @@
 
 import { action, advise, type Hint } from '../../model/facts/action.ts';
 import { hostSubject } from '../../model/facts/subject.ts';
-import {
-  type UpdateOrder,
-  type UpdateProgress,
-  type UpdateState,
-  updateLimits,
-} from '../../model/ha/update.ts';
+import { type UpdateOrder, type UpdateProgress, updateLimits } from '../../model/ha/update.ts';
 import { formatDuration } from '../../model/quantities.ts';
 import { type Warning, warning } from '../../model/warnings.ts';
 import type { HostContext } from '../context/host.ts';
 
-export interface UpdateStatus {
+/** `current` is the first host that is not done. */
+type Phase =
+  | { state: 'running' | 'pausing' | 'paused' | 'cancelling'; current: string; problem: null }
+  | { state: 'failed' | 'cancelled'; current: string; problem: string }
+  | { state: 'cancelled'; current: string; problem: null }
+  | { state: 'done'; current: null; problem: null };
+
+export type UpdateStatus = Readonly<Phase> & {
   readonly order: UpdateOrder;
   /** Without hosts that were removed since. */
   readonly hosts: readonly string[];
-  /** The first host that is not done. */
-  readonly current: string | null;
-  readonly state: UpdateState;
-  readonly problem: string | null;
-}
+};
+
+/** What the current host does. */
+type Turn =
+  | { readonly is: 'idle' | 'working' }
+  | { readonly is: 'stuck'; readonly problem: string };
+
+/** The state of an update, by the user's order and the turn of the current host. */
+const states = {
+  running: { idle: 'running', working: 'running', stuck: 'failed' },
+  paused: { idle: 'paused', working: 'pausing', stuck: 'failed' },
+  cancelled: { idle: 'cancelled', working: 'cancelling', stuck: 'cancelled' },
+} as const;
 
 /** Null before the host's turn in this update. */
 export function progressOf(
@@ -38,22 +48,25 @@ export function updateStatusOf(context: HostContext): UpdateStatus | null {
   if (order === null) return null;
   const hosts = order.hosts.filter((it) => context.installationOf(it) === order.installations[it]);
   const current = hosts.find((host) => progressOf(context, order, host)?.step !== 'done') ?? null;
-  const common = { order, hosts, current };
-  if (current === null) return { ...common, state: 'done', problem: null };
-  const progress = progressOf(context, order, current);
-  const isAtWork = progress !== null && progress.step !== 'pending' && progress.problem === null;
-  const failure = progress?.attempt === order.attempt ? progress.problem : null;
-  const isAwaited = isAtWork || order.state === 'running';
+  if (current === null) return { order, hosts, current, state: 'done', problem: null };
+  const turn = turnOf(context, order, hosts, current);
+  return turn.is === 'stuck'
+    ? { order, hosts, current, state: states[order.state].stuck, problem: turn.problem }
+    : { order, hosts, current, state: states[order.state][turn.is], problem: null };
+}
+
+function turnOf(context: HostContext, order: UpdateOrder, hosts: string[], host: string): Turn {
+  const progress = progressOf(context, order, host);
+  if (progress?.attempt === order.attempt && progress.problem !== null)
+    return { is: 'stuck', problem: progress.problem };
+  const is = progress?.problem === null && progress.step !== 'pending' ? 'working' : 'idle';
+  if (is === 'idle' && order.state !== 'running') return { is };
   // The progress of a removed host is gone, and it may have been removed because its update had failed.
-  const before = order.hosts[order.hosts.indexOf(current) - 1];
-  const isOrphaned = progress === null && before !== undefined && !hosts.includes(before);
-  const absence = isOrphaned ? `${before} was removed` : absenceOf(context, current);
-  const problem = failure ?? (isAwaited ? absence : null);
-  if (order.state === 'cancelled')
-    return { ...common, state: isAtWork && problem === null ? 'cancelling' : 'cancelled', problem };
-  if (problem !== null) return { ...common, state: 'failed', problem };
-  const state = order.state === 'running' ? 'running' : isAtWork ? 'pausing' : 'paused';
-  return { ...common, state, problem };
+  const before = order.hosts[order.hosts.indexOf(host) - 1];
+  if (progress === null && before !== undefined && !hosts.includes(before))
+    return { is: 'stuck', problem: `${before} was removed` };
+  const problem = absenceOf(context, host);
+  return problem === null ? { is } : { is: 'stuck', problem };
 }
 
 /** A host that is away cannot report its failure. */
@@ -75,7 +88,7 @@ export function isLeftInMaintenance({ settings }: HostContext, host: string): bo
 /** Null if there is nothing to do. */
 export function nextStepOf(context: HostContext, status: UpdateStatus): Hint | null {
   const { state, current, order } = status;
-  if (current === null || state === 'cancelled') {
+  if (state === 'done' || state === 'cancelled') {
     const left = context.members().filter((host) => isLeftInMaintenance(context, host));
     const texts = left.map(
       (it) =>
