@@ -2,6 +2,7 @@
 // should be, and have acknowledged some writes: without a write, none could be found lost.
 
 import type { ApiClient } from '../api/client/client.ts';
+import { mapInPool } from '../model/primitives/pool.ts';
 import { basicRequestOf, ownDisksOf } from '../scenario/cluster.ts';
 import { type Scenario, type ScenarioVm } from '../scenario/scenario.ts';
 import { applySettings } from '../scenario/steps/capacity.ts';
@@ -92,13 +93,9 @@ async function each(
   act: (vm: ScenarioVm, via: ApiClient) => Promise<void>,
   { hosts }: LabCluster,
 ): Promise<void> {
-  const queue = [...vms.entries()];
-  const work = async (): Promise<void> => {
-    for (let next = queue.shift(); next !== undefined; next = queue.shift()) {
-      const [index, vm] = next;
-      const via = hosts[index % hosts.length];
-      if (via !== undefined) await act(vm, via.client);
-    }
+  const work = async (vm: ScenarioVm, index: number): Promise<void> => {
+    const via = hosts[index % hosts.length];
+    if (via !== undefined) await act(vm, via.client);
   };
-  await Promise.all(Array.from({ length: atOnce }, work));
+  await mapInPool(vms, atOnce, work, { failFast: true });
 }

@@ -1,6 +1,8 @@
 // One host's replica of a last-writer-wins map: its entries in memory, and their file. Entries are merged one by one, so
 // hosts that exchange them converge, in whatever order they arrive. Its users bring their formats and their messages.
 
+import { Mutex } from '../model/primitives/mutex.ts';
+
 type Entries<Entry> = ReadonlyMap<string, Entry>;
 
 export interface MergeRules<Entry> {
@@ -34,7 +36,7 @@ export class ReplicatedMap<Entry> {
   readonly #owner: Owner<Entry>;
   #entries: Entries<Entry> = new Map();
   #inFile = this.#entries;
-  #writes: Promise<unknown> = Promise.resolve();
+  readonly #writes = new Mutex();
 
   constructor(owner: Owner<Entry>) {
     this.#owner = owner;
@@ -63,7 +65,7 @@ export class ReplicatedMap<Entry> {
 
   /** Adds an entry of this host, which takes effect only when it is durable. */
   add(make: (entries: Entries<Entry>) => Entry): Promise<Entry> {
-    return this.#inTurn(async () => {
+    return this.#writes.run(async () => {
       const before = this.#entries;
       const entry = make(before);
       const next = merged(this.#owner, before, [entry]);
@@ -76,7 +78,7 @@ export class ReplicatedMap<Entry> {
 
   /** Resolves, with whether it had to write, when all that has taken effect is durable. */
   save(): Promise<boolean> {
-    return this.#inTurn(() => this.#write(this.#entries));
+    return this.#writes.run(() => this.#write(this.#entries));
   }
 
   async #write(entries: Entries<Entry>): Promise<boolean> {
@@ -84,11 +86,5 @@ export class ReplicatedMap<Entry> {
     await this.#owner.write(entries);
     this.#inFile = entries;
     return true;
-  }
-
-  #inTurn<T>(step: () => Promise<T>): Promise<T> {
-    const result = this.#writes.then(step);
-    this.#writes = result.catch(() => undefined);
-    return result;
   }
 }

@@ -3,6 +3,7 @@
 
 import { createHash, randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
 import { HoldfastError } from '../model/errors.ts';
+import { Mutex } from '../model/primitives/mutex.ts';
 import type { Secrets } from '../ports/secrets.ts';
 
 interface Cost {
@@ -19,17 +20,13 @@ const keyBytes = 32;
 const hashFormat = /^scrypt:(\d+):(\d+):(\d+):([\w-]+):([\w-]{43})$/;
 
 export function createSecrets(cost: Cost = defaultCost): Secrets {
-  let queue: Promise<unknown> = Promise.resolve();
-  let pending = 0;
+  const hashes = new Mutex();
 
   async function derive(password: string, salt: string, parameters: Cost): Promise<Buffer> {
-    if (pending >= maxPendingHashes) {
+    if (hashes.pending >= maxPendingHashes) {
       throw new HoldfastError('rate-limited', 'Too many passwords are waiting to be checked');
     }
-    pending += 1;
-    const key = queue.then(() => scryptKey(password, salt, parameters));
-    queue = key.catch(() => undefined);
-    return key.finally(() => (pending -= 1));
+    return hashes.run(() => scryptKey(password, salt, parameters));
   }
 
   async function hashPassword(password: string): Promise<string> {

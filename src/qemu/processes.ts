@@ -4,6 +4,7 @@
 import { existsSync } from 'node:fs';
 import { open, readdir, readFile, readlink } from 'node:fs/promises';
 import type { VmId } from '../model/ids.ts';
+import { mapInPool } from '../model/primitives/pool.ts';
 import { flock } from '../platform/linux/flock.ts';
 import { type Clock, pause } from '../ports/clock.ts';
 import { qmpChardev, vmOfQmpChardev } from './command-line.ts';
@@ -55,13 +56,9 @@ async function argumentsOf(pid: string): Promise<string[]> {
 
 /** All processes of this machine with their arguments. */
 async function processes(): Promise<{ readonly pid: number; readonly argv: string[] }[]> {
-  const pids = (await readdir('/proc')).filter((entry) => /^\d+$/.test(entry)).values();
-  const found: { readonly pid: number; readonly argv: string[] }[] = [];
-  const ask = async () => {
-    for (const pid of pids) found.push({ pid: Number(pid), argv: await argumentsOf(pid) });
-  };
-  await Promise.all(Array.from({ length: askedAtOnce }, ask));
-  return found;
+  const pids = (await readdir('/proc')).filter((entry) => /^\d+$/.test(entry));
+  const ask = async (pid: string) => ({ pid: Number(pid), argv: await argumentsOf(pid) });
+  return mapInPool(pids, askedAtOnce, ask);
 }
 
 /** True if the process is of this daemon's user or is a jailed guest, and not in a container: there the same path is

@@ -5,6 +5,7 @@
 import { footprintBytes } from '../model/ha/footprint.ts';
 import type { Epoch, HostId, VmId } from '../model/ids.ts';
 import type { OperationRule } from '../model/operations/conflicts.ts';
+import { Mutex } from '../model/primitives/mutex.ts';
 import { type GuestState, type VmSpec } from '../model/vm/vm.ts';
 import type { Timer } from '../ports/clock.ts';
 import type { DiskActivity, Guest } from '../ports/guests.ts';
@@ -65,8 +66,8 @@ export interface LocalVm extends GuestWatch {
   onExit: (() => void) | null;
   /** The VM's row in the list of running VMs, cached until something in it changes. */
   row: RunningVm | null;
-  /** The tail of the VM's queue of steps. */
-  steps: Promise<void>;
+  /** See `LocalVms.step`. */
+  readonly steps: Mutex;
 }
 
 /** Whether the entry is only a remnant, while another host has the VM's lock. It must not be reported as the VM, or
@@ -168,7 +169,7 @@ export class LocalVms {
       confirmPaused: () => {},
       onExit: null,
       row: null,
-      steps: Promise.resolve(),
+      steps: new Mutex(),
     };
     return entry;
   }
@@ -250,7 +251,7 @@ export class LocalVms {
    * retried. */
   step(entry: LocalVm, what: string, action: () => Promise<void>, logged = ''): void {
     const { clock, log, timings } = this.#context;
-    entry.steps = entry.steps.then(action).catch((error: unknown) => {
+    entry.steps.run(action).catch((error: unknown) => {
       const text = `${entry.name}: ${what} failed and will be retried: ${String(error)}`;
       if (text !== logged) log.error(text, { vm: entry.vm });
       clock.after(timings.resyncRetryMs, () => {

@@ -39,7 +39,7 @@ export class PowerOff {
       return this.#reboots.delete(entry) ? this.#cancelReboot(entry, shutdown) : shutdown;
     }
     if (entry.life.is('stopping')) {
-      await entry.steps; // a crashed guest is being torn down, and HA would restart it
+      await entry.steps.idle(); // a crashed guest is being torn down, and HA would restart it
       if (!vms.isCurrent(entry)) return this.stop(vm, force);
       throw new HoldfastError('conflict', `VM ${entry.name} is ${entry.life.state}`);
     }

@@ -1,6 +1,7 @@
 // Reads a disk of a backup at any offset. It caches chunks, and reads ahead while the reads are sequential.
 
 import { chunkBytes } from '../../model/backup/backup.ts';
+import { Mutex } from '../../model/primitives/mutex.ts';
 import { ChunkReader } from './chunk-reader.ts';
 import { chunksPerSegment, MapReader } from './disk-map.ts';
 import type { StoredBackup } from './manifest.ts';
@@ -15,7 +16,7 @@ export class DiskReader {
   readonly #cache = new Map<number, Buffer>();
   /** The chunks of the current sequential read: its first, its next, and the first that is not expected yet. */
   #run = { first: 0, next: 0, expected: 0 };
-  #queue: Promise<unknown> = Promise.resolve();
+  readonly #reads = new Mutex();
 
   constructor(backup: StoredBackup, disk: number) {
     this.#map = new MapReader(backup, disk);
@@ -25,9 +26,7 @@ export class DiskReader {
 
   /** Throws `Damage`. Calls take turns. What is beyond the end of the disk reads as zeros. */
   readInto(offset: number, target: Uint8Array): Promise<void> {
-    const done = this.#queue.then(() => this.#read(offset, target));
-    this.#queue = done.catch(() => undefined);
-    return done;
+    return this.#reads.run(() => this.#read(offset, target));
   }
 
   async #read(offset: number, target: Uint8Array): Promise<void> {

@@ -2,6 +2,7 @@
 
 import type { Command } from '@commander-js/extra-typings';
 import { ApiError } from '../../api/client/client.ts';
+import { mapInPool } from '../../model/primitives/pool.ts';
 import { printable } from '../../model/text/printable.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
 import { AlreadyReported, printVmFailure } from '../shell/failure.ts';
@@ -108,21 +109,17 @@ export async function forEachVm(
   const { io, json, format } = session;
   const distinct = [...new Set(names)];
   const done = new Map<string, VmReply>();
-  const queue = distinct.values();
-  const work = async (): Promise<void> => {
-    for (const name of queue) {
-      try {
-        await check?.(name);
-        if (!json) io.err(`${doing} ${name} ...\n`);
-        const vm = await act(name);
-        done.set(name, vm);
-        if (!json) io.out(text(vm));
-      } catch (error) {
-        printVmFailure(io, name, error, format);
-      }
+  await mapInPool(distinct, concurrency, async (name) => {
+    try {
+      await check?.(name);
+      if (!json) io.err(`${doing} ${name} ...\n`);
+      const vm = await act(name);
+      done.set(name, vm);
+      if (!json) io.out(text(vm));
+    } catch (error) {
+      printVmFailure(io, name, error, format);
     }
-  };
-  await Promise.all(Array.from({ length: concurrency }, work));
+  });
   session.print(
     distinct.flatMap((name) => done.get(name) ?? []),
     () => '',

@@ -14,6 +14,7 @@ import { isLevel, type Levels } from '../../model/feature-level.ts';
 import { wantedCaKeyHolders } from '../../model/host.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
+import { Mutex } from '../../model/primitives/mutex.ts';
 import { oldestAccepted } from '../../model/revocation.ts';
 import { writeFileDurably } from '../../platform/disk/durable-file.ts';
 import type { JoinHandler, JoinTicket } from '../../platform/net/join-channel.ts';
@@ -65,7 +66,7 @@ export function createJoinTokens(
   host: IssuerHost | null = null,
 ): JoinTokens {
   const context = { config, members, reached, levels, host };
-  let earlier: Promise<unknown> = Promise.resolve();
+  const admissions = new Mutex();
 
   return {
     async create() {
@@ -88,11 +89,7 @@ export function createJoinTokens(
       };
     },
     // One at a time: two hosts must not be given the same name.
-    accept(request, ticket) {
-      const answer = earlier.then(() => admit(context, request, ticket));
-      earlier = answer.catch(() => {});
-      return answer;
-    },
+    accept: (request, ticket) => admissions.run(() => admit(context, request, ticket)),
   };
 }
 

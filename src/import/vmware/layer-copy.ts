@@ -1,5 +1,6 @@
 // Writes one layer of a VMDK onto a disk that holds the layers below it.
 
+import { mapInPool } from '../../model/primitives/pool.ts';
 import type { NbdClient } from '../../ports/nbd/client.ts';
 import { type Datastore, readExactly } from '../datastore/datastore.ts';
 import type { Layer } from './vmdk-chain.ts';
@@ -30,22 +31,19 @@ export async function copyLayer(
   layer: Layer,
   target: LayerTarget,
 ): Promise<void> {
-  const fetches = fetchesOf(store, layer, target);
-  const work = async (): Promise<void> => {
-    for await (const { path, start, end, runs } of fetches) {
-      const bytes = await readExactly(store, path, start, end - start);
-      await Promise.all(
-        runs.flatMap(({ offset, length, fileOffset }) =>
-          writeSparsely(
-            target,
-            offset,
-            bytes.subarray(fileOffset - start, fileOffset - start + length),
-          ),
+  const copy = async ({ path, start, end, runs }: Fetch): Promise<void> => {
+    const bytes = await readExactly(store, path, start, end - start);
+    await Promise.all(
+      runs.flatMap(({ offset, length, fileOffset }) =>
+        writeSparsely(
+          target,
+          offset,
+          bytes.subarray(fileOffset - start, fileOffset - start + length),
         ),
-      );
-    }
+      ),
+    );
   };
-  await Promise.all(Array.from({ length: parallelFetches }, work));
+  await mapInPool(fetchesOf(store, layer, target), parallelFetches, copy, { failFast: true });
   await target.disk.flush();
   target.onProgress(1);
 }

@@ -8,6 +8,7 @@ import { reserveProblem } from '../../ha/capacity/tolerance.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { type Reserve, reserveText } from '../../model/ha/capacity.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
+import { Mutex } from '../../model/primitives/mutex.ts';
 import type { VmSize } from '../../model/vm/machine-settings.ts';
 import type { AdmissionReply } from '../../schema/cluster/capacity.ts';
 import type { VmView } from '../../storage/api/storage.ts';
@@ -49,7 +50,7 @@ interface PendingStart {
 export class AdmissionControl {
   readonly #context: VmContext;
   readonly #starts = new Set<PendingStart>();
-  #queue: Promise<unknown> = Promise.resolve();
+  readonly #decisions = new Mutex();
 
   constructor(context: VmContext) {
     this.#context = context;
@@ -88,13 +89,13 @@ export class AdmissionControl {
   /** Rejects with `no-capacity` if the start is refused. With `place`, it may be admitted on another host. */
   admit(view: VmView, host: HostId, place?: Placement): Promise<AdmittedStart> {
     const reserve = this.#context.settings.get('admission') ?? { hostFailures: 0, action: 'warn' };
-    return this.#inTurn(() => this.#decide(view, host, reserve, place));
+    return this.#decisions.run(() => this.#decide(view, host, reserve, place));
   }
 
   /** Calls `store`, which gives a running VM this size, or rejects with `no-capacity`. Returns the warning, if any. */
   admitGrowth(view: VmView, size: VmSize, store: () => Promise<void>): Promise<string | null> {
     const { settings, clock, emit } = this.#context;
-    return this.#inTurn(async () => {
+    return this.#decisions.run(async () => {
       const isLarger = size.cpus > view.spec.cpus || size.memoryBytes > view.spec.memoryBytes;
       const reserve = isLarger ? settings.get('admission') : null;
       const after = (snapshot: Snapshot) => grown(snapshot, view.vm, size);
@@ -111,12 +112,6 @@ export class AdmissionControl {
       emit('admission.warned', warning, view);
       return warning;
     });
-  }
-
-  #inTurn<Result>(decide: () => Promise<Result>): Promise<Result> {
-    const decision = this.#queue.then(decide);
-    this.#queue = decision.catch(() => undefined);
-    return decision;
   }
 
   /** What `admit` would decide. It reserves nothing. */

@@ -7,6 +7,7 @@ import { fingerprint, takeSnapshot } from '../../ha/capacity/snapshot.ts';
 import { reserveProblem, toleranceOf } from '../../ha/capacity/tolerance.ts';
 import { action, advise } from '../../model/facts/action.ts';
 import { reserveText } from '../../model/ha/capacity.ts';
+import { batched } from '../../model/primitives/mutex.ts';
 import { isDisarmed } from '../../model/settings/settings.ts';
 import { type Warning, warning } from '../../model/warnings.ts';
 import type { Tolerance } from '../../schema/cluster/capacity.ts';
@@ -21,9 +22,7 @@ export interface Forecast {
 export class Forecaster {
   readonly #context: VmContext;
   #last: { readonly key: readonly string[]; readonly forecast: Forecast } | null = null;
-  #running: Promise<unknown> = Promise.resolve();
-  /** The computation that has not begun yet. All callers until then share it. */
-  #next: Promise<Forecast> | null = null;
+  readonly #next = batched(() => inSlices(this.#context.clock, this.#compute()));
 
   constructor(context: VmContext) {
     this.#context = context;
@@ -31,12 +30,7 @@ export class Forecaster {
 
   async forecast(): Promise<Forecast> {
     const { clock, settings } = this.#context;
-    this.#next ??= this.#running.then(() => {
-      this.#next = null;
-      return inSlices(clock, this.#compute());
-    });
-    this.#running = this.#next.catch(() => undefined);
-    const forecast = await this.#next;
+    const forecast = await this.#next();
     if (!isDisarmed(settings, clock.wallTime())) return forecast;
     return { ...forecast, tolerance: { hostFailures: 0, isExact: true, limit: 'HA is disarmed' } };
   }

@@ -2,6 +2,7 @@
 
 import { asHoldfastError, isError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
+import { mapInPool } from '../../model/primitives/pool.ts';
 import {
   type ImageMetadata,
   keysOf,
@@ -14,7 +15,7 @@ import type { CephPools } from '../../runner/ceph/ceph-pools.ts';
 import type { StorageRecoveryReply } from '../../schema/storage/ceph.ts';
 import { type DefinitionCopy, parseCopy } from './definition-copy.ts';
 
-const parallelCalls = 8;
+export const parallelCalls = 8;
 
 export interface ImagePlace {
   readonly storage: string;
@@ -34,19 +35,6 @@ export interface ScannedVm {
   readonly copy: DefinitionCopy;
 }
 
-export async function inParallel<Item, Result>(
-  items: readonly Item[],
-  work: (item: Item) => Promise<Result>,
-): Promise<Result[]> {
-  const results: Result[] = [];
-  const queue = items.entries();
-  const worker = async (): Promise<void> => {
-    for (const [index, item] of queue) results[index] = await work(item);
-  };
-  await Promise.all(Array.from({ length: parallelCalls }, worker));
-  return results;
-}
-
 export class ImageScan {
   readonly skipped: StorageRecoveryReply['skipped'][number][] = [];
   readonly #cephPools: CephPools;
@@ -64,7 +52,7 @@ export class ImageScan {
   /** Rejects if the pool cannot be listed. */
   async read(storage: string): Promise<ScannedVm[]> {
     const provider = this.#cephPools.provider(storage);
-    await inParallel(await provider.list(), async (image) => {
+    await mapInPool(await provider.list(), parallelCalls, async (image) => {
       try {
         this.#add(image, await provider.getMetadata(image, metadataPrefix));
       } catch (error) {

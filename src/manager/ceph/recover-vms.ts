@@ -3,6 +3,7 @@
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { foldName } from '../../model/names.ts';
+import { mapInPool } from '../../model/primitives/pool.ts';
 import { ownerLabel } from '../../model/storage/image-metadata.ts';
 import { builtInStorage } from '../../model/storage/storage.ts';
 import { efivarsName } from '../../model/vm/firmware.ts';
@@ -18,8 +19,8 @@ import type { VmRequest } from '../requests.ts';
 import { refused } from '../vm/refused.ts';
 import {
   ImageScan,
-  inParallel,
   type OwnedImage,
+  parallelCalls,
   type ScannedDisk,
   type ScannedVm,
 } from './image-scan.ts';
@@ -41,7 +42,7 @@ export async function recoverVms(
   const scan = new ImageScan(runner.cephPools, (vm) => storage.vm(vm) !== null);
   const chosen = select(await scan.read(from), request.vms, from);
   const recovery = new Recovery(context, { from, request, check, scan, chosen });
-  const vms = await inParallel(chosen, (one) => recovery.recover(one));
+  const vms = await mapInPool(chosen, parallelCalls, (one) => recovery.recover(one));
   if (request.start === true) await startProtected(context, vms);
   return { vms, skipped: scan.skipped };
 }

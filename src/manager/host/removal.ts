@@ -4,6 +4,7 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
+import { Mutex } from '../../model/primitives/mutex.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import { pause } from '../../ports/clock.ts';
 import type { VmContext } from '../context/vm.ts';
@@ -20,7 +21,7 @@ export class HostRemoval {
   readonly #context: VmContext;
   readonly #peer: TypedPeer<ManagerMessages>;
   readonly #self: HostId;
-  #queue: Promise<void> = Promise.resolve();
+  readonly #removals = new Mutex();
   /** The host that this host is removing or has removed, and when all hosts will have learned of that. */
   #current: { readonly host: HostId; readonly untilMs: number } | null = null;
 
@@ -39,9 +40,7 @@ export class HostRemoval {
 
   /** Removes hosts one at a time: of two that hold the replicas of an object, only the first may go. */
   remove(name: string, { force = false } = {}): Promise<void> {
-    const removed = this.#queue.then(() => this.#removeNow(name, force));
-    this.#queue = removed.catch(() => undefined);
-    return removed;
+    return this.#removals.run(() => this.#removeNow(name, force));
   }
 
   async #removeNow(name: string, force: boolean): Promise<void> {

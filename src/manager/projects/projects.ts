@@ -4,6 +4,7 @@ import type { Backup } from '../../model/backup/backup.ts';
 import { isSameSite } from '../../model/backup/handover.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
+import { Mutex } from '../../model/primitives/mutex.ts';
 import {
   type ProjectRole,
   type StoredGrant,
@@ -34,7 +35,7 @@ export type Grantee = Pick<StoredGrant, 'kind' | 'subject'>;
 export class Projects {
   readonly #context: ManagerContext;
   /** Each change reads the settings that the one before has written. */
-  #lastChange: Promise<unknown> = Promise.resolve();
+  readonly #changes = new Mutex();
 
   constructor(context: ManagerContext) {
     this.#context = context;
@@ -162,9 +163,7 @@ export class Projects {
 
   #inTurn(change: () => Saved): Saved {
     this.#context.upgrade.require('project');
-    const done = this.#lastChange.then(change);
-    this.#lastChange = done.catch(() => undefined);
-    return done;
+    return this.#changes.run(change);
   }
 
   async #save(name: string, before: StoredProject, change: ProjectChangeBody): Saved {

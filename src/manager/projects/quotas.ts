@@ -2,6 +2,7 @@
 // until its directory shows the result. See docs/internals/protocols/quotas.md.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { backoffMs } from '../../model/primitives/backoff.ts';
 import {
   amountText,
   type QuotaKind,
@@ -16,7 +17,7 @@ import type { Account, QuotaMessages, Reservation } from './messages.ts';
 import { totalOf, type Usage, usageBy, usageOf } from './usage.ts';
 
 const requestTimeoutMs = 2000;
-const backoffMs = { first: 50, max: 10_000 };
+const retry = { minMs: 50, maxMs: 10_000 };
 
 export function quotaExceeded(
   project: string,
@@ -47,9 +48,9 @@ export class Quotas {
   ): Promise<Result> {
     const { clock, random } = this.#context;
     try {
-      for (let ms = backoffMs.first; !(await this.#reserve(wanted, quota)); ms *= 2) {
+      for (let tries = 0; !(await this.#reserve(wanted, quota)); tries++) {
         this.#reservations.delete(wanted);
-        await pause(clock, random.next() * Math.min(ms, backoffMs.max));
+        await pause(clock, random.next() * backoffMs(retry, tries));
       }
       return await work();
     } finally {

@@ -6,6 +6,7 @@ import { constants } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { getSystemErrorName } from 'node:util';
 import koffi from 'koffi';
+import { backoffMs } from '../../model/primitives/backoff.ts';
 
 const libc = koffi.load('libc.so.6');
 const socket = libc.func('int socket(int domain, int type, int protocol)');
@@ -54,11 +55,11 @@ export async function connectOnLink(
     setOption(fd, SO_BINDTODEVICE, Buffer.from(`${device}\0`));
     setOption(fd, SO_DONTROUTE, Int32Array.of(1));
     // A repeated call reports how the first one has ended.
-    for (let waitMs = 1; connect(fd, target, target.length) !== 0; waitMs *= 2) {
+    for (let polls = 0; connect(fd, target, target.length) !== 0; polls++) {
       const errno = koffi.errno();
       const { EINPROGRESS, EALREADY } = constants.errno;
       if (errno !== EINPROGRESS && errno !== EALREADY) throw systemError('connect', errno);
-      await sleep(Math.min(waitMs, maxPollMs), undefined, { signal });
+      await sleep(backoffMs({ minMs: 1, maxMs: maxPollMs }, polls), undefined, { signal });
     }
   } catch (error) {
     closeSync(fd);

@@ -11,6 +11,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import { hostNameRule, labelRule } from '../../model/names.ts';
+import { Mutex } from '../../model/primitives/mutex.ts';
 import { writeFileDurably } from '../disk/durable-file.ts';
 import { isOrdinal } from './identity.ts';
 
@@ -73,14 +74,7 @@ export async function openMembers(path: string): Promise<Members> {
   let listed: readonly Member[] | null = null;
   const listeners: (() => void)[] = [];
   let written = format(known);
-  let last: Promise<unknown> = Promise.resolve();
-
-  /** Runs the steps one at a time. */
-  function next<T>(step: () => Promise<T>): Promise<T> {
-    const result = last.then(step);
-    last = result.catch(() => {});
-    return result;
-  }
+  const changes = new Mutex();
 
   async function write(members: ReadonlyMap<HostId, Member>): Promise<void> {
     const text = format(members);
@@ -90,7 +84,7 @@ export async function openMembers(path: string): Promise<Members> {
   }
 
   function writeSoon(): void {
-    next(() => write(known)).catch(() => void setTimeout(writeSoon, writeAgainMs).unref());
+    changes.run(() => write(known)).catch(() => void setTimeout(writeSoon, writeAgainMs).unref());
   }
 
   function hear(entries: readonly Member[], sender?: HostId): boolean {
@@ -105,7 +99,7 @@ export async function openMembers(path: string): Promise<Members> {
   }
 
   function merge(entries: readonly Member[], sender?: HostId): Promise<boolean> {
-    return next(async () => {
+    return changes.run(async () => {
       await write(merged(known, entries, sender));
       return hear(entries, sender); // other entries may have arrived meanwhile
     });

@@ -5,6 +5,7 @@
 // null device. Neither connection waits for its server to return.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { Mutex } from '../../model/primitives/mutex.ts';
 import { type CopyBeforeWrite, clusterBytes } from '../../ports/capture/copy-before-write.ts';
 import { pause } from '../../ports/clock.ts';
 import type { ServedObject } from '../../ports/hypervisor/disk-layers.ts';
@@ -27,7 +28,8 @@ const maxConsumers = 4;
 
 export class LiveFilters implements CopyBeforeWrite {
   readonly #options: GuestAccess;
-  #idle: Promise<unknown> = Promise.resolve();
+  /** A capture that breaks does not wait for its changes, whose nodes would then be added behind the removal. */
+  readonly #changes = new Mutex();
 
   constructor(options: GuestAccess) {
     this.#options = options;
@@ -73,7 +75,7 @@ export class LiveFilters implements CopyBeforeWrite {
   }
 
   sendChanges(...request: Parameters<CopyBeforeWrite['sendChanges']>): Promise<void> {
-    return this.#inTurn(() => this.#sendChanges(...request));
+    return this.#changes.run(() => this.#sendChanges(...request));
   }
 
   async #sendChanges(
@@ -127,14 +129,7 @@ export class LiveFilters implements CopyBeforeWrite {
   }
 
   remove(): Promise<void> {
-    return this.#inTurn(() => this.#remove());
-  }
-
-  /** A capture that breaks does not wait for its changes, whose nodes would then be added behind the removal. */
-  #inTurn(step: () => Promise<void>): Promise<void> {
-    const done = this.#idle.then(step);
-    this.#idle = done.catch(() => undefined);
-    return done;
+    return this.#changes.run(() => this.#remove());
   }
 
   async #remove(): Promise<void> {

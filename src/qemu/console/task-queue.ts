@@ -2,13 +2,13 @@
 // so a hung device blocks one pool thread rather than one per request.
 
 import type { HoldfastError } from '../../model/errors.ts';
+import { KeyedMutex } from '../../model/primitives/mutex.ts';
 import type { Clock } from '../../ports/clock.ts';
 
 export class TaskQueue {
   readonly #clock: Clock;
   readonly #timeoutMs: number;
-  /** The waiting tasks of each key that has a task running. */
-  readonly #waiting = new Map<string, Set<() => void>>();
+  readonly #turns = new KeyedMutex<string>();
 
   constructor(clock: Clock, timeoutMs: number) {
     this.#clock = clock;
@@ -23,31 +23,15 @@ export class TaskQueue {
   ): Promise<T> {
     return new Promise((resolve, reject) => {
       const deadline = new AbortController();
-      const start = (): void => {
-        void task(deadline.signal)
-          .then(resolve, reject)
-          .finally(() => {
-            timer.cancel();
-            this.#startNext(key);
-          });
-      };
+      const { signal } = deadline;
       const timer = this.#clock.after(this.#timeoutMs, () => {
-        this.#waiting.get(key)?.delete(start);
         reject(timeoutError());
         deadline.abort();
       });
-      const waiting = this.#waiting.get(key);
-      if (waiting !== undefined) return void waiting.add(start);
-      this.#waiting.set(key, new Set());
-      start();
+      const onCancel = (cancel: (reason: Error) => void) =>
+        signal.addEventListener('abort', () => cancel(signal.reason));
+      const done = this.#turns.run(key, () => task(signal), { onCancel });
+      void done.then(resolve, reject).finally(() => timer.cancel());
     });
-  }
-
-  #startNext(key: string): void {
-    const waiting = this.#waiting.get(key);
-    const [next] = waiting ?? [];
-    if (next === undefined) return void this.#waiting.delete(key);
-    waiting?.delete(next);
-    next();
   }
 }

@@ -3,6 +3,7 @@
 // earlier one was doing when it died.
 
 import { HoldfastError, isError } from '../../model/errors.ts';
+import { Mutex } from '../../model/primitives/mutex.ts';
 import type { DiskLimits } from '../../model/vm/disk-settings.ts';
 import type { VmSize } from '../../model/vm/machine-settings.ts';
 import type { Nic } from '../../model/vm/nic.ts';
@@ -34,7 +35,8 @@ export class LiveDevices implements GuestDevices {
   readonly #nics: LiveNics;
   readonly #size: LiveSize;
   readonly #options: LiveDevicesOptions;
-  #queue: Promise<unknown> = Promise.resolve();
+  /** Each change takes several commands, which must not interleave with those of another. */
+  readonly #changes = new Mutex();
   #network: Promise<void> = Promise.resolve();
   #retry: Timer | null = null;
 
@@ -55,10 +57,10 @@ export class LiveDevices implements GuestDevices {
     this.#retry?.cancel();
     if (!isRunning()) return;
     // A failure to announce must not fail a start: the guest may have been paused meanwhile.
-    this.#network = this.#serially(() => this.#attachTaps());
+    this.#network = this.#changes.run(() => this.#attachTaps());
     const announced = this.#network.then(() => this.announce());
-    const limited = this.#serially(() => this.#throttle());
-    Promise.all([announced, limited, this.#serially(() => this.#updateDrive())]).catch(
+    const limited = this.#changes.run(() => this.#throttle());
+    Promise.all([announced, limited, this.#changes.run(() => this.#updateDrive())]).catch(
       (error: unknown) => {
         if (!isRunning()) return;
         const level = isError(error, 'unreachable') ? 'debug' : 'warn';
@@ -70,7 +72,7 @@ export class LiveDevices implements GuestDevices {
   }
 
   attachDisk(served: ServedDisk): Promise<void> {
-    return this.#serially(async () => {
+    return this.#changes.run(async () => {
       const { record, save } = this.#options;
       const qmp = this.#options.qmp();
       this.#refuseWhileMigrating();
@@ -104,7 +106,7 @@ export class LiveDevices implements GuestDevices {
 
   /** For a guest that is paused or not connected yet, the change is recorded and applied as soon as possible. */
   setCdromEjected(ejected: boolean, drive: CdromName = 'cdrom'): Promise<void> {
-    return this.#serially(async () => {
+    return this.#changes.run(async () => {
       const { vm, record, save } = this.#options;
       const cdrom = record()?.[drive];
       if (cdrom === undefined && ejected) return;
@@ -120,7 +122,7 @@ export class LiveDevices implements GuestDevices {
   }
 
   closeIso(id: CdromName): Promise<void> {
-    return this.#serially(async () => {
+    return this.#changes.run(async () => {
       const { qmp, record, save } = this.#options;
       const drive = record()?.[id];
       if (drive === undefined) return;
@@ -140,7 +142,7 @@ export class LiveDevices implements GuestDevices {
   }
 
   setDiskLimits(limits: Readonly<Record<string, DiskLimits>>): Promise<boolean> {
-    return this.#serially(async () => {
+    return this.#changes.run(async () => {
       const { record, save } = this.#options;
       const lifted = Object.keys(record()?.diskLimits ?? {}).map((disk) => [disk, {}]);
       const diskLimits = { ...Object.fromEntries(lifted), ...limits };
@@ -150,29 +152,29 @@ export class LiveDevices implements GuestDevices {
   }
 
   nics(): Promise<readonly Nic[]> {
-    return this.#serially(() => this.#nics.settle());
+    return this.#changes.run(() => this.#nics.settle());
   }
 
   addNic(nic: Nic): Promise<void> {
-    return this.#serially(async () => {
+    return this.#changes.run(async () => {
       this.#refuseWhileMigrating();
       await this.#nics.add(nic);
     });
   }
 
   removeNic(name: string): Promise<void> {
-    return this.#serially(async () => {
+    return this.#changes.run(async () => {
       this.#refuseWhileMigrating();
       await this.#nics.requestRemoval(name);
     });
   }
 
   size(): Promise<VmSize> {
-    return this.#serially(() => this.#size.size());
+    return this.#changes.run(() => this.#size.size());
   }
 
   grow(size: VmSize): Promise<void> {
-    return this.#serially(async () => {
+    return this.#changes.run(async () => {
       this.#refuseWhileMigrating();
       await this.#size.grow(size);
     });
@@ -180,7 +182,7 @@ export class LiveDevices implements GuestDevices {
 
   /** Runs the task when no device is being changed, and the launch record lists the devices that the guest has. */
   betweenChanges<T>(task: () => Promise<T>): Promise<T> {
-    return this.#serially(async () => {
+    return this.#changes.run(async () => {
       await this.#nics.settle();
       await this.#size.settle();
       return task();
@@ -222,12 +224,5 @@ export class LiveDevices implements GuestDevices {
     const { record, qmp } = this.#options;
     if (record()?.migration === 'incoming') return;
     if ((record()?.taps ?? []).length > 0) await qmp().execute('announce-self', announcement);
-  }
-
-  /** Each change takes several commands, which must not interleave with those of another. */
-  #serially<T>(change: () => Promise<T>): Promise<T> {
-    const done = this.#queue.then(change);
-    this.#queue = done.catch(() => undefined);
-    return done;
   }
 }

@@ -372,7 +372,7 @@ export class QemuGuest implements Guest {
     this.#disconnect();
     this.#context.gone(this, null);
     // The next daemon reads the launch record, and writes it too.
-    await settlesWithin(this.#context.clock, filesTimeoutMs, this.#launch.idle);
+    await settlesWithin(this.#context.clock, filesTimeoutMs, this.#launch.idle());
   }
 
   async #kill(): Promise<void> {
@@ -401,7 +401,10 @@ export class QemuGuest implements Guest {
         vm: this.name,
         error: String(error),
       });
-    const cleanup = this.#launch.idle.then(() => removeRunFiles(files)).catch(warn);
+    const cleanup = this.#launch
+      .idle()
+      .then(() => removeRunFiles(files))
+      .catch(warn);
     const isClean = await settlesWithin(clock, filesTimeoutMs, cleanup);
     if (!isClean) warn(deviceTimeout(this.name, files));
     this.#context.gone(this, isClean ? null : cleanup);

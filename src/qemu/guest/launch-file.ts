@@ -1,6 +1,7 @@
 // A guest's launch record, in memory and in `launch.json`, where a later daemon finds it. An update takes effect in
 // memory at once; the writes are serialised.
 
+import { Mutex } from '../../model/primitives/mutex.ts';
 import { type LaunchRecord, type RunFiles, writeRecord } from '../run-files.ts';
 
 export type LaunchChange = Partial<Omit<LaunchRecord, 'vm'>>;
@@ -8,7 +9,7 @@ export type LaunchChange = Partial<Omit<LaunchRecord, 'vm'>>;
 export class LaunchFile {
   readonly #files: RunFiles;
   #record: LaunchRecord | null;
-  #idle: Promise<void> = Promise.resolve();
+  readonly #writes = new Mutex();
 
   constructor(files: RunFiles, record: LaunchRecord | null) {
     this.#files = files;
@@ -21,16 +22,14 @@ export class LaunchFile {
   }
 
   /** Resolves when the writes queued so far have finished or failed. */
-  get idle(): Promise<void> {
-    return this.#idle;
+  idle(): Promise<void> {
+    return this.#writes.idle();
   }
 
   update(change: LaunchChange): Promise<void> {
     if (this.#record === null) return Promise.resolve();
     const record = { ...this.#record, ...change };
     this.#record = record;
-    const written = this.#idle.then(() => writeRecord(this.#files, record));
-    this.#idle = written.catch(() => undefined);
-    return written;
+    return this.#writes.run(() => writeRecord(this.#files, record));
   }
 }

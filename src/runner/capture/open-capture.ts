@@ -7,6 +7,7 @@ import type {
   VmCapture,
 } from '../../model/capture/capture.ts';
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
+import { Mutex } from '../../model/primitives/mutex.ts';
 import { chainOf, withoutSnapshots } from '../../model/snapshots/chain.ts';
 import { isFirmwareState } from '../../model/vm/firmware.ts';
 import {
@@ -35,7 +36,7 @@ export class OpenCapture extends CaptureScope {
   readonly #request: CaptureRequest;
   readonly #unchangedSince: string | null;
   #instant: GuestInstant | null = null;
-  #verified: Promise<unknown> = Promise.resolve();
+  readonly #verifications = new Mutex();
 
   constructor(
     context: RunnerContext,
@@ -92,7 +93,7 @@ export class OpenCapture extends CaptureScope {
 
   override async close(): Promise<void> {
     await super.close();
-    await this.#verified;
+    await this.#verifications.idle();
   }
 
   /** By the name of each disk of the store that is part of the capture. */
@@ -142,10 +143,9 @@ export class OpenCapture extends CaptureScope {
     return { name, sizeBytes, ...address, changes };
   }
 
-  /** One at a time. */
   #verify(): Promise<void> {
     const { objects } = this.held;
-    const verified = this.#verified.then(async () => {
+    return this.#verifications.run(async () => {
       try {
         if (this.failure === null && !this.isClosed) {
           await objects.unlessOver(this.#instant?.assertPreserved() ?? this.#untilLeased());
@@ -157,8 +157,6 @@ export class OpenCapture extends CaptureScope {
       if (this.failure !== null) throw this.failure;
       if (this.isClosed) throw new HoldfastError('stopped', 'The view was closed');
     });
-    this.#verified = verified.catch(() => undefined);
-    return verified;
   }
 
   /** Files and RBD images can be read without a lease. Only a valid one proves that no other host has started the VM. */

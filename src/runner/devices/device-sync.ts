@@ -4,6 +4,7 @@
 
 import { asHoldfastError, isError } from '../../model/errors.ts';
 import { type JsonValue, sameJson } from '../../model/json.ts';
+import { Mutex } from '../../model/primitives/mutex.ts';
 import { limitsByDisk } from '../../model/vm/disk-settings.ts';
 import { withCards } from '../../model/vm/hardware.ts';
 import type { Nic } from '../../model/vm/nic.ts';
@@ -38,7 +39,7 @@ const has = (nics: readonly Nic[], name: string): boolean => nics.some((nic) => 
 export class DeviceSync {
   readonly #context: Context;
   readonly #guest: SyncedGuest;
-  #queue: Promise<unknown> = Promise.resolve();
+  readonly #syncs = new Mutex();
   /** The version of the definition for which nothing is left to try. */
   #syncedVersion: number | null = null;
   /** Cards that the guest was asked to release. It may still do so when they are back in the definition. */
@@ -53,8 +54,7 @@ export class DeviceSync {
   /** Returns what the guest has not got, each as a sentence. */
   sync(waitMs = releaseTimeoutMs): Promise<string[]> {
     const problems: string[] = [];
-    const done = this.#queue.then(() => this.#guest.track(this.#sync(waitMs, problems)));
-    this.#queue = done.catch(() => undefined);
+    const done = this.#syncs.run(() => this.#guest.track(this.#sync(waitMs, problems)));
     return done.then(() => problems);
   }
 

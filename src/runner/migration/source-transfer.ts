@@ -73,7 +73,7 @@ export class SourceTransfer {
     const end = await this.#outcome();
     vms.unlistAfter(entry.vm, end.is === 'arrived' ? stillListedMs : 0);
     // The guest's process is gone when the migration has ended, so that the VM can come back at once.
-    await settlesWithin(clock, timings.changeTimeoutMs, entry.steps);
+    await settlesWithin(clock, timings.changeTimeoutMs, entry.steps.idle());
     return end;
   }
 
@@ -139,7 +139,7 @@ export class SourceTransfer {
     while (guest.state === 'paused' && !vms.isStopping(entry) && clock.now() < untilMs) {
       await pause(clock, resumePollMs);
     }
-    await settlesWithin(clock, Math.max(0, untilMs - clock.now()), entry.steps);
+    await settlesWithin(clock, Math.max(0, untilMs - clock.now()), entry.steps.idle());
   }
 
   /** HA sees no pause during a lock transfer. One that lasts becomes an ordinary lapse: other hosts may restart the VM, and

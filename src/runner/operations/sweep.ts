@@ -2,6 +2,7 @@
 
 import { asHoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
+import { backoffMs } from '../../model/primitives/backoff.ts';
 import { runnerService } from '../../model/vm/vm.ts';
 import type { RunnerContext } from '../context.ts';
 import type { LocalVms } from '../local-vms.ts';
@@ -23,31 +24,32 @@ export interface Sweepable {
 export function startSweep(context: RunnerContext, vms: LocalVms, work: Sweepable): void {
   const { storage, clock, log } = context;
   const watched = new Set<VmId>();
+  const range = { minMs: work.intervalMs, maxMs: maxBackoffMs };
 
-  function watch(vm: VmId, delayMs: number): void {
+  function watch(vm: VmId, failures = 0): void {
     if (watched.has(vm) || !work.isPending(vm)) return;
     watched.add(vm);
-    clock.after(delayMs, () => void sweep(vm, delayMs));
+    clock.after(backoffMs(range, failures), () => void sweep(vm, failures));
   }
 
-  async function sweep(vm: VmId, waitedMs: number): Promise<void> {
+  async function sweep(vm: VmId, failures: number): Promise<void> {
     if (vms.isClosed) return;
-    let delayMs = work.intervalMs;
+    let hasFailed = false;
     try {
       if (work.isPending(vm)) await work.finish(vm);
     } catch (error) {
       const text = `${work.what} will be retried: ${asHoldfastError(error).message}`;
-      const level = waitedMs === work.intervalMs ? 'warn' : 'debug';
+      const level = failures === 0 ? 'warn' : 'debug';
       log[level](`${storage.vm(vm)?.name ?? vm}: ${text}`, { vm });
-      delayMs = Math.min(2 * waitedMs, maxBackoffMs);
+      hasFailed = true;
     }
     watched.delete(vm);
-    watch(vm, delayMs);
+    watch(vm, hasFailed ? failures + 1 : 0);
   }
 
   function look(changed?: readonly VmId[]): void {
     const { values, lastKnown } = storage.getMetadata(runnerService, work.key, changed);
-    for (const { vm } of [...values, ...lastKnown]) watch(vm, work.intervalMs);
+    for (const { vm } of [...values, ...lastKnown]) watch(vm);
   }
 
   storage.watchMetadata(runnerService, look);

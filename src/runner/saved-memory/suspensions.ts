@@ -193,7 +193,7 @@ export class Suspensions implements Suspender {
       if (entry.guest?.state !== 'exited') await powerOffGuest(entry);
       await recorder.record(entry);
     });
-    return entry.steps;
+    return entry.steps.idle();
   }
 
   #isOver(entry: LocalVm): boolean {

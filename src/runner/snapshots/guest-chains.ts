@@ -1,6 +1,7 @@
 // Brings a running guest's chains and the VM's record together again, after a failure or a restart of the daemon.
 
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
+import { KeyedMutex } from '../../model/primitives/mutex.ts';
 import { layersOf } from '../../model/snapshots/chain.ts';
 import { objectDisks } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
@@ -18,7 +19,7 @@ export class GuestChains {
   readonly #context: RunnerContext;
   readonly #vms: LocalVms;
   readonly #teardown: Teardown;
-  readonly #settling = new WeakMap<LocalVm, Promise<boolean>>();
+  readonly #settling = new KeyedMutex<LocalVm>();
 
   constructor(context: RunnerContext, vms: LocalVms, teardown: Teardown) {
     this.#context = context;
@@ -52,10 +53,7 @@ export class GuestChains {
    * daemon. */
   settle(entry: LocalVm, layers: GuestLayers, isRecordKnown: boolean): Promise<boolean> {
     // An earlier call that is still retrying would otherwise end the work that this caller begins next.
-    const earlier = this.#settling.get(entry) ?? Promise.resolve();
-    const settled = earlier.then(() => this.#settle(entry, layers, isRecordKnown));
-    this.#settling.set(entry, settled);
-    return settled;
+    return this.#settling.run(entry, () => this.#settle(entry, layers, isRecordKnown));
   }
 
   async #settle(entry: LocalVm, layers: GuestLayers, isRecordKnown: boolean): Promise<boolean> {

@@ -5,6 +5,7 @@ import type { SnapshotCaptureRequest, VmCapture } from '../../model/capture/capt
 import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { Control } from '../../model/operations/control.ts';
+import { Mutex } from '../../model/primitives/mutex.ts';
 import type { RunnerContext } from '../context.ts';
 import type { Operation } from '../operations/held.ts';
 import { Turn } from '../operations/turn.ts';
@@ -38,7 +39,7 @@ interface SharedHold {
   /** Resolves when the hold is released, or was not granted. */
   readonly ended: Promise<unknown>;
   /** Captures are opened one at a time, because they share objects. */
-  opening: Promise<unknown>;
+  readonly opening: Mutex;
   /** The names of those that have been asked for. */
   readonly snapshots: Set<string>;
   /** Updates of a standby VM, which queue in `opening`. They give way when a reader comes or the last one leaves. */
@@ -73,7 +74,7 @@ export class SnapshotReaders {
     const shared = this.#shared.get(vm);
     if (shared === undefined) return false;
     const turn = new Turn('standbyUpdate', control);
-    const done = shared.opening.then(async () => {
+    const done = shared.opening.run(async () => {
       const held = await shared.held.catch(() => null);
       if (held === null || held.running !== null || shared.isEnding) return false;
       turn.assertWanted();
@@ -83,7 +84,6 @@ export class SnapshotReaders {
       return work(operation, { objects, newest: read?.id ?? 0 });
     });
     shared.updates.add(turn);
-    shared.opening = done.catch(() => undefined);
     return done.finally(() => shared.updates.delete(turn));
   }
 
@@ -102,7 +102,7 @@ export class SnapshotReaders {
       broken.resolve(error);
       void close();
     };
-    const opened = shared.opening.then(async () => {
+    const opened = shared.opening.run(async () => {
       const newSocket = () => this.#context.socketPath(vm, `v${(this.#sockets++).toString(36)}`);
       const calls = { newSocket, onError: fail };
       const held = await Promise.race([shared.held, broken.promise]);
@@ -120,7 +120,6 @@ export class SnapshotReaders {
       if (failure !== null) throw failure;
     };
     shared.captures.add(fail);
-    shared.opening = settled;
     request.control?.onCancel(fail);
     try {
       const content = await opened;
@@ -186,7 +185,7 @@ export class SnapshotReaders {
         .then(() => {
           this.#shared.delete(vm);
         }),
-      opening: Promise.resolve(),
+      opening: new Mutex(),
       isEnding: false,
     };
     this.#shared.set(vm, shared);

@@ -5,6 +5,7 @@
 import { HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
 import { InFlight } from '../../model/primitives/in-flight.ts';
+import { Mutex } from '../../model/primitives/mutex.ts';
 import { compareFences, type Fence } from '../../model/record.ts';
 import type { DiskError, DiskFile, LocalDisk } from '../../ports/disk.ts';
 import { type Done, type ReadDone, type ZeroOptions } from '../block/block-device.ts';
@@ -137,8 +138,7 @@ class Component implements OpenComponent {
   private readonly inFlight = new InFlight();
   /** The writer's reads. A device may take minutes to fail one, so `close` does not wait for them. */
   private readonly reading = new InFlight();
-  /** Serializes fencing. */
-  private fenceQueue: Promise<unknown> = Promise.resolve();
+  private readonly fences = new Mutex();
 
   constructor(parts: ComponentParts) {
     const { disk, header, data, intent, cache, timeout } = parts;
@@ -184,9 +184,7 @@ class Component implements OpenComponent {
   }
 
   fence(fence: Fence): Promise<FenceResult> {
-    const result = this.fenceQueue.then(() => this.applyFence(fence));
-    this.fenceQueue = result.catch(() => undefined);
-    return result;
+    return this.fences.run(() => this.applyFence(fence));
   }
 
   read(token: string, offset: number, length: number, adopt: boolean, done: ReadDone): void {
@@ -304,7 +302,7 @@ class Component implements OpenComponent {
     this.blocks.isClosed = true;
     if (isKept && !this.isSpent) await syncs.saveIntent();
     await this.blocks.close();
-    await header.settled;
+    await header.changes.idle();
     // The device may work again by now, and the next open learns of the loss only from the header.
     if (syncs.isLossUnrecorded) await syncs.recordLoss();
     await Promise.all([header.close(), data.close()]);

@@ -1,6 +1,7 @@
 // The header of an open component. Changes are written one at a time, each into the slot of the older state. After a
 // failed write the same slot is used again.
 
+import { Mutex } from '../../model/primitives/mutex.ts';
 import type { DiskFile, LocalDisk } from '../../ports/disk.ts';
 import { syncFile, writeTo } from '../../ports/disk-calls.ts';
 import { bitmapBytes } from '../block/region-set.ts';
@@ -10,8 +11,7 @@ import { type ComponentMeta, nextSlot } from './meta.ts';
 export class ComponentHeader {
   /** What the last successful change made durable, except for a loss that is only noted in memory (`noteLoss`). */
   meta: ComponentMeta;
-  /** Resolves when no change is in flight, whatever came of the last one. */
-  settled: Promise<unknown> = Promise.resolve();
+  readonly changes = new Mutex();
   private readonly disk: LocalDisk;
   private readonly file: DiskFile;
   private sequence: number;
@@ -33,7 +33,7 @@ export class ComponentHeader {
   }
 
   change(change: Partial<ComponentMeta>): Promise<void> {
-    const result = this.settled.then(async () => {
+    return this.changes.run(async () => {
       const next = { ...this.meta, ...change };
       // After a failed sync the open file accepts no more writes. The failure must still be recorded in it, because the
       // daemon may exit, so the file is opened again.
@@ -50,8 +50,6 @@ export class ComponentHeader {
       this.sequence += 1;
       this.meta = next;
     });
-    this.settled = result.catch(() => undefined);
-    return result;
   }
 
   /** Durably appends clear bits, up to the length of the bitmap for this size. */

@@ -5,6 +5,7 @@
 import { type Ballot, compareBallots } from '../../model/ballot.ts';
 import type { HostId, ObjectId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
+import { mapInPool } from '../../model/primitives/pool.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import type { Clock } from '../../ports/clock.ts';
@@ -108,13 +109,9 @@ export class DirectorySync {
   /** Resolves once this host knows what the hosts know that it has just connected to, as far as they answer. */
   async caughtUp(): Promise<void> {
     const met = [...this.#fresh].filter(this.#options.isMember);
-    const next = async (): Promise<void> => {
-      const host = met.pop();
-      if (host === undefined) return;
-      await Promise.allSettled([this.#catchUp(host).then(() => this.#fresh.delete(host))]);
-      return next();
-    };
-    await Promise.all(Array.from({ length: maxComparisons }, next));
+    await mapInPool(met.reverse(), maxComparisons, (host) =>
+      Promise.allSettled([this.#catchUp(host).then(() => this.#fresh.delete(host))]),
+    );
   }
 
   #take(entries: readonly DirectoryEntry[]): void {

@@ -3,6 +3,7 @@
 // journal keeps ballast files and truncates them when it runs out of space. Files that it no longer needs become
 // ballast, because guests that wait for space would take it otherwise. The ballast is refilled once there is space.
 
+import { Mutex } from '../../model/primitives/mutex.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import { DiskError, type DiskFile, type LocalDisk } from '../../ports/disk.ts';
 import { syncFile, writeTo } from '../../ports/disk-calls.ts';
@@ -20,7 +21,7 @@ export class SpareSpace {
   readonly #fillAfterMs: number;
   readonly #names: Set<string>;
   /** Ensures that only one thing is done to the files at a time. */
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #steps = new Mutex();
   #timer: Timer | null = null;
   #isStopped = false;
 
@@ -59,7 +60,7 @@ export class SpareSpace {
   async give(bytes: number): Promise<boolean> {
     this.#fillLater();
     try {
-      return await this.#next(() => this.#shorten(bytes));
+      return await this.#steps.run(() => this.#shorten(bytes));
     } catch {
       return false;
     }
@@ -79,7 +80,7 @@ export class SpareSpace {
 
   /** Takes over a file that the journal no longer needs. As much of it is kept as spare space is lacking. */
   async take(name: string): Promise<void> {
-    await this.#next(async () => {
+    await this.#steps.run(async () => {
       const lackingBytes = this.#wholeBytes - (await this.#size());
       if (lackingBytes <= 0) return this.#disk.remove(name);
       const own = this.#newName();
@@ -94,20 +95,14 @@ export class SpareSpace {
   async stop(): Promise<void> {
     this.#isStopped = true;
     this.#timer?.cancel();
-    await this.#last;
-  }
-
-  #next<T>(step: () => Promise<T>): Promise<T> {
-    const next = this.#last.then(step);
-    this.#last = next.catch(() => {});
-    return next;
+    await this.#steps.idle();
   }
 
   #fillLater(): void {
     if (this.#isStopped) return;
     this.#timer?.cancel();
     this.#timer = this.#clock.after(this.#fillAfterMs, () => {
-      this.#next(() => this.#fill()).catch(() => this.#fillLater());
+      this.#steps.run(() => this.#fill()).catch(() => this.#fillLater());
     });
   }
 

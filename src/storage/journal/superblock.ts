@@ -15,6 +15,7 @@ import {
   storeId,
 } from '../../model/ids.ts';
 import { crc32 } from '../../model/primitives/crc32.ts';
+import { Mutex } from '../../model/primitives/mutex.ts';
 import type { LocalDisk } from '../../ports/disk.ts';
 import { readFrom, syncFile, writeTo } from '../../ports/disk-calls.ts';
 import type { Log } from '../../ports/log.ts';
@@ -114,7 +115,7 @@ function assertSupported({ format, floor = 0 }: SuperblockState, at: StoreLocati
 class AlternatingSuperblock implements Superblock {
   state: SuperblockState;
   readonly #at: StoreLocation;
-  #last: Promise<void> = Promise.resolve();
+  readonly #writes = new Mutex();
 
   constructor(at: StoreLocation, state: SuperblockState) {
     this.#at = at;
@@ -132,9 +133,7 @@ class AlternatingSuperblock implements Superblock {
   }
 
   update(change: SuperblockChange): Promise<void> {
-    const next = this.#last.then(() => this.#write(change));
-    this.#last = next.catch(() => {});
-    return next;
+    return this.#writes.run(() => this.#write(change));
   }
 
   writeOther(): Promise<void> {

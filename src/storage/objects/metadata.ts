@@ -6,6 +6,7 @@ import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { type JsonValue, sameJson } from '../../model/json.ts';
 import { limits } from '../../model/limits.ts';
+import { mapInPool } from '../../model/primitives/pool.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { Metadata, NamespaceRecord } from '../../model/record.ts';
 import { specOf } from '../../model/vm/vm.ts';
@@ -64,22 +65,13 @@ export function createMetadata(options: {
     });
   }
 
-  async function setAll(changes: readonly MetadataChange[]): Promise<SetResult[]> {
-    const results: SetResult[] = [];
-    let next = 0;
-    const worker = async () => {
-      while (next < changes.length) {
-        const index = next;
-        next += 1;
-        const change = changes[index] as MetadataChange;
-        results[index] = await set(change).then(
-          () => ({ vm: change.vm, error: null }),
-          (error: unknown) => ({ vm: change.vm, error: asHoldfastError(error, 'internal') }),
-        );
-      }
-    };
-    await Promise.all(Array.from({ length: Math.min(setsAtOnce, changes.length) }, worker));
-    return results;
+  function setAll(changes: readonly MetadataChange[]): Promise<SetResult[]> {
+    return mapInPool(changes, Math.min(setsAtOnce, changes.length), (change) =>
+      set(change).then(
+        () => ({ vm: change.vm, error: null }),
+        (error: unknown) => ({ vm: change.vm, error: asHoldfastError(error, 'internal') }),
+      ),
+    );
   }
 
   function valuesOf(scope: AccessScope): Values {

@@ -2,6 +2,7 @@
 
 import { type ApiRequest, requestOf } from '../../../src/api/routes/call.ts';
 import { imageDisk } from '../../../src/model/images/image.ts';
+import { mapInPool } from '../../../src/model/primitives/pool.ts';
 import type { ImportBegun, ImportEnded } from '../../../src/schema/vm/vm-change.ts';
 import type { VmRequestBody } from '../../../src/schema/vm/vm-request.ts';
 import { ApiError, call, send } from '../api/client.ts';
@@ -87,28 +88,25 @@ async function runImport(
       if ('ended' in last) throw new ApiError(500, last.ended);
     });
     const sizer = new PartSizer();
-    const parts = partsOf(images, sizer);
     let shownAt = -Infinity;
-    const upload = async (): Promise<void> => {
-      for (let part = await parts.next(); !part.done; part = await parts.next()) {
-        signal.throwIfAborted();
-        const { disk, offset, bytes, fraction } = part.value;
-        if (performance.now() > shownAt + progressIntervalMs) {
-          shownAt = performance.now();
-          onProgress({ disk, fraction });
-        }
-        if (lengthOf(bytes) === 0) continue;
-        const write = requestOf('PUT /v1/imports/:vm/disks/:disk', {
-          vm: id,
-          disk,
-          query: { offset },
-        });
-        const sentAt = performance.now();
-        await (await send({ ...write, body: bytes }, { signal })).text();
-        sizer.sent(lengthOf(bytes), performance.now() - sentAt);
+    const upload = async ({ disk, offset, bytes, fraction }: Part & Uploaded): Promise<void> => {
+      signal.throwIfAborted();
+      if (performance.now() > shownAt + progressIntervalMs) {
+        shownAt = performance.now();
+        onProgress({ disk, fraction });
       }
+      if (lengthOf(bytes) === 0) return;
+      const write = requestOf('PUT /v1/imports/:vm/disks/:disk', {
+        vm: id,
+        disk,
+        query: { offset },
+      });
+      const sentAt = performance.now();
+      await (await send({ ...write, body: bytes }, { signal })).text();
+      sizer.sent(lengthOf(bytes), performance.now() - sentAt);
     };
-    await Promise.race([outcome, Promise.all(Array.from({ length: partsInFlight }, upload))]);
+    const uploaded = mapInPool(partsOf(images, sizer), partsInFlight, upload, { failFast: true });
+    await Promise.race([outcome, uploaded]);
     onProgress({ disk: [...images.keys()].at(-1) ?? '', fraction: 1 });
     await call('POST /v1/imports/:vm/finish', { vm: id });
     await outcome;

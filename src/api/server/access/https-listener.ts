@@ -9,6 +9,7 @@ import type { AddressInfo, Socket } from 'node:net';
 import { createSecureContext, type TLSSocket } from 'node:tls';
 import type { Access } from '../../../manager/access/access.ts';
 import { formatAddress } from '../../../model/address.ts';
+import { Mutex } from '../../../model/primitives/mutex.ts';
 import { revocationListPath } from '../../../model/revocation.ts';
 import type { Log } from '../../../ports/log.ts';
 import { hostCertificateProtocol } from '../../../schema/protocol.ts';
@@ -113,7 +114,7 @@ export class HttpsListener {
   /** The chain that the next connection gets. */
   #presented = '';
   #status = closedStatus;
-  #steps: Promise<void> = Promise.resolve();
+  readonly #syncs = new Mutex();
   #stopFollowing: (() => void) | null = null;
 
   constructor(app: App, access: Access, options: HttpsOptions, log: Log) {
@@ -137,8 +138,7 @@ export class HttpsListener {
 
   /** Opens, moves or closes the port as the setting says. Never rejects. */
   async sync(): Promise<ListenerStatus> {
-    this.#steps = this.#steps.then(() => this.#step()).then(() => this.#syncAddressPort());
-    await this.#steps;
+    await this.#syncs.run(() => this.#step().then(() => this.#syncAddressPort()));
     return this.#status;
   }
 

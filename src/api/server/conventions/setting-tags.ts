@@ -4,6 +4,7 @@
 
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { HoldfastError } from '../../../model/errors.ts';
+import { KeyedMutex } from '../../../model/primitives/mutex.ts';
 import { entityTag } from '../../../model/vm/entity-tag.ts';
 import type { Route } from '../../routes/route-list.ts';
 import type { AnyHandler } from '../handlers.ts';
@@ -11,8 +12,7 @@ import { ifMatchOf } from './headers.ts';
 
 export class SettingTags {
   readonly #readers = new Map<string, AnyHandler>();
-  /** The last write of each setting, until it has ended. */
-  readonly #writes = new Map<string, Promise<unknown>>();
+  readonly #writes = new KeyedMutex<string>();
 
   wrap({ method, url }: Route, keys: readonly string[], handler: AnyHandler): AnyHandler {
     const isRead = method === 'GET';
@@ -35,16 +35,6 @@ export class SettingTags {
     return (request, reply) =>
       isRead
         ? answer(request, reply)
-        : this.#inTurn(JSON.stringify([url, request.params]), () => answer(request, reply));
-  }
-
-  #inTurn(setting: string, write: () => Promise<unknown>): Promise<unknown> {
-    const result = (this.#writes.get(setting) ?? Promise.resolve()).then(write);
-    const forget = (): void => {
-      if (this.#writes.get(setting) === ended) this.#writes.delete(setting);
-    };
-    const ended: Promise<void> = result.then(forget, forget);
-    this.#writes.set(setting, ended);
-    return result;
+        : this.#writes.run(JSON.stringify([url, request.params]), () => answer(request, reply));
   }
 }

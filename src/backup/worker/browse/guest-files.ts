@@ -5,6 +5,7 @@ import { constants } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { FileEntry } from '../../../model/backup/files.ts';
 import { HoldfastError } from '../../../model/errors.ts';
+import { Mutex } from '../../../model/primitives/mutex.ts';
 import type { Exports } from './exports.ts';
 import { CommandError, type Guestfish } from './guestfish.ts';
 import { isName, pathText, textOf } from './names.ts';
@@ -46,7 +47,7 @@ export class GuestFiles {
   #mountedAtMs = 0;
   /** Infinity during a call. */
   #usedAtMs = 0;
-  #queue: Promise<unknown> = Promise.resolve();
+  readonly #commands = new Mutex();
 
   constructor(fish: Guestfish, exports: Exports) {
     this.#fish = fish;
@@ -117,7 +118,7 @@ export class GuestFiles {
   async #run(command: string, path: Path, ...args: readonly string[]): Promise<Buffer> {
     const turnEndMs = (): number => Math.min(this.#mountedAtMs + turnMs, this.#usedAtMs + pauseMs);
     while (path[0] !== this.#mounted && performance.now() < turnEndMs()) await sleep(pauseMs);
-    const result = this.#queue.then(async () => {
+    return this.#commands.run(async () => {
       this.#usedAtMs = Infinity;
       try {
         await this.#mount(path[0] ?? '');
@@ -133,8 +134,6 @@ export class GuestFiles {
         this.#exports.assertAllRead();
       }
     });
-    this.#queue = result.catch(() => undefined);
-    return result;
   }
 
   async #mount(name: string): Promise<void> {

@@ -7,6 +7,7 @@ import {
   type PruneResult,
 } from '../../../model/backup/backup.ts';
 import { HoldfastError } from '../../../model/errors.ts';
+import { mapInPool } from '../../../model/primitives/pool.ts';
 import type { Job } from '../job.ts';
 
 export const configFile = 'repository.json';
@@ -121,16 +122,5 @@ export async function forEachAtOnce<Item>(
   job: Job,
   work: (item: Item) => Promise<unknown>,
 ): Promise<void> {
-  const waiting = [...items].reverse();
-  const failures: unknown[] = [];
-  async function drain(): Promise<void> {
-    while (waiting.length > 0 && failures.length === 0) {
-      const item = waiting.pop() as Item;
-      await job.step();
-      await work(item);
-    }
-  }
-  const lanes = Array.from({ length: 16 }, () => drain().catch((error) => failures.push(error)));
-  await Promise.all(lanes);
-  if (failures.length > 0) throw failures[0];
+  await mapInPool([...items], 16, (item) => job.step().then(() => work(item)));
 }

@@ -3,6 +3,7 @@
 import { haLimits } from '../../../ha/limits.ts';
 import { asHoldfastError, errorData, HoldfastError } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
+import { Semaphore } from '../../../model/primitives/semaphore.ts';
 import type { RecoveryPoint } from '../../../model/standby/standby.ts';
 import { restartPriorities } from '../../../model/vm/vm.ts';
 import type { Outcome, Outcomes, PlanRequest } from '../../../schema/standby/promotion.ts';
@@ -56,8 +57,7 @@ export class Group {
   readonly #views: readonly VmView[];
   readonly #slots: ReadonlyMap<VmId, StopSlot>;
   readonly #outcomes = new Map<VmId, Outcome>();
-  readonly #queue: (() => void)[] = [];
-  #freeSteps = stepsAtOnce;
+  readonly #steps = new Semaphore(stepsAtOnce);
 
   constructor(context: ManagerContext, task: TaskControl, views: readonly VmView[]) {
     this.#context = context;
@@ -104,15 +104,11 @@ export class Group {
     this.task.progress(text, (100 * this.#outcomes.size) / this.#views.length);
   }
 
-  async limited<Result>(work: () => Promise<Result>): Promise<Result> {
-    if (--this.#freeSteps < 0) await new Promise<void>((resolve) => this.#queue.push(resolve));
-    try {
+  limited<Result>(work: () => Promise<Result>): Promise<Result> {
+    return this.#steps.run(() => {
       this.task.control.assertWanted();
-      return await work();
-    } finally {
-      this.#freeSteps += 1;
-      this.#queue.shift()?.();
-    }
+      return work();
+    });
   }
 
   /** The other task is cancelled with this one. */

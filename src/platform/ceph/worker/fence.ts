@@ -2,6 +2,7 @@
 // locks. The safety argument is in docs/internals/protocols/ceph.md.
 
 import { HoldfastError } from '../../../model/errors.ts';
+import { batched } from '../../../model/primitives/mutex.ts';
 import type { FenceRequest } from '../../../ports/disk-provider.ts';
 import { type Connection, plainAddress } from './connection.ts';
 import { errno, hasErrno, must } from './errors.ts';
@@ -9,7 +10,6 @@ import { headerOf, lockersOf, lockName } from './images.ts';
 import { libraries } from './library.ts';
 import type { Pings } from './pings.ts';
 import type { PoolMap } from './pool-map.ts';
-import { batched } from './waiting.ts';
 
 /** An entry that ends sooner is no use against a frozen process. By default Ceph keeps one for an hour. */
 const shortestEntryMs = 24 * 60 * 60 * 1000;

@@ -2,6 +2,7 @@
 // osdmap, so placement groups are pinged; the osdmap then explains those that stay silent. The cost does not depend on
 // the number of images.
 
+import { Semaphore } from '../../../model/primitives/semaphore.ts';
 import type { StorageProblem } from '../../../model/storage/problem.ts';
 import { monotonicMs } from '../calls.ts';
 import { type Connection, noMonitors } from './connection.ts';
@@ -9,7 +10,7 @@ import { errno, hasErrno, must } from './errors.ts';
 import { libraries } from './library.ts';
 import type { Pings } from './pings.ts';
 import type { PlacementGroup, PoolMap, PoolState } from './pool-map.ts';
-import { joined, Lane, late, until } from './waiting.ts';
+import { joined, late, until } from './waiting.ts';
 
 /** A larger pool is pinged in turns, which still reach nearly every OSD. All of it is pinged when an OSD goes down. */
 const groupsPerProbe = 64;
@@ -28,7 +29,7 @@ export class Prober {
   readonly #connection: Connection;
   readonly #map: PoolMap;
   readonly #pings: Pings;
-  readonly #queries = new Lane(4);
+  readonly #queries = new Semaphore(4);
   /** At most one ping for each group. */
   readonly #underWay = new Map<PlacementGroup, Promise<void>>();
   /** Groups whose last ping is unanswered. They are part of every probe. */

@@ -1,6 +1,7 @@
 // What the Ceph worker does for each call.
 
 import { HoldfastError } from '../../../model/errors.ts';
+import { Semaphore } from '../../../model/primitives/semaphore.ts';
 import type { PoolUsage } from '../../../ports/disk-provider.ts';
 import { type Calls, monotonicMs, type Setup } from '../calls.ts';
 import { checkCapabilities } from './check.ts';
@@ -20,12 +21,15 @@ import {
   withImage,
 } from './images.ts';
 import { type Handle } from './library.ts';
-import { Lane } from './waiting.ts';
 
 export class Service {
   readonly #connector: Connector;
   /** Calls that block cannot take the threads that a failover needs. Probes are in no lane. */
-  readonly #lanes = { failover: new Lane(24), removal: new Lane(4), other: new Lane(12) };
+  readonly #lanes = {
+    failover: new Semaphore(24),
+    removal: new Semaphore(4),
+    other: new Semaphore(12),
+  };
   #image: ImageIo | null = null;
 
   constructor(setup: Setup) {
@@ -35,14 +39,14 @@ export class Service {
   /** The calls of a caller who waits until this time. */
   until(deadlineMs: number): Calls {
     const { failover, removal, other } = this.#lanes;
-    const queued = <T>(lane: Lane, work: () => Promise<T>): Promise<T> =>
+    const queued = <T>(lane: Semaphore, work: () => Promise<T>): Promise<T> =>
       lane.run(() => {
         if (monotonicMs() < deadlineMs) return work();
         throw new HoldfastError('inaccessible', 'earlier requests to Ceph are not answered');
       });
-    const run = <T>(lane: Lane, work: (session: Session) => Promise<T>): Promise<T> =>
+    const run = <T>(lane: Semaphore, work: (session: Session) => Promise<T>): Promise<T> =>
       queued(lane, () => this.#connector.run(work, deadlineMs));
-    const reading = <T>(lane: Lane, name: string, work: (image: Handle) => Promise<T>) =>
+    const reading = <T>(lane: Semaphore, name: string, work: (image: Handle) => Promise<T>) =>
       run(lane, ({ connection }) => withImage(connection, name, 'read', work));
     const io = <T>(work: (image: ImageIo) => Promise<T>): Promise<T> =>
       queued(other, () => work(this.#image as ImageIo));

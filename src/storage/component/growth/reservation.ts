@@ -3,6 +3,7 @@
 
 import { HoldfastError } from '../../../model/errors.ts';
 import type { InFlight } from '../../../model/primitives/in-flight.ts';
+import { Mutex } from '../../../model/primitives/mutex.ts';
 import { roundSize } from '../../../model/quantities.ts';
 import { DiskError, type DiskFile } from '../../../ports/disk.ts';
 import { writeTo } from '../../../ports/disk-calls.ts';
@@ -30,7 +31,7 @@ interface Parts {
 
 export class Reservation {
   readonly #parts: Parts;
-  #queue: Promise<unknown> = Promise.resolve();
+  readonly #changes = new Mutex();
   #calls = 0;
   #isClosed = false;
 
@@ -49,7 +50,7 @@ export class Reservation {
   set(growth: Growth, onProgress: () => void = () => {}): Promise<void> {
     this.#calls += 1;
     const call = this.#calls;
-    const result = this.#queue.then(async () => {
+    return this.#changes.run(async () => {
       try {
         await this.#extend(call, growth, onProgress);
       } catch (error) {
@@ -57,8 +58,6 @@ export class Reservation {
         throw explained(error, growth);
       }
     });
-    this.#queue = result.catch(() => undefined);
-    return result;
   }
 
   /** No further call on the files begins. */

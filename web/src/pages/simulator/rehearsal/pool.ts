@@ -1,6 +1,7 @@
 // Runs the cases of a rehearsal in web workers.
 
 import type { RehearsedCase } from '../../../../../src/model/ha/rehearsal.ts';
+import { Semaphore } from '../../../../../src/model/primitives/semaphore.ts';
 import type { ClusterModel } from '../../../../../src/schema/cluster/model.ts';
 import type { PlayableCase, WorkerReply } from '../recording.ts';
 import { startWorker } from '../start-worker.ts';
@@ -35,11 +36,9 @@ export async function rehearseAll(
   signal: AbortSignal,
   onDone: (one: PlayableCase) => void,
 ): Promise<void> {
-  const queue = ids.values();
-  const work = async () => {
-    for (const id of queue) onDone(await rehearseOne(model, id, signal));
-  };
+  // The other cases go on after one has failed.
+  const workers = new Semaphore(Math.min(navigator.hardwareConcurrency, maxWorkers));
   await Promise.all(
-    Array.from({ length: Math.min(navigator.hardwareConcurrency, maxWorkers) }, work),
+    ids.map((id) => workers.run(() => rehearseOne(model, id, signal)).then(onDone)),
   );
 }

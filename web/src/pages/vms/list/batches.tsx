@@ -1,6 +1,7 @@
 // One action on many VMs, a few at a time, with each VM's result. A batch goes on while the user is on another page.
 
 import { type Signal, signal } from '@preact/signals';
+import { mapInPool } from '../../../../../src/model/primitives/pool.ts';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import { asApiError, path } from '../../../api/client.ts';
 import { session } from '../../../api/session.ts';
@@ -67,19 +68,16 @@ export function startBatch(
     return { vm, result: signal({ state: text === '' ? 'Queued' : 'Skipped', text }) };
   });
   batches.value = [{ action, entries }, ...batches.value.filter(isActive)];
-  async function drain(): Promise<void> {
-    for (const { vm, result } of entries) {
-      if (result.value.state !== 'Queued') continue;
-      result.value = { state: 'In progress', text: '' };
-      try {
-        result.value = { state: 'Succeeded', text: (await work(vm)) ?? '' };
-      } catch (thrown) {
-        const { message, hint } = asApiError(thrown);
-        result.value = { state: 'Failed', text: `${message.replace(/\.$/, '')}.`, hint };
-      }
+  void mapInPool(entries, maxAtOnce, async ({ vm, result }) => {
+    if (result.value.state !== 'Queued') return;
+    result.value = { state: 'In progress', text: '' };
+    try {
+      result.value = { state: 'Succeeded', text: (await work(vm)) ?? '' };
+    } catch (thrown) {
+      const { message, hint } = asApiError(thrown);
+      result.value = { state: 'Failed', text: `${message.replace(/\.$/, '')}.`, hint };
     }
-  }
-  for (let count = 0; count < maxAtOnce; count++) void drain();
+  });
 }
 
 const columns: readonly Column<Entry>[] = [
