@@ -22,6 +22,7 @@ const mayImport = {
   backup: [
     'model',
     'ports',
+    'platform/http/',
     'platform/linux/send-buffer.ts',
     'platform/net/',
     'storage/export/nbd/server.ts',
@@ -47,11 +48,12 @@ const mayImport = {
     'ha',
     'manager',
     'import',
+    'platform/http/trust-store.ts',
     'platform/net/identity.ts',
     'platform/net/nbd-socket.ts',
   ],
   yaml: ['model'],
-  import: ['model', 'schema', 'ports/nbd/client.ts'],
+  import: ['model', 'schema', 'ports/nbd/client.ts', 'platform/http/'],
   daemon: [...core, 'schema', 'platform', 'backup', 'qemu', 'process-guest', 'api', 'yaml'],
   // Only the types of the manager, to which steps send requests.
   scenario: ['model', 'yaml', 'manager/api.ts'],

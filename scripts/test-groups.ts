@@ -22,6 +22,7 @@ export const slowVirtualTests = [
  * its file, socket and TLS calls. */
 export const olderNodeSample = [
   'test/machine/platform/disk.test.ts',
+  'test/machine/platform/http-client.test.ts',
   'test/machine/platform/streams.test.ts',
   'test/machine/platform/tls-transport.test.ts',
 ];

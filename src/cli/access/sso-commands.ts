@@ -52,7 +52,7 @@ function addSet(group: Command, session: Session): void {
       new Option('--public-client', 'remove the client secret').conflicts('clientSecretFile'),
     )
     .option('--ca-file <file>', 'trust only this CA for the provider, in PEM')
-    .addOption(new Option('--public-ca', 'trust the public CAs again').conflicts('caFile'))
+    .addOption(new Option('--public-ca', "trust the system's CAs again").conflicts('caFile'))
     .option('--admins <groups...>', 'the groups with the role admin')
     .option('--operators <groups...>', 'the groups with the role operator')
     .option('--viewers <groups...>', 'the groups with the role viewer')

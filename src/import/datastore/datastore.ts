@@ -1,10 +1,9 @@
 // Read-only access to the files of VMware VMs: in a local folder, or on an ESXi host.
 
-import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../model/errors.ts';
-import { backoffMs } from '../../model/primitives/backoff.ts';
 import { printable } from '../../model/text/printable.ts';
 import { UsageError } from '../../model/text/usage-error.ts';
+import { Retries } from '../../platform/http/retries.ts';
 
 export interface FileStatus {
   readonly sizeBytes: number;
@@ -62,23 +61,22 @@ export function truncated(path: string): SourceError {
   return new SourceError(`${path} is truncated or damaged`, 'If it is a copy, copy it again.');
 }
 
-const retryDelays = { minMs: 250, maxMs: 30_000 };
-const maxRetries = 10;
+/** The last pause may be left out, so this is longer than two minutes. */
+const retryForMs = 130_000;
 
 /** A copy takes hours, so it outlasts an outage of two minutes. A host that has never answered fails at once. */
 export function withRetries(store: Datastore, signal: AbortSignal): Datastore {
   let hasAnswered = false;
   async function retried<Result>(call: () => Promise<Result>): Promise<Result> {
-    for (let retries = 0; ; retries++) {
+    for (const retries = new Retries(); ; ) {
       signal.throwIfAborted();
       try {
         const result = await call();
         hasAnswered = true;
         return result;
       } catch (error) {
-        if (!(error instanceof ConnectionLost) || !hasAnswered || retries === maxRetries)
-          throw error;
-        await sleep(backoffMs(retryDelays, retries), null, { signal }).catch(() => null);
+        const mayPass = error instanceof ConnectionLost && hasAnswered;
+        if (!mayPass || !(await retries.pause(retryForMs, signal))) throw error;
       }
     }
   }

@@ -1,9 +1,9 @@
 // A datastore through vSphere's HTTP file access, where `/vmfs/volumes/DS/PATH` is `/folder/PATH?dsName=DS`.
 
 import { once, setMaxListeners } from 'node:events';
-import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
-import { Agent, request } from 'node:https';
+import type { IncomingHttpHeaders } from 'node:http';
 import type { TLSSocket } from 'node:tls';
+import { HttpClient } from '../../platform/http/client.ts';
 import { ByteReader } from '../byte-reader.ts';
 import {
   ConnectionLost,
@@ -27,19 +27,12 @@ interface Reply {
   readonly body: Buffer;
 }
 
-const silenceMs = 60_000;
 const maxErrorPageBytes = 2 ** 16;
 
 export class HttpsDatastore implements Datastore {
   readonly origin: string;
   readonly #access: HttpsAccess;
-  // `#distrustOf` checks each connection instead. A resumed session would show it no certificate.
-  readonly #agent = new Agent({
-    keepAlive: true,
-    maxSockets: 4,
-    rejectUnauthorized: false,
-    maxCachedSessions: 0,
-  });
+  readonly #client: HttpClient;
   readonly #closed = new AbortController();
   /** ESXi has few sessions, and opens one for each request without a cookie. */
   #cookie = '';
@@ -49,6 +42,9 @@ export class HttpsDatastore implements Datastore {
   constructor(origin: string, access: HttpsAccess) {
     this.origin = origin;
     this.#access = access;
+    // `#assertTrusted` checks each connection instead. A resumed session would show it no certificate.
+    const unchecked = { rejectUnauthorized: false, maxCachedSessions: 0 };
+    this.#client = new HttpClient(origin, { keepAlive: true, maxSockets: 4, ...unchecked });
     setMaxListeners(0, this.#closed.signal);
   }
 
@@ -81,7 +77,7 @@ export class HttpsDatastore implements Datastore {
 
   close(): void {
     this.#closed.abort();
-    this.#agent.destroy();
+    this.#client.disconnect();
   }
 
   async #call(method: string, path: string, headers: object, length: number): Promise<Reply> {
@@ -91,12 +87,12 @@ export class HttpsDatastore implements Datastore {
     if (dsName === undefined || file === undefined)
       throw new SourceError(`${path} is not under /vmfs/volumes/DATASTORE`);
     const query = `dcPath=${encodeURIComponent(datacenter)}&dsName=${encodeURIComponent(dsName)}`;
-    const url = `${this.origin}/folder/${file.split('/').map(encodeURIComponent).join('/')}?${query}`;
+    const target = `/folder/${file.split('/').map(encodeURIComponent).join('/')}?${query}`;
     const cookie = this.#cookie;
     const login = cookie
       ? { cookie }
       : { authorization: `Basic ${Buffer.from(`${user}:${password}`).toString('base64')}` };
-    const reply = await this.#exchange(method, url, { ...headers, ...login }, length);
+    const reply = await this.#exchange(method, target, { ...headers, ...login }, length);
     if (reply.status !== 401) {
       this.#cookie =
         reply.headers['set-cookie']?.map((one) => one.split(';')[0]).join('; ') ?? this.#cookie;
@@ -113,32 +109,21 @@ export class HttpsDatastore implements Datastore {
 
   async #exchange(
     method: string,
-    url: string,
+    path: string,
     headers: Record<string, string | undefined>,
     length: number,
   ): Promise<Reply> {
-    const call = request(url, {
-      method,
-      headers,
-      agent: this.#agent,
-      timeout: silenceMs,
-      signal: this.#closed.signal,
-    });
-    call.on('timeout', () => call.destroy(new Error('no answer'))).on('error', () => undefined);
-    // Nothing is sent before `end`, so the password reaches only a trusted host.
-    call.once('socket', (socket: TLSSocket) => {
-      const send = (): void => {
-        const distrust = this.#distrustOf(socket);
-        if (distrust === null) call.end();
-        else call.destroy(distrust);
-      };
-      if (socket.connecting) socket.once('secureConnect', send);
-      else send();
-    });
     try {
-      const [response] = (await once(call, 'response')) as [IncomingMessage];
+      const response = await this.#client.send({
+        method,
+        path,
+        headers,
+        signal: this.#closed.signal,
+        // So the password reaches only a trusted host.
+        beforeSend: (socket) => this.#assertTrusted(socket as TLSSocket),
+      });
       const body = await new ByteReader(response).take(length + maxErrorPageBytes);
-      if (!response.readableEnded) call.destroy();
+      response.destroy();
       return { status: response.statusCode ?? 0, headers: response.headers, body };
     } catch (error) {
       throw error instanceof SourceError
@@ -147,12 +132,13 @@ export class HttpsDatastore implements Datastore {
     }
   }
 
-  #distrustOf(socket: TLSSocket): SourceError | null {
+  async #assertTrusted(socket: TLSSocket): Promise<void> {
+    if (socket.connecting) await once(socket, 'secureConnect');
     const { fingerprint } = this.#access;
     const found = socket.getPeerCertificate()?.fingerprint256;
     if (fingerprint === undefined ? socket.authorized : found?.replaceAll(':', '') === fingerprint)
-      return null;
-    return new SourceError(
+      return;
+    throw new SourceError(
       `The certificate of ${this.origin} is ${fingerprint === undefined ? 'not trusted' : 'not the one given'}. Its fingerprint is ${found}`,
       "The password was not sent. Compare the fingerprint with the one on the host's console, and give it with --fingerprint.",
     );

@@ -17,7 +17,7 @@ export type SmtpServer = {
   readonly security: SmtpSecurity;
   /** Both are secrets: some providers use one token for both. */
   readonly login?: { readonly username: string; readonly password: string };
-  /** Certificates in PEM that are trusted in place of the public CAs. */
+  /** Certificates in PEM that are trusted in place of the system's CAs. */
   readonly ca?: string;
 };
 

@@ -1,22 +1,17 @@
 // Reads a file over HTTP or HTTPS. A transfer that is cut off continues with a range request (RFC 9110, section 14).
 
-import * as http from 'node:http';
-import type { RequestOptions } from 'node:https';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { type IncomingMessage, STATUS_CODES } from 'node:http';
 import { HoldfastError } from '../../model/errors.ts';
 import { isUrl, publicSource } from '../../model/images/image.ts';
+import { HttpClient } from '../http/client.ts';
+import { Retries } from '../http/retries.ts';
 
 const maxRedirects = 10;
-const silenceMs = 60_000;
-/** Before each further attempt that has brought no new byte. */
-const retryPausesMs = [200, 1000, 2000, 5000, 10_000, 20_000, 30_000, 60_000];
-/** A server that has never sent anything is probably the wrong one. */
-const firstRetries = 2;
+/** How long attempts may bring no new byte. A server that has never sent anything is probably the wrong one. */
+const retryForMs = { atFirst: 1200, later: 190_000 };
 
 export interface DownloadOptions {
   readonly signal: AbortSignal;
-  /** Only for the URL's own origin, since it may hold credentials. */
-  readonly request?: RequestOptions;
   /** It may throw a `HoldfastError` to end the download. */
   readonly onBytes?: (doneBytes: number, totalBytes: number | null) => void;
   /** The content is verified by a checksum, so HTTPS may redirect to HTTP, and mirrors may differ in their dates. */
@@ -37,8 +32,8 @@ export async function* download(url: string, options: DownloadOptions): AsyncGen
   const { signal, onBytes } = options;
   let first: Version | undefined;
   let doneBytes = 0;
-  for (let failures = 0; ; failures += 1) {
-    let response: http.IncomingMessage | undefined;
+  for (const retries = new Retries(); ; ) {
+    let response: IncomingMessage | undefined;
     try {
       response = await follow(url, doneBytes, options);
       const { offset, ...version } = describe(url, response);
@@ -51,7 +46,8 @@ export async function* download(url: string, options: DownloadOptions): AsyncGen
         const fresh = chunk.subarray(doneBytes - at);
         at += chunk.length;
         if (fresh.length === 0) continue;
-        [doneBytes, failures] = [at, 0];
+        doneBytes = at;
+        retries.reset();
         onBytes?.(doneBytes, first.totalBytes);
         yield fresh;
       }
@@ -60,14 +56,14 @@ export async function* download(url: string, options: DownloadOptions): AsyncGen
     } catch (error) {
       signal.throwIfAborted();
       if (error instanceof HoldfastError) throw error;
-      if (failures === (doneBytes === 0 ? firstRetries : retryPausesMs.length)) {
+      response?.destroy();
+      if (!(await retries.pause(doneBytes === 0 ? retryForMs.atFirst : retryForMs.later, signal))) {
         const { message, code = 'error' } = error as NodeJS.ErrnoException;
         throw downloadFailed(url, message === 'aborted' ? 'it was cut off' : message || code);
       }
     } finally {
       response?.destroy();
     }
-    await sleep(retryPausesMs[failures], null, { signal }).catch(() => signal.throwIfAborted());
   }
 }
 
@@ -78,9 +74,9 @@ function assertSameFile(url: string, first: Version, now: Version, options: Down
 }
 
 /** A plain `Error` is worth another attempt. */
-function describe(url: string, response: http.IncomingMessage): Version & { offset: number } {
+function describe(url: string, response: IncomingMessage): Version & { offset: number } {
   const { statusCode = 0, headers } = response;
-  const answer = `the server answered ${statusCode} ${http.STATUS_CODES[statusCode] ?? ''}`.trim();
+  const answer = `the server answered ${statusCode} ${STATUS_CODES[statusCode] ?? ''}`.trim();
   if (statusCode >= 500 || statusCode === 429) throw new Error(answer);
   const validator = headers['last-modified'] ?? headers.etag;
   if (statusCode === 200) {
@@ -95,10 +91,10 @@ function describe(url: string, response: http.IncomingMessage): Version & { offs
 async function follow(url: string, offset: number, options: DownloadOptions) {
   if (!isUrl(url) || !URL.canParse(url)) throw downloadFailed(url, 'it is not a valid URL');
   let target = new URL(url);
-  const { origin, protocol } = target;
+  const { protocol } = target;
+  const headers = offset > 0 ? { range: `bytes=${offset}-` } : {};
   for (let redirects = 0; redirects <= maxRedirects; redirects += 1) {
-    const own = target.origin === origin ? options.request : {};
-    const response = await get(target, offset, { ...own, signal: options.signal });
+    const response = await new HttpClient(target).send({ headers, signal: options.signal });
     const { location } = response.headers;
     if (location === undefined || Math.floor((response.statusCode ?? 0) / 100) !== 3)
       return response;
@@ -110,19 +106,4 @@ async function follow(url: string, offset: number, options: DownloadOptions) {
     }
   }
   throw downloadFailed(url, `it redirects more than ${maxRedirects} times`);
-}
-
-async function get(
-  url: URL,
-  offset: number,
-  options: RequestOptions,
-): Promise<http.IncomingMessage> {
-  const client = url.protocol === 'https:' ? await import('node:https') : http;
-  return new Promise((resolve, reject) => {
-    const request = client.request(url, { ...options, timeout: silenceMs }, resolve);
-    request.setHeader('user-agent', 'holdfast').setHeader('connection', 'close');
-    if (offset > 0) request.setHeader('range', `bytes=${offset}-`);
-    request.on('timeout', () => request.destroy(new Error(`no answer for ${silenceMs / 1000} s`)));
-    request.on('error', reject).end();
-  });
 }

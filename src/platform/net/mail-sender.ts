@@ -6,6 +6,7 @@ import { connect, type Socket } from 'node:net';
 import type { SmtpServer } from '../../model/monitoring/email.ts';
 import { printable } from '../../model/text/printable.ts';
 import type { Attempt, Mail, MailSender } from '../../ports/notifications.ts';
+import { trusting } from '../http/trust-store.ts';
 import { createNameLookup } from './name-lookup.ts';
 
 interface SmtpError extends NodeJS.ErrnoException {
@@ -52,7 +53,7 @@ async function submit(
     secure: security === 'tls',
     requireTLS: security === 'starttls',
     ignoreTLS: security === 'none',
-    ...(ca !== undefined && { tls: { ca } }),
+    ...(security !== 'none' && { tls: trusting(ca) }),
     ...(login && { auth: { user: login.username, pass: login.password } }),
   });
   const { rejected } = await transport.sendMail({

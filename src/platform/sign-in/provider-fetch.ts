@@ -1,27 +1,22 @@
-// A `fetch` for the identity provider. Node's own cannot trust a private CA for one server, or limit a reply's size.
+// The `fetch` that `openid-client` uses for the identity provider.
 
-import type { IncomingMessage } from 'node:http';
-import { request } from 'node:https';
 import type { CustomFetch } from 'openid-client';
+import { HttpClient, readBody } from '../http/client.ts';
 
 const maxReplyBytes = 2 ** 20;
 
 /** Follows no redirects. */
 export function providerFetch(ca: string | null, signal: AbortSignal): CustomFetch {
   return async (url, { method, headers, body }) => {
-    const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      request(url, { method, headers, signal, agent: false, ...(ca !== null && { ca }) }, resolve)
-        .on('error', reject)
-        .end(body instanceof URLSearchParams ? body.toString() : undefined);
+    const form = body instanceof URLSearchParams ? Buffer.from(body.toString()) : undefined;
+    const response = await new HttpClient(url, { ca }).send({
+      method,
+      headers,
+      body: form,
+      signal,
     });
-    const chunks: Buffer[] = [];
-    let bytes = 0;
-    for await (const chunk of response as AsyncIterable<Buffer>) {
-      bytes += chunk.length;
-      if (bytes > maxReplyBytes) throw new Error('its reply is larger than 1 MiB');
-      chunks.push(chunk);
-    }
-    return new Response(bytes === 0 ? null : Buffer.concat(chunks), {
+    const reply = await readBody(response, maxReplyBytes);
+    return new Response(reply.length === 0 ? null : reply, {
       status: response.statusCode ?? 500,
       headers: { 'content-type': response.headers['content-type'] ?? '' },
     });

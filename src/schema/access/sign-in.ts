@@ -64,7 +64,7 @@ export const SsoRequestSchema = closed({
   ),
   ca: optional(
     nullable(Type.String({ maxLength: 16_384 })),
-    "The CA of the provider's certificate, in PEM. Null for a public CA.",
+    "The CA of the provider's certificate, in PEM. Null for those of the system.",
   ),
   scopes: optional(Lines, 'The scopes to request beside `openid`.', ssoDefaults.scopes.join(', ')),
   nameClaim: optional(line(256), "The claim with a user's name.", ssoDefaults.nameClaim),

@@ -30,7 +30,11 @@ export const EmailRequestSchema = closed({
     '`starttls` requires an upgrade to TLS, `tls` begins with it, and `none` does not encrypt.',
     '`starttls`; with port 465, `tls`',
   ),
-  ca: optional(Type.String(), 'The certificates to trust for the server, in PEM.', 'public CAs'),
+  ca: optional(
+    Type.String(),
+    'The certificates to trust for the server, in PEM.',
+    'those of the system',
+  ),
   username: optional(Type.String(), 'For the login. It is never shown again.', 'no login'),
   password: optional(Type.String(), 'For the login. It is never shown again.'),
   from: text("The sender's address."),

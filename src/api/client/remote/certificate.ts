@@ -4,6 +4,7 @@ import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { isIP } from 'node:net';
 import { connect } from 'node:tls';
+import { trusting } from '../../../platform/http/trust-store.ts';
 import { ApiError } from '../client.ts';
 import { hostAndPort } from './transport.ts';
 
@@ -20,7 +21,7 @@ export interface Presented {
 export async function presentedChain(url: string): Promise<Presented> {
   const { host, port } = hostAndPort(url);
   const name = isIP(host) === 0 ? { servername: host } : {};
-  const socket = connect({ host, port, ...name, rejectUnauthorized: false });
+  const socket = connect({ host, port, ...name, ...trusting(), rejectUnauthorized: false });
   socket.setTimeout(timeoutMs, () => socket.destroy(new Error('no answer')));
   try {
     await once(socket, 'secureConnect');

@@ -6,6 +6,7 @@ import type * as http from 'node:http';
 import { request as plainRequest } from 'node:http';
 import type { ConnectionOptions, PeerCertificate } from 'node:tls';
 import { isOlder, type RevocationList } from '../../../model/revocation.ts';
+import { trusting } from '../../../platform/http/trust-store.ts';
 import { readIdentity } from '../../../platform/net/identity.ts';
 import { hostCertificateProtocol } from '../../../schema/protocol.ts';
 
@@ -70,7 +71,7 @@ export function request(
 /** A cluster CA certifies only that cluster's hosts as servers, and by their names rather than their addresses. Any of
  * them will do. Under any other CA the name must match. */
 function trustOptions(ca: string | null): ConnectionOptions {
-  if (ca === null) return { rejectUnauthorized: true };
+  if (ca === null) return { ...trusting(), rejectUnauthorized: true };
   const pinned = { ca, rejectUnauthorized: true, allowPartialTrustChain: true };
   if (!isClusterCa(ca)) return pinned;
   return {

@@ -3,16 +3,17 @@
 
 import { createHash } from 'node:crypto';
 import { stringify } from 'node:querystring';
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { Element } from '@xmldom/xmldom';
 import aws4 from 'aws4';
 import type { S3Settings } from '../../../model/backup/backup.ts';
 import type { HoldfastError } from '../../../model/errors.ts';
+import { type HttpClient, readBody } from '../../../platform/http/client.ts';
+import { Retries } from '../../../platform/http/retries.ts';
 import type { Job } from '../job.ts';
 import type { Urgency } from '../store/store.ts';
 import type { Throttle } from '../store/throttle.ts';
 import { isPermanent, isTransient, notS3, refusal, unreachable } from './failures.ts';
-import { type Response, Transport } from './transport.ts';
+import { type Response, transportTo } from './transport.ts';
 import { parseXml } from './xml.ts';
 
 /** Work outlasts a restart of the server. Only before the server has answered do `trial` and `question` give up sooner. */
@@ -23,7 +24,6 @@ const timeouts = {
   cleaning: { silenceMs: 10_000, retryForMs: 1000 },
   closed: { silenceMs: 1, retryForMs: 0 },
 };
-const [firstBackOffMs, maxBackOffMs] = [100, 10_000];
 const maxXmlBytes = 8 * 2 ** 20;
 
 export interface Request {
@@ -46,7 +46,7 @@ export class S3Client {
   readonly #settings: S3Settings;
   readonly #job: Job;
   readonly #throttle: Throttle;
-  readonly #transport: Transport;
+  readonly #transport: HttpClient;
   #phase: keyof typeof timeouts = 'working';
   #serverAheadMs = 0;
 
@@ -55,13 +55,13 @@ export class S3Client {
     bucket: string,
     job: Job,
     throttle: Throttle,
-    transport?: Transport,
+    transport?: HttpClient,
   ) {
     this.bucket = bucket;
     this.#settings = settings;
     this.#job = job;
     this.#throttle = throttle;
-    this.#transport = transport ?? new Transport(settings, bucket);
+    this.#transport = transport ?? transportTo(settings, bucket);
     if (transport === undefined)
       job.signal.addEventListener('abort', () => this.#transport.disconnect());
   }
@@ -126,8 +126,7 @@ export class S3Client {
   }
 
   async #retrying(request: Request): Promise<Response> {
-    let failingSinceMs: number | undefined;
-    for (let backOffMs = firstBackOffMs; ; backOffMs = Math.min(2 * backOffMs, maxBackOffMs)) {
+    for (const retries = new Retries(); ; ) {
       this.#assertWanted();
       const outcome = await this.#exchange(request).catch((error: Error) => error);
       if ('status' in outcome) {
@@ -135,16 +134,12 @@ export class S3Client {
         if (!isTransient(outcome, request.mayFailLate)) return outcome;
       }
       this.#assertWanted();
-      failingSinceMs ??= performance.now();
       const isSilent =
         this.#phase !== 'working' && 'code' in outcome && outcome.code === 'ETIMEDOUT';
-      const isOver =
-        performance.now() + backOffMs - failingSinceMs > timeouts[this.#phase].retryForMs;
-      if (isOver || isSilent || (outcome instanceof Error && isPermanent(outcome))) {
-        if ('status' in outcome) return outcome;
-        throw unreachable(this.#transport.url.origin, outcome);
-      }
-      await sleep(backOffMs * (0.5 + Math.random() / 2));
+      const isFinal = isSilent || (outcome instanceof Error && isPermanent(outcome));
+      if (!isFinal && (await retries.pause(timeouts[this.#phase].retryForMs))) continue;
+      if ('status' in outcome) return outcome;
+      throw unreachable(this.#transport.url.origin, outcome);
     }
   }
 
@@ -171,11 +166,15 @@ export class S3Client {
       { service: 's3', region, host, method, path, headers },
       { accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) },
     );
-    return this.#transport.exchange({ method, path: signed.path, headers: signed.headers }, body, {
+    const response = await this.#transport.send({
+      method,
+      path: signed.path,
+      headers: signed.headers,
+      body,
       silenceMs: timeouts[this.#phase].silenceMs,
-      maxBytes: Math.max(maxBytes, maxXmlBytes),
-      scratch: request.scratch,
       throttle: this.#phase === 'cleaning' ? async () => {} : this.#throttle,
     });
+    const reply = await readBody(response, Math.max(maxBytes, maxXmlBytes), request.scratch);
+    return { status: response.statusCode ?? 0, headers: response.headers, body: reply };
   }
 }
