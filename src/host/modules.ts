@@ -10,6 +10,8 @@ import { ClusterHistory } from '../manager/history/history.ts';
 import { PlannedDowntime } from '../manager/maintenance/planned-downtime.ts';
 import { createManager } from '../manager/manager.ts';
 import { createPolicies } from '../manager/policy/policies.ts';
+import { limitedStorage } from '../manager/projects/limited-storage.ts';
+import { ProjectLimits } from '../manager/projects/limits.ts';
 import { loadLevels } from '../manager/settings/level-setting.ts';
 import { Upgrade } from '../manager/settings/upgrade.ts';
 import { thisBuild } from '../model/feature-level.ts';
@@ -149,7 +151,20 @@ export function createModules(
     vm: (nameOrId) => manager.vm(nameOrId),
     log: log.child('history'),
   });
-  const runner = runnerOf(base);
+  const policies = createPolicies({
+    ...base,
+    peers: networks.peers,
+    file: options.policyFile,
+    log: log.child('policies'),
+  });
+  const projectLimits = new ProjectLimits({
+    ...base,
+    peers,
+    policies,
+    random: random.stream('manager'),
+  });
+  const storage = limitedStorage(base.storage, projectLimits);
+  const runner = runnerOf(base, storage);
   const ha = (parts.createHa ?? createHa)({
     ...base,
     runner,
@@ -158,12 +173,6 @@ export function createModules(
     log: log.child('ha'),
     // A host that has cut itself off would report all others as failed.
     emit: (event) => void (networks.isOffline || base.events.add(event)),
-  });
-  const policies = createPolicies({
-    ...base,
-    peers: networks.peers,
-    file: options.policyFile,
-    log: log.child('policies'),
   });
   host.onStop(() => policies.stop());
   const context = createManagerContext({
@@ -174,9 +183,11 @@ export function createModules(
     peer: networks.ha,
     storagePeer: networks.storage,
     peers,
+    storage,
     runner,
     ha,
     policies,
+    projectLimits,
     exportDisks: exporterOf(base, runner),
     copyExport: createExportCopier(ports.streams),
     memberAt: (ip) => memberAt(members, ip),
@@ -199,10 +210,11 @@ export function createModules(
   return { history, runner, ha, downtime, diskServices: context.diskServices, manager };
 }
 
-function runnerOf(base: Base): Runner {
+function runnerOf(base: Base, storage: HostContext['storage']): Runner {
   const { ports, networks, upgrade, log } = base;
   return createRunner({
     ...base,
+    storage,
     guests: ports.guests,
     serveImage: (wanted) => serveImage({ ...wanted, streams: ports.streams, log }),
     nbd: createLocalNbd(ports.streams, log.child('nbd')),

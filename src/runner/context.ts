@@ -12,6 +12,7 @@ import { type ImageExport } from '../ports/disk-provider.ts';
 import type { GuestDriver } from '../ports/guests.ts';
 import type { Log } from '../ports/log.ts';
 import type { Probe } from '../ports/probe.ts';
+import type { StorageLimits } from '../storage/api/limits.ts';
 import type { LocalNbd } from '../storage/api/local-nbd.ts';
 import type { StorageRelocation } from '../storage/api/relocation.ts';
 import type {
@@ -26,6 +27,7 @@ import type { CephPools } from './ceph/ceph-pools.ts';
 
 export type RunnerStorage = StorageLocks &
   StorageLockTransfer &
+  StorageLimits &
   Pick<StorageCatalog, 'vm' | 'changeSpec' | 'exportEntries' | 'importEntries'> &
   Pick<StorageRelocation, 'gatherScratchDisks'> &
   Pick<StorageInventory, 'objects'> &

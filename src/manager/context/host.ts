@@ -10,10 +10,12 @@ import type { Peer } from '../../peer/peer.ts';
 import type { HostPorts } from '../../ports/ports.ts';
 import type { Runner } from '../../runner/api.ts';
 import type { CopyExport } from '../../storage/api/export-copy.ts';
+import type { StorageLimits } from '../../storage/api/limits.ts';
 import type { Storage } from '../../storage/api/storage.ts';
 import type { ExportDisks } from '../ceph/image-exports.ts';
 import type { EventLog } from '../history/event-log.ts';
 import type { Policies } from '../policy/api.ts';
+import type { ProjectLimits } from '../projects/limits.ts';
 import type { Upgrade } from '../settings/upgrade.ts';
 
 type Ports = Pick<
@@ -45,7 +47,9 @@ export interface HostContext extends Ports {
   readonly storagePeer: Peer;
   /** Both, in the order of preference. */
   readonly peers: readonly Peer[];
-  readonly storage: Storage;
+  readonly storage: Storage & StorageLimits;
+  /** Only to refuse a request sooner than `storage` would. */
+  readonly projectLimits: Pick<ProjectLimits, 'assertPlace' | 'trial'>;
   readonly runner: Runner;
   readonly ha: Ha;
   readonly settings: ClusterSettings;

@@ -3,7 +3,6 @@
 import { resolvingNames } from '../backup/named/resolving.ts';
 import { DiskServices } from '../disk/export.ts';
 import { IdentityClaims } from '../identity/claims.ts';
-import { ProjectLimits } from '../projects/limits.ts';
 import { Tasks } from '../tasks/tasks.ts';
 import { createVmImports } from '../vm/import.ts';
 import { createInUseChecks } from '../vm/in-use.ts';
@@ -22,7 +21,6 @@ export function createVmContext(host: HostContext) {
     views,
     inUse: createInUseChecks(host, views),
     identities: new IdentityClaims(host),
-    projectLimits: new ProjectLimits(host),
     imports: createVmImports(host),
     tasks: new Tasks(host),
   };

@@ -61,7 +61,7 @@ export function createDiskChanges(context: ManagerContext) {
     work({ vm, name, spec }, { change }, { control }) {
       const alone = { ...spec, disks: [change.add] };
       return identities.holding({ vm, name, values: externalDisksOf(alone.disks) }, () =>
-        addWithinLimits(context, vm, change.add, control, () => {
+        runner.diskChanges.add(vm, change.add, control, () => {
           assertPathsFree(alone, () => storage.vms());
           assertImagesFree(alone, () => storage.vms());
         }),
@@ -105,15 +105,6 @@ export function createDiskChanges(context: ManagerContext) {
   };
 }
 
-function addWithinLimits(
-  { runner, projectLimits }: ManagerContext,
-  ...order: Parameters<typeof runner.diskChanges.add>
-): Promise<AddedDisk> {
-  const [vm, disk] = order;
-  const edit = (spec: VmSpec): VmSpec => ({ ...spec, disks: [...spec.disks, disk] });
-  return projectLimits.changing(vm, { edit }, () => runner.diskChanges.add(...order));
-}
-
 /** Adds a disk with the content of a library image or a URL, which the VM's host reads. */
 function defineCopy(context: ManagerContext) {
   const { dispatcher, imageSources } = context;
@@ -133,7 +124,7 @@ function defineCopy(context: ManagerContext) {
           sizedDisk(request, () => facts),
         );
         const fill: FillDisk = (served, flush) => copyTo(served).then(flush);
-        return addWithinLimits(context, view.vm, disk, task.control, () => {}, fill);
+        return context.runner.diskChanges.add(view.vm, disk, task.control, () => {}, fill);
       }),
   });
   return (vm: string, request: DiskRequest, from: string, user: string | null) =>
@@ -264,7 +255,7 @@ function beginImport(
     };
     const started = context.tasks.start({ ...spec, cancelRole: 'operator' }, ({ control }) => {
       control.onCancel(abort);
-      return addWithinLimits(context, vm, disk, control, () => {}, fill);
+      return context.runner.diskChanges.add(vm, disk, control, () => {}, fill);
     });
     const done = started.done.then(() => undefined);
     done.catch(reject);

@@ -36,7 +36,7 @@ export function createDiskMoving(context: ManagerContext) {
   return (nameOrId: string, disk: string, request: DiskMoveRequestBody, user: string | null) =>
     move.request(nameOrId, user, async ({ spec }) => {
       const to = await destinationOf(request, policies);
-      if (spec.project !== undefined) await context.projectLimits.assertPlace(spec, to);
+      await context.projectLimits.assertPlace(spec, to);
       return { disk, to };
     });
 }

@@ -3,7 +3,7 @@
 import { policyText, type StoragePolicy, strongestFirst } from '../../model/policy.ts';
 import { isFirmwareState } from '../../model/vm/firmware.ts';
 import { hardDisks, objectDisks } from '../../model/vm/vm.ts';
-import type { VmView } from '../../storage/api/storage.ts';
+import type { Storage, VmView } from '../../storage/api/storage.ts';
 import type { VmContext } from '../context/vm.ts';
 import { refused } from '../vm/refused.ts';
 import { assertObjectDisk } from '../vm/spec.ts';
@@ -14,8 +14,8 @@ export function createPolicySetting(context: VmContext) {
   const { storage, views, events } = context;
   const object = (name: string) => findObject(context, name);
 
-  async function set({ vm, name }: VmView, disk: string, policy: StoragePolicy): Promise<void> {
-    await storage.setDiskPolicy(vm, disk, policy);
+  async function set(store: Storage, { vm, name }: VmView, disk: string, policy: StoragePolicy) {
+    await store.setDiskPolicy(vm, disk, policy);
     const text = `The policy of ${name}/${disk} is ${policyText(policy)} now`;
     events.emit('storage.policySet', text, { vm, name });
   }
@@ -37,12 +37,11 @@ export function createPolicySetting(context: VmContext) {
     assertNotScratch(view, disk);
     assertOwnPolicy(view, disk);
     const policy = await context.policies.resolve('policy', wanted);
-    if (view.spec.project !== undefined)
-      await context.projectLimits.assertPlace(view.spec, { policy });
+    await context.projectLimits.assertPlace(view.spec, { policy }); // before the firmware's state follows
     const weaker = weakerFirmwareState(view, disk, policy);
     if (weaker.length > 0) storage.checkDiskPolicy(view.vm, disk, policy);
-    for (const name of weaker) await set(view, name, { ...policy, stripes: 1 });
-    await set(view, disk, policy);
+    for (const name of weaker) await set(storage.unlimited, view, name, { ...policy, stripes: 1 });
+    await set(storage, view, disk, policy);
     return object(`${view.name}/${disk}`);
   };
 }

@@ -1,14 +1,13 @@
 // The task of `disk resize`.
 
 import { HoldfastError } from '../../model/errors.ts';
-import { sizeOf } from '../../model/standby/reshape.ts';
 import type { SizeChange } from '../../model/storage/disk-resize.ts';
 import type { DiskResized } from '../../schema/storage/disk.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import { diskNamed } from './disk-named.ts';
 
-export function createDiskResizing({ dispatcher, runner, views, projectLimits }: ManagerContext) {
+export function createDiskResizing({ dispatcher, runner }: ManagerContext) {
   const resize = dispatcher.define<{ disk: string; change: SizeChange }, DiskResized>({
     kind: 'disk.resize',
     feature: 'diskResize',
@@ -18,13 +17,7 @@ export function createDiskResizing({ dispatcher, runner, views, projectLimits }:
     check: (view, { disk }) => assertResizable(view, disk),
     work({ vm }, { disk, change }, task) {
       task.progress('Growing the disk');
-      const diskBytes =
-        'addBytes' in change
-          ? change.addBytes
-          : change.sizeBytes - sizeOf(diskNamed(views.find(vm).spec, disk));
-      return projectLimits.changing(vm, { diskBytes }, () =>
-        runner.diskResizes.resize(vm, disk, change, task.control),
-      );
+      return runner.diskResizes.resize(vm, disk, change, task.control);
     },
   });
   return (nameOrId: string, disk: string, change: SizeChange, user: string | null) =>

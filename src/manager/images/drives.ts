@@ -3,7 +3,6 @@
 import { HoldfastError } from '../../model/errors.ts';
 import { hasDrive } from '../../model/images/drives.ts';
 import { publicSource } from '../../model/images/image.ts';
-import { withCreatedDisk } from '../../model/standby/reshape.ts';
 import type { CdromName } from '../../model/vm/vm.ts';
 import type { Inserted } from '../../schema/storage/images.ts';
 import type { ManagerContext } from '../context/manager.ts';
@@ -34,14 +33,8 @@ export function createDriveChanges(context: ManagerContext) {
           ...toCdrom(drive, { sizeBytes: facts.sizeBytes, from }, policy),
           name: drive,
         };
-        const copy = () =>
-          runner.diskChanges.insert(vm, iso, task.control, (disk, flush) =>
-            copyTo(disk).then(flush),
-          );
-        const isAttached = await context.projectLimits.changing(
-          vm,
-          { edit: (now) => withCreatedDisk(now, iso) },
-          copy,
+        const isAttached = await runner.diskChanges.insert(vm, iso, task.control, (disk, flush) =>
+          copyTo(disk).then(flush),
         );
         return { drive, isAttached };
       }),

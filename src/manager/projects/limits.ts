@@ -1,5 +1,5 @@
 // Holds a project's VMs to its networks, storages, policies and quota, whoever asks. Only what a VM gains is checked, so
-// a project that has been narrowed can still shrink.
+// a project that has been narrowed can still shrink, and a failover or a repair is never refused.
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
@@ -10,56 +10,63 @@ import {
   networkOf,
   notAllowed,
   quotaKinds,
-  type StoredProject,
 } from '../../model/settings/projects.ts';
-import { withDisksNoted } from '../../model/snapshots/disk-history.ts';
 import type { MoveDestination } from '../../model/storage/disk-move.ts';
 import { builtInStorage } from '../../model/storage/storage.ts';
-import { isScratch, separateLabels, type VmSpec } from '../../model/vm/vm.ts';
-import type { VmView } from '../../storage/api/storage.ts';
-import type { HostContext } from '../context/host.ts';
-import { Quotas, quotaExceeded } from './quotas.ts';
-import { countedDisks, totalOf, type Usage, usageBy, usageOf } from './usage.ts';
-
-export interface Growth {
-  /** Returns the definition as it will be. */
-  readonly edit?: (spec: VmSpec) => VmSpec;
-  /** What `edit` does not show. */
-  readonly diskBytes?: number;
-  /** The project that the VM moves to. */
-  readonly project?: string | null | undefined;
-}
-
-const placeText = (place: MoveDestination): string =>
-  'policy' in place ? policyText(place.policy) : 'storage' in place ? place.storage : '';
+import { separateLabels, type VmSpec } from '../../model/vm/vm.ts';
+import type { ChangeCheck, SpecEditor, VmView } from '../../storage/api/storage.ts';
+import { type LimitsContext, Quotas, quotaExceeded } from './quotas.ts';
+import { type Gain, gainOf, placeText, totalOf, usageOf } from './usage.ts';
 
 export class ProjectLimits {
-  readonly #context: HostContext;
+  readonly #context: LimitsContext;
   readonly #quotas: Quotas;
+  /** The definitions that work on this host has reserved room for. */
+  readonly #reserved = new Set<{ readonly vm: VmId; readonly spec: VmSpec }>();
 
-  constructor(context: HostContext) {
+  constructor(context: LimitsContext) {
     this.#context = context;
     this.#quotas = new Quotas(context);
   }
 
-  /** Does the work that creates the VM, if its project allows that. */
-  creating<Result>(spec: VmSpec, work: () => Promise<Result>): Promise<Result> {
-    if (spec.project === undefined) return work();
-    return this.#admit({ vm: null, spec, base: totalOf([]), usage: usageOf({ spec }) }, work);
+  /** Creates the VM, if its project allows that. */
+  async creating<Result>(spec: VmSpec, create: () => Promise<Result>): Promise<Result> {
+    if (spec.project === undefined) return create();
+    const release = await this.#admit(null, spec, gainOf(spec, []));
+    return create().finally(release);
   }
 
-  /** Does the work that changes the VM, if its project allows that. */
-  changing<Result>(vm: VmId, growth: Growth, work: () => Promise<Result>): Promise<Result> {
-    const view = this.#context.storage.vm(vm);
-    if (view === null || (growth.project ?? view.spec.project) === undefined) return work();
-    const spec = growth.edit?.(withDisksNoted(view.spec)) ?? view.spec;
-    const added = { cpus: 0, memoryBytes: 0, diskBytes: growth.diskBytes ?? 0 };
-    const usage = totalOf([usageOf({ spec }), added]);
-    if (spec.project === view.spec.project) {
-      return this.#admit({ vm, spec, before: view.spec, base: usageOf(view), usage }, work);
+  /** Writes the VM's definition, if its project allows that. `write` must call the check in the same step as the change,
+   * so that it sees the present definition. The check refuses a gain; that is then admitted, and the write repeated. */
+  async writing(
+    vm: VmId,
+    write: (check: ChangeCheck) => Promise<void>,
+    admitted: readonly VmSpec[] = [],
+  ): Promise<void> {
+    try {
+      await write((before, after) => {
+        const gain = this.#gainOf(vm, before, after, admitted);
+        if (gain?.isAny) throw new NotAdmitted(after, gain);
+      });
+    } catch (error) {
+      if (!(error instanceof NotAdmitted)) throw error;
+      const release = await this.#admit(vm, error.spec, error.gain);
+      await this.writing(vm, write, [...admitted, error.spec]).finally(release);
     }
-    this.#assertUnbound(vm, spec);
-    return this.#admit({ vm, spec, base: totalOf([]), usage }, work);
+  }
+
+  /** See `StorageLimits`. */
+  async reserve(vm: VmId, edit: SpecEditor): Promise<() => void> {
+    const before = this.#context.storage.vm(vm)?.spec;
+    if (before?.project === undefined) return () => {};
+    const reserved = { vm, spec: edit(before) };
+    const gain = this.#gainOf(vm, before, reserved.spec, []);
+    const release = gain && (await this.#admit(vm, reserved.spec, gain));
+    this.#reserved.add(reserved);
+    return () => {
+      this.#reserved.delete(reserved);
+      release?.();
+    };
   }
 
   /** Returns a check of new and changed definitions, in which the earlier ones count. It reserves nothing. */
@@ -68,35 +75,29 @@ export class ProjectLimits {
     const planned = new Map<string, { spec: VmSpec }>(storage.vms().map((view) => [view.vm, view]));
     return async (spec, present) => {
       const { project = '' } = spec;
-      const stored = settings.get('project', project);
-      const used = (): Usage =>
-        totalOf([...planned.values()].filter((one) => one.spec.project === project).map(usageOf));
-      const before = present?.spec.project === spec.project ? present : undefined;
-      if (present && !before) this.#assertUnbound(present.vm, spec);
-      if (stored !== null) {
-        await this.#assertAllowed(stored, spec, before?.spec);
-        const [total, base, usage] = [
-          used(),
-          before ? usageOf(before) : totalOf([]),
-          usageOf({ spec }),
-        ];
-        for (const kind of quotaKinds.filter((one) => usage[one] > base[one])) {
-          const amount = total[kind] + usage[kind] - base[kind];
-          const limit = stored.quota[kind] ?? Infinity;
-          if (amount > limit) throw quotaExceeded(project, kind, amount, limit);
-        }
+      const gain = gainOf(spec, present ? [present.spec] : [], guestOf(present));
+      await this.#assertAllowed(present?.vm ?? null, spec, gain);
+      const quota = settings.get('project', project)?.quota;
+      for (const kind of quotaKinds.filter((one) => quota && gain.usage[one] > 0)) {
+        const others = [...planned.values()].filter((one) => one.spec.project === project);
+        const amount = totalOf([...others.map(usageOf), gain.usage])[kind];
+        const limit = quota?.[kind] ?? Infinity;
+        if (amount > limit) throw quotaExceeded(project, kind, amount, limit);
       }
       planned.set(present?.vm ?? spec.name, { spec });
     };
   }
 
   /** Rejects unless the VM's project may have a disk there. Only an admin can name a path. */
-  async assertPlace({ project: name = '' }: VmSpec, place: MoveDestination): Promise<void> {
-    const { settings, policies, runner } = this.#context;
+  async assertPlace(
+    { project: name = '' }: Pick<VmSpec, 'project'>,
+    place: MoveDestination,
+  ): Promise<void> {
+    const { settings, policies, cephPools } = this.#context;
     const project = settings.get('project', name);
     if (project === null || 'path' in place) return;
     const storage = 'storage' in place ? place.storage : builtInStorage;
-    const isDefault = storage === (runner.cephPools.defaultStorage() ?? builtInStorage);
+    const isDefault = storage === (cephPools.defaultStorage() ?? builtInStorage);
     // ISO images are always in the built-in store.
     if (!('media' in place) && !allows(project.storages, storage, isDefault)) {
       throw notAllowed(name, `the storage ${storage}`, project.storages);
@@ -109,36 +110,32 @@ export class ProjectLimits {
     throw notAllowed(name, `this storage policy (${placeText(place)})`, project.policies);
   }
 
-  async #admit<Result>(
-    {
-      vm,
-      spec,
-      before,
-      base,
-      usage,
-    }: { vm: VmId | null; spec: VmSpec; before?: VmSpec; base: Usage; usage: Usage },
-    work: () => Promise<Result>,
-  ): Promise<Result> {
-    const { name, project = '' } = spec;
-    const stored = this.#context.settings.get('project', project);
-    if (stored === null) return work();
-    await this.#assertAllowed(stored, spec, before);
-    const gain = usageBy((kind) => Math.max(0, usage[kind] - base[kind]));
-    return this.#quotas.holding(
-      { project, vm, name, base, gain, isGranted: false },
-      stored.quota,
-      work,
-    );
+  /** Null: no limit applies. A standby VM follows its backups, and its promotion is the failover of a site. */
+  #gainOf(vm: VmId, before: VmSpec, after: VmSpec, admitted: readonly VmSpec[]): Gain | null {
+    const isFree = after.project === undefined || before.standby !== undefined;
+    if (isFree && before.project === after.project) return null;
+    const reserved = [...this.#reserved].flatMap((one) => (one.vm === vm ? one.spec : []));
+    return gainOf(after, [before, ...reserved, ...admitted], guestOf(this.#context.storage.vm(vm)));
   }
 
-  async #assertAllowed(stored: StoredProject, spec: VmSpec, before?: VmSpec): Promise<void> {
-    assertNetworks(stored, spec, before);
-    for (const disk of countedDisks(spec).filter((one): boolean => !isScratch(one))) {
-      const isKept = before?.disks.some(
-        (one) => one.name === disk.name && placeText(one) === placeText(disk),
-      );
-      if (isKept !== true) await this.assertPlace(spec, disk);
-    }
+  /** Resolves with the function that ends the reservation. */
+  async #admit(vm: VmId | null, spec: VmSpec, gain: Gain): Promise<() => void> {
+    const { name, project = '' } = spec;
+    await this.#assertAllowed(vm, spec, gain);
+    const quota = this.#context.settings.get('project', project)?.quota;
+    if (quota === undefined) return () => {};
+    const wanted = { project, vm, name, base: gain.base, gain: gain.usage, isGranted: false };
+    return this.#quotas.reserve(wanted, quota);
+  }
+
+  async #assertAllowed(vm: VmId | null, spec: VmSpec, gain: Gain): Promise<void> {
+    const { project = '' } = spec;
+    if (vm !== null && gain.isNewcomer) this.#assertUnbound(vm, spec);
+    const networks = this.#context.settings.get('project', project)?.networks;
+    if (networks === undefined) return;
+    const refused = gain.nics.find((nic) => !allowsNetwork(networks, nic));
+    if (refused) throw notAllowed(project, `the network ${networkOf(refused)}`, networks);
+    for (const disk of gain.disks) await this.assertPlace(spec, disk);
   }
 
   /** Through a rule, the members of one project would steer a VM of another. */
@@ -167,12 +164,20 @@ export class ProjectLimits {
   }
 }
 
-function assertNetworks({ networks }: StoredProject, spec: VmSpec, before?: VmSpec): void {
-  for (const nic of spec.nics ?? []) {
-    const isKept = before?.nics?.some(
-      (one) => one.name === nic.name && networkOf(one) === networkOf(nic),
-    );
-    if (isKept === true || allowsNetwork(networks, nic)) continue;
-    throw notAllowed(spec.project ?? '', `the network ${networkOf(nic)}`, networks);
+/** It never leaves `writing`. */
+class NotAdmitted extends HoldfastError {
+  readonly spec: VmSpec;
+  readonly gain: Gain;
+
+  constructor(spec: VmSpec, gain: Gain) {
+    super('conflict', `Project ${spec.project} has not admitted this change yet`);
+    this.spec = spec;
+    this.gain = gain;
   }
+}
+
+/** The definition that the VM's running or suspended guest has, if there is one. */
+function guestOf(view: VmView | null | undefined): VmSpec | undefined {
+  const isRunning = view?.lock.holder != null && view.lock.use === undefined;
+  return isRunning || view?.activeSpec !== view?.spec ? view?.activeSpec : undefined;
 }

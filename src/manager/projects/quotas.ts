@@ -2,6 +2,7 @@
 // until its directory shows the result. See docs/internals/protocols/quotas.md.
 
 import { HoldfastError } from '../../model/errors.ts';
+import type { HostId } from '../../model/ids.ts';
 import { backoffMs } from '../../model/primitives/backoff.ts';
 import {
   amountText,
@@ -10,9 +11,13 @@ import {
   quotaNames,
   type StoredProject,
 } from '../../model/settings/projects.ts';
+import type { ClusterSettings } from '../../model/settings/settings.ts';
 import { AnyNetwork } from '../../peer/any-network.ts';
-import { pause } from '../../ports/clock.ts';
-import type { HostContext } from '../context/host.ts';
+import type { Peer } from '../../peer/peer.ts';
+import { type Clock, pause } from '../../ports/clock.ts';
+import type { Random } from '../../ports/random.ts';
+import type { Storage } from '../../storage/api/storage.ts';
+import type { Policies } from '../policy/api.ts';
 import type { Account, QuotaMessages, Reservation } from './messages.ts';
 import { totalOf, type Usage, usageBy, usageOf } from './usage.ts';
 
@@ -29,37 +34,47 @@ export function quotaExceeded(
   return new HoldfastError('quota-exceeded', text);
 }
 
+export interface LimitsContext {
+  readonly self: HostId;
+  readonly members: () => readonly HostId[];
+  readonly peers: readonly Peer[];
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly settings: ClusterSettings;
+  readonly policies: Policies;
+  readonly storage: Storage;
+  readonly cephPools: { defaultStorage(): string | null };
+}
+
 export class Quotas {
-  readonly #context: HostContext;
+  readonly #context: LimitsContext;
   readonly #network: AnyNetwork<QuotaMessages>;
   readonly #reservations = new Set<Reservation>();
 
-  constructor(context: HostContext) {
+  constructor(context: LimitsContext) {
     this.#context = context;
     this.#network = new AnyNetwork(context.peers);
     this.#network.serve('quota.account', ({ project }) => this.#account(project));
   }
 
-  /** Does the work, or rejects with `quota-exceeded`. */
-  async holding<Result>(
-    wanted: Reservation,
-    quota: StoredProject['quota'],
-    work: () => Promise<Result>,
-  ): Promise<Result> {
+  /** Resolves with the function that ends the reservation, or rejects with `quota-exceeded`. */
+  async reserve(wanted: Reservation, quota: StoredProject['quota']): Promise<() => void> {
     const { clock, random } = this.#context;
+    const release = (): void => void this.#reservations.delete(wanted);
     try {
-      for (let tries = 0; !(await this.#reserve(wanted, quota)); tries++) {
-        this.#reservations.delete(wanted);
+      for (let tries = 0; !(await this.#tryReserve(wanted, quota)); tries++) {
+        release();
         await pause(clock, random.next() * backoffMs(retry, tries));
       }
-      return await work();
-    } finally {
-      this.#reservations.delete(wanted);
+      return release;
+    } catch (error) {
+      release();
+      throw error;
     }
   }
 
   /** False: it fits only if some undecided requests stand back. */
-  async #reserve(wanted: Reservation, quota: StoredProject['quota']): Promise<boolean> {
+  async #tryReserve(wanted: Reservation, quota: StoredProject['quota']): Promise<boolean> {
     const { self, members } = this.#context;
     const { project, gain } = wanted;
     const limited = quotaKinds.filter((kind) => gain[kind] > 0 && quota[kind] !== null);

@@ -1,9 +1,12 @@
 // What a VM counts against its project's quota. It follows from the definition alone, so a start or a failover adds nothing.
 
-import type { QuotaKind } from '../../model/settings/projects.ts';
-import { sizeAt } from '../../model/snapshots/disk-history.ts';
+import { policyText } from '../../model/policy.ts';
+import { networkOf, type QuotaKind, quotaKinds } from '../../model/settings/projects.ts';
+import { sizeAt, withDisksOf } from '../../model/snapshots/disk-history.ts';
 import { sizeOf } from '../../model/standby/reshape.ts';
-import type { VmSpec } from '../../model/vm/vm.ts';
+import type { MoveDestination } from '../../model/storage/disk-move.ts';
+import type { Nic } from '../../model/vm/nic.ts';
+import { isScratch, type VmSpec } from '../../model/vm/vm.ts';
 
 export type Usage = Readonly<Record<QuotaKind, number>>;
 
@@ -22,12 +25,14 @@ export function totalOf(all: readonly Usage[]): Usage {
 }
 
 /** Hard disks and ISO images. */
-export function countedDisks({ disks }: VmSpec): VmSpec['disks'] {
+function countedDisks({ disks }: VmSpec): VmSpec['disks'] {
   return disks.filter((disk) => !('media' in disk) || disk.media === 'cdrom');
 }
 
 /** A guest keeps its size until its next start, and may overwrite all that a snapshot holds. */
-export function usageOf({ spec, activeSpec = spec }: { spec: VmSpec; activeSpec?: VmSpec }): Usage {
+export function usageOf(vm: { spec: VmSpec; activeSpec?: VmSpec | undefined }): Usage {
+  const spec = afterRevert(vm.spec);
+  const { activeSpec = spec } = vm;
   const kept = (spec.snapshots ?? []).flatMap((snapshot) => [
     snapshot.hasMemory ? snapshot.settings.memoryBytes : 0,
     ...spec.disks.map((disk) =>
@@ -39,4 +44,53 @@ export function usageOf({ spec, activeSpec = spec }: { spec: VmSpec; activeSpec?
     memoryBytes: Math.max(spec.memoryBytes, activeSpec.memoryBytes),
     diskBytes: sum(countedDisks(spec).map(sizeOf)) + sum(kept),
   };
+}
+
+/** A revert that has begun must be completed, so it counts with its result from then on. */
+function afterRevert(spec: VmSpec): VmSpec {
+  const target = spec.snapshots?.find(({ state }) => state === 'reverting');
+  if (target === undefined) return spec;
+  const { snapshots = [], ...reverted } = withDisksOf(spec, target);
+  return { ...reverted, snapshots: snapshots.filter(({ id }) => id <= target.id) };
+}
+
+export const placeText = (place: MoveDestination): string =>
+  'policy' in place ? policyText(place.policy) : 'storage' in place ? place.storage : '';
+
+export interface Gain {
+  /** What the VM counts in the project now, and what it would add. */
+  readonly base: Usage;
+  readonly usage: Usage;
+  /** The cards on other networks, and the disks in other places, than before. */
+  readonly nics: readonly Nic[];
+  readonly disks: VmSpec['disks'];
+  readonly isNewcomer: boolean;
+  readonly isAny: boolean;
+}
+
+/** What a definition needs of its project beyond the `known` ones: the VM's present one, and then any that are admitted. */
+export function gainOf(wanted: VmSpec, known: readonly VmSpec[], activeSpec?: VmSpec): Gain {
+  const had = known.filter(({ project }) => project === wanted.project);
+  const [total, counted] = [
+    usageOf({ spec: wanted, activeSpec }),
+    had.map((spec) => usageOf({ spec, activeSpec })),
+  ];
+  const usage = usageBy((kind) => {
+    return Math.max(0, total[kind] - Math.max(0, ...counted.map((one) => one[kind])));
+  });
+  const hadNics = had.flatMap(({ nics = [] }) => nics);
+  const nics = (wanted.nics ?? []).filter(
+    (nic) => !hadNics.some((one) => one.name === nic.name && networkOf(one) === networkOf(nic)),
+  );
+  const hadDisks = had.flatMap(({ disks }) => disks);
+  const disks = countedDisks(wanted).filter(
+    (disk): boolean =>
+      !hadDisks.some((one) => one.name === disk.name && placeText(one) === placeText(disk)) &&
+      !isScratch(disk),
+  );
+  const isNewcomer = had.length === 0;
+  const isLarger = quotaKinds.some((kind) => usage[kind] > 0);
+  const isAny = isNewcomer || isLarger || nics.length + disks.length > 0;
+  const base = (had[0] === known[0] && counted[0]) || totalOf([]);
+  return { base, usage, nics, disks, isNewcomer, isAny };
 }

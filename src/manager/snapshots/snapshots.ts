@@ -3,16 +3,13 @@
 import { HoldfastError } from '../../model/errors.ts';
 import { vmNameRule } from '../../model/names.ts';
 import { snapshotNamed } from '../../model/snapshots/chain.ts';
-import { definitionAt } from '../../model/snapshots/disk-history.ts';
 import {
   assertMayRevert,
   assertMaySnapshot,
   type SnapshotRequest,
 } from '../../model/snapshots/edits.ts';
 import { maxDescriptionLength } from '../../model/snapshots/snapshot.ts';
-import { sizeOf } from '../../model/standby/reshape.ts';
 import type { VmSnapshot } from '../../model/vm/vm.ts';
-import { hardDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { Task } from '../../schema/tasks.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import { IdentityInUse, identityOf } from '../identity/identity.ts';
@@ -61,10 +58,7 @@ export function createSnapshots(context: ManagerContext): VmSnapshots {
   };
 }
 
-function createTask({
-  runner,
-  projectLimits,
-}: ManagerContext): SnapshotTask<{ create: SnapshotRequest }> {
+function createTask({ runner }: ManagerContext): SnapshotTask<{ create: SnapshotRequest }> {
   return {
     ...common,
     kind: 'snapshot.create',
@@ -85,15 +79,8 @@ function createTask({
         throw new HoldfastError('not-running', text, { hint: 'Leave out `--memory`.' });
       }
     },
-    async work({ vm, spec, activeSpec }, { change }, { control }) {
-      const memoryBytes = change.create.memory === true ? activeSpec.memoryBytes : 0;
-      const diskBytes = hardDisks(spec.disks).reduce(
-        (sum, disk) => sum + sizeOf(disk),
-        memoryBytes,
-      );
-      const { name } = await projectLimits.changing(vm, { diskBytes }, () =>
-        runner.snapshots.create(vm, change.create, control),
-      );
+    async work({ vm }, { change }, { control }) {
+      const { name } = await runner.snapshots.create(vm, change.create, control);
       return { snapshot: name };
     },
   };
@@ -102,7 +89,6 @@ function createTask({
 function revertTask({
   runner,
   identities,
-  projectLimits,
 }: ManagerContext): SnapshotTask<{ revert: string; removeLater: boolean }> {
   return {
     ...common,
@@ -118,14 +104,7 @@ function revertTask({
     },
     async work({ vm, name, spec }, { change }, { control }) {
       const values = identityOf(snapshotNamed(spec, change.revert).settings, vm);
-      const edit = (now: VmSpec): VmSpec => ({
-        ...definitionAt(now, snapshotNamed(now, change.revert)),
-        snapshots: now.snapshots ?? [],
-      });
-      const revert = () =>
-        projectLimits.changing(vm, { edit }, () =>
-          runner.snapshots.revert(vm, change.revert, change.removeLater, control),
-        );
+      const revert = () => runner.snapshots.revert(vm, change.revert, change.removeLater, control);
       await identities.holding({ vm, name, values }, revert).catch((cause: unknown) => {
         if (!(cause instanceof IdentityInUse)) throw cause;
         const text = `${cause.message}, and snapshot ${change.revert} would give it to ${name} too`;

@@ -144,18 +144,16 @@ async function changeVm(
   const check = specCheck(vm, condition);
   if (wanted.template === true) await endStaleLock(storage, vm);
   const claim = claimOf(vm, wanted, () => edit(storage.vm(vm)?.spec ?? spec));
-  const store = () =>
-    identities.holding(claim, async () => {
-      if (!touchesFirmware(wanted)) return storage.changeSpec(vm, edit, check);
-      const common = await context.policies.resolve('policy', undefined);
-      const objects = (current: VmSpec) => {
-        check?.(current);
-        edit(current); // refuses before anything is created
-        return objectsForChange(current, wanted, common);
-      };
-      await runner.changeFirmware(vm, { objects, edit });
-    });
-  await context.projectLimits.changing(vm, { edit, project: wanted.project }, store);
+  await identities.holding(claim, async () => {
+    if (!touchesFirmware(wanted)) return storage.changeSpec(vm, edit, check);
+    const common = await context.policies.resolve('policy', undefined);
+    const objects = (current: VmSpec) => {
+      check?.(current);
+      edit(current); // refuses before anything is created
+      return objectsForChange(current, wanted, common);
+    };
+    await runner.changeFirmware(vm, { objects, edit });
+  });
   const now = wanted.name ?? name;
   const was = now === name ? '' : ` (formerly ${name})`;
   const fields = Object.keys(wanted).join(', ');

@@ -70,26 +70,25 @@ export function createVmCreation(context: VmContext): VmCreation {
     const isGiven = spec.uuid !== undefined || request.nics?.some(({ mac }) => mac !== undefined);
     const values = [...(isGiven ? identityOf(spec) : []), ...externalDisksOf(spec.disks)];
     const claim = { vm: null, name: spec.name, values };
-    const store = () =>
-      context.identities.holding(claim, () =>
-        storage.createVm({ ...spec, ...marksOf(request) }, request, {
-          ...(id === undefined ? {} : { vm: id }),
-          ...(fill === undefined
-            ? {}
-            : {
-                fill: marking(
-                  storage,
-                  request.temporary,
-                  request.follows ? announcing(storage, fill) : fill,
-                ),
-                mayOvercommit,
-              }),
-        }),
-      );
     // A recovery rescues data that the project has already.
     const isRescue =
       origin.id !== undefined || (request.isCopy === true && request.layout === undefined);
-    const vm = await (isRescue ? store() : context.projectLimits.creating(spec, store));
+    const store = isRescue ? storage.unlimited : storage;
+    const vm = await context.identities.holding(claim, () =>
+      store.createVm({ ...spec, ...marksOf(request) }, request, {
+        ...(id === undefined ? {} : { vm: id }),
+        ...(fill === undefined
+          ? {}
+          : {
+              fill: marking(
+                storage,
+                request.temporary,
+                request.follows ? announcing(storage, fill) : fill,
+              ),
+              mayOvercommit,
+            }),
+      }),
+    );
     emit('vm.created', `Created VM ${spec.name}`, { vm, name: spec.name });
     return vm;
   }

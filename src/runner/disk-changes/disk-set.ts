@@ -51,6 +51,7 @@ export class DiskSets {
   async change(held: HeldVm, { edit, create, placement, prepare }: DiskSetChange): Promise<void> {
     const { storage } = this.#context;
     const { vm, epoch } = held;
+    const endReservation = await storage.reserve(vm, edit);
     // Each change that has written anything has raised the revision.
     const id = (storage.vm(vm)?.revision ?? 0).toString(36);
     const named: SpareDisk[] = [];
@@ -82,6 +83,7 @@ export class DiskSets {
       throw error;
     } finally {
       release();
+      endReservation();
     }
   }
 

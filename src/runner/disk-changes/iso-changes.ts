@@ -30,7 +30,13 @@ export class IsoChanges {
     this.#held = held;
   }
 
+  /** The former image stays if the VM's project has no room for the new one. */
   async insert(iso: DiskSpec & { name: CdromName }, fill: FillDisk): Promise<boolean> {
+    const release = await this.#context.storage.reserve(this.#held.vm, (it) => withIso(it, iso));
+    return this.#replace(iso, fill).finally(release);
+  }
+
+  async #replace(iso: DiskSpec & { name: CdromName }, fill: FillDisk): Promise<boolean> {
     const { storage, emit } = this.#context;
     const { backendOf, disks, diskSets } = this.#parts;
     const held = this.#held;

@@ -46,7 +46,10 @@ export class DiskMoves implements DiskMover {
 
   async move(vm: VmId, order: DiskMoveOrder, control: Control): Promise<void> {
     const what = `${this.#context.storage.vm(vm)?.name ?? vm}/${order.disk}`;
-    const run = (operation: Operation) => this.#run(this.#plan(operation, order));
+    const run = (operation: Operation) => {
+      const move = this.#plan(operation, order);
+      return this.#run(move).finally(() => move.endReservation());
+    };
     const failure = await this.#parts.operations
       .run(vm, 'diskMove', control, run)
       .catch((error: unknown) =>

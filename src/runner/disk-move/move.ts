@@ -25,6 +25,8 @@ export class Move {
   failure: HoldfastError | null = null;
   /** The commit may have been sent, and is not known to have failed. */
   mayBeCommitted = false;
+  /** Returns the room that the target has taken of the quota of the VM's project. */
+  endReservation = (): void => {};
   readonly #context: RunnerContext;
   readonly #assertShared: DiskMoveOrder['assertShared'];
   #wasCommitSent = false;
@@ -55,9 +57,13 @@ export class Move {
 
   /** The target reads as zeros. */
   async createTarget(backendOf: BackendOf, sizeBytes: number): Promise<SpareDisk> {
-    const { spareDisks } = this.#context.storage;
+    const { spareDisks, reserve } = this.#context.storage;
     const { vm, epoch } = this.operation;
     const spare = { id: this.id, role: 'target', ...this.#place(sizeBytes) } as const;
+    this.endReservation = await reserve(vm, (spec) => ({
+      ...spec,
+      disks: spec.disks.map((disk) => (disk.name === spare.disk.name ? spare.disk : disk)),
+    }));
     const onNamed = (named: SpareDisk): void => {
       this.target = named;
     };

@@ -46,6 +46,7 @@ export class Resizer {
   readonly #backendOf: BackendOf;
   readonly #holder: Holder;
   #needsRestart = false;
+  #endReservation = (): void => {};
 
   constructor(context: RunnerContext, backendOf: BackendOf, holder: Holder) {
     this.#context = context;
@@ -53,7 +54,11 @@ export class Resizer {
     this.#holder = holder;
   }
 
-  async resize(name: string, change: SizeChange): Promise<DiskResized> {
+  resize(name: string, change: SizeChange): Promise<DiskResized> {
+    return this.#resize(name, change).finally(() => this.#endReservation());
+  }
+
+  async #resize(name: string, change: SizeChange): Promise<DiskResized> {
     const { storage } = this.#context;
     const { locked } = this.#holder;
     const earlier = pendingResize(storage, locked.vm);
@@ -71,7 +76,7 @@ export class Resizer {
       return this.#resizeChain(name, disk.sizeBytes, change);
     const backend = this.#backendOf(disk);
     const fromBytes = (await backend.size(this.#holder)).sizeBytes;
-    const sizeBytes = this.#wanted(name, fromBytes, change);
+    const sizeBytes = await this.#reserve(name, fromBytes, change);
     const result = { disk: name, fromBytes, sizeBytes, needsRestart: false };
     if (isPathDisk(disk)) {
       if (sizeBytes === fromBytes) return result;
@@ -103,7 +108,7 @@ export class Resizer {
   async #resizeChain(disk: string, fromBytes: number, change: SizeChange): Promise<DiskResized> {
     const { storage } = this.#context;
     const { locked } = this.#holder;
-    const pending = { disk, sizeBytes: this.#wanted(disk, fromBytes, change) };
+    const pending = { disk, sizeBytes: await this.#reserve(disk, fromBytes, change) };
     const result = { ...pending, fromBytes, needsRestart: false };
     if (pending.sizeBytes === fromBytes) return result;
     storage.diskSizes.check(locked.vm, disk, pending.sizeBytes); // the base grows at the last merge
@@ -119,7 +124,7 @@ export class Resizer {
   async #settleChain(name: string, fromBytes: number, sizeBytes: number): Promise<number> {
     const { locked } = this.#holder;
     await growChain(this.#context, locked, name, sizeBytes);
-    await locked.objects.edit((spec) => withSize(spec, name, sizeBytes));
+    await locked.objects.complete((spec) => withSize(spec, name, sizeBytes));
     await this.#context.storage.diskSizes.settle(locked.vm, locked.epoch, null);
     if (sizeBytes > fromBytes) this.#emit(name, fromBytes, sizeBytes);
     return sizeBytes;
@@ -163,6 +168,15 @@ export class Resizer {
     }
     if ((await sizes.sizeOf(name)) >= sizeBytes) return;
     await this.#backendOf(disk).growInGuest(this.#holder, sizes, sizeBytes);
+  }
+
+  /** The definition only follows the disk, so the VM's project must allow the size beforehand. Resolves with that size. */
+  async #reserve(name: string, fromBytes: number, change: SizeChange): Promise<number> {
+    const sizeBytes = this.#wanted(name, fromBytes, change);
+    this.#endReservation = await this.#context.storage.reserve(this.#holder.locked.vm, (spec) =>
+      withSize(spec, name, sizeBytes),
+    );
+    return sizeBytes;
   }
 
   #wanted(name: string, fromBytes: number, change: SizeChange): number {

@@ -107,6 +107,12 @@ export class VmObjects {
     return this.#context.storage.spareDisks.editSpec(this.#held.vm, this.#held.epoch, edit);
   }
 
+  /** Like `edit`, for the last step of a change that is past its commit point. No quota stops it. */
+  complete(edit: SpecEditor): Promise<void> {
+    const { vm, epoch } = this.#held;
+    return this.#context.storage.unlimited.spareDisks.editSpec(vm, epoch, edit);
+  }
+
   /** The object stays open until it is dropped or the work ends; a running guest keeps it. */
   async open(name: string): Promise<ServedObject> {
     this.#opened.add(name);

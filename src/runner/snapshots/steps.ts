@@ -88,7 +88,7 @@ export class SnapshotSteps {
     const { id, name } = snapshot;
     const away = await revertDisks(this.#context, held, snapshot);
     for (const one of this.#participants) await one.revert?.(held, snapshot);
-    await objects.edit((spec) => withState(spec, id, 'reverting', { state: 'ready' }));
+    await objects.complete((spec) => withState(spec, id, 'reverting', { state: 'ready' }));
     if (objects.spec.standby !== undefined) return;
     const without = away.length === 0 ? '' : `, without the inaccessible ${away.join(', ')}`;
     const text = `Reverted VM ${held.name} to snapshot ${name}${without}`;

@@ -86,6 +86,9 @@ export type SpecEditor = (current: VmSpec) => VmSpec;
 /** Throws to refuse a change. It runs in the same step as the change, may be called several times and must be pure. */
 export type SpecCheck = (current: VmSpec) => void;
 
+/** The same, for a caller that does not know the result beforehand. */
+export type ChangeCheck = (before: VmSpec, after: VmSpec) => void;
+
 /** The changes that every release supports. They work at feature level 0, so they leave the specification's version
  * and the protection state alone. */
 export type SpecPatch =

@@ -2,7 +2,7 @@
 
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { MoveState, SpareDisk } from '../../model/storage/disk-move.ts';
-import type { SpecEditor } from './catalog.ts';
+import type { ChangeCheck, SpecEditor } from './catalog.ts';
 
 /** How a target in the built-in store is placed. */
 export interface SparePlacement {
@@ -26,7 +26,7 @@ export interface SpareDisks {
     placement?: SparePlacement,
   ): Promise<void>;
   /** Makes the target the VM's disk, and the former disk garbage, under the lock of this epoch. */
-  commit(vm: VmId, epoch: Epoch, id: string): Promise<void>;
+  commit(vm: VmId, epoch: Epoch, id: string, check?: ChangeCheck): Promise<void>;
   /** Edits the VM's list of disks, under the lock of this epoch. Each of `targets`, by their ids, becomes the disk
    * of its name. Each disk that is thereby replaced or dropped becomes garbage. The record notes the id as `changed`. */
   changeDisks(

@@ -70,7 +70,12 @@ export function createSpareDisks(parts: {
         name({ ...target, object: { id, voters } }),
       );
     },
-    commit: (vm, epoch, id) => locks.changeLocked(vm, epoch, (current) => committed(current, id)),
+    commit: (vm, epoch, id, check) =>
+      locks.changeLocked(vm, epoch, (current) => {
+        const next = committed(current, id);
+        check?.(specOf(current) as VmSpec, specOf(next) as VmSpec);
+        return next;
+      }),
     changeDisks: (vm, epoch, id, edit, targets) =>
       locks.changeLocked(vm, epoch, (current) => withChangedDisks(current, id, edit, targets)),
     editSpec: (vm, epoch, edit) =>

@@ -70,12 +70,7 @@ export function createRestoreInPlace(context: ManagerContext) {
         { hint },
       );
     },
-    work: (view, order, { control }) =>
-      context.projectLimits.changing(
-        view.vm,
-        { edit: (spec) => withReplacedDisks(spec, order.replacement) },
-        () => replace(context, view, order, control),
-      ),
+    work: (view, order, { control }) => replace(context, view, order, control),
   });
   const begin = forwarding.routed(
     'replaceDisks',

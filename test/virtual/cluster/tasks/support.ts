@@ -45,6 +45,7 @@ export async function clusterWithRepository(hosts: number): Promise<Cluster> {
     },
     prune: () => ({ done: Promise.resolve({ freedBytes: 0 }), cancel() {} }),
     read: async () => last,
+    holding: (_at, _backups, work) => work(),
     restore: () => ({ done: Promise.resolve(null), cancel() {} }),
   };
   for (const { virtual } of cluster.machines)
