@@ -1,7 +1,9 @@
 // docs/reference/vm-file.md: the YAML file of `vm create -f`.
 
 import { FilePolicySchema, VmFileSchema } from '../../src/cli/vm/vm-file-schema.ts';
+import { features } from '../../src/model/older-releases.ts';
 import { builtInPolicies, hostsNeeded, replicaCount } from '../../src/model/policy.ts';
+import { fileKeyOf, settingKeys, settingOf } from '../../src/model/vm/settings/values.ts';
 import { formerNamesTable, keysOf, keyTable, valueTypes } from './keys.ts';
 import { block, code, page, table } from './markdown.ts';
 
@@ -60,6 +62,29 @@ const sections: Readonly<Record<string, readonly string[]>> = {
   ],
 };
 
+function settingsTable(): string {
+  const rows = settingKeys.map((key) => {
+    const { option, applies, isChosen, copy, feature } = settingOf(key);
+    return [
+      code(fileKeyOf(key)),
+      code(option.replace(/ .*/, '')),
+      applies === 'now' ? 'at once' : 'at the next start',
+      isChosen ? 'kept' : 'reset',
+      copy === 'kept' ? 'kept' : 'kept only with the identity',
+      String(features[feature].level),
+    ];
+  });
+  const header = [
+    'Key',
+    'Option',
+    'A change applies',
+    'If the file lacks it',
+    'In a copy',
+    'Level',
+  ];
+  return table(header, rows);
+}
+
 export function vmFilePage(): string {
   const named = { 'Storage policy': FilePolicySchema };
   const keys = keysOf(VmFileSchema, named);
@@ -82,6 +107,9 @@ export function vmFilePage(): string {
       ),
     ]),
     "A guest's heartbeat is what it writes to its virtio port `org.holdfast.heartbeat`, or an answer of its QEMU guest agent, which is polled every 5 s. A guest with neither is never considered hung.",
+    '## Changes and copies',
+    'For the settings below, the table says when a change reaches a running guest, what `holdfast apply` does if the file lacks the key, what a clone or a restored VM has, and which [feature level](feature-levels.md) the cluster needs. A snapshot records the settings that apply at the next start, and a revert restores them. A clone is a template only if you ask for that. [What a VM keeps](vm-settings.md) covers the other keys.',
+    settingsTable(),
     '## Several VMs',
     'A file can hold several VMs: as documents separated by `---`, as a list, or as a list under `vms`. `-f` can also be repeated.',
     block('yaml', exampleVmList),

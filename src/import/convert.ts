@@ -4,18 +4,9 @@
 import { limits } from '../model/limits.ts';
 import { vmNameRule } from '../model/names.ts';
 import { type FirmwareSettings, firmwareSettingsOf } from '../model/vm/firmware.ts';
-import {
-  cpusOf,
-  labelsOf,
-  type MachineSettings,
-  machineSettingsOf,
-  maxDescriptionLength,
-  maxTags,
-  tagPattern,
-  type VmLabels,
-} from '../model/vm/machine-settings.ts';
+import { cpusOf, maxDescriptionLength, maxTags, tagPattern } from '../model/vm/machine-settings.ts';
 import { maxNics, type NicModel, nicModels } from '../model/vm/nic.ts';
-import { type TemplateMark, templateMarkOf } from '../model/vm/template.ts';
+import { type StoredSettings, storedSettings } from '../model/vm/settings/values.ts';
 import type { BootDevice } from '../model/vm/vm.ts';
 import type { NeededFile, NetworkUse, Omission } from '../schema/vm/conversion.ts';
 import { cpuOf, type Destination } from './cpu.ts';
@@ -61,7 +52,7 @@ type ConvertedNic = Partial<{
 }>;
 
 /** A request to create a VM, without the sizes that only its files tell. */
-export interface ConvertedVm extends MachineSettings, VmLabels, FirmwareSettings, TemplateMark {
+export interface ConvertedVm extends StoredSettings, FirmwareSettings {
   readonly name: string;
   readonly cpus: number;
   readonly cpuModel?: string;
@@ -128,7 +119,7 @@ export function convertDefinition(text: string, options: ConversionOptions = {})
   const vm: ConvertedVm = {
     name: options.name ?? nameOf(foreign, omissions),
     ...labelsFor(foreign, omissions),
-    ...templateMarkOf(foreign),
+    ...(foreign.template === true && { template: true }),
     ...machineOf(foreign, omissions),
     ...cpuOf(foreign, options.destination, omissions),
     ...firmwareSettingsOf({ firmware: uefi ? 'uefi' : 'bios', secureBoot, tpm }),
@@ -182,7 +173,10 @@ function nameOf({ name }: ForeignVm, omissions: Omissions): string {
   return valid;
 }
 
-function labelsFor({ tags = [], description = '' }: ForeignVm, omissions: Omissions): VmLabels {
+function labelsFor(
+  { tags = [], description = '' }: ForeignVm,
+  omissions: Omissions,
+): StoredSettings {
   const kept = tags.filter((tag) => new RegExp(tagPattern).test(tag)).slice(0, maxTags);
   for (const tag of tags)
     if (!kept.includes(tag)) omissions.add(`tag ${tag}`, 'invalid, or one too many');
@@ -193,7 +187,7 @@ function labelsFor({ tags = [], description = '' }: ForeignVm, omissions: Omissi
     );
   }
   const start = description.slice(0, maxDescriptionLength).replace(/\p{Cs}|(?![\n\t])\p{Cc}/gu, '');
-  return labelsOf({ tags: kept, description: start });
+  return storedSettings({ tags: kept, description: start });
 }
 
 function machineOf(vm: ForeignVm, omissions: Omissions) {
@@ -209,7 +203,7 @@ function machineOf(vm: ForeignVm, omissions: Omissions) {
   return {
     cpus,
     memoryBytes: Math.ceil(vm.memoryBytes / 2 ** 20) * 2 ** 20,
-    ...machineSettingsOf({
+    ...storedSettings({
       os,
       balloon,
       watchdog,

@@ -2,13 +2,11 @@
 
 import type { JsonValue } from '../model/json.ts';
 import type { StoragePolicy } from '../model/policy.ts';
-import type { FreezeSetting } from '../model/snapshots/consistency.ts';
 import type { StandbyMark } from '../model/standby/standby.ts';
 import type { CloudInit, CloudInitChange } from '../model/vm/cloud-init.ts';
 import type { DiskSettings } from '../model/vm/disk-settings.ts';
-import type { MachineRequest, VmLabels } from '../model/vm/machine-settings.ts';
 import type { DiskFormat } from '../model/vm/path-disk.ts';
-import type { CheckSettings } from '../model/vm/service-checks.ts';
+import type { SettingsChange, SettingsRequest } from '../model/vm/settings/values.ts';
 import type { BootDevice, HaRules, Idempotency, VmSpec } from '../model/vm/vm.ts';
 import type { VmPlacement } from '../storage/api/storage.ts';
 import type { VmPlanOf } from './apply/vm-plan.ts';
@@ -42,10 +40,7 @@ export type IsoRequest = Pick<DiskRequest, 'sizeBytes' | 'from'>;
  * policies. */
 export interface VmRequest
   extends VmPlacement,
-    MachineRequest,
-    VmLabels,
-    FreezeSetting,
-    CheckSettings,
+    SettingsRequest,
     FirmwareRequest,
     HardwareRequest,
     Partial<HaRules> {
@@ -56,7 +51,6 @@ export interface VmRequest
   readonly policy?: string | StoragePolicy;
   readonly boot?: string;
   readonly protected?: boolean;
-  readonly template?: boolean;
   readonly nics?: readonly NicRequest[];
   readonly cdrom?: IsoRequest;
   readonly cdrom2?: IsoRequest;
@@ -77,20 +71,15 @@ export interface VmRequest
 }
 
 type Settable = Pick<VmSpec, 'name' | 'cpus' | 'memoryBytes' | 'boot' | 'protected' | 'priority'>;
-type Removable = Omit<HaRules, 'priority'> &
-  Pick<VmSpec, 'bootOrder'> &
-  Pick<MachineRequest, 'uuid' | 'topology' | 'maxCpus' | 'maxMemoryBytes'>;
+type Removable = Omit<HaRules, 'priority'> & Pick<VmSpec, 'bootOrder'>;
 
 /** Absent fields stay as they are; null removes a setting. */
 export type VmChange = Partial<Settable> & {
   readonly [Key in keyof Removable]?: NonNullable<Removable[Key]> | null;
-} & Pick<VmRequest, 'skipRuleCheck' | 'template' | 'freeze'> &
+} & Pick<VmRequest, 'skipRuleCheck'> &
   NicChanges &
-  CheckSettings &
-  FirmwareChange &
-  Omit<MachineRequest, keyof Removable> &
-  Omit<VmLabels, 'project'> & {
-    readonly project?: string | null;
+  SettingsChange &
+  FirmwareChange & {
     readonly cloudInit?: CloudInitChange;
     readonly newGeneration?: boolean;
     readonly addTags?: readonly string[];

@@ -10,8 +10,7 @@ import { standbyNeed } from './standby/standby.ts';
 import { rbdNeed } from './storage/storage.ts';
 import { version } from './version.ts';
 import { firmwareNeed } from './vm/firmware.ts';
-import { guestDevicesNeed } from './vm/machine-settings.ts';
-import { templateNeed } from './vm/template.ts';
+import { settingKeys, settingNeeds } from './vm/settings/values.ts';
 import { scratchNeed } from './vm/vm.ts';
 
 /** The highest level that this build supports. */
@@ -20,9 +19,8 @@ export const supportedLevel = 4;
 /** The entries of a record's `needs` that this build understands. */
 export const knownNeeds: readonly string[] = [
   rbdNeed,
-  guestDevicesNeed,
+  ...settingNeeds(settingKeys),
   firmwareNeed,
-  templateNeed,
   scratchNeed,
   snapshotsNeed,
   savedMemoryNeed,

@@ -6,7 +6,7 @@ import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
 import { resultOf } from '../tasks/wait-for-task.ts';
 import { each, ipArgument } from '../values/device-arguments.ts';
-import { tagsArgument } from '../values/machine-options.ts';
+import { tagsArgument } from '../values/setting-options.ts';
 import { cloudInitOf } from '../vm/vm-create.ts';
 
 export function addClone(vm: Command, session: Session): void {

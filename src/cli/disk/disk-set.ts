@@ -8,7 +8,7 @@ import { defined } from '../shell/settings.ts';
 import { limitsText } from '../tables/machine.ts';
 import { changedText, warnOfLag } from '../tables/vm-devices.ts';
 import { parseDiskName } from '../values/disk-name.ts';
-import { limitArgument, serialArgument } from '../values/machine-options.ts';
+import { limitArgument, serialArgument } from '../values/disk-options.ts';
 
 const orNone =
   <Value>(parse: (text: string) => Value) =>

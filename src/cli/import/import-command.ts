@@ -13,7 +13,7 @@ import { interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
 import { defined, withHome } from '../shell/settings.ts';
 import { each } from '../values/device-arguments.ts';
-import { machineOptions } from '../values/machine-options.ts';
+import { addSettingOptions, settingsIn } from '../values/setting-options.ts';
 import { importOne, importSeveral } from './batch.ts';
 import { Datastores } from './datastores.ts';
 import { destinationOf, type ImportContext } from './importer.ts';
@@ -54,7 +54,6 @@ function importCommand(vm: Command) {
     .option('--map-disk <mapping>', 'where disks are; see below (repeatable)', each(diskPair))
     .option('--adopt', 'use the disks in place, on shared storage, instead of copying them')
     .option('--storage <storage>', 'copy the disks to this Ceph storage, or `builtin`', plainName)
-    .option('--project <project>', "its project (default: none, or a member's only one)")
     .option(
       '--policy <name>',
       "storage policy of its disks (default: the cluster's default policy)",
@@ -67,8 +66,6 @@ function importCommand(vm: Command) {
     .addOption(
       new Option('--nic-model <model>', 'give all network cards this model').choices(nicModels),
     )
-    .addOption(machineOptions.cpuModel)
-    .addOption(machineOptions.cpuFlags)
     .option(
       '--allow-backing <dir>',
       'let disks take data from backing files in this folder (repeatable)',
@@ -92,7 +89,9 @@ function importCommand(vm: Command) {
 type ImportOptions = ReturnType<ReturnType<typeof importCommand>['opts']>;
 
 export function addImport(vm: Command, session: Session): void {
-  importCommand(vm)
+  const command = importCommand(vm);
+  addSettingOptions(command, 'create', ['cpuModel', 'cpuFlags', 'project']);
+  command
     .addHelpText('after', syntax)
     .examples(
       '# From libvirt',
@@ -112,18 +111,7 @@ async function importAll(
   names: readonly string[],
   flags: ImportOptions,
 ): Promise<void> {
-  const {
-    project,
-    name,
-    adopt,
-    diskBus,
-    nicModel,
-    storage,
-    policy,
-    cpuModel,
-    cpuFlags,
-    allowDegraded,
-  } = flags;
+  const { name, adopt, diskBus, nicModel, storage, policy, allowDegraded } = flags;
   const files = await inputsOf(names);
   assertFitting(files, flags);
   const [networks, disks] = [mappingOf(flags.mapNetwork), mappingOf(flags.mapDisk)];
@@ -154,7 +142,7 @@ async function importAll(
       destination,
       backingFolders: flags.allowBacking ?? [],
     },
-    settings: defined({ project, policy, cpuModel, cpuFlags, allowDegraded }),
+    settings: { ...settingsIn(flags), ...defined({ policy, allowDegraded }) },
     tempDir: flags.tempDir ?? (session.io.env['TMPDIR'] || '/var/tmp'),
     isWarm: flags.warm === true,
     isDryRun,

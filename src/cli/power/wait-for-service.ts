@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ApiClient } from '../../api/client/client.ts';
 import { HoldfastError } from '../../model/errors.ts';
-import { checkDefaults } from '../../model/vm/service-checks.ts';
+import { settingValue } from '../../model/vm/settings/values.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
 
 const pollMs = 200;
@@ -12,7 +12,7 @@ const slackMs = 60_000;
 
 export async function waitForService(client: ApiClient, started: VmReply): Promise<VmReply> {
   const { id, name, spec } = started;
-  const untilMs = performance.now() + (spec.checkGraceMs ?? checkDefaults.checkGraceMs) + slackMs;
+  const untilMs = performance.now() + settingValue(spec, 'checkGraceMs') + slackMs;
   const hint = `\`holdfast vm why ${name}\` says more.`;
   for (;;) {
     const { objects: _objects, restart: _restart, ...vm } = await client.vm(id);

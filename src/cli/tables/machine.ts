@@ -2,10 +2,19 @@
 
 import { formatSize, roundSize } from '../../model/quantities.ts';
 import { type DiskLimits, type DiskSettings, limitKeys } from '../../model/vm/disk-settings.ts';
-import { machineSettingsOf, uuidOf } from '../../model/vm/machine-settings.ts';
+import { uuidOf } from '../../model/vm/machine-settings.ts';
+import type { AnyValue } from '../../model/vm/settings/setting.ts';
+import {
+  keysWhere,
+  ownValue,
+  type SettingKey,
+  settingOf,
+  settingValue,
+  storedKeys,
+} from '../../model/vm/settings/values.ts';
 import type { VmStatsReply } from '../../schema/monitoring/stats.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
-import { isBandwidth, limitName } from '../values/machine-options.ts';
+import { isBandwidth, limitName } from '../values/disk-options.ts';
 
 type Spec = VmReply['spec'];
 type Row = readonly [label: string, value: string | undefined];
@@ -32,21 +41,28 @@ export function topologyText(topology: object): string {
     .join(',');
 }
 
-function maxMemoryText({ maxMemoryBytes }: Spec): string | undefined {
-  return maxMemoryBytes === undefined ? undefined : formatSize(maxMemoryBytes);
+function valueText(key: SettingKey, value: AnyValue | null | undefined, comma: string) {
+  if (value === null || value === undefined) return undefined;
+  if (typeof value === 'boolean') return value ? 'yes' : 'no';
+  if (Array.isArray(value)) return value.join(comma) || undefined;
+  if (typeof value === 'object') return topologyText(value);
+  return settingOf(key).type.kind === 'memory' ? formatSize(Number(value)) : String(value);
+}
+
+/** Those of the settings that `vm show` lists, and that differ from their defaults. */
+export function settingRows(spec: Spec, keys: readonly SettingKey[]): Row[] {
+  return keys.flatMap((key): Row[] => {
+    const label = settingOf(key).shownAs?.replace(/^./, (letter) => letter.toUpperCase());
+    return label === undefined ? [] : [[label, valueText(key, ownValue(spec, key), ' ')]];
+  });
 }
 
 /** What changes only at a start, each under the name that people know. */
 export function machineStartSettings(spec: Spec): Row[] {
-  const { os = 'linux', uuid, topology, balloon, watchdog } = machineSettingsOf(spec);
   return [
-    ['OS', os],
-    ['UUID', uuid],
-    ['topology', topology && topologyText(topology)],
-    ['max CPUs', spec.maxCpus?.toString()],
-    ['max memory', maxMemoryText(spec)],
-    ['balloon', balloon ? 'yes' : 'no'],
-    ['watchdog', watchdog ? 'yes' : 'no'],
+    ...keysWhere((it) => it.applies === 'start').map(
+      (key): Row => [settingOf(key).shownAs ?? key, valueText(key, settingValue(spec, key), ',')],
+    ),
     ...spec.disks
       .filter((disk) => !('snapshot' in disk || 'checkpoint' in disk))
       .map((disk): Row => [disk.name, diskSettingsText({ ...disk, limits: {} })]),
@@ -54,18 +70,11 @@ export function machineStartSettings(spec: Spec): Row[] {
 }
 
 export function machineRows({ id, spec }: Pick<VmReply, 'spec'> & { readonly id?: string }): Row[] {
-  const { os, uuid, topology, balloon, watchdog } = spec;
+  const uuid = spec.uuid ?? uuidOf(id ?? '');
   const special = spec.disks.filter(({ bus, serial, limits }) => bus ?? serial ?? limits);
   return [
-    ['Max CPUs', spec.maxCpus?.toString()],
-    ['Max memory', maxMemoryText(spec)],
-    ['Topology', topology && topologyText(topology)],
-    ['OS', os],
-    ['UUID', uuid ?? uuidOf(id ?? '') ?? undefined],
-    ['Balloon', balloon ? 'yes' : undefined],
-    ['Watchdog', watchdog ? 'yes' : undefined],
+    ...settingRows({ ...spec, ...(uuid && { uuid }) }, storedKeys),
     ['Generation', spec.generation?.toString()],
-    ['Freeze', spec.freeze === false ? 'no' : undefined],
     ...special.map((disk): Row => [disk.name, diskSettingsText(disk)]),
   ];
 }

@@ -1,10 +1,11 @@
 // A VM's network cards, hardware, cloud-init settings and pending changes, as text for people.
 
 import { formatSize } from '../../model/quantities.ts';
+import { hardwareKeys } from '../../model/vm/settings/values.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
 import type { Session } from '../shell/session.ts';
 import { inline } from '../shell/terminal.ts';
-import { machineRows, machineStartSettings } from './machine.ts';
+import { machineRows, machineStartSettings, settingRows } from './machine.ts';
 
 type Spec = VmReply['spec'];
 /** A daemon of release 0.1.0 sends neither of the two. */
@@ -56,10 +57,8 @@ export function deviceRows(vm: AnyVm): Row[] {
     ['CD-ROM 2', drive('cdrom2')],
     ['Firmware', spec.firmware && (spec.secureBoot ? 'UEFI with secure boot' : 'UEFI')],
     ['TPM', spec.tpm && '2.0'],
-    ['Machine type', hardware?.machineType],
-    ['CPU model', hardware?.cpuModel],
+    ...settingRows(spec, hardwareKeys),
     ['Base CPU flags', hardware?.baseCpuFlags?.join(' ')],
-    ['CPU flags', hardware?.cpuFlags?.join(' ')],
     ...machineRows(vm),
     ...nics.map((nic): Row => [nic.name, nicText(nic)]),
     ['Addresses', addresses.length === 0 ? undefined : addresses.join(', ')],
@@ -75,11 +74,8 @@ function startSettings(spec: Spec): Map<string, string | undefined> {
     ['CPUs', String(spec.cpus)],
     ['boot', spec.boot],
     ['boot order', spec.bootOrder?.join(',')],
-    ['machine type', spec.hardware?.machineType],
-    ['CPU model', spec.hardware?.cpuModel],
-    ['base CPU flags', spec.hardware?.baseCpuFlags?.join(',')],
-    ['CPU flags', spec.hardware?.cpuFlags?.join(',')],
     ...machineStartSettings(spec),
+    ['base CPU flags', spec.hardware?.baseCpuFlags?.join(',')],
     ...(spec.nics ?? []).map((nic) => [nic.name, nicText(nic)] as const),
   ]);
 }

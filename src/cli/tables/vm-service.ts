@@ -2,7 +2,8 @@
 
 import { formatDuration } from '../../model/quantities.ts';
 import { printable } from '../../model/text/printable.ts';
-import { checkDefaults, serviceWord } from '../../model/vm/service-checks.ts';
+import { serviceWord } from '../../model/vm/service-checks.ts';
+import { checkSettingsOf } from '../../model/vm/settings/values.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
 import type { Io } from '../shell/io.ts';
 
@@ -18,7 +19,7 @@ export function serviceCell(io: Io, { service }: VmReply): string {
 }
 
 export function serviceRows(io: Io, vm: VmReply): (readonly [string, string])[] {
-  const { checks, checkIntervalMs, checkGraceMs, whenFailing } = { ...checkDefaults, ...vm.spec };
+  const { checks, checkIntervalMs, checkGraceMs, whenFailing } = checkSettingsOf(vm.spec);
   if (checks.length === 0) return [];
   const problem = vm.service?.problem === undefined ? '' : ` (${printable(vm.service.problem)})`;
   return [

@@ -8,7 +8,7 @@ import { imageFormats } from '../../platform/images/qemu-img.ts';
 import type { DiskSource } from '../images/import.ts';
 import { plainName } from '../shell/arguments.ts';
 import { oneOf, Settings, withHome } from '../shell/settings.ts';
-import { diskSettingNames, diskSettingsArgument } from './machine-options.ts';
+import { diskSettingNames, diskSettingsArgument } from './disk-options.ts';
 import { diskSize, yesOrNo } from './quantity-arguments.ts';
 
 /** Ours, and those of QEMU and Proxmox that people may copy. */

@@ -16,7 +16,6 @@ import { interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
 import { defined, withHome } from '../shell/settings.ts';
 import { resultOrCancel } from '../tasks/wait-for-task.ts';
-import { addCheckOptions, type CheckOptions, checkFields } from '../values/check-options.ts';
 import {
   bootArgument,
   bootOrderArgument,
@@ -26,9 +25,9 @@ import {
 } from '../values/device-arguments.ts';
 import { diskArguments } from '../values/disk-argument.ts';
 import { firmwareFields, firmwareOptions } from '../values/firmware-options.ts';
-import { machineOptions, tagsArgument } from '../values/machine-options.ts';
 import { accumulated } from '../values/option-rules.ts';
-import { memorySize, yesOrNo } from '../values/quantity-arguments.ts';
+import { memorySize } from '../values/quantity-arguments.ts';
+import { addSettingOptions, settingsIn } from '../values/setting-options.ts';
 import { readSshKeys, readUserData } from './cloud-init-files.ts';
 import { assertFormats } from './existing-disks.ts';
 import { warnIfOneHost } from './failover-warning.ts';
@@ -115,34 +114,9 @@ function createCommand(vm: Command) {
     );
 }
 
-function withMachineAndPlacement(command: ReturnType<typeof createCommand>) {
+function withFirmwareAndPlacement(command: ReturnType<typeof createCommand>) {
   return (
     command
-      .addOption(machineOptions.cpuModel)
-      .addOption(machineOptions.cpuFlags)
-      .option(
-        '--machine-type <type>',
-        'QEMU machine type, such as pc-q35-7.2 (default: the newest that every host has)',
-      )
-      .addOption(machineOptions.os)
-      .addOption(machineOptions.topology)
-      .addOption(machineOptions.maxCpus)
-      .addOption(machineOptions.maxMemory)
-      .addOption(machineOptions.uuid)
-      .option(
-        '--balloon',
-        'add a balloon device, through which the guest reports its use of memory',
-      )
-      .option('--watchdog', 'add a watchdog device; a guest that lets it expire counts as hung')
-      .option(
-        '--freeze <yes|no>',
-        'whether backups, snapshots and clones freeze its file systems (default: yes)',
-        yesOrNo,
-      )
-      .option('--project <project>', "its project (default: none, or a member's only one)")
-      .option('--tags <tags>', 'tags, such as prod,team=web', tagsArgument)
-      .addOption(machineOptions.description)
-      .option('--template', 'mark it as a template, which is only cloned and cannot be started')
       .addOption(firmwareOptions.firmware)
       .addOption(firmwareOptions.secureBoot)
       .addOption(firmwareOptions.tpm)
@@ -176,12 +150,12 @@ function withMachineAndPlacement(command: ReturnType<typeof createCommand>) {
   );
 }
 
-type CreateOptions = ReturnType<ReturnType<typeof withMachineAndPlacement>['opts']> & CheckOptions;
+type CreateOptions = ReturnType<ReturnType<typeof withFirmwareAndPlacement>['opts']>;
 
 export function addCreate(vm: Command, session: Session): void {
-  const command = withMachineAndPlacement(createCommand(vm));
-  addCheckOptions(command);
-  command
+  const command = createCommand(vm);
+  addSettingOptions(command, 'create');
+  withFirmwareAndPlacement(command)
     .addHelpText('after', syntax)
     .examples(
       '# From a cloud image',
@@ -200,6 +174,10 @@ export function addCreate(vm: Command, session: Session): void {
       'holdfast vm create -f web.yaml',
     )
     .action(async (name, { allowDegraded, ...options }) => {
+      const other = Object.keys(options).find((key) => key !== 'file');
+      const extra = command.options.find((option) => option.attributeName() === other);
+      if (options.file !== undefined && extra !== undefined)
+        throw new UsageError(`--file and ${extra.long} exclude each other.`);
       const sources = await sourcesOf(session, name, options);
       const plans = await planEach(
         sources.map((source) => ({ ...source, ...defined({ allowDegraded }) })),
@@ -275,17 +253,12 @@ async function sourcesOf(
   { file, ...others }: CreateOptions,
 ): Promise<VmSource[]> {
   if (file === undefined) return [await sourceOf(name, others)];
-  const extra = Object.keys(others)[0]?.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
-  if (extra !== undefined) throw new UsageError(`--file and --${extra} exclude each other.`);
   const note = (text: string): void => void (session.json || session.io.err(`note: ${text}.\n`));
   return readVmFiles(file, { name, needsImages: true, note });
 }
 
 async function sourceOf(name: string | undefined, options: CreateOptions): Promise<VmSource> {
-  const { memory, disk, cpus, nic, cdrom, policy, boot, bootOrder, cpuModel, machineType } =
-    options;
-  const { after, unprotected, cdrom2, os, topology, uuid, balloon, watchdog, tags, description } =
-    options;
+  const { memory, disk, cpus, nic, cdrom, cdrom2, policy, boot, bootOrder, after } = options;
   const priority = options.priority as RestartPriority | undefined;
   const hosts = options.storageHosts ?? options.hosts;
   if (name === undefined) throw new UsageError('The name of the VM is missing.');
@@ -295,16 +268,12 @@ async function sourceOf(name: string | undefined, options: CreateOptions): Promi
     name,
     memoryBytes: memory,
     disks: disk,
-    ...defined({ cpus, nics: nic, cdrom, policy, boot, bootOrder, cpuModel, machineType }),
+    ...defined({ cpus, nics: nic, cdrom, cdrom2, policy, boot, bootOrder }),
     ...defined({ hosts, priority, after, cloudInit: await cloudInitOf(options) }),
-    ...defined({ project: options.project }),
-    ...defined({ cdrom2, os, topology, uuid, balloon, watchdog, tags, description }),
-    ...defined({ template: options.template, cpuFlags: options.cpuFlags, freeze: options.freeze }),
-    ...defined({ maxCpus: options.maxCpus, maxMemoryBytes: options.maxMemory }),
+    ...settingsIn(options),
     ...ruleFields(options),
-    ...checkFields(options),
     ...firmwareFields(options),
-    ...(unprotected ? { protected: false } : {}),
+    ...(options.unprotected ? { protected: false } : {}),
   };
 }
 

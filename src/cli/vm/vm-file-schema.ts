@@ -1,19 +1,16 @@
 // The schema of the VM file: the keys of the API's request, with sizes as text and with paths of local files.
 
-import { type Static, Type } from 'typebox';
+import { type Static, type TSchema, Type } from 'typebox';
 import { limits } from '../../model/limits.ts';
 import { defaultPolicy } from '../../model/policy.ts';
 import { durationSyntax, sizeSyntax } from '../../model/quantities.ts';
+import type { SettingType } from '../../model/vm/settings/setting.ts';
+import { fileKeyOf, settingKeys, settingOf } from '../../model/vm/settings/values.ts';
 import { imageFormats } from '../../platform/images/qemu-img.ts';
 import { closed, field, formerName, type KeyNotes, optional } from '../../schema/common.ts';
 import { cloudInit } from '../../schema/vm/devices.ts';
-import {
-  Iops,
-  limitsMeaning,
-  limitsSchema,
-  machineSettings,
-  vmLabels,
-} from '../../schema/vm/machine.ts';
+import { Iops, limitsMeaning, limitsSchema } from '../../schema/vm/machine.ts';
+import { settingSchema } from '../../schema/vm/settings.ts';
 import {
   bootMeaning,
   diskKeys,
@@ -47,10 +44,18 @@ function policyKey(like: object) {
   return optional(FilePolicy, meaning, defaultText);
 }
 
-function durationKey(like: object) {
-  const { meaning = '', defaultText } = notesOf(like);
-  return optional(Type.String({ description: durationSyntax }), meaning, defaultText);
-}
+/** How a file writes the types that have a unit. */
+const withUnit: Partial<Record<SettingType['kind'], TSchema>> = {
+  memory: Size,
+  duration: Type.String({ description: durationSyntax }),
+};
+
+const settings: Record<never, TSchema> = Object.fromEntries(
+  settingKeys.map((key) => {
+    const setting = settingOf(key);
+    return [fileKeyOf(key), settingSchema(setting, withUnit[setting.type.kind])];
+  }),
+);
 
 const DiskKeys = closed({
   size: optional(
@@ -98,8 +103,6 @@ const Disk = Type.Union([Type.String(), Type.Integer(), DiskKeys], {
   description: 'a size, or a map with a `size`, a `from` or a `path`',
 });
 
-const { maxMemoryBytes: _, ...machine } = machineSettings;
-
 const CloudInit = closed({
   sshKeys: cloudInit.sshKeys,
   sshKeyFiles: optional(
@@ -115,7 +118,6 @@ export const VmFileSchema = closed({
   name: api.name,
   cpus: api.cpus,
   memory: field(Size, 'Memory size: 16 MiB to 8 TiB.'),
-  maxMemory: optional(Size, 'Memory can be added to the running guest up to this size.'),
   disks: field(
     Type.Array(Disk, {
       minItems: 1,
@@ -138,9 +140,7 @@ export const VmFileSchema = closed({
     '`disk`; `counter` with only empty disks and neither `cdrom` nor `bootOrder`',
   ),
   bootOrder: api.bootOrder,
-  cpuModel: api.cpuModel,
-  cpuFlags: api.cpuFlags,
-  machineType: api.machineType,
+  ...settings,
   firmware: api.firmware,
   secureBoot: api.secureBoot,
   tpm: api.tpm,
@@ -152,9 +152,6 @@ export const VmFileSchema = closed({
     File,
     "TPM state to import at creation: swtpm's `tpm2-00.permall`, or Proxmox's tpmstate0. Implies `tpm`.",
   ),
-  ...machine,
-  ...vmLabels,
-  template: api.template,
   nics: api.nics,
   cloudInit: optional(
     CloudInit,
@@ -163,10 +160,6 @@ export const VmFileSchema = closed({
   protected: api.protected,
   priority: api.priority,
   after: api.after,
-  checks: api.checks,
-  checkInterval: durationKey(api.checkIntervalMs),
-  checkGrace: durationKey(api.checkGraceMs),
-  whenFailing: api.whenFailing,
   readyWhen: optional(
     Type.Enum(['started', 'heartbeat', 'heard'], { description: 'started or heartbeat' }),
     "What VMs that start after this one wait for: its start, or its guest's first heartbeat.",

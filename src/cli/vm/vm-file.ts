@@ -11,7 +11,7 @@ import { defaultPolicy } from '../../model/policy.ts';
 import { formatDuration } from '../../model/quantities.ts';
 import { bandwidthKeys, bandwidthRange, type DiskLimits } from '../../model/vm/disk-settings.ts';
 import { diskFormats } from '../../model/vm/path-disk.ts';
-import { checkLimits } from '../../model/vm/service-checks.ts';
+import { fileKeyOf, settingKeys, settingOf } from '../../model/vm/settings/values.ts';
 import type { CloudInitBody } from '../../schema/vm/devices.ts';
 import type { VmRequestBody } from '../../schema/vm/vm-request.ts';
 import { YamlFile } from '../../yaml/documents.ts';
@@ -103,33 +103,13 @@ async function readVm(place: Place, file: string, batch: Batch): Promise<VmSourc
     if (batch.needsImages && !existsSync(near(path))) at.report(`there is no file ${near(path)}`);
     return near(path);
   };
-  const {
-    memory: _,
-    maxMemory,
-    checkInterval,
-    checkGrace,
-    disks,
-    cdrom,
-    cdrom2,
-    cloudInit,
-    policy,
-    ...rest
-  } = withApiNames(spec);
+  const { memory: _, disks, cdrom, cdrom2, cloudInit, policy, ...rest } = withApiNames(spec);
   const vm: VmSource = {
-    ...rest,
+    ...withUnitsRead(place, rest),
     name: batch.name ?? spec.name,
     memoryBytes: memorySizeAt(place.child('memory')) ?? limits.minMemoryBytes,
     disks: disks.map((disk, index) => readDisk(place.at(['disks', index]), disk, image)),
     ...defined({
-      maxMemoryBytes: maxMemory === undefined ? undefined : memorySizeAt(place.child('maxMemory')),
-      checkIntervalMs:
-        checkInterval === undefined
-          ? undefined
-          : durationIn(place.child('checkInterval'), checkLimits.intervalMs),
-      checkGraceMs:
-        checkGrace === undefined
-          ? undefined
-          : durationIn(place.child('checkGrace'), checkLimits.graceMs),
       policy: wholePolicy(policy),
       cdrom: cdrom && image(place.child('cdrom'), cdrom),
       cdrom2: cdrom2 && image(place.child('cdrom2'), cdrom2),
@@ -172,6 +152,19 @@ function withApiNames({ antiAffinity, storageHosts, readyWhen, whenHung, ...rest
       whenHung: whenHung && whenHungValue(whenHung),
     }),
   };
+}
+
+/** Replaces the settings that a file writes with a unit by the API's, which are in bytes and milliseconds. */
+function withUnitsRead<Keys extends object>(place: Place, given: Keys): Keys {
+  const entries = Object.entries(given).flatMap(([name, text]) => {
+    const key = settingKeys.find((one) => one !== name && fileKeyOf(one) === name);
+    if (key === undefined) return [[name, text]];
+    const { type } = settingOf(key);
+    const at = place.child(name);
+    const value = type.kind === 'duration' ? durationIn(at, type) : memorySizeAt(at);
+    return value === undefined ? [] : [[key, value]];
+  });
+  return Object.fromEntries(entries) as Keys;
 }
 
 function durationIn(place: Place, { min, max }: { min: number; max: number }): number | undefined {

@@ -3,6 +3,7 @@
 import { type Command, Option } from '@commander-js/extra-typings';
 import { limits } from '../../model/limits.ts';
 import { firmwareKinds } from '../../model/vm/firmware.ts';
+import { isRemovable, keysWhere, settingOf } from '../../model/vm/settings/values.ts';
 import type { NicRequestBody } from '../../schema/vm/devices.ts';
 import type { VmChangeBody } from '../../schema/vm/vm-change.ts';
 import { wholeNumber } from '../shell/arguments.ts';
@@ -11,40 +12,30 @@ import { vmName } from '../shell/names.ts';
 import type { Session } from '../shell/session.ts';
 import { defined, oneOf } from '../shell/settings.ts';
 import { changedText, warnOfLag } from '../tables/vm-devices.ts';
-import { addCheckOptions, type CheckOptions, checkFields } from '../values/check-options.ts';
 import { bootArgument, bootOrderArgument, each, nicArgument } from '../values/device-arguments.ts';
-import { machineOptions, tagsArgument } from '../values/machine-options.ts';
 import { accumulated } from '../values/option-rules.ts';
 import { memorySize, yesOrNo } from '../values/quantity-arguments.ts';
+import { addSettingOptions, tagsArgument } from '../values/setting-options.ts';
 import { cardAddress, cloudInitSettings, withCloudInitChange } from './cloud-init-change.ts';
 import { warnIfOneHost } from './failover-warning.ts';
 import { readyWhenValue, ruleFields, ruleOptions, whenHungValue } from './restart-rules.ts';
 
-/** Options that `--unset` takes, and their fields in the request. */
-const removable = {
-  after: 'after',
-  check: 'checks',
-  'anti-affinity': 'separate',
-  together: 'together',
-  affinity: 'affinity',
-  'max-restarts': 'maxRestarts',
-  'boot-order': 'bootOrder',
-  'cpu-flags': 'cpuFlags',
-  topology: 'topology',
-  'max-cpus': 'maxCpus',
-  'max-memory': 'maxMemoryBytes',
-  uuid: 'uuid',
-  project: 'project',
-  tags: 'tags',
-  description: 'description',
-} as const;
-
-/** The value that removes a setting; null for the others. */
-const emptyValues: Readonly<Record<string, unknown>> = {
-  'cpu-flags': [],
-  tags: [],
-  check: [],
-  description: '',
+/** Options that `--unset` takes, each with its field in the request and the value that removes it. */
+const removable: Readonly<Record<string, readonly [field: string, empty?: unknown]>> = {
+  after: ['after'],
+  'anti-affinity': ['separate'],
+  together: ['together'],
+  affinity: ['affinity'],
+  'max-restarts': ['maxRestarts'],
+  'boot-order': ['bootOrder'],
+  ...Object.fromEntries(
+    keysWhere((it) => isRemovable(it) || it.default === '' || it.type.kind === 'list').map(
+      (key) => {
+        const { option, default: empty } = settingOf(key);
+        return [new Option(option).name(), [key, empty]];
+      },
+    ),
+  ),
 };
 
 const unsettable = [...Object.keys(removable), ...cloudInitSettings];
@@ -84,9 +75,6 @@ function setCommand(vm: Command) {
       'boot order, such as cdrom,disk',
       accumulated(bootOrderArgument),
     )
-    .addOption(machineOptions.cpuModel)
-    .addOption(machineOptions.cpuFlags)
-    .option('--machine-type <type>', 'QEMU machine type, such as pc-q35-7.2')
     .addOption(
       new Option('--firmware <firmware>', 'firmware of a VM that is off').choices(firmwareKinds),
     )
@@ -104,26 +92,12 @@ function setCommand(vm: Command) {
       '--reset-efivars',
       'replace its UEFI variables, with their boot entries and keys, by the defaults',
     )
-    .addOption(machineOptions.os)
-    .addOption(machineOptions.topology)
-    .addOption(machineOptions.uuid)
-    .option('--balloon <yes|no>', 'whether it has a balloon device, for memory statistics', yesOrNo)
-    .option('--watchdog <yes|no>', 'whether it has a watchdog device', yesOrNo)
-    .option(
-      '--freeze <yes|no>',
-      'whether backups, snapshots and clones freeze its file systems',
-      yesOrNo,
-    )
     .option(
       '--new-generation',
       'give it a new VM generation id, or its first one, at the next start',
     )
-    .option('--project <project>', 'move it to this project')
-    .option('--tags <tags>', 'replace its tags, such as prod,team=web', tagsArgument)
     .option('--add-tags <tags>', 'add tags', tagsArgument)
-    .option('--remove-tags <tags>', 'remove tags', tagsArgument)
-    .addOption(machineOptions.description)
-    .option('--template <yes|no>', 'whether it is a template, which is only cloned', yesOrNo);
+    .option('--remove-tags <tags>', 'remove tags', tagsArgument);
 }
 
 type GuestOptions = ReturnType<ReturnType<typeof addGuestOptions>['opts']>;
@@ -131,8 +105,6 @@ type GuestOptions = ReturnType<ReturnType<typeof addGuestOptions>['opts']>;
 /** Typed apart from the others: one chain of all options is too deep for the compiler. */
 function addGuestOptions(command: Command<[string]>) {
   return command
-    .addOption(machineOptions.maxCpus)
-    .addOption(machineOptions.maxMemory)
     .option('--ssh-key <file>', "replace cloud-init's public SSH keys (repeatable)", each(String))
     .option('--add-ssh-key <file>', 'add public SSH keys (repeatable)', each(String))
     .option('--remove-ssh-key <file>', 'remove public SSH keys (repeatable)', each(String))
@@ -181,8 +153,8 @@ function withHaOptions(command: ReturnType<typeof setCommand>) {
 
 export function addSet(vm: Command, session: Session): void {
   const command = setCommand(vm);
+  addSettingOptions(command, 'change');
   addGuestOptions(command);
-  addCheckOptions(command);
   withHaOptions(command)
     .option(
       '--unset <option>',
@@ -215,13 +187,12 @@ export function addSet(vm: Command, session: Session): void {
         required,
         unset = [],
         ...given
-      } = await withCloudInitChange<typeof options & GuestOptions & CheckOptions>(options);
-      const { memory, maxMemory, nic = [], addNic, removeNic = [], ...rest } = given;
-      const { antiAffinity, separate, affinity, check, checkInterval, checkGrace, ...plain } = rest;
+      } = await withCloudInitChange<typeof options & GuestOptions>(options);
+      const { memory, nic = [], addNic, removeNic = [], ...rest } = given;
+      const { antiAffinity, separate, affinity, ...plain } = rest;
       const change: VmChangeBody = {
-        ...defined({ ...plain, memoryBytes: memory, maxMemoryBytes: maxMemory, addNics: addNic }),
+        ...defined({ ...plain, memoryBytes: memory, addNics: addNic }),
         ...ruleFields({ antiAffinity, separate, affinity }),
-        ...checkFields({ check, checkInterval, checkGrace }),
         ...nicChanges(nic, removeNic),
       };
       const all = withUnset(change, unset);
@@ -244,9 +215,9 @@ export function addSet(vm: Command, session: Session): void {
 
 function withUnset(change: VmChangeBody, unset: readonly string[]): VmChangeBody {
   const fields = Object.entries(removable).filter(([option]) => unset.includes(option));
-  const [both] = fields.find(([, field]) => field in change) ?? [];
+  const [both] = fields.find(([, [field]]) => field in change) ?? [];
   if (both !== undefined) throw new UsageError(`--${both} and --unset ${both} exclude each other.`);
-  const empty = fields.map(([option, field]) => [field, emptyValues[option] ?? null] as const);
+  const empty = fields.map(([, [field, value = null]]) => [field, value] as const);
   return { ...change, ...Object.fromEntries(empty) };
 }
 

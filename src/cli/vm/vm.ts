@@ -12,7 +12,7 @@ import type { Session } from '../shell/session.ts';
 import { showView, watchOption } from '../shell/watch.ts';
 import { guestMemoryText } from '../tables/machine.ts';
 import { vmTable, vmText } from '../tables/vm.ts';
-import { tagsArgument } from '../values/machine-options.ts';
+import { tagsArgument } from '../values/setting-options.ts';
 
 const parts: Parts = {
   create: async () => (await import('./vm-create.ts')).addCreate,

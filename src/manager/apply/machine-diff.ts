@@ -1,10 +1,16 @@
-// Compares the machine settings, labels and disk settings of a VM with those of its definition. An absent key means its
-// default, except that a VM keeps its UUID.
+// Compares the declared settings of a VM, and those of its disks, with those of its definition. An absent key means its
+// default, except for what Holdfast has chosen for the VM.
 
+import { autoCpuModel } from '../../model/cpu/cpu.ts';
 import { type JsonValue, sameJson } from '../../model/json.ts';
 import { type DiskSettings, diskSettingsOf, limitKeys } from '../../model/vm/disk-settings.ts';
-import { labelsOf, machineSettingsOf } from '../../model/vm/machine-settings.ts';
-import { checkDefaults, checkSettingsOf } from '../../model/vm/service-checks.ts';
+import {
+  type AnySettings,
+  byKey,
+  settingKeys,
+  settingOf,
+  settingValue,
+} from '../../model/vm/settings/values.ts';
 import { hardDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { Difference } from '../../schema/vm/plan.ts';
 import type { VmChange, VmRequest } from '../requests.ts';
@@ -16,7 +22,11 @@ export function diffMachine(
   spec: VmSpec,
   request: VmRequest,
 ): { readonly differences: Difference[]; readonly change: VmChange } {
-  const own = differencesOf(machineValues(spec), machineValues({ ...uuidOnly(spec), ...request }));
+  const { cpuModel, ...others } = request;
+  const asked: AnySettings = cpuModel === autoCpuModel ? others : request;
+  const keys = settingKeys.filter((key) => asked[key] !== undefined || !settingOf(key).isChosen);
+  const valuesOf = (vm: AnySettings) => byKey(keys, (key) => settingValue(vm, key)) as Values;
+  const own = differencesOf(valuesOf(spec), valuesOf(asked));
   const disks = hardDisks(spec.disks).flatMap((disk, index) => {
     const wanted = request.disks[index];
     const differences = wanted && differencesOf(diskValues(disk), diskValues(wanted));
@@ -41,8 +51,6 @@ export function diffMachine(
   };
 }
 
-const uuidOnly = ({ uuid }: VmSpec) => (uuid === undefined ? {} : { uuid });
-
 function differencesOf(current: Values, wanted: Values): Difference[] {
   return Object.entries(wanted)
     .map(([key, to]) => ({ key, from: current[key] ?? null, to }))
@@ -51,22 +59,6 @@ function differencesOf(current: Values, wanted: Values): Difference[] {
 
 function targets(differences: readonly Difference[]): object {
   return Object.fromEntries(differences.map(({ key, to }) => [key, to]));
-}
-
-/** Each value as a change takes it. */
-function machineValues(vm: VmSpec | VmRequest): Values {
-  const defaults = {
-    os: 'linux',
-    uuid: null,
-    topology: null,
-    balloon: false,
-    watchdog: false,
-    maxCpus: null,
-    maxMemoryBytes: null,
-  };
-  const labels = { tags: [], description: '', ...labelsOf(vm), template: vm.template === true };
-  const checks = { ...checkDefaults, ...checkSettingsOf(vm) };
-  return { ...defaults, ...machineSettingsOf(vm), ...labels, ...checks, freeze: vm.freeze ?? true };
 }
 
 function diskValues(disk: DiskSettings): Values {

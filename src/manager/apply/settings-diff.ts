@@ -2,8 +2,6 @@
 // deleting a line from a file undoes it. The exceptions are what was chosen for the VM when it was created: MAC
 // addresses, machine type, CPU model, firmware, TPM and `boot`, whose default could be the test guest that overwrites the first disk.
 
-import { autoCpuModel } from '../../model/cpu/cpu.ts';
-import { canonicalFlags } from '../../model/cpu/flags.ts';
 import { type JsonValue, sameJson } from '../../model/json.ts';
 import { cpusOf } from '../../model/vm/machine-settings.ts';
 import type { Difference } from '../../schema/vm/plan.ts';
@@ -29,9 +27,6 @@ export function diffSettings(view: VmView, request: VmRequest): SettingsDiff {
     firmware: spec.firmware ?? 'bios',
     secureBoot: spec.secureBoot ?? false,
     tpm: spec.tpm ?? false,
-    machineType: spec.hardware?.machineType ?? null,
-    cpuModel: spec.hardware?.cpuModel ?? null,
-    cpuFlags: spec.hardware?.cpuFlags ?? [],
   };
   const current: Readonly<Record<string, unknown>> = { ...withDefaults(spec), ...chosen };
   const wanted = {
@@ -40,9 +35,6 @@ export function diffSettings(view: VmView, request: VmRequest): SettingsDiff {
     firmware: request.firmware ?? (request.secureBoot === true ? 'uefi' : chosen.firmware),
     secureBoot: request.secureBoot ?? (request.firmware !== 'bios' && chosen.secureBoot),
     tpm: request.tpm ?? chosen.tpm,
-    machineType: request.machineType ?? chosen.machineType,
-    cpuModel: (request.cpuModel === autoCpuModel ? null : request.cpuModel) ?? chosen.cpuModel,
-    cpuFlags: canonicalFlags(request.cpuFlags ?? []),
   };
   const plain = Object.entries(wanted)
     .map(([key, to]) => ({ key, from: current[key], to }))

@@ -1,16 +1,12 @@
 // Turns a definition from image metadata into a request for a new VM of this cluster. The definition is untrusted, so the
 // request passes all checks that a user's would, and no path is ever taken from it.
 
-import { cpuChoiceOf } from '../../model/cpu/cpu.ts';
 import { HoldfastError } from '../../model/errors.ts';
-import { freezeSettingOf } from '../../model/snapshots/consistency.ts';
 import { diskSettingsOf } from '../../model/vm/disk-settings.ts';
 import { firmwareSettingsOf } from '../../model/vm/firmware.ts';
-import { labelsOf, machineSettingsOf } from '../../model/vm/machine-settings.ts';
-import { checkSettingsOf } from '../../model/vm/service-checks.ts';
-import { templateMarkOf } from '../../model/vm/template.ts';
-import { cdromName, rulesOf, type VmSpec } from '../../model/vm/vm.ts';
+import { cdromName, type VmSpec } from '../../model/vm/vm.ts';
 import type { RequestCheck } from '../../schema/vm/vm-request-check.ts';
+import { sameRequest } from '../clone/same-request.ts';
 import type { HostInfo } from '../replies.ts';
 import type { VmRequest } from '../requests.ts';
 import { renumberedBootOrder } from '../vm/devices/machine.ts';
@@ -57,7 +53,7 @@ function literalRequest(
   disks: readonly ScannedDisk[],
   notes: string[],
 ): VmRequest {
-  const { name, cpus, memoryBytes, hardware, nics = [], cloudInit } = spec;
+  const { name, nics = [], cloudInit } = spec;
   const kept = disks.flatMap((disk) => ('image' in disk ? [disk] : []));
   for (const [prefix, devices] of [
     ['disk', kept],
@@ -85,27 +81,15 @@ function literalRequest(
   });
   return {
     name,
-    cpus,
-    memoryBytes,
+    ...sameRequest(spec, 'keep'),
     boot,
-    protected: spec.protected,
-    ...rulesOf(spec),
-    ...firmware,
     disks: kept.map(({ name: former, storage, image }) => ({
       storage,
       image,
       ...diskSettingsOf(spec.disks.find((disk) => disk.name === former) ?? {}),
     })),
-    ...machineSettingsOf(spec),
-    ...labelsOf(spec),
-    ...templateMarkOf(spec),
-    ...freezeSettingOf(spec),
-    ...checkSettingsOf(spec),
     nics: nics.map(({ name: _name, ...nic }) => nic),
     ...(bootOrder.length === 0 ? {} : { bootOrder }),
-    ...(hardware === undefined
-      ? {}
-      : { machineType: hardware.machineType, ...cpuChoiceOf(hardware) }),
     ...(cloudInit === undefined
       ? {}
       : {

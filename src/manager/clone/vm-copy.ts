@@ -2,18 +2,15 @@
 // The definition becomes a request, so it passes all checks that a user's would, and nothing is taken over that a request
 // cannot say, such as snapshots and schedules. The new VM is an import, which leaves nothing if it fails.
 
-import { cpuChoiceOf } from '../../model/cpu/cpu.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
-import { freezeSettingOf } from '../../model/snapshots/consistency.ts';
 import { builtInStorage } from '../../model/storage/storage.ts';
 import type { CloudInit } from '../../model/vm/cloud-init.ts';
 import { diskSettingsOf } from '../../model/vm/disk-settings.ts';
-import { efivarsName, firmwareSettingsOf } from '../../model/vm/firmware.ts';
-import { labelsOf, machineSettingsOf, uuidOf } from '../../model/vm/machine-settings.ts';
-import { checkSettingsOf, withoutCheckAddresses } from '../../model/vm/service-checks.ts';
-import { templateMarkOf } from '../../model/vm/template.ts';
+import { efivarsName } from '../../model/vm/firmware.ts';
+import { uuidOf } from '../../model/vm/machine-settings.ts';
+import { withoutCheckAddresses } from '../../model/vm/service-checks.ts';
 import {
   cdromNames,
   cdromOf,
@@ -21,7 +18,6 @@ import {
   hardDisks,
   isObjectDisk,
   isRbdDisk,
-  rulesOf,
   type VmSpec,
 } from '../../model/vm/vm.ts';
 import type { ManagerContext } from '../context/manager.ts';
@@ -29,6 +25,7 @@ import type { DiskRequest, VmRequest } from '../requests.ts';
 import type { VmImport } from '../vm/import.ts';
 import type { NicRequest } from '../vm/nics.ts';
 import type { DeviceLayout } from './layout.ts';
+import { sameRequest } from './same-request.ts';
 
 export interface CopySource {
   readonly vm: string;
@@ -91,7 +88,7 @@ export async function createCopy(
 
 function copyOf(source: CopySource, options: CopyOptions): VmCopy {
   const { spec } = source;
-  const { cpus, memoryBytes, boot, hardware, nics = [] } = spec;
+  const { boot, checks, hardware, nics = [] } = spec;
   const notes: string[] = [];
   const sizeOf = (name: string) => source.disks.find((one) => one.name === name)?.sizeBytes;
   const isKept = (disk: DiskSpec): boolean => {
@@ -105,22 +102,14 @@ function copyOf(source: CopySource, options: CopyOptions): VmCopy {
   const bootOrder = spec.bootOrder?.filter((one) => ['disk', 'net', ...kept].includes(one)) ?? [];
   const efivarsBytes = spec.firmware && sizeOf(efivarsName);
   const policy = options.policy ?? cdroms[0]?.policy;
-  const { uuid = uuidOf(source.vm), ...machine } = machineSettingsOf(spec);
+  const uuid = spec.uuid ?? uuidOf(source.vm);
   const cloudInit = spec.cloudInit && cloudInitOf(source, options, notes);
   const request: VmRequest = {
     name: options.name,
-    cpus,
-    memoryBytes,
-    protected: spec.protected,
-    ...rulesOf(spec),
+    ...sameRequest(spec, options.identity),
     // The built-in guest would overwrite the disk that is the first now.
     boot: boot === 'counter' && disks[0] !== hardDisks(spec.disks)[0] ? 'disk' : boot,
-    ...machine,
-    ...labelsOf(spec),
-    ...templateMarkOf(spec),
-    ...firmwareSettingsOf(spec),
-    ...freezeSettingOf(spec),
-    ...checkSettingsOf(options.identity === 'keep' ? spec : withoutCheckAddresses(spec)),
+    ...(options.identity === 'new' && checks && { checks: withoutCheckAddresses(checks) }),
     ...(options.identity === 'keep' && uuid !== null ? { uuid } : {}),
     disks: disks.map((disk, index) => {
       const isBoot = index === 0 && boot === 'disk';
@@ -130,7 +119,6 @@ function copyOf(source: CopySource, options: CopyOptions): VmCopy {
     ...(efivarsBytes === undefined ? {} : { efivars: { sizeBytes: efivarsBytes } }),
     ...(policy === undefined ? {} : { policy }),
     nics: nicRequests(spec, options, notes),
-    ...(hardware && { machineType: hardware.machineType, ...cpuChoiceOf(hardware) }),
     ...(bootOrder.length === 0 ? {} : { bootOrder }),
     ...(cloudInit && { cloudInit }),
   };

@@ -32,7 +32,7 @@ import {
 import {
   assertChecks,
   assertMachineLevel,
-  assertMaxima,
+  assertSettings,
   assertTopology,
   type CdromChange,
   withChangedDisks,
@@ -228,7 +228,7 @@ function editor(context: VmContext, vm: VmId, change: VmChange): (current: VmSpe
     assertFirmware(spec, spec.boot);
     if (spec.maxCpus !== undefined && !plain.topology) spec = withSize(spec, spec);
     assertTopology(spec);
-    assertMaxima(spec);
+    assertSettings(spec);
     if (plain.topology ?? plain.maxCpus) assertApicIds(spec);
     if (touchesNics) spec = withCards(spec, changedNics(vm, spec.nics ?? [], change, owners));
     if (cloudInit !== undefined) spec = withChangedCloudInit(spec, cloudInit);

@@ -4,6 +4,7 @@ import type { VmId } from '../../model/ids.ts';
 import { unknownProject } from '../../model/settings/projects.ts';
 import { withNextGeneration } from '../../model/snapshots/consistency.ts';
 import { isFirmwareState } from '../../model/vm/firmware.ts';
+import { hardwareKeys, settingOf, usedKeys } from '../../model/vm/settings/values.ts';
 import { pathDisks, rbdDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { Creation } from '../../storage/api/storage.ts';
 import { assertUnowned, withDefaultStorage, withImages } from '../ceph/rbd-disks.ts';
@@ -49,8 +50,6 @@ const fieldFeatures = {
   cdrom: 'cdrom',
   cloudInit: 'cloudInit',
   bootOrder: 'bootOrder',
-  cpuModel: 'cpuModel',
-  machineType: 'machineType',
 } as const;
 
 export function createVmCreation(context: VmContext): VmCreation {
@@ -123,7 +122,7 @@ async function define(
     const isUsed = key === 'nics' ? hasNics : request[key as keyof VmRequest] !== undefined;
     if (isUsed) upgrade.require(feature);
   }
-  if (request.cpuFlags !== undefined) upgrade.require('cpuModel', 'A CPU flag'); // the list may be empty
+  for (const key of usedKeys(request, hardwareKeys)) upgrade.require(settingOf(key).feature);
   let base = withDiskLayout(normalised(await toSpec(request, policies)), request.layout);
   const hasImages = rbdDisks(base.disks).length > 0;
   if (hasImages) upgrade.require('cephDisk');

@@ -2,27 +2,22 @@
 // are copies of the surviving components. The original is only read. Nothing overrides its quorum, so it stays valid if
 // its hosts come back, and the new VM is an ordinary import, which leaves nothing if it fails.
 
-import { cpuChoiceOf } from '../../model/cpu/cpu.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import { Control } from '../../model/operations/control.ts';
-import { freezeSettingOf } from '../../model/snapshots/consistency.ts';
 import { diskSettingsOf } from '../../model/vm/disk-settings.ts';
-import { efivarsName, firmwareSettingsOf, isFirmwareState } from '../../model/vm/firmware.ts';
-import { labelsOf, machineSettingsOf } from '../../model/vm/machine-settings.ts';
-import { checkSettingsOf } from '../../model/vm/service-checks.ts';
-import { templateMarkOf } from '../../model/vm/template.ts';
+import { efivarsName, isFirmwareState } from '../../model/vm/firmware.ts';
 import {
   cdromOf,
   hardDisks,
   objectDisks,
   pathDisks,
   rbdDisks,
-  rulesOf,
   type VmSpec,
 } from '../../model/vm/vm.ts';
 import type { ServedDisk } from '../../ports/guests.ts';
 import type { RecoveryRequestBody, SurvivorsReply } from '../../schema/vm/recover.ts';
 import type { SalvagedDisk, VmSurvey, VmView } from '../../storage/api/storage.ts';
+import { sameRequest } from '../clone/same-request.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import type { RecoveredVm } from '../replies.ts';
 import type { VmRequest } from '../requests.ts';
@@ -119,8 +114,7 @@ function requestLike(
   survey: VmSurvey,
   { name, policy }: RecoveryRequestBody,
 ): VmRequest {
-  const { cpus, memoryBytes, boot, nics = [], hardware, cloudInit } = spec;
-  const { uuid: _uuid, ...machine } = machineSettingsOf(spec);
+  const { boot, nics = [], cloudInit } = spec;
   const cdrom2 = cdromOf(spec, 'cdrom2');
   const cdrom = cdromOf(spec);
   const disks = objectDisks(hardDisks(spec.disks));
@@ -130,21 +124,12 @@ function requestLike(
   );
   return {
     name,
-    cpus,
-    memoryBytes,
+    ...sameRequest(spec, 'new'),
     boot,
-    protected: spec.protected,
     allowDegraded: true,
-    ...rulesOf(spec),
-    ...machine,
-    ...labelsOf(spec),
-    ...templateMarkOf(spec),
-    ...freezeSettingOf(spec),
-    ...checkSettingsOf(spec),
     ...(cdrom2 === null
       ? {}
       : { cdrom2: { sizeBytes: cdrom2.sizeBytes }, policy: policy ?? cdrom2.policy }),
-    ...firmwareSettingsOf(spec),
     ...(spec.firmware && efivars && { efivars: { sizeBytes: efivars.sizeBytes } }),
     disks: disks.map((disk, index) => ({
       ...diskSettingsOf(disk),
@@ -160,9 +145,6 @@ function requestLike(
     ...(cdrom === null
       ? {}
       : { cdrom: { sizeBytes: cdrom.sizeBytes }, policy: policy ?? cdrom.policy }),
-    ...(hardware === undefined
-      ? {}
-      : { machineType: hardware.machineType, ...cpuChoiceOf(hardware) }),
     ...(cloudInit === undefined ? {} : { cloudInit }),
     ...(bootOrder.length === 0 ? {} : { bootOrder }),
   };

@@ -7,15 +7,13 @@ import { limits } from '../../model/limits.ts';
 import { vmNameRule } from '../../model/names.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
 import { formatSize } from '../../model/quantities.ts';
-import { freezeSettingOf } from '../../model/snapshots/consistency.ts';
 import { builtInStorage } from '../../model/storage/storage.ts';
 import { diskSettingsOf } from '../../model/vm/disk-settings.ts';
 import { firmwareSettingsOf } from '../../model/vm/firmware.ts';
-import { cpusOf, labelsOf, machineSettingsOf } from '../../model/vm/machine-settings.ts';
+import { cpusOf } from '../../model/vm/machine-settings.ts';
 import { formatOf, isPlainPath } from '../../model/vm/path-disk.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
-import { checkSettingsOf } from '../../model/vm/service-checks.ts';
-import { templateMarkOf } from '../../model/vm/template.ts';
+import { storedSettings } from '../../model/vm/settings/values.ts';
 import {
   canBoot,
   cdromNames,
@@ -36,7 +34,7 @@ import { assertApicIds } from './devices/cpu.ts';
 import {
   assertChecks,
   assertDiskSettings,
-  assertMaxima,
+  assertSettings,
   assertTopology,
 } from './devices/machine.ts';
 import { refused } from './refused.ts';
@@ -46,12 +44,12 @@ type PolicyResolver = Pick<Policies, 'resolve'>;
 export async function toSpec(request: VmRequest, policies: PolicyResolver): Promise<VmSpec> {
   assertName(request.name);
   withinSize('memoryBytes', request.memoryBytes, limits.minMemoryBytes, limits.maxMemoryBytes);
-  const machine = machineSettingsOf(request);
-  const cpus = request.cpus ?? cpusOf(machine.topology);
-  assertTopology({ ...machine, cpus });
+  const settings = storedSettings(request);
+  const cpus = request.cpus ?? cpusOf(settings.topology);
+  assertTopology({ ...settings, cpus });
   within(request.cpus === undefined ? 'topology' : 'cpus', cpus, 1, limits.maxCpus);
-  assertMaxima({ ...machine, cpus, memoryBytes: request.memoryBytes });
-  assertApicIds(machine);
+  assertSettings({ ...settings, cpus, memoryBytes: request.memoryBytes });
+  assertApicIds(settings);
   assertChecks(request);
   within('number of disks', request.disks.length, 1, limits.maxDisks);
   const common = await policies.resolve('policy', request.policy);
@@ -86,11 +84,7 @@ export async function toSpec(request: VmRequest, policies: PolicyResolver): Prom
     ...firmware,
     protected: request.protected ?? true,
     ...rulesOf({ ...request, priority: request.priority ?? 'medium' }),
-    ...machine,
-    ...labelsOf(request),
-    ...freezeSettingOf(request),
-    ...checkSettingsOf(request),
-    ...templateMarkOf(request),
+    ...settings,
   };
 }
 

@@ -6,7 +6,7 @@ import { drainText } from '../../model/ha/drain.ts';
 import type { VmReason } from '../../model/monitoring/explanation.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
 import { unreadableFix, unreadableText } from '../../model/text/unreadable-text.ts';
-import { checkDefaults } from '../../model/vm/service-checks.ts';
+import { settingValue } from '../../model/vm/settings/values.ts';
 import type { Finding } from '../../schema/monitoring/why.ts';
 import { byHand, finding, inspectHosts, run, sentence } from './finding.ts';
 import type { VmFacts } from './vm-facts.ts';
@@ -54,7 +54,7 @@ function lostData({ view, ref }: VmFacts): Risk[] {
 function service({ view, info, ref, disarmed }: VmFacts): Risk[] {
   const { state = 'serving', problem = 'no check has ended yet' } = info.service ?? {};
   if (state === 'serving') return [];
-  const grace = roughDuration(view.spec.checkGraceMs ?? checkDefaults.checkGraceMs);
+  const grace = roughDuration(settingValue(view.spec, 'checkGraceMs'));
   if (state === 'starting') {
     return risk(
       'it is not serving yet',

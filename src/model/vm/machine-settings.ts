@@ -1,5 +1,4 @@
-// Optional settings of a VM's machine and its labels, which exist from feature level 2 on. Defaults are not stored, so a VM
-// without these settings has the hardware that it always had.
+// The values and limits of the settings of a VM's machine and of its labels. `settings/table.ts` declares the settings.
 
 export const guestSystems = ['linux', 'windows', 'other'] as const;
 export type GuestSystem = (typeof guestSystems)[number];
@@ -11,30 +10,6 @@ export type Topology = {
   readonly threads: number;
 };
 
-/** A change takes effect at the VM's next start. */
-export interface MachineSettings {
-  /** Absent: `linux`. */
-  readonly os?: GuestSystem;
-  /** The SMBIOS UUID, in lower case. Absent: `uuidOf` the VM's id. */
-  readonly uuid?: string;
-  readonly topology?: Topology;
-  readonly balloon?: boolean;
-  readonly watchdog?: boolean;
-  /** What the running guest can grow to; absent: it cannot. From feature level 3 on. */
-  readonly maxCpus?: number;
-  readonly maxMemoryBytes?: number;
-}
-
-export const machineKeys = [
-  'os',
-  'uuid',
-  'topology',
-  'balloon',
-  'watchdog',
-  'maxCpus',
-  'maxMemoryBytes',
-] as const;
-
 export interface VmSize {
   readonly cpus: number;
   readonly memoryBytes: number;
@@ -43,24 +18,25 @@ export interface VmSize {
 /** Each addition of memory to a running guest takes one. vhost-net maps at most 64 regions. */
 export const memorySlots = 32;
 
-export function canGrow({ maxCpus, maxMemoryBytes }: MachineSettings = {}): boolean {
+export function canGrow({
+  maxCpus,
+  maxMemoryBytes,
+}: {
+  maxCpus?: number;
+  maxMemoryBytes?: number;
+} = {}): boolean {
   return (maxCpus ?? maxMemoryBytes) !== undefined;
 }
 
 /** A topology follows by its number of sockets, if the vCPUs fill them. */
-export function withSize<Vm extends MachineSettings>(vm: Vm, { cpus, memoryBytes }: VmSize): Vm {
+export function withSize<Vm extends { readonly topology?: Topology }>(
+  vm: Vm,
+  { cpus, memoryBytes }: VmSize,
+): Vm {
   const { topology } = vm;
   const sockets = cpus / cpusOf({ ...topology, sockets: 1 });
   const follows = topology !== undefined && Number.isInteger(sockets);
   return { ...vm, cpus, memoryBytes, ...(follows && { topology: { ...topology, sockets } }) };
-}
-
-export interface VmLabels {
-  /** From feature level 3 on. */
-  readonly project?: string;
-  /** Sorted, each once. */
-  readonly tags?: readonly string[];
-  readonly description?: string;
 }
 
 export const tagPattern = '^[A-Za-z0-9_][A-Za-z0-9_.:=+/-]{0,63}$';
@@ -69,35 +45,6 @@ export const maxDescriptionLength = 4096;
 
 /** The entry of a record's `needs` for machine settings, disk settings, a second CD-ROM and single boot devices. */
 export const guestDevicesNeed = 'guest-devices';
-
-/** A count that is left out is 1. */
-export type MachineRequest = Omit<MachineSettings, 'topology'> & {
-  readonly topology?: Partial<Topology>;
-};
-
-/** Returns only the machine settings of `from`, in the form in which they are stored. */
-export function machineSettingsOf(from: MachineRequest): MachineSettings {
-  const { os = 'linux', uuid, topology, balloon, watchdog, maxCpus, maxMemoryBytes } = from;
-  const { sockets = 1, cores = 1, threads = 1 } = topology ?? {};
-  return {
-    ...(os === 'linux' ? {} : { os }),
-    ...(uuid === undefined ? {} : { uuid: uuid.toLowerCase() }),
-    ...(topology === undefined ? {} : { topology: { sockets, cores, threads } }),
-    ...(balloon === true ? { balloon } : {}),
-    ...(watchdog === true ? { watchdog } : {}),
-    ...(maxCpus === undefined ? {} : { maxCpus }),
-    ...(maxMemoryBytes === undefined ? {} : { maxMemoryBytes }),
-  };
-}
-
-/** Returns only the labels of `from`, in the form in which they are stored. */
-export function labelsOf({ project, tags = [], description = '' }: VmLabels): VmLabels {
-  return {
-    ...(project === undefined ? {} : { project }),
-    ...(tags.length === 0 ? {} : { tags: [...new Set(tags)].sort() }),
-    ...(description === '' ? {} : { description }),
-  };
-}
 
 /** The number of vCPUs; 1 without a topology. */
 export function cpusOf({ sockets = 1, cores = 1, threads = 1 }: Partial<Topology> = {}): number {

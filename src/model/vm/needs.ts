@@ -6,18 +6,19 @@ import { standbyNeed } from '../standby/standby.ts';
 import { rbdNeed } from '../storage/storage.ts';
 import { firmwareNeed, isFirmwareState } from './firmware.ts';
 import { guestDevicesNeed } from './machine-settings.ts';
-import { templateNeed } from './template.ts';
+import { settingNeeds, usedKeys } from './settings/values.ts';
 import { isRbdDisk, isScratch, scratchNeed, usesGuestDevices, type VmSpec } from './vm.ts';
 
 export function needsOf(spec: VmSpec): string[] {
-  return [
+  const needs = [
     ...(spec.disks.some(isRbdDisk) ? [rbdNeed] : []),
     ...(spec.disks.some(isFirmwareState) ? [firmwareNeed] : []),
     ...(spec.disks.some(isScratch) ? [scratchNeed] : []),
-    ...(spec.template === true ? [templateNeed] : []),
+    ...settingNeeds(usedKeys(spec)),
     ...(spec.standby === undefined ? [] : [standbyNeed]),
     ...(usesGuestDevices(spec) ? [guestDevicesNeed] : []),
     ...(spec.snapshots === undefined ? [] : [snapshotsNeed]),
     ...(spec.disks.some((it) => 'media' in it && it.media === 'memory') ? [savedMemoryNeed] : []),
   ];
+  return [...new Set(needs)];
 }

@@ -3,17 +3,6 @@
 
 import { ipVersion } from './ip.ts';
 
-/** Changes apply to the running guest. */
-export interface CheckSettings {
-  /** As users write them: `tcp:5432`, `http:8080/health`, `exec:pg_isready`. Absent if there is none. */
-  readonly checks?: readonly string[];
-  readonly checkIntervalMs?: number;
-  /** How long the checks may fail after a boot, and before a restart. */
-  readonly checkGraceMs?: number;
-  /** Absent: `report`. */
-  readonly whenFailing?: 'report' | 'restart';
-}
-
 /** `starting` ends with the grace period at the latest. `unknown`: the host cannot run a check. */
 export const serviceStates = ['starting', 'serving', 'failing', 'unknown'] as const;
 
@@ -26,30 +15,12 @@ export type ServiceStatus = {
 export const checkLimits = {
   maxChecks: 8,
   maxLength: 1024,
-  intervalMs: { min: 1000, default: 10_000, max: 3_600_000 },
-  graceMs: { min: 1000, default: 120_000, max: 3_600_000 },
+  intervalMs: { min: 1000, max: 3_600_000 },
+  graceMs: { min: 1000, max: 3_600_000 },
   timeoutMs: 5000,
   /** Rounds that must fail in a row. */
   failures: 3,
 } as const;
-
-export const checkDefaults = {
-  checks: [],
-  checkIntervalMs: checkLimits.intervalMs.default,
-  checkGraceMs: checkLimits.graceMs.default,
-  whenFailing: 'report',
-} as const satisfies Required<CheckSettings>;
-
-/** Returns only the check settings of `from`, in the form in which they are stored: without defaults. */
-export function checkSettingsOf(from: CheckSettings): CheckSettings {
-  const { checks, checkIntervalMs, checkGraceMs, whenFailing } = { ...checkDefaults, ...from };
-  return {
-    ...(checks.length > 0 && { checks: [...new Set(checks)] }),
-    ...(checkIntervalMs !== checkDefaults.checkIntervalMs && { checkIntervalMs }),
-    ...(checkGraceMs !== checkDefaults.checkGraceMs && { checkGraceMs }),
-    ...(whenFailing === 'restart' && { whenFailing }),
-  };
-}
 
 export interface NetworkCheck {
   readonly kind: 'tcp' | 'http';
@@ -93,9 +64,8 @@ export function mayBeGuestAddress(address: string): boolean {
 }
 
 /** For a copy with a new identity, which has other addresses. */
-export function withoutCheckAddresses(settings: CheckSettings): CheckSettings {
-  const checks = (settings.checks ?? []).map((text) => text.replace(/^(tcp|http):[\d.]+:/, '$1:'));
-  return { ...settings, checks };
+export function withoutCheckAddresses(checks: readonly string[]): string[] {
+  return checks.map((text) => text.replace(/^(tcp|http):[\d.]+:/, '$1:'));
 }
 
 export function serviceWord({ state }: ServiceStatus): string {

@@ -6,16 +6,7 @@ import { HoldfastError } from '../errors.ts';
 /** The entry in a record's `needs`, which keeps a build that does not know the mark from starting the VM. */
 export const templateNeed = 'template';
 
-export interface TemplateMark {
-  readonly template?: true;
-}
-
-/** Returns the mark of `from` in the form in which it is stored. */
-export function templateMarkOf({ template }: { readonly template?: boolean }): TemplateMark {
-  return template === true ? { template } : {};
-}
-
-export function assertNoTemplate({ name, template }: TemplateMark & { name: string }): void {
+export function assertNoTemplate({ name, template }: { name: string; template?: true }): void {
   if (template !== true) return;
   throw new HoldfastError('conflict', `VM ${name} is a template, and cannot be started`, {
     hint: `Clone it with \`holdfast vm clone ${name} NAME\`, or unmark it with \`holdfast vm set ${name} --template no\`.`,

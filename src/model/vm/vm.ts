@@ -7,7 +7,7 @@ import type { ImageMark } from '../images/image.ts';
 import { limits } from '../limits.ts';
 import type { StoragePolicy } from '../policy.ts';
 import type { NamespaceRecord } from '../record.ts';
-import type { FreezeSetting, Generation } from '../snapshots/consistency.ts';
+import type { Generation } from '../snapshots/consistency.ts';
 import type { Snapshot, SnapshotMedia, SnapshotPart } from '../snapshots/snapshot.ts';
 import type { StandbyMark } from '../standby/standby.ts';
 import type { ImagesByStorage } from '../storage/problem.ts';
@@ -16,12 +16,10 @@ import type { CloudInit } from './cloud-init.ts';
 import { type DiskAttachment, type DiskSettings, diskSettingsOf } from './disk-settings.ts';
 import { type FirmwareMedia, type FirmwareSettings, uefiBuildOf } from './firmware.ts';
 import type { Hardware } from './hardware.ts';
-import { type MachineSettings, machineKeys, type VmLabels } from './machine-settings.ts';
 import { isBridged, maxNics, type Nic } from './nic.ts';
 import type { PathDisk } from './path-disk.ts';
 import type { RbdDisk } from './rbd-disk.ts';
-import type { CheckSettings } from './service-checks.ts';
-import type { TemplateMark } from './template.ts';
+import { machineKeys, type StoredSettings } from './settings/values.ts';
 
 /** `disk`: the firmware boots from the first disk. Anything else is the name of a boot image that the hosts'
  * configuration defines (kernel, initial RAM disk, command line). */
@@ -214,15 +212,11 @@ export function affinityScore(affinity: HostAffinity | undefined, host: string):
 
 export interface VmSpec
   extends HaRules,
-    MachineSettings,
-    VmLabels,
-    CheckSettings,
-    TemplateMark,
+    StoredSettings,
     StandbyMark,
     ImageMark,
     AddressMark,
     FirmwareSettings,
-    FreezeSetting,
     Generation {
   readonly name: string;
   readonly cpus: number;
@@ -281,10 +275,9 @@ export function cdromOf(
   return objectDisks(disks).find(({ media, name }) => media === 'cdrom' && name === drive) ?? null;
 }
 
-/** Whether a host must know `guestDevicesNeed` to run the VM. */
+/** Whether a host must know `guestDevicesNeed` for the VM's disks and boot order. */
 export function usesGuestDevices(spec: VmSpec): boolean {
   return (
-    machineKeys.some((key) => spec[key] !== undefined) ||
     cdromOf(spec, 'cdrom2') !== null ||
     spec.disks.some((disk) => Object.keys(diskSettingsOf(disk)).length > 0) ||
     (spec.bootOrder ?? []).some((device) => !bootKinds.some((kind) => kind === device))

@@ -2,7 +2,8 @@
 // generation id.
 
 import { createHash } from 'node:crypto';
-import { type MachineSettings, type Topology, uuidOf } from '../../model/vm/machine-settings.ts';
+import { type Topology, uuidOf } from '../../model/vm/machine-settings.ts';
+import type { MachineSettings } from '../../model/vm/settings/values.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
 import type { Accelerator } from './cpu.ts';
 import { device, optionValue } from './options.ts';

@@ -1,7 +1,7 @@
 // Runs a short step while the guest's file systems are frozen, if it has a guest agent.
 
 import type { ConsistencyReport } from '../../model/capture/capture.ts';
-import type { FreezeSetting } from '../../model/snapshots/consistency.ts';
+import type { StoredSettings } from '../../model/vm/settings/values.ts';
 import type { Guest } from '../../ports/guests.ts';
 
 /** Windows thaws its volumes by itself after this time. */
@@ -11,7 +11,7 @@ const maxFrozenMs = 10_000;
  * away meanwhile. */
 export async function whileFrozen<Value>(
   { agent }: Pick<Guest, 'agent'>,
-  { freeze }: FreezeSetting,
+  { freeze }: StoredSettings,
   work: () => Promise<Value>,
 ): Promise<ConsistencyReport & { readonly value: Value }> {
   if (freeze === false)

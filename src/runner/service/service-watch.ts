@@ -3,13 +3,9 @@
 
 import type { EventDetails, EventType } from '../../model/events.ts';
 import type { Epoch, VmId } from '../../model/ids.ts';
-import {
-  type CheckSettings,
-  checkDefaults,
-  checkLimits,
-  checkSettingsOf,
-  type ServiceStatus,
-} from '../../model/vm/service-checks.ts';
+import { checkLimits, type ServiceStatus } from '../../model/vm/service-checks.ts';
+import { vmSettings } from '../../model/vm/settings/table.ts';
+import { checkSettingsOf } from '../../model/vm/settings/values.ts';
 import type { Timer } from '../../ports/clock.ts';
 import type { DiskActivity, Guest } from '../../ports/guests.ts';
 import type { CheckOutcome } from '../../ports/hypervisor/service-checks.ts';
@@ -42,7 +38,7 @@ interface Options {
 export class ServiceWatch {
   readonly #context: RunnerContext;
   readonly #options: Options;
-  #settings: Required<CheckSettings> = checkDefaults;
+  #settings = checkSettingsOf({});
   #status: ServiceStatus | null = null;
   #timer: Timer | null = null;
   /** Grows whenever the round under way becomes meaningless. */
@@ -128,7 +124,7 @@ export class ServiceWatch {
     const spec = this.#context.storage.vm(vm)?.spec;
     if (spec === undefined || (spec.checks === undefined && this.#status === null)) return false;
     const before = this.#settings;
-    this.#settings = { ...checkDefaults, ...checkSettingsOf(spec) };
+    this.#settings = checkSettingsOf(spec);
     if (spec.checks === undefined) {
       this.#status = null;
       this.#isBooting = false;
@@ -187,7 +183,7 @@ export class ServiceWatch {
     const { checkIntervalMs } = this.#settings;
     return this.#streak === null
       ? checkIntervalMs
-      : Math.min(checkIntervalMs, checkDefaults.checkIntervalMs);
+      : Math.min(checkIntervalMs, vmSettings.checkIntervalMs.default);
   }
 
   #passed(): void {

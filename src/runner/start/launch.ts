@@ -5,7 +5,7 @@ import { hasDrive } from '../../model/images/drives.ts';
 import { chainOf, deviceDisks, layersOf } from '../../model/snapshots/chain.ts';
 import { attachmentsByDisk, limitsByDisk } from '../../model/vm/disk-settings.ts';
 import { uefiBuildOf } from '../../model/vm/firmware.ts';
-import { machineSettingsOf } from '../../model/vm/machine-settings.ts';
+import { machineKeys, storedSettings } from '../../model/vm/settings/values.ts';
 import {
   cdromNames,
   cdromOf,
@@ -92,7 +92,7 @@ function servedLayers(
 /** Leaves out what is empty. */
 function settingsOf(spec: VmSpec): Pick<GuestLaunch, 'settings' | 'attachments' | 'diskLimits'> {
   const all = {
-    settings: machineSettingsOf(spec),
+    settings: storedSettings(spec, machineKeys),
     attachments: attachmentsByDisk(spec.disks),
     diskLimits: limitsByDisk(spec.disks),
   };

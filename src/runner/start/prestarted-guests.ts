@@ -4,7 +4,7 @@
 
 import { footprintBytes } from '../../model/ha/footprint.ts';
 import type { Epoch, VmId } from '../../model/ids.ts';
-import { guestDevicesNeed } from '../../model/vm/machine-settings.ts';
+import { machineKeys, settingNeeds } from '../../model/vm/settings/values.ts';
 import { objectDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { Timer } from '../../ports/clock.ts';
 import { settlesWithin } from '../../ports/clock.ts';
@@ -23,8 +23,8 @@ const killTimeoutMs = 2000;
 const launchesAtOnce = 16;
 
 /** The process must neither read nor open a disk before it runs. So it cannot have a disk at a path or on Ceph, UEFI
- * variables or a TPM, nor any need that is not listed here. */
-const harmlessNeeds: readonly string[] = [guestDevicesNeed];
+ * variables or a TPM, nor any need but those of its machine settings. */
+const harmlessNeeds: readonly string[] = settingNeeds(machineKeys);
 
 function allowsPrestart({ spec, needs }: VmView): boolean {
   return (

@@ -19,14 +19,14 @@ import {
   texts,
   VmNameOrId,
 } from '../common.ts';
-import { vmLabels } from '../vm/machine.ts';
+import { Tag } from '../vm/settings.ts';
 import { newRepository } from './backups.ts';
 import { scheduleSettings } from './schedules.ts';
 
 const { maxExclusions, maxParallel, defaultParallel, maxRetries, defaultRetries } = jobLimits;
 
 const selection = {
-  tag: optional(vmLabels.tags.items, 'Cover only the VMs with this tag.', 'any'),
+  tag: optional(Tag, 'Cover only the VMs with this tag.', 'any'),
   project: optional(Name, 'Cover only the VMs of this project.', 'any'),
 };
 

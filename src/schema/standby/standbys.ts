@@ -16,7 +16,7 @@ import {
   VmName,
   VmNameOrId,
 } from '../common.ts';
-import { vmLabels } from '../vm/machine.ts';
+import { Tag } from '../vm/settings.ts';
 import { recoveryPoint, standbySettings } from './mark.ts';
 
 export const StandbySchema = closed({
@@ -42,8 +42,6 @@ export const StandbySchema = closed({
   notes: texts('How it differs from the original.'),
 });
 export type StandbyReply = Infer<typeof StandbySchema>;
-
-const Tag = vmLabels.tags.items;
 
 export const StandbyTagParamsSchema = closed({ tag: field(Tag, 'The tag.') });
 

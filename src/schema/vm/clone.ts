@@ -16,7 +16,7 @@ import {
   VmName,
 } from '../common.ts';
 import { cloudInit } from './devices.ts';
-import { vmLabels } from './machine.ts';
+import { settingSchemas } from './settings.ts';
 import { Policy } from './vm-request.ts';
 
 export const CloneRequestSchema = closed({
@@ -45,8 +45,8 @@ export const CloneRequestSchema = closed({
     'Copy the state of the TPM, with its keys. A guest whose disks are sealed to the TPM needs that.',
     '`false`: the clone gets a new TPM',
   ),
-  tags: optional(vmLabels.tags, 'Replaces the tags.', "the source's"),
-  description: optional(vmLabels.description, 'Replaces the description.', "the source's"),
+  tags: optional(settingSchemas.tags, 'Replaces the tags.', "the source's"),
+  description: optional(settingSchemas.description, 'Replaces the description.', "the source's"),
   template: optional(Flag, 'Mark the clone as a template.', '`false`'),
   start: optional(Flag, 'Start the clone when it is complete.', '`false`'),
 });

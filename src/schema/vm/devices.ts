@@ -1,8 +1,7 @@
 // Schemas of a VM's network cards, cloud-init settings and virtual hardware.
 
 import { Type } from 'typebox';
-import { basicCpuModels, cpuModelPattern } from '../../model/cpu/cpu.ts';
-import { cpuFlagPattern, maxCpuFlags } from '../../model/cpu/flags.ts';
+import { basicCpuModels } from '../../model/cpu/cpu.ts';
 import { maxRemovedKeys } from '../../model/vm/cloud-init.ts';
 import { ipv4Pattern } from '../../model/vm/ip.ts';
 import { maxNicQueues, maxNics, nicModels } from '../../model/vm/nic.ts';
@@ -178,35 +177,6 @@ export const BootOrder = Type.Array(
   }),
   { minItems: 1, maxItems: bootDevices.length, description: 'a list of boot devices' },
 );
-
-export const CpuFlags = Type.Array(
-  Type.String({
-    pattern: cpuFlagPattern,
-    description: 'a CPU flag with its sign, such as +pcid or -hle',
-  }),
-  { maxItems: maxCpuFlags, description: `a list of at most ${maxCpuFlags} CPU flags` },
-);
-
-export const hardwareChoice = {
-  cpuModel: optional(
-    Type.String({
-      pattern: cpuModelPattern,
-      knownValues: basicCpuModels,
-      description: 'a CPU model such as auto, host, x86-64-v3 or EPYC-Rome-v2',
-    }),
-    'CPU model of the guest. The VM runs only on hosts that offer it.',
-    '`auto`: the best that all hosts can run, with their mitigation flags',
-  ),
-  cpuFlags: optional(CpuFlags, 'Flags to add to the CPU model or to remove from it.'),
-  machineType: optional(
-    Type.String({
-      pattern: '^pc-q35-[A-Za-z0-9.]{1,32}$',
-      description: 'a versioned q35 machine type such as pc-q35-7.2',
-    }),
-    'QEMU machine type. The VM runs only on hosts that offer it.',
-    'the newest that all online hosts have',
-  ),
-};
 
 export const HardwareReply = closed({
   machineType: text('QEMU machine type.'),

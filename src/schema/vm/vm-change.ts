@@ -3,17 +3,10 @@
 import { type TSchema, Type } from 'typebox';
 import { cdromNames } from '../../model/vm/vm.ts';
 import { closed, type ErrorReply, Flag, field, type Infer, optional, text } from '../common.ts';
-import { BootOrder, CloudInitChange, hardwareChoice, NicRequest, NicRequests } from './devices.ts';
+import { BootOrder, CloudInitChange, NicRequest, NicRequests } from './devices.ts';
 import { firmwareChange } from './firmware.ts';
-import {
-  Bandwidth,
-  diskSettings,
-  Iops,
-  limitsSchema,
-  machineSettings,
-  vmLabels,
-} from './machine.ts';
-import { checkSettings } from './service-checks.ts';
+import { Bandwidth, diskSettings, Iops, limitsSchema } from './machine.ts';
+import { changeSchemas, settingSchemas } from './settings.ts';
 import type { VmReply } from './vm.ts';
 import { haRules, VmRequestSchema } from './vm-request.ts';
 
@@ -47,29 +40,15 @@ export const VmChangeSchema = closed({
   boot,
   protected: isProtected,
   priority: haRules.priority,
-  ...hardwareChoice,
+  ...changeSchemas,
   ...firmwareChange,
-  ...machineSettings,
-  ...checkSettings,
-  checks: optional(checkSettings.checks, 'Replaces all service checks.'),
-  uuid: removable(machineSettings.uuid, 'a UUID'),
-  topology: removable(machineSettings.topology, '`sockets`, `cores` and `threads`'),
-  maxCpus: removable(machineSettings.maxCpus, 'a number of vCPUs'),
-  maxMemoryBytes: removable(machineSettings.maxMemoryBytes, 'a number of bytes'),
   cloudInit: optional(CloudInitChange, 'Changes that the guest applies at its next start.'),
-  project: optional(
-    orNull(vmLabels.project),
-    'Moves the VM to this project, or with null out of its project. A role in a project is not enough.',
-  ),
-  tags: optional(vmLabels.tags, 'Replaces all tags.'),
-  addTags: optional(vmLabels.tags, 'Tags to add.'),
-  removeTags: optional(vmLabels.tags, 'Tags to remove.'),
-  description: optional(vmLabels.description, 'As at creation; empty text removes it.'),
+  addTags: optional(settingSchemas.tags, 'Tags to add.'),
+  removeTags: optional(settingSchemas.tags, 'Tags to remove.'),
   newGeneration: optional(
     Flag,
     'Gives the guest a new VM generation id, or its first one, at the next start.',
   ),
-  template: optional(Flag, 'Marks a VM that is off as a template, or unmarks it.'),
   disks: optional(
     Type.Record(Type.String(), DiskChange),
     'Settings of disks, by name. Limits take effect at once, the others at the next start.',

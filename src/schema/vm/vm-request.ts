@@ -17,10 +17,10 @@ import {
   VmName,
   VmNameOrId,
 } from '../common.ts';
-import { BootOrder, CloudInit, CpuFlags, hardwareChoice, NicRequests } from './devices.ts';
+import { BootOrder, CloudInit, NicRequests } from './devices.ts';
 import { efivarsKey, firmwareChoice } from './firmware.ts';
-import { diskSettings, machineSettings, vmLabels } from './machine.ts';
-import { checkSettings } from './service-checks.ts';
+import { diskSettings } from './machine.ts';
+import { MemoryBytes, settingSchemas } from './settings.ts';
 
 export const policyKeys = {
   failuresToTolerate: field(
@@ -240,14 +240,7 @@ export const VmRequestSchema = closed({
     'Number of vCPUs.',
     '`1`, or as many as `topology` has',
   ),
-  memoryBytes: field(
-    Type.Integer({
-      minimum: limits.minMemoryBytes,
-      maximum: limits.maxMemoryBytes,
-      description: 'a whole number of bytes from 16 MiB to 8 TiB',
-    }),
-    'Memory size.',
-  ),
+  memoryBytes: field(MemoryBytes, 'Memory size.'),
   disks: field(
     Type.Array(closed(diskKeys), {
       minItems: 1,
@@ -275,15 +268,11 @@ export const VmRequestSchema = closed({
     CloudInit,
     'Gives the guest a NoCloud seed, with the name of the VM as host name. It cannot be changed later, and operators can read it.',
   ),
-  ...hardwareChoice,
+  ...settingSchemas,
   baseCpuFlags: optional(
-    CpuFlags,
+    settingSchemas.cpuFlags,
     'With `cpuModel`, to copy the processor of another VM: its `hardware.baseCpuFlags`.',
   ),
-  ...machineSettings,
-  ...vmLabels,
-  ...checkSettings,
-  template: optional(Flag, 'A template is only cloned, and cannot be started.', '`false`'),
   ...firmwareChoice,
   efivars: efivarsKey,
   ...haRules,

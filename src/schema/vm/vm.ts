@@ -21,9 +21,10 @@ import { StandbyMarkSchema } from '../standby/mark.ts';
 import { ObjectViewSchema, UnreadableDiskSchema } from '../storage/object.ts';
 import { BootOrder, CloudInit, HardwareReply, NicReply } from './devices.ts';
 import { firmwareReply } from './firmware.ts';
-import { diskSettings, machineSettings, vmLabels } from './machine.ts';
+import { diskSettings } from './machine.ts';
 import { MigrationSchema } from './migration.ts';
-import { checkSettings, ServiceStatusSchema } from './service-checks.ts';
+import { ServiceStatusSchema } from './service-checks.ts';
+import { storedSchemas } from './settings.ts';
 import { SnapshotSchema } from './snapshots.ts';
 import { DiskFormat, haRules, Priority, StoragePolicySchema } from './vm-request.ts';
 
@@ -117,9 +118,7 @@ export const VmSpecSchema = closed({
   ),
   bootOrder: optional(BootOrder, 'What the firmware tries, in this order.'),
   ...firmwareReply,
-  ...machineSettings,
-  ...vmLabels,
-  ...checkSettings,
+  ...storedSchemas,
   drives: optional(
     Type.Array(Type.Enum(['cdrom', 'cdrom2'])),
     'The CD-ROM drives that it has even without an image.',

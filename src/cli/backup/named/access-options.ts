@@ -8,7 +8,7 @@ import { UsageError } from '../../shell/failure.ts';
 import { readInput } from '../../shell/input.ts';
 import type { Io } from '../../shell/io.ts';
 import { defined, withHome } from '../../shell/settings.ts';
-import { bandwidthArgument } from '../../values/machine-options.ts';
+import { bandwidthArgument } from '../../values/disk-options.ts';
 import { readCredentials, readKeyFile } from './secret-files.ts';
 
 interface AccessOptions {

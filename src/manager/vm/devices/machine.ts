@@ -1,7 +1,6 @@
 // Applies and checks the optional settings of a VM's machine and disks, for creating and changing a VM.
 
 import { formatSize } from '../../../model/quantities.ts';
-import { freezeSettingOf } from '../../../model/snapshots/consistency.ts';
 import {
   bandwidthKeys,
   type DiskBus,
@@ -10,22 +9,16 @@ import {
   type LimitKey,
   withDiskSettings,
 } from '../../../model/vm/disk-settings.ts';
+import { cpusOf, type VmSize } from '../../../model/vm/machine-settings.ts';
+import { parseCheck } from '../../../model/vm/service-checks.ts';
+import { vmSettings } from '../../../model/vm/settings/table.ts';
 import {
-  canGrow,
-  cpusOf,
-  labelsOf,
-  type MachineSettings,
-  machineKeys,
-  machineSettingsOf,
-  type VmSize,
-} from '../../../model/vm/machine-settings.ts';
-import {
-  type CheckSettings,
-  checkDefaults,
-  checkSettingsOf,
-  parseCheck,
-} from '../../../model/vm/service-checks.ts';
-import { templateMarkOf } from '../../../model/vm/template.ts';
+  ownValue,
+  type StoredSettings,
+  settingOf,
+  storedSettings,
+  usedKeys,
+} from '../../../model/vm/settings/values.ts';
 import {
   type BootDevice,
   type CdromName,
@@ -66,8 +59,8 @@ export function assertTopology({ cpus, topology }: Pick<VmSpec, 'cpus' | 'topolo
   throw refused('topology', `it has ${product}, and \`cpus\` is ${cpus}`, hint);
 }
 
-export function assertMaxima(vm: VmSize & MachineSettings): void {
-  const { cpus, memoryBytes, maxCpus = cpus, maxMemoryBytes = memoryBytes, topology } = vm;
+export function assertSettings(vm: VmSize & StoredSettings): void {
+  const { cpus, memoryBytes, maxCpus = cpus, maxMemoryBytes = memoryBytes } = vm;
   const hint = (option: string): string =>
     `Raise the maximum (--${option}). A running guest gets it at its next start.`;
   if (cpus > maxCpus) {
@@ -77,15 +70,13 @@ export function assertMaxima(vm: VmSize & MachineSettings): void {
     const text = `${formatSize(memoryBytes)} is more than the VM's maximum of ${formatSize(maxMemoryBytes)}`;
     throw refused('memory', text, hint('max-memory'));
   }
-  const perSocket = cpusOf({ ...topology, sockets: 1 });
-  if (maxCpus % perSocket === 0) return;
-  throw refused(
-    'maxCpus',
-    `expected a multiple of ${perSocket}, the vCPUs of one socket, found ${maxCpus}`,
-  );
+  for (const key of usedKeys(vm)) {
+    const problem = settingOf(key).problem?.(ownValue(vm, key) as never, vm) ?? null;
+    if (problem !== null) throw refused(key, problem);
+  }
 }
 
-export function assertChecks({ checks = [] }: CheckSettings): void {
+export function assertChecks({ checks = [] }: Pick<StoredSettings, 'checks'>): void {
   for (const [index, text] of checks.entries()) {
     const check = parseCheck(text);
     if (typeof check === 'string') throw refused(`checks[${index}]`, `expected ${check}`);
@@ -93,39 +84,19 @@ export function assertChecks({ checks = [] }: CheckSettings): void {
 }
 
 export function assertMachineLevel(spec: VmSpec, upgrade: Pick<Upgrade, 'require'>): void {
-  if (canGrow(spec)) upgrade.require('growth');
+  for (const key of usedKeys(spec)) upgrade.require(settingOf(key).feature);
   if (spec.cloudInit?.removedKeys ?? spec.cloudInit?.userDataRevision)
     upgrade.require('cloudInitChange');
   if (usesGuestDevices(spec)) upgrade.require('guestDevices');
-  if ((spec.tags ?? spec.description) !== undefined) upgrade.require('labels');
-  if (spec.project !== undefined) upgrade.require('project');
-  if (spec.template === true) upgrade.require('template');
-  if (Object.keys(checkSettingsOf(spec)).length > 0) upgrade.require('serviceCheck');
-  if (spec.freeze === false) upgrade.require('freezeOff');
   if (spec.generation !== undefined) upgrade.require('generationId');
   if (spec.nics?.some((nic) => 'queues' in nic)) upgrade.require('nicQueues');
 }
 
-/** The directory may lag, so this catches mistakes, such as a second import, and guarantees nothing. */
-/** Returns the definition with its machine settings and labels in their stored form. Other keys keep their order. */
+/** Returns the definition with its settings in their stored form. Other keys keep their order. */
 export function withStoredSettings(spec: VmSpec): VmSpec {
-  const stored = {
-    ...machineSettingsOf(spec),
-    ...labelsOf(spec),
-    ...templateMarkOf(spec),
-    ...freezeSettingOf(spec),
-    ...checkSettingsOf(spec),
-  };
-  const own: readonly string[] = [
-    ...machineKeys,
-    ...Object.keys(checkDefaults),
-    'tags',
-    'description',
-    'template',
-    'freeze',
-  ];
+  const stored = storedSettings(spec);
   const entries = Object.entries({ ...spec, ...stored });
-  const kept = entries.filter(([key]) => !own.includes(key) || key in stored);
+  const kept = entries.filter(([key]) => key in stored || !(key in vmSettings));
   return Object.fromEntries(kept) as Partial<VmSpec> as VmSpec;
 }
 

@@ -1,5 +1,6 @@
 // The attributes of `holdfast_vm`: the request that creates a VM, with its power state, and with labelled disks.
 
+import { byKey, keysWhere } from '../../../model/vm/settings/values.ts';
 import {
   type Attribute,
   type Attributes,
@@ -15,13 +16,13 @@ const chosen = { use: 'chosen' } as const;
 const request = adjusted(routeAttributes('POST /v1/vms', 'body'), {
   // What `holdfast apply` keeps if a definition lacks it.
   boot: chosen,
-  cpuModel: chosen,
-  machineType: chosen,
+  ...byKey(
+    keysWhere((it) => it.isChosen),
+    () => chosen,
+  ),
   firmware: chosen,
   secureBoot: chosen,
   tpm: chosen,
-  uuid: chosen,
-  project: chosen,
   'nics.mac': chosen,
   'disks.sizeBytes': {
     ...chosen,

@@ -2,6 +2,7 @@
 
 import { policyText } from '../../../model/policy.ts';
 import { builtInStorage } from '../../../model/storage/storage.ts';
+import { byKey, hardwareKeys, ownValue } from '../../../model/vm/settings/values.ts';
 import type { VmDetailReply, VmReply } from '../../../schema/vm/vm.ts';
 import type { VmRequestBody } from '../../../schema/vm/vm-request.ts';
 import { isObject, mapItems, type Values, valueAt } from '../../schema/values.ts';
@@ -31,16 +32,14 @@ export function requestOf(config: Values, disks: readonly Values[]): VmRequestBo
 
 /** Leaves out where the VM runs and how it fares, so that a failover or a migration is no drift. */
 export function valuesOf(vm: VmDetailReply, known: Values): Values {
-  const { cloudInit, hardware, separate, ...spec } = vm.spec;
+  const { cloudInit, hardware: _, separate, ...spec } = vm.spec;
   const ip = mapItems(cloudInit?.ip, (card) => (card === 'dhcp' ? { address: card } : card));
   return {
     ...spec,
     id: vm.id,
     power: powerOf(vm) ?? known['power'],
     firmware: spec.firmware ?? 'bios',
-    cpuModel: hardware?.cpuModel,
-    cpuFlags: hardware?.cpuFlags,
-    machineType: hardware?.machineType,
+    ...byKey(hardwareKeys, (key) => ownValue(vm.spec, key)),
     separate: separate && [separate].flat(),
     cloudInit: cloudInit && { ...cloudInit, ip },
     disks: labelledDisks(vm, known),

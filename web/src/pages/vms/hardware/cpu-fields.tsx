@@ -2,8 +2,8 @@
 
 import type { HostReply } from '../../../../../src/schema/cluster/cluster.ts';
 import { useResource } from '../../../api/resource.ts';
-import { binder, type Option, SelectField, TextField } from '../../../components/fields.tsx';
-import type { Machine } from './machine-values.ts';
+import { binder, type Option, SelectField } from '../../../components/fields.tsx';
+import { type MachineProps, SettingFields } from './setting-fields.tsx';
 
 function modelOptions(hosts: readonly HostReply[], current: string): Option<string>[] {
   const offers = hosts.flatMap(({ name, capabilities: has }) =>
@@ -17,13 +17,7 @@ function modelOptions(hosts: readonly HostReply[], current: string): Option<stri
   });
 }
 
-export function CpuFields({
-  value,
-  onChange,
-}: {
-  value: Machine;
-  onChange: (value: Machine) => void;
-}) {
+export function CpuFields({ value, onChange }: MachineProps) {
   const bind = binder(value, onChange);
   const hosts = useResource('GET /v1/hosts', {
     everyMs: 60_000,
@@ -36,11 +30,7 @@ export function CpuFields({
         options={modelOptions(hosts.data ?? [], value.cpuModel)}
         {...bind('cpuModel')}
       />
-      <TextField
-        label="CPU flags"
-        hint="To add or remove, such as +vmx, -hle."
-        {...bind('cpuFlags')}
-      />
+      <SettingFields part="cpu" value={value} onChange={onChange} />
     </div>
   );
 }

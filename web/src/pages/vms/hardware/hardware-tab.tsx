@@ -3,6 +3,8 @@
 import { Pencil } from 'lucide-preact';
 import { useState } from 'preact/hooks';
 import { roundSize } from '../../../../../src/model/quantities.ts';
+import { vmSettings } from '../../../../../src/model/vm/settings/table.ts';
+import { settingValue } from '../../../../../src/model/vm/settings/values.ts';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import { Button } from '../../../components/button.tsx';
 import { Card, Facts } from '../../../components/card.tsx';
@@ -13,13 +15,27 @@ import { EditDialog } from '../vm-dialogs.tsx';
 import { VmTasks } from '../vm-tasks.tsx';
 import { CloudInitCard } from './cloud-init.tsx';
 import { Disks } from './disks.tsx';
-import { firmwareText, systemNames } from './machine-values.ts';
+import { firmwareText, formKeys } from './machine-values.ts';
 import { NetworkCards } from './network-cards.tsx';
 
 function cpuText({ cpus, topology }: VmReply['spec']): string {
   if (topology === undefined) return `${cpus}`;
   const { sockets = 1, cores = 1, threads = 1 } = topology;
   return `${cpus} (${plural(sockets, 'socket')} × ${plural(cores, 'core')} × ${plural(threads, 'thread')})`;
+}
+
+/** The settings of the form's part for devices whose values have this type. */
+function deviceFacts(spec: VmReply['spec'], type: 'number' | 'boolean'): [string, string][] {
+  return formKeys.flatMap((key) => {
+    const {
+      form,
+      type: { kind },
+    } = vmSettings[key];
+    const value = settingValue(spec, key);
+    if (form.part !== 'devices' || typeof value !== type) return [];
+    if (kind === 'flag') return [[form.label, value ? 'Yes' : 'No']];
+    return [[form.label, kind === 'memory' ? roundSize(Number(value)) : `${Number(value)}`]];
+  });
 }
 
 function Machine({ vm }: { vm: VmReply }) {
@@ -37,18 +53,15 @@ function Machine({ vm }: { vm: VmReply }) {
           items={[
             ['vCPUs', cpuText(spec)],
             ['Memory', roundSize(spec.memoryBytes)],
-            spec.maxCpus !== undefined && ['Maximum vCPUs', `${spec.maxCpus}`],
-            spec.maxMemoryBytes !== undefined && ['Maximum memory', roundSize(spec.maxMemoryBytes)],
-            ['Operating system', systemNames[spec.os ?? 'linux']],
+            ...deviceFacts(spec, 'number'),
+            ['Operating system', vmSettings.os.form.choices[settingValue(spec, 'os')]],
             ['Firmware', firmwareText(spec)],
             ['TPM', spec.tpm ? 'TPM 2.0' : 'None'],
           ]}
         />
         <Facts
           items={[
-            ['Balloon device', spec.balloon ? 'Yes' : 'No'],
-            ['Watchdog', spec.watchdog ? 'Yes' : 'No'],
-            ['Freeze file systems', spec.freeze === false ? 'No' : 'Yes'],
+            ...deviceFacts(spec, 'boolean'),
             spec.generation !== undefined && ['Generation', `${spec.generation}`],
             spec.hardware !== undefined && ['CPU model', spec.hardware.cpuModel],
             spec.hardware?.baseCpuFlags !== undefined && [

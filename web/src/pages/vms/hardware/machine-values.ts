@@ -1,66 +1,77 @@
 // Between the API and the form of a VM's firmware, machine settings, service checks, tags and description.
 
-import { checkDefaults } from '../../../../../src/model/vm/service-checks.ts';
+import type { AnyValue, SettingType } from '../../../../../src/model/vm/settings/setting.ts';
+import {
+  byKey,
+  type KeyWith,
+  keysWhere,
+  type SettingKey,
+  type SettingValue,
+  settingOf,
+  settingValue,
+} from '../../../../../src/model/vm/settings/values.ts';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import type { VmChangeBody } from '../../../../../src/schema/vm/vm-change.ts';
 
 type Spec = Partial<VmReply['spec']>;
 
-export interface Machine {
-  readonly os: NonNullable<Spec['os']>;
+/** The settings whose declarations have a field. */
+export type FormKey = KeyWith<{ form: object }>;
+export const formKeys = keysWhere((it) => it.form) as readonly FormKey[];
+
+/** A field holds a flag, or text. */
+type Fields = { readonly [Key in FormKey]: SettingValue<Key> extends boolean ? boolean : string };
+
+export interface Machine extends Fields {
   readonly firmware: 'bios' | 'uefi';
   readonly secureBoot: boolean;
   readonly tpm: boolean;
   readonly cpuModel: string;
-  readonly cpuFlags: string;
   readonly sockets: string;
   readonly cores: string;
   readonly threads: string;
-  readonly maxCpus: string;
-  readonly maxMemoryMiB: string;
-  readonly balloon: boolean;
-  readonly watchdog: boolean;
-  readonly freeze: boolean;
-  /** One on each line. */
-  readonly checks: string;
-  readonly checkIntervalSeconds: string;
-  readonly checkGraceSeconds: string;
-  readonly whenFailing: NonNullable<Spec['whenFailing']>;
   readonly project: string;
-  readonly tags: string;
-  readonly description: string;
 }
 
-const MiB = 2 ** 20;
+/** The types that a form has as numbers, with the unit of their fields. */
+export const units: Partial<Record<SettingType['kind'], { size: number; suffix: string }>> = {
+  count: { size: 1, suffix: '' },
+  memory: { size: 2 ** 20, suffix: ' in MiB' },
+  duration: { size: 1000, suffix: ' in seconds' },
+};
 
-export const systemNames = { linux: 'Linux', windows: 'Windows', other: 'Other' } as const;
+function fieldOf(spec: Spec, key: SettingKey): boolean | string {
+  const { type, form } = settingOf(key);
+  const value = settingValue(spec, key) ?? '';
+  if (Array.isArray(value)) return value.join(form?.hasLines ? '\n' : ', ');
+  if (typeof value === 'number') return `${value / (units[type.kind]?.size ?? 1)}`;
+  return value as boolean | string;
+}
+
+function settingIn(machine: Machine, key: SettingKey): AnyValue | null {
+  const { type, form, default: absent = null } = settingOf(key);
+  const field = machine[key as FormKey];
+  if (typeof field === 'boolean') return field;
+  const unit = units[type.kind];
+  if (unit !== undefined) return Math.round(Number(field) * unit.size) || absent;
+  if (type.kind !== 'list') return field || absent;
+  const items = field.split(form?.hasLines ? '\n' : /[\s,]/).flatMap((item) => item.trim() || []);
+  return [...new Set(items)];
+}
 
 export function machineOf(spec: Spec): Machine {
-  const { os = 'linux', firmware = 'bios', topology, tags = [], description = '' } = spec;
-  const { secureBoot = false, tpm = false, balloon = false, watchdog = false } = spec;
+  const { firmware = 'bios', secureBoot = false, tpm = false, topology } = spec;
   return {
-    os,
+    ...(byKey(formKeys, (key) => fieldOf(spec, key)) as Fields),
     firmware,
     secureBoot,
     tpm,
-    balloon,
-    watchdog,
-    description,
-    freeze: spec.freeze ?? true,
     // An existing VM without recorded hardware has the host's processor.
     cpuModel: spec.hardware?.cpuModel ?? (spec.name === undefined ? 'auto' : 'host'),
-    cpuFlags: spec.hardware?.cpuFlags?.join(', ') ?? '',
     sockets: `${topology?.sockets ?? ''}`,
     cores: `${topology?.cores ?? ''}`,
     threads: `${topology?.threads ?? ''}`,
-    maxCpus: `${spec.maxCpus ?? ''}`,
-    maxMemoryMiB: spec.maxMemoryBytes === undefined ? '' : `${spec.maxMemoryBytes / MiB}`,
     project: spec.project ?? '',
-    tags: tags.join(', '),
-    checks: spec.checks?.join('\n') ?? '',
-    checkIntervalSeconds: `${(spec.checkIntervalMs ?? checkDefaults.checkIntervalMs) / 1000}`,
-    checkGraceSeconds: `${(spec.checkGraceMs ?? checkDefaults.checkGraceMs) / 1000}`,
-    whenFailing: spec.whenFailing ?? checkDefaults.whenFailing,
   };
 }
 
@@ -79,53 +90,34 @@ export function cpusOf(form: Machine): number | null {
   return topology && topology.sockets * topology.cores * topology.threads;
 }
 
-function valuesOf(form: Machine) {
-  const { os, firmware, tpm, balloon, watchdog, description } = form;
+type Changes = Pick<VmChangeBody, SettingKey | 'firmware' | 'secureBoot' | 'tpm'>;
+
+function valuesOf(form: Machine): Readonly<Record<string, unknown>> {
+  const { firmware, tpm, cpuModel } = form;
   return {
-    os,
+    ...byKey(formKeys, (key) => settingIn(form, key)),
     firmware,
     tpm,
-    balloon,
-    watchdog,
-    description,
+    cpuModel,
     project: form.project || null,
-    freeze: form.freeze,
-    checks: form.checks.split('\n').flatMap((line) => line.trim() || []),
-    checkIntervalMs:
-      Math.round(Number(form.checkIntervalSeconds) * 1000) || checkDefaults.checkIntervalMs,
-    checkGraceMs: Math.round(Number(form.checkGraceSeconds) * 1000) || checkDefaults.checkGraceMs,
-    whenFailing: form.whenFailing,
     secureBoot: form.secureBoot && firmware === 'uefi',
     topology: topologyOf(form),
-    maxCpus: Number(form.maxCpus) || null,
-    maxMemoryBytes: Number(form.maxMemoryMiB) * MiB || null,
-    cpuModel: form.cpuModel,
-    cpuFlags: [...new Set(form.cpuFlags.match(/[^\s,]+/g))],
-    tags: [...new Set(form.tags.match(/[^\s,]+/g))],
   };
 }
 
 /** Only what differs from `spec`: the API refuses even an unchanged firmware while the VM runs. */
-export function machineChanges(spec: Spec, form: Machine): Pick<VmChangeBody, keyof Values> {
+export function machineChanges(spec: Spec, form: Machine): Changes {
   const old = valuesOf(machineOf(spec));
   const changed = Object.entries(valuesOf(form)).filter(
-    ([key, value]) => JSON.stringify(value) !== JSON.stringify(old[key as keyof Values]),
+    ([key, value]) => JSON.stringify(value) !== JSON.stringify(old[key]),
   );
   return Object.fromEntries(changed);
 }
 
-type Values = ReturnType<typeof valuesOf>;
-
-/** Leaves out the defaults, so that a cluster in the middle of an upgrade accepts a plain VM. */
+/** Leaves out the defaults, so that a cluster in the middle of an upgrade accepts a plain VM. A new VM has nothing to
+ * remove, so no value is null. */
 export function machineRequest(form: Machine) {
-  const { project, topology, maxCpus, maxMemoryBytes, ...rest } = machineChanges({}, form);
-  return {
-    ...rest,
-    ...(project ? { project } : {}),
-    ...(topology ? { topology } : {}),
-    ...(maxCpus ? { maxCpus } : {}),
-    ...(maxMemoryBytes ? { maxMemoryBytes } : {}),
-  };
+  return machineChanges({}, form) as { [Key in keyof Changes]: NonNullable<Changes[Key]> };
 }
 
 /** The UEFI variables hold the keys of secure boot, so it changes only with them. */

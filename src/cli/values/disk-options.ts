@@ -1,0 +1,53 @@
+// The settings of a disk as option values.
+
+import { InvalidArgumentError } from '@commander-js/extra-typings';
+import { readSize } from '../../model/quantities.ts';
+import {
+  bandwidthKeys,
+  bandwidthRange,
+  type DiskSettings,
+  diskBuses,
+  diskSettingsOf,
+  type LimitKey,
+  limitKeys,
+  maxIops,
+  serialPattern,
+} from '../../model/vm/disk-settings.ts';
+import { wholeNumber } from '../shell/arguments.ts';
+import { oneOf, Settings } from '../shell/settings.ts';
+
+export function serialArgument(text: string): string {
+  if (new RegExp(serialPattern).test(text)) return text;
+  throw new InvalidArgumentError('Expected at most 20 letters, digits and _ . + -.');
+}
+
+/** `read-iops` for `readIops`. */
+export const limitName = (key: LimitKey): string =>
+  key.replace(/[A-Z]/, (letter) => `-${letter.toLowerCase()}`);
+
+export const isBandwidth = (key: LimitKey): boolean => bandwidthKeys.some((one) => one === key);
+
+export function limitArgument(key: LimitKey, text: string): number {
+  return isBandwidth(key) ? bandwidthArgument(text) : wholeNumber(1, maxIops)(text);
+}
+
+/** A bandwidth is a size, which may end in `/s`. */
+export function bandwidthArgument(text: string): number {
+  const { value, problem } = readSize(text.replace(/\/s$/, ''), bandwidthRange);
+  if (problem === null) return value;
+  throw new InvalidArgumentError(`${problem.replace(/^e/, 'E')}.`);
+}
+
+/** The keys that every kind of `--disk` takes. */
+export const diskSettingNames: readonly string[] = ['bus', 'serial', ...limitKeys.map(limitName)];
+
+export function diskSettingsArgument(settings: Settings): DiskSettings {
+  const rates = limitKeys.flatMap((key) =>
+    Object.entries(settings.field(limitName(key), (text) => limitArgument(key, text), key)),
+  );
+  return diskSettingsOf({
+    ...settings.field('bus', oneOf(diskBuses), 'bus'),
+    ...settings.field('serial', serialArgument, 'serial'),
+    limits: Object.fromEntries(rates),
+  });
+}

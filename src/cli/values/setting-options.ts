@@ -1,0 +1,109 @@
+// The options of `vm create` and `vm set` for a VM's settings, made from their declarations.
+
+import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-typings';
+import { cpuModelPattern } from '../../model/cpu/cpu.ts';
+import { cpuFlagPattern } from '../../model/cpu/flags.ts';
+import { limits } from '../../model/limits.ts';
+import { formatDuration } from '../../model/quantities.ts';
+import { type Topology, tagPattern } from '../../model/vm/machine-settings.ts';
+import { parseCheck } from '../../model/vm/service-checks.ts';
+import type { AnyValue, SettingType } from '../../model/vm/settings/setting.ts';
+import {
+  byKey,
+  type SettingKey,
+  type SettingsRequest,
+  settingKeys,
+  settingOf,
+} from '../../model/vm/settings/values.ts';
+import { wholeNumber } from '../shell/arguments.ts';
+import { Settings } from '../shell/settings.ts';
+import { each } from './device-arguments.ts';
+import { durationUpTo, memorySize, yesOrNo } from './quantity-arguments.ts';
+
+type Parser = (text: string, earlier: never) => AnyValue;
+
+/** The settings that have a syntax of their own. The others are read as their type says. */
+const parsers: Partial<Record<SettingKey, Parser>> = {
+  cpuModel: cpuModelArgument,
+  cpuFlags: cpuFlagsArgument,
+  topology: topologyArgument,
+  tags: tagsArgument,
+  checks: each(checkArgument),
+};
+
+/** The command's options have each value under the key of the API. They stay out of the command's type: one chain of
+ * all options is too deep for the compiler. */
+export function addSettingOptions(
+  command: Pick<Command<unknown[]>, 'addOption'>,
+  purpose: 'create' | 'change',
+  keys: readonly SettingKey[] = settingKeys,
+): void {
+  for (const key of keys) {
+    const { type, default: absent, option: flags, help, changeHelp = help } = settingOf(key);
+    const isSwitch = purpose === 'create' && absent === false;
+    const option: Option = new Option(
+      type.kind === 'flag' && !isSwitch ? `${flags} <yes|no>` : flags,
+      purpose === 'create' ? help : changeHelp,
+    );
+    const parse = isSwitch ? undefined : (parsers[key] ?? parserOf(type));
+    if (parse !== undefined) option.argParser(parse as (text: string) => AnyValue);
+    if (type.kind === 'choice') option.choices(type.choices);
+    option.attributeName = () => key;
+    command.addOption(option);
+  }
+}
+
+export function settingsIn(options: object): SettingsRequest {
+  return byKey(settingKeys, (key) => (options as SettingsRequest)[key]) as SettingsRequest;
+}
+
+function parserOf(type: SettingType): Parser | undefined {
+  if (type.kind === 'flag') return yesOrNo;
+  if (type.kind === 'memory') return memorySize;
+  if (type.kind === 'count') return wholeNumber(type.min, type.max);
+  if (type.kind === 'list') return each(String);
+  if (type.kind !== 'duration') return undefined;
+  return (text) => {
+    const ms = Math.round(durationUpTo(type.max)(text));
+    if (ms >= type.min) return ms;
+    throw new InvalidArgumentError(`Expected at least ${formatDuration(type.min)}.`);
+  };
+}
+
+function cpuModelArgument(text: string): string {
+  if (new RegExp(cpuModelPattern).test(text)) return text;
+  throw new InvalidArgumentError(
+    'Expected the name of a model, such as x86-64-v3. Flags go in --cpu-flags.',
+  );
+}
+
+function cpuFlagsArgument(text: string, earlier: readonly string[] = []): string[] {
+  const flags = text.split(',').map((flag) => flag.trim().toLowerCase());
+  if (flags.every((flag) => new RegExp(cpuFlagPattern).test(flag))) return [...earlier, ...flags];
+  throw new InvalidArgumentError('Expected flags that each start with + or -, such as +vmx,-hle.');
+}
+
+function topologyArgument(text: string): Partial<Topology> {
+  const settings = new Settings(text.split(','), ['sockets', 'cores', 'threads']);
+  const count = wholeNumber(1, limits.maxCpus);
+  return {
+    ...settings.field('sockets', count, 'sockets'),
+    ...settings.field('cores', count, 'cores'),
+    ...settings.field('threads', count, 'threads'),
+  };
+}
+
+/** Repeatable, and separated by commas. */
+export function tagsArgument(text: string, earlier: readonly string[] = []): string[] {
+  const tags = text.split(',').map((tag) => tag.trim());
+  if (tags.every((tag) => new RegExp(tagPattern).test(tag))) return [...earlier, ...tags];
+  throw new InvalidArgumentError(
+    'Expected tags of at most 64 letters, digits and _ . : = + / -, each starting with a letter, digit or _.',
+  );
+}
+
+function checkArgument(text: string): string {
+  const check = parseCheck(text);
+  if (typeof check === 'string') throw new InvalidArgumentError(`Expected ${check}.`);
+  return text;
+}

@@ -1,0 +1,47 @@
+// The fields of a VM's settings, made from their declarations.
+
+import type { ComponentChildren } from 'preact';
+import type { Setting } from '../../../../../src/model/vm/settings/setting.ts';
+import { vmSettings } from '../../../../../src/model/vm/settings/table.ts';
+import {
+  CheckField,
+  optionsFrom,
+  SelectField,
+  TextAreaField,
+  TextField,
+} from '../../../components/fields.tsx';
+import { type FormKey, formKeys, type Machine, units } from './machine-values.ts';
+
+export interface MachineProps {
+  readonly value: Machine;
+  readonly onChange: (value: Machine) => void;
+}
+
+type Form = NonNullable<Setting['form']>;
+
+export function SettingField(props: MachineProps & { name: FormKey; hint?: ComponentChildren }) {
+  const { type, form }: Pick<Setting, 'type'> & { form: Form } = vmSettings[props.name];
+  const { label, hint = props.hint, placeholder = '', choices, hasLines } = form;
+  const onChange = (value: unknown) => props.onChange({ ...props.value, [props.name]: value });
+  const value = props.value[props.name];
+  if (typeof value === 'boolean') return <CheckField {...{ label, hint, value, onChange }} />;
+  const field = { label, hint, value, onChange };
+  if (choices !== undefined) return <SelectField {...field} options={optionsFrom(choices)} />;
+  if (hasLines) return <TextAreaField {...field} />;
+  const unit = units[type.kind];
+  if (unit === undefined) return <TextField {...field} />;
+  const number = { type: 'number', min: 1, label: label + unit.suffix, placeholder } as const;
+  const range = type.kind === 'duration' && { max: type.max / unit.size, step: 'any' };
+  return <TextField {...field} {...number} {...range} />;
+}
+
+/** The fields of one part of the form. Its numbers stand side by side, at the place of the first. */
+export function SettingFields({ part, ...props }: MachineProps & { part: Form['part'] }) {
+  const keys = formKeys.filter((key) => vmSettings[key].form.part === part);
+  const numbers = keys.filter((key) => vmSettings[key].type.kind in units);
+  const field = (key: FormKey) => <SettingField key={key} name={key} {...props} />;
+  const grid = <div class="grid vm-fields">{numbers.map(field)}</div>;
+  return (
+    <>{keys.map((key) => (numbers.includes(key) ? key === numbers[0] && grid : field(key)))}</>
+  );
+}
