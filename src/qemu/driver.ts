@@ -7,6 +7,14 @@ import { availableParallelism, totalmem } from 'node:os';
 import { resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { asHoldfastError, HoldfastError } from '../model/errors.ts';
+import {
+  type Footprint,
+  footprintOf,
+  hasRoom,
+  less,
+  roomOf,
+  shortageOf,
+} from '../model/ha/footprint.ts';
 import { type HostId, type VmId } from '../model/ids.ts';
 import { roundSize } from '../model/quantities.ts';
 import type { HostCapabilities } from '../model/vm/capabilities.ts';
@@ -221,17 +229,29 @@ class QemuDriver implements GuestDriver {
     if (launch.deadlineMs <= this.#clock.now()) throw refuse('its deadline has passed');
   }
 
+  /** What these guests take without QEMU's own memory, which the runner has counted. */
+  #footprint(
+    guests: readonly Pick<QemuGuest | GuestLaunch, 'memoryBytes' | 'settings'>[],
+  ): Footprint {
+    const sizings = guests.map(({ memoryBytes, settings }) => ({
+      ...settings,
+      cpus: 0,
+      memoryBytes,
+    }));
+    return footprintOf(sizings, null);
+  }
+
+  #running(): QemuGuest[] {
+    return [...this.#table.guests.values()].filter((guest) => guest.state !== 'exited');
+  }
+
   #checkMemory(launch: GuestLaunch): void {
-    const running = [...this.#table.guests.values()].filter((guest) => guest.state !== 'exited');
-    const others = [...running, ...this.#starting.values()];
-    const used = others.reduce((sum, guest) => sum + guest.memoryBytes, 0);
-    const free = this.capacity().memoryBytes - used;
-    if (launch.memoryBytes <= free) return;
-    throw new HoldfastError(
-      'no-capacity',
-      `VM ${launch.name} needs ${roundSize(launch.memoryBytes)} of memory, this host has ` +
-        `${roundSize(Math.max(0, free))} free`,
-    );
+    const empty = roomOf({ ...this.capacity(), offer: this.capabilities() });
+    const room = less(empty, this.#footprint([...this.#running(), ...this.#starting.values()]));
+    if (hasRoom(room, this.#footprint([launch]))) return;
+    const { kind, neededBytes, freeBytes } = shortageOf(room, this.#footprint([launch]));
+    const text = `VM ${launch.name} needs ${roundSize(neededBytes)} of ${kind}, this host has ${roundSize(freeBytes)} free`;
+    throw new HoldfastError('no-capacity', text);
   }
 
   async #bootImage(launch: GuestLaunch): Promise<BootImage | null> {

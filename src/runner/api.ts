@@ -4,6 +4,7 @@
 import type { Replacement } from '../model/backup/replacement.ts';
 import type { CaptureSource, SnapshotCaptureRequest, VmCapture } from '../model/capture/capture.ts';
 import type { DrainReason } from '../model/ha/drain.ts';
+import type { Sizing } from '../model/ha/footprint.ts';
 import type { Migration, MigrationOrder } from '../model/ha/migration.ts';
 import type { RestartReason } from '../model/ha/restart.ts';
 import type { Epoch, HostId, VmId } from '../model/ids.ts';
@@ -38,7 +39,7 @@ import type { CephPools } from './ceph/ceph-pools.ts';
 import type { ImageWriters } from './ceph/image-writers.ts';
 
 /** One row of a host's VM list. Hosts send these rows to each other. */
-export interface RunningVm {
+export interface RunningVm extends Sizing {
   readonly vm: VmId;
   readonly name: string;
   readonly epoch: Epoch;
@@ -53,8 +54,6 @@ export interface RunningVm {
   readonly service?: ServiceStatus;
   /** The guest is to be restarted like a hung one: its checks had failed for this long when its host decided that. */
   readonly serviceFailedForMs?: number;
-  readonly cpus: number;
-  readonly memoryBytes: number;
   /** IP addresses that its guest agent reports. */
   readonly addresses?: readonly string[];
   /** The target of its live migration, from the order until the migration has ended. */
@@ -64,12 +63,10 @@ export interface RunningVm {
 }
 
 /** A VM that is migrating to this host. It is listed until it appears among the running VMs, and never in both. */
-export interface IncomingVm {
+export interface IncomingVm extends Sizing {
   readonly vm: VmId;
   readonly name: string;
   readonly from: HostId;
-  readonly cpus: number;
-  readonly memoryBytes: number;
 }
 
 /** The live migrations whose source is this host. */

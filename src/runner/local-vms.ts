@@ -2,7 +2,7 @@
 // the lock's epoch, the guest and the disks. Each entry has its own queue of steps, so that no step waits for another
 // VM, and two steps of one VM never overlap.
 
-import { footprintBytes } from '../model/ha/footprint.ts';
+import { type Room, roomOf, type Sizing, sizingOf } from '../model/ha/footprint.ts';
 import type { Epoch, HostId, VmId } from '../model/ids.ts';
 import type { OperationRule } from '../model/operations/conflicts.ts';
 import { Mutex } from '../model/primitives/mutex.ts';
@@ -267,11 +267,12 @@ export class LocalVms {
     return entry.spec;
   }
 
-  usedMemoryBytes(): number {
-    const hypervisor = this.#context.guests.capabilities();
+  /** What the guests that are here, or on their way here, leave of this host. */
+  room(): Room {
+    const { guests } = this.#context;
     const here = [...this.all()].map((entry) => this.#sizeOf(entry));
     const arriving = [...this.#incoming.values()].filter(({ vm }) => !this.has(vm));
-    return [...here, ...arriving].reduce((sum, vm) => sum + footprintBytes(vm, hypervisor), 0);
+    return roomOf({ ...guests.capacity(), offer: guests.capabilities() }, [...here, ...arriving]);
   }
 
   rows(): readonly RunningVm[] {
@@ -301,7 +302,7 @@ export class LocalVms {
   }
 
   /** A daemon that has adopted a guest may not have its definition yet. */
-  #sizeOf(entry: LocalVm): Pick<VmSpec, 'cpus' | 'memoryBytes'> {
+  #sizeOf(entry: LocalVm): Sizing {
     return this.spec(entry) ?? { cpus: 1, memoryBytes: entry.guest?.memoryBytes ?? 0 };
   }
 
@@ -309,7 +310,6 @@ export class LocalVms {
     if (entry.row !== null) return entry.row;
     const { vm, name, epoch, life, heartbeat, hang, service } = entry;
     const spec = this.spec(entry);
-    const { cpus, memoryBytes } = this.#sizeOf(entry);
     const row: RunningVm = {
       vm,
       name,
@@ -318,8 +318,7 @@ export class LocalVms {
       hung: hang.isHung,
       ready: heartbeat.isReady,
       wasHeard: heartbeat.hasResponded,
-      cpus,
-      memoryBytes,
+      ...sizingOf(this.#sizeOf(entry)),
       ...(service.status === null ? {} : { service: service.status }),
       ...(service.failedForMs === null ? {} : { serviceFailedForMs: service.failedForMs }),
       ...(entry.addresses.length === 0 ? {} : { addresses: entry.addresses }),

@@ -5,7 +5,7 @@
 import type { ApiClient } from '../../api/client/client.ts';
 import { betterCpu } from '../../model/cpu/baseline.ts';
 import { guestCpuOf } from '../../model/cpu/cpu.ts';
-import { footprintBytes } from '../../model/ha/footprint.ts';
+import { footprintOf, hasRoom, roomOf } from '../../model/ha/footprint.ts';
 import { imageProblem } from '../../model/storage/problem.ts';
 import { printable } from '../../model/text/printable.ts';
 import { type Offer, unmetRequirement, unmetText } from '../../model/vm/capabilities.ts';
@@ -84,7 +84,7 @@ function lackOf(host: HostReply, spec: VmReply['spec']): string | null {
   const unmet = unmetRequirement(isLasting ? requires : { ...requires, images: {} }, offer);
   if (unmet !== null) return `${name} has no ${unmet}`;
   if (lacksImage(host, spec.boot)) return `${name} has no boot image ${printable(spec.boot)}`;
-  return spec.cpus > cpus || footprintBytes(spec, offer) > memoryBytes
+  return spec.cpus > cpus || !hasRoom(roomOf({ memoryBytes, offer }), footprintOf([spec], offer))
     ? `${name} is too small`
     : null;
 }

@@ -3,6 +3,7 @@
 // No move gives a reason for its reversal: a move for load must lower the higher of its two hosts, and no move may bring
 // its target near an overload in any other respect.
 
+import { hasRoom, joint } from '../../model/ha/footprint.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { affinityScore } from '../../model/vm/vm.ts';
 import type { BalancePlanReply, BalancingMove, HostLoad } from '../../schema/cluster/capacity.ts';
@@ -96,13 +97,13 @@ export function suitability(model: FailureModel, vm: SnapshotVm): (to: HostId) =
   const source = model.target(vm.host);
   const rules = model.rulesAround([vm]);
   const antiAffinityCounts = rules.antiAffinityCounts(vm.vm);
-  const bytes = members.reduce((sum, it) => sum + it.usedMemoryBytes, 0);
+  const footprint = joint(members.map(({ used }) => used));
   const preferences = { prefer: null, failedHosts: [], affinity: undefined, dataHosts: [] };
   const everyMember = rules.unitOf(vm.vm)?.members ?? [];
   return (to) => {
     const target = model.target(to);
     if (source === undefined || target === undefined || target === source) return false;
-    if (target.isQuarantined === true || bytes > target.freeMemoryBytes) return false;
+    if (target.isQuarantined === true || !hasRoom(target, footprint)) return false;
     return (
       members.every((it) => it.host === vm.host && isSuited(it, target)) &&
       everyMember.every(
@@ -266,7 +267,7 @@ class Balancer {
     }
     for (const vm of this.#model.runningOn(host).filter((it) => !loads.has(it.vm))) {
       unmeasured.cpu += vm.cpus;
-      unmeasured.memory += vm.usedMemoryBytes;
+      unmeasured.memory += vm.used.bytes;
       this.#unmeasuredVms += 1;
     }
     return { host, capacity: { cpu: cpus, memory: memoryBytes }, used, unmeasured };

@@ -37,7 +37,7 @@ function vm(
     host: h(on),
     cpus: 4,
     memoryBytes,
-    usedMemoryBytes: memoryBytes,
+    used: { bytes: memoryBytes },
     priority: 'medium',
     isProtected: true,
     dataHosts: [],

@@ -2,18 +2,19 @@
 // is down wherever it runs. The failover planner then places the other protected VMs of these hosts.
 
 import type { LossCause } from '../../model/ha/capacity.ts';
+import { freed } from '../../model/ha/footprint.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { append } from '../../model/primitives/multimap.ts';
 import type { Quorum } from '../../model/redundancy.ts';
 import { noAccessText } from '../../model/storage/problem.ts';
 import { separateLabels } from '../../model/vm/vm.ts';
 import type { LostVm } from '../../schema/cluster/capacity.ts';
-import { isSuited, type Target } from '../placement/placement.ts';
+import { isSuited, lessMemory, type Taken, type Target } from '../placement/placement.ts';
 import { type Refusal, refusedRestarts } from '../placement/restarts.ts';
 import { RuleCheck, type RuledVm } from '../placement/rule-check.ts';
 import { hasLabels } from '../placement/rule-index.ts';
 import { forEachOf, type Work } from './slices.ts';
-import { lessMemory, type Snapshot, type SnapshotVm } from './snapshot.ts';
+import type { Snapshot, SnapshotVm } from './snapshot.ts';
 
 export interface Outcome {
   readonly restarted: number;
@@ -75,7 +76,7 @@ export class FailureModel {
       const { vm, name, host, isProtected } = one;
       lost.set(one, { vm, name, host, isProtected, cause, text });
     };
-    const freedBytes = new Map<HostId, number>();
+    const killed: Taken[] = [];
     const gone = new Set<VmId>();
     for (const host of ignoresStorage ? [] : hosts) {
       yield* forEachOf(this.#storedOn.get(host) ?? [], (one) => {
@@ -84,7 +85,7 @@ export class FailureModel {
         lose(one, 'storage', lostQuorumText(broken, failed));
         const lapses = one.quorums.some((it) => it.disk === null && isBroken(it, failed));
         if (!lapses || one.isolationResponse !== 'kill' || one.host === null) return;
-        freedBytes.set(one.host, (freedBytes.get(one.host) ?? 0) - one.usedMemoryBytes);
+        killed.push([one.host, freed(one.used)]);
         gone.add(one.vm);
       });
     }
@@ -94,7 +95,7 @@ export class FailureModel {
       if (!one.isProtected && !lost.has(one)) lose(one, 'unprotected', 'HA is disabled for it');
     }
     const survivors = this.snapshot.targets.filter(({ host }) => !failed.has(host));
-    const targets = lessMemory(survivors, freedBytes);
+    const targets = lessMemory(survivors, killed);
     const missing = displaced.filter((one) => !lost.has(one));
     const stranded = displaced.filter((one) => one.isProtected && lost.has(one));
     const refused = yield* this.#plan(missing, stranded, targets, gone);

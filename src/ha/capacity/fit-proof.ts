@@ -5,7 +5,7 @@
 // has received more than f - s bytes of other VMs. That is impossible if these amounts add up to at least the memory of
 // all displaced VMs. The proof assumes the worst hosts to fail, and the best of the others to be taken by rivals.
 
-import { footprintBytes, hypervisorOf } from '../../model/ha/footprint.ts';
+import { footprintOf, hypervisorOf } from '../../model/ha/footprint.ts';
 import type { HostId } from '../../model/ids.ts';
 import { suitedTargets, type Target } from '../placement/placement.ts';
 import type { RuleCheck } from '../placement/rule-check.ts';
@@ -28,7 +28,7 @@ export function* provesFit(model: FailureModel, failures: number): Work<boolean>
     largest.set(hosts, byRivals.set(rivals, Math.max(bytes, byRivals.get(rivals) ?? 0)));
   };
   yield* forEachOf(vms, (vm) => {
-    if (!hasLabels(vm)) note(suited(vm), 0, footprintBytes(vm, hypervisor));
+    if (!hasLabels(vm)) note(suited(vm), 0, footprintOf([vm], hypervisor).bytes);
   });
   for (const host of model.hosts) {
     const labelled = model.runningOn(host).filter((it) => it.isProtected && hasLabels(it));
@@ -39,7 +39,7 @@ export function* provesFit(model: FailureModel, failures: number): Work<boolean>
       const hosts = members
         .map((it) => suited(it))
         .reduce((a, b) => (a === b ? a : a.filter((target) => b.includes(target))));
-      const bytes = members.reduce((sum, it) => sum + footprintBytes(it, hypervisor), 0);
+      const bytes = footprintOf(members, hypervisor).bytes;
       note(hosts, rivalCount(vm, rules), bytes);
     }
     yield;
@@ -62,10 +62,8 @@ export function* provesFit(model: FailureModel, failures: number): Work<boolean>
 
 /** The memory that the host's VMs need elsewhere. */
 export function protectedBytes(model: FailureModel, host: HostId): number {
-  const hypervisor = hypervisorOf(model.snapshot.targets);
-  return model
-    .runningOn(host)
-    .reduce((sum, it) => sum + (it.isProtected ? footprintBytes(it, hypervisor) : 0), 0);
+  const vms = model.runningOn(host).filter(({ isProtected }) => isProtected);
+  return footprintOf(vms, hypervisorOf(model.snapshot.targets)).bytes;
 }
 
 /** At least the number of hosts that other VMs can close to this one. */

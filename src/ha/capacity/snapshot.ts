@@ -1,6 +1,13 @@
 // A snapshot of the cluster as one host knows it: the input of what-if, admission control and balancing.
 
-import { footprintBytes, hypervisorOf } from '../../model/ha/footprint.ts';
+import {
+  type Footprint,
+  footprintOf,
+  freed,
+  hypervisorOf,
+  type Sizing,
+  sizingOf,
+} from '../../model/ha/footprint.ts';
 import {
   haService,
   protectionKey,
@@ -9,7 +16,6 @@ import {
 } from '../../model/ha/protection.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { Quorum } from '../../model/redundancy.ts';
-import type { VmSize } from '../../model/vm/machine-settings.ts';
 import type {
   StorageCatalog,
   StorageMetadata,
@@ -17,7 +23,7 @@ import type {
   VmView,
 } from '../../storage/api/storage.ts';
 import type { HaHostView, RunningVm } from '../api.ts';
-import { placeable, type Target } from '../placement/placement.ts';
+import { lessMemory, placeable, type Taken, type Target } from '../placement/placement.ts';
 import type { MissingVm } from '../placement/restarts.ts';
 import { forEachOf, type Work } from './slices.ts';
 
@@ -26,7 +32,7 @@ export interface SnapshotVm extends MissingVm {
   /** Null: it runs on no host that this one knows. */
   readonly host: HostId | null;
   /** The memory that it takes of that host, with QEMU's own. */
-  readonly usedMemoryBytes: number;
+  readonly used: Footprint;
   readonly migratingTo?: HostId | undefined;
   /** HA keeps it running. Without a host, it waits for its restart. */
   readonly isProtected: boolean;
@@ -61,7 +67,7 @@ export function* takeSnapshot(source: SnapshotSource): Work<Snapshot> {
   }
   const vms: SnapshotVm[] = [];
   const hypervisor = hypervisorOf(source.targets);
-  const unlistedBytes = new Map<HostId, number>();
+  const unlisted: Taken[] = [];
   yield* forEachOf(storage.vmIds(), (vm) => {
     const view = storage.vm(vm);
     if (view?.lifecycle !== 'ready') return;
@@ -69,13 +75,12 @@ export function* takeSnapshot(source: SnapshotSource): Work<Snapshot> {
     const host = report?.host ?? starts?.get(vm) ?? null;
     const isProtected = view.spec.protected && (host !== null || awaitsRestart(storage, view));
     if (host === null && !isProtected && view.spec.together === undefined) return;
-    const usedMemoryBytes = footprintBytes(report?.row ?? view.spec, hypervisor);
-    if (host !== null && report === undefined)
-      unlistedBytes.set(host, (unlistedBytes.get(host) ?? 0) + usedMemoryBytes);
+    const used = footprintOf([report?.row ?? view.spec], hypervisor);
+    if (report === undefined) unlisted.push([host, used]);
     vms.push({
       vm,
       host,
-      usedMemoryBytes,
+      used,
       migratingTo: report?.row.migratingTo,
       isProtected,
       dataHosts: view.dataHosts,
@@ -83,7 +88,7 @@ export function* takeSnapshot(source: SnapshotSource): Work<Snapshot> {
       ...placeable(restartFacts(view.spec, view.needs), (name) => members.has(name)),
     });
   });
-  return { targets: lessMemory(source.targets, unlistedBytes), vms };
+  return { targets: lessMemory(source.targets, unlisted), vms };
 }
 
 function awaitsRestart(storage: SnapshotSource['storage'], { vm }: VmView): boolean {
@@ -91,40 +96,28 @@ function awaitsRestart(storage: SnapshotSource['storage'], { vm }: VmView): bool
   return readProtection(state?.value)?.protected === true;
 }
 
-export function lessMemory(
-  targets: readonly Target[],
-  bytes: ReadonlyMap<HostId, number>,
-): Target[] {
-  return targets.map((it) => ({
-    ...it,
-    freeMemoryBytes: it.freeMemoryBytes - (bytes.get(it.host) ?? 0),
-  }));
-}
-
 /** The snapshot with these VMs on other hosts. */
 export function relocated(snapshot: Snapshot, hosts: ReadonlyMap<VmId, HostId>): Snapshot {
-  const bytes = new Map<HostId, number>();
-  const add = (host: HostId, amount: number) => bytes.set(host, (bytes.get(host) ?? 0) + amount);
+  const taken: Taken[] = [];
   const vms = snapshot.vms.map((one) => {
     const host = hosts.get(one.vm);
     if (host === undefined) return one;
-    if (one.host !== null) add(one.host, -one.usedMemoryBytes);
-    add(host, one.usedMemoryBytes);
+    taken.push([one.host, freed(one.used)], [host, one.used]);
     return { ...one, host };
   });
-  return { targets: lessMemory(snapshot.targets, bytes), vms };
+  return { targets: lessMemory(snapshot.targets, taken), vms };
 }
 
 /** The snapshot after a running VM has grown to this size. */
-export function grown(snapshot: Snapshot, vm: VmId, { cpus, memoryBytes }: VmSize): Snapshot {
-  const usedMemoryBytes = footprintBytes({ cpus, memoryBytes }, hypervisorOf(snapshot.targets));
-  const bytes = new Map<HostId, number>();
+export function grown(snapshot: Snapshot, vm: VmId, size: Sizing): Snapshot {
+  const used = footprintOf([size], hypervisorOf(snapshot.targets));
+  const taken: Taken[] = [];
   const vms = snapshot.vms.map((one) => {
     if (one.vm !== vm || one.host === null) return one;
-    bytes.set(one.host, Math.max(0, usedMemoryBytes - one.usedMemoryBytes));
-    return { ...one, cpus, memoryBytes, usedMemoryBytes };
+    if (used.bytes > one.used.bytes) taken.push([one.host, freed(one.used)], [one.host, used]);
+    return { ...one, ...sizingOf(size), used };
   });
-  return { targets: lessMemory(snapshot.targets, bytes), vms };
+  return { targets: lessMemory(snapshot.targets, taken), vms };
 }
 
 /** Equal for two snapshots only if the same failures have the same outcomes in both. */

@@ -1,7 +1,7 @@
 // The capacity of the targets as the failover machine counts it: what they report, less the starts that it has ordered
 // there and that they do not list yet, and how many starts each target is working on.
 
-import { footprintBytes } from '../../model/ha/footprint.ts';
+import { footprintOf, take, totalBytes } from '../../model/ha/footprint.ts';
 import { haLimits } from '../limits.ts';
 import { fits, type Target } from '../placement/placement.ts';
 import type { Entry } from './entry.ts';
@@ -11,7 +11,6 @@ import type { StartThrottle } from './start-throttle.ts';
 const firstUnreachedPollMs = 250;
 
 export interface HostCapacity extends Target {
-  freeMemoryBytes: number;
   usedCpus: number;
   /** How many more starts the throttle allows now. */
   freeStarts: number;
@@ -48,7 +47,7 @@ function* unlistedStarts(
 }
 
 export function takeCapacity({ candidate }: Entry, capacity: HostCapacity): void {
-  capacity.freeMemoryBytes -= footprintBytes(candidate, capacity.offer);
+  take(capacity, footprintOf([candidate], capacity.offer));
   capacity.usedCpus += candidate.cpus;
 }
 
@@ -56,9 +55,9 @@ export function takeCapacity({ candidate }: Entry, capacity: HostCapacity): void
 export function isRuledOut({ placement }: Entry, capacity: HostCapacity): boolean {
   const { tried, unreached } = placement;
   if (tried.size + unreached.size === 0) return false;
-  const { host, freeMemoryBytes, reachableHosts } = capacity;
+  const { host, reachableHosts } = capacity;
   const triedWithBytes = tried.get(host) ?? Number.NEGATIVE_INFINITY;
-  return freeMemoryBytes <= triedWithBytes || unreached.get(host) === reachableHosts;
+  return totalBytes(capacity) <= triedWithBytes || unreached.get(host) === reachableHosts;
 }
 
 export function isWorthTrying(entry: Entry, capacity: HostCapacity): boolean {

@@ -2,6 +2,7 @@
 // it asks for. `failover.ts` decides, `master/master.ts` performs the I/O.
 
 import type { ErrorCode } from '../../model/errors.ts';
+import type { Sizing } from '../../model/ha/footprint.ts';
 import type { WaitReason } from '../../model/ha/recovery.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { GuestState } from '../../model/vm/vm.ts';
@@ -93,11 +94,9 @@ export type Action =
   | { readonly kind: 'note'; readonly note: Note };
 
 /** A VM that a host was ordered to start and may not have reported yet. */
-export interface OrderedStart {
+export interface OrderedStart extends Sizing {
   readonly vm: VmId;
   readonly host: HostId;
-  readonly memoryBytes: number;
-  readonly cpus: number;
 }
 
 export type LockAnswer =

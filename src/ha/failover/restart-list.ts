@@ -2,6 +2,7 @@
 // the host that the plan has for it, once that host has confirmed that it reaches the VM's objects and the throttle
 // allows another start there. A VM for which there is no host moves to the wait list.
 
+import { sizingOf } from '../../model/ha/footprint.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { backoffMs } from '../../model/primitives/backoff.ts';
 import { noAccessText } from '../../model/storage/problem.ts';
@@ -78,9 +79,7 @@ export class RestartList {
 
   ordered(): OrderedStart[] {
     return [...this.#context.entries.all()].flatMap(({ vm, target, presence, candidate }) =>
-      target !== null && presence.isMissing
-        ? [{ host: target, memoryBytes: candidate.memoryBytes, cpus: candidate.cpus, vm }]
-        : [],
+      target !== null && presence.isMissing ? [{ host: target, ...sizingOf(candidate), vm }] : [],
     );
   }
 

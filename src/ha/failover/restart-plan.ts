@@ -4,10 +4,10 @@
 // A plan is kept while events follow it. It is made again when a VM joins or changes, a host comes or goes, or a host's
 // free memory differs from what the plan expects, or the rules allow a VM other hosts than the plan assumes.
 
-import { footprintBytes, hypervisorOf } from '../../model/ha/footprint.ts';
+import { footprintOf, hypervisorOf, isSameRoom, sizingOf } from '../../model/ha/footprint.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { Demand } from '../placement/bundles.ts';
-import { suitedTargets } from '../placement/placement.ts';
+import { lessMemory, suitedTargets, type Taken } from '../placement/placement.ts';
 import { Plan } from '../placement/plan.ts';
 import { planOrder } from '../placement/plan-order.ts';
 import type { RuleCheck } from '../placement/rule-check.ts';
@@ -123,20 +123,16 @@ export class RestartPlan {
     if (kept?.hosts !== capacities.length) return null;
     const { plan } = kept;
     const hypervisor = hypervisorOf(capacities);
-    const plannedBytes = new Map<HostId | null, number>();
+    const planned: Taken[] = [];
     for (const [entry, premises] of vms) {
       const before = kept.vms.get(entry);
       if (before === undefined || !isSame(premises, before)) return null;
       const host = plan.hostOf(entry.vm);
       if (!keepsRules(host, premises, before)) return null;
-      plannedBytes.set(
-        host,
-        (plannedBytes.get(host) ?? 0) + footprintBytes(entry.candidate, hypervisor),
-      );
+      planned.push([host, footprintOf([entry.candidate], hypervisor)]);
     }
-    const isAsExpected = ({ host, freeMemoryBytes }: HostCapacity): boolean =>
-      freeMemoryBytes - (plannedBytes.get(host) ?? 0) === plan.spareBytes(host);
-    return capacities.every(isAsExpected) ? plan : null;
+    const after = lessMemory(capacities, planned);
+    return after.every((it) => isSameRoom(it, plan.after(it.host))) ? plan : null;
   }
 
   #newPlan(vms: PlannedVms, capacities: readonly HostCapacity[], rules: RuleCheck): Plan {
@@ -145,10 +141,10 @@ export class RestartPlan {
     entries.forEachInOrder((entry) => {
       const hosts = vms.get(entry)?.hosts;
       if (hosts === undefined) return;
-      const { vm, cpus, memoryBytes, affinity } = entry.candidate;
+      const { vm, affinity } = entry.candidate;
       const prefer = entry.candidate.prefer ?? entry.placement.prestartedOn;
       const history = { failedHosts: attempts.failedHosts(vm), dataHosts: world.dataHosts(vm) };
-      demands.set(entry, { vm, cpus, memoryBytes, hosts, prefer, affinity, ...history });
+      demands.set(entry, { vm, ...sizingOf(entry.candidate), hosts, prefer, affinity, ...history });
     });
     const order = planOrder(
       new Set(demands.keys()),

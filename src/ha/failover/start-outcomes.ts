@@ -2,6 +2,7 @@
 // answer, and in the target's VM list. After an answer that leaves the outcome open (a timeout, for example), the VM is
 // not started elsewhere until the list has settled it.
 
+import { totalBytes } from '../../model/ha/footprint.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { haLimits } from '../limits.ts';
 import { unknownOutcomes } from '../messages.ts';
@@ -129,7 +130,7 @@ export class StartOutcomes {
         this.#waitList.add(entry, { reason: 'capacity', text, freeLock }, nowMs);
         // The target is not tried again until it has more free memory than now.
         const capacity = this.#restartList.capacities().find(({ host }) => host === target);
-        if (capacity !== undefined) placement.tried.set(target, capacity.freeMemoryBytes);
+        if (capacity !== undefined) placement.tried.set(target, totalBytes(capacity));
         return;
       }
       case 'path-unusable':

@@ -4,6 +4,7 @@
 // that have changed, because there may be 10,000. Every few seconds it covers all, so that no change is missed
 // permanently.
 
+import { sizingOf } from '../../model/ha/footprint.ts';
 import type { Attempts } from '../../model/ha/restart.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { rulesOf } from '../../model/vm/vm.ts';
@@ -112,8 +113,8 @@ export class Monitor {
         this.#forget(vm);
         continue;
       }
-      const { memoryBytes, cpus, requires, specVersion, epoch } = state;
-      const needs = { memoryBytes, cpus, requires, specVersion, epoch };
+      const { requires, specVersion, epoch } = state;
+      const needs = { ...sizingOf(state), requires, specVersion, epoch };
       const failure = this.#failureOf(vm, view.lock.holder, nowMs);
       const rules = placeable(rulesOf(state), (host) => this.#membership.has(host));
       const isLastKnown = this.#lastKnownOnly.has(vm);

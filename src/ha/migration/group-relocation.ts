@@ -4,7 +4,7 @@
 
 import { asHoldfastError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import { isSuited, jointSize } from '../placement/placement.ts';
+import { holds, isSuited } from '../placement/placement.ts';
 import { type AbsentMember, type MigrationContext, standstillOf } from './context.ts';
 import { migrationLimits } from './limits.ts';
 import type { MigrationQueue } from './queue.ts';
@@ -80,12 +80,9 @@ export class GroupRelocation {
     const unfit = new Set([first.from, ...search.left, ...missing.flatMap((it) => it.failedHosts)]);
     if (unfit.size > migrationLimits.groupRelocations) return;
     const needs = missing.map(({ candidate }) => candidate);
-    const all = targets();
-    const { memoryBytes } = jointSize([...needs, ...running.map(({ row }) => row)], all);
-    const among = all
-      .filter(
-        (it) => memoryBytes <= it.freeMemoryBytes && needs.every((need) => isSuited(need, it)),
-      )
+    const group = [...needs, ...running.map(({ row }) => row)];
+    const among = targets()
+      .filter((it) => holds(it, group) && needs.every((need) => isSuited(need, it)))
       .map(({ host }) => host)
       .filter((host) => !unfit.has(host));
     if (among.length === 0) return;

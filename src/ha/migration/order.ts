@@ -1,19 +1,18 @@
 // An order: a migration, with what the master needs to carry it out. The master copies orders to its agents, so that
 // its successor can continue.
 
+import { type Sizing, sizingOf } from '../../model/ha/footprint.ts';
 import { hasEnded, type Migration } from '../../model/ha/migration.ts';
 import type { Epoch } from '../../model/ids.ts';
 import type { OrderedStart } from '../failover/io.ts';
 
-export interface MigrationOrder {
+export interface MigrationOrder extends Sizing {
   readonly migration: Migration;
   /** The same for the migrations of one request, which are those of a `together` group. */
   readonly batch: string;
   /** The source's daemon and the guest when the migration was queued. No later daemon or guest is migrated for it. */
   readonly instance: string;
   readonly epoch: Epoch;
-  readonly cpus: number;
-  readonly memoryBytes: number;
   /** The request named the target. */
   readonly isPinned: boolean;
   readonly moveReplicas: boolean;
@@ -32,12 +31,8 @@ export function isRunning(order: MigrationOrder): boolean {
 }
 
 /** What the migration needs on its target. */
-export function reservationOf({
-  migration: { vm, to },
-  cpus,
-  memoryBytes,
-}: MigrationOrder): OrderedStart {
-  return { vm, host: to, cpus, memoryBytes };
+export function reservationOf(order: MigrationOrder): OrderedStart {
+  return { vm: order.migration.vm, host: order.migration.to, ...sizingOf(order) };
 }
 
 export function withMigration(order: MigrationOrder, change: Partial<Migration>): MigrationOrder {

@@ -2,7 +2,7 @@
 // running migration counted on both of its hosts. Among the possible targets it chooses as placement does for a start.
 
 import { type ErrorCode, HoldfastError } from '../../model/errors.ts';
-import { footprintBytes } from '../../model/ha/footprint.ts';
+import { footprintOf, hasRoom, shortageOf } from '../../model/ha/footprint.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { formatSize, roundSize } from '../../model/quantities.ts';
 import { unmetRequirement } from '../../model/vm/capabilities.ts';
@@ -170,14 +170,12 @@ export class MigrationPlanner {
     if (unreaching?.has(host) === true) {
       return { code: 'inaccessible', text: `${host} does not reach its objects` };
     }
-    const neededBytes = migrants.reduce(
-      (sum, { row }) => sum + footprintBytes(row, target.offer),
-      0,
-    );
-    if (neededBytes <= target.freeMemoryBytes) return null;
-    const free = roundSize(Math.max(0, target.freeMemoryBytes));
+    const rows = migrants.map(({ row }) => row);
+    const footprint = footprintOf(rows, target.offer);
+    if (hasRoom(target, footprint)) return null;
+    const { kind, neededBytes, freeBytes } = shortageOf(target, footprint);
     const who = migrants.length === 1 ? 'it needs' : `its group of ${migrants.length} VMs needs`;
-    const text = `${host} has ${free} of free memory, and ${who} ${formatSize(neededBytes)}`;
+    const text = `${host} has ${roundSize(freeBytes)} of free ${kind}, and ${who} ${formatSize(neededBytes)}`;
     return { code: 'no-capacity', text };
   }
 

@@ -2,7 +2,7 @@
 // its restart. Each waiting VM is considered once, when it begins to wait. If it does not use the memory then,
 // something else is in its way, and later migrations are left alone.
 
-import { footprintBytes } from '../../model/ha/footprint.ts';
+import { footprintOf, freed, less } from '../../model/ha/footprint.ts';
 import { restartFacts } from '../../model/ha/protection.ts';
 import type { VmId } from '../../model/ids.ts';
 import type { Waiting } from '../api.ts';
@@ -50,10 +50,9 @@ export class Preemption {
       if (fits(need, target) || rules.startRefusal(vm, target.host) !== null) continue;
       const incoming = orders.filter(({ migration }) => migration.to === target.host);
       incoming.sort((a, b) => b.memoryBytes - a.memoryBytes);
-      let { freeMemoryBytes } = target;
-      for (const [index, order] of incoming.entries()) {
-        freeMemoryBytes += footprintBytes(order, target.offer);
-        if (fits(need, { ...target, freeMemoryBytes })) return incoming.slice(0, index + 1);
+      for (let count = 1; count <= incoming.length; count += 1) {
+        const victims = incoming.slice(0, count);
+        if (fits(need, less(target, freed(footprintOf(victims, target.offer))))) return victims;
       }
     }
     return [];

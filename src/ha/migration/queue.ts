@@ -3,6 +3,7 @@
 // migrations that its host's table has from the last master.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { sizingOf } from '../../model/ha/footprint.ts';
 import {
   hasEnded,
   limitsOf,
@@ -275,8 +276,7 @@ export class MigrationQueue {
         },
         batch,
         epoch: row.epoch,
-        cpus: row.cpus,
-        memoryBytes: row.memoryBytes,
+        ...sizingOf(row),
         instance: instanceOf(this.#context, from) ?? '',
         isPinned: (request.to ?? among) !== undefined,
         moveReplicas: request.moveReplicas === true,
@@ -295,9 +295,7 @@ export class MigrationQueue {
       batch: id,
       isPinned: true,
       moveReplicas: false,
-
-      cpus: row?.cpus ?? 0,
-      memoryBytes: row?.memoryBytes ?? 0,
+      ...sizingOf(row ?? { cpus: 0, memoryBytes: 0 }),
       epoch: row?.epoch ?? epoch(0),
       instance: instanceOf(this.#context, source) ?? '',
       cause: row === undefined ? '' : causeOf(this.#context, vm, reason),

@@ -1,29 +1,42 @@
 // Turns the VMs that need a host into what the planner places. The members of a `together` group become one bundle,
 // with the sum of their needs and the rules of all. If a member runs already, the others follow it one by one.
 
+import {
+  type Footprint,
+  footprintOf,
+  hypervisorOf,
+  type Sizing,
+} from '../../model/ha/footprint.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { append } from '../../model/primitives/multimap.ts';
 import { type Labels, noLabels } from './label-counts.ts';
-import type { Preferences } from './placement.ts';
+import type { Preferences, Target } from './placement.ts';
 import type { RuleCheck, Unit } from './rule-check.ts';
 
 /** A VM that needs a host. */
-export interface Demand extends Omit<Preferences, 'antiAffinityCounts'> {
+export interface Demand extends Omit<Preferences, 'antiAffinityCounts' | keyof Sizing>, Sizing {
   readonly vm: VmId;
   /** The targets that could run it if they had the memory, and no rule involved other VMs. */
   readonly hosts: readonly HostId[];
 }
 
-/** VMs that get one host. `vm` is the first of them, and `hosts` obey the hard rules towards the running VMs. */
+/** VMs that get one host. `vm` is the first of them, and `hosts` obey the hard rules towards the running VMs. Its
+ * `memoryBytes` are those of its footprint. */
 export interface Bundle extends Demand {
   readonly members: readonly Demand[];
+  readonly footprint: Footprint;
   readonly labels: Labels;
   /** Those of `labels` that some VM requires. */
   readonly hardLabels: Labels;
 }
 
 /** A bundle takes the place of its first member in the order. */
-export function bundlesOf(demands: readonly Demand[], rules: RuleCheck): Bundle[] {
+export function bundlesOf(
+  demands: readonly Demand[],
+  targets: readonly Target[],
+  rules: RuleCheck,
+): Bundle[] {
+  const hypervisor = hypervisorOf(targets);
   const lists = new Map<Unit | Demand, Demand[]>();
   for (const demand of demands) {
     const key = unplacedUnit(demand, rules) ?? demand;
@@ -35,11 +48,13 @@ export function bundlesOf(demands: readonly Demand[], rules: RuleCheck): Bundle[
     // A running member already keeps the group's rivals away.
     const labels = unit?.labels ?? noLabels;
     const hard = [...labels].filter(([label]) => rules.isRequired(label));
-    const { vm, cpus, memoryBytes, prefer, failedHosts, dataHosts } = joint;
+    const { vm, cpus, prefer, failedHosts, dataHosts } = joint;
+    const footprint = footprintOf(members, hypervisor);
     return {
       vm,
       cpus,
-      memoryBytes,
+      memoryBytes: footprint.bytes,
+      footprint,
       prefer,
       failedHosts,
       dataHosts,
@@ -62,7 +77,6 @@ function joined(a: Demand, b: Demand): Demand {
   return {
     ...a,
     cpus: a.cpus + b.cpus,
-    memoryBytes: a.memoryBytes + b.memoryBytes,
     hosts: a.hosts.filter((host) => b.hosts.includes(host)),
     prefer: a.prefer ?? b.prefer,
     failedHosts: [...new Set([...a.failedHosts, ...b.failedHosts])],

@@ -1,7 +1,7 @@
 // The measured load of this host, as placement knows it. It travels in the host's VM list, so a new measurement is
 // adopted only if it matters: a steady load causes no messages.
 
-import { footprintBytes } from '../../model/ha/footprint.ts';
+import { footprintOf } from '../../model/ha/footprint.ts';
 import type { VmId } from '../../model/ids.ts';
 import type { VmSize } from '../../model/vm/machine-settings.ts';
 import type { RunningVm, VmRunner } from '../../runner/api.ts';
@@ -32,7 +32,7 @@ export class MeasuredLoad {
       if (used === undefined) continue;
       unused.set(guestOf(row), {
         cpus: Math.max(0, row.cpus - used.cpus),
-        memoryBytes: Math.max(0, footprintBytes(row, offer) - used.memoryBytes),
+        memoryBytes: Math.max(0, footprintOf([row], offer).bytes - used.memoryBytes),
       });
     }
     const [before, after] = [this.unused(), sumOf([...unused.values()])];

@@ -20,10 +20,11 @@ export function noHostText(
 }
 
 function shortageText(
-  { memoryBytes, cpus, affinity, requires }: Need,
+  vm: Need,
   targets: readonly Target[],
   isUnreached: (host: HostId) => boolean,
 ): string {
+  const { cpus, affinity, requires } = vm;
   const only = affinity?.required === true ? affinity.hosts : null;
   const allowed = targets.filter(({ host }) => only?.includes(host) ?? true);
   if (only !== null && allowed.every(({ host }) => isUnreached(host))) {
@@ -35,8 +36,8 @@ function shortageText(
   const unmet = unmetText(requires, allowed);
   const isMet = ({ offer }: Target): boolean => unmetRequirement(requires, offer) === null;
   if (unmet !== null && !allowed.some(isMet)) return unmet;
-  const memory = footprintText({ cpus, memoryBytes }, hypervisorOf(targets));
-  const need = `${memory} of free memory and ${cpus} ${cpus === 1 ? 'CPU' : 'CPUs'}`;
+  const memory = footprintText(vm, hypervisorOf(targets), 'of free');
+  const need = `${memory} and ${cpus} ${cpus === 1 ? 'CPU' : 'CPUs'}`;
   if (unmet !== null) return `${unmet}, and no other host that reaches its objects has ${need}`;
   if (only === null) return `no host that reaches its objects has ${need}`;
   return `its affinity allows only ${only.join(', ')}, and none that reaches its objects has ${need}`;

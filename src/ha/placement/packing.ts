@@ -3,10 +3,10 @@
 // decreasing. The problem is NP-hard, so both have a budget, counted in bins examined. When it is spent, the answer
 // "does not fit" may be wrong; the arrangement is always valid. Rivals never share a bin.
 
+import type { Footprint, Room } from '../../model/ha/footprint.ts';
 import { areRivals, LabelCounts, type Labels } from './label-counts.ts';
 
-export interface Item {
-  readonly size: number;
+export interface Item extends Footprint {
   /** The indexes of the bins that may hold it. */
   readonly bins: readonly number[];
   readonly labels: Labels;
@@ -31,10 +31,10 @@ export class Packing {
   #evictionSteps: number = budgets.eviction;
   #searchSteps: number = budgets.allSearches;
 
-  constructor(sizes: readonly number[]) {
-    this.#sizes = sizes.map((size) => Math.max(0, size));
+  constructor(rooms: readonly Room[]) {
+    this.#sizes = rooms.map(({ freeMemoryBytes }) => Math.max(0, freeMemoryBytes));
     this.#free = [...this.#sizes];
-    this.#contents = sizes.map(() => new Set());
+    this.#contents = rooms.map(() => new Set());
   }
 
   renewBudget(): void {
@@ -46,8 +46,8 @@ export class Packing {
   add(item: Item): boolean {
     let bin = this.#tightest(item, null);
     if (bin === undefined) {
-      const possible = item.bins.filter((one) => (this.#sizes[one] as number) >= item.size);
-      if (possible.length === 0 || sum(this.#free) < item.size) return false;
+      const possible = item.bins.filter((one) => (this.#sizes[one] as number) >= item.bytes);
+      if (possible.length === 0 || sum(this.#free) < item.bytes) return false;
       if (this.#labels.isSaturated(item.labels, this.#sizes.length)) return false;
       bin = possible.find((one) => this.#evict(one, item));
     }
@@ -63,7 +63,7 @@ export class Packing {
 
   /** Fixes an added item in this bin, if all others still fit then. It always succeeds for the item's present bin. */
   pin(item: Item, bin: number): boolean {
-    const left = (this.#sizes[bin] as number) - item.size;
+    const left = (this.#sizes[bin] as number) - item.bytes;
     if (left < 0 || this.#pinnedLabels.hasRival(item.labels, bin)) return false;
     const from = this.#take(item);
     this.#pinnedLabels.count(item.labels, bin, 1);
@@ -74,7 +74,7 @@ export class Packing {
     }
     this.#labels.count(item.labels, bin, 1);
     this.#sizes[bin] = left;
-    this.#free[bin] = (this.#free[bin] as number) - item.size;
+    this.#free[bin] = (this.#free[bin] as number) - item.bytes;
     return true;
   }
 
@@ -82,7 +82,7 @@ export class Packing {
     this.#binOf.set(item, bin);
     this.#contents[bin]?.add(item);
     this.#labels.count(item.labels, bin, 1);
-    this.#free[bin] = (this.#free[bin] as number) - item.size;
+    this.#free[bin] = (this.#free[bin] as number) - item.bytes;
   }
 
   /** Returns the bin that the item was in. */
@@ -91,7 +91,7 @@ export class Packing {
     this.#binOf.delete(item);
     this.#contents[bin]?.delete(item);
     this.#labels.count(item.labels, bin, -1);
-    this.#free[bin] = (this.#free[bin] as number) + item.size;
+    this.#free[bin] = (this.#free[bin] as number) + item.bytes;
     return bin;
   }
 
@@ -101,12 +101,12 @@ export class Packing {
   }
 
   /** The bin with the least free space that is enough for the item, and without a rival. */
-  #tightest({ size, bins, labels }: Item, except: number | null): number | undefined {
+  #tightest({ bytes, bins, labels }: Item, except: number | null): number | undefined {
     let best: number | undefined;
     let least = Number.POSITIVE_INFINITY;
     for (const bin of bins) {
       const free = this.#free[bin] as number;
-      if (bin === except || free < size || free >= least) continue;
+      if (bin === except || free < bytes || free >= least) continue;
       if (this.#labels.hasRival(labels, bin)) continue;
       best = bin;
       least = free;
@@ -115,8 +115,8 @@ export class Packing {
   }
 
   /** Makes space for an item by moving others out of the bin. If that fails, nothing has moved. */
-  #evict(bin: number, { size, labels }: Item): boolean {
-    const hasSpace = (): boolean => (this.#free[bin] as number) >= size;
+  #evict(bin: number, { bytes, labels }: Item): boolean {
+    const hasSpace = (): boolean => (this.#free[bin] as number) >= bytes;
     const isEnough = (): boolean => hasSpace() && !this.#labels.hasRival(labels, bin);
     if (this.#evictionSteps <= 0) return isEnough();
     let largestGap = 0;
@@ -126,7 +126,7 @@ export class Packing {
       if (isEnough() || this.#evictionSteps <= 0) break;
       if (hasSpace() && !areRivals(labels, item.labels)) continue;
       this.#evictionSteps -= item.bins.length;
-      const other = item.size > largestGap ? undefined : this.#tightest(item, bin);
+      const other = item.bytes > largestGap ? undefined : this.#tightest(item, bin);
       if (other === undefined) continue;
       this.#move(item, other);
       moved.push(item);
@@ -156,8 +156,8 @@ function search(
   sizes: readonly number[],
   pinned: LabelCounts<number>,
 ): { readonly bins: ReadonlyMap<Item, number> | null; readonly steps: number } {
-  const items = unordered.toSorted((a, b) => a.bins.length - b.bins.length || b.size - a.size);
-  const smallest = Math.min(...items.map(({ size }) => size));
+  const items = unordered.toSorted((a, b) => a.bins.length - b.bins.length || b.bytes - a.bytes);
+  const smallest = Math.min(...items.map(({ bytes }) => bytes));
   const free = [...sizes];
   const freeOf = (bin: number): number => free[bin] as number;
   const bins = new Map<Item, number>();
@@ -175,10 +175,10 @@ function search(
     // If this item may go anywhere, so may all later ones. If they have no rivals either, bins with the same free space
     // are interchangeable.
     const isUnrestricted = item.bins.length === free.length && index > lastLabelled;
-    const { size, labels } = item;
+    const { bytes, labels } = item;
     const options = item.bins.filter(
       (bin) =>
-        freeOf(bin) >= size && !pinned.hasRival(labels, bin) && !placed.hasRival(labels, bin),
+        freeOf(bin) >= bytes && !pinned.hasRival(labels, bin) && !placed.hasRival(labels, bin),
     );
     let tried = -1;
     for (const bin of options.sort((a, b) => freeOf(a) - freeOf(b))) {
@@ -186,17 +186,17 @@ function search(
       const before = freeOf(bin);
       if (isUnrestricted && before === tried) continue;
       tried = before;
-      free[bin] = before - item.size;
+      free[bin] = before - item.bytes;
       bins.set(item, bin);
       placed.count(labels, bin, 1);
-      if (placeFrom(index + 1, remaining - item.size)) return true;
+      if (placeFrom(index + 1, remaining - item.bytes)) return true;
       placed.count(labels, bin, -1);
       free[bin] = before;
     }
     return false;
   }
 
-  const isPacked = placeFrom(0, sum(items.map(({ size }) => size)));
+  const isPacked = placeFrom(0, sum(items.map(({ bytes }) => bytes)));
   return { bins: isPacked ? bins : null, steps };
 }
 

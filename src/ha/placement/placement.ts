@@ -8,7 +8,16 @@
 // and CPUs after the start, and last the host's name. `plan.ts` applies this order to many VMs together, and
 // `rule-check.ts` has the hard rules between VMs.
 
-import { footprintBytes, hypervisorOf } from '../../model/ha/footprint.ts';
+import {
+  type Footprint,
+  footprintOf,
+  hasRoom,
+  hypervisorOf,
+  type Room,
+  roomOf,
+  type Sizing,
+  take,
+} from '../../model/ha/footprint.ts';
 import type { HostId } from '../../model/ids.ts';
 import { type Offer, type Requirements, unmetRequirement } from '../../model/vm/capabilities.ts';
 import type { VmSize } from '../../model/vm/machine-settings.ts';
@@ -16,11 +25,10 @@ import { affinityScore, type HostAffinity } from '../../model/vm/vm.ts';
 import type { RunningVm } from '../../runner/api.ts';
 
 /** A host that can be ordered to start VMs. */
-export interface Target {
+export interface Target extends Readonly<Room> {
   readonly host: HostId;
   readonly cpus: number;
   readonly memoryBytes: number;
-  readonly freeMemoryBytes: number;
   /** The sum of its VMs' CPUs, which may exceed `cpus`. */
   readonly usedCpus: number;
   /** What its guests have and were measured not to use. It lowers the load, and frees no memory for a start. */
@@ -36,9 +44,7 @@ export interface Target {
   readonly isDraining?: boolean;
 }
 
-export interface Need {
-  readonly cpus: number;
-  readonly memoryBytes: number;
+export interface Need extends Sizing {
   readonly affinity?: HostAffinity;
   readonly requires?: Requirements | undefined;
 }
@@ -58,17 +64,16 @@ export interface Preferences extends VmSize {
 export function targetOf(
   host: HostId,
   capacity: { readonly cpus: number; readonly memoryBytes: number },
-  running: readonly Pick<RunningVm, 'vm' | 'cpus' | 'memoryBytes'>[],
+  running: readonly (Pick<RunningVm, 'vm'> & Sizing)[],
   offer: Offer | undefined,
   reachableHosts: number,
 ): Target {
-  const used = running.reduce((sum, vm) => sum + footprintBytes(vm, offer), 0);
   return {
     host,
     offer,
     cpus: capacity.cpus,
     memoryBytes: capacity.memoryBytes,
-    freeMemoryBytes: capacity.memoryBytes - used,
+    ...roomOf({ memoryBytes: capacity.memoryBytes, offer }, running),
     usedCpus: running.reduce((sum, vm) => sum + vm.cpus, 0),
     running,
     reachableHosts,
@@ -76,16 +81,32 @@ export function targetOf(
 }
 
 /** What these VMs take of one of the targets together. */
-export function jointSize(vms: readonly VmSize[], targets: readonly Target[]): VmSize {
-  const hypervisor = hypervisorOf(targets);
+export function jointSize(vms: readonly Sizing[], targets: readonly Target[]): VmSize {
   return {
     cpus: vms.reduce((sum, { cpus }) => sum + cpus, 0),
-    memoryBytes: vms.reduce((sum, vm) => sum + footprintBytes(vm, hypervisor), 0),
+    memoryBytes: footprintOf(vms, hypervisorOf(targets)).bytes,
   };
 }
 
+/** Whether the target has the free memory for all these VMs. */
+export function holds(target: Target, vms: readonly Sizing[]): boolean {
+  return hasRoom(target, footprintOf(vms, target.offer));
+}
+
 export function fits(need: Need, target: Target): boolean {
-  return footprintBytes(need, target.offer) <= target.freeMemoryBytes && isSuited(need, target);
+  return holds(target, [need]) && isSuited(need, target);
+}
+
+export type Taken = readonly [host: HostId | null, footprint: Footprint];
+
+/** The targets as they are once these footprints are taken of them. */
+export function lessMemory(targets: readonly Target[], taken: readonly Taken[]): Target[] {
+  const left = new Map<HostId | null, Target>(targets.map((it) => [it.host, { ...it }]));
+  for (const [host, footprint] of taken) {
+    const target = left.get(host);
+    if (target !== undefined) take(target, footprint);
+  }
+  return [...left.values()];
 }
 
 /** True if the target meets all hard constraints other than free memory. */

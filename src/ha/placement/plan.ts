@@ -8,7 +8,7 @@
 //
 // So a preference never costs another VM its restart, and a VM never loses its memory to one that comes after it.
 
-import { footprintBytes, hypervisorOf } from '../../model/ha/footprint.ts';
+import { freed, hasRoom, shortageOf, take } from '../../model/ha/footprint.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { formatSize } from '../../model/quantities.ts';
 import { type Bundle, bundlesOf, type Demand } from './bundles.ts';
@@ -18,13 +18,13 @@ import {
   choose,
   compareByRules,
   compareHosts,
+  holds,
   type Preferences,
   type Target,
 } from './placement.ts';
 import { obstacleText, type RuleCheck, rivalText } from './rule-check.ts';
 
 interface PlannedHost extends Target {
-  freeMemoryBytes: number;
   usedCpus: number;
 }
 
@@ -48,13 +48,8 @@ function admissionTo(targets: readonly Target[]): Admission {
     known.set(hosts, found);
     return found;
   };
-  const packing = new Packing(targets.map(({ freeMemoryBytes }) => freeMemoryBytes));
+  const packing = new Packing(targets);
   return { packing, items: new Map(), binOf, binsOf };
-}
-
-function withOverhead(demands: readonly Demand[], targets: readonly Target[]): Demand[] {
-  const hypervisor = hypervisorOf(targets);
-  return demands.map((it) => ({ ...it, memoryBytes: footprintBytes(it, hypervisor) }));
 }
 
 export class Plan {
@@ -74,8 +69,7 @@ export class Plan {
     this.#hosts = new Map(targets.map((target) => [target.host, { ...target }]));
     const admission = admissionTo(targets);
     const { packing, items, binOf } = admission;
-    for (const bundle of bundlesOf(withOverhead(demands, targets), rules))
-      this.#admit(bundle, admission);
+    for (const bundle of bundlesOf(demands, targets, rules)) this.#admit(bundle, admission);
     const admitted = [...items.keys()].sort((a, b) => turnOf(a) - turnOf(b));
     if (this.#assignFirstChoices(admitted)) return;
     packing.renewBudget();
@@ -97,7 +91,7 @@ export class Plan {
   ): Generator<void, Plan, void> {
     const plan = new Plan([], targets, rules);
     const admission = admissionTo(targets);
-    for (const [index, bundle] of bundlesOf(withOverhead(demands, targets), rules).entries()) {
+    for (const [index, bundle] of bundlesOf(demands, targets, rules).entries()) {
       if (index % 8 === 0) yield;
       plan.#admit(bundle, admission);
     }
@@ -120,9 +114,9 @@ export class Plan {
     return bundle === undefined ? null : (this.#assigned.get(bundle)?.host ?? null);
   }
 
-  /** The memory of a host that is left when the planned VMs run; undefined if the plan does not know the host. */
-  spareBytes(host: HostId): number | undefined {
-    return this.#hosts.get(host)?.freeMemoryBytes;
+  /** A target as it is when the planned VMs run; undefined if the plan does not know the host. */
+  after(host: HostId): Target | undefined {
+    return this.#hosts.get(host);
   }
 
   /** Says which rules keep a VM that was not admitted off the targets that could run it by itself. Null if there is no
@@ -131,9 +125,7 @@ export class Plan {
     const bundle = this.#bundles.get(vm);
     const own = bundle?.members.find((member) => member.vm === vm);
     if (bundle === undefined || own === undefined || !this.#rules.hasHardRules(vm)) return null;
-    const able = targets.filter(
-      ({ host, freeMemoryBytes }) => freeMemoryBytes >= own.memoryBytes && own.hosts.includes(host),
-    );
+    const able = targets.filter((it) => own.hosts.includes(it.host) && holds(it, [own]));
     return obstacleText(
       able.map(
         (target) =>
@@ -167,11 +159,7 @@ export class Plan {
 
   #admit(bundle: Bundle, { packing, items, binsOf }: Admission): void {
     for (const { vm } of bundle.members) this.#bundles.set(vm, bundle);
-    const item = {
-      size: bundle.memoryBytes,
-      bins: binsOf(bundle.hosts),
-      labels: bundle.hardLabels,
-    };
+    const item = { ...bundle.footprint, bins: binsOf(bundle.hosts), labels: bundle.hardLabels };
     if (packing.add(item)) items.set(bundle, item);
   }
 
@@ -190,23 +178,24 @@ export class Plan {
 
   /** The bundle's hosts that have the memory, and no planned rival. */
   #available(bundle: Bundle, among?: ReadonlySet<HostId>): PlannedHost[] {
-    const { hosts, memoryBytes, hardLabels } = bundle;
+    const { hosts, footprint, hardLabels } = bundle;
     const able: PlannedHost[] = [];
     for (const name of hosts) {
       if (among?.has(name) === false || this.#hardLabels.hasRival(hardLabels, name)) continue;
       const host = this.#hosts.get(name) as PlannedHost;
-      if (host.freeMemoryBytes >= memoryBytes) able.push(host);
+      if (hasRoom(host, footprint)) able.push(host);
     }
     return able;
   }
 
-  #groupObstacle({ members, memoryBytes }: Bundle, target: Target): string | null {
+  #groupObstacle({ members, footprint }: Bundle, target: Target): string | null {
     const unable = members.find(({ hosts }) => !hosts.includes(target.host));
     if (unable !== undefined) {
       return `it must run together with ${this.#rules.nameOf(unable.vm)}, which cannot run on ${target.host}`;
     }
-    if (memoryBytes <= target.freeMemoryBytes) return null;
-    return `its group of ${members.length} VMs needs ${formatSize(memoryBytes)} of free memory on one host`;
+    if (hasRoom(target, footprint)) return null;
+    const { kind, neededBytes } = shortageOf(target, footprint);
+    return `its group of ${members.length} VMs needs ${formatSize(neededBytes)} of free ${kind} on one host`;
   }
 
   #plannedRival({ hardLabels }: Bundle, host: HostId): string | null {
@@ -251,7 +240,7 @@ export class Plan {
   }
 
   #count(bundle: Bundle, host: PlannedHost, sign: 1 | -1): void {
-    host.freeMemoryBytes -= sign * bundle.memoryBytes;
+    take(host, sign === 1 ? bundle.footprint : freed(bundle.footprint));
     host.usedCpus += sign * bundle.cpus;
     this.#hardLabels.count(bundle.hardLabels, host.host, sign);
     for (const label of bundle.labels.keys()) {

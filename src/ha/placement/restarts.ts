@@ -1,6 +1,7 @@
 // Predicts which of a set of missing VMs HA cannot restart. It takes the steps that a failover takes
 // (`failover/restart-plan.ts`), for VMs without a history of failed starts, and yields wherever it may be interrupted.
 
+import { sizingOf } from '../../model/ha/footprint.ts';
 import type { RestartFacts } from '../../model/ha/protection.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { restartPriorities } from '../../model/vm/vm.ts';
@@ -44,14 +45,13 @@ export function* refusedRestarts(
   const demands: Demand[] = [];
   for (const one of order) {
     if (demands.length % 128 === 0) yield;
-    const { vm, cpus, memoryBytes, affinity, dataHosts } = one;
+    const { vm, affinity, dataHosts } = one;
     const able = suited(one);
     const hosts = names.get(able) ?? able.map(({ host }) => host);
     names.set(able, hosts);
     demands.push({
       vm,
-      cpus,
-      memoryBytes,
+      ...sizingOf(one),
       hosts,
       affinity,
       dataHosts,
@@ -61,7 +61,7 @@ export function* refusedRestarts(
   }
   const ruled = all.filter(hasLabels).map((one) => ({ ...one, hosts: [] }));
   const plan = yield* Plan.admitting(demands, targets, new RuleCheck([...others, ...ruled]));
-  const after = targets.map((it) => ({ ...it, freeMemoryBytes: plan.spareBytes(it.host) ?? 0 }));
+  const after = targets.map((it) => plan.after(it.host) ?? it);
   const refused = new Map<VmId, Refusal>();
   for (const one of missing) {
     if (plan.hostOf(one.vm) !== null) continue;

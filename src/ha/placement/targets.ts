@@ -1,7 +1,7 @@
 // The hosts on which a VM could be started now, with the capacity that they report. A user's VM that this host has just
 // placed counts on its target, with its memory, CPUs and rules, until that VM is reported.
 
-import { footprintBytes } from '../../model/ha/footprint.ts';
+import { footprintOf, less, type Sizing, sizingOf } from '../../model/ha/footprint.ts';
 import { restartFacts } from '../../model/ha/protection.ts';
 import type { HostKind } from '../../model/host.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
@@ -19,6 +19,7 @@ import type { MeasuredLoad } from './measured-load.ts';
 import {
   choose,
   fits,
+  holds,
   jointSize,
   type Need,
   placeable,
@@ -29,11 +30,9 @@ import { obstacleText, type RuleCheck } from './rule-check.ts';
 import { hasLabels, RuleIndex, type VmRules } from './rule-index.ts';
 
 /** A start that is under way. */
-interface Start {
+interface Start extends Sizing {
   readonly vm: VmId;
   readonly host: HostId;
-  readonly memoryBytes: number;
-  readonly cpus: number;
 }
 
 interface Placed extends Start {
@@ -169,17 +168,12 @@ export class Targets {
     // The first member of a group decides for the others.
     const unit = rules.unitOf(vm);
     const members = unit?.members.flatMap((it) => this.#storage.vm(it.vm) ?? []) ?? [view];
-    const size = jointSize(
-      members.map(({ spec }) => spec),
-      allowed,
-    );
+    const specs = members.map(({ spec }) => spec);
     const forAll = allowed.filter(
-      (target) =>
-        size.memoryBytes <= target.freeMemoryBytes &&
-        members.every((it) => fits(this.#need(it), target)),
+      (target) => holds(target, specs) && members.every((it) => fits(this.#need(it), target)),
     );
     const host = choose(forAll.length > 0 ? forAll : allowed, {
-      ...size,
+      ...jointSize(specs, allowed),
       prefer: null,
       failedHosts: [],
       affinity: unit?.affinity,
@@ -187,9 +181,8 @@ export class Targets {
       dataHosts: members.flatMap(({ dataHosts }) => dataHosts),
     });
     if (host !== null) {
-      const { memoryBytes, cpus } = view.spec;
       const untilMs = nowMs + haLimits.placementKeptMs;
-      this.#placed.set(vm, { vm, host, memoryBytes, cpus, untilMs });
+      this.#placed.set(vm, { vm, host, ...sizingOf(this.#need(view)), untilMs });
     }
     return host;
   }
@@ -252,11 +245,9 @@ export class Targets {
 
 /** The target as it will be after those of the starts that it does not list yet. */
 export function lessStarts(target: Target, starts: Iterable<Start>): Target {
-  let { freeMemoryBytes, usedCpus } = target;
-  for (const { vm, host, memoryBytes, cpus } of starts) {
-    if (host !== target.host || target.running.some((it) => it.vm === vm)) continue;
-    freeMemoryBytes -= footprintBytes({ cpus, memoryBytes }, target.offer);
-    usedCpus += cpus;
-  }
-  return { ...target, freeMemoryBytes, usedCpus };
+  const unlisted = [...starts].filter(
+    ({ vm, host }) => host === target.host && target.running.every((it) => it.vm !== vm),
+  );
+  const usedCpus = unlisted.reduce((sum, { cpus }) => sum + cpus, target.usedCpus);
+  return less({ ...target, usedCpus }, footprintOf(unlisted, target.offer));
 }

@@ -4,7 +4,7 @@
 // whole or not at all.
 
 import type { EventType } from '../../model/events.ts';
-import { footprintBytes, hypervisorOf } from '../../model/ha/footprint.ts';
+import { footprintOf, less } from '../../model/ha/footprint.ts';
 import { restartFacts } from '../../model/ha/protection.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { Quarantine } from '../../model/link-health.ts';
@@ -13,7 +13,7 @@ import type { RunningVm, VmRunner } from '../../runner/api.ts';
 import type { ObjectView } from '../../storage/api/storage.ts';
 import type { HaStorage } from '../api.ts';
 import type { Membership } from '../membership/membership.ts';
-import { isSuited, placeable, type Target } from '../placement/placement.ts';
+import { holds, isSuited, type Need, placeable, type Target } from '../placement/placement.ts';
 import type { RuleCheck } from '../placement/rule-check.ts';
 import type { VmRules } from '../placement/rule-index.ts';
 import { CutOffVms } from './cut-off-vms.ts';
@@ -144,18 +144,17 @@ export class Evacuation {
   #reserve(vms: readonly VmId[], refuges: readonly Refuge[], rules: RuleCheck): boolean {
     const { storage, membership } = this.#options;
     let able = refuges;
-    const hypervisor = hypervisorOf(refuges.map(({ target }) => target));
-    let memoryBytes = 0;
+    const needs: Need[] = [];
     for (const vm of vms) {
       const view = storage.vm(vm);
       if (view === null) return false;
       const need = placeable(restartFacts(view.spec, view.needs), (host) => membership.has(host));
-      memoryBytes += footprintBytes(need, hypervisor);
+      needs.push(need);
       // An optional disk that is missing here may be missing there, too.
       const objects = storage.objects(vm).filter(({ name }) => !view.detached.includes(name));
       able = able.filter(
         ({ target, reaches }) =>
-          memoryBytes <= target.freeMemoryBytes &&
+          holds(target, needs) &&
           isSuited(need, target) &&
           rules.moveRefusal(vm, target.host) === null &&
           objects.every((one) => isServed(one, reaches)),
@@ -163,8 +162,7 @@ export class Evacuation {
     }
     const [refuge] = able;
     if (refuge === undefined) return false;
-    const freeMemoryBytes = refuge.target.freeMemoryBytes - memoryBytes;
-    refuge.target = { ...refuge.target, freeMemoryBytes };
+    refuge.target = less(refuge.target, footprintOf(needs, refuge.target.offer));
     return true;
   }
 

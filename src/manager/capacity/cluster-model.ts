@@ -3,6 +3,7 @@
 import { forEachOf, type Work } from '../../ha/capacity/slices.ts';
 import { type SnapshotVm, takeSnapshot } from '../../ha/capacity/snapshot.ts';
 import type { Target } from '../../ha/placement/placement.ts';
+import { roomOf, totalBytes } from '../../model/ha/footprint.ts';
 import { timings as defaultTimings, timingNames } from '../../model/limits.ts';
 import { isDisarmed } from '../../model/settings/settings.ts';
 import { timingProfileOf } from '../../model/settings/timing-profile.ts';
@@ -42,7 +43,7 @@ export function* clusterModel(context: VmContext): Work<ClusterModel> {
 function hostsOf({ ha, storage, timings, isWitness }: VmContext): ModelHost[] {
   const stores = new Map(storage.hosts().map((it) => [it.host, it]));
   return ha.hosts().map((view) => {
-    const { host, cpus, memoryBytes } = view;
+    const { host, cpus } = view;
     const store = stores.get(host);
     return {
       name: host,
@@ -50,7 +51,7 @@ function hostsOf({ ha, storage, timings, isWitness }: VmContext): ModelHost[] {
       site: store?.site ?? null,
       isUp: isOnHaNetwork(view, timings) && store?.reachable === true && store.store !== 'failed',
       isDraining: view.drain !== undefined,
-      capacity: { cpus, memoryBytes },
+      capacity: { cpus, memoryBytes: totalBytes(roomOf(view)) },
       accelerator: view.offer?.accelerator ?? null,
     };
   });

@@ -2,6 +2,7 @@
 // and protection take effect at once; the fields of `startFields` at the VM's next start.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { sizingOf } from '../../model/ha/footprint.ts';
 import type { VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import { unknownProject } from '../../model/settings/projects.ts';
@@ -242,7 +243,8 @@ function editor(context: VmContext, vm: VmId, change: VmChange): (current: VmSpe
     const touchesCpu = cpuModel ?? cpuFlags ?? plain.topology ?? (isLarge && touchesMemory);
     if (touchesCpu) spec = withChangedCpu(spec, change, hypervisors);
     if (touchesHardware || touchesCpu) assertSomeHostCanRun(spec, hosts);
-    if (plain.cpus ?? plain.memoryBytes ?? plain.affinity) assertSomeHostIsLargeEnough(spec, hosts);
+    const isResized = Object.keys(sizingOf(spec)).some((key) => key in plain);
+    if (isResized || plain.affinity) assertSomeHostIsLargeEnough(spec, hosts);
     // Only a new affinity is checked: an older one may name a host that was removed since.
     const { affinity: _, ...others } = spec;
     assertRules(plain.affinity ? spec : others, hosts);

@@ -2,7 +2,13 @@
 
 import type { HaHostView } from '../../ha/api.ts';
 import { cpuChoiceOf, offeredModels, unmetCpu } from '../../model/cpu/cpu.ts';
-import { footprintBytes, footprintText, hypervisorOf } from '../../model/ha/footprint.ts';
+import {
+  footprintOf,
+  footprintText,
+  hasRoom,
+  hypervisorOf,
+  roomOf,
+} from '../../model/ha/footprint.ts';
 import { hasFeature } from '../../model/older-releases.ts';
 import {
   type HostCapabilities,
@@ -141,10 +147,10 @@ export function assertSomeHostIsLargeEnough(spec: VmSpec, hosts: readonly HaHost
   const allowed = bound.length > 0 ? bound : hosts;
   const mayFit = (host: HaHostView): boolean =>
     host.silentForMs === null ||
-    (cpus <= host.cpus && footprintBytes(spec, host.offer) <= host.memoryBytes);
+    (cpus <= host.cpus && hasRoom(roomOf(host), footprintOf([spec], host.offer)));
   if (allowed.some(mayFit)) return;
   const where = bound.length > 0 ? `none of ${only.join(', ')} has` : 'none has';
-  const need = `${cpus} ${cpus === 1 ? 'CPU' : 'CPUs'} and ${footprintText(spec, hypervisorOf(hosts))} of memory`;
+  const need = `${cpus} ${cpus === 1 ? 'CPU' : 'CPUs'} and ${footprintText(spec, hypervisorOf(hosts), 'of')}`;
   const hint = '`holdfast host list` shows the size of each host.';
   throw refused(`No host can run VM ${name}`, `${where} ${need}`, hint);
 }

@@ -7,7 +7,7 @@ import { Contradictions, type DefinedVm } from '../../ha/placement/contradiction
 import { placeable } from '../../ha/placement/placement.ts';
 import { hasLabels } from '../../ha/placement/rule-index.ts';
 import { HoldfastError } from '../../model/errors.ts';
-import { footprintBytes, hypervisorOf } from '../../model/ha/footprint.ts';
+import { footprintOf, hypervisorOf } from '../../model/ha/footprint.ts';
 import type { VmId } from '../../model/ids.ts';
 import { type HaRules, type HostAffinity, separateLabels } from '../../model/vm/vm.ts';
 import type { StorageCatalog } from '../../storage/api/storage.ts';
@@ -116,7 +116,7 @@ function contradictionsWith(
   return new Contradictions(
     [...vms.values()].map((vm) => ({
       ...placeable(vm, isMember),
-      memoryBytes: footprintBytes({ cpus: vm.cpus ?? 1, memoryBytes: vm.memoryBytes }, hypervisor),
+      memoryBytes: footprintOf([{ cpus: 1, ...vm }], hypervisor).bytes,
     })),
     new Map(sizes),
   );

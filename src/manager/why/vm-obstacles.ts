@@ -1,9 +1,17 @@
 // What keeps a VM from starting: its storage, or the lack of a host. The same obstacles stop HA and a user's start.
 
-import { fits, isSuited, type Target } from '../../ha/placement/placement.ts';
+import { fits, holds, isSuited, type Target } from '../../ha/placement/placement.ts';
 import { type Subject, vmSubject } from '../../model/facts/subject.ts';
 import { drainText } from '../../model/ha/drain.ts';
-import { footprintBytes, footprintText, overheadBytes } from '../../model/ha/footprint.ts';
+import {
+  footprintOf,
+  footprintText,
+  freed,
+  guestRoomBytes,
+  hasRoom,
+  less,
+  shortageOf,
+} from '../../model/ha/footprint.ts';
 import type { HostId } from '../../model/ids.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { savedMemoryOf } from '../../model/snapshots/saved-memory.ts';
@@ -221,18 +229,17 @@ function drainObstacle({ hosts: all }: VmFacts, drained: readonly Target[]): Obs
   };
 }
 
-function mostFree(targets: readonly Target[]): Target | undefined {
-  return targets.toSorted((a, b) => b.freeMemoryBytes - a.freeMemoryBytes)[0];
+/** The target on which the VM's guest could have the most memory. */
+function mostFree({ need }: VmFacts, targets: readonly Target[]): Target | undefined {
+  const bytesOf = (target: Target): number => guestRoomBytes(target, need, target.offer);
+  return targets.toSorted((a, b) => bytesOf(b) - bytesOf(a))[0];
 }
 
-function memoryShortage({ need }: VmFacts, suited: readonly Target[]): string {
-  const best = mostFree(suited);
+function memoryShortage(facts: VmFacts, suited: readonly Target[]): string {
+  const best = mostFree(facts, suited);
   if (best === undefined) return 'no host is available';
-  return `it needs ${footprintText(need, best.offer, roundSize)} of free memory, and the most is ${freeText(best)} (${best.host})`;
-}
-
-function freeText({ freeMemoryBytes }: Target): string {
-  return roundSize(Math.max(0, freeMemoryBytes));
+  const { freeBytes } = shortageOf(best, footprintOf([facts.need], best.offer));
+  return `it needs ${footprintText(facts.need, best.offer, 'of free', roundSize)}, and the most is ${roundSize(freeBytes)} (${best.host})`;
 }
 
 /** Proposes the least important VMs whose memory would suffice, or else less memory. */
@@ -240,14 +247,13 @@ function freeMemory(
   facts: VmFacts,
   suited: readonly Target[],
 ): { readonly vms: readonly string[]; readonly actions: readonly Advice[] } {
-  const best = mostFree(suited);
-  if (best === undefined || best.freeMemoryBytes >= footprintBytes(facts.need, best.offer))
-    return { vms: [], actions: [] };
+  const best = mostFree(facts, suited);
+  if (best === undefined || holds(best, [facts.need])) return { vms: [], actions: [] };
   const [stop] = suited
     .flatMap((target) => evictionOn(facts, target) ?? [])
     .sort((a, b) => b.rank - a.rank || a.vms.length - b.vms.length);
   const stepBytes = 128 * 2 ** 20;
-  const guestBytes = best.freeMemoryBytes - overheadBytes(facts.need, best.offer);
+  const guestBytes = guestRoomBytes(best, facts.need, best.offer);
   const fitBytes = Math.floor(guestBytes / stepBytes) * stepBytes;
   const less = { vm: facts.ref, body: { memoryBytes: fitBytes } };
   const actions = [
@@ -270,8 +276,10 @@ function stopVms(host: HostId, subjects: readonly Subject[]): Advice {
 /** `rank` is the index of the highest priority among the VMs. A VM that outranks this one, or that it starts after, is never proposed. */
 function evictionOn(
   { rivals, need, view }: VmFacts,
-  { host, running, freeMemoryBytes, offer }: Target,
+  target: Target,
 ): { host: HostId; vms: Subject[]; rank: number } | null {
+  const { host, running, offer } = target;
+  const needed = footprintOf([need], offer);
   const candidates = running
     .flatMap(({ vm }) => rivals.get(vm) ?? [])
     .filter(({ name }) => view.spec.after?.includes(name) !== true)
@@ -279,11 +287,14 @@ function evictionOn(
     .filter(({ rank }) => rank >= restartPriorities.indexOf(view.spec.priority))
     .sort((a, b) => b.rank - a.rank || b.spec.memoryBytes - a.spec.memoryBytes);
   const vms: Subject[] = [];
-  let freeBytes = freeMemoryBytes;
+  let room = target;
   for (const { vm, spec, rank } of candidates) {
+    const after = less(room, freed(footprintOf([spec], offer)));
+    // Its memory is of another kind than the one that is lacking.
+    if (guestRoomBytes(after, need, offer) === guestRoomBytes(room, need, offer)) continue;
+    room = after;
     vms.push(vmSubject({ vm, name: spec.name }));
-    freeBytes += footprintBytes(spec, offer);
-    if (freeBytes >= footprintBytes(need, offer)) return { host, vms, rank };
+    if (hasRoom(room, needed)) return { host, vms, rank };
   }
   return null;
 }
@@ -301,5 +312,7 @@ function refusalOf({ hosts, targets, need }: VmFacts, host: HostId): string | nu
     return `${host} is not in its affinity.`;
   if (unmet !== null) return `${host} has no ${unmet}.`;
   if (target.cpus < need.cpus) return `${host} has only ${target.cpus} CPUs.`;
-  return fits(need, target) ? null : `${host} has ${freeText(target)} of free memory.`;
+  if (fits(need, target)) return null;
+  const { kind, freeBytes } = shortageOf(target, footprintOf([need], target.offer));
+  return `${host} has ${roundSize(freeBytes)} of free ${kind}.`;
 }

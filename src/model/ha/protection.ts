@@ -7,16 +7,15 @@ import type { JsonValue } from '../json.ts';
 import type { NamespaceRecord } from '../record.ts';
 import type { Requirements } from '../vm/capabilities.ts';
 import { type HaRules, requirementsOf, rulesOf, type VmSpec } from '../vm/vm.ts';
+import { type Sizing, sizingOf } from './footprint.ts';
 
 export const haService = 'ha';
 export const protectionKey = 'protection';
 
 /** What HA needs of a VM's specification to restart it. */
-export interface RestartFacts extends HaRules {
+export interface RestartFacts extends HaRules, Sizing {
   /** Name of the VM. */
   readonly name: string;
-  readonly memoryBytes: number;
-  readonly cpus: number;
   readonly requires?: Requirements;
   /** Version of the specification that these facts are from; absent: 0. */
   readonly specVersion?: number;
@@ -29,12 +28,11 @@ export interface ProtectionState extends RestartFacts {
 }
 
 export function restartFacts(spec: VmSpec, needs?: readonly string[]): RestartFacts {
-  const { name, memoryBytes, cpus, version } = spec;
+  const { name, version } = spec;
   const requires = requirementsOf(spec, needs);
   return {
     name,
-    memoryBytes,
-    cpus,
+    ...sizingOf(spec),
     ...rulesOf(spec),
     ...(requires === undefined ? {} : { requires }),
     ...(version === undefined ? {} : { specVersion: version }),

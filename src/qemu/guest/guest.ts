@@ -5,6 +5,7 @@
 import { HoldfastError, isError } from '../../model/errors.ts';
 import type { MigrationLimits } from '../../model/ha/migration.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
+import type { MachineSettings } from '../../model/vm/settings/values.ts';
 import type { CdromName } from '../../model/vm/vm.ts';
 import { settlesWithin } from '../../ports/clock.ts';
 import type {
@@ -171,6 +172,10 @@ export class QemuGuest implements Guest {
 
   get memoryBytes(): number {
     return this.#launch.record?.memoryBytes ?? 0;
+  }
+
+  get settings(): MachineSettings | undefined {
+    return this.#launch.record?.machine?.settings;
   }
 
   get disks(): readonly string[] | null {

@@ -2,7 +2,7 @@
 // before the guest gets it, so placement, migration and saved memory never count less than the guest has.
 
 import { asHoldfastError, isError } from '../../model/errors.ts';
-import { footprintBytes } from '../../model/ha/footprint.ts';
+import { footprintOf } from '../../model/ha/footprint.ts';
 import type { JsonValue } from '../../model/json.ts';
 import { formatSize, roundSize } from '../../model/quantities.ts';
 import { canGrow, type VmSize, withSize } from '../../model/vm/machine-settings.ts';
@@ -70,10 +70,10 @@ export class SizeSync {
   /** What this host lacks; null if nothing. */
   #shortage(size: VmSize, wanted: VmSize): string | null {
     const { self, guests } = this.#context;
-    const { cpus, memoryBytes } = guests.capacity();
+    const { cpus } = guests.capacity();
     if (wanted.cpus > Math.max(cpus, size.cpus)) return `${self} has only ${cpus} CPUs`;
-    const freeBytes = memoryBytes - this.#vms.usedMemoryBytes();
-    const bytes = (one: VmSize): number => footprintBytes(one, guests.capabilities());
+    const freeBytes = this.#vms.room().freeMemoryBytes;
+    const bytes = (one: VmSize): number => footprintOf([one], guests.capabilities()).bytes;
     if (bytes(wanted) - bytes(size) <= freeBytes) return null;
     return `${self} has only ${roundSize(Math.max(0, freeBytes))} free`;
   }

@@ -4,6 +4,7 @@
 
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import { drainText } from '../../model/ha/drain.ts';
+import { sizingOf } from '../../model/ha/footprint.ts';
 import type { Epoch, HostId } from '../../model/ids.ts';
 import { objectDisks, rbdDisks } from '../../model/vm/vm.ts';
 import { pause, type Timer } from '../../ports/clock.ts';
@@ -141,7 +142,7 @@ export class MigrationTarget {
     const { from } = this;
     this.#abort.assertNone();
     const view = admission.admit(vm, spec);
-    vms.reserve({ vm, name: view.name, from, cpus: spec.cpus, memoryBytes: spec.memoryBytes });
+    vms.reserve({ vm, name: view.name, from, ...sizingOf(spec) });
     if (accelerator !== guests.accelerator) {
       const text = `${self} runs its guests with ${guests.accelerator}, and ${from} with ${accelerator}`;
       throw new HoldfastError('conflict', text);

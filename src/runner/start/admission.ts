@@ -3,7 +3,15 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import { type DrainReason, drainText } from '../../model/ha/drain.ts';
-import { footprintBytes, footprintText } from '../../model/ha/footprint.ts';
+import {
+  footprintOf,
+  footprintText,
+  freed,
+  hasRoom,
+  less,
+  type Sizing,
+  shortageOf,
+} from '../../model/ha/footprint.ts';
 import type { VmId } from '../../model/ids.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { savedMemoryOf } from '../../model/snapshots/saved-memory.ts';
@@ -68,7 +76,7 @@ export class Admission {
     this.#assertNotDraining(view);
     const rule = runsWith === undefined ? null : this.ruleRefusal(vm);
     if (rule !== null) throw new HoldfastError('rule-violation', `VM ${view.name}: ${rule}`);
-    this.#assertMemory(view, 0);
+    this.#assertMemory(view, []);
     if (!view.accessible.accessible) {
       throw new HoldfastError('inaccessible', `VM ${view.name}: ${view.accessible.text}`);
     }
@@ -112,7 +120,7 @@ export class Admission {
   async assertRestartable(entry: LocalVm, view: VmView): Promise<void> {
     this.#assertNotDraining(view);
     const active = this.#parts.vms.spec(entry);
-    this.#assertMemory(view, active === null ? 0 : footprintBytes(active, this.#parts.offer()));
+    this.#assertMemory(view, active === null ? [] : [active]);
     await this.assertResources(view);
   }
 
@@ -123,13 +131,14 @@ export class Admission {
     throw new HoldfastError('no-capacity', text, { hint });
   }
 
-  /** `ownBytes`: memory that the VM uses here now, and frees before it starts. */
-  #assertMemory({ name, spec }: VmView, ownBytes: number): void {
-    const totalBytes = this.#context.guests.capacity().memoryBytes;
-    const freeBytes = totalBytes - this.#parts.vms.usedMemoryBytes() + ownBytes;
+  /** `ending`: the guest that the VM has here now, which frees its memory before the start. */
+  #assertMemory({ name, spec }: VmView, ending: readonly Sizing[]): void {
     const offer = this.#parts.offer();
-    if (footprintBytes(spec, offer) <= freeBytes) return;
-    const text = `VM ${name} needs ${footprintText(spec, offer)} of memory, and this host has ${roundSize(Math.max(0, freeBytes))} free`;
+    const room = less(this.#parts.vms.room(), freed(footprintOf(ending, offer)));
+    const footprint = footprintOf([spec], offer);
+    if (hasRoom(room, footprint)) return;
+    const free = roundSize(shortageOf(room, footprint).freeBytes);
+    const text = `VM ${name} needs ${footprintText(spec, offer, 'of')}, and this host has ${free} free`;
     throw new HoldfastError('no-capacity', text);
   }
 }

@@ -2,7 +2,15 @@
 // Its processors are stopped and its exports are parked, so it is no instance of the VM, and may be discarded at any
 // time. Only a start that has the lock uses it. See "Prestarted guests" in docs/internals/protocols/ha.md.
 
-import { footprintBytes } from '../../model/ha/footprint.ts';
+import {
+  type Footprint,
+  footprintOf,
+  hasRoom,
+  isOvercommitted,
+  joint,
+  less,
+  type Room,
+} from '../../model/ha/footprint.ts';
 import type { Epoch, VmId } from '../../model/ids.ts';
 import { machineKeys, settingNeeds } from '../../model/vm/settings/values.ts';
 import { objectDisks, type VmSpec } from '../../model/vm/vm.ts';
@@ -34,7 +42,7 @@ function allowsPrestart({ spec, needs }: VmView): boolean {
 }
 
 export class PrestartedGuest {
-  readonly memoryBytes: number;
+  readonly footprint: Footprint;
   readonly #context: RunnerContext;
   readonly #view: VmView;
   /** The epoch that the next lock will have, unless another host takes one first. */
@@ -49,7 +57,7 @@ export class PrestartedGuest {
     this.#context = context;
     this.#view = view;
     this.#epoch = (view.lock.epoch + 1) as Epoch;
-    this.memoryBytes = footprintBytes(view.spec, context.guests.capabilities());
+    this.footprint = footprintOf([view.spec], context.guests.capabilities());
     this.launching = this.#launch(admission).catch((error: unknown) => {
       context.log.debug(`${view.name}: no prestarted guest: ${String(error)}`, { vm: view.vm });
     });
@@ -151,7 +159,8 @@ export class PrestartedGuests {
     if (forMs <= 0 || this.#all.has(vm) || this.#vms.isClosed) return;
     const view = this.#admitted(vm);
     if (view === null || !allowsPrestart(view)) return;
-    if (footprintBytes(view.spec, this.#context.guests.capabilities()) > this.#freeBytes()) return;
+    if (!hasRoom(this.#room(), footprintOf([view.spec], this.#context.guests.capabilities())))
+      return;
     const prestarted = new PrestartedGuest(this.#context, this.#admission, view);
     const expiry = this.#context.clock.after(forMs, () => void this.discard(vm));
     this.#all.set(vm, { prestarted, expiry });
@@ -189,7 +198,7 @@ export class PrestartedGuests {
   async makeWayFor(vm: VmId): Promise<void> {
     await this.discard(vm);
     for (const other of [...this.#all.keys()].reverse()) {
-      if (this.#freeBytes() >= 0) return;
+      if (!isOvercommitted(this.#room())) return;
       await this.discard(other);
     }
   }
@@ -204,9 +213,8 @@ export class PrestartedGuests {
     }
   }
 
-  #freeBytes(): number {
-    let bytes = this.#context.guests.capacity().memoryBytes - this.#vms.usedMemoryBytes();
-    for (const { prestarted } of this.#all.values()) bytes -= prestarted.memoryBytes;
-    return bytes;
+  #room(): Room {
+    const footprints = [...this.#all.values()].map(({ prestarted }) => prestarted.footprint);
+    return less(this.#vms.room(), joint(footprints));
   }
 }

@@ -324,7 +324,7 @@ function noHost({ vm, name, spec, needs }: VmView, ha: Ha): HoldfastError {
   const known = new Set<string>(ha.hosts().map(({ host }) => host));
   const { affinity } = placeable(spec, (host) => known.has(host));
   const cpus = spec.cpus > 1 ? ` and ${spec.cpus} CPUs` : '';
-  const fits = `that reaches its objects has ${footprintText(spec, hypervisorOf(online))} of free memory${cpus}`;
+  const fits = `that reaches its objects has ${footprintText(spec, hypervisorOf(online), 'of free')}${cpus}`;
   if (affinity?.required !== true) {
     return new HoldfastError('no-capacity', `VM ${name}: ${but}no host ${fits}`);
   }
