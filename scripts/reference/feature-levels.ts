@@ -15,6 +15,7 @@ const titles: Partial<Record<Feature, string>> = {
 const needs = {
   rbd: 'has a disk on Ceph',
   'guest-devices': 'has optional hardware or I/O limits',
+  hugepages: 'has huge pages',
   firmware: 'has UEFI firmware or a TPM',
   template: 'is a template',
   'scratch-disks': 'has a scratch disk',

@@ -107,7 +107,11 @@ const capacity = group({
     'CPUs offered to guests.',
     'all',
   ),
-  memory: optional(size, "Memory offered to VMs, including QEMU's own.", '90% of the machine'),
+  memory: optional(
+    size,
+    "Memory offered to VMs, including QEMU's own. Huge pages are counted apart.",
+    '90% of the memory outside the pools of huge pages',
+  ),
   disk: optional(
     size,
     'Space that replicas may use on the main device, which holds `dataDir`.',

@@ -101,6 +101,7 @@ export const features = {
   deviceDrain: { level: 4, subject: 'Draining a device' },
   deviceRemoval: { level: 4, subject: 'Removing a device' },
   lineage: { level: 4, subject: 'The lineage of a VM' },
+  hugepages: { level: 4, subject: 'A VM with huge pages' },
 } as const;
 
 export type Feature = keyof typeof features;

@@ -26,6 +26,7 @@ import { nicArguments, type TapDescriptors } from './devices/nics.ts';
 import { device, escaped, optionValue, type Properties, sandbox } from './devices/options.ts';
 import { fixedAddresses, hardwareOf, sparePorts } from './devices/pci.ts';
 import { seedArguments } from './devices/seed.ts';
+import { hugepageArguments } from './hugepages.ts';
 import { hasSparePorts, type MachineLaunch, waitsAtStart } from './machine-launch.ts';
 import type { PathKind } from './path-kind.ts';
 import { type RunFiles, runFiles } from './run-files.ts';
@@ -63,13 +64,15 @@ function acceleratorOption(accelerator: Accelerator, memoryBytes: number): strin
 }
 
 /** Under TCG the guest gets 8 KiB more. If the size is a multiple of 256 KiB, QEMU 7.2 collects dirty pages by a fast
- * path that does not reset TCG's TLBs. It then misses later writes, and a migration corrupts the guest's memory. */
+ * path that does not reset TCG's TLBs. It then misses later writes, and a migration corrupts the guest's memory.
+ * Huge pages cannot have that size: see `missesWrites`. */
 function memoryOption(
   { memoryBytes, incoming, settings }: MachineLaunch,
   accelerator: Accelerator,
 ): string {
   const wholeBytes = Math.ceil(memoryBytes / mebibyte) * mebibyte;
-  const bytes = incoming?.ramBytes ?? wholeBytes + (accelerator === 'tcg' ? 8192 : 0);
+  const oddBytes = accelerator === 'tcg' && settings?.hugepages !== true ? 8192 : 0;
+  const bytes = incoming?.ramBytes ?? wholeBytes + oddBytes;
   const size = bytes % mebibyte === 0 ? `${bytes / mebibyte}M` : `${bytes / 1024}K`;
   const spareBytes = (settings?.maxMemoryBytes ?? 0) - memoryBytes;
   if (spareBytes <= 0) return size;
@@ -159,6 +162,7 @@ export function commandLine(
   const bootIndexes: BootIndexes = image === null ? bootIndexesOf(launch) : new Map();
   return [
     ...machineArguments(launch, accelerator),
+    ...hugepageArguments(launch),
     ...addedArguments(launch),
     ...firmwareArguments(launch),
     ...['-chardev', qmpChardev(files), '-qmp', 'chardev:qmp'],

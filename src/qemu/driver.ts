@@ -30,6 +30,7 @@ import { recoverGuests } from './guest/recovery.ts';
 import { launchGuest, prepareFiles, refusal } from './guest/start.ts';
 import { unusablePath } from './guest/start-error.ts';
 import type { GuestMachine } from './guest-machine.ts';
+import { readHugepagePools } from './hugepages.ts';
 import { type MachineLaunch, servedObjects } from './machine-launch.ts';
 import { incomingLaunch, layerNamesOf, readMachineState } from './migration/machine-state.ts';
 import { pathHead } from './path-head.ts';
@@ -41,8 +42,10 @@ import { SavedMemoryReader } from './saved-memory/memory-object.ts';
 
 export interface GuestDriverOptions extends GuestTableOptions {
   readonly bootImages: Readonly<Record<string, BootImage>>;
-  /** What guests may use of this machine. Default: all processors and nine tenths of the memory. */
+  /** What guests may use of this machine. Default: all processors and nine tenths of the ordinary memory. */
   readonly capacity?: { readonly cpus?: number; readonly memoryBytes?: number };
+  /** Where Linux lists the pools of huge pages. */
+  readonly hugepagesDir?: string;
 }
 
 export type QemuDriverOptions = GuestDriverOptions & QemuMachineOptions;
@@ -77,6 +80,7 @@ class QemuDriver implements GuestDriver {
   readonly #paths: PathProbes;
   #capabilities: HostCapabilities | null = null;
   #capacity = { cpus: 0, memoryBytes: 0 };
+  #hugepageBytes = 0;
   #countedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: GuestDriverOptions, machine: GuestMachine) {
@@ -101,7 +105,13 @@ class QemuDriver implements GuestDriver {
       cpuModels: [],
       hasRbdDriver: true,
     };
-    const current = { ...ofMachine, bootImages: Object.keys(this.#options.bootImages) };
+    this.capacity(); // measures the huge pages
+    const hasPages = this.#hugepageBytes > 0 && this.#machine.capabilities !== undefined;
+    const current = {
+      ...ofMachine,
+      ...(hasPages && { hugepageBytes: this.#hugepageBytes }),
+      bootImages: Object.keys(this.#options.bootImages),
+    };
     if (this.#capabilities === null || !isDeepStrictEqual(current, this.#capabilities)) {
       this.#capabilities = current;
     }
@@ -112,10 +122,17 @@ class QemuDriver implements GuestDriver {
     const nowMs = this.#clock.now();
     if (nowMs - this.#countedAtMs < capacityKeptMs) return this.#capacity;
     this.#countedAtMs = nowMs;
-    this.#capacity = {
-      cpus: this.#options.capacity?.cpus ?? availableParallelism(),
-      memoryBytes: this.#options.capacity?.memoryBytes ?? Math.floor(totalmem() * 0.9),
-    };
+    const { capacity = {}, hugepagesDir } = this.#options;
+    const pools = readHugepagePools(this.#footprint(this.#running()).hugeBytes, hugepagesDir);
+    // Nothing tells whether a guest that is starting has reserved its pages yet.
+    if (this.#footprint([...this.#starting.values()]).hugeBytes === 0)
+      this.#hugepageBytes = pools.forGuestsBytes;
+    const ordinaryBytes = Math.max(0, totalmem() - pools.allBytes);
+    const { cpus = availableParallelism(), memoryBytes = Math.floor(ordinaryBytes * 0.9) } =
+      capacity;
+    // A configured size may be from before the pools were set aside.
+    const limitBytes = pools.allBytes > 0 ? ordinaryBytes : memoryBytes;
+    this.#capacity = { cpus, memoryBytes: Math.min(memoryBytes, limitBytes) };
     return this.#capacity;
   }
 
@@ -199,8 +216,10 @@ class QemuDriver implements GuestDriver {
     }
   }
 
-  recover(): Promise<Guest[]> {
-    return recoverGuests(this.#table, (vm) => this.#starting.has(vm));
+  async recover(): Promise<Guest[]> {
+    const guests = await recoverGuests(this.#table, (vm) => this.#starting.has(vm));
+    this.#countedAtMs = Number.NEGATIVE_INFINITY; // their huge pages were taken for another program's
+    return guests;
   }
 
   /** Throws if the guest cannot be started, before anything is created. */

@@ -165,6 +165,7 @@ function capabilityRows({ capabilities }: HostReply): [string, string][] {
     ['Machine types', machineTypes.join(', ') || 'none'],
     ['Firmware', ['bios', ...(capabilities.firmwares ?? [])].join(', ')],
     ['TPM', capabilities.hasTpm === true ? 'yes' : 'no'],
+    ['Huge pages', capabilities.hugepageBytes ? roundSize(capabilities.hugepageBytes) : 'none'],
     ['Boot images', (capabilities.bootImages ?? ['unknown']).join(', ') || 'none'],
   ];
 }

@@ -37,7 +37,7 @@ function vm(
     host: h(on),
     cpus: 4,
     memoryBytes,
-    used: { bytes: memoryBytes },
+    used: { bytes: memoryBytes, hugeBytes: 0 },
     priority: 'medium',
     isProtected: true,
     dataHosts: [],

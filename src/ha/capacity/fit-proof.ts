@@ -17,6 +17,7 @@ import type { SnapshotVm } from './snapshot.ts';
 export function* provesFit(model: FailureModel, failures: number): Work<boolean> {
   if (model.inFailover.length > 0) return false;
   const vms = model.hosts.flatMap((host) => model.runningOn(host).filter((it) => it.isProtected));
+  if (vms.some(({ hugepages }) => hugepages)) return false; // the proof counts one kind of memory
   const byId = new Map(model.snapshot.vms.map((it) => [it.vm, it]));
   yield;
   const hypervisor = hypervisorOf(model.snapshot.targets);

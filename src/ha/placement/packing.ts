@@ -1,15 +1,15 @@
 // Bin packing for the planner: an arrangement of items in bins which proves that they all fit. An item that fits
 // nowhere gets its space by moving others out of one bin, or else by a backtracking search that begins with best fit
 // decreasing. The problem is NP-hard, so both have a budget, counted in bins examined. When it is spent, the answer
-// "does not fit" may be wrong; the arrangement is always valid. Rivals never share a bin.
+// "does not fit" may be wrong; the arrangement is always valid. Rivals never share a bin, and the huge pages of a bin
+// are a second limit (`claims.ts`).
 
-import type { Footprint, Room } from '../../model/ha/footprint.ts';
-import { areRivals, LabelCounts, type Labels } from './label-counts.ts';
+import { freeHuge, type Room } from '../../model/ha/footprint.ts';
+import { type Claim, Claims, compete, hasClaims } from './claims.ts';
 
-export interface Item extends Footprint {
+export interface Item extends Claim {
   /** The indexes of the bins that may hold it. */
   readonly bins: readonly number[];
-  readonly labels: Labels;
 }
 
 /** One search can place 500 items in 64 bins, and all of them together exhaust 6 items in 4 bins. */
@@ -25,15 +25,17 @@ export class Packing {
   /** The items that may still be moved, by bin and with their bins. */
   readonly #contents: Set<Item>[];
   readonly #binOf = new Map<Item, number>();
-  /** The labels of all items, and of the pinned ones. */
-  readonly #labels = new LabelCounts<number>();
-  readonly #pinnedLabels = new LabelCounts<number>();
+  /** The claims of all items, and of the pinned ones. */
+  readonly #claims: Claims;
+  readonly #pinned: Claims;
   #evictionSteps: number = budgets.eviction;
   #searchSteps: number = budgets.allSearches;
 
   constructor(rooms: readonly Room[]) {
     this.#sizes = rooms.map(({ freeMemoryBytes }) => Math.max(0, freeMemoryBytes));
     this.#free = [...this.#sizes];
+    this.#claims = new Claims(rooms.map(freeHuge));
+    this.#pinned = this.#claims.remainder();
     this.#contents = rooms.map(() => new Set());
   }
 
@@ -46,9 +48,11 @@ export class Packing {
   add(item: Item): boolean {
     let bin = this.#tightest(item, null);
     if (bin === undefined) {
-      const possible = item.bins.filter((one) => (this.#sizes[one] as number) >= item.bytes);
+      const possible = item.bins.filter(
+        (one) => (this.#sizes[one] as number) >= item.bytes && !this.#pinned.excludes(item, one),
+      );
       if (possible.length === 0 || sum(this.#free) < item.bytes) return false;
-      if (this.#labels.isSaturated(item.labels, this.#sizes.length)) return false;
+      if (this.#claims.isSaturated(item)) return false;
       bin = possible.find((one) => this.#evict(one, item));
     }
     if (bin === undefined) return this.#repack(item, this.#sizes);
@@ -64,15 +68,15 @@ export class Packing {
   /** Fixes an added item in this bin, if all others still fit then. It always succeeds for the item's present bin. */
   pin(item: Item, bin: number): boolean {
     const left = (this.#sizes[bin] as number) - item.bytes;
-    if (left < 0 || this.#pinnedLabels.hasRival(item.labels, bin)) return false;
+    if (left < 0 || this.#pinned.excludes(item, bin)) return false;
     const from = this.#take(item);
-    this.#pinnedLabels.count(item.labels, bin, 1);
+    this.#pinned.count(item, bin, 1);
     if (!this.#evict(bin, item) && !this.#repack(null, this.#sizes.with(bin, left))) {
-      this.#pinnedLabels.count(item.labels, bin, -1);
+      this.#pinned.count(item, bin, -1);
       this.#put(item, from);
       return false;
     }
-    this.#labels.count(item.labels, bin, 1);
+    this.#claims.count(item, bin, 1);
     this.#sizes[bin] = left;
     this.#free[bin] = (this.#free[bin] as number) - item.bytes;
     return true;
@@ -81,7 +85,7 @@ export class Packing {
   #put(item: Item, bin: number): void {
     this.#binOf.set(item, bin);
     this.#contents[bin]?.add(item);
-    this.#labels.count(item.labels, bin, 1);
+    this.#claims.count(item, bin, 1);
     this.#free[bin] = (this.#free[bin] as number) - item.bytes;
   }
 
@@ -90,7 +94,7 @@ export class Packing {
     const bin = this.#binOf.get(item) as number;
     this.#binOf.delete(item);
     this.#contents[bin]?.delete(item);
-    this.#labels.count(item.labels, bin, -1);
+    this.#claims.count(item, bin, -1);
     this.#free[bin] = (this.#free[bin] as number) + item.bytes;
     return bin;
   }
@@ -100,14 +104,15 @@ export class Packing {
     this.#put(item, bin);
   }
 
-  /** The bin with the least free space that is enough for the item, and without a rival. */
-  #tightest({ bytes, bins, labels }: Item, except: number | null): number | undefined {
+  /** The bin with the least free space that is enough for the item, and that does not exclude it. */
+  #tightest(item: Item, except: number | null): number | undefined {
+    const { bytes, bins } = item;
     let best: number | undefined;
     let least = Number.POSITIVE_INFINITY;
     for (const bin of bins) {
       const free = this.#free[bin] as number;
       if (bin === except || free < bytes || free >= least) continue;
-      if (this.#labels.hasRival(labels, bin)) continue;
+      if (this.#claims.excludes(item, bin)) continue;
       best = bin;
       least = free;
     }
@@ -115,16 +120,16 @@ export class Packing {
   }
 
   /** Makes space for an item by moving others out of the bin. If that fails, nothing has moved. */
-  #evict(bin: number, { bytes, labels }: Item): boolean {
-    const hasSpace = (): boolean => (this.#free[bin] as number) >= bytes;
-    const isEnough = (): boolean => hasSpace() && !this.#labels.hasRival(labels, bin);
+  #evict(bin: number, wanted: Item): boolean {
+    const hasSpace = (): boolean => (this.#free[bin] as number) >= wanted.bytes;
+    const isEnough = (): boolean => hasSpace() && !this.#claims.excludes(wanted, bin);
     if (this.#evictionSteps <= 0) return isEnough();
     let largestGap = 0;
     for (const free of this.#free) largestGap = Math.max(largestGap, free);
     const moved: Item[] = [];
     for (const item of this.#contents[bin] ?? []) {
       if (isEnough() || this.#evictionSteps <= 0) break;
-      if (hasSpace() && !areRivals(labels, item.labels)) continue;
+      if (hasSpace() && !compete(wanted, item)) continue;
       this.#evictionSteps -= item.bins.length;
       const other = item.bytes > largestGap ? undefined : this.#tightest(item, bin);
       if (other === undefined) continue;
@@ -140,7 +145,7 @@ export class Packing {
   #repack(extra: Item | null, sizes: readonly number[]): boolean {
     if (this.#searchSteps <= 0 || this.#binOf.size > maxSearchedItems) return false;
     const items = [...this.#binOf.keys(), ...(extra === null ? [] : [extra])];
-    const { bins, steps } = search(items, sizes, this.#pinnedLabels);
+    const { bins, steps } = search(items, sizes, this.#pinned);
     this.#searchSteps -= items.length + steps;
     for (const [item, bin] of bins ?? []) {
       if (item === extra) this.#put(item, bin);
@@ -154,15 +159,17 @@ export class Packing {
 function search(
   unordered: readonly Item[],
   sizes: readonly number[],
-  pinned: LabelCounts<number>,
+  pinned: Claims,
 ): { readonly bins: ReadonlyMap<Item, number> | null; readonly steps: number } {
-  const items = unordered.toSorted((a, b) => a.bins.length - b.bins.length || b.bytes - a.bytes);
+  const items = unordered.toSorted(
+    (a, b) => a.bins.length - b.bins.length || b.hugeBytes - a.hugeBytes || b.bytes - a.bytes,
+  );
   const smallest = Math.min(...items.map(({ bytes }) => bytes));
   const free = [...sizes];
   const freeOf = (bin: number): number => free[bin] as number;
   const bins = new Map<Item, number>();
-  const placed = new LabelCounts<number>();
-  const lastLabelled = items.findLastIndex(({ labels }) => labels.size > 0);
+  const placed = pinned.remainder();
+  const lastClaiming = items.findLastIndex(hasClaims);
   let steps = 0;
 
   function placeFrom(index: number, remaining: number): boolean {
@@ -172,13 +179,12 @@ function search(
     let usable = 0;
     for (const space of free) if (space >= smallest) usable += space;
     if (usable < remaining) return false;
-    // If this item may go anywhere, so may all later ones. If they have no rivals either, bins with the same free space
+    // If this item may go anywhere, so may all later ones. If they have no claims either, bins with the same free space
     // are interchangeable.
-    const isUnrestricted = item.bins.length === free.length && index > lastLabelled;
-    const { bytes, labels } = item;
+    const isUnrestricted = item.bins.length === free.length && index > lastClaiming;
     const options = item.bins.filter(
       (bin) =>
-        freeOf(bin) >= bytes && !pinned.hasRival(labels, bin) && !placed.hasRival(labels, bin),
+        freeOf(bin) >= item.bytes && !pinned.excludes(item, bin) && !placed.excludes(item, bin),
     );
     let tried = -1;
     for (const bin of options.sort((a, b) => freeOf(a) - freeOf(b))) {
@@ -188,9 +194,9 @@ function search(
       tried = before;
       free[bin] = before - item.bytes;
       bins.set(item, bin);
-      placed.count(labels, bin, 1);
+      placed.count(item, bin, 1);
       if (placeFrom(index + 1, remaining - item.bytes)) return true;
-      placed.count(labels, bin, -1);
+      placed.count(item, bin, -1);
       free[bin] = before;
     }
     return false;

@@ -43,9 +43,12 @@ type Assignment = ReadonlyMap<Demand, HostId>;
 /** The target with the VMs that are assigned to it. */
 function after(assignment: Assignment, host: Target): Target {
   const here = [...assignment.keys()].filter((vm) => assignment.get(vm) === host.host);
+  const bytes = (isHuge: boolean) =>
+    here.reduce((sum, vm) => sum + (Boolean(vm.hugepages) === isHuge ? vm.memoryBytes : 0), 0);
   return {
     ...host,
-    freeMemoryBytes: here.reduce((free, vm) => free - vm.memoryBytes, host.freeMemoryBytes),
+    freeMemoryBytes: host.freeMemoryBytes - bytes(false),
+    freeHugeBytes: (host.freeHugeBytes ?? 0) - bytes(true),
     usedCpus: here.reduce((used, vm) => used + vm.cpus, host.usedCpus),
   };
 }
@@ -91,7 +94,8 @@ function bruteForce(
   for (const vms of sets) {
     const withVms = ways.flatMap((way) =>
       targets
-        .filter((it) => after(put(way, vms, it.host), it).freeMemoryBytes >= 0)
+        .map((it) => after(put(way, vms, it.host), it))
+        .filter((it) => it.freeMemoryBytes >= 0 && it.freeHugeBytes >= 0)
         .filter(({ host }) => vms.every((vm) => mayJoin(vm, way, host)))
         .map(({ host }) => put(way, vms, host)),
     );
@@ -191,6 +195,24 @@ test('property: up to 6 VMs on up to 4 hosts are placed as brute force places th
   );
   expect(Math.min(seen.allPlaced, seen.someLeft)).toBeGreaterThan(200);
   expect(seen.leftByRules).toBeGreaterThan(50);
+});
+
+test('property: the same holds if some VMs need huge pages', () => {
+  const seen = { placed: 0, left: 0 };
+  fc.assert(
+    fc.property(fc.integer(), (seed) => {
+      const random = new SeededRandom(seed);
+      const plain = randomCase(random);
+      const targets = plain.targets.map((it) => ({ ...it, freeHugeBytes: random.below(14) }));
+      const demands = plain.demands.map((it) => ({ ...it, hugepages: random.chance(0.6) }));
+      const hosts = hostsOf(demands, targets, plain.others);
+      expect(hosts).toEqual(bruteForce(demands, targets, plain.others));
+      for (const [index, { hugepages }] of demands.entries())
+        if (hugepages) seen[hosts[index] === null ? 'left' : 'placed'] += 1;
+    }),
+    { numRuns: 1000 },
+  );
+  expect(Math.min(seen.placed, seen.left)).toBeGreaterThan(200);
 });
 
 test('it finds a packing that best fit decreasing misses', () => {

@@ -1,33 +1,42 @@
 // The memory that a VM takes of its host: that of its guest, and QEMU's own. Placement, admission and predictions all
 // count it, so that a full host does not meet the OOM killer. It is the same on every QEMU host, as packing requires.
 //
-// Only this file knows what a footprint and a host's room consist of. Other code passes them on whole.
+// A host has two kinds of memory: its pool of huge pages, and the rest. A guest takes one or the other, and QEMU's own
+// is always ordinary. Only this file and the packing know what a footprint and a room consist of. Other code passes
+// them on whole.
 
 import { formatSize } from '../quantities.ts';
+import type { HostCapabilities } from '../vm/capabilities.ts';
 import type { VmSize } from '../vm/machine-settings.ts';
 
-type Hypervisor = { readonly accelerator: string } | null | undefined;
+type Hypervisor = Pick<HostCapabilities, 'accelerator' | 'hugepageBytes'> | null | undefined;
 
 /** All that a VM's footprint depends on. */
-export type Sizing = VmSize;
+export interface Sizing extends VmSize {
+  readonly hugepages?: boolean;
+}
 
-export function sizingOf({ cpus, memoryBytes }: Sizing): Sizing {
-  return { cpus, memoryBytes };
+export function sizingOf({ cpus, memoryBytes, hugepages }: Sizing): Sizing {
+  return { cpus, memoryBytes, ...(hugepages && { hugepages }) };
 }
 
 /** What some VMs take of a host. */
 export interface Footprint {
+  /** Ordinary memory. */
   readonly bytes: number;
+  readonly hugeBytes: number;
 }
 
 /** What a host has left for guests. It is negative if the host is overcommitted. */
 export interface Room {
   freeMemoryBytes: number;
+  /** Absent: 0. */
+  freeHugeBytes?: number;
 }
 
 /** The kind of memory that a host lacks for a footprint. */
 export interface Shortage {
-  readonly kind: 'memory';
+  readonly kind: 'memory' | 'huge pages';
   readonly neededBytes: number;
   readonly freeBytes: number;
 }
@@ -39,6 +48,12 @@ const fixedBytes = 128 * MiB;
 const perCpuBytes = 8 * MiB;
 /** A page of 4 KiB has 8 bytes in the page tables of QEMU, and 8 in those of KVM. */
 const pageTableShare = 1 / 256;
+
+export const freeHuge = (room: Room): number => room.freeHugeBytes ?? 0;
+
+/** A pool that has shrunk below its use does not concern the VMs that need none of it. */
+const lacksPages = (room: Room, { hugeBytes }: Footprint): boolean =>
+  hugeBytes > 0 && hugeBytes > freeHuge(room);
 
 function isQemu(hypervisor: Hypervisor): boolean {
   return hypervisor?.accelerator === 'kvm' || hypervisor?.accelerator === 'tcg';
@@ -55,18 +70,23 @@ function overheadBytes({ cpus, memoryBytes }: VmSize, hypervisor: Hypervisor): n
 }
 
 export function footprintOf(vms: readonly Sizing[], hypervisor: Hypervisor): Footprint {
-  let bytes = 0;
-  for (const vm of vms) bytes += vm.memoryBytes + overheadBytes(vm, hypervisor);
-  return { bytes };
+  let [bytes, hugeBytes] = [0, 0];
+  for (const vm of vms) {
+    bytes += overheadBytes(vm, hypervisor);
+    if (vm.hugepages) hugeBytes += vm.memoryBytes;
+    else bytes += vm.memoryBytes;
+  }
+  return { bytes, hugeBytes };
 }
 
 export function joint(footprints: readonly Footprint[]): Footprint {
-  return { bytes: footprints.reduce((sum, { bytes }) => sum + bytes, 0) };
+  const sum = (kind: keyof Footprint) => footprints.reduce((total, it) => total + it[kind], 0);
+  return { bytes: sum('bytes'), hugeBytes: sum('hugeBytes') };
 }
 
 /** Taking this gives the footprint back. */
-export function freed({ bytes }: Footprint): Footprint {
-  return { bytes: -bytes };
+export function freed({ bytes, hugeBytes }: Footprint): Footprint {
+  return { bytes: -bytes, hugeBytes: -hugeBytes };
 }
 
 /** What a host has left while it runs these VMs. */
@@ -74,11 +94,13 @@ export function roomOf(
   host: { readonly memoryBytes: number; readonly offer?: Hypervisor },
   vms: readonly Sizing[] = [],
 ): Room {
-  return less({ freeMemoryBytes: host.memoryBytes }, footprintOf(vms, host.offer));
+  const freeHugeBytes = host.offer?.hugepageBytes ?? 0;
+  return less({ freeMemoryBytes: host.memoryBytes, freeHugeBytes }, footprintOf(vms, host.offer));
 }
 
-export function take(room: Room, { bytes }: Footprint): void {
+export function take(room: Room, { bytes, hugeBytes }: Footprint): void {
   room.freeMemoryBytes -= bytes;
+  room.freeHugeBytes = freeHuge(room) - hugeBytes;
 }
 
 export function less<Some extends Room>(room: Some, footprint: Footprint): Some {
@@ -87,31 +109,35 @@ export function less<Some extends Room>(room: Some, footprint: Footprint): Some 
   return left;
 }
 
-export function hasRoom(room: Room, { bytes }: Footprint): boolean {
-  return bytes <= room.freeMemoryBytes;
+export function hasRoom(room: Room, footprint: Footprint): boolean {
+  return footprint.bytes <= room.freeMemoryBytes && !lacksPages(room, footprint);
 }
 
 export function isOvercommitted(room: Room): boolean {
-  return room.freeMemoryBytes < 0;
+  return room.freeMemoryBytes < 0 || freeHuge(room) < 0;
 }
 
 export function isSameRoom(a: Room, b: Room | undefined): boolean {
-  return a.freeMemoryBytes === b?.freeMemoryBytes;
+  return a.freeMemoryBytes === b?.freeMemoryBytes && freeHuge(a) === freeHuge(b);
 }
 
 /** The free memory of all kinds. */
 export function totalBytes(room: Room): number {
-  return room.freeMemoryBytes;
+  return room.freeMemoryBytes + freeHuge(room);
 }
 
 /** The most memory that the guest of this VM could have in the room. */
 export function guestRoomBytes(room: Room, vm: Sizing, hypervisor: Hypervisor): number {
-  return room.freeMemoryBytes - overheadBytes(vm, hypervisor);
+  const ordinaryBytes = room.freeMemoryBytes - overheadBytes(vm, hypervisor);
+  return vm.hugepages && ordinaryBytes >= 0 ? freeHuge(room) : ordinaryBytes;
 }
 
 /** For a footprint that the room cannot hold. */
-export function shortageOf(room: Room, { bytes }: Footprint): Shortage {
-  return { kind: 'memory', neededBytes: bytes, freeBytes: Math.max(0, room.freeMemoryBytes) };
+export function shortageOf(room: Room, footprint: Footprint): Shortage {
+  const { bytes, hugeBytes } = footprint;
+  return lacksPages(room, footprint)
+    ? { kind: 'huge pages', neededBytes: hugeBytes, freeBytes: Math.max(0, freeHuge(room)) }
+    : { kind: 'memory', neededBytes: bytes, freeBytes: Math.max(0, room.freeMemoryBytes) };
 }
 
 /** Such as `1GiB (plus 140MiB for QEMU) of free memory`. */
@@ -122,6 +148,8 @@ export function footprintText(
   format = formatSize,
 ): string {
   const overhead = overheadBytes(vm, hypervisor);
-  const plus = overhead === 0 ? '' : ` (plus ${format(overhead)} for QEMU)`;
-  return `${format(vm.memoryBytes)}${plus} ${of} memory`;
+  const plus = (what: string) => (overhead === 0 ? '' : ` (plus ${format(overhead)} ${what})`);
+  return vm.hugepages
+    ? `${format(vm.memoryBytes)} ${of} huge pages${plus('of memory for QEMU')}`
+    : `${format(vm.memoryBytes)}${plus('for QEMU')} ${of} memory`;
 }

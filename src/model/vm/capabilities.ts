@@ -28,6 +28,8 @@ export type HostCapabilities = CpuOffer & {
   readonly firmwares?: readonly string[];
   /** swtpm is installed. */
   readonly hasTpm?: boolean;
+  /** The huge pages that its guests have or can get; absent: none. */
+  readonly hugepageBytes?: number;
 };
 
 export type Requirements = Partial<GuestCpu> & {

@@ -487,7 +487,9 @@ export class GuestMigration {
   }
 }
 
-/** Under TCG, QEMU 7.2 misses writes to a DIMM while it copies it: see `memoryOption`, whose odd size no DIMM can have. */
+/** Under TCG, QEMU 7.2 misses writes to DIMMs and huge pages while it copies them: see `memoryOption`, whose odd size
+ * these cannot have. */
 function missesWrites(machine: RunningMachine | null): boolean {
-  return machine?.started.accelerator === 'tcg' && (machine.started.added?.dimms.length ?? 0) > 0;
+  const { accelerator, added, settings } = machine?.started ?? {};
+  return accelerator === 'tcg' && ((added?.dimms.length ?? 0) > 0 || settings?.hugepages === true);
 }

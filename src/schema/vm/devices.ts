@@ -256,6 +256,10 @@ export const CapabilitiesReply = closed({
     'Its UEFI firmware builds, such as `uefi-secure-boot`.',
   ),
   hasTpm: optional(Type.Boolean(), 'It can give its guests a TPM.'),
+  hugepageBytes: optional(
+    Type.Integer(),
+    'Size of the huge pages that its guests have or can get.',
+  ),
   features: optional(Type.Array(Type.String()), 'Optional VM features that its release supports.'),
   storages: optional(
     Type.Record(Type.String(), StorageStateReply),

@@ -16,6 +16,7 @@ import {
 } from '../machine-settings.ts';
 import { checkLimits, checkSyntax } from '../service-checks.ts';
 import { templateNeed } from '../template.ts';
+import { hugepagesProblem } from './hugepages.ts';
 import type { Setting, VmShape } from './setting.ts';
 
 const flag = { kind: 'flag' } as const;
@@ -186,6 +187,25 @@ export const vmSettings = {
       part: 'devices',
       label: 'Watchdog',
       hint: 'A guest that lets it expire counts as hung.',
+    },
+  },
+  hugepages: {
+    type: flag,
+    default: false,
+    problem: hugepagesProblem,
+    ...machine,
+    feature: 'hugepages',
+    need: 'hugepages',
+    meaning:
+      "Back the guest's memory with huge pages of 2 MiB. The VM runs only on a host that has enough of them free.",
+    option: '--hugepages',
+    help: "back its memory with huge pages from its host's pool",
+    changeHelp: "whether huge pages from its host's pool back its memory",
+    shownAs: 'huge pages',
+    form: {
+      part: 'devices',
+      label: 'Huge pages',
+      hint: 'For large databases. The VM runs only on a host that has enough of them free.',
     },
   },
   freeze: {
