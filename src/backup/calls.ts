@@ -13,7 +13,7 @@ import type {
 import type { Handover } from '../model/backup/handover.ts';
 import type { Losses } from '../model/backup/losses.ts';
 import type { RepositoryProbe } from '../model/backup/named-repository.ts';
-import type { ErrorCode } from '../model/errors.ts';
+import type { ErrorData } from '../model/errors.ts';
 import type {
   BackupSource,
   CopyStep,
@@ -87,4 +87,4 @@ export type Reply =
   /** The worker waits for `confirmed` or `cancel`. */
   | { readonly wantsConfirmation: true }
   | { readonly value: unknown }
-  | { readonly code: ErrorCode; readonly message: string; readonly hint: string };
+  | ErrorData;

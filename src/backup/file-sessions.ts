@@ -12,7 +12,7 @@ import type {
   FileList,
   FileListRequest,
 } from '../model/backup/files.ts';
-import { HoldfastError } from '../model/errors.ts';
+import { type ErrorData, errorFrom, HoldfastError } from '../model/errors.ts';
 import type { RepositoryJob } from '../ports/backup-repositories.ts';
 import { decoded, type FileRequest, removeSessionFolder, sessionSocket } from './file-channel.ts';
 
@@ -149,6 +149,5 @@ async function* contentOf(response: IncomingMessage, session: Session): AsyncGen
 }
 
 function errorIn(field: unknown): HoldfastError {
-  const { code, message, hint } = decoded(field) as HoldfastError;
-  return new HoldfastError(code, message, { hint });
+  return errorFrom(decoded(field) as ErrorData);
 }

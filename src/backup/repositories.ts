@@ -5,7 +5,7 @@ import { type ChildProcess, fork } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import type { RepositoryAddress } from '../model/backup/backup.ts';
-import { asHoldfastError, HoldfastError } from '../model/errors.ts';
+import { asHoldfastError, errorFrom, HoldfastError } from '../model/errors.ts';
 import type {
   BackupRepositories,
   OnProgress,
@@ -117,7 +117,7 @@ class Workers {
         if ('hasBegun' in reply) return;
         if ('progress' in reply) return onProgress?.(reply.progress);
         if ('wantsConfirmation' in reply) return void confirm().then(onConfirmed, onRefused);
-        if ('code' in reply) return kill(new HoldfastError(reply.code, reply.message, reply));
+        if ('code' in reply) return kill(errorFrom(reply));
         end();
         this.#keep(child);
         resolve(reply.value as Calls[Name]['result']);

@@ -2,6 +2,7 @@
 // so tests can call it.
 
 import { Command, CommanderError, type CommandUnknownOpts } from '@commander-js/extra-typings';
+import { capitalised } from '../model/text/state-words.ts';
 import { version } from '../model/version.ts';
 import { loadGroups } from './command-groups.ts';
 import { addCompletion } from './completion/completion-command.ts';
@@ -82,7 +83,8 @@ function prepare(command: CommandUnknownOpts, io: Io): void {
 }
 
 function sentence(message: string): string {
+  // oxlint-disable-next-line holdfast/no-message-matching -- Commander's message
   const text = message.replace(/^error: /, '').trim();
   const ended = /[.)?]$/.test(text) ? text : `${text}.`;
-  return ended.charAt(0).toUpperCase() + ended.slice(1);
+  return capitalised(ended);
 }

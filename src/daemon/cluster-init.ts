@@ -24,6 +24,7 @@ import type { HostKind } from '../model/host.ts';
 import { hostId } from '../model/ids.ts';
 import type { JsonValue } from '../model/json.ts';
 import { levelForHostName } from '../model/names.ts';
+import { refusesHostName } from '../model/older-messages.ts';
 import { smallFile, writeFileDurably } from '../platform/disk/durable-file.ts';
 import { joinVersion, requestJoin } from '../platform/net/join-channel.ts';
 import { type Member, openMembers, readMembers } from '../platform/net/members.ts';
@@ -151,10 +152,9 @@ async function askWithOwnKey(
   }
 }
 
-/** An issuer of a release that allows only DNS labels quotes the whole member entry as invalid. */
 function explainedRefusal(error: unknown, name: string, { issuer }: JoinToken): unknown {
   const level = levelForHostName(name);
-  const isOfEntry = isError(error, 'bad-request') && error.message.includes(`"name":"${name}"`);
+  const isOfEntry = isError(error, 'bad-request') && refusesHostName(error.message, name);
   if (level === 0 || !isOfEntry) return error;
   const text = `The host name "${name}" needs feature level ${level}, and ${issuer} runs an older release`;
   const hint =

@@ -48,7 +48,7 @@ test('a VM is unprotected for a reason', async () => {
   await it.powerOn(lost, 'h2');
   it.hide(lost, ['h1', 'h2', 'h3']);
   await it.run(3000);
-  expect(status(it, 'off')).toEqual({ status: 'unprotected', reason: 'it is powered off' });
+  expect(status(it, 'off')).toMatchObject({ status: 'unprotected', isOff: true });
   expect(status(it, 'plain')).toMatchObject({ reason: 'HA is disabled for it' });
   expect(status(it, 'lost')).toMatchObject({ reason: 'lost lacks a majority' });
   expect(it.sets.filter((set) => set.startsWith('plain'))).toEqual([]);
@@ -105,7 +105,7 @@ test('a SET that comes after the power-off protects nothing', async () => {
   await it.run(30_000);
   expect(readProtection(it.vm(vm).protection)).toMatchObject({ protected: false });
   expect(it.sets).toHaveLength(1);
-  expect(status(it, 'v')).toEqual({ status: 'unprotected', reason: 'it is powered off' });
+  expect(status(it, 'v')).toMatchObject({ status: 'unprotected', isOff: true });
   expect(it.host('h2').runner.starts).toHaveLength(1); // and nobody restarted it
 });
 

@@ -90,7 +90,8 @@ export function convertDefinition(text: string, options: ConversionOptions = {})
   const drives = new Drives(foreign, diskMapper, options, omissions);
   const cards = foreign.nics.flatMap((nic) => {
     const attachment = networkMapper.attachment(nic);
-    if (attachment === null) omissions.add(`network card ${nic.label}`, 'mapped to none');
+    if (attachment === null)
+      omissions.add(`network card ${nic.label}`, 'not chosen for the import');
     return attachment === null ? [] : [{ nic, attachment }];
   });
   if (cards.length > maxNics) {

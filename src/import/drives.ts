@@ -38,6 +38,8 @@ export interface DriveOptions {
   readonly diskBus?: DiskBus | undefined;
   /** The labels of optional files that were not found. */
   readonly absent?: readonly string[] | undefined;
+  /** The labels that are mapped to none because the backup that is imported lacks them. */
+  readonly notInBackup?: readonly string[];
 }
 
 const ownBuses = new Map<string, DiskBus>([
@@ -80,10 +82,19 @@ export class Drives {
     return this.#options.absent?.includes(label) === true;
   }
 
+  #isNotInBackup({ label }: Content): boolean {
+    return this.#options.notInBackup?.includes(label) === true;
+  }
+
+  #whyNone(content: Content): string {
+    return this.#isNotInBackup(content) ? 'it is not in the backup' : 'not chosen for the import';
+  }
+
   #addDisk(disk: ForeignDisk): void {
     const { label } = disk;
     const place = this.#mapper.place(disk);
-    if (place.kind === 'none') return this.#omissions.add(`disk ${label}`, 'mapped to none');
+    if (place.kind === 'none')
+      return this.#omissions.add(`disk ${label}`, this.#whyNone(disk), this.#isNotInBackup(disk));
     const name = `disk${this.disks.length}` as const;
     this.names.set(label, name);
     const settings = diskSettingsOf({ bus: this.#busOf(disk), ...this.#settingsOf(disk) });
@@ -168,12 +179,17 @@ export class Drives {
     // Its object is in the built-in store, so an RBD image has to be exported first.
     const place: Place = found.kind === 'image' ? { kind: 'unmapped' } : found;
     const why = this.#whyLeftOut(state, place);
-    if (why !== null) this.#omissions.add(state.label, `${why}; ${result}`, isEssential);
+    if (why !== null)
+      this.#omissions.add(
+        state.label,
+        `${why}; ${result}`,
+        isEssential || this.#isNotInBackup(state),
+      );
     else this.#need(name, state, place, state.isImplied === true && !('isReplaced' in place));
   }
 
   #whyLeftOut(content: Content, place: Place): string | null {
-    if (place.kind === 'none') return 'mapped to none';
+    if (place.kind === 'none') return this.#whyNone(content);
     if (place.kind === 'image' || place.kind === 'empty') return 'it is not a file';
     if (!this.#isAbsent(content)) return null;
     return `${place.kind === 'file' ? place.path : sourceText(content.location)} was not found`;

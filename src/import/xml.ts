@@ -76,6 +76,7 @@ export function parseXmlDocuments(text: string): readonly XmlNode[] {
   try {
     return [parseXml(text)];
   } catch (error) {
+    // oxlint-disable-next-line holdfast/no-message-matching -- the parser's message
     if (!/Only one element|xml declaration/i.test((error as Error).message)) throw error;
     return parseXml(`<documents>${text.replace(/<\?xml\s[^<>]*>/g, '')}</documents>`).children;
   }
@@ -94,6 +95,7 @@ function parseXml(text: string): XmlNode {
   let problem = '';
   const parser = new DOMParser({
     onError(_level, message, context?: { locator?: { lineNumber?: number } }) {
+      // oxlint-disable-next-line holdfast/no-message-matching -- the parser's message
       if (message.startsWith('Unicode replacement character')) return;
       const line = context?.locator?.lineNumber;
       problem ||= `${line ? ` near line ${line}` : ''}: ${message.split('\n')[0]}`;

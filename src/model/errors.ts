@@ -1,24 +1,29 @@
-// The error catalogue. Code branches on an error's `code`; people read its message and its hint (`todo` in JSON).
+// The error catalogue. Code branches on an error's `code` and `details`; people read its message and its hint (`todo` in JSON).
 //
 // A host of an older release sends only code and message, so a default hint must fit every error with its code. Where
 // no hint does, the default is empty and the throw site passes its own.
 
+import { type Action, action, advise, type Hint } from './facts/action.ts';
+import { type Subject } from './facts/subject.ts';
+import { ownerText } from './names.ts';
+import { olderReason } from './older-messages.ts';
+
 export const errorCatalogue = {
   'unknown-vm': {
     meaning: 'No VM has this name or id, as far as the answering host knows.',
-    hint: 'Run `holdfast vm list` to see the VMs that this host knows.',
+    ...advise`Run ${action('GET /v1/vms')} to see the VMs that this host knows.`,
   },
   'unknown-host': {
     meaning: 'The cluster has no host with this name.',
-    hint: 'Run `holdfast host list` to see the hosts.',
+    ...advise`Run ${action('GET /v1/hosts')} to see the hosts.`,
   },
   'unknown-object': {
     meaning: 'No storage object, disk or policy has this name or id.',
-    hint: 'Run `holdfast object list` or `holdfast policy list` to see what exists.',
+    ...advise`Run ${action('GET /v1/objects')} or ${action('GET /v1/policies')} to see what exists.`,
   },
   'unknown-image': {
     meaning: 'The library has no image of this name.',
-    hint: 'Run `holdfast image list` to see the images.',
+    ...advise`Run ${action('GET /v1/images')} to see the images.`,
   },
   'download-failed': {
     meaning: 'A web server could not be reached, or did not send the file.',
@@ -26,7 +31,7 @@ export const errorCatalogue = {
   },
   'unknown-storage': {
     meaning: 'No storage has this name.',
-    hint: 'Run `holdfast storage list` to see the storages.',
+    ...advise`Run ${action('GET /v1/storages')} to see the storages.`,
   },
   'unknown-project': {
     meaning: 'No project has this name, or the caller has no role in it.',
@@ -38,7 +43,7 @@ export const errorCatalogue = {
   },
   'unknown-task': {
     meaning: 'No task has this id. A host forgets old tasks, and all of them when it restarts.',
-    hint: 'Run `holdfast task list` to see the tasks.',
+    ...advise`Run ${action('GET /v1/tasks')} to see the tasks.`,
   },
   'name-in-use': {
     meaning: 'The name, MAC address or disk path is already taken.',
@@ -54,7 +59,7 @@ export const errorCatalogue = {
   },
   'no-capacity': {
     meaning: 'There is not enough memory, CPU or disk space, or a limit was reached.',
-    hint: 'Run `holdfast host list` to see the capacity of each host.',
+    ...advise`Run ${action('GET /v1/hosts')} to see the capacity of each host.`,
   },
   inaccessible: {
     meaning: 'An object has no quorum of voters, or no in-sync replica, within reach.',
@@ -110,7 +115,7 @@ export const errorCatalogue = {
   },
   'store-damaged': {
     meaning: "A host's store or device is corrupt, or was rolled back to an older state.",
-    hint: "Run `holdfast object list --problems`, then move the store's content away. Do not delete it: it may hold the last replica of a disk.",
+    ...advise`Run ${action('GET /v1/objects', { query: { problems: true } })}, then move the store's content away. Do not delete it: it may hold the last replica of a disk.`,
   },
   'disk-full': {
     meaning: 'A device has no space left.',
@@ -150,7 +155,7 @@ export const errorCatalogue = {
   },
   'storage-unavailable': {
     meaning: "A host cannot use a Ceph storage now, or cannot fence a VM's former client.",
-    hint: 'Run `holdfast cluster status` to see what the hosts find, and check Ceph with `ceph status`.',
+    ...advise`Run ${action('GET /v1/cluster')} to see what the hosts find, and check Ceph with \`ceph status\`.`,
   },
   'repository-unusable': {
     meaning: 'A backup repository is missing, is not the expected one, or returned an I/O error.',
@@ -186,7 +191,7 @@ export const errorCatalogue = {
   },
   unauthorized: {
     meaning: 'The join token is invalid, expired or used, or the host cannot issue tokens.',
-    hint: 'Create a token with `holdfast host token` on a host that has the key of the cluster CA.',
+    ...advise`Create a token with ${action('POST /v1/hosts/tokens')} on a host that has the key of the cluster CA.`,
   },
   unauthenticated: {
     meaning:
@@ -216,11 +221,11 @@ export const errorCatalogue = {
   },
   'unknown-user': {
     meaning: 'No user has this name or id.',
-    hint: 'Run `holdfast user list` to see the users.',
+    ...advise`Run ${action('GET /v1/users')} to see the users.`,
   },
   'unknown-token': {
     meaning: 'No valid API token that the caller may see has this id.',
-    hint: 'Run `holdfast token list` to see the tokens.',
+    ...advise`Run ${action('GET /v1/tokens')} to see the tokens.`,
   },
   'no-master': {
     meaning: 'No HA master is elected, or the host that was asked is not the master.',
@@ -228,7 +233,7 @@ export const errorCatalogue = {
   },
   'upgrade-required': {
     meaning: 'The operation needs a higher feature level, or a newer release on some host.',
-    hint: 'Upgrade every host, then run `holdfast cluster upgrade finish`. `holdfast cluster upgrade status` shows what is left.',
+    ...advise`Upgrade every host, then run ${action('POST /v1/cluster/upgrade/finish')}. \`holdfast cluster upgrade status\` shows what is left.`,
   },
   stopped: {
     meaning: 'The daemon is stopping, or the operation was cancelled.',
@@ -242,26 +247,60 @@ export const errorCatalogue = {
 
 export type ErrorCode = keyof typeof errorCatalogue;
 
-/** The ways in which a message names its VM before it says what is wrong. */
-const vmSubject =
-  /^(The migration of |Cannot migrate )?VM \S+( failed| cannot be migrated to \S+)?: /;
+/** What code asks about an error where its `code` says too little. */
+export type ErrorDetails =
+  /** `path` leads from the request's root to the key, and `problem` does not repeat it. */
+  | { readonly kind: 'invalid-field'; readonly path: readonly string[]; readonly problem: string }
+  | { readonly kind: keyof typeof plainErrorKinds };
+
+export const plainErrorKinds = {
+  'missing-bridge': 'No host has a bridge that the VM needs.',
+  'no-repository': 'There is no backup repository at the path.',
+  'repository-gone': 'The cluster had a repository there. `newRepository` creates another.',
+  'cancelled-by-user': 'A user has cancelled the task.',
+  'import-cancelled': 'The import was cancelled, or its client has left.',
+  'unknown-route': "The host's release lacks the route.",
+  'untrusted-certificate': "The client does not trust the host's certificate.",
+} as const;
+
+/** A message, with the `reason` that it gives after it has named its subject. */
+export type Statement = string | { readonly message: string; readonly reason: string };
+
+/** `VM web: REASON`, or another beginning. */
+export function aboutVm(name: string, reason: string, lead = ownerText(name)): Statement {
+  return { message: `${lead}: ${reason}`, reason };
+}
+
+interface ErrorOptions {
+  readonly cause?: unknown;
+  /** Replaces the catalogue's hint; an empty one prints no hint line. */
+  readonly hint?: string | Hint | undefined;
+  /** Those of a hint that is only text by now. */
+  readonly actions?: readonly Action[] | undefined;
+  /** Each VM that the error names, other than the one that was asked about. */
+  readonly subjects?: readonly Subject[] | undefined;
+  readonly details?: ErrorDetails | undefined;
+}
 
 export class HoldfastError extends Error {
   readonly code: ErrorCode;
+  /** The message without its subject, for a text that names the subject itself. */
+  readonly reason: string;
   readonly hint: string;
+  readonly actions: readonly Action[];
+  readonly subjects: readonly Subject[];
+  readonly details: ErrorDetails | undefined;
 
-  /** `hint` replaces the catalogue's hint; an empty one prints no hint line. */
-  constructor(code: ErrorCode, message: string, options?: { cause?: unknown; hint?: string }) {
-    super(message, options);
+  constructor(code: ErrorCode, said: Statement, options?: ErrorOptions) {
+    super(typeof said === 'string' ? said : said.message, options);
     this.name = 'HoldfastError';
     this.code = code;
-    this.hint = options?.hint ?? errorCatalogue[code].hint;
-  }
-
-  /** The message without its VM, for a text that names the VM itself. It is derived and not stored, because the error may
-   * come from another thread, process or release. */
-  get reason(): string {
-    return this.message.replace(vmSubject, '');
+    this.reason = typeof said === 'string' ? said : said.reason;
+    const { hint = errorCatalogue[code], actions = [] } = options ?? {};
+    this.hint = typeof hint === 'string' ? hint : hint.hint;
+    this.actions = typeof hint === 'object' && 'actions' in hint ? hint.actions : actions;
+    this.subjects = options?.subjects ?? [];
+    this.details = options?.details;
   }
 }
 
@@ -303,25 +342,62 @@ export type ErrorData = {
   readonly message: string;
   /** The hint, by its name in JSON. */
   readonly todo: string;
+  readonly reason?: string;
+  readonly actions?: readonly Action[];
+  readonly subjects?: readonly Subject[];
+  readonly details?: ErrorDetails;
 };
 
 export function errorData(error: unknown, otherwise?: ErrorCode): ErrorData {
-  const { code, message, hint } = asHoldfastError(error, otherwise);
-  return { code, message, todo: hint };
+  const { code, message, hint, reason, actions, subjects, details } = asHoldfastError(
+    error,
+    otherwise,
+  );
+  return {
+    code,
+    message,
+    todo: hint,
+    ...(reason !== message && { reason }),
+    ...(actions.length > 0 && { actions }),
+    ...(subjects.length > 0 && { subjects }),
+    ...(details && { details }),
+  };
 }
 
-export function errorFrom(data: { code: string; message: string; todo?: string }): HoldfastError {
+export function errorFrom(
+  data: Partial<Omit<ErrorData, 'code'>> & { code: string; message: string },
+): HoldfastError {
   // A code of a newer release. It must not become `bad-request`, which proves to a proposer that the voter did nothing.
   const code = data.code in errorCatalogue ? (data.code as ErrorCode) : 'internal';
-  return new HoldfastError(code, data.message, { hint: data.todo ?? errorCatalogue[code].hint });
+  const { message, todo: hint, reason = olderReason(message) } = data;
+  return new HoldfastError(code, { message, reason }, { ...data, hint });
 }
 
-/** The same error with more in its message. It keeps its hint, unless another is given. */
+/** The same error with more in its message. It keeps its data, and its hint unless another is given. */
 export function reworded(
   cause: unknown,
-  text: (message: string) => string,
-  hint?: string,
+  text: (message: string) => Statement,
+  hint?: string | Hint,
 ): HoldfastError {
-  const { code, message, hint: own } = asHoldfastError(cause);
-  return new HoldfastError(code, text(message), { cause, hint: hint ?? own });
+  const error = asHoldfastError(cause);
+  const [whole, short] = [text(error.message), text(error.reason)];
+  const message = typeof whole === 'string' ? whole : whole.message;
+  const reason = typeof short === 'string' ? short : short.reason;
+  const { code, subjects, details } = error;
+  return new HoldfastError(
+    code,
+    { message, reason },
+    { cause, hint: hint ?? error, subjects, details },
+  );
+}
+
+/** The same error with another hint. */
+export function withHint(cause: unknown, hint: string | Hint): HoldfastError {
+  return reworded(cause, (message) => message, hint);
+}
+
+/** For a reader on another host: the message may say "here", or name files that each host has. */
+export function namingHost(cause: unknown, host: string): HoldfastError {
+  const error = asHoldfastError(cause);
+  return error.message.includes(host) ? error : reworded(error, (why) => `${host}: ${why}`);
 }

@@ -59,3 +59,8 @@ export function guestHostName(vmName: string): string {
 export function isVmRecord(name: string): boolean {
   return !name.includes(':');
 }
+
+/** `VM web`. The store also keeps records that are no VMs, such as `image:debian`; their names say what they are. */
+export function ownerText(name: string): string {
+  return name.includes(':') ? name : `VM ${name}`;
+}

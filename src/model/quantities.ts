@@ -24,9 +24,14 @@ export const durationSyntax = 'a duration such as 500ms, 5min or 1h30m';
 export const booleanSyntax = 'yes or no (or on, off, true, false)';
 
 /** A value, or why there is none. `problem` starts with "expected" and has no full stop. */
-export type Reading =
-  | { readonly value: number; readonly problem: null }
-  | { readonly value: null; readonly problem: string };
+export type Reading = { readonly value: number; readonly problem: null } | Refusal;
+
+type Refusal = {
+  readonly value: null;
+  readonly problem: string;
+  readonly expected: string;
+  readonly cause: string | null;
+};
 
 export interface SizeRange {
   readonly minBytes?: number;
@@ -138,7 +143,8 @@ export function parseBoolean(input: string | boolean): boolean | null {
 }
 
 function refused(expected: string, cause: string | null): Reading {
-  return { value: null, problem: `expected ${expected}${cause === null ? '' : `: ${cause}`}` };
+  const problem = `expected ${expected}${cause === null ? '' : `: ${cause}`}`;
+  return { value: null, problem, expected, cause };
 }
 
 function numberCause(text: string): string | null {

@@ -1,7 +1,7 @@
 // The answering side of a request. A reply is sent only over the session that brought the request: a later session may
 // lead to a restarted daemon, whose requests have the same ids.
 
-import { asHoldfastError, errorCatalogue, type HoldfastError } from '../model/errors.ts';
+import { asHoldfastError, errorCatalogue, errorData, type HoldfastError } from '../model/errors.ts';
 import type { HostId } from '../model/ids.ts';
 import type { JsonValue } from '../model/json.ts';
 import type { Clock } from '../ports/clock.ts';
@@ -39,8 +39,10 @@ export function replyTo(to: HostId, request: Frame, links: Links, clock: Clock):
 }
 
 /** The receiver knows the default hint of each code. An older release ignores any other. */
-function encodeError({ code, message, hint }: HoldfastError): JsonValue {
-  return hint === errorCatalogue[code].hint ? { code, message } : { code, message, todo: hint };
+function encodeError(error: HoldfastError): JsonValue {
+  const whole = errorData(error);
+  const { todo, actions: _, ...short } = whole;
+  return (todo === errorCatalogue[error.code].hint ? short : whole) as unknown as JsonValue;
 }
 
 /** A bulk reply may queue behind others. Until it is sent, keepalives stop the caller from timing out. */

@@ -80,7 +80,7 @@ export class Requests {
       this.#deadlines.add(request, request.timeoutMs);
       return;
     }
-    const error = frame.kind === 'failure' ? errorFrom(frame.body as ErrorData) : null;
+    const error = frame.kind === 'failure' ? errorFrom(frame.body as unknown as ErrorData) : null;
     this.#settle(frame.requestId, error, frame.body, frame.payload);
   }
 

@@ -3,6 +3,7 @@
 // of VMs fit on a small machine. The program is not a virtual machine: it boots nothing, and nothing confines it.
 
 import { join } from 'node:path';
+import { aboutVm } from '../model/errors.ts';
 import type { GuestDisk, GuestDriver, GuestLaunch } from '../ports/guests.ts';
 import { type BootImage, qmpChardev } from '../qemu/command-line.ts';
 import { cephFileNames } from '../qemu/devices/rbd.ts';
@@ -27,9 +28,10 @@ export function createProcessDriver(options: ProcessDriverOptions): Promise<Gues
 
 function commandLine(launch: MachineLaunch, files: RunFiles, image: BootImage | null): string[] {
   if (image === null)
-    throw guestFailed(`VM ${launch.name}: a process-guest cannot boot from a disk`);
+    throw guestFailed(aboutVm(launch.name, 'a process-guest cannot boot from a disk'));
   const lacking = unsupportedDevice(launch);
-  if (lacking !== null) throw guestFailed(`VM ${launch.name}: a process-guest has no ${lacking}`);
+  if (lacking !== null)
+    throw guestFailed(aboutVm(launch.name, `a process-guest has no ${lacking}`));
   return [
     ...['--qmp', qmpChardev(files)],
     ...['--port', files.heartbeatSocket, '--console', files.serialLog],
@@ -56,6 +58,6 @@ function diskArguments(launch: GuestLaunch, disk: GuestDisk, { cephFolder }: Run
   }
   if (disk.format === 'raw') return ['--file', disk.name, disk.path];
   throw guestFailed(
-    `VM ${launch.name}: a process-guest cannot read the ${disk.format} format of ${disk.name}`,
+    aboutVm(launch.name, `a process-guest cannot read the ${disk.format} format of ${disk.name}`),
   );
 }

@@ -9,6 +9,7 @@ import { access, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promise
 import { getPriority, tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { epoch, vmId } from '../model/ids.ts';
+import { type HostCapabilities } from '../model/vm/capabilities.ts';
 import { bootId } from '../platform/linux/boot-id.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { GuestLaunch } from '../ports/guests.ts';
@@ -21,6 +22,7 @@ export interface ProbeResult {
   readonly accelerator: Accelerator;
   /** Why this accelerator was chosen, for people. */
   readonly reason: string;
+  readonly kvmDevice?: NonNullable<HostCapabilities['kvmDevice']>;
 }
 
 interface Boot {
@@ -165,9 +167,9 @@ export async function probeAccelerator(options: {
   try {
     await access('/dev/kvm', constants.R_OK | constants.W_OK);
   } catch (error) {
-    const reason =
-      (error as NodeJS.ErrnoException).code === 'ENOENT' ? 'there is no' : 'no access to';
-    return { accelerator: 'tcg', reason: `${reason} /dev/kvm` };
+    return (error as NodeJS.ErrnoException).code === 'ENOENT'
+      ? { accelerator: 'tcg', reason: 'there is no /dev/kvm', kvmDevice: 'missing' }
+      : { accelerator: 'tcg', reason: 'no access to /dev/kvm', kvmDevice: 'denied' };
   }
   const { qemu, kernel, file } = options;
   const probe = (): Promise<string | null> => {

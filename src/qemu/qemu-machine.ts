@@ -4,7 +4,7 @@
 import { join, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { unmetCpu } from '../model/cpu/cpu.ts';
-import { HoldfastError } from '../model/errors.ts';
+import { aboutVm, HoldfastError } from '../model/errors.ts';
 import type { HostCapabilities } from '../model/vm/capabilities.ts';
 import type { Clock } from '../ports/clock.ts';
 import { settlesWithin } from '../ports/clock.ts';
@@ -60,7 +60,7 @@ export class QemuMachine implements GuestMachine {
   readonly #bridges: BridgeWatch;
   readonly #jailer: Jailer;
   #accelerator: Accelerator;
-  #fallbackReason: string | null = null;
+  #fallback: Pick<HostCapabilities, 'fallbackReason' | 'kvmDevice'> = {};
   #features: Pick<HostCapabilities, keyof QemuFeatures & keyof HostCapabilities> = {
     machineTypes: [],
     cpuModels: [],
@@ -109,7 +109,7 @@ export class QemuMachine implements GuestMachine {
     const { bridges } = this.#bridges;
     return {
       accelerator: this.#accelerator,
-      ...(this.#fallbackReason === null ? {} : { fallbackReason: this.#fallbackReason }),
+      ...this.#fallback,
       bridges: bridges.map(({ name }) => name).sort(),
       bridgeMtus: Object.fromEntries(bridges.map(({ name, mtu }) => [name, mtu])),
       vlanBridges: bridges.flatMap(({ name, filtersVlans }) => (filtersVlans ? [name] : [])).sort(),
@@ -130,8 +130,8 @@ export class QemuMachine implements GuestMachine {
     await checkNics(launch, files, host);
     if (launch.cloudInit === undefined) return;
     await writeSeed(files, seedFiles(launch, launch.cloudInit)).catch((error: Error) => {
-      const text = `VM ${launch.name}: its cloud-init seed cannot be made on ${host}`;
-      throw new HoldfastError('path-unusable', `${text}: ${error.message}`, { cause: error });
+      const text = `its cloud-init seed cannot be made on ${host}: ${error.message}`;
+      throw new HoldfastError('path-unusable', aboutVm(launch.name, text), { cause: error });
     });
   }
 
@@ -177,12 +177,12 @@ export class QemuMachine implements GuestMachine {
     }
     const unmet = unmetCpu(hardware, this.#features);
     if (unmet !== null)
-      throw new HoldfastError('path-unusable', `VM ${name}: ${host} has no ${unmet}`);
+      throw new HoldfastError('path-unusable', aboutVm(name, `${host} has no ${unmet}`));
   }
 
   async #chooseAccelerator(guestsRun?: () => Promise<boolean>): Promise<void> {
     const { runDir, clock, log, bootImages } = this.#options;
-    const { accelerator, reason } = await probeAccelerator({
+    const { accelerator, reason, ...device } = await probeAccelerator({
       qemu: this.program,
       kernel: Object.values(bootImages)[0]?.kernel ?? null,
       clock,
@@ -191,7 +191,7 @@ export class QemuMachine implements GuestMachine {
       ...(guestsRun === undefined ? {} : { guestsRun }),
     });
     this.#accelerator = accelerator;
-    this.#fallbackReason = accelerator === 'tcg' ? reason : null;
+    this.#fallback = accelerator === 'tcg' ? { fallbackReason: reason, ...device } : {};
     log.info(`guests run with ${accelerator}: ${reason}`, { accelerator });
     if (accelerator === 'kvm') return;
     // KVM may have failed by chance, such as on a machine that was busy just then.

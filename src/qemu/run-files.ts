@@ -3,7 +3,7 @@
 
 import { mkdir, open, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { HoldfastError } from '../model/errors.ts';
+import { aboutVm, HoldfastError, type Statement } from '../model/errors.ts';
 import type { Epoch, VmId } from '../model/ids.ts';
 import { bootId } from '../platform/linux/boot-id.ts';
 import type { Clock } from '../ports/clock.ts';
@@ -267,7 +267,7 @@ export async function removeRunFiles(files: RunFiles): Promise<void> {
 
 /** The error for a run directory whose device hangs. */
 export function deviceTimeout(name: string, files: RunFiles): HoldfastError {
-  return guestFailed(`VM ${name}: the device that holds ${files.dir} is not responding`);
+  return guestFailed(aboutVm(name, `the device that holds ${files.dir} is not responding`));
 }
 
 async function sizeOf(path: string): Promise<number> {
@@ -301,6 +301,6 @@ async function readTail(path: string, offset: number): Promise<string> {
 }
 
 /** The error for a guest or guard that could not be started or used. */
-export function guestFailed(message: string, cause?: unknown): HoldfastError {
+export function guestFailed(message: Statement, cause?: unknown): HoldfastError {
   return new HoldfastError('guest-failed', message, cause === undefined ? {} : { cause });
 }

@@ -12,6 +12,7 @@ import {
   Type,
 } from 'typebox';
 import { deviceClasses } from '../model/device.ts';
+import { type ErrorDetails, plainErrorKinds } from '../model/errors.ts';
 import type { ActionRoute } from '../model/facts/action.ts';
 import { subjectKinds } from '../model/facts/subject.ts';
 import type { HostId, VmId } from '../model/ids.ts';
@@ -151,9 +152,23 @@ export const ActionSchema = closed({
   body: optional(Arguments, 'The body, or a part of it.'),
 });
 
+const Details = closed({
+  kind: text(
+    Object.entries({ 'invalid-field': 'A key of the request is invalid.', ...plainErrorKinds })
+      .map(([kind, meaning]) => `\`${kind}\`: ${meaning}`)
+      .join(' '),
+  ),
+  path: optional(Type.Array(Type.String()), 'The way from the root of the request to that key.'),
+  problem: optional(Type.String(), 'What is wrong with that key.'),
+});
+
 export const ErrorSchema = closed({
   code: text('The error code. Scripts should branch on this.'),
   message: text('What happened. The wording may change between releases.'),
   todo: text('A hint on what to do; empty if there is none.'),
+  reason: optional(Type.String(), 'The message without the VM that it begins with.'),
+  actions: optional(Type.Array(ActionSchema), 'What the commands in the hint do.'),
+  subjects: optional(Type.Array(SubjectSchema), 'The other VMs that it names.'),
+  details: optional(Type.Unsafe<ErrorDetails>(Details), 'Set where the code says too little.'),
 });
 export type ErrorReply = Infer<typeof ErrorSchema>;

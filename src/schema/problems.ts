@@ -18,28 +18,34 @@ export interface Problem {
   readonly text: string;
 }
 
+/** For a reader who writes requests in another language than JSON. */
+export interface Wording {
+  readonly keyOf: (path: readonly string[]) => string;
+  /** A problem does not repeat such a value. */
+  readonly isSecret?: (path: readonly string[]) => boolean;
+}
+
 export type Check = (value: unknown) => Problem[];
 
 /** Turns a schema into a check; no problems means that the value is valid. It is compiled at its first use, because a
  * daemon makes hundreds at its start, while its guests wait. */
-export function compileCheck(schema: TSchema): Check {
+export function compileCheck(schema: TSchema, wording: Wording = { keyOf: formatPath }): Check {
   let compiled: Validator | undefined;
   return (value) => {
     compiled ??= Compile(schema);
     if (compiled.Check(value)) return [];
     if (hasMoreParts(value, maxParts))
       return [{ path: [], text: 'the value is invalid, and too large to locate the error' }];
-    const problems: Problem[] = [];
-    for (const error of compiled.Errors(value) as readonly SchemaError[]) {
+    const problems = (compiled.Errors(value) as readonly SchemaError[])
       // Inside a union every branch has errors; the union's own error says it all. Each unknown key has an error of its
       // own (`boolean`); the object's error for them comes last, or not at all.
-      if (error.schemaPath.includes('/anyOf/') || error.keyword === 'additionalProperties')
-        continue;
-      problems.push(...explain(schema, value, error));
-    }
-    if (problems.length === 0) problems.push({ path: [], text: 'the value is invalid' });
-    // A mistyped key usually causes the missing one, so unknown keys come first.
-    return problems.sort((a, b) => Number(isUnknown(b)) - Number(isUnknown(a)));
+      .filter(
+        (one) => !one.schemaPath.includes('/anyOf/') && one.keyword !== 'additionalProperties',
+      )
+      // A mistyped key usually causes the missing one, so unknown keys come first.
+      .sort((a, b) => Number(b.keyword === 'boolean') - Number(a.keyword === 'boolean'))
+      .flatMap((error) => explain(schema, value, error, wording));
+    return problems.length > 0 ? problems : [{ path: [], text: 'the value is invalid' }];
   };
 }
 
@@ -66,7 +72,7 @@ export function problemsText(problems: readonly Problem[]): string {
 }
 
 /** `disks[0].sizeBytes` for `['disks', '0', 'sizeBytes']`. */
-function formatPath(path: readonly string[]): string {
+export function formatPath(path: readonly string[]): string {
   return path.reduce(
     (text, step) =>
       /^\d+$/.test(step) ? `${text}[${step}]` : text === '' ? step : `${text}.${step}`,
@@ -84,30 +90,31 @@ interface SchemaError {
 
 type Node = Readonly<Record<string, unknown>>;
 
-const isUnknown = (problem: Problem): boolean => problem.text.startsWith('unknown key');
-
-function explain(schema: TSchema, value: unknown, error: SchemaError): Problem[] {
+function explain(schema: TSchema, value: unknown, error: SchemaError, wording: Wording): Problem[] {
+  const { keyOf, isSecret } = wording;
   const path = steps(error.instancePath);
   const node = schemaAt(schema as Node, path);
   if (error.keyword === 'boolean') {
     const around = schemaAt(schema as Node, path.slice(0, -1));
     const known = currentKeys((around?.['properties'] as Node | undefined) ?? {});
     const expected = known.length === 0 ? 'no keys' : `one of ${known.join(', ')}`;
-    return [{ path, text: `unknown key \`${formatPath(path)}\`: expected ${expected}` }];
+    return [{ path, text: `unknown key \`${keyOf(path)}\`: expected ${expected}` }];
   }
   if (error.keyword === 'required') {
     const missing = (error.params['requiredProperties'] as string[] | undefined) ?? [];
     return missing.map((key) => ({
       path: [...path, key],
-      text: `missing key \`${formatPath([...path, key])}\`: expected ${expectation(
+      text: `missing key \`${keyOf([...path, key])}\`: expected ${expectation(
         schemaAt(schema as Node, [...path, key]),
         'a value',
       )}`,
     }));
   }
-  const key = path.length === 0 ? 'the value' : `\`${formatPath(path)}\``;
+  const key = path.length === 0 ? 'the value' : `\`${keyOf(path)}\``;
+  // oxlint-disable-next-line holdfast/no-message-matching -- TypeBox's message
   const expected = expectation(node, error.message.replace(/^must be /, ''));
-  return [{ path, text: `${key} is ${show(valueAt(value, path))}: expected ${expected}` }];
+  const found = isSecret?.(path) ? 'wrong' : show(valueAt(value, path));
+  return [{ path, text: `${key} is ${found}: expected ${expected}` }];
 }
 
 function expectation(node: Node | null, otherwise: string): string {

@@ -1,11 +1,14 @@
 // The errors and warnings of one call, which Terraform shows beside the line of the configuration that they concern.
 
 import { ApiError } from '../api/client/client.ts';
-import { HoldfastError } from '../model/errors.ts';
+import { errorData, HoldfastError } from '../model/errors.ts';
+import { type Action, commandOf } from '../model/facts/action.ts';
+import { formatPath } from '../schema/problems.ts';
 import {
   type Attributes,
   inTerraformWords,
   type Shape,
+  snakeCase,
   terraformName,
 } from './schema/attributes.ts';
 
@@ -60,16 +63,53 @@ export class Diagnostics {
   }
 
   failure(summary: string, error: unknown): void {
-    const { message = String(error), hint = '' } = error as Partial<ApiError>;
-    const path = error instanceof AttributeError ? error.path : [];
+    if (!(error instanceof ApiError || error instanceof HoldfastError)) {
+      const path = error instanceof AttributeError ? error.path : [];
+      return this.error(summary, (error as Error).message ?? String(error), path);
+    }
+    const {
+      message,
+      todo,
+      actions = [],
+      details,
+    } = error instanceof ApiError ? error.reply : errorData(error);
+    const [key = ''] = details?.kind === 'invalid-field' ? details.path : [];
+    const attribute = this.#attributes[key];
+    if (details?.kind === 'invalid-field' && attribute !== undefined && actions.length === 0) {
+      // The hint is for the flags of the CLI, and the attribute has its own description.
+      const detail = `\`${keyText(details.path)}\`: ${details.problem}`;
+      return this.error(summary, `${detail}\n\n${inTerraformWords(attribute.meaning)}`, [key]);
+    }
+    let [hint, path] = [todo, [key]];
+    for (const action of actions) {
+      const settings = Object.entries(settingsOf(action));
+      if (settings.length === 0 || settings.some(([one]) => !(one in this.#attributes))) continue;
+      const lines = settings.map(([one, value]) => `${snakeCase(one)} = ${JSON.stringify(value)}`);
+      hint = hint.replace(commandOf(action), () => lines.join('`, `'));
+      path = settings.map(([one]) => one).slice(0, 1);
+    }
     this.error(summary, `${message}\n\n${hint}`.trim(), path);
   }
 
   #add(severity: 1 | 2, summary: string, detail: string, path: Path): void {
     const steps = stepsOf({ kind: 'object', attributes: this.#attributes }, path);
     const place = steps.length > 0 && { attribute: { steps } };
-    this.list.push({ severity, summary, detail: inTerraformWords(detail), ...place });
+    this.list.push({ severity, summary, detail, ...place });
   }
+}
+
+/** The attributes of a VM that do what the action does. */
+function settingsOf({ route, body }: Action): Readonly<Record<string, unknown>> {
+  if (route === 'POST /v1/vms/:vm/start') return { power: 'running' };
+  if (route === 'POST /v1/vms/:vm/stop') return body === undefined ? { power: 'off' } : {};
+  return (route === 'PATCH /v1/vms/:vm' && body) || {};
+}
+
+/** `disk[0].size_bytes` for `['disks', '0', 'sizeBytes']`. */
+export function keyText(path: Path): string {
+  return formatPath(
+    path.map((key, at) => (key === 'disks' && path[at + 1] ? 'disk' : snakeCase(key))),
+  );
 }
 
 export function stepsOf(shape: Shape, [key, ...rest]: Path): Step[] {

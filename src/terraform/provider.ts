@@ -115,10 +115,7 @@ class ResourceCall {
     const summary = `Invalid ${this.#resource.noun}`;
     try {
       for (const { path, text } of this.#resource.problems(this.#decode(config) ?? {})) {
-        // A URL or user data may hold a password.
-        const isSecret = ['from', 'userData'].includes(path.at(-1) ?? '');
-        const shown = isSecret ? text.replace(/ is .*: expected /s, ' is wrong: expected ') : text;
-        this.#diagnostics.error(summary, shown, path);
+        this.#diagnostics.error(summary, text, path);
       }
     } catch (error) {
       this.#diagnostics.failure(summary, error);

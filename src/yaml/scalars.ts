@@ -47,10 +47,8 @@ export function durationAt(place: Place): number | undefined {
     : unlessRefused(place, readDuration(text));
 }
 
-function unlessRefused(place: Place, { value, problem }: Reading): number | undefined {
-  if (problem === null) return value;
-  const [, what = problem, cause = null] = /^expected (.*?)(?:: (.*))?$/s.exec(problem) ?? [];
-  return place.expected(what, cause);
+function unlessRefused(place: Place, reading: Reading): number | undefined {
+  return reading.value === null ? place.expected(reading.expected, reading.cause) : reading.value;
 }
 
 /** Returns the word that the value is, in any case. Reports nothing. */

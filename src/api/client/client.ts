@@ -20,7 +20,7 @@ import { type ApiRequest, type CallArguments, type ReplyOf, requestOf } from '..
 import type { RouteKey } from '../routes/table.ts';
 import { ApiError, explainOldDaemon } from './errors.ts';
 import { type FollowOptions, readEvents } from './event-reader.ts';
-import { denied, exchange, NoAnswer, type Precondition } from './exchange.ts';
+import { exchange, NoAnswer, type Precondition } from './exchange.ts';
 import { isRemote } from './remote/transport.ts';
 import { type DiskPlace, followService, type ServeOptions } from './serve-client.ts';
 
@@ -133,13 +133,13 @@ export class ApiClient {
   /** Asks each host in turn: only some can create tokens, and a spare token does no harm. */
   async createToken(): Promise<string> {
     let refusal: Error | null = null;
-    const failures: string[] = [];
+    const failures: Failures = new Map();
     for (const socket of this.#sockets) {
       try {
         const sent = requestOf('POST /v1/hosts/tokens');
         return ((await exchange(socket, sent, this.#questionTimeoutMs)) as TokenReply).token;
       } catch (error) {
-        if (error instanceof NoAnswer) failures.push(`${socket}: ${error.message}`);
+        if (error instanceof NoAnswer) failures.set(socket, error);
         else refusal = error as Error;
       }
     }
@@ -165,7 +165,7 @@ export class ApiClient {
     sent: ApiRequest,
     acceptedError?: string,
   ): Promise<{ readonly reply: unknown; readonly socket: string }> {
-    const failures: string[] = [];
+    const failures: Failures = new Map();
     const others = this.#sockets.filter((socket) => socket !== this.#preferred);
     for (const socket of this.#preferred === null ? others : [this.#preferred, ...others]) {
       try {
@@ -176,7 +176,7 @@ export class ApiClient {
         if (error instanceof ApiError && error.code === acceptedError)
           return { reply: null, socket };
         if (!(error instanceof NoAnswer)) throw error;
-        failures.push(`${socket}: ${error.message}`);
+        failures.set(socket, error);
         this.#preferred = null;
       }
     }
@@ -190,7 +190,7 @@ export class ApiClient {
       return await exchange(socket, sent, this.#options.commandTimeoutMs ?? 180_000, condition);
     } catch (error) {
       if (!(error instanceof NoAnswer)) throw error;
-      if (!error.maybeSent) throw noHostAnswers([`${socket}: ${error.message}`], this.#options);
+      if (!error.maybeSent) throw noHostAnswers(new Map([[socket, error]]), this.#options);
       throw new ApiError(
         {
           code: 'outcome-unknown',
@@ -205,13 +205,20 @@ export class ApiClient {
 
 class NoHostAnswers extends ApiError {}
 
-function noHostAnswers(failures: readonly string[], { noAnswerHint }: ClientOptions): ApiError {
-  const hint = failures.some((failure) => failure.endsWith(denied))
+/** By socket. */
+type Failures = Map<string, NoAnswer>;
+
+function noHostAnswers(failures: Failures, { noAnswerHint }: ClientOptions): ApiError {
+  const errnos = [...failures.values()].map(({ errno }) => errno);
+  const texts = [...failures].map(([socket, { message }]) => `${socket}: ${message}`);
+  const isUntrusted = errnos.some((errno) => /CERT|SIGNATURE/.test(errno));
+  const hint = errnos.includes('EACCES')
     ? "Only the daemon's user may use its socket. Run the command as root, for example with sudo."
     : noAnswerHint;
   return new NoHostAnswers({
     code: 'unreachable',
-    message: `No host answers (${failures.join('; ') || 'no socket is known'}).`,
+    message: `No host answers (${texts.join('; ') || 'no socket is known'}).`,
+    ...(isUntrusted && { details: { kind: 'untrusted-certificate' } }),
     todo:
       hint ??
       'Start a host with `holdfast host run`, or name another socket with --socket or --context.',

@@ -1,5 +1,6 @@
 // How a call fails.
 
+import { olderDetails } from '../../model/older-messages.ts';
 import type { ErrorReply } from '../../schema/common.ts';
 import type { RouteKey } from '../routes/table.ts';
 
@@ -7,12 +8,16 @@ import type { RouteKey } from '../routes/table.ts';
 export class ApiError extends Error {
   readonly code: string;
   readonly hint: string;
+  readonly details: ErrorReply['details'];
+  readonly reply: ErrorReply;
 
-  constructor({ code, message, todo: hint }: ErrorReply, options?: { cause?: unknown }) {
-    super(message, options);
+  constructor(reply: ErrorReply, options?: { cause?: unknown }) {
+    super(reply.message, options);
     this.name = 'ApiError';
-    this.code = code;
-    this.hint = hint;
+    this.code = reply.code;
+    this.hint = reply.todo;
+    this.details = reply.details ?? olderDetails(reply.message);
+    this.reply = reply;
   }
 }
 
@@ -35,10 +40,12 @@ const missingRoutes: Partial<Record<RouteKey, Omit<ErrorReply, 'code'>>> = {
   },
 };
 
-/** Only the error for an unknown route names the route. */
+/** Whether the daemon is of a release without the route. */
+export const lacksRoute = (error: unknown): boolean =>
+  error instanceof ApiError && error.details?.kind === 'unknown-route';
+
 export function explainOldDaemon(route: RouteKey, error: unknown): unknown {
   const explanation = missingRoutes[route];
-  const isUnknown = error instanceof ApiError && error.message.includes(`no ${route}`);
-  if (explanation === undefined || !isUnknown) return error;
+  if (explanation === undefined || !lacksRoute(error)) return error;
   return new ApiError({ code: 'upgrade-required', ...explanation }, { cause: error });
 }

@@ -27,8 +27,11 @@ export function begin(socketPath: string, sent: ApiRequest): ClientRequest {
 /** The host did not answer at all. */
 export class NoAnswer extends Error {
   readonly maybeSent: boolean;
-  constructor(message: string, maybeSent: boolean) {
-    super(message);
+  /** Node's code, such as `EACCES`. */
+  readonly errno: string;
+  constructor(error: NodeJS.ErrnoException, maybeSent: boolean) {
+    super(connectionErrorText(error));
+    this.errno = error.code ?? '';
     this.maybeSent = maybeSent;
   }
 }
@@ -49,7 +52,7 @@ export function exchange(
     );
     const fail = (error: NodeJS.ErrnoException): void => {
       clearTimeout(timer);
-      reject(new NoAnswer(connectionErrorText(error), connected));
+      reject(new NoAnswer(error, connected));
     };
     call.once('socket', (socket) => socket.once('connect', () => (connected = true)));
     call.once('error', fail);
@@ -69,7 +72,7 @@ export function exchange(
   });
 }
 
-type Refusal = Pick<ErrorReply, 'message'> & Partial<ErrorReply>;
+type Refusal = ErrorReply | { readonly message: string; readonly todo?: undefined };
 
 export function parseReply(status: number, text: string): unknown {
   let value: unknown;
@@ -87,20 +90,18 @@ export function parseReply(status: number, text: string): unknown {
   }
   if (status >= 200 && status < 300) return value;
   // A request that never reached the API is refused without `code` and `todo`.
-  const {
-    code = 'bad-request',
-    message,
-    todo: hint = errorCatalogue['bad-request'].hint,
-  } = value as Refusal;
-  throw new ApiError({ code, message, todo: hint });
+  const refusal = value as Refusal;
+  throw new ApiError(
+    refusal.todo === undefined
+      ? { code: 'bad-request', message: refusal.message, todo: '' }
+      : refusal,
+  );
 }
-
-export const denied = 'permission denied';
 
 function connectionErrorText(error: NodeJS.ErrnoException): string {
   if (error.code === 'ENOENT') return 'there is no such socket';
   if (error.code === 'ECONNREFUSED') return 'no daemon is listening';
-  if (error.code === 'EACCES') return denied;
+  if (error.code === 'EACCES') return 'permission denied';
   return error.message;
 }
 

@@ -124,9 +124,8 @@ async function runImport<Created>(
 /** Writing fails when the host has ended the import, and then the host's reason says more. */
 function causeOf(end: unknown, failure: Error | null): Error {
   if (end instanceof Error) return end;
-  const { ended } = end as { readonly ended: ErrorReply };
-  const wasCancelledByUs = ended.message.endsWith('The import was cancelled');
-  return wasCancelledByUs && failure !== null ? failure : new ApiError(ended);
+  const error = new ApiError((end as { readonly ended: ErrorReply }).ended);
+  return error.details?.kind === 'import-cancelled' ? (failure ?? error) : error;
 }
 
 function hostGone(socketPath: string, { unfinished }: Target): ApiError {

@@ -2,6 +2,7 @@
 
 import fastify, { type FastifyInstance, type FastifyReply } from 'fastify';
 import { HoldfastError } from '../../model/errors.ts';
+import { capitalised } from '../../model/text/state-words.ts';
 import type { Log } from '../../ports/log.ts';
 import type { ErrorReply } from '../../schema/common.ts';
 import { compileCheck, problemsText } from '../../schema/problems.ts';
@@ -42,7 +43,7 @@ export function createApp(log: Log, keepAliveMs = 5000): App {
     return (value: unknown) => {
       const problems = check(value);
       if (problems.length === 0) return { value };
-      return { error: new HoldfastError('bad-request', `${capital(problemsText(problems))}.`) };
+      return { error: new HoldfastError('bad-request', `${capitalised(problemsText(problems))}.`) };
     };
   });
   app.setSerializerCompiler(() => (value) => JSON.stringify(value));
@@ -57,6 +58,7 @@ export function createApp(log: Log, keepAliveMs = 5000): App {
       code: 'bad-request',
       message: `There is no ${request.method} ${request.url} in this API.`,
       todo: 'Check that the client and the daemon are of the same release.',
+      details: { kind: 'unknown-route' },
     }),
   );
   // Sends `102 Processing`: creating a thick disk may take hours, and a guest may be slow to shut down.
@@ -78,5 +80,3 @@ export function createApp(log: Log, keepAliveMs = 5000): App {
 function answer(reply: FastifyReply, status: number, body: ErrorReply): FastifyReply {
   return reply.code(status).type('application/json; charset=utf-8').send(JSON.stringify(body));
 }
-
-const capital = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);

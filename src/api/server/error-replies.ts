@@ -1,7 +1,7 @@
 // Maps errors to HTTP statuses and reply bodies.
 
 import type { FastifyError } from 'fastify';
-import { type ErrorCode, errorCatalogue, HoldfastError } from '../../model/errors.ts';
+import { type ErrorCode, errorCatalogue, errorData, HoldfastError } from '../../model/errors.ts';
 import type { ErrorReply } from '../../schema/common.ts';
 
 const statuses: Partial<Record<ErrorCode, number>> = {
@@ -62,8 +62,7 @@ export function httpStatus(code: ErrorCode): number {
 
 export function errorReply(error: unknown): { status: number; body: ErrorReply } {
   if (error instanceof HoldfastError) {
-    const { code, message, hint } = error;
-    return { status: httpStatus(code), body: { code, message, todo: hint } };
+    return { status: httpStatus(error.code), body: errorData(error) };
   }
   // Fastify's own errors: not JSON, too large, wrong content type.
   const { statusCode, message } = error as FastifyError;

@@ -401,7 +401,7 @@ describe('the client', () => {
   it('understands a refusal of what does not even reach the API', async () => {
     await expect(createClient([socketPath]).vm('x'.repeat(2 ** 20))).rejects.toMatchObject({
       code: 'bad-request',
-      todo: '',
+      hint: '',
     });
   });
 

@@ -2,7 +2,7 @@
 
 import { setPriority } from 'node:os';
 import { setImmediate } from 'node:timers/promises';
-import { HoldfastError } from '../../model/errors.ts';
+import { errorData, HoldfastError } from '../../model/errors.ts';
 import type { Progress, Reply, Request } from '../calls.ts';
 import { carryOut } from './carry-out.ts';
 import type { Job } from './job.ts';
@@ -56,8 +56,7 @@ async function answer(request: Request): Promise<void> {
   try {
     send({ value: await carryOut(request, newJob(running.signal)) });
   } catch (error) {
-    const { code, message, hint } = error as HoldfastError;
-    send({ code, message, hint });
+    send(errorData(error));
   }
   running = null;
   if (!process.connected) die();

@@ -7,7 +7,7 @@ import { type Config, formatConfig, parseConfig } from './config/config.ts';
 import { masterKeyOf, newEncryption, withKeys } from './config/master-key.ts';
 import type { Job } from './job.ts';
 import { openStore } from './store/open.ts';
-import { type Store, unusable } from './store/store.ts';
+import { noRepository, type Store, unusable } from './store/store.ts';
 
 export class Repository {
   /** Its path or URL, for messages. */
@@ -27,7 +27,7 @@ export class Repository {
     const store = await openStore(at, job, at.isTrial ? 'trial' : urgency);
     if (create && (await store.readConfig()) === null) await store.create(newConfig(at));
     const content = await store.readConfig((version) => identityOf(at, version));
-    if (content === null) throw unusable(`There is no backup repository at ${at.path}`);
+    if (content === null) throw noRepository(at.path);
     return new Repository(at, store, parseConfig(at.path, content.toString()));
   }
 

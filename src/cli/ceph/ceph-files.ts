@@ -38,6 +38,7 @@ export async function readCephKey(file: string, user: string): Promise<string> {
   const text = await read(file, 'a keyring');
   if (isCephKey(text.trim())) return text.trim();
   // Ceph 16 and older print this line to standard error, and people paste it along.
+  // oxlint-disable-next-line holdfast/no-message-matching -- Ceph's output
   const { entries, problems } = parseCephIni(text.replace(/^exported keyring for .*$/m, ''));
   assertNone(file, problems);
   const keys = entries.filter(({ name }) => name === 'key');

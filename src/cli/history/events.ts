@@ -3,6 +3,7 @@
 
 import { Command, InvalidArgumentError } from '@commander-js/extra-typings';
 import { ApiError, createClient } from '../../api/client/client.ts';
+import { lacksRoute } from '../../api/client/errors.ts';
 import type { FollowOptions } from '../../api/client/event-reader.ts';
 import { followHistory } from '../../api/client/history.ts';
 import { defaultPageEvents, type EventFilter } from '../../model/monitoring/history.ts';
@@ -68,11 +69,6 @@ function list(text: string, previous: string[] | undefined): string[] {
 function count(text: string): number {
   if (/^[1-9]\d*$/.test(text) && Number(text) <= maxLimit) return Number(text);
   throw new InvalidArgumentError(`Expected a whole number from 1 to ${maxLimit}.`);
-}
-
-/** The daemon is of a release without history. */
-function lacksRoute(error: unknown): boolean {
-  return error instanceof ApiError && error.message.startsWith('There is no GET /v1/history');
 }
 
 function followOptions({ io }: Session): FollowOptions {

@@ -64,10 +64,8 @@ async function copyOut(
   signal.throwIfAborted();
   // If the lock was lost, somebody may have written to the disk during the copy.
   if (ended?.code === 'already-running') {
-    const message = ended.message.replace('is served', 'is exported');
     throw new ApiError({
       ...ended,
-      message,
       todo: `Stop it first: \`holdfast vm stop ${vm}\`. Or export a snapshot, with --snapshot.`,
     });
   }

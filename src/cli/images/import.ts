@@ -210,13 +210,13 @@ export async function copyWithProgress(
   if (why !== null) throw copyFailed(image, outcome, why);
 }
 
-function copyFailed({ path, name = path }: Image, outcome: string, why: string): ApiError {
-  if (/Failed to get .*lock/.test(why)) {
+function copyFailed({ path, name = path }: Image, outcome: string, stderr: string): ApiError {
+  if (/Failed to get .*lock/.test(stderr)) {
     const message = `${path} is in use by another program. ${outcome}.`;
     return new ApiError({ code: 'conflict', message, todo: 'Shut down the VM that uses it.' });
   }
-  const message = `Importing ${name} failed: ${why}. ${outcome}.`;
-  const hint = why.includes('while reading')
+  const message = `Importing ${name} failed: ${stderr}. ${outcome}.`;
+  const hint = stderr.includes('while reading')
     ? 'The image is damaged. Download or copy it again.'
     : 'Check the hosts with `holdfast host list`, and run the command again.';
   return new ApiError({ code: 'disk-error', message, todo: hint });

@@ -6,7 +6,6 @@ import { ByteReader } from '../../import/byte-reader.ts';
 import { readExtents, readHeader, type VmaHeader } from '../../import/proxmox/vma.ts';
 import { printable } from '../../model/text/printable.ts';
 import { contentOf } from '../../platform/images/unpack.ts';
-import type { Omission } from '../../schema/vm/conversion.ts';
 import { progressBar } from '../images/progress.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { PackageContext } from './ovf-package.ts';
@@ -32,12 +31,12 @@ export async function readVmaSource(
     if (text === undefined || converted(file, text, options).format !== 'proxmox')
       throw new UsageError(`${file} does not hold the configuration of a Proxmox VM.`, '');
     const folder = await context.scratch.path();
-    const { disks, targets, notes } = planVolumes({ file, text, header, folder }, options);
+    const { disks, targets, notInBackup } = planVolumes({ file, text, header, folder }, options);
     assertMapped(converted(file, text, { ...options, disks }));
     await unpack({ file, input, header, targets }, context);
     const config = join(folder, 'qemu-server.conf');
     await writeFile(config, text);
-    const source = await readSource(config, { ...options, disks }, context);
+    const source = await readSource(config, { ...options, disks, notInBackup }, context);
     const others = [...header.configs.keys()]
       .filter((name) => name !== 'qemu-server.conf')
       .map((name) => ({
@@ -45,21 +44,9 @@ export async function readVmaSource(
         reason: 'this file of the backup is not imported',
         essential: false,
       }));
-    const reworded = (one: Omission): Omission => {
-      const note = one.reason.startsWith('mapped to none')
-        ? notes.get(one.item.split(' ').at(-1) ?? '')
-        : undefined;
-      return note === undefined
-        ? one
-        : {
-            item: one.item,
-            reason: one.reason.replace('mapped to none', 'it is not in the backup'),
-            essential: note.essential,
-          };
-    };
     return {
       ...source,
-      omissions: [...source.omissions.map(reworded), ...others],
+      omissions: [...source.omissions, ...others],
       unpacked: new Map(
         [...targets.values()].map((path) => [path, join(resolve(file), basename(path))]),
       ),
@@ -77,20 +64,20 @@ function planVolumes(
 ) {
   const disks = { ...options.disks };
   const targets = new Map<number, string>();
-  const notes = new Map<string, { essential: boolean }>();
+  const notInBackup: string[] = [];
   // Leaving out a CD-ROM may make room for another one.
   for (;;) {
     const needed = converted(file, text, { ...options, disks }).files.find(
       ({ label }) => disks[label] === undefined,
     );
-    if (needed === undefined) return { disks, targets, notes };
-    const { label, disk } = needed;
+    if (needed === undefined) return { disks, targets, notInBackup };
+    const { label } = needed;
     const [id] =
       [...header.devices].find(
         ([, { name }]) => name.replace(/-backup$/, '') === `drive-${label}`,
       ) ?? [];
     disks[label] = id === undefined ? 'none' : join(folder, `${label}.raw`);
-    if (id === undefined) notes.set(label, { essential: !disk.startsWith('cdrom') });
+    if (id === undefined) notInBackup.push(label);
     else targets.set(id, disks[label]);
   }
 }

@@ -7,6 +7,7 @@ import {
   minBandwidthBytesPerSecond,
 } from '../../model/ha/migration.ts';
 import { formatDuration, formatSize, readSize } from '../../model/quantities.ts';
+import { capitalised } from '../../model/text/state-words.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
 import { pairs } from '../shell/tables.ts';
@@ -16,7 +17,7 @@ export function bandwidth(text: string): number {
   const range = { minBytes: minBandwidthBytesPerSecond, maxBytes: maxBandwidthBytesPerSecond };
   const { value, problem } = readSize(text.replace(/\/s$/, ''), range);
   if (problem === null) return value;
-  throw new InvalidArgumentError(`${problem.replace(/^e/, 'E')}.`);
+  throw new InvalidArgumentError(`${capitalised(problem)}.`);
 }
 
 export function downtime(text: string): number {

@@ -75,9 +75,8 @@ const explained = ['no-capacity', 'rule-violation', 'inaccessible', 'lock-held']
 
 function withWhy(error: unknown, name: string): unknown {
   if (!(error instanceof ApiError) || !explained.includes(error.code)) return error;
-  const { code, message } = error;
   const hint = `${error.hint} \`holdfast vm why ${name}\` says more.`.trimStart();
-  return new ApiError({ code, message, todo: hint }, { cause: error });
+  return new ApiError({ ...error.reply, todo: hint }, { cause: error });
 }
 
 /** Paths of the VM's disks that are not objects. */

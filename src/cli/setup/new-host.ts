@@ -13,6 +13,7 @@ import {
 } from '../../daemon/setup/machine-network.ts';
 import { systemdRuns } from '../../daemon/setup/service.ts';
 import { defaultPorts, type NetworkName, readAddress } from '../../model/address.ts';
+import { capitalised } from '../../model/text/state-words.ts';
 import { plainName } from '../shell/arguments.ts';
 import { buildBuiltInGuest, builtInGuestSettings } from '../shell/built-in-guest.ts';
 import { UsageError } from '../shell/failure.ts';
@@ -29,8 +30,6 @@ function addressOn(network: NetworkName): (text: string) => string {
     throw new InvalidArgumentError(`${reading.problem.replace(/^[a-z]+ /, capitalised)}.`);
   };
 }
-
-const capitalised = (word: string): string => word.charAt(0).toUpperCase() + word.slice(1);
 
 function addressWithoutPort(text: string): string {
   const address = addressOn('storage')(text);

@@ -2,7 +2,7 @@
 // scripts the kind of failure.
 
 import { ApiError } from '../../api/client/client.ts';
-import { HoldfastError } from '../../model/errors.ts';
+import { errorData, HoldfastError } from '../../model/errors.ts';
 import { UsageError } from '../../model/text/usage-error.ts';
 import type { ErrorReply } from '../../schema/common.ts';
 import { InvalidFile } from '../../yaml/problems.ts';
@@ -44,9 +44,8 @@ export function describeError(error: unknown): ErrorReply {
   if (error instanceof UsageError) {
     return { code: 'wrong-usage', message: error.message, todo: error.hint };
   }
-  if (error instanceof ApiError || error instanceof HoldfastError) {
-    return { code: error.code, message: error.message, todo: error.hint };
-  }
+  if (error instanceof ApiError) return error.reply;
+  if (error instanceof HoldfastError) return errorData(error);
   if (error instanceof Interrupted) {
     return { code: 'interrupted', message: error.message, todo: error.hint };
   }

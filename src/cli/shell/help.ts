@@ -1,6 +1,7 @@
 // The parts of `--help` that all commands share: notes, examples, and the mark on required options.
 
 import { Command, Help, type HelpConfiguration } from '@commander-js/extra-typings';
+import { capitalised } from '../../model/text/state-words.ts';
 
 // Commander's typed methods return its own class, so a chain of them would lose the methods of a subclass.
 declare module '@commander-js/extra-typings' {
@@ -25,14 +26,12 @@ Command.prototype.examples = function (...lines) {
   return this.addHelpText('after', `\n${title}:\n${lines.map((line) => `  ${line}`).join('\n')}`);
 };
 
-const capital = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1);
-
 /** The program applies this to every command. It also capitalises descriptions, commander's own among them. */
 export const helpConfiguration: HelpConfiguration = {
   optionDescription(option) {
-    const text = capital(plain.optionDescription(option));
+    const text = capitalised(plain.optionDescription(option));
     return option.mandatory && option.defaultValue === undefined ? `${text} (required)` : text;
   },
-  argumentDescription: (argument) => capital(plain.argumentDescription(argument)),
-  subcommandDescription: (command) => capital(plain.subcommandDescription(command)),
+  argumentDescription: (argument) => capitalised(plain.argumentDescription(argument)),
+  subcommandDescription: (command) => capitalised(plain.subcommandDescription(command)),
 };

@@ -1,10 +1,11 @@
 // Makes the provider's API client from its settings, or else from the context or the login of the command line.
 
 import { X509Certificate } from 'node:crypto';
-import { type ApiClient, createClient } from '../../api/client/client.ts';
+import { type ApiClient, type ApiError, createClient } from '../../api/client/client.ts';
 import { registerRemote } from '../../api/client/remote/transport.ts';
 import type { ConnectionSettings } from '../../terraform/connection.ts';
 import { AttributeError, codeOf } from '../../terraform/diagnostics.ts';
+import { snakeCase } from '../../terraform/schema/attributes.ts';
 import { urlOf } from '../access/login-commands.ts';
 import { configFolder, isTokenText } from '../access/login-file.ts';
 import { learnRevocations } from '../access/revocations.ts';
@@ -12,7 +13,8 @@ import { findContext } from '../shell/context.ts';
 import type { Io } from '../shell/io.ts';
 
 const ways = ['endpoints', 'socket', 'context'] as const;
-const noAnswerHint = "Check the provider's `endpoints` and `caCertificate`, `socket` or `context`.";
+const noAnswerHint =
+  "Check the provider's `endpoints` and `ca_certificate`, `socket` or `context`.";
 /** Terraform asks ten questions at once, of a host that may be busy with a failover. */
 const questionTimeoutMs = 15_000;
 
@@ -32,10 +34,10 @@ export async function connect(settings: ConnectionSettings, env: Io['env']): Pro
     return client;
   } catch (error) {
     if (way === undefined || error instanceof AttributeError) throw error;
-    const { message } = error as Error;
+    const { message, details } = error as ApiError;
     const isRefused = ['unauthenticated', 'forbidden'].includes(codeOf(error) ?? '');
     if (isRefused) throw wrong('token', `is refused: ${message}`);
-    if (way === 'endpoints' && /certificate/.test(message)) {
+    if (details?.kind === 'untrusted-certificate') {
       throw wrong('caCertificate', `must be the CA of the hosts: ${message}`);
     }
     throw wrong(way, `cannot be used: ${message}`);
@@ -68,4 +70,4 @@ function pemOf(text: string): string {
 }
 
 const wrong = (key: keyof ConnectionSettings, text: string): AttributeError =>
-  new AttributeError([key], `\`${key}\` ${text}`);
+  new AttributeError([key], `\`${snakeCase(key)}\` ${text}`);

@@ -12,6 +12,7 @@ import {
   readDuration,
   readSize,
 } from '../../model/quantities.ts';
+import { capitalised } from '../../model/text/state-words.ts';
 
 export function memorySize(text: string): number {
   return orThrow(
@@ -60,5 +61,5 @@ export function yesOrNo(text: string): boolean {
 
 function orThrow({ value, problem }: Reading): number {
   if (problem === null) return value;
-  throw new InvalidArgumentError(`${problem.replace(/^e/, 'E')}.`);
+  throw new InvalidArgumentError(`${capitalised(problem)}.`);
 }

@@ -4,7 +4,7 @@ import { devNull } from 'node:os';
 import { join } from 'node:path';
 import { HoldfastError } from '../../model/errors.ts';
 import { createClock } from '../../platform/clock.ts';
-import { probeAccelerator } from '../../qemu/accelerator.ts';
+import { type ProbeResult, probeAccelerator } from '../../qemu/accelerator.ts';
 import { canUseVhost, vhostDevice } from '../../qemu/devices/vhost.ts';
 import { jailProblem } from '../../qemu/jail/jailer.ts';
 import { qemuFeatures } from '../../qemu/qemu-features.ts';
@@ -34,22 +34,22 @@ export async function checkKvm({ config, status, kernel }: Subject): Promise<Fin
   }
   const own = status?.hosts.find(({ name }) => name === status.answeredBy)?.capabilities;
   if (configured === 'auto' && own?.accelerator === 'kvm') return [ok('The daemon uses KVM')];
-  let reason = own?.fallbackReason;
+  let { fallbackReason: reason, kvmDevice } = own ?? {};
   if (reason === undefined) {
     const clock = createClock();
     const result = await probeAccelerator({ qemu, kernel, clock }).finally(() => clock.stop());
     if (result.accelerator === 'kvm') return [ok('A test guest booted with KVM')];
-    reason = result.reason;
+    ({ reason, kvmDevice } = result);
   }
   return configured === 'kvm'
-    ? [failed(`The configuration requires KVM: ${reason}`, kvmFix(reason))]
-    : [warning(`Guests are emulated, and many times slower: ${reason}`, kvmFix(reason))];
+    ? [failed(`The configuration requires KVM: ${reason}`, kvmFix(kvmDevice))]
+    : [warning(`Guests are emulated, and many times slower: ${reason}`, kvmFix(kvmDevice))];
 }
 
-function kvmFix(reason: string): string {
-  if (reason.startsWith('no access')) return 'Run as root, or as a member of the group `kvm`.';
+function kvmFix(device: ProbeResult['kvmDevice']): string {
+  if (device === 'denied') return 'Run as root, or as a member of the group `kvm`.';
   const nested = 'If this machine is a VM, give it nested virtualisation.';
-  return reason.startsWith('there is no')
+  return device === 'missing'
     ? `Enable VT-x or AMD-V in the firmware, and run \`modprobe kvm_intel\` or \`modprobe kvm_amd\`. ${nested}`
     : `Check QEMU, and \`dmesg\` for errors of KVM. ${nested}`;
 }

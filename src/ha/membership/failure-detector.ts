@@ -43,7 +43,8 @@ export class FailureDetector {
     if (answer) heartbeats.beat([from], election.claim(), election.master(), nowMs);
     if (wantsList) heartbeats.requestList(from);
     if (!wasLinked && member?.condition === 'linked') {
-      emit('host.up', `${from} is online on the HA network${absenceText(lastInstance, beat)}.`);
+      const text = `${from} is online on the HA network${absenceText(lastInstance, beat)}.`;
+      emit('host.up', text, undefined, { host: from });
     }
     return changed;
   }
@@ -86,7 +87,8 @@ export class FailureDetector {
     const level = election.role === 'master' || member.beat?.role === 'master' ? 'info' : 'debug';
     log[level](`${host}: ${before} -> ${condition}, silent for ${silence}`);
     if (condition === 'suspected') {
-      emit('host.suspected', `${host} has sent no heartbeat on the HA network for ${silence}.`);
+      const text = `${host} has sent no heartbeat on the HA network for ${silence}.`;
+      emit('host.suspected', text, undefined, { host });
     } else if (condition === 'failed') {
       emit(
         'host.failed',

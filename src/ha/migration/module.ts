@@ -2,6 +2,7 @@
 // queue while this host is master.
 
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import {
   hasEnded,
   type Migration,
@@ -114,7 +115,7 @@ export class MigrationModule implements HaMigrations {
     if (this.#table.get(id) === undefined) await this.#fetch({ id });
     const order = this.#table.get(id);
     if (order !== undefined) return order.migration;
-    const hint = 'Run `holdfast vm migrations` to see the recent ones.';
+    const hint = advise`Run ${action('GET /v1/migrations')} to see the recent ones.`;
     throw new HoldfastError('unknown-object', `There is no migration ${id}`, { hint });
   }
 
@@ -249,7 +250,7 @@ export class MigrationModule implements HaMigrations {
         const { code } = asHoldfastError(thrown);
         const isLost = master !== self && (code === 'timeout' || !peer.isConnected(master));
         if (!unknownOutcomes.includes(code) || !isLost) throw thrown;
-        const hint = 'Run `holdfast vm migrations` to see whether it got the request.';
+        const hint = advise`Run ${action('GET /v1/migrations')} to see whether it got the request.`;
         throw new HoldfastError('outcome-unknown', `The master ${master} did not answer`, { hint });
       }
     }

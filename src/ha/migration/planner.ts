@@ -1,7 +1,9 @@
 // Decides where a VM may migrate, and why not. A planner is a snapshot: the hosts' reports, with each queued and
 // running migration counted on both of its hosts. Among the possible targets it chooses as placement does for a start.
 
-import { type ErrorCode, HoldfastError } from '../../model/errors.ts';
+import { aboutVm, type ErrorCode, HoldfastError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
+import { vmSubject } from '../../model/facts/subject.ts';
 import { footprintOf, hasRoom, shortageOf } from '../../model/ha/footprint.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { formatSize, roundSize } from '../../model/quantities.ts';
@@ -111,7 +113,7 @@ export class MigrationPlanner {
     const texts = reasons.slice(0, reasonsShown);
     if (reasons.length > reasonsShown) texts.push(`and ${reasons.length - reasonsShown} more`);
     const why = first === undefined ? 'there is no other host that runs VMs' : texts.join('; ');
-    throw new HoldfastError('no-capacity', `${cannot}: ${why}`, { hint: '' });
+    throw new HoldfastError('no-capacity', aboutVm(own.view.name, why, cannot), { hint: '' });
   }
 
   /** Throws if the VM cannot be migrated now, whatever the target. */
@@ -131,7 +133,7 @@ export class MigrationPlanner {
     const { host, row } = report;
     const to = this.#orders.get(vm)?.migration.to ?? row.migratingTo;
     if (to !== undefined) {
-      const hint = `Wait for it, or cancel it: \`holdfast vm migrate ${name} --cancel\`.`;
+      const hint = advise`Wait for it, or cancel it: ${action('POST /v1/vms/:vm/migrate/cancel', { vm: name })}.`;
       throw new HoldfastError('conflict', `VM ${name} is already migrating to ${to}`, { hint });
     }
     if (row.state !== 'running') {
@@ -185,7 +187,8 @@ export class MigrationPlanner {
     } catch (error) {
       if (!(error instanceof HoldfastError)) throw error;
       const text = `Cannot migrate VM ${own.view.name} without its group: ${error.message}`;
-      throw new HoldfastError('conflict', text);
+      const name = this.#context.storage.vm(vm)?.name ?? vm;
+      throw new HoldfastError('conflict', text, { subjects: [vmSubject({ vm, name })] });
     }
   }
 

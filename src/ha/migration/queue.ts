@@ -2,7 +2,7 @@
 // and follows each migration to its end. It lives from one election to the next abdication, and continues with the
 // migrations that its host's table has from the last master.
 
-import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { aboutVm, asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import { sizingOf } from '../../model/ha/footprint.ts';
 import {
   hasEnded,
@@ -84,7 +84,8 @@ export class MigrationQueue {
       for (const { view } of plan.migrants) {
         const refusal = backOffRefusal(this.#context, this.#table, view.vm, reason);
         if (refusal === null) continue;
-        throw new HoldfastError('conflict', `Cannot migrate VM ${view.name}: ${refusal}`);
+        const { name } = view;
+        throw new HoldfastError('conflict', aboutVm(name, refusal, `Cannot migrate VM ${name}`));
       }
       if (reaching.has(plan.to)) return this.#enqueue(plan, request);
       ((await this.#reaches(plan)) ? reaching : unreaching).add(plan.to);

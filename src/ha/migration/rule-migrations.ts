@@ -190,7 +190,7 @@ export class RuleMigrations {
         await this.#queue.request(request);
         return null;
       } catch (error) {
-        obstacle = asHoldfastError(error).message.replace(/^Cannot migrate VM [^:]*: /, '');
+        obstacle = asHoldfastError(error).reason;
       }
     }
     return obstacle;

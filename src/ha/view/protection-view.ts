@@ -3,6 +3,7 @@
 
 import {
   haService,
+  offAndUnprotected,
   type ProtectionState,
   type ProtectionStatus,
   protectionKey,
@@ -10,7 +11,6 @@ import {
 } from '../../model/ha/protection.ts';
 import { type Attempts, attemptsKey, isInForce, readAttempts } from '../../model/ha/restart.ts';
 import type { VmId } from '../../model/ids.ts';
-import { poweredOffReason } from '../../model/text/state-words.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { StorageCatalog, StorageMetadata, ValueOfVm } from '../../storage/api/storage.ts';
 
@@ -88,7 +88,7 @@ export class ProtectionView {
       const { text: reason } = view.accessible;
       return here === 'pending' ? { status: 'pending', reason } : unprotected(reason);
     }
-    if (view.lock.holder === null) return unprotected(poweredOffReason);
+    if (view.lock.holder === null) return offAndUnprotected;
     return { status: 'pending', reason: 'the HA master has not recorded it yet' };
   }
 }

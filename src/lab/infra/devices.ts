@@ -61,6 +61,7 @@ export class LabDevice {
     await this.#atOnce(() =>
       run(all).catch((error: unknown) => {
         // Less was free by then, and the ballast has taken it all. The daemon may already have freed some more.
+        // oxlint-disable-next-line holdfast/no-message-matching -- the system's message
         if (!String(error).includes('No space left')) throw error;
       }),
     );

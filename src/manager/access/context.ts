@@ -2,6 +2,7 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { ClusterEvent } from '../../model/events.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { ClusterSettings } from '../../model/settings/settings.ts';
 import type { Clock } from '../../ports/clock.ts';
@@ -27,7 +28,7 @@ export interface AccessContext {
 export function assertIntact({ settings, self }: AccessContext): void {
   if (!settings.isDamaged()) return;
   throw new HoldfastError('inaccessible', `The settings of ${self} are damaged`, {
-    hint: 'Use another host. On this one, `holdfast cluster status` says how to restore them.',
+    hint: advise`Use another host. On this one, ${action('GET /v1/cluster')} says how to restore them.`,
   });
 }
 

@@ -3,6 +3,7 @@
 // same name; these stay two users.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import { foldName } from '../../model/names.ts';
 import { accessLimits, type ClusterRole, clusterRoles } from '../../model/settings/access.ts';
 import type { SettingWrite } from '../../model/settings/settings.ts';
@@ -99,7 +100,7 @@ export class Users {
     if (others.length === 0) return user;
     const ids = [user, ...others].map(({ id }) => id).join(', ');
     throw new HoldfastError('conflict', `Several users are named ${nameOrId}: ${ids}`, {
-      hint: 'Give the id instead of the name. `holdfast user list` shows them.',
+      hint: advise`Give the id instead of the name. ${action('GET /v1/users')} shows them.`,
     });
   }
 

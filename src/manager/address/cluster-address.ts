@@ -2,7 +2,7 @@
 
 import { formatAddress } from '../../model/address.ts';
 import { addressRecordName, readClusterAddress } from '../../model/cluster-address.ts';
-import { HoldfastError, isError, reworded } from '../../model/errors.ts';
+import { HoldfastError, isError } from '../../model/errors.ts';
 import { AnyNetwork } from '../../peer/any-network.ts';
 import type { AddressCertificate } from '../../ports/floating-address.ts';
 import type { ClusterAddressReply } from '../../schema/cluster/address.ts';
@@ -136,8 +136,7 @@ export class ClusterAddress {
   }
 }
 
-/** The store calls the owner of any object a VM. */
 function asAddressError(error: unknown): never {
   if (isError(error, 'name-in-use') || isError(error, 'unknown-vm')) throw changedMeanwhile();
-  throw reworded(error, (text) => text.replaceAll(`VM ${addressRecordName}`, addressRecordName));
+  throw error;
 }

@@ -3,6 +3,7 @@
 
 import { hasLabels } from '../../ha/placement/rule-index.ts';
 import { errorData, HoldfastError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import type { VmId } from '../../model/ids.ts';
 import { foldName } from '../../model/names.ts';
 import { withDisksNoted } from '../../model/snapshots/disk-history.ts';
@@ -113,7 +114,7 @@ class Planner {
     const refusals = immutable.map((message): Refusal => ({ code: 'conflict', message, todo: '' }));
     try {
       if (change.boot === 'counter') {
-        const hint = `If that is intended: \`holdfast vm set ${name} --boot counter\`.`;
+        const hint = advise`If that is intended: ${action('PATCH /v1/vms/:vm', { vm: name, body: { boot: 'counter' } })}.`;
         throw refused('boot', 'the built-in guest `counter` would overwrite the first disk', hint);
       }
       const changed = settings.differences.length === 0 ? spec : await changes.check(view, change);
@@ -132,10 +133,10 @@ class Planner {
     } catch (error) {
       refusals.push(errorData(error, 'internal'));
     }
-    const action = refusals.length > 0 ? 'refuse' : differences.length > 0 ? 'update' : 'none';
-    const isTagged = action === 'update' && this.#context.upgrade.has('ifMatch');
+    const verb = refusals.length > 0 ? 'refuse' : differences.length > 0 ? 'update' : 'none';
+    const isTagged = verb === 'update' && this.#context.upgrade.has('ifMatch');
     const etag = isTagged ? { etag: vmEntityTag(id, spec) } : {};
-    return { name, id, ...etag, action, differences, change, disks, notes, refusals };
+    return { name, id, ...etag, action: verb, differences, change, disks, notes, refusals };
   }
 
   /** The checks of a single request know only the VMs that exist. */

@@ -18,7 +18,7 @@ const isBeside = (a: string, b: string): boolean =>
   parentOf(a) === parentOf(b) && parentOf(a).split('/').length > 3;
 
 const isMissing = (error: unknown): boolean =>
-  isError(error, 'repository-unusable') && error.message.includes('no backup repository');
+  isError(error, 'repository-unusable') && error.details?.kind === 'no-repository';
 
 /** `isNew`: the user has said that the repository is to be created. */
 export async function openTarget(
@@ -44,6 +44,7 @@ export async function openTarget(
   const text = `There is no backup repository at ${expected[0]}, where this cluster had one, so its share may not be mounted`;
   throw new HoldfastError('repository-unusable', text, {
     hint: `Mount the share. If that repository is gone for good, create one in ${at.path} with --new-repository.`,
+    details: { kind: 'repository-gone' },
   });
 }
 

@@ -6,6 +6,7 @@ import { inSlices, type Work } from '../../ha/capacity/slices.ts';
 import { grown, type Snapshot, takeSnapshot } from '../../ha/capacity/snapshot.ts';
 import { reserveProblem } from '../../ha/capacity/tolerance.ts';
 import { HoldfastError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import { type Reserve, reserveText } from '../../model/ha/capacity.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
@@ -21,7 +22,7 @@ const listDelayMs = 3000;
 /** How many other hosts are tried if the best one would break the reserve. */
 const maxAlternatives = 4;
 
-const hint = 'Stop other VMs, add a host, or lower the reserve with `holdfast cluster admission`.';
+const hint = advise`Stop other VMs, add a host, or lower the reserve with ${action('GET /v1/cluster/admission')}.`;
 
 /** Places the VM on the best host but these; null if there is none. */
 export type Placement = (except: readonly HostId[]) => HostId | null;

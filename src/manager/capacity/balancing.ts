@@ -13,6 +13,7 @@ import { inSlices, type Work } from '../../ha/capacity/slices.ts';
 import { relocated, takeSnapshot } from '../../ha/capacity/snapshot.ts';
 import { reserveProblem } from '../../ha/capacity/tolerance.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { isDisarmed } from '../../model/settings/settings.ts';
 import type { Timer } from '../../ports/clock.ts';
@@ -80,7 +81,7 @@ export class Balancing {
     try {
       const obstacle = await inSlices(clock, this.#obstacle(vm, to));
       if (obstacle !== null) {
-        const hint = 'Run `holdfast cluster balance` for a new plan.';
+        const hint = advise`Run ${action('GET /v1/cluster/balance')} for a new plan.`;
         throw new HoldfastError('conflict', `VM ${name} is not moved to ${to}: ${obstacle}`, {
           hint,
         });

@@ -57,12 +57,14 @@ export class HostCheck {
       ? []
       : ['QEMU has no rbd driver (install the package qemu-block-extra)'];
     let fsid: string | null = null;
+    let isDenied = false;
     const provider = ceph?.connect(accessOf(name, definition));
     try {
       if (provider === undefined) throw new Error('the host has no Ceph client');
       const found = await provider.check();
       fsid = found.fsid;
-      if (found.denied.length > 0) problems.unshift(deniedText(definition, found.denied));
+      isDenied = found.denied.length > 0;
+      if (isDenied) problems.unshift(deniedText(definition, found.denied));
       if (fsid !== (definition.fsid ?? fsid)) {
         problems.unshift(`the monitors belong to Ceph cluster ${fsid}, not ${definition.fsid}`);
       }
@@ -71,7 +73,7 @@ export class HostCheck {
     } finally {
       await provider?.close();
     }
-    return { fsid, problem: problems.length === 0 ? null : problems.join(', and ') };
+    return { fsid, isDenied, problem: problems.length === 0 ? null : problems.join(', and ') };
   }
 }
 
@@ -103,7 +105,7 @@ export function agreedFsid(
       hostsByProblem.set(problem, [...(hostsByProblem.get(problem) ?? []), host]);
   }
   const lines = [...hostsByProblem].map(([problem, hosts]) => `On ${hosts.join(', ')}: ${problem}`);
-  const hint = lines.some((line) => line.includes(`client.${user} may not`))
+  const hint = results.some(({ isDenied }) => isDenied)
     ? `Grant the capabilities: \`ceph auth caps client.${user} mon 'profile rbd' osd 'profile rbd pool=${pool}'\`.`
     : passed.length > 0
       ? 'Fix these hosts, or add --force: no VM with a disk on this storage runs where the check fails.'

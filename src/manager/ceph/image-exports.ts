@@ -2,6 +2,7 @@
 // serves over NBD. It is a writer like a guest, so it fences the former ones, and can be fenced itself.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import type { VmId } from '../../model/ids.ts';
 import type { IoCounters } from '../../model/monitoring/disk-io.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
@@ -128,7 +129,9 @@ class ImageExports {
       new HoldfastError(
         code === 'disk-full' ? code : 'disk-error',
         `I/O on ${this.#vm.name}/${name} failed in storage ${storage}: ${message}`,
-        { hint: `See \`holdfast storage show ${storage}\`, and run the command again.` },
+        {
+          hint: advise`See ${action('GET /v1/storages/:storage', { storage })}, and run the command again.`,
+        },
       ),
     );
   }

@@ -8,6 +8,8 @@ export interface CheckResult {
   readonly fsid: string | null;
   /** Null: the host can use the storage. */
   readonly problem: string | null;
+  /** The key lacks a capability. */
+  readonly isDenied?: boolean;
 }
 
 export interface StorageMessages {

@@ -2,6 +2,8 @@
 // adopted ones.
 
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
+import { vmSubject } from '../../model/facts/subject.ts';
 import type { VmId } from '../../model/ids.ts';
 import { isNotProbed, problemText } from '../../model/storage/problem.ts';
 import { imageNameOf, type RbdDisk } from '../../model/vm/rbd-disk.ts';
@@ -9,6 +11,7 @@ import { isRbdDisk, rbdDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { CephPools } from '../../runner/ceph/ceph-pools.ts';
 import { assertAdoptable } from '../../runner/ceph/image-ownership.ts';
 import type { VmView } from '../../storage/api/storage.ts';
+import { type Owner } from '../identity/identity.ts';
 import type { DiskRequest, VmRequest } from '../requests.ts';
 import { refused } from '../vm/refused.ts';
 
@@ -78,7 +81,7 @@ async function assertUsable(storage: string, cephPools: CephPools): Promise<void
   if (problem === undefined || isNotProbed(problem) || problem.kind === 'missing-package') return;
   const text = `Storage ${storage} cannot be used now: ${problemText(problem)}`;
   throw new HoldfastError(problem.kind === 'full' ? 'disk-full' : 'storage-unavailable', text, {
-    hint: `Run \`holdfast storage show ${storage}\` to see what each host finds.`,
+    hint: advise`Run ${action('GET /v1/storages/:storage', { storage })} to see what each host finds.`,
   });
 }
 
@@ -87,17 +90,19 @@ export function assertImagesFree(spec: VmSpec, others: () => readonly VmView[]):
   const disks = rbdDisks(spec.disks).filter((disk) => disk.adopted === true);
   if (disks.length === 0) return;
   const keyOf = ({ storage, image }: RbdDisk) => `${storage}/${image}`;
-  const users = new Map(
+  const users = new Map<string, Owner>(
     others().flatMap((vm) =>
-      vm.spec.disks.filter(isRbdDisk).map((it) => [keyOf(it), `VM ${vm.name}`]),
+      vm.spec.disks
+        .filter(isRbdDisk)
+        .map((it) => [keyOf(it), { text: `VM ${vm.name}`, subjects: [vmSubject(vm)] }]),
     ),
   );
   for (const disk of disks) {
     const user = users.get(keyOf(disk));
     if (user !== undefined) {
-      const text = `${disk.name} of VM ${spec.name}: image ${disk.image} is already used by ${user}`;
-      throw new HoldfastError('name-in-use', text);
+      const text = `${disk.name} of VM ${spec.name}: image ${disk.image} is already used by ${user.text}`;
+      throw new HoldfastError('name-in-use', text, { subjects: user.subjects });
     }
-    users.set(keyOf(disk), `its ${disk.name}`);
+    users.set(keyOf(disk), { text: `its ${disk.name}` });
   }
 }

@@ -1,6 +1,7 @@
 // Adds, changes, lists and removes named storages. A definition is a cluster setting.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import { labelRule } from '../../model/names.ts';
 import type { SettingWrite } from '../../model/settings/settings.ts';
 import {
@@ -121,7 +122,7 @@ export class NamedStorages {
       throw new HoldfastError('conflict', text, { hint });
     }
     if (isDefault) {
-      const hint = 'Choose another first: `holdfast storage default builtin`.';
+      const hint = advise`Choose another first: ${action('POST /v1/storages/:storage/default', { storage: 'builtin' })}.`;
       throw new HoldfastError('conflict', `Storage ${name} is the default`, { hint });
     }
     const write = await settings.set('storage', null, name);

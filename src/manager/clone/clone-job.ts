@@ -3,6 +3,7 @@
 
 import type { VmCapture } from '../../model/capture/capture.ts';
 import { HoldfastError, reworded } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { CloneRequestBody, CloneResult } from '../../schema/vm/clone.ts';
 import type { VmView } from '../../storage/api/storage.ts';
@@ -54,7 +55,7 @@ export class CloneJob {
     if (start !== true) return { vm, name, host: null, notes };
     task.progress(`Starting ${name}`, 100);
     const { host } = await this.#context.power.start(vm).catch((error: unknown) => {
-      const hint = `Run \`holdfast vm start ${name}\` when that is solved.`;
+      const hint = advise`Run ${action('POST /v1/vms/:vm/start', { vm: name })} when that is solved.`;
       throw reworded(error, (why) => `VM ${name} was created, but not started: ${why}`, hint);
     });
     return { vm, name, host, notes };

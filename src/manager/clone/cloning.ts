@@ -1,6 +1,7 @@
 // The task of `vm clone`.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { vmSubject } from '../../model/facts/subject.ts';
 import { limits } from '../../model/limits.ts';
 import { deviceDisks, readySnapshot } from '../../model/snapshots/chain.ts';
 import { definitionAt } from '../../model/snapshots/disk-history.ts';
@@ -39,7 +40,9 @@ async function check(
   assertAccessible(view);
   const [other] = storage.vmsNamed(request.name);
   if (other !== undefined) {
-    throw new HoldfastError('name-in-use', `There is a VM named ${other.name} already`);
+    throw new HoldfastError('name-in-use', `There is a VM named ${other.name} already`, {
+      subjects: [vmSubject(other)],
+    });
   }
   const spec =
     request.snapshot === undefined

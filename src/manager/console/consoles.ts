@@ -2,6 +2,7 @@
 // the HA network. Nothing is sent and no timer runs while no console is in use.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { ConsoleChannel, ConsoleDevice } from '../../ports/hypervisor/consoles.ts';
 import type { VmView } from '../../storage/api/storage.ts';
@@ -56,7 +57,7 @@ export function createConsoles(context: VmContext): Consoles {
     if (host !== null) return { vm: view.vm, name: view.name, host };
     if (views.powerWhenNotRunning(view) === 'off') throw notRunning(view.name);
     throw new HoldfastError('unreachable', `No reachable host runs VM ${view.name}`, {
-      hint: `Run \`holdfast vm show ${view.name}\` to see its state.`,
+      hint: advise`Run ${action('GET /v1/vms/:vm', { vm: view.name })} to see its state.`,
     });
   }
 

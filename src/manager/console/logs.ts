@@ -1,6 +1,7 @@
 // Reads a VM's log from whichever host has it: the host that runs the VM, or else the one that wrote to it last.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { PowerState } from '../../model/vm/vm.ts';
 import { noPayload } from '../../peer/frame.ts';
@@ -153,11 +154,11 @@ export class LogReader {
 function noLog(name: string, skippedHosts: readonly HostId[]): HoldfastError {
   if (skippedHosts.length > 0) {
     const others = `not asked (unreachable, or an older release): ${skippedHosts.join(', ')}`;
-    const hint = 'Run `holdfast host list` to see their state and version.';
+    const hint = advise`Run ${action('GET /v1/hosts')} to see their state and version.`;
     return new HoldfastError('unreachable', `Found no log of VM ${name}; ${others}`, { hint });
   }
   const why = 'it has not been started, or its host has rebooted since';
   return new HoldfastError('not-running', `VM ${name} has no log: ${why}`, {
-    hint: `Start it with \`holdfast vm start ${name}\`.`,
+    hint: advise`Start it with ${action('POST /v1/vms/:vm/start', { vm: name })}.`,
   });
 }

@@ -3,6 +3,7 @@
 // chunk per direction ahead of a heartbeat.
 
 import { errorData, errorFrom, HoldfastError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import type { HostId } from '../../model/ids.ts';
 import { isFromOlderRelease } from '../../model/older-releases.ts';
 import { type Caller, WithPayload } from '../../peer/api.ts';
@@ -87,6 +88,6 @@ function callFailure(host: HostId, cause: HoldfastError): HoldfastError {
   }
   return new HoldfastError('unreachable', `Host ${host} is unreachable`, {
     cause,
-    hint: 'Run `holdfast host list` to see its state.',
+    hint: advise`Run ${action('GET /v1/hosts')} to see its state.`,
   });
 }

@@ -2,6 +2,7 @@
 // refusals are decided here.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { noPayload } from '../../peer/frame.ts';
 import { pause } from '../../ports/clock.ts';
@@ -117,13 +118,13 @@ export class ConsoleServer {
 
 export function notRunning(name: string): HoldfastError {
   return new HoldfastError('not-running', `VM ${name} is not running`, {
-    hint: `Start it with \`holdfast vm start ${name}\`. \`holdfast vm logs ${name}\` shows its last output.`,
+    hint: advise`Start it with ${action('POST /v1/vms/:vm/start', { vm: name })}. ${action('GET /v1/vms/:vm/logs', { vm: name })} shows its last output.`,
   });
 }
 
 function paused(name: string, host: HostId): HoldfastError {
   return new HoldfastError('not-running', `VM ${name} is paused on ${host}`, {
-    hint: `\`holdfast vm show ${name}\` says why. \`holdfast vm logs ${name}\` shows its last output.`,
+    hint: advise`${action('GET /v1/vms/:vm', { vm: name })} says why. ${action('GET /v1/vms/:vm/logs', { vm: name })} shows its last output.`,
   });
 }
 
@@ -131,13 +132,13 @@ function noDevice(name: string, host: HostId, device: ConsoleDevice): HoldfastEr
   const what = device === 'serial' ? 'interactive console' : 'display';
   const why = 'it was started by an older release or by the process driver';
   return new HoldfastError('conflict', `VM ${name} on ${host} has no ${what}: ${why}`, {
-    hint: `A QEMU guest gets one when it is stopped and started. \`holdfast vm logs ${name}\` works now.`,
+    hint: advise`A QEMU guest gets one when it is stopped and started. ${action('GET /v1/vms/:vm/logs', { vm: name })} works now.`,
   });
 }
 
 function noConnection(name: string, host: HostId, cause: unknown): HoldfastError {
   const why = cause instanceof Error ? cause.message : String(cause);
   const text = `Cannot connect to the console of VM ${name} on ${host}: ${why}`;
-  const hint = `Run \`holdfast vm show ${name}\` to see whether it still runs.`;
+  const hint = advise`Run ${action('GET /v1/vms/:vm', { vm: name })} to see whether it still runs.`;
   return new HoldfastError('not-running', text, { cause, hint });
 }

@@ -1,6 +1,7 @@
 // The tasks of `disk add` and `disk remove`.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import { type StoragePolicy, strongestFirst } from '../../model/policy.ts';
 import { withRemovedDisk } from '../../model/vm/disk-list.ts';
 import { unusableText } from '../../model/vm/path-disk.ts';
@@ -150,7 +151,7 @@ function assertAsAsked(context: ManagerContext, view: VmView, removal: Removal):
   const disk = view.spec.disks.find(({ name }) => name === remove);
   if (disk === undefined) return;
   if (backing !== null && backing !== backingOf(context, view, disk)) {
-    const hint = `Check \`holdfast disk list ${view.name}\` before you repeat the command.`;
+    const hint = advise`Check ${action('GET /v1/objects', { query: { vm: view.name } })} before you repeat the command.`;
     throw new HoldfastError('conflict', 'it was replaced or moved meanwhile', { hint });
   }
   if (isRemovedDisk(disk) === (fromSnapshots === true)) return;

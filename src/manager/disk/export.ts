@@ -3,7 +3,7 @@
 // refused. The VM's metadata names the exporting host, together with the epoch of the lock, so that every host can
 // report it. That entry is void if the lock has another epoch.
 
-import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { aboutVm, asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import { deviceDisks } from '../../model/snapshots/chain.ts';
 import { isPathDisk } from '../../model/vm/vm.ts';
@@ -108,7 +108,7 @@ export class DiskServices {
         if (one === undefined) return;
         this.#end(
           one,
-          new HoldfastError('fenced', `VM ${one.view.name}: another host has taken its lock`),
+          new HoldfastError('fenced', aboutVm(one.view.name, 'another host has taken its lock')),
         );
       },
     });

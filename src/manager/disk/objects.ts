@@ -1,6 +1,7 @@
 // Lists and finds storage objects for users, who name them `VM/LABEL`.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import { objectId } from '../../model/ids.ts';
 import type { ObjectView, VmView } from '../../storage/api/storage.ts';
 import type { VmContext } from '../context/vm.ts';
@@ -31,7 +32,7 @@ export function findObject(context: VmContext, name: string): ObjectInfo {
     const view = storage.object(objectId(name));
     if (view !== null) return objectInfo(view, storage.vm(view.vm)?.name ?? view.vm);
     throw new HoldfastError('unknown-object', `There is no object ${name} known to ${self}`, {
-      hint: 'Name an object as VM/DISK or by its id. `holdfast object list` shows them.',
+      hint: advise`Name an object as VM/DISK or by its id. ${action('GET /v1/objects')} shows them.`,
     });
   }
   const vm = context.views.findOwner(name.slice(0, slash));

@@ -28,7 +28,7 @@ export async function serveDisk(
   if (at !== null && !(await inUse.isOffUnrecorded(view, at))) {
     throw new HoldfastError(
       'already-running',
-      `VM ${view.name} is ${at.guest.state} on ${at.host}; a disk is served only while its VM is off`,
+      `VM ${view.name} is ${at.guest.state} on ${at.host}; a disk is served or exported only while its VM is off`,
     );
   }
   await inUse.assertNotExported(view);

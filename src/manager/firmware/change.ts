@@ -2,6 +2,7 @@
 // object of a feature that is turned off stays, and is used again when the feature returns.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import type { VmId } from '../../model/ids.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
 import { efivarsName, firmwareSettingsOf } from '../../model/vm/firmware.ts';
@@ -19,7 +20,7 @@ export async function assertMayChangeFirmware(
   const at = views.running(view);
   if (at !== null && !(await inUse.isOffUnrecorded(view, at))) {
     const text = `VM ${view.name} is ${at.guest.state} on ${at.host}, and its firmware and TPM change only while it is off`;
-    const hint = `Stop it first: \`holdfast vm stop ${view.name}\`.`;
+    const hint = advise`Stop it first: ${action('POST /v1/vms/:vm/stop', { vm: view.name })}.`;
     throw new HoldfastError('conflict', text, { hint });
   }
   await inUse.assertNotExported(view);

@@ -3,7 +3,14 @@
 //
 // A request is sent once and to one host, which does not forward it. So it is carried out at most once, after one hop.
 
-import { errorData, errorFrom, HoldfastError, isError, reworded } from '../../model/errors.ts';
+import {
+  errorData,
+  errorFrom,
+  HoldfastError,
+  isError,
+  reworded,
+  withHint,
+} from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import { type Outcome, type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import type { VmPlacement } from '../../storage/api/storage.ts';
@@ -115,7 +122,7 @@ export class Forwarding {
   }
 }
 
-export function runThere({ code, message }: HoldfastError, host: HostId): HoldfastError {
+export function runThere(error: HoldfastError, host: HostId): HoldfastError {
   const hint = `Run the command on ${host}, which reaches more hosts on the storage network.`;
-  return new HoldfastError(code, message, { hint });
+  return withHint(error, hint);
 }

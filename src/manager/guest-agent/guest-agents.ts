@@ -2,6 +2,7 @@
 // program outlasts a migration or a freeze. These are not tasks, because viewers can read tasks.
 
 import { HoldfastError, reworded } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import type { VmId } from '../../model/ids.ts';
 import { isFromOlderRelease } from '../../model/older-releases.ts';
 import { backoffMs } from '../../model/primitives/backoff.ts';
@@ -126,7 +127,7 @@ export class GuestAgents {
       }
       if (!(await this.#waitToRetry(target, attempts))) {
         throw new HoldfastError('timeout', `Timed out waiting for VM ${vmName}: ${outcome.why}`, {
-          hint: `Run \`holdfast vm show ${vmName}\` to see its state.`,
+          hint: advise`Run ${action('GET /v1/vms/:vm', { vm: vmName })} to see its state.`,
         });
       }
     }

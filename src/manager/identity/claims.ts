@@ -71,7 +71,10 @@ export class IdentityClaims {
       this.check(claim);
       if (rivals.length === 0) return;
       const winner = rivals.find(({ isGranted }) => isGranted);
-      if (winner !== undefined) throw inUse(winner.value, `VM ${winner.name}`);
+      if (winner !== undefined) {
+        const { value, name } = winner;
+        throw inUse(value, { text: `VM ${name}`, subjects: [{ kind: 'vm', name }] });
+      }
       if (rivals.every(({ host }) => host >= self)) continue;
       // The host with the lower name goes first. This one stands back for longer than that takes to ask again.
       this.#claims.delete(claim);

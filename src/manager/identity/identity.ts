@@ -2,12 +2,19 @@
 // adopted images that are its disks.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { type Subject, vmSubject } from '../../model/facts/subject.ts';
 import { uuidOf } from '../../model/vm/machine-settings.ts';
 import { type DiskSpec, isPathDisk, isRbdDisk, type VmSpec } from '../../model/vm/vm.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 
-/** Who has which UUID, MAC address, file or image, such as "nic0 of VM web". */
-export type Owners = ReadonlyMap<string, string>;
+export interface Owner {
+  /** Such as "nic0 of VM web". */
+  readonly text: string;
+  readonly subjects?: readonly Subject[];
+}
+
+/** Who has which UUID, MAC address, file or image. */
+export type Owners = ReadonlyMap<string, Owner>;
 
 /** Without `vm`, there is no default UUID. */
 export function identityOf(spec: Pick<VmSpec, 'uuid' | 'nics'>, vm = ''): string[] {
@@ -25,13 +32,15 @@ export function externalDisksOf(disks: readonly DiskSpec[]): string[] {
 
 /** A guest keeps what it was started with, so a VM owns that too. */
 export function ownersAmong(vms: readonly VmView[]): Owners {
-  const owners = new Map<string, string>();
+  const owners = new Map<string, Owner>();
   for (const { vm, name, spec, activeSpec } of vms) {
-    for (const value of externalDisksOf(spec.disks)) owners.set(value, `VM ${name}`);
+    const subjects = [vmSubject({ vm, name })];
+    for (const value of externalDisksOf(spec.disks))
+      owners.set(value, { text: `VM ${name}`, subjects });
     for (const one of new Set([activeSpec, spec])) {
       for (const value of identityOf(one, vm)) {
         const nic = one.nics?.find(({ mac }) => mac === value);
-        owners.set(value, nic === undefined ? `VM ${name}` : `${nic.name} of VM ${name}`);
+        owners.set(value, { text: `${nic ? `${nic.name} of ` : ''}VM ${name}`, subjects });
       }
     }
   }
@@ -47,18 +56,19 @@ export function identityText(value: string): string {
 export class IdentityInUse extends HoldfastError {
   readonly owner: string;
 
-  constructor(value: string, owner: string) {
+  constructor(value: string, { text: owner, subjects }: Owner) {
     const hint = isMac(value)
       ? 'Choose another address, or leave `mac` out to get a free one.'
       : 'Choose another, or leave `uuid` out.';
-    super('name-in-use', `The ${identityText(value)} is in use by ${owner}`, { hint });
+    super('name-in-use', `The ${identityText(value)} is in use by ${owner}`, { hint, subjects });
     this.owner = owner;
   }
 }
 
-export function inUse(value: string, owner: string): HoldfastError {
+export function inUse(value: string, owner: Owner): HoldfastError {
   if (!/^(file|image) /.test(value)) return new IdentityInUse(value, owner);
-  return new HoldfastError('name-in-use', `The ${value} is already used by ${owner}`, { hint: '' });
+  const { text, subjects } = owner;
+  return new HoldfastError('name-in-use', `The ${value} is already used by ${text}`, { subjects });
 }
 
 export function assertUnused(values: readonly string[], owners: Owners): void {

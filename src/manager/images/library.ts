@@ -1,7 +1,8 @@
 // Adds, lists and removes the images of the library. An image is written as the import of a VM is, so an interruption leaves
 // nothing.
 
-import { HoldfastError, reworded } from '../../model/errors.ts';
+import { HoldfastError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import { catalogue, catalogueEntry } from '../../model/images/catalogue.ts';
 import {
   type ImageFacts,
@@ -78,7 +79,7 @@ export class ImageLibrary {
     const { storage, emit } = this.#context;
     await storage.caughtUp();
     const { vm, name } = findImage(storage, nameOrId);
-    await storage.removeVm(vm).catch(asImageError);
+    await storage.removeVm(vm);
     emit('image.removed', `Removed image ${shortName(name)}`);
   }
 
@@ -90,15 +91,11 @@ export class ImageLibrary {
     await storage.caughtUp();
     const [other] = storage.vmsNamed(imagePrefix + name).map((it) => shortName(it.name));
     if (other !== undefined) {
-      const hint = `Choose another name, or remove that one first: \`holdfast image remove ${other}\`.`;
+      const hint = advise`Choose another name, or remove that one first: ${action('DELETE /v1/images/:image', { image: other })}.`;
       throw new HoldfastError('name-in-use', `There is an image named ${other} already`, { hint });
     }
     const spec = templateFor(name, await policies.resolve('policy', policy));
-    try {
-      storage.trialPlacement()(spec, placement);
-    } catch (error) {
-      asImageError(error);
-    }
+    storage.trialPlacement()(spec, placement);
     return spec;
   }
 
@@ -110,7 +107,7 @@ export class ImageLibrary {
       libraryImage: { ...facts, addedAt: clock.wallTime() },
     };
     return imports.begin(async (fill) => {
-      await storage.createVm(spec, placement, { fill }).catch(asImageError);
+      await storage.createVm(spec, placement, { fill });
       emit('image.added', `Added image ${shortName(spec.name)} from ${facts.source}`);
     });
   }
@@ -159,11 +156,4 @@ function templateFor(name: string, policy: StoragePolicy): VmSpec {
     priority: 'lowest',
     template: true,
   };
-}
-
-/** The store calls the owner of any object a VM. */
-function asImageError(error: unknown): never {
-  throw reworded(error, (text) =>
-    text.replaceAll(`VM ${imagePrefix}`, imagePrefix).replaceAll('the VM', 'the image'),
-  );
 }

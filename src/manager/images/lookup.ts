@@ -1,6 +1,7 @@
 // Finds the images of the library, and gives a disk that is copied from one its size.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import type { VmId } from '../../model/ids.ts';
 import { catalogueEntry } from '../../model/images/catalogue.ts';
 import {
@@ -41,7 +42,7 @@ export function findImage(storage: StorageCatalog, nameOrId: string): ImageView 
   const view = named[0] ?? storage.vm(name as VmId);
   if (isImage(view)) return view;
   const hint = catalogueEntry(name) && {
-    hint: `Download it first: \`holdfast image add ${name}\`.`,
+    hint: advise`Download it first: ${action('POST /v1/images', { body: { from: name } })}.`,
   };
   throw new HoldfastError('unknown-image', `The library has no image ${name}`, hint);
 }

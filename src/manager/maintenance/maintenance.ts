@@ -2,6 +2,7 @@
 // host that it names does the work (planned-downtime.ts).
 
 import { HoldfastError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import type { HostId } from '../../model/ids.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
 import type { MaintenanceReply, MaintenanceRequestBody } from '../../schema/cluster/maintenance.ts';
@@ -55,9 +56,11 @@ export function createMaintenance(context: HostContext, origins: Origins): Maint
     const advice = evacuateData
       ? 'Add a host or bring one back, or leave out --evacuate-data.'
       : blockers.every(({ isResyncing }) => isResyncing)
-        ? `Wait until \`holdfast host ok-to-stop ${host}\` succeeds.`
+        ? advise`Wait until ${action('GET /v1/cluster/ok-to-stop', { query: { hosts: host } })} succeeds.`
         : 'Bring the other hosts back, or move the data away with --evacuate-data.';
-    return new HoldfastError('conflict', text, { hint: `${advice} --force skips this check.` });
+    return new HoldfastError('conflict', text, {
+      hint: advise`${advice} --force skips this check.`,
+    });
   }
 
   async function turnOn(host: HostId, request: MaintenanceRequestBody): Promise<void> {

@@ -31,12 +31,14 @@ export function stopBlocker(
     return null;
   }
   const others = [...unfit].filter(([host]) => !stopping.includes(host));
-  const causes = others.map(([host, why]) => `${host} ${why}`).join(', ');
+  const causes = others
+    .map(([host, state]) => `${host} ${absent.get(host) ?? phrases[state]}`)
+    .join(', ');
   const what = lacksReplica ? 'its last in-sync replica' : 'the majority of its voters';
   return {
     object: name,
     loses: lacksReplica ? 'replica' : 'majority',
-    isResyncing: others.some(([, why]) => why === resyncing),
+    isResyncing: others.some(([host, state]) => !absent.has(host) && behind.includes(state)),
     text: `${name} would lose ${what}${causes === '' ? '' : `: ${causes}`}`,
   };
 }
@@ -65,15 +67,14 @@ export function evacuationBlocker(
   return { object: name, loses: 'spareHost', isResyncing: false, text };
 }
 
-const resyncing = 'is resyncing';
+const behind = ['stale', 'resyncing'];
 
-/** The object's own hosts that it cannot count on. A host whose replica is behind does not count as a voter either, so
+/** The object's own hosts that it cannot count on, with their states. A host whose replica is behind does not count as a voter either, so
  * that a rolling reboot waits for it whichever host is next. */
 function unfitHosts(object: StoredObject, absent: AbsentHosts): Map<HostId, string> {
   const unfit = new Map<HostId, string>();
   for (const { host, state } of [...object.votes, ...object.components]) {
-    const why = absent.get(host) ?? phrases[state];
-    if (why !== undefined) unfit.set(host, why);
+    if (absent.has(host) || state in phrases) unfit.set(host, state);
   }
   return unfit;
 }
@@ -81,6 +82,6 @@ function unfitHosts(object: StoredObject, absent: AbsentHosts): Map<HostId, stri
 const phrases: Readonly<Record<string, string>> = {
   absent: 'is down',
   degraded: 'has a failed device',
-  stale: resyncing,
-  resyncing,
+  stale: 'is resyncing',
+  resyncing: 'is resyncing',
 };

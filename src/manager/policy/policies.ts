@@ -6,6 +6,7 @@
 
 import { deviceClasses, isDeviceClass } from '../../model/device.ts';
 import { HoldfastError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import { limits } from '../../model/limits.ts';
 import type { Feature } from '../../model/older-releases.ts';
 import {
@@ -70,7 +71,7 @@ class NamedPolicies implements Policies {
     await this.#replica.change((map) => {
       if (policyNamed(map, name) !== null || isUnsupported(map, name)) {
         throw new HoldfastError('name-in-use', `Storage policy "${name}" already exists`, {
-          hint: `Choose another name, or remove it first: \`holdfast policy remove ${name}\`.`,
+          hint: advise`Choose another name, or remove it first: ${action('DELETE /v1/policies/:policy', { policy: name })}.`,
         });
       }
       return newEntry(map, name, policy, this.#replica.self);
@@ -94,7 +95,9 @@ class NamedPolicies implements Policies {
         throw new HoldfastError(
           'conflict',
           `Storage policy "${name}" is the default and cannot be removed`,
-          { hint: 'Set another default first: `holdfast policy default NAME`.' },
+          {
+            hint: advise`Set another default first: ${action('POST /v1/policies/:policy/default', { policy: undefined })}.`,
+          },
         );
       }
       return newEntry(map, name, null, this.#replica.self);

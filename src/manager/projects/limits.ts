@@ -2,6 +2,7 @@
 // a project that has been narrowed can still shrink, and a failover or a repair is never refused.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { vmSubject } from '../../model/facts/subject.ts';
 import type { VmId } from '../../model/ids.ts';
 import { policyText } from '../../model/policy.ts';
 import {
@@ -160,6 +161,7 @@ export class ProjectLimits {
     const to = bound ? `VM ${bound.name} of project ${bound.spec.project}` : `the group ${group}`;
     throw new HoldfastError('rule-violation', `A rule binds VM ${moved.name} to ${to}`, {
       hint: 'Remove the rule first, with `holdfast vm set NAME --unset RULE`.',
+      subjects: bound && [vmSubject(bound)],
     });
   }
 }

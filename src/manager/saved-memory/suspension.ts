@@ -1,6 +1,7 @@
 // `vm suspend`, and what `vm start` and `vm stop` do with a suspended VM. A suspend is a task of the host that runs the VM.
 
 import { HoldfastError, isError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import type { HostId } from '../../model/ids.ts';
 import { resumeOrDiscard, savedMemoryOf } from '../../model/snapshots/saved-memory.ts';
 import type { Runner } from '../../runner/api.ts';
@@ -50,7 +51,7 @@ export function createSuspension(context: ManagerContext) {
         await storage.caughtUp();
         const view = views.find(nameOrId);
         if (!isSuspended(view.vm) && views.running(view) === null) {
-          const hint = `Start it: \`holdfast vm start ${view.name}\`.`;
+          const hint = advise`Start it: ${action('POST /v1/vms/:vm/start', { vm: view.name })}.`;
           throw new HoldfastError('conflict', `VM ${view.name} is not suspended`, { hint });
         }
       }

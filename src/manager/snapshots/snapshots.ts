@@ -1,6 +1,6 @@
 // `snapshot list`, and the tasks of `snapshot create|revert|remove`.
 
-import { HoldfastError } from '../../model/errors.ts';
+import { HoldfastError, reworded } from '../../model/errors.ts';
 import { vmNameRule } from '../../model/names.ts';
 import { snapshotNamed } from '../../model/snapshots/chain.ts';
 import {
@@ -107,9 +107,9 @@ function revertTask({
       const revert = () => runner.snapshots.revert(vm, change.revert, change.removeLater, control);
       await identities.holding({ vm, name, values }, revert).catch((cause: unknown) => {
         if (!(cause instanceof IdentityInUse)) throw cause;
-        const text = `${cause.message}, and snapshot ${change.revert} would give it to ${name} too`;
+        const more = `and snapshot ${change.revert} would give it to ${name} too`;
         const hint = `Change that VM with \`holdfast vm set\`, or copy the snapshot: \`holdfast vm clone ${name} NEW --snapshot ${change.revert}\`.`;
-        throw new HoldfastError(cause.code, text, { hint });
+        throw reworded(cause, (why) => `${why}, ${more}`, hint);
       });
       return { snapshot: change.revert };
     },

@@ -1,7 +1,8 @@
 // What users ask of standby VMs: to add, show, change, update and remove them.
 
 import type { LabelledBackup } from '../../model/backup/backup.ts';
-import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { asHoldfastError, HoldfastError, reworded } from '../../model/errors.ts';
+import { advise } from '../../model/facts/action.ts';
 import { Control } from '../../model/operations/control.ts';
 import {
   originOf,
@@ -112,11 +113,10 @@ export class StandbyVms {
     }
     const [first] = failures;
     if (first !== undefined) {
-      const { code, message, hint } = first.error;
-      const text = `Added ${added.length} of ${backups.length} standby VMs, and the tag is not followed yet. ${first.name}: ${message}`;
-      throw new HoldfastError(code, text, {
-        hint: `${hint || 'Remove the cause.'} Then add the tag again.`,
-      });
+      const { name, error } = first;
+      const text = `Added ${added.length} of ${backups.length} standby VMs, and the tag is not followed yet.`;
+      const hint = advise`${error.hint ? error : 'Remove the cause.'} Then add the tag again.`;
+      throw reworded(error, (why) => `${text} ${name}: ${why}`, hint);
     }
     await this.#context.settings.set('standbyTag', rule, tag);
     return { added };

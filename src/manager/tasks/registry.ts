@@ -6,7 +6,7 @@
 //       return { disk: 'disk0' };
 //     });
 
-import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { errorData, HoldfastError, reworded } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import type { Rank } from '../../model/operations/conflicts.ts';
@@ -184,9 +184,9 @@ export class TaskRegistry {
         end({ state: 'succeeded', progress: { percent: 100, text: '' }, result });
         return value;
       } catch (cause) {
-        const { code, message, hint } = asHoldfastError(cause);
-        const state = entry.isCancelling || code === 'stopped' ? 'cancelled' : 'failed';
-        end({ state, error: { code, message: clipped(message), todo: hint } });
+        const error = errorData(reworded(cause, clipped));
+        const state = entry.isCancelling || error.code === 'stopped' ? 'cancelled' : 'failed';
+        end({ state, error });
         throw cause;
       }
     };

@@ -1,13 +1,12 @@
 // The tasks about one VM that stay on the host that was asked. dispatcher.ts has those that run where the VM is.
 
-import { HoldfastError } from '../../model/errors.ts';
 import { hostSourcesOf } from '../../model/images/image.ts';
 import { Control } from '../../model/operations/control.ts';
 import { policyText } from '../../model/policy.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { RecoveryRequestBody } from '../../schema/vm/recover.ts';
 import type { Manager, ObjectInfo, RecoveredVm, VmInfo, VmRequest } from '../api.ts';
-import type { VmImport } from '../vm/import.ts';
+import { importCancelled, type VmImport } from '../vm/import.ts';
 import type { StartedTask, TaskControl, TaskVm } from './registry.ts';
 
 type User = string | null;
@@ -107,7 +106,7 @@ export function importVmTask(
     control,
     progress: (...now) => started?.progress(...now),
   });
-  const reason = new HoldfastError('stopped', 'The import was cancelled');
+  const reason = importCancelled();
   function cancel(): void {
     control.cancel(reason.message);
     begun.then((work) => work.abort(reason)).catch(() => undefined);

@@ -1,6 +1,7 @@
 // `cluster update` on the host that the user has asked. It writes the order; each host does its own turn (turn.ts).
 
 import { HoldfastError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import { isUpdating, type UpdateOrder, updateRefusal } from '../../model/ha/update.ts';
 import type { HostId } from '../../model/ids.ts';
 import { AnyNetwork } from '../../peer/any-network.ts';
@@ -91,7 +92,7 @@ export class ClusterUpdate {
     const skipped = new Set<string>(skip.map((name) => findHost(this.#context, name)));
     const isAtWork = current !== null && isUpdating(state) && !faultOf(this.#context, current);
     if (isAtWork && skipped.has(current)) {
-      const hint = 'Wait for its turn to end, or run `holdfast cluster update pause`.';
+      const hint = advise`Wait for its turn to end, or run ${action('POST /v1/cluster/update/pause')}.`;
       throw new HoldfastError('conflict', `${current} is being updated`, { hint });
     }
     return this.#change({
@@ -149,7 +150,7 @@ export class ClusterUpdate {
   #open(): UpdateStatus {
     const status = updateStatusOf(this.#context);
     if (status !== null && status.state !== 'done' && status.state !== 'cancelled') return status;
-    const hint = '`holdfast cluster update` begins one.';
+    const hint = advise`${action('POST /v1/cluster/update')} begins one.`;
     throw new HoldfastError('conflict', 'No update is under way', { hint });
   }
 

@@ -2,6 +2,7 @@
 // and protection take effect at once; the fields of `startFields` at the VM's next start.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { vmSubject } from '../../model/facts/subject.ts';
 import { sizingOf } from '../../model/ha/footprint.ts';
 import type { VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
@@ -200,7 +201,9 @@ function assertValues(
   assertName(name);
   const other = storage.vmsNamed(name).find((one) => one.vm !== vm);
   if (other === undefined) return;
-  throw new HoldfastError('name-in-use', `There is a VM named ${other.name} already`);
+  throw new HoldfastError('name-in-use', `There is a VM named ${other.name} already`, {
+    subjects: [vmSubject(other)],
+  });
 }
 
 /** Returns a pure function, because the register may call it several times. */

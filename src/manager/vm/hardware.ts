@@ -2,6 +2,8 @@
 
 import type { HaHostView } from '../../ha/api.ts';
 import { cpuChoiceOf, offeredModels, unmetCpu } from '../../model/cpu/cpu.ts';
+import { HoldfastError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import {
   footprintOf,
   footprintText,
@@ -19,7 +21,6 @@ import {
 import { legacyHardware, newHardware, withCards, withCpu } from '../../model/vm/hardware.ts';
 import { hardDisks, objectDisks, requirementsOf, type VmSpec } from '../../model/vm/vm.ts';
 import { type CpuRequest, chooseCpu, type Hypervisors, offersOf } from './devices/cpu.ts';
-import { refused } from './refused.ts';
 
 export interface HardwareRequest extends CpuRequest {
   readonly machineType?: string;
@@ -130,12 +131,19 @@ export function assertSomeHostCanRun(spec: VmSpec, hosts: Hosts): void {
   const bridges = [...new Set(online.flatMap(({ offer }) => offer?.bridges ?? []))].sort();
   const existing =
     bridges.length === 0 ? 'No host has a bridge' : `Existing bridges: ${bridges.join(', ')}`;
-  const hint = why.includes('VLAN')
-    ? 'Turn it on, on each host: `ip link set BRIDGE type bridge vlan_filtering 1`.'
-    : why.includes('no bridge')
-      ? `Create the bridge on the hosts, or name another. ${existing}.`
+  const lacks = (what: 'bridges' | 'vlanBridges'): boolean =>
+    online.some(({ offer }) => requires?.[what]?.some((one) => !offer?.[what].includes(one)));
+  const lacksBridge = lacks('bridges');
+  const hint = lacksBridge
+    ? `Create the bridge on the hosts, or name another. ${existing}.`
+    : lacks('vlanBridges')
+      ? 'Turn it on, on each host: `ip link set BRIDGE type bridge vlan_filtering 1`.'
       : `${similarModelsHint(spec, online)}\`holdfast host show NAME\` lists what a host offers.`;
-  throw refused(`No host can run VM ${spec.name}`, why, hint);
+  const details = lacksBridge ? ({ kind: 'missing-bridge' } as const) : undefined;
+  throw new HoldfastError('bad-request', `No host can run VM ${spec.name}: ${why}`, {
+    hint,
+    details,
+  });
 }
 
 /** Throws if no host that the VM may run on is large enough for it, even when empty. A protected VM that runs would
@@ -151,6 +159,6 @@ export function assertSomeHostIsLargeEnough(spec: VmSpec, hosts: readonly HaHost
   if (allowed.some(mayFit)) return;
   const where = bound.length > 0 ? `none of ${only.join(', ')} has` : 'none has';
   const need = `${cpus} ${cpus === 1 ? 'CPU' : 'CPUs'} and ${footprintText(spec, hypervisorOf(hosts), 'of')}`;
-  const hint = '`holdfast host list` shows the size of each host.';
-  throw refused(`No host can run VM ${name}`, `${where} ${need}`, hint);
+  const hint = advise`${action('GET /v1/hosts')} shows the size of each host.`;
+  throw new HoldfastError('bad-request', `No host can run VM ${name}: ${where} ${need}`, { hint });
 }

@@ -4,6 +4,7 @@
 // that finds the VM unfinished and its lease expired.
 
 import { HoldfastError, reworded } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { Timer } from '../../ports/clock.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
@@ -73,8 +74,7 @@ export function createVmImports(context: HostContext): VmImports {
     // A guest's writes wait for free space, or continue with fewer replicas. Neither is what an import is for.
     context.events.onEvent(({ type, vm, vmName }) => {
       if (type !== 'storage.full' || vm === undefined) return;
-      const hint =
-        'See `holdfast host list`. Free space or add a device, and run the command again.';
+      const hint = advise`See ${action('GET /v1/hosts')}. Free space or add a device, and run the command again.`;
       const text = `A device became full during the import of ${vmName}; ${notCreated}`;
       fillings.get(vm)?.abort(new HoldfastError('disk-full', text, { hint }));
     });
@@ -171,4 +171,9 @@ function watch(context: HostContext, vm: VmId, filling: Filling, workedAtMs: num
       watch(context, vm, filling, workedAtMs);
     else filling.abort(reason);
   });
+}
+
+export function importCancelled(): HoldfastError {
+  const details = { kind: 'import-cancelled' } as const;
+  return new HoldfastError('stopped', 'The import was cancelled', { details });
 }

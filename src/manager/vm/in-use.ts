@@ -1,6 +1,6 @@
 // Checks that a VM is not in use, for the requests that need it powered off: start, disk export and removal.
 
-import { HoldfastError } from '../../model/errors.ts';
+import { aboutVm, HoldfastError } from '../../model/errors.ts';
 import { stillProtectedError } from '../../model/ha/protection.ts';
 import { chainOf } from '../../model/snapshots/chain.ts';
 import type { StorageInventory, VmView } from '../../storage/api/storage.ts';
@@ -30,7 +30,7 @@ export function createInUseChecks({ storage, ha }: HostContext, views: VmViews):
       // A host that cannot reach the VM's voters cannot release the lock either, but its lease expires.
       const { accessible } = view.accessible;
       if (accessible && (await storage.lockStatus(view.vm)).remainingMs === 0) return;
-      throw new HoldfastError('lock-held', `VM ${view.name}: ${served}`, {
+      throw new HoldfastError('lock-held', aboutVm(view.name, served), {
         hint: 'Stop that command first.',
       });
     },
@@ -42,7 +42,7 @@ export function createInUseChecks({ storage, ha }: HostContext, views: VmViews):
 
 export function assertAccessible({ name, accessible }: VmView): void {
   if (accessible.accessible) return;
-  throw new HoldfastError('inaccessible', `VM ${name}: ${accessible.text}`);
+  throw new HoldfastError('inaccessible', aboutVm(name, accessible.text));
 }
 
 /** One disk, as it is now or in a snapshot, can be read whatever has become of the VM's other disks. */

@@ -2,6 +2,7 @@
 
 import { collect, inSlices } from '../../ha/capacity/slices.ts';
 import { HoldfastError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import { readRestartReason, restartKey } from '../../model/ha/restart.ts';
 import type { VmId } from '../../model/ids.ts';
 import { hostSourcesOf } from '../../model/images/image.ts';
@@ -141,7 +142,7 @@ export async function removeVm(
   const isOff = at?.guest.state === 'stopping' && !view.accessible.accessible;
   if (at !== null && !isOff && !(await inUse.isOffUnrecorded(view, at))) {
     throw new HoldfastError('lock-held', `VM ${view.name} is ${at.guest.state} on ${at.host}`, {
-      hint: `Stop it first: \`holdfast vm stop ${view.name}\`.`,
+      hint: advise`Stop it first: ${action('POST /v1/vms/:vm/stop', { vm: view.name })}.`,
     });
   }
   await inUse.assertNotExported(view);

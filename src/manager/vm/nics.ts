@@ -5,7 +5,7 @@ import { hasFeature } from '../../model/older-releases.ts';
 import { crc32 } from '../../model/primitives/crc32.ts';
 import { maxNics, type Nic, type NicModel, type PortForward } from '../../model/vm/nic.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
-import { IdentityInUse, type Owners } from '../identity/identity.ts';
+import { IdentityInUse, type Owner, type Owners } from '../identity/identity.ts';
 import { refused } from './refused.ts';
 
 export interface NicRequest {
@@ -124,12 +124,12 @@ function derivedMac(vm: VmId, name: string, owners: Owners): string {
 }
 
 function assertDistinct(nics: readonly Nic[], ownersFor: (name: string) => Owners): void {
-  const own = new Map<string, string>();
+  const own = new Map<string, Owner>();
   const ports = new Set<string>();
   for (const nic of nics) {
     const owner = own.get(nic.mac) ?? ownersFor(nic.name).get(nic.mac);
     if (owner !== undefined) throw new IdentityInUse(nic.mac, owner);
-    own.set(nic.mac, `${nic.name} of this VM`);
+    own.set(nic.mac, { text: `${nic.name} of this VM` });
     for (const { protocol, hostAddress, hostPort } of ('user' in nic ? nic.forwards : []) ?? []) {
       const port = `${protocol} port ${hostAddress}:${hostPort}`;
       if (ports.has(port)) throw refused(nic.name, `${port} is forwarded twice`);

@@ -5,6 +5,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import { vmId } from '../../model/ids.ts';
 import { defaultPolicy } from '../../model/policy.ts';
 import type { Nic } from '../../model/vm/nic.ts';
+import { type Owner } from '../identity/identity.ts';
 import type { VmRequest } from '../requests.ts';
 import { assertCloudInit } from './cloud-init.ts';
 import { changedNics } from './nics.ts';
@@ -23,21 +24,22 @@ type Path = RequestProblem['path'];
 
 /** Checks requests one after the other, and each against those before it. */
 export class OfflineCheck {
-  readonly #macOwners = new Map<string, string>();
+  readonly #macOwners = new Map<string, Owner>();
   readonly #pathUsers = new Map<string, string>();
 
   async problemsOf(
     request: Omit<VmRequest, 'hosts' | 'objectHosts'>,
   ): Promise<readonly RequestProblem[]> {
     const problems: RequestProblem[] = [];
-    /** A refusal begins with its key; `path` overrides that. */
+    /** A refusal has the path of its key; `path` overrides that. */
     const attempt = async (path: Path | null, check: () => unknown): Promise<void> => {
       try {
         await check();
       } catch (error) {
         if (!(error instanceof HoldfastError)) throw error;
-        const [, key = '', text = error.message] = /^([^:]+): (.*)$/s.exec(error.message) ?? [];
-        problems.push({ path: path ?? pathOf(key), message: text });
+        const field = error.details?.kind === 'invalid-field' ? error.details : null;
+        const message = field?.problem ?? error.message;
+        problems.push({ path: path ?? field?.path.map(asStep) ?? [], message });
       }
     };
     const { name, after = [], boot = 'disk', bootOrder, cloudInit = {}, disks } = request;
@@ -58,7 +60,7 @@ export class OfflineCheck {
       await attempt(['nics', index], () => {
         const [card] = changedNics(vmId(name), [], { addNics: [nic] }, this.#macOwners);
         if (card === undefined || nic.mac === undefined) return;
-        this.#macOwners.set(card.mac, `nic${index} of VM ${name}`);
+        this.#macOwners.set(card.mac, { text: `nic${index} of VM ${name}` });
       });
     }
     for (const [key, value] of Object.entries(cloudInit)) {
@@ -74,7 +76,4 @@ export class OfflineCheck {
   }
 }
 
-/** `['disks', 0, 'path']` for `disks[0].path`. */
-function pathOf(key: string): Path {
-  return (key.match(/\w+/g) ?? []).map((step) => (/^\d+$/.test(step) ? Number(step) : step));
-}
+const asStep = (step: string) => (/^\d+$/.test(step) ? Number(step) : step);

@@ -7,6 +7,7 @@ import { Contradictions, type DefinedVm } from '../../ha/placement/contradiction
 import { placeable } from '../../ha/placement/placement.ts';
 import { hasLabels } from '../../ha/placement/rule-index.ts';
 import { HoldfastError } from '../../model/errors.ts';
+import { ruleSubjects } from '../../model/facts/rule-subjects.ts';
 import { footprintOf, hypervisorOf } from '../../model/ha/footprint.ts';
 import type { VmId } from '../../model/ids.ts';
 import { type HaRules, type HostAffinity, separateLabels } from '../../model/vm/vm.ts';
@@ -91,7 +92,13 @@ export function ruleComparison(
     if (text === null) return;
     before ??= contradictionsWith(cluster, []);
     if (text === before.of(vm)) return;
-    throw new HoldfastError('rule-violation', `The rules contradict each other: ${text}`);
+    const defined = definitions.map((spec) => ({ vm: spec.vm, spec }));
+    const subjects = defined.flatMap(
+      ruleSubjects({ vms: () => [...cluster.storage.vms(), ...defined] }),
+    );
+    throw new HoldfastError('rule-violation', `The rules contradict each other: ${text}`, {
+      subjects,
+    });
   };
 }
 

@@ -28,6 +28,7 @@ import {
 import type { VmView } from '../../storage/api/storage.ts';
 import { asScratchRequest } from '../disk/scratch.ts';
 import { assertFirmware, firmwareObjects } from '../firmware/request.ts';
+import { ownersAmong } from '../identity/identity.ts';
 import type { Policies } from '../policy/api.ts';
 import type { DiskRequest, IsoRequest, VmRequest } from '../requests.ts';
 import { assertApicIds } from './devices/cpu.ts';
@@ -203,18 +204,14 @@ function toRbdDisk(request: DiskRequest, key: string, name: string): RbdDisk {
 export function assertPathsFree(spec: VmSpec, others: () => readonly VmView[]): void {
   const disks = pathDisks(spec.disks);
   if (disks.length === 0) return; // the usual case, and there may be thousands of other VMs
-  const users = new Map(
-    others().flatMap((vm) => pathDisks(vm.spec.disks).map(({ path }) => [path, `VM ${vm.name}`])),
-  );
+  const users = new Map(ownersAmong(others()));
   for (const { name, path } of disks) {
-    const user = users.get(path);
+    const user = users.get(`file ${path}`);
     if (user !== undefined) {
-      throw new HoldfastError(
-        'name-in-use',
-        `${name} of VM ${spec.name}: ${path} is already used by ${user}`,
-      );
+      const text = `${name} of VM ${spec.name}: ${path} is already used by ${user.text}`;
+      throw new HoldfastError('name-in-use', text, { subjects: user.subjects });
     }
-    users.set(path, `its ${name}`);
+    users.set(`file ${path}`, { text: `its ${name}` });
   }
 }
 

@@ -3,15 +3,15 @@
 
 import type { HaHostView, RunningVm } from '../../ha/api.ts';
 import { HoldfastError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import type { Migration } from '../../model/ha/migration.ts';
-import type { ProtectionStatus } from '../../model/ha/protection.ts';
+import { offAndUnprotected, type ProtectionStatus } from '../../model/ha/protection.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { isImageName } from '../../model/images/image.ts';
 import { type JsonValue, sameJson } from '../../model/json.ts';
 import type { Timings } from '../../model/limits.ts';
 import { isVmRecord } from '../../model/names.ts';
 import { savedMemoryOf } from '../../model/snapshots/saved-memory.ts';
-import { poweredOffReason } from '../../model/text/state-words.ts';
 import { type PowerState, startFields } from '../../model/vm/vm.ts';
 import type { PendingChange } from '../../schema/vm/vm.ts';
 import type { Accessibility, VmView } from '../../storage/api/storage.ts';
@@ -221,7 +221,7 @@ export function hostOf(views: VmViews, view: VmView): HostId | null {
 function asVm(view: VmView): VmView {
   if (isVmRecord(view.name)) return view;
   if (!isImageName(view.name)) throw new HoldfastError('unknown-vm', `${view.name} is not a VM`);
-  const hint = `\`holdfast image show ${view.name}\` shows it.`;
+  const hint = advise`${action('GET /v1/images/:image', { image: view.name })} shows it.`;
   throw new HoldfastError('unknown-vm', `${view.name} is an image of the library, not a VM`, {
     hint,
   });
@@ -259,7 +259,7 @@ function protectionOf(
   isServed: boolean,
 ): ProtectionStatus {
   const { ha } = context;
-  if (at === null && isServed) return { status: 'unprotected', reason: poweredOffReason };
+  if (at === null && isServed) return offAndUnprotected;
   const reason = view.spec.protected ? unrecorded(view, at) : null;
   if (reason !== null) return { status: 'pending', reason };
   const known = ha.protectionStatus(view.vm);

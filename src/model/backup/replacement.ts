@@ -1,6 +1,7 @@
 // The edit of a VM's definition that gives it the disks of a backup. It deletes no disk that the backup lacks.
 
 import { HoldfastError } from '../errors.ts';
+import { action, advise } from '../facts/action.ts';
 import { coveredDisks, withoutSnapshots } from '../snapshots/chain.ts';
 import { withNextGeneration } from '../snapshots/consistency.ts';
 import { assertNotSuspended } from '../snapshots/saved-memory.ts';
@@ -54,7 +55,7 @@ function assertSnapshotsMayGo(spec: VmSpec, replacement: Replacement): void {
   const [kept] = keptDisks(spec, replacement);
   if (kept !== undefined) {
     const text = `VM ${name} has snapshots (${names}), and a ${kept} that is not in the backup`;
-    const hint = `Remove the snapshots first, with \`holdfast snapshot remove ${name} SNAPSHOT\`, or restore into a new VM.`;
+    const hint = advise`Remove the snapshots first, with ${action('DELETE /v1/vms/:vm/snapshots/:snapshot', { vm: name, snapshot: undefined })}, or restore into a new VM.`;
     throw new HoldfastError('conflict', text, { hint });
   }
   if (replacement.removesSnapshots) return;

@@ -41,6 +41,8 @@ export type RunResult = ScheduledRun & {
   readonly backup: string | null;
   /** Why the backup has failed, or else a step after it. */
   readonly error: string | null;
+  /** One of the failed steps was a pruning. */
+  readonly pruneFailed?: true;
 };
 
 export type ScheduleProgress = {

@@ -72,6 +72,12 @@ export type ProtectionStatus =
   | { readonly status: 'pending'; readonly reason: string }
   /** `error`: why HA has stopped restarting the VM. */
   | { readonly status: 'protected'; readonly error?: string }
-  | { readonly status: 'unprotected'; readonly reason: string }
+  | { readonly status: 'unprotected'; readonly reason: string; readonly isOff?: true }
   /** This host cannot read the VM's protection state. */
   | { readonly status: 'unknown'; readonly reason: string };
+
+export const offAndUnprotected = {
+  status: 'unprotected',
+  reason: 'it is powered off',
+  isOff: true,
+} as const;

@@ -15,8 +15,6 @@ export interface ControlOptions {
   readonly onCommit?: (step: string) => void;
 }
 
-export const cancelledByUser = 'it was cancelled';
-
 export class Control {
   readonly rank: Rank;
   readonly task: string | undefined;
@@ -40,14 +38,15 @@ export class Control {
     return this.#cancellation;
   }
 
-  /** Throws `conflict`, which names the step, if it is too late. */
-  cancel(why = cancelledByUser): void {
+  /** Throws `conflict`, which names the step, if it is too late. Without `why`, a user has asked. */
+  cancel(why?: string): void {
     if (this.#finalStep !== null) {
       const text = `It can no longer be cancelled: ${this.#finalStep}`;
       throw new HoldfastError('conflict', text, { hint: '' });
     }
     if (this.#cancellation !== null) return;
-    const reason = new HoldfastError('stopped', why, { hint: '' });
+    const details = why === undefined ? ({ kind: 'cancelled-by-user' } as const) : undefined;
+    const reason = new HoldfastError('stopped', why ?? 'it was cancelled', { hint: '', details });
     this.#cancellation = reason;
     for (const listener of this.#listeners.splice(0)) listener(reason);
   }
@@ -62,8 +61,8 @@ export class Control {
   step(): Control {
     const { rank, task, reportWait: onWait, reportBytes: onBytes } = this;
     const step = new Control({ rank, task, onWait, onBytes });
-    this.onCancel(({ message }) => {
-      if (step.#finalStep === null) step.cancel(message);
+    this.onCancel(({ message, details }) => {
+      if (step.#finalStep === null) step.cancel(details === undefined ? message : undefined);
     });
     return step;
   }

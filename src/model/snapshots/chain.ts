@@ -2,6 +2,7 @@
 // each snapshot has put a layer on top. A snapshot's content is the part of the chain below its layer.
 
 import { HoldfastError } from '../errors.ts';
+import { action, advise } from '../facts/action.ts';
 import { withDiskSettings } from '../vm/disk-settings.ts';
 import { withDiskPlace } from '../vm/hardware.ts';
 import {
@@ -92,7 +93,7 @@ export function withHardwareOf(spec: VmSpec, { settings, attachments }: VmSnapsh
 export function snapshotNamed({ name: vm, snapshots = [] }: VmSpec, name: string): VmSnapshot {
   const found = snapshots.find((one) => one.name === name);
   if (found !== undefined) return found;
-  const hint = `\`holdfast snapshot list ${vm}\` shows its snapshots.`;
+  const hint = advise`${action('GET /v1/vms/:vm/snapshots', { vm })} shows its snapshots.`;
   throw new HoldfastError('unknown-object', `VM ${vm} has no snapshot ${name}`, { hint });
 }
 

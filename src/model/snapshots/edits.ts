@@ -2,6 +2,7 @@
 // docs/internals/protocols/snapshots.md.
 
 import { HoldfastError } from '../errors.ts';
+import { action, advise } from '../facts/action.ts';
 import { attachmentsByDisk } from '../vm/disk-settings.ts';
 import {
   isObjectDisk,
@@ -60,7 +61,7 @@ export function assertMaySnapshot(spec: VmSpec, name: string | undefined): void 
   for (const disk of coveredDisks(spec)) {
     if (isPathDisk(disk)) {
       const text = `VM ${vm} can have no snapshots: ${disk.name} is at a path`;
-      const hint = `Move it first: \`holdfast disk move ${vm}/${disk.name} --to STORAGE\`.`;
+      const hint = advise`Move it first: ${action('POST /v1/vms/:vm/disks/:disk/move', { vm, disk: disk.name })}.`;
       throw new HoldfastError('bad-request', text, { hint });
     }
   }
@@ -69,7 +70,7 @@ export function assertMaySnapshot(spec: VmSpec, name: string | undefined): void 
   }
   if (snapshots.length >= maxSnapshots) {
     const text = `VM ${vm} has ${maxSnapshots} snapshots, which is the most that a VM can have`;
-    const hint = `Remove one first: \`holdfast snapshot remove ${vm} ${snapshots[0]?.name}\`.`;
+    const hint = advise`Remove one first: ${action('DELETE /v1/vms/:vm/snapshots/:snapshot', { vm, snapshot: snapshots[0]?.name })}.`;
     throw new HoldfastError('conflict', text, { hint });
   }
 }

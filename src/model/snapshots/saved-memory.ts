@@ -2,6 +2,7 @@
 // `memory`, or that of a snapshot to which it was reverted. See docs/internals/protocols/saved-memory.md.
 
 import { HoldfastError } from '../errors.ts';
+import { action, advise, type Hint } from '../facts/action.ts';
 import { type StoragePolicy, strongestFirst } from '../policy.ts';
 import { attachmentOf } from '../vm/disk-settings.ts';
 import {
@@ -43,8 +44,8 @@ export function assertNotSuspended(spec: Partial<Pick<VmSpec, 'name' | 'disks'>>
   });
 }
 
-export function resumeOrDiscard({ name }: Partial<Pick<VmSpec, 'name'>>): string {
-  return `Resume it with \`holdfast vm resume ${name}\`, or discard its saved memory with \`holdfast vm stop ${name} --force\`.`;
+export function resumeOrDiscard({ name }: Partial<Pick<VmSpec, 'name'>>): Hint {
+  return advise`Resume it with ${action('POST /v1/vms/:vm/resume', { vm: name })}, or discard its saved memory with ${action('POST /v1/vms/:vm/stop', { vm: name, body: { force: true } })}.`;
 }
 
 /** Saved memory survives what any hard disk of the VM survives. The namespace object stands for the disks outside the store.

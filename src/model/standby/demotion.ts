@@ -1,6 +1,7 @@
 // The part of a standby's mark that keeps a demotion and a promotion of one VM from overtaking each other.
 
 import { HoldfastError } from '../errors.ts';
+import { action, advise } from '../facts/action.ts';
 import type { Standby, StandbyMark } from './standby.ts';
 
 export type Demotion = Pick<Standby, 'demotion' | 'demoting'>;
@@ -11,5 +12,5 @@ export function assertSameDemotion(
 ): void {
   if (standby && standby.demotion === seen.demotion && standby.demoting === seen.demoting) return;
   const text = `Another command has promoted or demoted VM ${name} meanwhile`;
-  throw new HoldfastError('conflict', text, { hint: '`holdfast task list` shows it.' });
+  throw new HoldfastError('conflict', text, { hint: advise`${action('GET /v1/tasks')} shows it.` });
 }

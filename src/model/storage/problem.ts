@@ -88,7 +88,7 @@ export function problemText(problem: StorageProblem): string {
   const groups = placementGroups.length === 1 ? 'placement group' : 'placement groups';
   const state = kind === 'inactive' ? 'down' : 'not answering';
   const facts = [
-    ...(pool === undefined || detail.includes(`pool ${pool}`) ? [] : [`pool ${pool}`]),
+    ...(pool === undefined || detail.split(' ').includes(pool) ? [] : [`pool ${pool}`]),
     ...(placementGroups.length === 0 ? [] : [`${groups} ${listed(placementGroups)}`]),
     ...(osds.length === 0 ? [] : [`${listed(osds.map((osd) => `osd.${osd}`))} ${state}`]),
     ...(problem.package === undefined || detail.includes(problem.package)

@@ -1,5 +1,7 @@
 // What people read in place of the API's values. The CLI, the web UI and the daemon's sentences share these words.
 
+import { saysPoweredOff } from '../older-messages.ts';
+
 const hostStates: Readonly<Record<string, string>> = {
   connectedToMaster: 'connected',
   networkPartitionedFromMaster: 'network partitioned',
@@ -19,20 +21,22 @@ export function hostStateText(state: string): string {
   return hostStates[state] ?? inWords(state);
 }
 
-/** The reason of a VM that is unprotected only because it is off. All releases send this text. */
-export const poweredOffReason = 'it is powered off';
-
 interface Protection {
   readonly status: string;
   readonly reason?: string;
+  readonly isOff?: true;
 }
 
-export function protectionWords({ status, reason }: Protection): string {
-  return reason === poweredOffReason ? 'protected when it runs' : status;
+const isOnlyOff = ({ isOff, reason }: Protection): boolean => isOff ?? saysPoweredOff(reason);
+
+export function protectionWords(protection: Protection): string {
+  return isOnlyOff(protection) ? 'protected when it runs' : protection.status;
 }
 
 /** With the reason, where that says more. */
 export function protectionWithReason(protection: Protection): string {
-  const { status, reason = poweredOffReason } = protection;
-  return reason === poweredOffReason ? protectionWords(protection) : `${status}: ${reason}`;
+  const { status, reason } = protection;
+  return reason === undefined || isOnlyOff(protection)
+    ? protectionWords(protection)
+    : `${status}: ${reason}`;
 }

@@ -8,3 +8,6 @@ export class UsageError extends Error {
     this.hint = hint;
   }
 }
+
+/** Its hint is about a file on the user's machine, and does not fit a download. */
+export class LocalFileError extends UsageError {}

@@ -13,6 +13,8 @@ export type HostCapabilities = CpuOffer & {
   readonly accelerator: string;
   /** Why the host emulates although it was not configured to; absent if it does not. */
   readonly fallbackReason?: string;
+  /** Set if that reason is /dev/kvm. */
+  readonly kvmDevice?: 'missing' | 'denied';
   readonly bridges: readonly string[];
   /** The bridges that have VLAN filtering on. */
   readonly vlanBridges: readonly string[];

@@ -1,6 +1,7 @@
 // Edits of a VM's list of hard disks. A disk's number is its name and its place in the list, and gives its PCI address.
 
 import { HoldfastError } from '../errors.ts';
+import { action, advise, type Hint } from '../facts/action.ts';
 import { limits } from '../limits.ts';
 import { assertNotReverting } from '../snapshots/chain.ts';
 import { withDiskDeleted, withDiskRetired, withDisksNoted } from '../snapshots/disk-history.ts';
@@ -41,12 +42,13 @@ export function withAddedDisk(spec: VmSpec, disk: DiskSpec): VmSpec {
 export function withRemovedDisk(spec: VmSpec, name: string): VmSpec {
   if (spec.disks.some((it) => it.name === name && isRemovedDisk(it)))
     return withDiskDeleted(spec, name);
-  const refuse = (why: string, hint = '') => new HoldfastError('bad-request', why, { hint });
+  const refuse = (why: string, hint: string | Hint = '') =>
+    new HoldfastError('bad-request', why, { hint });
   const names = hardDisks(spec.disks).map((disk) => disk.name);
   if (!names.includes(name)) throw refuse(`its hard disks are ${names.join(', ')}`);
   if (names.length === 1) throw refuse('it is the only disk of the VM');
   if (spec.boot === 'counter' && name === names[0]) {
-    const hint = `Change that first: \`holdfast vm set ${spec.name} --boot disk\`.`;
+    const hint = advise`Change that first: ${action('PATCH /v1/vms/:vm', { vm: spec.name, body: { boot: 'disk' } })}.`;
     throw refuse(
       `the VM boots the built-in guest \`counter\`, which would overwrite ${names[1]}`,
       hint,

@@ -2,6 +2,7 @@
 // same path. Holdfast neither creates nor removes it, and does not replicate it. It only starts a guest with the disk,
 // under the lock of the VM's namespace object (docs/internals/decisions/0012-disks-on-shared-storage.md).
 
+import { aboutVm, type Statement } from '../errors.ts';
 import { limits } from '../limits.ts';
 import type { DiskSettings } from './disk-settings.ts';
 
@@ -38,6 +39,6 @@ export function unusableText(
   { name, path }: PathDisk,
   host: string,
   why: string,
-): string {
-  return `VM ${vm}: its ${name}, ${path}, cannot be used on ${host}: ${why}`;
+): Statement {
+  return aboutVm(vm, `its ${name}, ${path}, cannot be used on ${host}: ${why}`);
 }

@@ -6,7 +6,7 @@ import { unescape as decode } from 'node:querystring';
 import { HoldfastError } from '../../model/errors.ts';
 import { publicSource } from '../../model/images/image.ts';
 import { roundSize } from '../../model/quantities.ts';
-import { UsageError } from '../../model/text/usage-error.ts';
+import { LocalFileError, UsageError } from '../../model/text/usage-error.ts';
 import type { DownloadJob, ImageDownloads, OpenImage } from '../../ports/image-downloads.ts';
 import { expectedChecksum } from './checksum.ts';
 import { confined } from './confinement.ts';
@@ -36,8 +36,7 @@ export function createImageDownloads(directory: string): ImageDownloads {
       } catch (error) {
         await remove(folder);
         if (!(error instanceof UsageError)) throw error;
-        // The hints for a file of the user's own do not fit a URL.
-        const hint = error.hint.includes('FILE') ? '' : error.hint;
+        const hint = error instanceof LocalFileError ? '' : error.hint;
         throw new HoldfastError('bad-request', error.message.replace(/\.$/, ''), { hint });
       } finally {
         clearTimeout(timer);

@@ -4,7 +4,7 @@
 import { open, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
 import { roundSize } from '../../model/quantities.ts';
-import { UsageError } from '../../model/text/usage-error.ts';
+import { LocalFileError, UsageError } from '../../model/text/usage-error.ts';
 import {
   archiveProblem,
   hasMagic,
@@ -76,7 +76,7 @@ export async function inspectDiskImage(
   const found = imageFormats.find((one) => one === info.format);
   if (found === undefined) {
     const text = `${path} has the format ${info.format}, which cannot be imported.`;
-    throw new UsageError(text, 'Convert it first: `qemu-img convert -O qcow2 FILE NEW.qcow2`.');
+    throw new LocalFileError(text, 'Convert it first: `qemu-img convert -O qcow2 FILE NEW.qcow2`.');
   }
   const image = { path, format: found, sizeBytes: info['virtual-size'] };
   if (format === undefined) await assertRecognised(image, head);
@@ -173,7 +173,7 @@ export async function inspectIso(file: string): Promise<Image> {
   assertNoArchive(path, head);
   if (!isIso(head)) {
     const hint = 'Name an ISO 9660 or UDF image. A disk image goes to `--disk from=FILE`.';
-    throw new UsageError(`${path} is not an ISO image.`, hint);
+    throw new LocalFileError(`${path} is not an ISO image.`, hint);
   }
   const sizeBytes = (await readInfo(path, 'raw'))['virtual-size'];
   const isPrimary = hasMagic(head, volumeOffset, '\x01CD001');
@@ -214,7 +214,7 @@ export function assertNoWebPage(name: string, head: Buffer): void {
 function assertNoArchive(path: string, head: Buffer): void {
   assertNoWebPage(path, head);
   const problem = archiveProblem(path, head);
-  if (problem !== null) throw new UsageError(`${problem.text}.`, problem.hint);
+  if (problem !== null) throw new LocalFileError(`${problem.text}.`, problem.hint);
 }
 
 async function readInfo(path: string, format?: ImageFormat): Promise<Info> {
@@ -239,12 +239,12 @@ async function assertRecognised({ path, format, sizeBytes }: Image, head: Buffer
   if (named !== null && named !== format) {
     const content = format === 'raw' ? 'has no header of that format' : `has a ${format} header`;
     const hint = `If the file is intact, give its format: \`from=FILE,format=${format}\`.`;
-    throw new UsageError(`${path} is named like a ${named} image, but ${content}.`, hint);
+    throw new LocalFileError(`${path} is named like a ${named} image, but ${content}.`, hint);
   }
   if (format !== 'raw') return;
   if (isIso(head)) {
     const hint = 'Attach it with `--cdrom FILE`, or add `,format=raw` to use it as a disk.';
-    throw new UsageError(`${path} is an ISO image, not a disk image.`, hint);
+    throw new LocalFileError(`${path} is an ISO image, not a disk image.`, hint);
   }
   const isWholeSectors = (await stat(path)).size % sectorBytes === 0;
   const hasBootSector = hasMagic(head, 510, '\x55\xaa');
@@ -252,7 +252,7 @@ async function assertRecognised({ path, format, sizeBytes }: Image, head: Buffer
     throw truncated(path, sizeBytes, partitionsEnd(head));
   }
   if (isWholeSectors && (hasBootSector || /\.(raw|img)$/i.test(path))) return;
-  throw new UsageError(
+  throw new LocalFileError(
     `${path} is not an image of a known format (${imageFormats.join(', ')}).`,
     'If it is a raw disk, use `from=FILE,format=raw`.',
   );
@@ -286,7 +286,7 @@ function assertSelfContained(path: string, info: Info, mayHaveBacking: boolean):
 }
 
 function takesData(path: string, kind: string, other: string): UsageError {
-  return new UsageError(
+  return new LocalFileError(
     `${path} takes data from the ${kind} ${JSON.stringify(other)}.`,
     'If you trust it, merge them first: `qemu-img convert -O qcow2 FILE NEW.qcow2`.',
   );

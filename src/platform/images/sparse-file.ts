@@ -3,6 +3,7 @@
 import { open, statfs } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { HoldfastError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import { roundSize } from '../../model/quantities.ts';
 
 const zeros = Buffer.alloc(2 ** 20);
@@ -20,7 +21,7 @@ export interface SizeLimit {
 export function assertWithin({ name, maxBytes }: SizeLimit, bytes: number): void {
   if (bytes <= maxBytes) return;
   throw new HoldfastError('bad-request', `${name} exceeds the limit of ${roundSize(maxBytes)}`, {
-    hint: 'If that is expected, add it with `holdfast image add` and a larger --max-size.',
+    hint: advise`If that is expected, add it with ${action('POST /v1/images')} and a larger --max-size.`,
   });
 }
 

@@ -45,8 +45,8 @@ export async function inspectUnpacked<Found extends Image>(
     }
     return { ...(await inspect(path)), ...(path !== options.name && { name: options.name }) };
   } catch (error) {
-    if (!(error instanceof UsageError)) throw error;
-    throw new UsageError(error.message.split(path).join(options.name), error.hint);
+    if (error instanceof UsageError) error.message = error.message.split(path).join(options.name);
+    throw error;
   }
 }
 

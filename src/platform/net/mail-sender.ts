@@ -77,10 +77,12 @@ function reasonOf({ code, message, responseCode }: SmtpError): string {
   // A server's answer to a login may quote it.
   if (code === 'EAUTH') return `the server refused the login (status ${responseCode ?? 'unknown'})`;
   if (code === 'ETLS' && responseCode !== undefined) return 'the server does not offer STARTTLS';
+  // oxlint-disable-next-line holdfast/no-message-matching -- OpenSSL's message
   if (/wrong version number|packet length too long/.test(message)) {
     return 'the server does not begin with TLS on this port; it may need starttls';
   }
   // Node's advice after the semicolon is about its own command line.
+  // oxlint-disable-next-line holdfast/no-message-matching -- Node's message
   const text = message.replace(/; if the root CA.*/s, '');
   return printable(text.slice(0, 300)) || `the connection failed (${code})`;
 }

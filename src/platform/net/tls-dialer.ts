@@ -12,12 +12,7 @@ import type { Random } from '../../ports/random.ts';
 import { DialQueue } from './dial-queue.ts';
 import { readIdentity } from './identity.ts';
 import { createNameLookup } from './name-lookup.ts';
-import {
-  closedBeforeHello,
-  handshakeTimedOut,
-  type SessionClose,
-  type TlsSession,
-} from './tls-session.ts';
+import type { SessionClose, TlsSession } from './tls-session.ts';
 
 /** Timeout of the TCP connect. The kernel of a reachable host answers at once, however busy its daemon is. TCP would
  * retransmit a lost SYN only after a second, and guests would wait that long when the network comes back. */
@@ -164,7 +159,8 @@ export class TlsDialer {
   }
 
   /** Redials if this host had dialled the session, or if its route was parked for it. */
-  onSessionClosed(session: TlsSession, { wasUp, reason }: SessionClose): void {
+  onSessionClosed(session: TlsSession, close: SessionClose): void {
+    const { wasUp, dial } = close;
     const route = this.#routes.get(session.host);
     if (route?.isParked === true && wasUp) {
       route.isParked = false;
@@ -173,25 +169,24 @@ export class TlsDialer {
     if (route?.session !== session) return;
     route.session = null;
     if (this.#options.isStopped()) return;
-    if (!wasUp) this.#logFailure(route, reason);
+    if (!wasUp) this.#logFailure(route, close);
     const delayMs = backoffMs({ minMs: minRedialMs, maxMs: maxRedialMs }, route.failures);
     route.failures += 1;
-    route.isClosed =
-      route.isMember && (reason.includes('ECONNREFUSED') || reason === handshakeTimedOut);
+    route.isClosed = route.isMember && (dial === 'refused' || dial === 'timedOut');
     const closed = route.isClosed
       ? [...this.#routes.values()].filter((it) => it.isClosed).length
       : 0;
-    route.wasEverOpen ||= !reason.includes('ECONNREFUSED');
+    route.wasEverOpen ||= dial !== 'refused';
     const eachMs = route.wasEverOpen ? closedRedialMs : neverOpenRedialMs;
     if (closed > fewClosed) this.#dialLater(route, closed * eachMs);
     else this.#dialLater(route, route.isSlow ? slowRedialMs : delayMs);
   }
 
-  #logFailure(route: Route, reason: string): void {
+  #logFailure(route: Route, { reason, dial }: SessionClose): void {
     const { network, log } = this.#options;
     const fields = { network, host: route.host };
     const message = `cannot reach ${route.host} at ${route.address}: ${reason}`;
-    route.refusals = reason === closedBeforeHello ? route.refusals + 1 : 0;
+    route.refusals = dial === 'beforeHello' ? route.refusals + 1 : 0;
     if (route.refusals === suspectRefusals[route.isSlow ? 'slow' : 'inTurn']) {
       const why = 'it may not accept the certificate of this host, and its log has the reason';
       log.warn(`${message}, ${route.refusals} times in a row; ${why}`, fields);

@@ -19,15 +19,15 @@ const maxQueuedBytes = 4 * limits.maxFrameBytes;
  * it belongs to guest requests in flight, whose data is in memory anyway. */
 const maxAheadBytes = 4 * 1024 * 1024;
 
-/** The other host has rejected this one's certificate, or the dial was out of turn. The two look the same from here. */
-export const closedBeforeHello = 'it closed the connection after the TLS handshake';
-
-export const handshakeTimedOut = 'the handshake timed out';
+/** How a session has failed to come up. `beforeHello`: the other host has rejected this one's certificate, or the dial
+ * was out of turn. The two look the same from here. */
+type DialFailure = 'refused' | 'timedOut' | 'beforeHello';
 
 export interface SessionClose {
   readonly wasUp: boolean;
   readonly reason: string;
   readonly end: SessionEnd;
+  readonly dial: DialFailure | undefined;
 }
 
 export interface TlsSessionOptions {
@@ -62,7 +62,7 @@ export class TlsSession {
     this.#writer = new FrameWriter(socket, () => this.#drainBacklog());
     this.#lastReceivedAt = options.clock.now();
     this.#timer = options.clock.after(handshakeTimeoutFor(options.idleTimeoutMs), () =>
-      this.close(handshakeTimedOut),
+      this.close('the handshake timed out', 'silent', 'timedOut'),
     );
     this.#watchSocket();
   }
@@ -104,14 +104,14 @@ export class TlsSession {
     return true;
   }
 
-  close(reason: string, end: SessionEnd = 'silent'): void {
+  close(reason: string, end: SessionEnd = 'silent', dial?: DialFailure): void {
     if (this.isClosed) return;
     const wasUp = this.isUp;
     this.#state = 'closed';
     this.#timer.cancel();
     this.socket.destroy();
     this.#backlog = [];
-    this.#options.onClose(this, { wasUp, reason, end });
+    this.#options.onClose(this, { wasUp, reason, end, dial });
   }
 
   #watchSocket(): void {
@@ -122,6 +122,7 @@ export class TlsSession {
       return !this.isClosed;
     };
     let failure = 'it closed the connection';
+    let dial: DialFailure | undefined;
     let end: SessionEnd = 'closed';
     socket.setNoDelay(true);
     readSocket(socket, {
@@ -130,17 +131,20 @@ export class TlsSession {
         if (this.isClosed) return;
         this.#lastReceivedAt = this.#options.clock.now();
         failure = 'it closed the connection';
+        dial = undefined;
         if (!reader.push(bytes, onFrame)) this.close('a frame is too long');
       },
     });
     socket.on('secureConnect', () => {
-      failure = closedBeforeHello; // unless its hello arrives
+      failure = 'it closed the connection after the TLS handshake'; // unless its hello arrives
+      dial = 'beforeHello';
     });
     socket.on('error', (error: NodeJS.ErrnoException) => {
       failure = error.message;
+      dial = error.code === 'ECONNREFUSED' ? 'refused' : undefined;
       if (error.code !== 'ECONNRESET') end = 'silent';
     });
-    socket.on('close', () => this.close(failure, end));
+    socket.on('close', () => this.close(failure, end, dial));
   }
 
   #idleMs(): number {

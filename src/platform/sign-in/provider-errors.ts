@@ -43,6 +43,7 @@ export function providerError(
   if (details.code === 'OAUTH_JWT_TIMESTAMP_CHECK_FAILED' && details.claims?.iat !== undefined) {
     return skewError(wallTimeMs - details.claims.iat * 1000);
   }
+  // oxlint-disable-next-line holdfast/no-message-matching -- the OpenID library's message
   if (details.message?.includes('"state"')) {
     return new HoldfastError('unauthenticated', 'This sign-in was not begun in this browser tab', {
       hint: 'Sign in again.',

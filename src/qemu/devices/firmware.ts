@@ -3,6 +3,7 @@
 
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
+import { aboutVm } from '../../model/errors.ts';
 import type { HostCapabilities } from '../../model/vm/capabilities.ts';
 import { efivarsName, tpmName, type UefiBuild, uefiBuilds } from '../../model/vm/firmware.ts';
 import type { GuestLaunch, ServedDisk } from '../../ports/guests.ts';
@@ -27,7 +28,7 @@ export function installedFirmware(): Required<Pick<HostCapabilities, 'firmwares'
 function stateObject(launch: GuestLaunch, name: string): ServedDisk {
   const disk = launch.disks.find((one) => one.name === name);
   if (disk !== undefined && 'socket' in disk) return disk;
-  throw guestFailed(`VM ${launch.name}: its object ${name} is not open`);
+  throw guestFailed(aboutVm(launch.name, `its object ${name} is not open`));
 }
 
 function uefiArguments(launch: GuestLaunch, build: UefiBuild): string[] {

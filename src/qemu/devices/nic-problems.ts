@@ -4,7 +4,7 @@
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { createServer } from 'node:net';
-import { HoldfastError } from '../../model/errors.ts';
+import { aboutVm, HoldfastError } from '../../model/errors.ts';
 import { isBridged, type PortForward } from '../../model/vm/nic.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
 import type { RunFiles } from '../run-files.ts';
@@ -13,7 +13,10 @@ import { bridgeFor, tapsOf } from './taps.ts';
 import { forwardRule } from './user-networks.ts';
 
 export function nicUnusable(vm: string, nic: string, host: string, why: string): HoldfastError {
-  return new HoldfastError('path-unusable', `VM ${vm}: ${nic} cannot be used on ${host}: ${why}`);
+  return new HoldfastError(
+    'path-unusable',
+    aboutVm(vm, `${nic} cannot be used on ${host}: ${why}`),
+  );
 }
 
 function forwardsOf({
@@ -78,15 +81,15 @@ export function nicRefusal(
     if (!log.includes(`host forwarding rule '${forwardRule(forward)}'`)) continue;
     return nicUnusable(launch.name, nic, host, forwardText(forward));
   }
-  const [, why] =
+  const [, complaint] =
     /(?:could not (?:open|configure) '?\/dev\/net\/tun|cannot create tap).*: (.*)/i.exec(log) ?? [];
   const tap = tapsOf(launch, files).find(({ name }) => log.includes(name));
-  if (why === undefined || tap === undefined) return null;
-  const hint = /permi/i.test(why) ? '. Run the daemon as root, or use `--nic user`' : '';
+  if (complaint === undefined || tap === undefined) return null;
+  const hint = /permi/i.test(complaint) ? '. Run the daemon as root, or use `--nic user`' : '';
   return nicUnusable(
     launch.name,
     tap.nic,
     host,
-    `tap ${tap.name} cannot be created: ${why}${hint}`,
+    `tap ${tap.name} cannot be created: ${complaint}${hint}`,
   );
 }

@@ -1,6 +1,7 @@
 // The guest's PCI bus. No address is left to QEMU: disks and network cards have theirs from the VM's definition, and all
 // other devices have fixed ones. docs/internals/guest-hardware.md shows the whole layout.
 
+import { aboutVm } from '../../model/errors.ts';
 import { type Hardware, legacyHardware, type PciPlace, withNics } from '../../model/vm/hardware.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
 import { guestFailed } from '../run-files.ts';
@@ -41,7 +42,7 @@ export function hardwareOf(launch: GuestLaunch): Hardware {
 export function placeOf(launch: GuestLaunch, name: string): PciPlace {
   const place = hardwareOf(launch).pci[name];
   if (place !== undefined) return place;
-  throw guestFailed(`VM ${launch.name}: its definition has no PCI address for ${name}`);
+  throw guestFailed(aboutVm(launch.name, `its definition has no PCI address for ${name}`));
 }
 
 /** Id of the root port of a device. Nothing can be hot-plugged into q35's own bus. */

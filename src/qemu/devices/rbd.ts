@@ -65,13 +65,13 @@ export function rbdArguments(disk: RbdGuestDisk, folder: string): string[] {
 /** Why the guest's process could not open this image, or null. `said` is the end of its log. */
 export function rbdRefusal({ name }: RbdGuestDisk, said: string): string | null {
   const line = said.split('\n').findLast((one) => one.includes(`"node-name":"${name}"`)) ?? '';
-  const why =
+  const complaint =
     /\}: ([^}]*)$/.exec(line)?.[1] ??
     said.split(`process-guest: cannot open the image of ${name}: `)[1];
-  if (why === undefined) return null;
-  if (why.includes('Unknown driver')) {
+  if (complaint === undefined) return null;
+  if (complaint.includes('Unknown driver')) {
     return 'QEMU has no rbd driver; install the package qemu-block-extra';
   }
-  const isDenied = /error connecting: (Permission denied|Operation not permitted)/.test(why);
-  return isDenied ? 'Ceph refuses the key' : why;
+  const isDenied = /error connecting: (Permission denied|Operation not permitted)/.test(complaint);
+  return isDenied ? 'Ceph refuses the key' : complaint;
 }

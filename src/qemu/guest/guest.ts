@@ -2,7 +2,7 @@
 // the guest runs and how it exited (process.ts). QEMU's monitor carries commands and machine events. guest-os.ts follows
 // the guest's OS. Each connection is re-established if it breaks.
 
-import { HoldfastError, isError } from '../../model/errors.ts';
+import { aboutVm, HoldfastError, isError } from '../../model/errors.ts';
 import type { MigrationLimits } from '../../model/ha/migration.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { MachineSettings } from '../../model/vm/settings/values.ts';
@@ -489,7 +489,7 @@ export class QemuGuest implements Guest {
       launch.record?.off === true
         ? { type: 'exited', clean: true, detail: 'a user powered it off' }
         : await exitEvent(exit, endReason, files, launch.record?.logOffset ?? 0, clock);
-    this.#up.reject(guestFailed(`VM ${this.name}: ${event.detail}`));
+    this.#up.reject(guestFailed(aboutVm(this.name, event.detail)));
     this.#migration.close(event.detail);
     const isReboot = event.clean && launch.record?.restarts === true && launch.record.off !== true;
     this.#events.emit(

@@ -1,6 +1,6 @@
 // Explains a failed start by what QEMU has written to its log.
 
-import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { aboutVm, asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import { type PathDisk, unusableText } from '../../model/vm/path-disk.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
 import { nicRefusal } from '../devices/nic-problems.ts';
@@ -22,7 +22,7 @@ export function startError(
   error: unknown,
 ): HoldfastError {
   if (/cannot (allocate|set up guest) memory/i.test(said)) {
-    return new HoldfastError('no-capacity', `VM ${launch.name}: ${said}`, { cause: error });
+    return new HoldfastError('no-capacity', aboutVm(launch.name, said), { cause: error });
   }
   for (const disk of launch.disks) {
     const why = 'path' in disk ? (refusalOf(disk, said) ?? refusedOpen(disk, command, said)) : null;
@@ -33,8 +33,8 @@ export function startError(
   for (const disk of rbdDisksOf(launch)) {
     const why = rbdRefusal(disk, said);
     if (why === null) continue;
-    const text = `VM ${launch.name}: ${host} cannot open image ${disk.image} of storage ${disk.ceph.name}`;
-    return new HoldfastError('path-unusable', `${text}: ${why}`, { hint: '' });
+    const text = `${host} cannot open image ${disk.image} of storage ${disk.ceph.name}: ${why}`;
+    return new HoldfastError('path-unusable', aboutVm(launch.name, text), { hint: '' });
   }
   const refused = nicRefusal(launch, files, host, said);
   return refused ?? asHoldfastError(error, 'guest-failed');

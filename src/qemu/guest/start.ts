@@ -1,7 +1,7 @@
 // The two steps of a start that the driver has admitted: the guest's run files, then its guard and its process.
 
 import { existsSync } from 'node:fs';
-import { HoldfastError } from '../../model/errors.ts';
+import { aboutVm, HoldfastError } from '../../model/errors.ts';
 import { settlesWithin } from '../../ports/clock.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
 import { firmwareGuardOptions } from '../devices/firmware.ts';
@@ -82,7 +82,7 @@ async function clear(table: GuestTable, launch: GuestLaunch, files: RunFiles): P
   } catch (error) {
     if (!hasNoListener(error)) throw error;
     if (!(await killProcessesOf(files, table.options.clock))) {
-      throw guestFailed(`VM ${launch.name}: processes of an earlier start do not exit`);
+      throw guestFailed(aboutVm(launch.name, 'processes of an earlier start do not exit'));
     }
     await removeRunFiles(files);
     return;
@@ -107,7 +107,7 @@ export async function launchGuest(
   const guest = table.create(launch, files, record);
   let tooLong: HoldfastError | null = null;
   const timer = clock.after(startTimeoutMs, () => {
-    tooLong = guestFailed(`VM ${launch.name}: QEMU did not respond within ${startTimeoutMs} ms`);
+    tooLong = guestFailed(aboutVm(launch.name, `QEMU did not respond within ${startTimeoutMs} ms`));
     void guest.kill().catch(() => {});
   });
   try {

@@ -33,6 +33,7 @@ export async function jailProblem(
   } catch (error) {
     const { message, cause } = error as Error;
     if ((cause as { code?: unknown } | undefined)?.code !== notPermitted) throw error;
+    // oxlint-disable-next-line holdfast/no-message-matching -- the prefix of the guard's output
     return `the daemon ${message.replace(/^.*?jail: /s, '')}`;
   }
 }

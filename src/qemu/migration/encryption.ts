@@ -5,6 +5,7 @@ import { getDiffieHellman, randomBytes } from 'node:crypto';
 import { rm, writeFile } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import { basename, join } from 'node:path';
+import { aboutVm } from '../../model/errors.ts';
 import type { MigrationLimits } from '../../model/ha/migration.ts';
 import { pause } from '../../ports/clock.ts';
 import type { GuestAccess } from '../guest/access.ts';
@@ -123,5 +124,5 @@ async function untilCleanedUp({ vm, clock, qmp }: GuestAccess): Promise<void> {
     const instances = (await qmp().execute('query-yank')) as QmpObject[];
     if (instances.every(({ type }) => type !== 'migration')) return;
   }
-  throw guestFailed(`VM ${vm}: QEMU has not ended its previous migration`);
+  throw guestFailed(aboutVm(vm, 'QEMU has not ended its previous migration'));
 }

@@ -3,7 +3,8 @@
 // may have stopped. They are started only while the guard lets the guest run, so never without a lease.
 
 import { isDeepStrictEqual } from 'node:util';
-import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
+import { aboutVm, asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import type { MigrationLimits } from '../../model/ha/migration.ts';
 import type { Epoch, HostId } from '../../model/ids.ts';
 import { pause } from '../../ports/clock.ts';
@@ -149,7 +150,7 @@ export class GuestMigration {
     await save({ migration: 'stopped' });
     await new Promise<void>((resolve, reject) => {
       const timer = clock.after(beginTimeoutMs, () =>
-        reject(new HoldfastError('guest-failed', `VM ${vm}: QEMU does not respond`)),
+        reject(new HoldfastError('guest-failed', aboutVm(vm, 'QEMU does not respond'))),
       );
       void this.resumed()
         .then(resolve, reject)
@@ -420,7 +421,9 @@ export class GuestMigration {
     if (record === null || started === undefined) {
       const why = record === null ? 'its launch record is lost' : 'an older release started it';
       const text = `VM ${vm} cannot be migrated until it is restarted: ${why}`;
-      throw new HoldfastError('conflict', text, { hint: `Run \`holdfast vm reboot ${vm}\` once.` });
+      throw new HoldfastError('conflict', text, {
+        hint: advise`Run ${action('POST /v1/vms/:vm/reboot', { vm })} once.`,
+      });
     }
     if (record.restarts === true) {
       // An earlier daemon has asked it to shut down. The target would take its exit for a power-off.

@@ -3,6 +3,7 @@
 import { existsSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import type { Readable } from 'node:stream';
+import { aboutVm } from '../../model/errors.ts';
 import { pause } from '../../ports/clock.ts';
 import type { StreamEndpoint } from '../../ports/hypervisor/migration.ts';
 import type { GuestAccess } from '../guest/access.ts';
@@ -25,7 +26,8 @@ export async function listenForState({ vm, clock, files, qmp }: GuestAccess): Pr
   await qmp().execute('migrate-incoming', { uri: `unix:${files.receiveSocket}` });
   const giveUpAtMs = clock.now() + linkTimeoutMs;
   while (!existsSync(files.receiveSocket)) {
-    if (clock.now() > giveUpAtMs) throw guestFailed(`VM ${vm}: ${files.receiveSocket} is missing`);
+    if (clock.now() > giveUpAtMs)
+      throw guestFailed(aboutVm(vm, `${files.receiveSocket} is missing`));
     await pause(clock, linkPollMs);
   }
 }

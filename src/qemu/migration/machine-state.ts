@@ -2,7 +2,7 @@
 // only into a machine with the same devices at the same addresses, and with RAM of exactly the same size.
 
 import { isDeepStrictEqual } from 'node:util';
-import { HoldfastError } from '../../model/errors.ts';
+import { aboutVm, HoldfastError } from '../../model/errors.ts';
 import type { Hardware } from '../../model/vm/hardware.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
 import type { MachineState } from '../../ports/hypervisor/migration.ts';
@@ -99,7 +99,7 @@ export function toMachineState(machine: RunningMachine): MachineState {
 }
 
 export function cannotReceive(vm: string, host: string, why: string): HoldfastError {
-  return new HoldfastError('conflict', `VM ${vm} cannot be migrated to ${host}: ${why}`);
+  return new HoldfastError('conflict', aboutVm(vm, why, `VM ${vm} cannot be migrated to ${host}`));
 }
 
 /** Throws `conflict` if this host cannot build the machine. */

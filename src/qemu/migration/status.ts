@@ -1,7 +1,7 @@
 // Follows the status of one migration in QEMU, on either side. Events report a change at once; polling makes up for
 // those that were lost with a monitor connection.
 
-import type { HoldfastError } from '../../model/errors.ts';
+import { aboutVm, type HoldfastError } from '../../model/errors.ts';
 import type { TransferProgress } from '../../model/ha/migration.ts';
 import type { Clock } from '../../ports/clock.ts';
 import { type QmpClient, type QmpObject, textOf } from '../qmp/qmp.ts';
@@ -54,7 +54,8 @@ export class MigrationStatus {
 
   /** Rejects all present and future waits. The first reason stays. */
   fail(reason: string): void {
-    this.#failure ??= guestFailed(`The migration of VM ${this.#options.vm} failed: ${reason}`);
+    const { vm } = this.#options;
+    this.#failure ??= guestFailed(aboutVm(vm, reason, `The migration of VM ${vm} failed`));
     for (const wake of [...this.#waiters]) wake();
   }
 

@@ -41,6 +41,7 @@ export function createDiskSizes(qmp: () => QmpClient, clock: Clock): GuestDiskSi
         try {
           return void (await resize());
         } catch (error) {
+          // oxlint-disable-next-line holdfast/no-message-matching -- QEMU's message
           if (!isError(error, 'guest-failed') || !error.message.includes('grow NBD')) throw error;
         }
         if (clock.now() > giveUpAtMs)

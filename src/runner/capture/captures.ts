@@ -2,6 +2,7 @@
 
 import type { CaptureRequest, VmCapture } from '../../model/capture/capture.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import type { VmId } from '../../model/ids.ts';
 import { Control } from '../../model/operations/control.ts';
 import { backoffMs } from '../../model/primitives/backoff.ts';
@@ -70,7 +71,7 @@ export class Captures {
     const guest = this.#parts.vms.get(vm)?.guest;
     if (!guest || (guest.layers && guest.copyBeforeWrite)) return;
     const text = `VM ${name} cannot be ${purpose} while it runs: the guests of ${self} do not support that`;
-    const hint = `Stop it first: \`holdfast vm stop ${name}\`.`;
+    const hint = advise`Stop it first: ${action('POST /v1/vms/:vm/stop', { vm: name })}.`;
     throw new HoldfastError('bad-request', text, { hint });
   }
 

@@ -1,6 +1,6 @@
 // The sockets, processes and clients through which an operation reads a held VM's disks, and the first failure of any.
 
-import { HoldfastError, reworded } from '../../model/errors.ts';
+import { aboutVm, HoldfastError, reworded } from '../../model/errors.ts';
 import type { RunnerContext } from '../context.ts';
 import type { SnapshotVm } from '../snapshots/participant.ts';
 
@@ -38,7 +38,7 @@ export class CaptureScope {
   fail(error: HoldfastError): void {
     if (this.isClosed || this.failure !== null) return;
     const cause = this.held.objects.obstacle ?? error;
-    this.failure = reworded(cause, (why) => `VM ${this.held.name}: ${why}`);
+    this.failure = reworded(cause, (why) => aboutVm(this.held.name, why));
     this.#onBroken(this.failure);
   }
 

@@ -3,7 +3,7 @@
 // which the VM's record lists first, and which are fenced unless all their requests were answered. A removal needs none,
 // because no name is used twice. See docs/internals/protocols/ceph.md.
 
-import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { aboutVm, asHoldfastError, HoldfastError, type Statement } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { sizeAt } from '../../model/snapshots/disk-history.ts';
 import { rbdSnapshotName } from '../../model/snapshots/snapshot.ts';
@@ -130,8 +130,8 @@ export class ImageSnapshots implements SnapshotParticipant {
     const former = this.#writers.listed(held.vm).filter(isFormer);
     if (former.length === 0) return;
     await new ImageFence(cephPools, clock).fence(former).catch((error: unknown) => {
-      const text = `VM ${held.name}: a former Ceph client cannot be fenced`;
-      throw unavailable(`${text}: ${asHoldfastError(error).message}`);
+      const text = `a former Ceph client cannot be fenced: ${asHoldfastError(error).message}`;
+      throw unavailable(aboutVm(held.name, text));
     });
     await this.#writers.list(held, [], former);
   }
@@ -212,7 +212,7 @@ function failed(verb: string, { name }: SnapshotVm, disk: RbdDisk): (error: unkn
   };
 }
 
-function unavailable(text: string): HoldfastError {
+function unavailable(text: Statement): HoldfastError {
   return new HoldfastError('storage-unavailable', text);
 }
 

@@ -1,7 +1,13 @@
 // Who may write to a VM's RBD images. A new holder of the VM's lock fences all clients that the record lists, and lists
 // its own before they write. The safety argument is in docs/internals/protocols/ceph.md.
 
-import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
+import {
+  aboutVm,
+  asHoldfastError,
+  HoldfastError,
+  isError,
+  type Statement,
+} from '../../model/errors.ts';
 import type { Epoch, VmId } from '../../model/ids.ts';
 import { type JsonValue, sameJson } from '../../model/json.ts';
 import { type CephClient, cephClientsKey, readClients } from '../../model/storage/clients.ts';
@@ -62,8 +68,8 @@ export class ImageWriters {
     );
     const fenced = await this.#fence.fence(former).catch((error: unknown) => {
       const hosts = [...new Set(former.map(({ host }) => host))].join(', ');
-      const text = `VM ${name}: its former Ceph client on ${hosts} cannot be fenced`;
-      throw unavailable(`${text}: ${asHoldfastError(error).message}`, error);
+      const text = `its former Ceph client on ${hosts} cannot be fenced`;
+      throw unavailable(aboutVm(name, `${text}: ${asHoldfastError(error).message}`), error);
     });
     if (fenced.length > 0) {
       const clients = fenced.map(({ address, host }) => `${address} on ${host}`).join(', ');
@@ -85,10 +91,10 @@ export class ImageWriters {
         .otherOwner(storage, image, locked, address === undefined ? [] : [address])
         .catch((error: unknown) => {
           if (isError(error, 'unknown-object')) return null; // reported when it is opened
-          throw unavailable(`VM ${name}: ${asHoldfastError(error).message}`, error);
+          throw unavailable(aboutVm(name, asHoldfastError(error).message), error);
         });
       if (owner === null) return;
-      const text = `VM ${name}: its image ${image} now belongs to ${owner}`;
+      const text = aboutVm(name, `its image ${image} now belongs to ${owner}`);
       const hint = `Stop and remove VM ${name} in this cluster. That does not delete the image.`;
       throw new HoldfastError('guest-failed', text, { hint });
     };
@@ -101,9 +107,9 @@ export class ImageWriters {
       disks.map(async ({ storage, image }) => {
         const addresses = await this.#fence.watchers(storage, image).catch((error: unknown) => {
           if (!isError(error, 'unknown-object')) {
-            throw unavailable(`VM ${name}: ${asHoldfastError(error).message}`, error);
+            throw unavailable(aboutVm(name, asHoldfastError(error).message), error);
           }
-          const text = `VM ${name}: its image ${image} does not exist in storage ${storage}`;
+          const text = aboutVm(name, `its image ${image} does not exist in storage ${storage}`);
           throw new HoldfastError('guest-failed', text, { hint: '' });
         });
         return { storage, image, addresses };
@@ -124,7 +130,7 @@ export class ImageWriters {
       const added = addresses.filter((one) => !before.images[index]?.addresses.includes(one));
       if (added.length === 0 || after.atMs - before.atMs > maxOpenMs) {
         throw unavailable(
-          `VM ${locked.name}: Ceph does not show its guest as a client of ${image}`,
+          aboutVm(locked.name, `Ceph does not show its guest as a client of ${image}`),
         );
       }
       return added.map((address) => ({ storage, image, address }));
@@ -268,6 +274,6 @@ function isSameEntry(a: CephClient, b: CephClient): boolean {
   return a.address === b.address && a.host === b.host && a.epoch === b.epoch;
 }
 
-function unavailable(text: string, cause?: unknown): HoldfastError {
+function unavailable(text: Statement, cause?: unknown): HoldfastError {
   return new HoldfastError('storage-unavailable', text, { cause });
 }

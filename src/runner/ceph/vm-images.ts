@@ -1,7 +1,7 @@
 // Creates and removes the RBD images of a VM, for the store, which calls this under the VM's lock while the VM's record
 // names them. An interrupted creation or removal is thus completed like that of any disk.
 
-import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
+import { HoldfastError, isError, reworded } from '../../model/errors.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
 import { rbdSnapshotName } from '../../model/snapshots/snapshot.ts';
 import { cephClientsKey, readClients } from '../../model/storage/clients.ts';
@@ -52,11 +52,11 @@ export function createVmImages(
         try {
           await cephPools.provider(disk.storage).create(disk.image, disk.sizeBytes);
         } catch (error) {
-          const { code, message, hint } = asHoldfastError(error);
-          const text = `Cannot create ${disk.name} in storage ${disk.storage}: ${message}`;
-          if (code !== 'outcome-unknown') throw new HoldfastError(code, text, { hint });
+          const lead = `Cannot create ${disk.name} in storage ${disk.storage}`;
+          const failure = reworded(error, (why) => `${lead}: ${why}`);
+          if (failure.code !== 'outcome-unknown') throw failure;
           removeLater(disk, lateCreationRemovals);
-          throw new HoldfastError('storage-unavailable', text);
+          throw new HoldfastError('storage-unavailable', failure.message);
         }
       }
     },

@@ -3,6 +3,7 @@
 
 import { type Replacement, withReplacedDisks } from '../../model/backup/replacement.ts';
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import type { VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import type { Control } from '../../model/operations/control.ts';
@@ -244,7 +245,7 @@ export class DiskChanges implements DiskChanger {
       if ((await hotplug.presence(name)) === 'absent') return;
       if (clock.now() - sinceMs > releaseTimeoutMs) {
         const why = `the guest has not released it within ${releaseTimeoutMs / 1000} s`;
-        const hint = `The disk and its data stay. Unmount it in the guest and try again, or stop the VM first: \`holdfast vm stop ${held.name}\`.`;
+        const hint = advise`The disk and its data stay. Unmount it in the guest and try again, or stop the VM first: ${action('POST /v1/vms/:vm/stop', { vm: held.name })}.`;
         throw new HoldfastError('conflict', why, { hint });
       }
       await pause(clock, pollMs);
@@ -267,6 +268,6 @@ export class DiskChanges implements DiskChanger {
 }
 
 function needsStop(vm: string, why: string): HoldfastError {
-  const hint = `Stop the VM first: \`holdfast vm stop ${vm}\`.`;
+  const hint = advise`Stop the VM first: ${action('POST /v1/vms/:vm/stop', { vm })}.`;
   return new HoldfastError('conflict', why, { hint });
 }

@@ -3,6 +3,7 @@
 // docs/internals/protocols/disk-changes.md.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import type { VmId } from '../../model/ids.ts';
 import type { SpareDisk } from '../../model/storage/disk-move.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
@@ -97,10 +98,11 @@ export class DiskSets {
     const backend = this.#backendOf(disk);
     await backend.create?.(held, target, sizeBytes).catch((error: unknown) => {
       if (!isNewImage(disk)) throw error;
-      const { code, message, hint } = asHoldfastError(error);
+      const failure = asHoldfastError(error);
+      const { code, message } = failure;
       if (code === 'outcome-unknown') this.#removeLater(held.vm, target, lateCreationRemovals);
       const known = code === 'outcome-unknown' ? 'storage-unavailable' : code;
-      throw new HoldfastError(known, `storage ${disk.storage}: ${message}`, { hint });
+      throw new HoldfastError(known, `storage ${disk.storage}: ${message}`, { hint: failure });
     });
   }
 
@@ -125,7 +127,7 @@ export class DiskSets {
         return state.changed?.epoch === epoch && state.changed.id === id;
       }
       if (isOver() || storage.leaseDeadline(vm) === null) {
-        const hint = `\`holdfast disk list ${name}\` shows its disks.`;
+        const hint = advise`${action('GET /v1/objects', { query: { vm: name } })} shows its disks.`;
         throw new HoldfastError('outcome-unknown', 'this host has lost the VM', { hint });
       }
       await pause(clock, askAgainMs);

@@ -2,6 +2,7 @@
 // the image after the commit, and loses it before.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import { withEmptyDrive, withIso } from '../../model/images/drives.ts';
 import { type CdromName, cdromOf, type DiskSpec } from '../../model/vm/vm.ts';
 import type { FillDisk } from '../api.ts';
@@ -84,7 +85,7 @@ export class IsoChanges {
     const object = this.#context.storage.objects(entry.vm).find(({ name }) => name === drive);
     const refuse = (why: string) =>
       new HoldfastError('conflict', why, {
-        hint: `Stop the VM first: \`holdfast vm stop ${entry.name}\`.`,
+        hint: advise`Stop the VM first: ${action('POST /v1/vms/:vm/stop', { vm: entry.name })}.`,
       });
     if (guest.closeIso === undefined) throw refuse('its guest has no drives');
     // QEMU would stall until the guest's requests to it are answered.

@@ -1,6 +1,6 @@
 // Checks a request to move a disk to other storage, and has it carried out with the VM's guest or without one.
 
-import { HoldfastError, isError } from '../../model/errors.ts';
+import { HoldfastError, isError, reworded } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import type { Control } from '../../model/operations/control.ts';
 import {
@@ -117,11 +117,10 @@ export class DiskMoves implements DiskMover {
       emit('vm.diskMoved', `Moved ${what} ${route}`, { vm, name }, details);
       return null;
     }
-    const { code, message, hint } =
-      move.failure ?? new HoldfastError('conflict', 'it was abandoned');
-    const text = `${what} was not moved ${route}: ${message}`;
-    emit('vm.diskMoveFailed', text, { vm, name }, details);
-    return new HoldfastError(code, text, { hint });
+    const cause = move.failure ?? new HoldfastError('conflict', 'it was abandoned');
+    const failure = reworded(cause, (why) => `${what} was not moved ${route}: ${why}`);
+    emit('vm.diskMoveFailed', failure.message, { vm, name }, details);
+    return failure;
   }
 }
 

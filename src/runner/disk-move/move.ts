@@ -2,6 +2,7 @@
 // live-moves.ts and offline-move.ts copy the data in between. See docs/internals/protocols/disk-move.md.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import { type MoveDestination, movedAt, type SpareDisk } from '../../model/storage/disk-move.ts';
 import { imageNameOf } from '../../model/vm/rbd-disk.ts';
 import type { DiskSpec } from '../../model/vm/vm.ts';
@@ -136,7 +137,7 @@ export class Move {
       }
       if (isOver()) {
         const text = `It is unknown whether ${name}/${this.source.name} was moved`;
-        const hint = `\`holdfast disk list ${name}\` shows where the complete disk is.`;
+        const hint = advise`${action('GET /v1/objects', { query: { vm: name } })} shows where the complete disk is.`;
         throw new HoldfastError('outcome-unknown', text, { hint });
       }
       await pause(clock, askAgainMs);

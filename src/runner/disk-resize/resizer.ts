@@ -2,6 +2,7 @@
 // guest follow. See docs/internals/protocols/disk-resize.md.
 
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import type { VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import { formatSize } from '../../model/quantities.ts';
@@ -208,7 +209,7 @@ export class Resizer {
       failure === null
         ? `${vm}/${name} has grown, but its guest or its definition does not show that yet: ${error.message}`
         : `It is unknown whether ${vm}/${name} has grown: ${failure.message}`;
-    const hint = `Holdfast keeps trying to settle this. Check \`holdfast disk list ${vm}\` before you repeat a resize with +SIZE.`;
+    const hint = advise`Holdfast keeps trying to settle this. Check ${action('GET /v1/objects', { query: { vm } })} before you repeat a resize with +SIZE.`;
     return new HoldfastError('outcome-unknown', text, { hint });
   }
 

@@ -1,6 +1,6 @@
 // The live migrations whose target is this host: serves their sources' requests. A VM has one attempt here at a time.
 
-import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { asHoldfastError, HoldfastError, namingHost } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import { settlesWithin } from '../../ports/clock.ts';
@@ -90,7 +90,7 @@ export class IncomingMigrations {
   #answer(resuming: Promise<number>): Promise<Arrived> {
     return resuming.then(
       (atMs) => ({ isRunning: true, ranForMs: this.#context.clock.now() - atMs }),
-      (error: unknown) => ({ isRunning: false, error: this.#named(error).message }),
+      (error: unknown) => ({ isRunning: false, error: this.#named(error).reason }),
     );
   }
 
@@ -109,12 +109,8 @@ export class IncomingMigrations {
     });
   }
 
-  /** The message is read on another host, and may say "here" or "this host". */
   #named(error: unknown): HoldfastError {
-    const { self } = this.#context;
-    const { code, message } = asHoldfastError(error, 'conflict');
-    const text = message.replace('this host', self);
-    return new HoldfastError(code, text.includes(self) ? text : `${self}: ${text}`);
+    return namingHost(asHoldfastError(error, 'conflict'), this.#context.self);
   }
 }
 

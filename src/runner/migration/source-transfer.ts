@@ -62,7 +62,7 @@ export class SourceTransfer {
     const { vms, entry, fencing, abort, rollBack } = this.#transfer;
     entry.isYielded = true;
     this.#reportIfStillPaused();
-    await this.#offer().catch((error: unknown) => abort.signal(asHoldfastError(error).message));
+    await this.#offer().catch((error: unknown) => abort.signal(asHoldfastError(error).reason));
     if (await this.#revoke()) {
       entry.isYielded = false;
       // Queued before the rollback, which may wait for a target that is gone.
@@ -102,7 +102,7 @@ export class SourceTransfer {
         return this.#endOf(arrived);
       },
       (error: unknown) => {
-        abort.signal(asHoldfastError(error).message);
+        abort.signal(asHoldfastError(error).reason);
         return null;
       },
     );

@@ -119,7 +119,7 @@ export class MigrationSource {
     this.#update({});
     this.#reached('migration.begun');
     const end = await this.#migrate().catch(async (error: unknown): Promise<TransferEnd> => {
-      this.#abort.signal(asHoldfastError(error).message);
+      this.#abort.signal(asHoldfastError(error).reason);
       this.#ticker?.cancel();
       await this.#rollBack();
       return { is: 'kept' };
@@ -236,7 +236,7 @@ export class MigrationSource {
       this.#scheduleTick();
       this.#peer
         .ask(to, 'migration.keepalive', this.#attempt, timings.failAfterMs)
-        .catch((error: unknown) => this.#abort.signal(asHoldfastError(error).message));
+        .catch((error: unknown) => this.#abort.signal(asHoldfastError(error).reason));
       if (this.#copying === null) return;
       const problem = this.#copying.bound.problem(clock.now()) ?? this.#diskProblem();
       if (problem === null) this.#pollProgress(this.#copying.stream);
@@ -318,8 +318,7 @@ export class MigrationSource {
     }
     const kept = this.#isCancelled ? 'cancelled' : 'failed';
     const phase = end.is === 'lost' ? 'lost' : kept;
-    const why = end.is === 'lost' ? end.error : (this.#abort.reason ?? 'it was aborted');
-    const error = why.replace(`VM ${name}: `, '');
+    const error = end.is === 'lost' ? end.error : (this.#abort.reason ?? 'it was aborted');
     const how = { lost: 'has lost the guest', cancelled: 'was cancelled', failed: 'has failed' };
     emit(
       'vm.migrationFailed',

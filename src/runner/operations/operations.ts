@@ -2,6 +2,7 @@
 // src/model/operations/conflicts.ts. See docs/internals/protocols/operations.md.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import type { VmId } from '../../model/ids.ts';
 import {
   type GuestRequest,
@@ -305,6 +306,7 @@ export class Operations implements VmOperations {
 const tryAgain = 'Try again when that has ended.';
 
 function refusal({ control: { task } }: Turn, message: string): HoldfastError {
-  const hint = task && `Wait for it, or end it: \`holdfast task cancel ${task}\`.`;
+  const hint =
+    task && advise`Wait for it, or end it: ${action('POST /v1/tasks/:id/cancel', { id: task })}.`;
   return new HoldfastError('conflict', message, { hint: hint ?? tryAgain });
 }

@@ -1,6 +1,7 @@
 // Writes a running guest's memory into an object, for a suspend or a snapshot. It changes no record.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import { efivarsName } from '../../model/vm/firmware.ts';
 import { hardDisks, isPathDisk, isScratch, type VmSpec } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
@@ -26,7 +27,7 @@ export function assertMaySaveMemory(spec: VmSpec, purpose: 'suspend' | 'snapshot
   for (const disk of hardDisks(spec.disks)) {
     if (isPathDisk(disk)) {
       const why = `${disk.name} is at a path, where it could change unnoticed`;
-      const hint = `Move it first: \`holdfast disk move ${spec.name}/${disk.name} --to STORAGE\`.`;
+      const hint = advise`Move it first: ${action('POST /v1/vms/:vm/disks/:disk/move', { vm: spec.name, disk: disk.name })}.`;
       throw new HoldfastError('bad-request', why, { hint });
     }
     if (purpose === 'snapshot' && isScratch(disk)) {

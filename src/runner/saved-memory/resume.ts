@@ -1,7 +1,8 @@
 // The part of a start that continues from saved memory: load it, consume it in the VM's record, and only then start the
 // processors. A start that fails before the second step leaves the VM suspended.
 
-import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { aboutVm, asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import { memoryName } from '../../model/snapshots/saved-memory.ts';
 import { cdromNames, cdromOf } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
@@ -77,7 +78,10 @@ export class Resume {
     entry.start?.assertMay('run');
     const deadlineMs = storage.leaseDeadline(vm);
     if (deadlineMs === null) {
-      const text = `VM ${entry.name}: its lease lapsed during the resume, and its saved memory is lost`;
+      const text = aboutVm(
+        entry.name,
+        'its lease lapsed during the resume, and its saved memory is lost',
+      );
       throw new HoldfastError('inaccessible', text);
     }
     assertMayRun(this.#context, entry, deadlineMs);
@@ -112,7 +116,7 @@ export class Resume {
     const { code, reason: why } = asHoldfastError(error, 'guest-failed');
     const { name } = this.#entry;
     const text = `VM ${name} cannot be resumed on ${this.#context.self}, and stays suspended: ${why}`;
-    const hint = `Try another host with \`--on\`, or discard its saved memory: \`holdfast vm stop ${name} --force\`.`;
+    const hint = advise`Try another host with \`--on\`, or discard its saved memory: ${action('POST /v1/vms/:vm/stop', { vm: name, body: { force: true } })}.`;
     return new HoldfastError(code, text, { hint, cause: error });
   }
 }

@@ -3,6 +3,7 @@
 // docs/internals/protocols/saved-memory.md.
 
 import { HoldfastError, isError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import type { VmId } from '../../model/ids.ts';
 import { Control } from '../../model/operations/control.ts';
 import {
@@ -208,5 +209,7 @@ export class Suspensions implements Suspender {
 function failureOf(error: unknown, name: string): HoldfastError {
   if (!isError(error, 'outcome-unknown')) return explained(error, `Cannot suspend VM ${name}`);
   const { code, message } = explained(error, `It is unknown whether VM ${name} was suspended`);
-  return new HoldfastError(code, message, { hint: `\`holdfast vm show ${name}\` tells.` });
+  return new HoldfastError(code, message, {
+    hint: advise`${action('GET /v1/vms/:vm', { vm: name })} tells.`,
+  });
 }

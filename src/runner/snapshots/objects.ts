@@ -1,6 +1,7 @@
 // The disk objects of a VM, as the work on its snapshots reads, writes, adds and drops them under the VM's lock.
 
 import { HoldfastError, isError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import { withObject, withSize } from '../../model/snapshots/edits.ts';
 import type { ObjectDisk, VmSpec } from '../../model/vm/vm.ts';
 import { hardDisks, isRemovedDisk, objectDisks } from '../../model/vm/vm.ts';
@@ -76,7 +77,7 @@ export class VmObjects {
         objectDisks(this.spec.disks).find((it) => it.name === name) ?? {};
       const isRemoved = this.spec.disks.some((it) => it.name === of && isRemovedDisk(it));
       const remedy = isRemoved ? 'delete it from the snapshots' : 'remove it first';
-      const hint = `If ${of} is lost for good, ${remedy}: \`holdfast disk remove ${vmName}/${of}\`.`;
+      const hint = advise`If ${of} is lost for good, ${remedy}: ${action('DELETE /v1/vms/:vm/disks/:disk', { vm: vmName, disk: of })}.`;
       return new HoldfastError('inaccessible', accessible.text, media === 'saved' ? {} : { hint });
     }
     return null;
@@ -191,7 +192,7 @@ export class VmObjects {
     await added.catch((error: unknown) => {
       // The store's advice is for a new VM.
       if (!isError(error, 'policy-unsatisfiable')) throw error;
-      const hint = '`holdfast host list` shows the state and the free space of each host.';
+      const hint = advise`${action('GET /v1/hosts')} shows the state and the free space of each host.`;
       throw new HoldfastError('policy-unsatisfiable', error.message, { hint });
     });
   }

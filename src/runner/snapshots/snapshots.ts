@@ -3,12 +3,10 @@
 
 import type { SnapshotCaptureRequest, VmCapture } from '../../model/capture/capture.ts';
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import type { VmId } from '../../model/ids.ts';
-import {
-  Control,
-  cancelledByUser as cancelled,
-  hasVmMoved,
-} from '../../model/operations/control.ts';
+import { cancelledRemoval, wasCancelled } from '../../model/older-messages.ts';
+import { Control, hasVmMoved } from '../../model/operations/control.ts';
 import {
   assertNotReverting,
   chainOf,
@@ -224,9 +222,9 @@ export class Snapshots implements Snapshotter {
     });
     const why = this.#find(vm, id)?.stopped;
     if (why === undefined) return;
-    const remedy = why === cancelled ? 'To resume' : 'Free space or add a device, and resume';
-    const hint = `The VM's data is intact, but the snapshot can no longer be used. ${remedy}: \`holdfast snapshot remove ${spec.name} ${name}\`.`;
-    const code = why === cancelled ? 'stopped' : 'no-capacity';
+    const remedy = wasCancelled(why) ? 'To resume' : 'Free space or add a device, and resume';
+    const hint = advise`The VM's data is intact, but the snapshot can no longer be used. ${remedy}: ${action('DELETE /v1/vms/:vm/snapshots/:snapshot', { vm: spec.name, snapshot: name })}.`;
+    const code = wasCancelled(why) ? 'stopped' : 'no-capacity';
     throw new HoldfastError(code, stoppedText(spec.name, name, why), { hint });
   }
 
@@ -238,8 +236,8 @@ export class Snapshots implements Snapshotter {
     const failed = new Promise<never>((_resolve, reject) => {
       // A daemon that stops ends only the task.
       control.onCancel((reason) => {
-        if (reason.message === cancelled) this.#stopRemoval(vm, id, cancelled).catch(reject);
-        else reject(reason);
+        if (reason.details?.kind !== 'cancelled-by-user') return reject(reason);
+        this.#stopRemoval(vm, id, cancelledRemoval).catch(reject);
       });
     });
     failed.catch(() => undefined);

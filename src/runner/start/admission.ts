@@ -1,7 +1,8 @@
 // Admission control: whether this host can run a VM now. A start is checked here before it takes the lock, whoever asked
 // for it.
 
-import { HoldfastError } from '../../model/errors.ts';
+import { aboutVm, HoldfastError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import { type DrainReason, drainText } from '../../model/ha/drain.ts';
 import {
   footprintOf,
@@ -53,14 +54,14 @@ export class Admission {
     const spec = runsWith ?? (known && savedMemoryOf(known.spec) ? known.activeSpec : undefined);
     const view = known === null || spec === undefined ? known : { ...known, spec };
     if (kind === 'witness') {
-      const text = `VM ${view?.name ?? vm}: ${self} is a witness and runs no VMs`;
+      const text = aboutVm(view?.name ?? vm, `${self} is a witness and runs no VMs`);
       throw new HoldfastError('no-capacity', text);
     }
     if (view === null) throw new HoldfastError('unknown-vm', `VM ${vm} is not known on this host`);
     const existing = this.#parts.vms.get(vm);
     if (existing !== undefined && isSuperseded(existing)) {
       const text = 'an earlier guest on this host is still being cleaned up';
-      throw new HoldfastError('guest-failed', `VM ${view.name}: ${text}`);
+      throw new HoldfastError('guest-failed', aboutVm(view.name, text));
     }
     if (existing !== undefined) {
       const text = `VM ${view.name} is already ${existing.life.state} on this host`;
@@ -71,14 +72,14 @@ export class Admission {
     }
     if (this.#parts.hasLeft()) {
       const text = `${self} was removed from the cluster and runs no VMs`;
-      throw new HoldfastError('no-capacity', `VM ${view.name}: ${text}`);
+      throw new HoldfastError('no-capacity', aboutVm(view.name, text));
     }
     this.#assertNotDraining(view);
     const rule = runsWith === undefined ? null : this.ruleRefusal(vm);
-    if (rule !== null) throw new HoldfastError('rule-violation', `VM ${view.name}: ${rule}`);
+    if (rule !== null) throw new HoldfastError('rule-violation', aboutVm(view.name, rule));
     this.#assertMemory(view, []);
     if (!view.accessible.accessible) {
-      throw new HoldfastError('inaccessible', `VM ${view.name}: ${view.accessible.text}`);
+      throw new HoldfastError('inaccessible', aboutVm(view.name, view.accessible.text));
     }
     return view;
   }
@@ -91,7 +92,7 @@ export class Admission {
     if (this.#context.cephPools.problemOf(images) !== null) await this.assertCephPools(name, spec);
     const unmet = unmetRequirement(requirementsOf(spec, needs), this.#parts.offer());
     if (unmet !== null) {
-      throw new HoldfastError('path-unusable', `VM ${name}: ${self} has no ${unmet}`);
+      throw new HoldfastError('path-unusable', aboutVm(name, `${self} has no ${unmet}`));
     }
     const bootProblem = await guests.bootProblem(spec.boot);
     if (bootProblem !== null) {
@@ -112,7 +113,10 @@ export class Admission {
     await cephPools.refresh(Object.keys(images ?? {}));
     const found = cephPools.problemOf(images);
     if (found === null) return;
-    const text = `VM ${name}: ${self} cannot use storage ${found.storage}: ${problemText(found.problem)}`;
+    const text = aboutVm(
+      name,
+      `${self} cannot use storage ${found.storage}: ${problemText(found.problem)}`,
+    );
     throw new HoldfastError('storage-unavailable', text);
   }
 
@@ -126,8 +130,8 @@ export class Admission {
 
   #assertNotDraining({ name }: VmView): void {
     if (this.drain === null) return;
-    const text = `VM ${name}: ${this.#context.self} ${drainText(this.drain)} and takes no VMs`;
-    const hint = 'Run `holdfast host list` to see which hosts take VMs.';
+    const text = aboutVm(name, `${this.#context.self} ${drainText(this.drain)} and takes no VMs`);
+    const hint = advise`Run ${action('GET /v1/hosts')} to see which hosts take VMs.`;
     throw new HoldfastError('no-capacity', text, { hint });
   }
 

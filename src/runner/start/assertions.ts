@@ -1,7 +1,7 @@
 // The cheap invariants, asserted in production wherever a guest is about to run. None can fail unless
 // Holdfast has a bug. Then only that VM fails: its start is torn down, or its paused guest is killed.
 
-import { HoldfastError } from '../../model/errors.ts';
+import { aboutVm, HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import type { RunnerContext } from '../context.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
@@ -28,9 +28,9 @@ export function assertMayRun(context: RunnerContext, entry: LocalVm, deadlineMs:
   }
 }
 
-/** Tests recognise the log line, and fail. */
+/** Tests recognise `isAssertion` in the log, and fail. */
 function fail({ log }: RunnerContext, { vm, name }: LocalVm, what: string): never {
-  const text = `VM ${name}: assertion failed: ${what}`;
-  log.error(text, { vm });
-  throw new HoldfastError('internal', text);
+  const error = new HoldfastError('internal', aboutVm(name, `assertion failed: ${what}`));
+  log.error(error.message, { vm, isAssertion: true });
+  throw error;
 }

@@ -1,7 +1,7 @@
 // The cancellation token of one VM start. A start waits for paths, the lock, the disks and the guest's process, and any
 // of these can take long. It asks this token before each stage whether it may continue.
 
-import { HoldfastError } from '../../model/errors.ts';
+import { aboutVm, HoldfastError } from '../../model/errors.ts';
 
 type Reason = 'requesterGone' | 'daemonStopping' | 'lockLost' | 'writesLost';
 
@@ -57,15 +57,15 @@ function errorOf(reason: Reason, name: string): HoldfastError {
     case 'requesterGone':
       return new HoldfastError(
         'conflict',
-        `VM ${name}: the host that requested the start is unreachable`,
+        aboutVm(name, 'the host that requested the start is unreachable'),
       );
     case 'daemonStopping':
       return new HoldfastError('stopped', 'The daemon is stopping');
     case 'lockLost':
-      return new HoldfastError('lock-held', `VM ${name}: its lock was lost`);
+      return new HoldfastError('lock-held', aboutVm(name, 'its lock was lost'));
     case 'writesLost': {
       const what = 'a disk lost acknowledged writes during the start; start the VM again';
-      return new HoldfastError('guest-failed', `VM ${name}: ${what}`);
+      return new HoldfastError('guest-failed', aboutVm(name, what));
     }
   }
 }

@@ -2,7 +2,7 @@
 // (`manager.start`), a restart by HA (`ha.start`) and a reboot all come here. A start that fails is torn down in the
 // reverse order.
 
-import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { aboutVm, asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import { restartKey } from '../../model/ha/restart.ts';
 import type { Epoch, VmId } from '../../model/ids.ts';
 import { savedMemoryOf } from '../../model/snapshots/saved-memory.ts';
@@ -228,7 +228,7 @@ export class Starter {
     const { vm, name } = view;
     const deadlineMs = storage.leaseDeadline(vm);
     if (deadlineMs === null) {
-      throw new HoldfastError('inaccessible', `VM ${name}: its lease lapsed during the start`);
+      throw new HoldfastError('inaccessible', aboutVm(name, 'its lease lapsed during the start'));
     }
     probe.reached({ at: 'guest.starting', vm, epoch });
     cancellation.assertMay('launch');
@@ -268,7 +268,7 @@ export class Starter {
     const deadlineMs = this.#context.storage.leaseDeadline(entry.vm);
     cancellation.assertMay('run');
     if (!entry.life.become('running', `epoch ${epoch}`)) {
-      const text = `VM ${view.name}: its guest exited during the start`;
+      const text = aboutVm(view.name, 'its guest exited during the start');
       throw new HoldfastError('guest-failed', text);
     }
     return deadlineMs;

@@ -83,6 +83,7 @@ export const BackupScheduleSchema = closed({
         ...run,
         backup: textOrNull('Id of the backup; null if it has failed.'),
         error: textOrNull('Why the backup has failed, or else a step after it.'),
+        pruneFailed: optional(Type.Literal(true), 'One of the failed steps was a pruning.'),
       }),
     ),
     'The last run that has ended.',

@@ -231,6 +231,7 @@ const StorageStateReply = closed({
 export const CapabilitiesReply = closed({
   accelerator: text('`kvm`, or `tcg` for emulation.'),
   fallbackReason: optional(Type.String(), 'Why KVM is not used although it was not disabled.'),
+  kvmDevice: optional(Type.Enum(['missing', 'denied']), 'Set if that reason is `/dev/kvm`.'),
   bridges: texts('Its Linux bridges.'),
   vlanBridges: texts('The bridges that filter VLANs.'),
   bridgeMtus: optional(

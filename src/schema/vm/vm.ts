@@ -40,7 +40,11 @@ const ProtectionStatus = Type.Union([
     status: Type.Literal('protected'),
     error: optional(Type.String(), 'Set in the error state: why HA has stopped restarting the VM.'),
   }),
-  closed({ status: Type.Literal('unprotected'), reason: Type.String() }),
+  closed({
+    status: Type.Literal('unprotected'),
+    reason: Type.String(),
+    isOff: optional(Type.Literal(true), 'HA protects the VM as soon as it runs.'),
+  }),
   closed({ status: Type.Literal('unknown'), reason: Type.String() }),
 ]);
 

@@ -2,6 +2,7 @@
 // with it. See docs/internals/protocols/space.md.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import type { HostId, ObjectId, StoreId } from '../../model/ids.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { DiskRecord } from '../../model/record.ts';
@@ -117,6 +118,6 @@ export class OperationSpace implements StorageSpace {
 }
 
 function tooFull(code: 'no-capacity' | 'disk-full', host: HostId, text: string): HoldfastError {
-  const hint = `Free space or add a device, and run the command again. \`holdfast host show ${host}\` shows its devices.`;
+  const hint = advise`Free space or add a device, and run the command again. ${action('GET /v1/hosts', { host })} shows its devices.`;
   return new HoldfastError(code, text, { hint });
 }

@@ -88,7 +88,7 @@ export class DiskGrowth {
       if (!isTransient(error) || clock.now() > giveUpAtMs) {
         const code = error.code === 'disk-full' ? 'no-capacity' : error.code;
         const text = `${name}: its replica on ${host} cannot grow: ${error.message}`;
-        throw new HoldfastError(code, text, { hint: error.hint });
+        throw new HoldfastError(code, text, { hint: error });
       }
       // An idle disk would neither reopen the replica nor evict it.
       replica.probe(() => {});

@@ -359,7 +359,7 @@ export class InSyncSet {
   onIllegal({ component, state }: Replica, event: ReplicaEvent): void {
     const { log, name, object } = this.state.options;
     const what = `the replica on ${component.host} is ${state}, and has no transition "${event}"`;
-    log.error(`${name}: assertion failed: ${what}`, { object });
+    log.error(`${name}: assertion failed: ${what}`, { object, isAssertion: true });
     if (!this.state.isClosed) this.fenced();
   }
 

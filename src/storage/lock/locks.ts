@@ -1,7 +1,7 @@
 // The lock of a VM decides which host may run it. Taking and releasing a lock is a compare-and-swap of the namespace
 // record, with a new epoch each time it is taken. Holding it is a lease (holder.ts).
 
-import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
+import { aboutVm, asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import { readProtection } from '../../model/ha/protection.ts';
 import type { Epoch, HostId, ObjectId, VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
@@ -194,7 +194,7 @@ export class Locks {
         if (holder.deadline(record.vm) !== null) resolve();
         else if (!holder.isHeld(record.vm)) reject(lockHeld(record, null));
         else if (clock.now() > untilMs) {
-          const text = `VM ${record.name}: no quorum of its voters confirmed the lease in time`;
+          const text = aboutVm(record.name, 'no quorum of its voters confirmed the lease in time');
           reject(new HoldfastError('inaccessible', text));
         } else clock.after(leasePollMs, poll);
       };
@@ -376,5 +376,5 @@ function lockHeld(record: NamespaceRecord, status: LockStatus | null): HoldfastE
     status === null
       ? ''
       : `, whose lease runs for at least ${Math.ceil(status.remainingMs)} ms more`;
-  return new HoldfastError('lock-held', `VM ${record.name}: its lock is held by ${who}${time}`);
+  return new HoldfastError('lock-held', aboutVm(record.name, `its lock is held by ${who}${time}`));
 }

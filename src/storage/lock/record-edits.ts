@@ -1,10 +1,11 @@
 // Pure edits and checks of a namespace record, as made when its lock is taken or released. They run inside a change of
 // the register, so they see the committed record and may be called several times.
 
-import { HoldfastError } from '../../model/errors.ts';
+import { aboutVm, HoldfastError } from '../../model/errors.ts';
 import { haService, protectionKey, protectionOf } from '../../model/ha/protection.ts';
 import { epoch as asEpoch, type Epoch, type HostId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
+import { ownerText } from '../../model/names.ts';
 import type { Lock, LockUse, NamespaceRecord, ObjectRecord } from '../../model/record.ts';
 import type { LockStatus } from '../api/locks.ts';
 
@@ -67,7 +68,7 @@ export function isProtected(record: NamespaceRecord): boolean {
 /** Checks the register's record, because the directory may not know yet that the VM is complete. */
 export function assertReady(record: NamespaceRecord): void {
   if (record.lifecycle === 'ready') return;
-  throw new HoldfastError('conflict', `VM ${record.name} is being created or removed`);
+  throw new HoldfastError('conflict', `${ownerText(record.name)} is being created or removed`);
 }
 
 export function assertProtected(record: NamespaceRecord, notSince?: Epoch): void {
@@ -85,5 +86,5 @@ export function assertProtected(record: NamespaceRecord, notSince?: Epoch): void
 export function assertNotOvertaken(record: NamespaceRecord, free: LockStatus, self: HostId): void {
   const { holder, epoch, use } = record.lock;
   if (epoch <= free.epoch || holder === null || holder === self || use !== undefined) return;
-  throw new HoldfastError('lock-held', `VM ${record.name}: ${holder} has just taken its lock`);
+  throw new HoldfastError('lock-held', aboutVm(record.name, `${holder} has just taken its lock`));
 }

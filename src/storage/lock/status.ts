@@ -1,7 +1,7 @@
 // Both ends of `lease.status`: who holds a VM's lock, and how long its voters still protect it. The query writes
 // nothing, so it does not disturb the register of a running VM.
 
-import { HoldfastError } from '../../model/errors.ts';
+import { aboutVm, HoldfastError } from '../../model/errors.ts';
 import type { HostId, ObjectId } from '../../model/ids.ts';
 import {
   groupsOf,
@@ -74,7 +74,10 @@ export async function queryLockStatus(
   if (!isQuorum(voting, (voter) => answerOf(answers, voter) !== null)) {
     throw new HoldfastError(
       'inaccessible',
-      `VM ${record.name}: no quorum for its lock; ${answers.size} of ${votersOf(voting).length} voters respond`,
+      aboutVm(
+        record.name,
+        `no quorum for its lock; ${answers.size} of ${votersOf(voting).length} voters respond`,
+      ),
     );
   }
   const newest = [...answers.values()].reduce((a, b) => (b.revision > a.revision ? b : a));

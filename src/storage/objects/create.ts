@@ -3,7 +3,7 @@
 
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import { type HostId, type VmId, vmId } from '../../model/ids.ts';
-import { foldName } from '../../model/names.ts';
+import { foldName, ownerText } from '../../model/names.ts';
 import { components, type DiskRecord, type NamespaceRecord } from '../../model/record.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
 import type { Peer } from '../../peer/peer.ts';
@@ -232,7 +232,10 @@ function asReady(current: NamespaceRecord, first: NamespaceRecord): NamespaceRec
   if (current.lifecycle === 'ready') return current;
   // While this host was partitioned, another one found the VM incomplete and began to remove it.
   if (current.lock.epoch !== first.lock.epoch || current.lifecycle !== 'creating') {
-    throw new HoldfastError('conflict', `VM ${first.name} was removed while it was being created`);
+    throw new HoldfastError(
+      'conflict',
+      `${ownerText(first.name)} was removed while it was being created`,
+    );
   }
   return { ...current, lifecycle: 'ready', lock: { ...current.lock, holder: null } };
 }

@@ -2,7 +2,7 @@
 // record at its own voters; a read uses the directory in memory, and no object. Each service decides what its keys
 // mean; any host that can start a VM can also read and write them.
 
-import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { aboutVm, asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { type JsonValue, sameJson } from '../../model/json.ts';
 import { limits } from '../../model/limits.ts';
@@ -188,18 +188,18 @@ function assertHolds(
   if (heldAtEpoch !== undefined && (lock.holder === null || lock.epoch !== heldAtEpoch)) {
     throw new HoldfastError(
       'conflict',
-      `VM ${name}: its lock is no longer held at epoch ${heldAtEpoch}`,
+      aboutVm(name, `its lock is no longer held at epoch ${heldAtEpoch}`),
     );
   }
   if (condition.revision !== undefined && condition.revision !== revision) {
     throw new HoldfastError(
       'conflict',
-      `VM ${name}: its record has revision ${revision}, not the expected ${condition.revision}`,
+      aboutVm(name, `its record has revision ${revision}, not the expected ${condition.revision}`),
     );
   }
   const { specVersion } = condition;
   if (specVersion !== undefined && specVersion !== (specOf({ files }).version ?? 0)) {
-    throw new HoldfastError('conflict', `VM ${name}: its definition has changed meanwhile`);
+    throw new HoldfastError('conflict', aboutVm(name, 'its definition has changed meanwhile'));
   }
   const found = valueIn(metadata, service, key) ?? null;
   if (expected !== undefined && !sameJson(found, expected)) {
@@ -207,7 +207,7 @@ function assertHolds(
     const shown = text.length > 200 ? `${text.slice(0, 200)}...` : text;
     throw new HoldfastError(
       'conflict',
-      `VM ${name}: metadata ${service}/${key} is ${shown}, not the expected value`,
+      aboutVm(name, `metadata ${service}/${key} is ${shown}, not the expected value`),
     );
   }
 }

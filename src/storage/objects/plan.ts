@@ -11,6 +11,7 @@ import {
   type StoreId,
   type VmId,
 } from '../../model/ids.ts';
+import { isImageName } from '../../model/images/image.ts';
 import { hostsNeeded, type StoragePolicy } from '../../model/policy.ts';
 import {
   type Blueprint,
@@ -145,7 +146,8 @@ class Planner {
     // If too few hosts are reachable, repair adds the other voters once they are.
     const possible = Math.max(ofDisks, Math.floor((hosts.length - 1) / 2));
     const now = pin === null ? Math.min(failuresToTolerate, possible) : failuresToTolerate;
-    const placed = this.#place(namespaceName, { ...policy, failuresToTolerate: now }, 0);
+    const label = isImageName(spec.name) ? 'the image' : 'the VM';
+    const placed = this.#place(namespaceName, { ...policy, failuresToTolerate: now }, 0, label);
     const optional = disks
       .filter((_, index) => this.#wanted[index]?.required === false)
       .map((disk) => disk.id);
@@ -190,11 +192,15 @@ class Planner {
     }
   }
 
-  #place(name: string, policy: StoragePolicy & ReplicaShape, sizeBytes: number): Placed {
+  #place(
+    name: string,
+    policy: StoragePolicy & ReplicaShape,
+    sizeBytes: number,
+    label = name,
+  ): Placed {
     const hosts = this.#context.hosts.map((host) => withReserved(host, this.#reserved));
     const pin = this.#pinOf(name);
     if (pin === null) {
-      const label = name === namespaceName ? 'the VM' : name;
       const { allowDegraded, toleratesOutage, offersDegraded = true } = this.#placement;
       const isOutage = lacksHosts(policy, hosts, this.#context.members);
       const isTolerated = isOutage && hosts.length > policy.failuresToTolerate;

@@ -5,6 +5,7 @@
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import { protectionOf, stillProtectedError } from '../../model/ha/protection.ts';
 import type { HostId, ObjectId, VmId } from '../../model/ids.ts';
+import { ownerText } from '../../model/names.ts';
 import {
   isQuorum,
   type NamespaceRecord,
@@ -80,7 +81,7 @@ export class VmRemover {
         await locks.unlock(vm, epoch).catch(() => undefined);
         if (!isCommitted) throw error;
         const { code, message } = asHoldfastError(error);
-        const text = `VM ${record.name} is being removed; the removal will finish in the background: ${message}`;
+        const text = `${ownerText(record.name)} is being removed; the removal will finish in the background: ${message}`;
         throw new HoldfastError(code, text, { cause: error });
       }
     } finally {
@@ -143,7 +144,10 @@ export class VmRemover {
       if (record === undefined || record.kind === 'tombstone') continue;
       if (this.#hasLostQuorum(record, isCleanup)) records.abandon(record.id, record.vm, record);
       else if (object === id) {
-        throw new HoldfastError('conflict', `The voters of VM ${name} have changed; try again`);
+        throw new HoldfastError(
+          'conflict',
+          `The voters of ${ownerText(name)} have changed; try again`,
+        );
       }
     }
     dropLease(holder, vm);
@@ -175,7 +179,10 @@ function initialVoting(namespace: NamespaceRecord, object: ObjectId): Voting {
 
 function assertIncomplete(current: NamespaceRecord | null): void {
   if (current === null || isIncomplete(current)) return;
-  throw new HoldfastError('conflict', `VM ${current.name} is complete and needs no cleanup`);
+  throw new HoldfastError(
+    'conflict',
+    `${ownerText(current.name)} is complete and needs no cleanup`,
+  );
 }
 
 /** The host that was asked may not know yet that the VM was powered on. HA starts it as soon as it can. */

@@ -2,6 +2,7 @@
 // disk-changes.md.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import type { HostId, ObjectId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import { limits } from '../../model/limits.ts';
@@ -117,7 +118,7 @@ function withTarget(record: NamespaceRecord, target: SpareDisk): NamespaceRecord
   }
   const isForSnapshot = specOf(record).snapshots?.some(({ state }) => state === 'creating');
   if (isForSnapshot && JSON.stringify(record).length > maxBytesForSnapshots) {
-    const hint = `Remove one first; \`holdfast snapshot list ${record.name}\` shows them.`;
+    const hint = advise`Remove one first; ${action('GET /v1/vms/:vm/snapshots', { vm: record.name })} shows them.`;
     throw new HoldfastError('conflict', 'a VM with so many disks can have no more snapshots', {
       hint,
     });

@@ -6,6 +6,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import { haService, protectionKey, protectionOf, restartFacts } from '../../model/ha/protection.ts';
 import type { Epoch } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
+import { ownerText } from '../../model/names.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
 import {
   assertNotSuspended,
@@ -94,7 +95,7 @@ export function changedDisks(record: NamespaceRecord, edit: SpecEditor): Namespa
 
 function edited(record: NamespaceRecord, change: SpecEditor): NamespaceRecord {
   if (record.lifecycle !== 'ready') {
-    throw new HoldfastError('conflict', `VM ${record.name} is being created or removed`);
+    throw new HoldfastError('conflict', `${ownerText(record.name)} is being created or removed`);
   }
   const before = specOf(record) as VmSpec;
   const wanted = change(before);

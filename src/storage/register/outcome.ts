@@ -4,6 +4,7 @@
 import type { Ballot } from '../../model/ballot.ts';
 import type { HoldfastError } from '../../model/errors.ts';
 import type { HostId, ObjectId } from '../../model/ids.ts';
+import { ownerText } from '../../model/names.ts';
 import type { ObjectRecord, Voter, Voting } from '../../model/record.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Probe } from '../../ports/probe.ts';
@@ -26,7 +27,7 @@ export interface Target {
 
 /** For errors: `VM web`, `disk0`, or the object's id. */
 export function nameOf({ object, known }: Target): string {
-  if (known?.kind === 'namespace') return `VM ${known.name}`;
+  if (known?.kind === 'namespace') return ownerText(known.name);
   return known?.kind === 'disk' ? known.name : `object ${object}`;
 }
 

@@ -2,6 +2,7 @@
 // and after the copy: if the VM has come back and used them, the copy would be of no single moment, and is refused.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import type { HostId, ObjectId, VmId } from '../../model/ids.ts';
 import { compareFences, type DiskRecord } from '../../model/record.ts';
 import { deviceDisks, layersOf } from '../../model/snapshots/chain.ts';
@@ -149,7 +150,7 @@ async function assertUnchanged(
       facts.lastWriteAt === best.facts.lastWriteAt;
     if (isSame) continue;
     throw new HoldfastError('conflict', `${where} was used while it was being copied`, {
-      hint: 'The original VM may be accessible again: see `holdfast vm list`.',
+      hint: advise`The original VM may be accessible again: see ${action('GET /v1/vms')}.`,
     });
   }
 }

@@ -3,7 +3,7 @@
 import type { TSchema } from 'typebox';
 import type { ApiClient } from '../../api/client/client.ts';
 import { compileCheck, type Problem } from '../../schema/problems.ts';
-import type { Diagnostics } from '../diagnostics.ts';
+import { type Diagnostics, keyText } from '../diagnostics.ts';
 import type { Attributes } from '../schema/attributes.ts';
 import { hasUnknown, unknownValue, type Values, valueAt } from '../schema/values.ts';
 
@@ -54,7 +54,11 @@ export interface Resource {
 
 /** Checks a request as its route will, except for what is not known yet. */
 export function requestCheck(schema: TSchema): (request: unknown) => Problem[] {
-  const check = compileCheck(schema);
+  const check = compileCheck(schema, {
+    keyOf: keyText,
+    // A URL or user data may hold a password.
+    isSecret: (path) => ['from', 'userData'].includes(path.at(-1) ?? ''),
+  });
   const isOpen = (value: unknown, [key, ...rest]: readonly string[]): boolean =>
     key === undefined
       ? hasUnknown(value)

@@ -154,6 +154,6 @@ export function terraformName(key: string, attribute: Attribute): string {
   return snakeCase(isRepeated ? key.replace(/s$/, '') : key);
 }
 
-/** Spells the keys that a text of the API quotes as a configuration does. */
+/** Spells the keys that the description of a field quotes as a configuration does. */
 export const inTerraformWords = (text: string): string =>
   text.replace(/`[a-z][\w.[\]]*`/g, snakeCase);

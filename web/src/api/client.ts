@@ -16,12 +16,16 @@ export class ApiError extends Error {
   readonly status: number;
   readonly code: string;
   readonly hint: string;
+  readonly actions: NonNullable<ErrorReply['actions']>;
+  readonly details: ErrorReply['details'];
 
-  constructor(status: number, { code, message, todo }: ErrorReply) {
+  constructor(status: number, { code, message, todo, actions = [], details }: ErrorReply) {
     super(message);
     this.status = status;
     this.code = code;
     this.hint = todo;
+    this.actions = actions;
+    this.details = details;
   }
 }
 

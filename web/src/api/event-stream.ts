@@ -28,10 +28,10 @@ export async function readEventStream(
     for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
       clearTimeout(timer);
       timer = setTimeout(() => silent.abort(), silenceMs);
-      const messages = (rest + chunk.value).split('\n\n');
-      rest = messages.pop() ?? '';
-      for (const message of messages) {
-        const [, type = 'message', data] = /^(?:event: (\w+)\n)?data: (.*)$/s.exec(message) ?? [];
+      const blocks = (rest + chunk.value).split('\n\n');
+      rest = blocks.pop() ?? '';
+      for (const block of blocks) {
+        const [, type = 'message', data] = /^(?:event: (\w+)\n)?data: (.*)$/s.exec(block) ?? [];
         if (data !== undefined) listener.message(type, JSON.parse(data));
       }
     }

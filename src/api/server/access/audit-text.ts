@@ -64,6 +64,7 @@ export function loginText({ user, source, result }: AuditRecord, enrols: boolean
 function actionOf({ route, params, fields }: AuditedRequest): string {
   const { url, summary, auditAs } = route;
   const unused = new Map(Object.entries({ ...fields, ...params }));
+  // oxlint-disable-next-line holdfast/no-message-matching -- it only shortens a route's summary
   let clause = typeof auditAs === 'string' ? auditAs : summary.replace(laterClauses, '');
   if (typeof auditAs === 'object' && unused.has(auditAs.flag)) {
     clause = unused.get(auditAs.flag) === true ? auditAs.ifTrue : auditAs.ifFalse;

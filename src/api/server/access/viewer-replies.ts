@@ -38,9 +38,15 @@ const echoes = /^(unknown-|bad-request|forbidden|quota-exceeded)|^The name \S+ i
 function withoutForeignVms(scope: Scope, json: string): string {
   if (!/"(message|warning|note|waitReason|progress)":["{]/.test(json)) return json;
   return JSON.stringify(JSON.parse(json), function (this: { code?: string }, key, value: unknown) {
+    if ('todo' in this && (key === 'subjects' || key === 'actions')) {
+      const texts = (value as object[]).map((one) => JSON.stringify(one));
+      return (value as object[]).filter((_, at) => scope.redact(texts[at] ?? '') === texts[at]);
+    }
     if (typeof value !== 'string') return value;
     const isError =
-      ['message', 'todo'].includes(key) && !echoes.test(this.code ?? '') && !echoes.test(value);
+      (['message', 'todo'].includes(key) || (key === 'reason' && 'todo' in this)) &&
+      !echoes.test(this.code ?? '') &&
+      !echoes.test(value);
     const isNote = ['warning', 'note', 'waitReason'].includes(key) || 'percent' in this;
     return isError || isNote ? scope.redact(value) : value;
   });

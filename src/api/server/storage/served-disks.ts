@@ -3,7 +3,7 @@
 
 import type { ServerResponse } from 'node:http';
 import type { DiskService } from '../../../manager/disk/export.ts';
-import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
+import { asHoldfastError, errorData, HoldfastError } from '../../../model/errors.ts';
 import type { ServeEndReply, ServeReply } from '../../../schema/storage/disk.ts';
 
 const heartbeatMs = 5000;
@@ -93,10 +93,7 @@ class Claim {
     const reason = await close(this.#service).then(() => null, asHoldfastError);
     if (this.#beat !== null) clearInterval(this.#beat);
     if (this.#isGone) return;
-    if (reason !== null) {
-      const { code, message, hint } = reason;
-      this.#line({ ended: { code, message, todo: hint } } satisfies ServeEndReply);
-    }
+    if (reason !== null) this.#line({ ended: errorData(reason) } satisfies ServeEndReply);
     this.#response.end();
   }
 

@@ -3,13 +3,14 @@
 import { connect } from 'node:net';
 import type { Manager } from '../../../manager/api.ts';
 import { importVmTask } from '../../../manager/tasks/vm-tasks.ts';
+import { importCancelled } from '../../../manager/vm/import.ts';
 import { nbdProtocol } from '../../../schema/protocol.ts';
 import type { importRoutes } from '../../routes/vm/imports.ts';
 import { assertUpgrade, splice, switchProtocol } from '../console-upgrade.ts';
 import { namingTask } from '../conventions/task-replies.ts';
 import { withIdempotency } from '../conventions/vm-conditions.ts';
 import type { Handlers } from '../handlers.ts';
-import { cancelled, OpenImports } from './open-imports.ts';
+import { OpenImports } from './open-imports.ts';
 import { writePart } from './upload.ts';
 import { toRequest } from './vm-handlers.ts';
 
@@ -30,7 +31,7 @@ export function importHandlers(
       await imports.follow(work, reply.raw);
     },
     'POST /v1/imports/:vm/finish': ({ params }) => imports.find(params.vm).finish(),
-    'DELETE /v1/imports/:vm': ({ params }) => imports.find(params.vm).abort(cancelled()),
+    'DELETE /v1/imports/:vm': ({ params }) => imports.find(params.vm).abort(importCancelled()),
     'GET /v1/imports/:vm/disks/:disk': async ({ params, raw }, reply) => {
       assertUpgrade(raw, nbdProtocol);
       const socket = imports.socketOf(params);

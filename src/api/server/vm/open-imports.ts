@@ -2,16 +2,13 @@
 
 import type { ServerResponse } from 'node:http';
 import type { Manager } from '../../../manager/api.ts';
-import type { VmImport } from '../../../manager/vm/import.ts';
-import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
+import { importCancelled, type VmImport } from '../../../manager/vm/import.ts';
+import { errorData, HoldfastError } from '../../../model/errors.ts';
 import type { ImportBegun, ImportEnded } from '../../../schema/vm/vm-change.ts';
 
 const keepAliveMs = 5000;
 
 type Import = Omit<VmImport, 'writtenBytes'>;
-
-export const cancelled = (): HoldfastError =>
-  new HoldfastError('stopped', 'The import was cancelled');
 
 export class OpenImports {
   readonly #manager: Manager;
@@ -35,8 +32,8 @@ export class OpenImports {
     const send = (line: ImportBegun | ImportEnded<object>): void =>
       void response.write(`${JSON.stringify(line)}\n`);
     this.#open.set(work.vm, work);
-    response.once('close', () => work.abort(cancelled()));
-    if (response.destroyed) work.abort(cancelled()); // the client left while the disks were created
+    response.once('close', () => work.abort(importCancelled()));
+    if (response.destroyed) work.abort(importCancelled()); // the client left while the disks were created
     response.writeHead(200, { 'content-type': 'application/x-ndjson', connection: 'close' });
     send({ id: work.vm, disks: work.disks });
     const keepAlive = setInterval(() => response.write('\n'), keepAliveMs);
@@ -44,8 +41,7 @@ export class OpenImports {
       await work.done;
       send({ created: show(work.vm) });
     } catch (error) {
-      const { code, message, hint } = asHoldfastError(error, 'internal');
-      send({ ended: { code, message, todo: hint } });
+      send({ ended: errorData(error, 'internal') });
     } finally {
       clearInterval(keepAlive);
       this.#open.delete(work.vm);

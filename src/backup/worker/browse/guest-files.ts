@@ -127,6 +127,7 @@ export class GuestFiles {
       } catch (error) {
         if (!(error instanceof CommandError)) throw error;
         const reason = error.message.replace(/.*: /, '');
+        // oxlint-disable-next-line holdfast/no-message-matching -- guestfish's message
         if (!/^(No such file or|Not a) directory$/.test(reason)) throw unreadable(path, reason);
         throw new HoldfastError('unknown-file', `The backup has no ${pathText(path)}`);
       } finally {

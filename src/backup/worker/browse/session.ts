@@ -5,7 +5,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
-import type { HoldfastError } from '../../../model/errors.ts';
+import { errorData, type HoldfastError, reworded } from '../../../model/errors.ts';
 import type { Calls } from '../../calls.ts';
 import {
   encoded,
@@ -50,12 +50,8 @@ export async function browse(
     server.on('request', (request, response) => {
       void answer(backup, files, request, response)
         .catch((error: unknown) => {
-          const { code, message, hint } = explain(error);
-          const failure = encoded({
-            code,
-            message: message.slice(0, 1500),
-            hint: hint.slice(0, 1500),
-          });
+          const data = errorData(reworded(explain(error), (message) => message.slice(0, 1500)));
+          const failure = encoded({ ...data, todo: data.todo.slice(0, 1500) });
           if (response.headersSent) response.addTrailers({ failure });
           else response.setHeader('failure', failure);
         })

@@ -12,7 +12,7 @@ import {
   unless,
   writeDurably,
 } from '../files.ts';
-import { configFile, maxConfigBytes, unusable } from './store.ts';
+import { configFile, maxConfigBytes, noRepository, unusable } from './store.ts';
 
 const folders = ['backups', 'incoming', 'removed', 'packs', 'refs', 'damaged'] as const;
 /** `handovers` is made with its first file. */
@@ -52,7 +52,7 @@ export class Directory {
 
   /** Tells a file that is missing from a repository that is. */
   assertPresent(): void {
-    if (this.readConfig() === null) throw unusable(`There is no backup repository at ${this.root}`);
+    if (this.readConfig() === null) throw noRepository(this.root);
   }
 
   prepareForWriting(): void {

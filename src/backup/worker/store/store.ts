@@ -104,7 +104,12 @@ export interface Draft {
 }
 
 export function unusable(text: string, hint?: string): HoldfastError {
-  return new HoldfastError('repository-unusable', text, hint === undefined ? {} : { hint });
+  return new HoldfastError('repository-unusable', text, { hint });
+}
+
+export function noRepository(path: string): HoldfastError {
+  const text = `There is no backup repository at ${path}`;
+  return new HoldfastError('repository-unusable', text, { details: { kind: 'no-repository' } });
 }
 
 export function givenUp(id: string): HoldfastError {

@@ -3,7 +3,8 @@
 
 import type { Backup, RepositoryAddress } from '../../../model/backup/backup.ts';
 import { withTest } from '../../../model/backup/status.ts';
-import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
+import { asHoldfastError, HoldfastError, withHint } from '../../../model/errors.ts';
+import { advise } from '../../../model/facts/action.ts';
 import type { VmId } from '../../../model/ids.ts';
 import type { TestRequestBody, TestTaskResult } from '../../../schema/backup/boot-test.ts';
 import type { Task } from '../../../schema/tasks.ts';
@@ -105,12 +106,12 @@ export class BackupTests {
         .catch(async (cause: unknown) => {
           if (task.control.cancellation !== null || !(await this.#keepScreenshot(order, vm, task)))
             throw cause;
-          const { code, message, hint } = asHoldfastError(cause);
           const { path, keyFile } = order.at;
           const command = `holdfast backup screenshot ${backup} --from ${path}${keyFile ? ` --key-file ${keyFile}` : ''}`;
-          throw new HoldfastError(code, message, {
-            hint: `\`${command}\` shows its display. ${hint}`,
-          });
+          throw withHint(
+            cause,
+            advise`\`${command}\` shows its display. ${asHoldfastError(cause)}`,
+          );
         });
       const hasScreenshot = await this.#keepScreenshot(order, vm, task);
       return { backup, vmName, restoreMs, bootMs, hasScreenshot };

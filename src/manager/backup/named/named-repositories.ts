@@ -3,6 +3,7 @@
 import type { RepositoryAccess } from '../../../model/backup/backup.ts';
 import { isRepositoryName, type NamedRepository } from '../../../model/backup/named-repository.ts';
 import { HoldfastError, reworded } from '../../../model/errors.ts';
+import { action, advise } from '../../../model/facts/action.ts';
 import { sameJson } from '../../../model/json.ts';
 import type {
   RepositoryChangeBody,
@@ -58,7 +59,7 @@ export class NamedRepositories {
     const { settings, upgrade, emit } = this.#context;
     upgrade.require('namedRepository');
     if (settings.get('backupRepository', name) !== null) {
-      const hint = `Change it with \`holdfast backup repository set ${name}\`.`;
+      const hint = advise`Change it with ${action('PATCH /v1/backup-repositories/:repository', { repository: name })}.`;
       throw new HoldfastError('name-in-use', `There is a repository named ${name} already`, {
         hint,
       });
@@ -147,14 +148,14 @@ export class NamedRepositories {
     const info = this.#info(name, repositoryNamed(settings, name));
     if (info.schedules.length > 0) {
       const text = `Repository ${name} is used by ${schedulesText(info.schedules)}`;
-      const hint = 'Change or remove the schedules first: `holdfast backup schedule list`.';
+      const hint = advise`Change or remove the schedules first: ${action('GET /v1/backup-schedules')}.`;
       throw new HoldfastError('conflict', text, { hint });
     }
     const job = readJobs(this.#context).find(({ settings: used }) =>
       [used.repository, used.copyTo].includes(name),
     );
     if (job !== undefined) {
-      const hint = 'Change or remove the job first: `holdfast backup job list`.';
+      const hint = advise`Change or remove the job first: ${action('GET /v1/backup-jobs')}.`;
       const text = `Repository ${name} is used by backup job ${job.name}`;
       throw new HoldfastError('conflict', text, { hint });
     }

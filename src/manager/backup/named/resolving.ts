@@ -4,6 +4,7 @@
 import type { RepositoryAccess, RepositoryAddress } from '../../../model/backup/backup.ts';
 import { isRepositoryName, type NamedRepository } from '../../../model/backup/named-repository.ts';
 import { HoldfastError } from '../../../model/errors.ts';
+import { action, advise } from '../../../model/facts/action.ts';
 import type { ClusterSettings } from '../../../model/settings/settings.ts';
 import type { BackupRepositories } from '../../../ports/backup-repositories.ts';
 
@@ -13,7 +14,7 @@ export function repositoryNamed(settings: ClusterSettings, name: string): NamedR
   const named = settings.get('backupRepository', name);
   if (named !== null) return named;
   throw new HoldfastError('unknown-object', `There is no backup repository named ${name}`, {
-    hint: 'Run `holdfast backup repository list` to see the names.',
+    hint: advise`Run ${action('GET /v1/backup-repositories')} to see the names.`,
   });
 }
 

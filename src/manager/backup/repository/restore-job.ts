@@ -2,7 +2,7 @@
 
 import type { Backup, RepositoryAddress } from '../../../model/backup/backup.ts';
 import type { Losses } from '../../../model/backup/losses.ts';
-import { HoldfastError, isError, reworded } from '../../../model/errors.ts';
+import { isError, reworded, withHint } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
 import type { Control } from '../../../model/operations/control.ts';
 import type {
@@ -48,7 +48,7 @@ export async function withFreeIdentity<Result>(
     if (!(cause instanceof IdentityInUse)) throw cause;
     if (renewed === null) {
       const hint = 'Use `--identity new`, or remove that VM first.';
-      throw new HoldfastError(cause.code, cause.message, { hint });
+      throw withHint(cause, hint);
     }
     const note = `It has new MAC addresses and a new UUID, because ${cause.owner} has the old identity`;
     return step({ ...renewed, notes: [note, ...renewed.notes] });

@@ -9,6 +9,7 @@ import {
   withReplacedDisks,
 } from '../../../model/backup/replacement.ts';
 import { HoldfastError } from '../../../model/errors.ts';
+import { action, advise } from '../../../model/facts/action.ts';
 import type { Control } from '../../../model/operations/control.ts';
 import { coveredDisks } from '../../../model/snapshots/chain.ts';
 import { builtInStorage } from '../../../model/storage/storage.ts';
@@ -63,7 +64,7 @@ export function createRestoreInPlace(context: ManagerContext) {
     check({ name, spec }, { replacement }, isRunning) {
       withReplacedDisks(spec, replacement); // throws before there is a task
       if (!isRunning) return;
-      const hint = `Stop it first: \`holdfast vm stop ${name}\`.`;
+      const hint = advise`Stop it first: ${action('POST /v1/vms/:vm/stop', { vm: name })}.`;
       throw new HoldfastError(
         'already-running',
         `VM ${name} is running, so its disks cannot be replaced`,

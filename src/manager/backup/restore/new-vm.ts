@@ -1,7 +1,7 @@
 // The task that restores a backup as a new VM.
 
 import type { Losses } from '../../../model/backup/losses.ts';
-import { asHoldfastError, HoldfastError, isError } from '../../../model/errors.ts';
+import { asHoldfastError, HoldfastError, isError, withHint } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
 import { unknownProject } from '../../../model/settings/projects.ts';
 import type { RestoreRequestBody } from '../../../schema/backup/backups.ts';
@@ -144,10 +144,8 @@ export class NewVmRestores {
       });
     }
     const spec = await creation.check({ ...request, layout }).catch((cause: unknown) => {
-      const { code, message } = asHoldfastError(cause);
-      if (!message.includes('no bridge')) throw cause;
-      const hint = 'Create the bridge on the hosts, or give another with --bridge.';
-      throw new HoldfastError(code, message, { cause, hint });
+      if (asHoldfastError(cause).details?.kind !== 'missing-bridge') throw cause;
+      throw withHint(cause, 'Create the bridge on the hosts, or give another with --bridge.');
     });
     storage.trialPlacement()(spec, { ...request, ...copyPlacement });
     try {

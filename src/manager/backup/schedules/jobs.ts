@@ -14,6 +14,7 @@ import {
   scheduleService,
 } from '../../../model/backup/schedule.ts';
 import { HoldfastError } from '../../../model/errors.ts';
+import { action, advise } from '../../../model/facts/action.ts';
 import type { VmId } from '../../../model/ids.ts';
 import { unknownProject } from '../../../model/settings/projects.ts';
 import type { BackupJobBody, BackupJobReply, JobSavedReply } from '../../../schema/backup/jobs.ts';
@@ -102,7 +103,7 @@ export class BackupJobs {
     this.#active(name);
     if (this.#covered(name, [view.vm]).members.length === 0) {
       throw new HoldfastError('conflict', `Backup job ${name} does not cover VM ${view.name}`, {
-        hint: `\`holdfast backup job show ${name}\` lists its VMs.`,
+        hint: advise`${action('GET /v1/backup-jobs', { job: name })} lists its VMs.`,
       });
     }
     assertAccessible(view);
@@ -171,7 +172,7 @@ export class BackupJobs {
     const job = this.#context.settings.get('backupJob', name);
     if (job !== null) return job;
     throw new HoldfastError('unknown-object', `There is no backup job ${name}`, {
-      hint: 'Run `holdfast backup job list` to see the names.',
+      hint: advise`Run ${action('GET /v1/backup-jobs')} to see the names.`,
     });
   }
 
@@ -179,7 +180,7 @@ export class BackupJobs {
     const job = this.#stored(name);
     if (!job.isPaused) return job;
     throw new HoldfastError('conflict', `Backup job ${name} is paused`, {
-      hint: `Resume it first: \`holdfast backup job resume ${name}\`.`,
+      hint: advise`Resume it first: ${action('POST /v1/backup-jobs/:job/resume', { job: name })}.`,
     });
   }
 

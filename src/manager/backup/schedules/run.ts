@@ -101,10 +101,18 @@ async function attempt(context: ScheduleContext, run: Run): Promise<void> {
       await step(current);
     } catch (error) {
       errors.push(`${what} failed: ${asHoldfastError(error).message}`);
-      await record(context, run, { ...claim, backup, error: errors.join('. ') });
+      const result = { ...claim, backup, error: errors.join('. ') };
+      await record(
+        context,
+        run,
+        prunings.includes(what) ? { ...result, pruneFailed: true } : result,
+      );
     }
   }
 }
+
+/** They are the last steps, so no later failure replaces their result. */
+const prunings = ['Pruning the copies', 'Pruning'];
 
 /** The steps after a good backup, in order. Each gets the schedule as it is by then. The checks come before the pruning,
  * which spares what their failure makes precious. */
@@ -206,7 +214,7 @@ async function prune(
   } catch (cause) {
     const { code, message } = asHoldfastError(cause);
     const text = `Schedule ${name} of VM ${view.name} could not prune ${at.path}: ${message}`;
-    if (!run.isStopped() && !recent?.error?.includes('Pruning'))
+    if (!run.isStopped() && recent?.pruneFailed !== true)
       context.emit('backup.pruneFailed', text, view, { schedule: name, code });
     throw cause;
   }

@@ -2,6 +2,7 @@
 
 import { planFrom, type Schedule, scheduleLimits } from '../../../model/backup/schedule.ts';
 import { HoldfastError } from '../../../model/errors.ts';
+import { action, advise } from '../../../model/facts/action.ts';
 import type { BackupScheduleBody } from '../../../schema/backup/schedules.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import type { Forwarding } from '../../forward/forwarding.ts';
@@ -93,7 +94,7 @@ class Schedules {
           'conflict',
           `Schedule ${name} of VM ${view.name} is paused: ${current.paused}`,
           {
-            hint: `Resume it first: \`holdfast backup schedule resume ${view.name} ${name}\`.`,
+            hint: advise`Resume it first: ${action('POST /v1/vms/:vm/backup-schedules/:schedule/resume', { vm: view.name, schedule: name })}.`,
           },
         );
       }
@@ -157,12 +158,12 @@ function assertRoom(view: VmView, name: string, all: readonly Schedule[]): void 
   const { maxPerVm } = scheduleLimits;
   if (all.length < maxPerVm || all.some((it) => it.name === name)) return;
   const text = `VM ${view.name} has ${maxPerVm} backup schedules, which is the limit`;
-  const hint = `Change or remove one: \`holdfast backup schedule list ${view.name}\`.`;
+  const hint = advise`Change or remove one: ${action('GET /v1/backup-schedules', { query: { vm: view.name } })}.`;
   throw new HoldfastError('no-capacity', text, { hint });
 }
 
 function unknownSchedule(view: VmView, name: string): HoldfastError {
-  const hint = `Run \`holdfast backup schedule list ${view.name}\` to see its schedules.`;
+  const hint = advise`Run ${action('GET /v1/backup-schedules', { query: { vm: view.name } })} to see its schedules.`;
   const text = `VM ${view.name} has no backup schedule ${name}`;
   return new HoldfastError('unknown-object', text, { hint });
 }

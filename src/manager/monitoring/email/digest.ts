@@ -1,10 +1,15 @@
 // The subject and text of one mail for any number of events.
 
 import type { ClusterEvent } from '../../../model/events.ts';
+import { type JsonValue } from '../../../model/json.ts';
+import { withoutDurations } from '../../../model/older-messages.ts';
 import { printable } from '../../../model/text/printable.ts';
 import type { Mail } from '../../../ports/notifications.ts';
 
-export type MailedEvent = Pick<ClusterEvent, 'at' | 'host' | 'type' | 'text'>;
+export type MailedEvent = Pick<ClusterEvent, 'at' | 'host' | 'type' | 'text'> & {
+  /** The host that the event is about. Releases before 0.5.0 do not relay it. */
+  readonly about?: JsonValue;
+};
 
 const maxListedEvents = 200;
 const maxHeadlineLength = 120;
@@ -32,9 +37,9 @@ export function digestOf(
 /** Every host reports another's failure, with the silence that it has measured. Only the first observer's is kept. */
 function withoutRepeats(events: readonly MailedEvent[]): MailedEvent[] {
   const observers = new Map<string, string>();
-  return events.filter(({ type, host, text }) => {
+  return events.filter(({ type, host, text, about }) => {
     if (type !== 'host.failed' && type !== 'host.suspected' && type !== 'host.up') return true;
-    const fact = text.replace(/ [\d.]+ m?s\b/g, '');
+    const fact = typeof about === 'string' ? `${type} ${about}` : withoutDurations(text);
     if (!observers.has(fact)) observers.set(fact, host);
     return observers.get(fact) === host;
   });

@@ -35,7 +35,13 @@ export class EmailNotifications {
     this.#channel = new Channel<'email', MailedEvent>(context, {
       kind: 'email',
       noun: 'e-mail notification',
-      itemOf: (_name, { at, host, type, text }) => ({ at, host, type, text }),
+      itemOf: (_name, { at, host, type, text, details }) => ({
+        at,
+        host,
+        type,
+        text,
+        about: details?.['host'] ?? null,
+      }),
       deliveryTo: (name, notification) => this.#deliveryTo(name, notification),
     });
     this.#peer.serve('email.relay', ({ name, events }) => ({

@@ -2,7 +2,7 @@
 // mappings applied.
 
 import type { BackupDetail } from '../../../model/backup/backup.ts';
-import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
+import { asHoldfastError, withHint } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
 import type { JsonValue } from '../../../model/json.ts';
 import { policyText } from '../../../model/policy.ts';
@@ -81,11 +81,8 @@ export function definitionOf(
   id?: VmId,
 ): Promise<VmSpec> {
   return creation.check({ ...request, layout }, id && { id }).catch((cause: unknown) => {
-    const { code, message } = asHoldfastError(cause);
-    const hint = message.includes('no bridge')
-      ? 'Create the bridge on the hosts, or map it with --bridge FROM=TO.'
-      : '';
-    throw new HoldfastError(code, message, { cause, hint });
+    const hint = 'Create the bridge on the hosts, or map it with --bridge FROM=TO.';
+    throw withHint(cause, asHoldfastError(cause).details?.kind === 'missing-bridge' ? hint : '');
   });
 }
 

@@ -3,7 +3,14 @@
 
 import type { RepositoryAddress } from '../../../model/backup/backup.ts';
 import { type Handover, isRelease, momentOf } from '../../../model/backup/handover.ts';
-import { asHoldfastError, HoldfastError, isError, reworded } from '../../../model/errors.ts';
+import {
+  asHoldfastError,
+  HoldfastError,
+  isError,
+  reworded,
+  withHint,
+} from '../../../model/errors.ts';
+import { advise } from '../../../model/facts/action.ts';
 import { assertSameDemotion } from '../../../model/standby/demotion.ts';
 import {
   pointOf,
@@ -67,8 +74,9 @@ export class Demotions {
         await requireRepositories(context)
           .probe({ path })
           .catch((cause: unknown) => {
-            const hint = `${asHoldfastError(cause).hint} If it is lost, back the VMs up to another one, and name that with --to.`;
-            throw reworded(cause, (why) => why, hint.trim());
+            const error = asHoldfastError(cause);
+            const more = 'If it is lost, back the VMs up to another one, and name that with --to.';
+            throw withHint(error, error.hint === '' ? more : advise`${error} ${more}`);
           });
       }
       return group.run(async (view, report) => {

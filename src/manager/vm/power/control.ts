@@ -2,6 +2,7 @@
 
 import { haLimits } from '../../../ha/limits.ts';
 import { HoldfastError } from '../../../model/errors.ts';
+import { action, advise } from '../../../model/facts/action.ts';
 import { isFromOlderRelease } from '../../../model/older-releases.ts';
 import { typedPeer } from '../../../peer/typed-peer.ts';
 import type { GuestControl } from '../../../runner/api.ts';
@@ -31,11 +32,11 @@ export function createVmControl(
     });
   }
 
-  return async (view, action) => {
+  return async (view, verb) => {
     const { vm, name } = view;
     const at = views.running(view);
     if (at === null && views.powerWhenNotRunning(view) === 'off') {
-      const hint = `Start it: \`holdfast vm start ${name}\`.`;
+      const hint = advise`Start it: ${action('POST /v1/vms/:vm/start', { vm: name })}.`;
       throw new HoldfastError('not-running', `VM ${name} is not running`, { hint });
     }
     if (at === null) {
@@ -44,7 +45,7 @@ export function createVmControl(
     const request = { vm, knowledge: storage.exportEntries(vm) };
     const timeoutMs = answerTimeoutMs + timings.powerOffGraceMs;
     const result = await peer
-      .ask(at.host, `manager.${action}`, request, timeoutMs)
+      .ask(at.host, `manager.${verb}`, request, timeoutMs)
       .catch((error: unknown) => {
         if (!isFromOlderRelease(error)) throw error;
         const text = `VM ${name} is running on ${at.host}, whose release of Holdfast does not support this`;

@@ -3,6 +3,7 @@
 
 import type { HaHostView } from '../../../ha/api.ts';
 import { HoldfastError, isError } from '../../../model/errors.ts';
+import { ruleSubjects } from '../../../model/facts/rule-subjects.ts';
 import { typedPeer } from '../../../peer/typed-peer.ts';
 import type { HostContext } from '../../context/host.ts';
 import type { ManagerMessages } from '../../messages.ts';
@@ -22,8 +23,10 @@ export function servePowerRequests(context: HostContext): void {
     // The runner lists the VM before this handler returns, so of two rivals that arrive at once, the second is refused.
     const refusal = context.upgrade.has('advancedPlacement') ? ha.ruleRefusal(vm) : null;
     if (refusal !== null) {
-      const text = `VM ${storage.vm(vm)?.name ?? vm} cannot start on ${self}: ${refusal}`;
-      throw new HoldfastError('rule-violation', text);
+      const view = storage.vm(vm);
+      const text = `VM ${view?.name ?? vm} cannot start on ${self}: ${refusal}`;
+      const subjects = view === null ? [] : ruleSubjects(storage)(view);
+      throw new HoldfastError('rule-violation', text, { subjects });
     }
     const isRequester = (one: HaHostView) => one.host === from && isOnHaNetwork(one, timings);
     const isWanted = () => from === self || (isAwaited() && ha.hosts().some(isRequester));

@@ -5,7 +5,16 @@ import type { Ha } from '../../../ha/api.ts';
 import { haLimits } from '../../../ha/limits.ts';
 import { unknownOutcomes } from '../../../ha/messages.ts';
 import { placeable, type Target } from '../../../ha/placement/placement.ts';
-import { asHoldfastError, HoldfastError, isError, reworded } from '../../../model/errors.ts';
+import {
+  aboutVm,
+  asHoldfastError,
+  HoldfastError,
+  isError,
+  namingHost,
+  reworded,
+} from '../../../model/errors.ts';
+import { action, advise } from '../../../model/facts/action.ts';
+import { ruleSubjects } from '../../../model/facts/rule-subjects.ts';
 import { drainText } from '../../../model/ha/drain.ts';
 import { footprintText, hypervisorOf } from '../../../model/ha/footprint.ts';
 import type { Epoch, HostId, VmId } from '../../../model/ids.ts';
@@ -59,7 +68,7 @@ export class VmPower {
     assertAccessible(view);
     if (on !== undefined && !ha.hosts().some((host) => host.host === on)) {
       throw new HoldfastError('bad-request', `on: there is no host ${on}`, {
-        hint: 'Run `holdfast host list` to see the hosts.',
+        hint: advise`Run ${action('GET /v1/hosts')} to see the hosts.`,
       });
     }
     await this.#awaitFirstProbes(view);
@@ -80,7 +89,7 @@ export class VmPower {
     for (;;) {
       const beganAtMs = clock.now();
       const best = await placement.next();
-      if (best === null) throw placement.problem() ?? withDrains(noHost(view, ha), ha);
+      if (best === null) throw placement.problem() ?? withDrains(noHost(view, this.#context), ha);
       const admitted = this.#admission.isOn ? await this.#admit(view, best, placement.place) : null;
       const target = admitted?.host ?? best;
       try {
@@ -112,11 +121,9 @@ export class VmPower {
 
   async #startOn(vm: VmId, target: HostId, admitted: AdmittedStart | null): Promise<VmInfo> {
     const epoch = await this.#askToStart(vm, target).catch((error: unknown) => {
-      const { code, message } = asHoldfastError(error);
+      const { code } = asHoldfastError(error);
       admitted?.end(unknownOutcomes.includes(code));
-      if (message.includes(target) || code === 'lock-held') throw error;
-      // The message may say "here", or name files that each host has, so the host is added.
-      throw reworded(error, (why) => `${target}: ${why}`);
+      throw code === 'lock-held' ? error : namingHost(error, target);
     });
     admitted?.end(true);
     const info = this.#started(vm, target, epoch);
@@ -155,8 +162,7 @@ export class VmPower {
       );
       storage.importEntries(knowledge);
     } catch (error) {
-      const { code, message, hint } = asHoldfastError(error);
-      if (code === 'conflict') throw new HoldfastError('lock-held', message, { hint });
+      if (isError(error, 'conflict')) throw new HoldfastError('lock-held', error, { hint: error });
     }
   }
 
@@ -297,7 +303,7 @@ function holderUnreachable({ name, lock }: VmView): HoldfastError {
 function withDrains(error: HoldfastError, ha: Ha): HoldfastError {
   const hosts = ha.hosts();
   if (hosts.some(({ drain }) => drain === 'clusterShutdown' || drain === 'clusterStart')) {
-    const hint = 'End it with `holdfast cluster shutdown --cancel`.';
+    const hint = advise`End it with ${action('DELETE /v1/cluster/shutdown')}.`;
     return new HoldfastError('no-capacity', 'No VM starts during a cluster shutdown', { hint });
   }
   const drains = hosts.flatMap(({ host, drain }) => (drain ? `${host} ${drainText(drain)}` : []));
@@ -306,19 +312,22 @@ function withDrains(error: HoldfastError, ha: Ha): HoldfastError {
 }
 
 /** Explains why placement has found no host for the VM. */
-function noHost({ vm, name, spec, needs }: VmView, ha: Ha): HoldfastError {
+function noHost({ vm, name, spec, needs }: VmView, { ha, storage }: VmContext): HoldfastError {
   const obstacle = ha.ruleObstacle(vm);
-  if (obstacle !== null) return new HoldfastError('rule-violation', `VM ${name}: ${obstacle}`);
+  if (obstacle !== null) {
+    const subjects = ruleSubjects(storage)({ vm, spec });
+    return new HoldfastError('rule-violation', aboutVm(name, obstacle), { subjects });
+  }
   const online = ha
     .hosts()
     .filter((host) => isOnline(host) && host.memoryBytes > 0 && host.drain === undefined);
   const requires = requirementsOf(spec, needs);
   const noAccess = noAccessText(requires?.images, online);
-  if (noAccess !== null) return new HoldfastError('storage-unavailable', `VM ${name}: ${noAccess}`);
+  if (noAccess !== null) return new HoldfastError('storage-unavailable', aboutVm(name, noAccess));
   const unmet = unmetText(requires, online);
   if (unmet !== null && online.every(({ offer }) => unmetRequirement(requires, offer) !== null)) {
     const hint = '`holdfast host show NAME` lists what a host offers.';
-    return new HoldfastError('no-capacity', `VM ${name}: ${unmet}`, { hint });
+    return new HoldfastError('no-capacity', aboutVm(name, unmet), { hint });
   }
   const but = unmet === null ? '' : `${unmet}, and otherwise `;
   const known = new Set<string>(ha.hosts().map(({ host }) => host));
@@ -326,13 +335,15 @@ function noHost({ vm, name, spec, needs }: VmView, ha: Ha): HoldfastError {
   const cpus = spec.cpus > 1 ? ` and ${spec.cpus} CPUs` : '';
   const fits = `that reaches its objects has ${footprintText(spec, hypervisorOf(online), 'of free')}${cpus}`;
   if (affinity?.required !== true) {
-    return new HoldfastError('no-capacity', `VM ${name}: ${but}no host ${fits}`);
+    return new HoldfastError('no-capacity', aboutVm(name, `${but}no host ${fits}`));
   }
   const only = `its affinity allows only ${affinity.hosts.join(', ')}`;
   const hint = `To start it elsewhere, change its affinity: \`holdfast vm set ${name} --affinity HOST\`.`;
   if (!online.some(({ host }) => affinity.hosts.includes(host))) {
     const which = `which ${affinity.hosts.length === 1 ? 'is' : 'are'} down or unavailable`;
-    return new HoldfastError('no-capacity', `VM ${name}: ${only}, ${which}`, { hint });
+    return new HoldfastError('no-capacity', aboutVm(name, `${only}, ${which}`), { hint });
   }
-  return new HoldfastError('no-capacity', `VM ${name}: ${but}${only}, and none ${fits}`, { hint });
+  return new HoldfastError('no-capacity', aboutVm(name, `${but}${only}, and none ${fits}`), {
+    hint,
+  });
 }

@@ -23,10 +23,7 @@ export function vmProblems(config: Values): Problem[] {
   const { power = 'off', disks } = config;
   if (disks === undefined) return [{ path: [], text: 'A VM needs at least one `disk` block.' }];
   const list = disks === unknownValue ? [{}] : Object.values(disksOf(config));
-  const problems = check(requestOf(config, list)).map(({ path, text }) => ({
-    path,
-    text: text.replace('`disks[', '`disk['),
-  }));
+  const problems = check(requestOf(config, list));
   const states = config['template'] === true ? ['off'] : ['running', 'off'];
   if (typeof power !== 'string' || states.includes(power)) return problems;
   return [
@@ -93,12 +90,12 @@ function planDisk(prior: Values, planned: Values, label: string, diagnostics: Di
   const subject = `Disk "${label}" of VM ${String(prior['name'])}`;
   const [from, to] = [disk['sizeBytes'], wanted['sizeBytes']];
   if (typeof from === 'number' && typeof to === 'number' && to < from) {
-    const detail = `It has ${formatSize(from)}, so \`sizeBytes\` must be at least ${from}, not ${to}.`;
+    const detail = `It has ${formatSize(from)}, so \`size_bytes\` must be at least ${from}, not ${to}.`;
     diagnostics.error(`${subject} cannot shrink`, detail, ['disks', at, 'sizeBytes']);
   }
   for (const key of changedKeys(disk, wanted, ['path', 'format', 'image', 'scratch'])) {
     if (wanted[key] === unknownValue) continue;
-    const detail = `\`${key}\` is fixed when a disk is created. Add a disk with another label instead.`;
+    const detail = `\`${snakeCase(key)}\` is fixed when a disk is created. Add a disk with another label instead.`;
     diagnostics.error(`${subject} cannot be changed`, detail, ['disks', at, key]);
   }
   // An imported disk has no `from` in its state.

@@ -210,7 +210,7 @@ it('asks for all missing mappings at once, then carries over UEFI variables and 
   );
   expect(err).not.toContain('error');
   expect(out).toMatch(
-    /may need[^]*tpmstate0: mapped to none[^]*Left out[^]*virtio-win.iso was not found/,
+    /may need[^]*tpmstate0: not chosen for the import[^]*Left out[^]*virtio-win.iso was not found/,
   );
   expect((await planOf(out)).body).toMatchObject({
     efivars: { sizeBytes: 540_672 },

@@ -10,7 +10,7 @@ export function useNewRepository() {
   return {
     keys: newRepository ? { newRepository } : {},
     onError(error: unknown): never {
-      if (asApiError(error).hint.includes('--new-repository')) setOffered(true);
+      if (asApiError(error).details?.kind === 'repository-gone') setOffered(true);
       throw error;
     },
     field: isOffered && (

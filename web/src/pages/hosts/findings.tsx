@@ -6,7 +6,9 @@ import { formatTime } from '../../format.ts';
 
 export function Findings({ explanation }: { explanation: HostExplanationReply }) {
   return explanation.findings.map(({ reason, text, details, since, next, actions }) => {
-    const isPlanned = /maintenance|witness|shut/.test(reason);
+    const isPlanned = ['maintenance', 'witness', 'cluster-shutdown', 'shutting-down'].includes(
+      reason,
+    );
     const tone = reason === 'healthy' ? 'good' : isPlanned ? 'info' : 'warning';
     return (
       <Notice key={text} tone={tone} title={text}>

@@ -114,10 +114,7 @@ const omissionColumns: readonly Column<Omission>[] = [
       </>
     ),
   },
-  {
-    header: 'Reason',
-    cell: ({ reason }) => reason.replace(/^mapped to none/, 'not chosen for the import'),
-  },
+  { header: 'Reason', cell: ({ reason }) => reason },
 ];
 
 export function Omissions({ omissions }: Pick<ConversionReply, 'omissions'>) {

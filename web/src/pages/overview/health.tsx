@@ -10,6 +10,7 @@ import {
   TriangleAlert,
 } from 'lucide-preact';
 import { useState } from 'preact/hooks';
+import { capitalised } from '../../../../src/model/text/state-words.ts';
 import type { ClusterReply, WarningReply } from '../../../../src/schema/cluster/cluster.ts';
 import type { Tone } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
@@ -101,7 +102,7 @@ export function Tiles({ status }: { status: ClusterReply }) {
           note={
             isDisarmed
               ? 'Only once HA is armed again'
-              : (tolerance.limit?.replace(/^if /, 'If ') ?? 'With all protected VMs restarted')
+              : capitalised(tolerance.limit ?? 'with all protected VMs restarted')
           }
           href="/what-if"
         />
