@@ -4,6 +4,7 @@ import { hostSourcesOf, publicSource } from '../../model/images/image.ts';
 import { policyText, type StoragePolicy } from '../../model/policy.ts';
 import { formatDuration, formatSize } from '../../model/quantities.ts';
 import { cpusOf } from '../../model/vm/machine-settings.ts';
+import { fileKeyOf } from '../../model/vm/settings/values.ts';
 import type { HostAffinity } from '../../model/vm/vm.ts';
 import type { VmPlanReply } from '../../schema/vm/plan.ts';
 import type { ImportPlan } from '../images/import.ts';
@@ -59,16 +60,9 @@ function creationLines({ body, images }: ImportPlan): string[] {
   ];
 }
 
-const fileKeys: Readonly<Record<string, string>> = {
-  memoryBytes: 'memory',
-  maxMemoryBytes: 'maxMemory',
-  separate: 'antiAffinity',
-  checkIntervalMs: 'checkInterval',
-  checkGraceMs: 'checkGrace',
-};
-
 function differenceLine({ key, from, to }: VmPlanReply['differences'][number]): string {
-  return `${fileKeys[key] ?? key.replace('.sizeBytes', '.size')}: ${valueText(key, from)} -> ${valueText(key, to)}`;
+  const name = key === 'separate' ? 'antiAffinity' : fileKeyOf(key);
+  return `${name}: ${valueText(key, from)} -> ${valueText(key, to)}`;
 }
 
 function valueText(key: string, value: unknown): string {

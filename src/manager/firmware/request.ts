@@ -18,17 +18,12 @@ import {
   isObjectDisk,
   type ObjectDisk,
 } from '../../model/vm/vm.ts';
+import type { VmChangeBody } from '../../schema/vm/vm-change.ts';
+import type { VmRequestBody } from '../../schema/vm/vm-request.ts';
 import { refused } from '../vm/refused.ts';
 
-export interface FirmwareRequest extends FirmwareChoice {
-  /** The size of the UEFI variables that the caller will import. */
-  readonly efivars?: { readonly sizeBytes: number };
-}
-
-export interface FirmwareChange extends FirmwareChoice {
-  /** Replaces the UEFI variables with the firmware's template. */
-  readonly resetEfivars?: boolean;
-}
+type FirmwareRequest = Pick<VmRequestBody, keyof FirmwareChoice | 'efivars'>;
+export type FirmwareChange = Pick<VmChangeBody, keyof FirmwareChoice | 'resetEfivars'>;
 
 export function assertFirmware(settings: FirmwareSettings, boot: Boot): void {
   if (settings.secureBoot !== true) return;

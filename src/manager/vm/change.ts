@@ -222,7 +222,7 @@ function editor(context: VmContext, vm: VmId, change: VmChange): (current: VmSpe
     const implied = plain.separate === null ? { separateRequired: null } : {};
     let spec = merged(current, { ...implied, ...plain });
     const tags = [...(spec.tags ?? []), ...addTags].filter((tag) => !removeTags.includes(tag));
-    spec = withStoredSettings({ ...withChangedDisks(spec, disks ?? {}), tags });
+    spec = withStoredSettings({ ...withChangedDisks(spec, disks), tags });
     within('number of tags', spec.tags?.length ?? 0, 0, maxTags);
     if (touchesFirmware(change)) {
       spec = withChangedFirmware(spec, change);

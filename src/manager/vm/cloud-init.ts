@@ -4,7 +4,6 @@ import { type JsonValue, sameJson } from '../../model/json.ts';
 import { formatSize } from '../../model/quantities.ts';
 import {
   type CloudInit,
-  type CloudInitChange,
   type IpConfig,
   isPublicKey,
   keySuffix,
@@ -16,7 +15,10 @@ import {
 import { inSameSubnet, ipVersion } from '../../model/vm/ip.ts';
 import type { Nic } from '../../model/vm/nic.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
+import type { VmChangeBody } from '../../schema/vm/vm-change.ts';
 import { refused } from './refused.ts';
+
+type CloudInitChange = NonNullable<VmChangeBody['cloudInit']>;
 
 export function assertCloudInit(
   { sshKeys = [], ip = {}, userData }: CloudInit,

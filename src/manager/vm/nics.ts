@@ -3,31 +3,17 @@
 import type { VmId } from '../../model/ids.ts';
 import { hasFeature } from '../../model/older-releases.ts';
 import { crc32 } from '../../model/primitives/crc32.ts';
-import { maxNics, type Nic, type NicModel, type PortForward } from '../../model/vm/nic.ts';
+import { maxNics, type Nic, type PortForward } from '../../model/vm/nic.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
+import type { NicRequestBody } from '../../schema/vm/devices.ts';
+import type { VmChangeBody } from '../../schema/vm/vm-change.ts';
 import { IdentityInUse, type Owner, type Owners } from '../identity/identity.ts';
 import { refused } from './refused.ts';
 
-export interface NicRequest {
-  /** Exactly one of `bridge` and `user`. */
-  readonly bridge?: string;
-  readonly user?: boolean;
-  readonly vlan?: number;
-  readonly mac?: string;
-  readonly model?: NicModel;
-  readonly mtu?: number;
-  readonly queues?: number;
-  readonly forwards?: readonly (Pick<PortForward, 'hostPort' | 'guestPort'> &
-    Partial<PortForward>)[];
-  readonly restrict?: boolean;
-}
+export type NicRequest = NicRequestBody;
 
-export interface NicChanges {
-  /** By the card's name. A card that is replaced keeps its MAC address unless another is given; null removes it. */
-  readonly nics?: Readonly<Record<string, NicRequest | null>>;
-  /** New cards, which get the first free names. */
-  readonly addNics?: readonly NicRequest[];
-}
+/** A card that is replaced keeps its MAC address unless another is given. New cards get the first free names. */
+export type NicChanges = Pick<VmChangeBody, 'nics' | 'addNics'>;
 
 export const nicNames: readonly string[] = Array.from({ length: maxNics }, (_, i) => `nic${i}`);
 

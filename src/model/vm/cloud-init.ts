@@ -24,15 +24,6 @@ export interface CloudInit {
   readonly removedKeys?: readonly string[];
 }
 
-/** Absent fields and cards stay as they are; null removes a setting. */
-export interface CloudInitChange {
-  readonly sshKeys?: readonly string[];
-  readonly addSshKeys?: readonly string[];
-  readonly removeSshKeys?: readonly string[];
-  readonly ip?: Readonly<Record<string, IpConfig | null>>;
-  readonly userData?: string | null;
-}
-
 /** More than a VM can have at once. */
 export const maxRemovedKeys = 256;
 

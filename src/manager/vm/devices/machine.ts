@@ -3,10 +3,8 @@
 import { formatSize } from '../../../model/quantities.ts';
 import {
   bandwidthKeys,
-  type DiskBus,
   type DiskSettings,
   iopsKeys,
-  type LimitKey,
   withDiskSettings,
 } from '../../../model/vm/disk-settings.ts';
 import { cpusOf, type VmSize } from '../../../model/vm/machine-settings.ts';
@@ -26,18 +24,12 @@ import {
   usesGuestDevices,
   type VmSpec,
 } from '../../../model/vm/vm.ts';
+import type { VmChangeBody } from '../../../schema/vm/vm-change.ts';
 import type { Upgrade } from '../../settings/upgrade.ts';
 import { refused } from '../refused.ts';
 
 /** Absent keys stay as they are; null removes a setting. */
-export interface DiskSettingsChange {
-  readonly bus?: DiskBus;
-  readonly serial?: string | null;
-  readonly limits?: { readonly [Key in LimitKey]?: number | null } | null;
-}
-
-/** By the name of the disk. */
-export type DiskSettingsChanges = Readonly<Record<string, DiskSettingsChange>>;
+export type DiskSettingsChange = NonNullable<VmChangeBody['disks']>[string];
 
 /** Whether the image is ejected. A plain flag is for the first drive, as hosts of every release forward it. */
 export type CdromChange = boolean | { readonly drive: CdromName; readonly ejected: boolean };
@@ -100,7 +92,7 @@ export function withStoredSettings(spec: VmSpec): VmSpec {
   return Object.fromEntries(kept) as Partial<VmSpec> as VmSpec;
 }
 
-export function withChangedDisks(spec: VmSpec, changes: DiskSettingsChanges): VmSpec {
+export function withChangedDisks(spec: VmSpec, changes: VmChangeBody['disks'] = {}): VmSpec {
   for (const name of Object.keys(changes)) {
     const disk = spec.disks.find((one) => one.name === name);
     if (disk === undefined) throw refused(name, `VM ${spec.name} has no such disk`);

@@ -24,7 +24,6 @@ export type SettingsRequest = { readonly [Key in SettingKey]?: SettingValue<Key>
 export type ChangedValue<Key extends SettingKey> =
   | SettingValue<Key>
   | (Key extends DefaultKey | HardwareKey ? never : null);
-export type SettingsChange = { readonly [Key in SettingKey]?: ChangedValue<Key> };
 
 export type StoredSettings = {
   readonly [Key in StoredKey]?: Key extends KeyWith<{ default: false }>
@@ -117,4 +116,4 @@ export function settingNeeds(keys: readonly SettingKey[]): string[] {
 }
 
 /** `maxMemory` for `maxMemoryBytes`: a VM file has units in its values. */
-export const fileKeyOf = (key: SettingKey): string => key.replace(/(Bytes|Ms)$/, '');
+export const fileKeyOf = (key: string): string => key.replace(/(Bytes|Ms)$/, '');
