@@ -5,7 +5,7 @@
 import { appendFileSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { build } from 'vite';
+import { build, runnerImport } from 'vite';
 
 const root = join(import.meta.dirname, '..');
 const target = resolve(process.argv[2] ?? root, 'dist/web');
@@ -18,6 +18,7 @@ await build({
   logLevel: 'warn',
   // Not left to tsconfig.json, which Vite ignores in an installation under node_modules.
   oxc: { jsx: { runtime: 'automatic', importSource: 'preact' } },
+  define: { routePolicies: await routePolicies() },
   worker: { format: 'es' },
   build: {
     outDir: `${target}.new`,
@@ -35,6 +36,13 @@ appendFileSync(`${target}.new/licenses.txt`, furtherLicenses());
 // Renamed into place, because a daemon may be serving the old one.
 rmSync(target, { recursive: true, force: true });
 renameSync(`${target}.new`, target);
+
+/** Who may call each route, for web/src/api/session.ts. Node 20 cannot import the table by itself. */
+async function routePolicies() {
+  /** @type {{ module: typeof import('../src/api/routes/route-list.ts') }} */
+  const { module } = await runnerImport(join(root, 'src/api/routes/route-list.ts'), { root });
+  return Object.fromEntries(module.routeList.map(({ key, role, members }) => [key, { role, members }]));
+}
 
 /** What Vite does not find: the packages of the simulator's worker, and the licences that noVNC only refers to. */
 function furtherLicenses() {

@@ -22,3 +22,12 @@ export const taskLimits = {
 export function hasTaskEnded({ state }: { readonly state: TaskState }): boolean {
   return state !== 'queued' && state !== 'running';
 }
+
+/** The operators of a project may cancel what they can begin: backups and restores, but no migration. */
+export function mayMemberCancel(task: {
+  readonly kind: string;
+  readonly cancelRole: string | null;
+}): boolean {
+  if (task.cancelRole !== 'admin') return task.kind !== 'vm.migrate';
+  return task.kind === 'backup.create' || task.kind === 'backup.restore';
+}

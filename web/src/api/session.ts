@@ -1,6 +1,8 @@
 // Who is logged in, and what that role may do. The server decides; this only explains beforehand.
 
 import { signal } from '@preact/signals';
+import type { RouteDefinition } from '../../../src/api/routes/route.ts';
+import type { RouteKey } from '../../../src/api/routes/table.ts';
 import { ssoCallbackPath } from '../../../src/model/settings/sign-in.ts';
 import type {
   BrowserLoginRequest,
@@ -18,8 +20,13 @@ export const session = signal<BrowserSessionReply | null | undefined>(undefined)
 /** Why the login page is shown, if there is more to say than that nobody is logged in. */
 export const loginProblem = signal<Pick<ApiError, 'message' | 'hint'> | null>(null);
 
-/** The operator of a project meets `operator` and `backups`. Otherwise `backups` needs an admin. */
-export type Need = Role | 'clusterOperator' | 'backups';
+type Policy = Pick<RouteDefinition, 'role' | 'members'>;
+
+/** The route that an action calls, or a policy where that depends on the request's content. */
+export type Need = RouteKey | Policy;
+
+/** scripts/build-web.mjs takes these from the route table, whose schemas would make the page large. */
+declare const routePolicies: Readonly<Record<RouteKey, Policy>>;
 
 /** The VM whose page is open. Elsewhere a role in any project counts. */
 export const shownVm = signal<{ readonly project?: string | undefined } | null>(null);
@@ -34,10 +41,11 @@ export function operatedProjects(): string[] {
   );
 }
 
-/** Why the user may not do what needs this role; null if the user may. */
+/** Why the user may not do what needs this; null if the user may. */
 export function refusal(need: Need): string | null {
-  const needs = need === 'backups' ? 'admin' : need === 'clusterOperator' ? 'operator' : need;
-  if (need === 'operator' || need === 'backups') {
+  const { role: needs, members } = typeof need === 'string' ? routePolicies[need] : need;
+  if (needs === 'anyone' || (members && needs === 'viewer')) return null;
+  if (members) {
     const vm = shownVm.value;
     if (operatedProjects().some((project) => vm === null || project === vm.project)) return null;
     if (isMember()) return 'Needs the operator role in the project.';

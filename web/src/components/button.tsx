@@ -13,7 +13,7 @@ interface ButtonProps {
   readonly label?: string;
   readonly variant?: 'default' | 'primary' | 'danger' | 'quiet';
   readonly type?: 'button' | 'submit';
-  /** The role that the action needs. */
+  /** The route that the action calls. */
   readonly needs?: Need;
   /** Why the action is not possible now. */
   readonly disabledReason?: string | null | undefined;

@@ -1,5 +1,6 @@
 // A task's state or progress, and the button that cancels it.
 
+import { mayMemberCancel } from '../../../src/model/operations/task.ts';
 import type { TaskReply } from '../../../src/schema/tasks.ts';
 import { call } from '../api/client.ts';
 import { Badge, type Tone } from './badge.tsx';
@@ -54,7 +55,7 @@ export function CancelTask({ task }: { task: TaskReply }) {
   return (
     task.cancelRole !== null && (
       <Button
-        needs={/^backup\.(create|restore)$/.test(task.kind) ? 'backups' : task.cancelRole}
+        needs={{ role: task.cancelRole, ...(mayMemberCancel(task) && { members: 'checked' }) }}
         onClick={() => askToCancel(task)}
       >
         Cancel

@@ -36,7 +36,13 @@ export function CommandButton({ command }: { command: string }) {
           Show
         </a>
       ) : (
-        <Button needs={suggestion.needs} onClick={() => ask(command, suggestion)}>
+        <Button
+          needs={{
+            role: suggestion.needs,
+            ...(suggestion.needs === 'operator' && { members: 'checked' }),
+          }}
+          onClick={() => ask(command, suggestion)}
+        >
           {suggestion.label}
         </Button>
       )}

@@ -3,8 +3,8 @@
 
 import type { InputOf } from '../../../src/api/routes/call.ts';
 import { parseSize } from '../../../src/model/quantities.ts';
+import type { Role } from '../../../src/model/settings/access.ts';
 import { call, path } from '../api/client.ts';
-import type { Role } from '../api/session.ts';
 import { resultOf } from '../api/task.ts';
 
 export interface Action {

@@ -3,6 +3,7 @@
 // and any host that it forwards to, acts on the VM that was checked.
 
 import { HoldfastError, isError } from '../../../model/errors.ts';
+import { mayMemberCancel } from '../../../model/operations/task.ts';
 import { notAllowed, unknownProject } from '../../../model/settings/projects.ts';
 import { separateLabels, type VmSpec } from '../../../model/vm/vm.ts';
 import type { Mark } from '../../../schema/marks.ts';
@@ -23,9 +24,6 @@ interface Checked {
 }
 
 type Check = (request: Checked, field: MarkedField) => void | Promise<void>;
-
-/** Of the tasks that need an admin to cancel them, members begin these. */
-const ownTasks = ['backup.create', 'backup.restore'];
 
 const forbidden = (what: string): HoldfastError =>
   new HoldfastError('forbidden', `${what} needs a role for the cluster`);
@@ -69,9 +67,7 @@ export const requestChecks: Record<Mark, Check | null> = {
     if (!task || !scope.sees(scope.projectOfTask(task)))
       throw new HoldfastError('unknown-task', `There is no task ${id}`);
     scope.enter(scope.projectOfTask(task));
-    const isOwn =
-      task.cancelRole === 'admin' ? ownTasks.includes(task.kind) : task.kind !== 'vm.migrate';
-    if (method !== 'GET' && !isOwn) throw forbidden('Cancelling this task');
+    if (method !== 'GET' && !mayMemberCancel(task)) throw forbidden('Cancelling this task');
   }),
 
   object: ifGiven(({ scope }, id, { holder, key }) => {

@@ -69,7 +69,12 @@ export function BackupsTab({ vm }: { vm: VmReply }) {
   const jobs = useJobs(vm.id).data ?? [];
   useNamedRepositories(); // for `shownRepository`
   const backUp = (
-    <Button variant="primary" icon={Archive} needs="backups" onClick={() => setBackingUp(true)}>
+    <Button
+      variant="primary"
+      icon={Archive}
+      needs="POST /v1/vms/:vm/backups"
+      onClick={() => setBackingUp(true)}
+    >
       Back up now
     </Button>
   );

@@ -99,7 +99,7 @@ function Backups(props: { at: RepositoryForm; list: BackupListReply; showsVm: bo
           Restore
         </Button>
         <Button {...common('Files of')} icon={FolderSearch} onClick={() => setBrowsed(backup)} />
-        {refusal('admin') === null && (
+        {refusal('POST /v1/backups/verify') === null && (
           <>
             <Button {...common('Verify')} icon={ShieldCheck} onClick={check} />
             <TestButton at={at} backup={backup} />
@@ -155,7 +155,7 @@ export function Repository(props: { at: RepositoryForm; vm?: VmReply; more?: Com
   const { at, vm } = props;
   const [dialog, setDialog] = useState<'open' | 'prune' | null>(null);
   const close = () => setDialog(null);
-  const refused = refusal('backups');
+  const refused = refusal('GET /v1/backups');
   const isOpen = refused === null && at.repository !== '';
   const which = vm ? { vm: vm.id } : {};
   const query = { ...repositoryKeys(at), ...which };
@@ -168,10 +168,10 @@ export function Repository(props: { at: RepositoryForm; vm?: VmReply; more?: Com
   });
   const actions = (
     <>
-      <Button icon={FolderOpen} needs="backups" onClick={() => setDialog('open')}>
+      <Button icon={FolderOpen} needs="GET /v1/backups" onClick={() => setDialog('open')}>
         Open repository
       </Button>
-      {refusal('admin') === null && (resource.data?.backups.length ?? 0) > 0 && (
+      {refusal('POST /v1/backups/verify') === null && (resource.data?.backups.length ?? 0) > 0 && (
         <>
           <Button icon={ShieldCheck} onClick={() => verify(at, which)}>
             Verify all

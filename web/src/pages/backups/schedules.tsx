@@ -99,7 +99,7 @@ function Actions({ schedule, onEdit }: { schedule: Schedule; onEdit: (edit: Edit
   const common = (verb: string) =>
     ({
       variant: 'quiet',
-      needs: 'backups',
+      needs: 'PUT /v1/vms/:vm/backup-schedules/:schedule',
       label: `${verb} schedule ${name} of ${vmName}`,
     }) as const;
   async function run(): Promise<void> {
@@ -223,7 +223,11 @@ export function Schedules(props: {
     { header: 'Actions', align: 'end', cell: (one) => <Actions schedule={one} onEdit={setEdit} /> },
   ];
   const add = vm && (
-    <Button icon={Plus} needs="backups" onClick={() => setEdit(newSchedule(vm, schedules))}>
+    <Button
+      icon={Plus}
+      needs="PUT /v1/vms/:vm/backup-schedules/:schedule"
+      onClick={() => setEdit(newSchedule(vm, schedules))}
+    >
       Add schedule
     </Button>
   );

@@ -116,7 +116,11 @@ export function AvailabilityPage() {
     { label: 'Drills', href: '/availability/drills', isCurrent: showsDrills },
   ];
   const drill = (
-    <DialogButton icon={Zap} needs="admin" dialog={(onClose) => <DrillDialog onClose={onClose} />}>
+    <DialogButton
+      icon={Zap}
+      needs="POST /v1/drills"
+      dialog={(onClose) => <DrillDialog onClose={onClose} />}
+    >
       Run a drill
     </DialogButton>
   );

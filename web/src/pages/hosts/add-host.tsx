@@ -74,7 +74,7 @@ export function AddHostButton() {
   const begin = async () => setToken((await call('POST /v1/hosts/tokens')).token);
   return (
     <>
-      <Button variant="primary" icon={Plus} needs="admin" onClick={begin}>
+      <Button variant="primary" icon={Plus} needs="POST /v1/hosts/tokens" onClick={begin}>
         Add host
       </Button>
       {token !== null && <JoinDialog token={token} onClose={() => setToken(null)} />}

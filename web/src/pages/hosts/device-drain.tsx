@@ -116,7 +116,7 @@ export function DeviceButtons(props: Props) {
       {drain ? (
         <Button
           variant="quiet"
-          needs="admin"
+          needs="DELETE /v1/hosts/:host/devices/:device/drain"
           onClick={() => call(`DELETE ${route}`, targetOf(props))}
         >
           Cancel drain
@@ -124,7 +124,7 @@ export function DeviceButtons(props: Props) {
       ) : (
         <DialogButton
           variant="quiet"
-          needs="admin"
+          needs="PUT /v1/hosts/:host/devices/:device/drain"
           dialog={(onClose) => <DrainDialog {...props} onClose={onClose} />}
         >
           Drain
@@ -133,7 +133,7 @@ export function DeviceButtons(props: Props) {
       {name !== mainDeviceName && (
         <DialogButton
           variant="quiet"
-          needs="admin"
+          needs="DELETE /v1/hosts/:host/devices/:device"
           disabledReason={isInUse ? 'It holds replicas. Drain it first.' : null}
           dialog={(onClose) => <RemoveDialog {...props} onClose={onClose} />}
         >

@@ -115,7 +115,11 @@ export function MaintenanceButton({ host: { name, maintenance } }: { host: HostR
     });
   return (
     <>
-      <Button icon={Wrench} needs="admin" onClick={maintenance ? leave : () => setAsking(true)}>
+      <Button
+        icon={Wrench}
+        needs="PUT /v1/hosts/:host/maintenance"
+        onClick={maintenance ? leave : () => setAsking(true)}
+      >
         {maintenance ? 'Leave' : 'Enter'} maintenance
       </Button>
       {isAsking && <EnterDialog host={name} onClose={() => setAsking(false)} />}

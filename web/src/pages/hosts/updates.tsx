@@ -64,7 +64,7 @@ function Controls({ status }: { status: UpdateReply }) {
   const { state } = status;
   const stop = (verb: 'pause' | 'cancel') => (
     <Button
-      needs="admin"
+      needs="POST /v1/cluster/update/pause"
       onClick={() =>
         confirm({
           title: `${capitalised(verb)} the update?`,
@@ -80,7 +80,10 @@ function Controls({ status }: { status: UpdateReply }) {
   );
   if (state === 'none' || state === 'done' || state === 'cancelled') {
     return (
-      <DialogButton needs="admin" dialog={(onClose) => <UpdateDialog onClose={onClose} />}>
+      <DialogButton
+        needs="POST /v1/cluster/update"
+        dialog={(onClose) => <UpdateDialog onClose={onClose} />}
+      >
         Update the cluster
       </DialogButton>
     );
@@ -91,7 +94,7 @@ function Controls({ status }: { status: UpdateReply }) {
         stop('pause')
       ) : (
         <DialogButton
-          needs="admin"
+          needs="POST /v1/cluster/update/resume"
           dialog={(onClose) => <ResumeDialog status={status} onClose={onClose} />}
         >
           Resume
@@ -154,7 +157,7 @@ function columnsOf(status: UpdateReply): Column<HostSoftwareReply>[] {
       align: 'end',
       cell: ({ name }) => (
         <DialogButton
-          needs="admin"
+          needs="GET /v1/hosts/:host/update-log"
           dialog={(onClose) => <LogDialog host={name} onClose={onClose} />}
         >
           Output

@@ -19,7 +19,7 @@ const downloads = [
 ];
 
 export function AddImageDialog({ onClose }: { onClose: () => void }) {
-  const disabled = refusal('admin') !== null;
+  const disabled = refusal('POST /v1/images') !== null;
   const [form, setForm] = useState({
     source: disabled ? 'file' : 'url',
     name: '',

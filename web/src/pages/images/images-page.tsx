@@ -88,7 +88,7 @@ export function ImagesPage() {
       <span style={{ display: 'inline-flex' }}>
         <Button
           variant="quiet"
-          needs="operator"
+          needs="POST /v1/vms"
           icon={Plus}
           label={`Create VM from ${image.name}`}
           onClick={() => setChosen(image)}
@@ -97,7 +97,7 @@ export function ImagesPage() {
         </Button>
         <Button
           variant="quiet"
-          needs="clusterOperator"
+          needs="DELETE /v1/images/:image"
           icon={Trash2}
           label={`Remove ${image.name}`}
           onClick={() => askToRemove(image)}
@@ -106,7 +106,12 @@ export function ImagesPage() {
     ),
   };
   const add = (
-    <Button variant="primary" icon={Plus} needs="clusterOperator" onClick={() => setAdding(true)}>
+    <Button
+      variant="primary"
+      icon={Plus}
+      needs="POST /v1/image-imports"
+      onClick={() => setAdding(true)}
+    >
       Add image
     </Button>
   );

@@ -90,7 +90,7 @@ export function DriveButton({ vm, disk }: { vm: VmReply; disk: Disk }) {
     });
   }
   const button = (verb: string, onClick = (): unknown => askToDelete(verb)) => (
-    <Button needs="operator" label={`${verb} ${drive}`} onClick={onClick}>
+    <Button needs="POST /v1/vms/:vm/cdrom" label={`${verb} ${drive}`} onClick={onClick}>
       {verb}
     </Button>
   );

@@ -214,7 +214,7 @@ export function ImportForm(props: {
         <Button
           type="submit"
           variant="primary"
-          needs="operator"
+          needs="POST /v1/imports"
           isBusy={upload !== null}
           disabledReason={obstacle}
         >

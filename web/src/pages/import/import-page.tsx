@@ -82,7 +82,7 @@ function Import() {
 }
 
 export function ImportPage() {
-  const reason = refusal('operator');
+  const reason = refusal('POST /v1/imports');
   return (
     <Page title="Import a VM" parent={{ label: 'VMs', href: '/vms' }}>
       {reason === null ? (

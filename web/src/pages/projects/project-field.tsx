@@ -11,7 +11,7 @@ interface Props {
 }
 
 export function ProjectField({ emptyLabel = 'None', ...props }: Props) {
-  const mayMove = refusal('clusterOperator') === null;
+  const mayMove = refusal({ role: 'operator' }) === null;
   const all = useResource('GET /v1/projects', {
     isEnabled: mayMove,
     everyMs: Infinity,

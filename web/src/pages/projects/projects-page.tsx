@@ -35,7 +35,7 @@ function Member({
   return (
     <div class="row">
       {`${kind} ${name} (${role})`}
-      {refusal('admin') === null && (
+      {refusal('POST /v1/projects/:project/revoke') === null && (
         <Button variant="quiet" icon={X} label={`Revoke the role of ${name}`} onClick={revoke} />
       )}
     </div>
@@ -55,7 +55,7 @@ function ProjectCard({ project }: { project: ProjectReply }) {
           await call('DELETE /v1/projects/:project', { project: name }),
         ),
     });
-  const actions = refusal('admin') === null && (
+  const actions = refusal('PATCH /v1/projects/:project') === null && (
     <>
       <DialogButton
         icon={UserPlus}
@@ -102,7 +102,7 @@ export function ProjectsPage() {
     <DialogButton
       variant="primary"
       icon={Plus}
-      needs="admin"
+      needs="POST /v1/projects"
       dialog={(onClose) => <ProjectDialog onClose={onClose} />}
     >
       Create project

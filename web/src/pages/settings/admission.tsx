@@ -53,7 +53,7 @@ export function Admission() {
   const { data } = admission;
   const edit = data && (
     <DialogButton
-      needs="admin"
+      needs="PATCH /v1/cluster/admission"
       dialog={(close) => <ReserveDialog reserve={data.reserve} onClose={close} />}
     >
       Set reserve

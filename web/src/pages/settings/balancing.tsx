@@ -25,7 +25,7 @@ function Automatic(props: { of: string; isOn: boolean; set: (isOn: boolean) => P
     <div class="row">
       Automatic balancing <Badge tone={isOn ? 'good' : 'neutral'}>{isOn ? 'On' : 'Off'}</Badge>
       <Button
-        needs="admin"
+        needs="PUT /v1/cluster/balance/auto"
         label={`${verb} automatic balancing of ${props.of}`}
         onClick={() => props.set(!isOn)}
       >
@@ -74,7 +74,7 @@ export function VmBalancing() {
   const moves = plan.data?.moves ?? [];
   const apply = (
     <Button
-      needs="operator"
+      needs="POST /v1/cluster/balance/moves"
       disabledReason={moves.length === 0 ? nothingToMove : null}
       onClick={() => carryOut(moves)}
     >
@@ -129,7 +129,7 @@ export function DiskBalancing() {
   const { moves = [], isRunning = false, blocker = null } = plan.data ?? {};
   const apply = (
     <Button
-      needs="admin"
+      needs="POST /v1/cluster/balance/disks"
       isBusy={isRunning}
       disabledReason={blocker ?? (moves.length === 0 ? nothingToMove : null)}
       onClick={() => call('POST /v1/cluster/balance/disks')}

@@ -60,7 +60,10 @@ export function ClusterAddress() {
   const address = useResource('GET /v1/cluster/address', {});
   const { data } = address;
   const edit = data && (
-    <DialogButton needs="admin" dialog={(close) => <AddressDialog now={data} onClose={close} />}>
+    <DialogButton
+      needs="PUT /v1/cluster/address"
+      dialog={(close) => <AddressDialog now={data} onClose={close} />}
+    >
       Set address
     </DialogButton>
   );

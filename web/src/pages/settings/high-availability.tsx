@@ -60,11 +60,11 @@ function askToArm(): void {
 export function HighAvailability() {
   const ha = useResource('GET /v1/ha', {});
   const action = ha.data?.armed ? (
-    <DialogButton needs="admin" dialog={(close) => <DisarmDialog onClose={close} />}>
+    <DialogButton needs="POST /v1/ha/disarm" dialog={(close) => <DisarmDialog onClose={close} />}>
       Disarm
     </DialogButton>
   ) : (
-    <Button variant="primary" needs="admin" onClick={askToArm}>
+    <Button variant="primary" needs="POST /v1/ha/arm" onClick={askToArm}>
       Arm
     </Button>
   );

@@ -33,7 +33,10 @@ export function MigrationLimits() {
   const limits = useResource('GET /v1/cluster/migration', {});
   const { data } = limits;
   const edit = data && (
-    <DialogButton needs="admin" dialog={(close) => <LimitsDialog limits={data} onClose={close} />}>
+    <DialogButton
+      needs="PATCH /v1/cluster/migration"
+      dialog={(close) => <LimitsDialog limits={data} onClose={close} />}
+    >
       Set limits
     </DialogButton>
   );

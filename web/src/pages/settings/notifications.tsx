@@ -7,7 +7,7 @@ import { EmailNotifications } from './email.tsx';
 import { Webhooks } from './webhooks.tsx';
 
 export function Notifications() {
-  const reason = refusal('admin');
+  const reason = refusal('GET /v1/webhooks');
   if (reason !== null) return <EmptyState icon={Lock} title={reason} />;
   return (
     <div class="stack">

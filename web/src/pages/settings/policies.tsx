@@ -112,14 +112,18 @@ function Actions({ policy }: { policy: PolicyReply }) {
   if (policy.isDefault) return <Badge tone="info">Default</Badge>;
   return (
     <div class="row">
-      <Button needs="admin" label={`Make default: ${name}`} onClick={makeDefault}>
+      <Button
+        needs="POST /v1/policies/:policy/default"
+        label={`Make default: ${name}`}
+        onClick={makeDefault}
+      >
         Make default
       </Button>
       {!policy.isBuiltIn && (
         <Button
           variant="quiet"
           icon={Trash2}
-          needs="admin"
+          needs="DELETE /v1/policies/:policy"
           label={`Remove ${name}`}
           onClick={remove}
         />
@@ -142,7 +146,11 @@ const columns: readonly Column<PolicyReply>[] = [
 export function Policies() {
   const policies = useResource('GET /v1/policies', {});
   const create = (
-    <DialogButton icon={Plus} needs="admin" dialog={(close) => <PolicyDialog onClose={close} />}>
+    <DialogButton
+      icon={Plus}
+      needs="POST /v1/policies"
+      dialog={(close) => <PolicyDialog onClose={close} />}
+    >
       Create policy
     </DialogButton>
   );

@@ -31,7 +31,7 @@ export function Timing({ profile }: { profile: string }) {
   return (
     <div class="row">
       {profile}
-      <Button needs="admin" onClick={() => askToSwitch(other)}>
+      <Button needs="PUT /v1/ha/timing" onClick={() => askToSwitch(other)}>
         Use {other}
       </Button>
     </div>

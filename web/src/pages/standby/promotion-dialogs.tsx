@@ -211,7 +211,7 @@ export function PromotionButtons({ standbys }: Pick<Props, 'standbys'>) {
   return (
     <>
       <DialogButton
-        needs="admin"
+        needs="POST /v1/standbys/test"
         icon={MonitorCheck}
         disabledReason={disabledReason}
         dialog={(close) => <TestDialog standbys={standbys} onClose={close} />}
@@ -219,7 +219,7 @@ export function PromotionButtons({ standbys }: Pick<Props, 'standbys'>) {
         Test
       </DialogButton>
       <DialogButton
-        needs="admin"
+        needs="POST /v1/standbys/promote"
         icon={ArrowUpFromLine}
         disabledReason={disabledReason}
         dialog={(close) => <PromoteDialog standbys={standbys} onClose={close} />}
@@ -227,7 +227,7 @@ export function PromotionButtons({ standbys }: Pick<Props, 'standbys'>) {
         Promote
       </DialogButton>
       <DialogButton
-        needs="admin"
+        needs="POST /v1/standbys/demote"
         icon={ArrowDownToLine}
         dialog={(close) => <DemoteDialog onClose={close} />}
       >

@@ -100,16 +100,22 @@ function Actions({ subject, onEdit }: { subject: Subject; onEdit: () => void }) 
       {'vm' in subject && (
         <Button
           variant="quiet"
-          needs="operator"
+          needs="POST /v1/standbys/:vm/update"
           icon={RefreshCw}
           label={`Update ${name} now`}
           onClick={() => update(subject)}
         />
       )}
-      <Button variant="quiet" needs="admin" icon={Pencil} label={`Edit ${name}`} onClick={onEdit} />
       <Button
         variant="quiet"
-        needs="admin"
+        needs="PATCH /v1/standbys/:vm"
+        icon={Pencil}
+        label={`Edit ${name}`}
+        onClick={onEdit}
+      />
+      <Button
+        variant="quiet"
+        needs="DELETE /v1/standbys/:vm"
         icon={Trash2}
         label={`Remove ${name}`}
         onClick={() => askToRemove(subject)}
@@ -131,7 +137,7 @@ export function StandbyPage() {
     <DialogButton
       variant="primary"
       icon={Plus}
-      needs="admin"
+      needs="POST /v1/standbys"
       dialog={(onClose) => <AddDialog onClose={onClose} />}
     >
       Add standby VMs

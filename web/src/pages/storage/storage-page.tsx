@@ -16,7 +16,7 @@ export function StoragePage() {
     { label: 'Storages', href: '/storage/storages', isCurrent: isStorages },
   ];
   const add = (
-    <Button variant="primary" icon={Plus} needs="admin" onClick={() => setAdding(true)}>
+    <Button variant="primary" icon={Plus} needs="POST /v1/storages" onClick={() => setAdding(true)}>
       Add Ceph storage
     </Button>
   );

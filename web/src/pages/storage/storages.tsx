@@ -102,13 +102,13 @@ function Actions({ storage: { name, type, isDefault, disks } }: { storage: Stora
       {isDefault ? (
         <Badge tone="info">Default</Badge>
       ) : (
-        <Button needs="admin" onClick={makeDefault}>
+        <Button needs="POST /v1/storages/:storage/default" onClick={makeDefault}>
           Make default
         </Button>
       )}
       {type !== 'builtin' && (
         <Button
-          needs="admin"
+          needs="DELETE /v1/storages/:storage"
           disabledReason={disks > 0 ? `It still has ${plural(disks, 'disk')} of VMs.` : null}
           onClick={remove}
         >

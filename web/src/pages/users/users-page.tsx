@@ -129,7 +129,7 @@ export function UsersPage() {
       <Button
         variant="primary"
         icon={Plus}
-        needs="admin"
+        needs="POST /v1/users"
         onClick={() => open(<CreateUserDialog onClose={close} />)}
       >
         Create user

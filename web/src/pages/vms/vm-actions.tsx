@@ -86,10 +86,10 @@ function SuspendedActions({ vm: { id, name } }: { vm: VmReply }) {
     });
   return (
     <>
-      <Button variant="primary" icon={Play} needs="operator" onClick={resume}>
+      <Button variant="primary" icon={Play} needs="POST /v1/vms/:vm/resume" onClick={resume}>
         Resume
       </Button>
-      <Button icon={Unplug} needs="operator" onClick={discard}>
+      <Button icon={Unplug} needs="POST /v1/vms/:vm/stop" onClick={discard}>
         Discard memory
       </Button>
     </>
@@ -99,7 +99,7 @@ function SuspendedActions({ vm: { id, name } }: { vm: VmReply }) {
 function StandbyLink() {
   const { route } = useLocation();
   return (
-    <Button needs="viewer" onClick={() => route('/standby')}>
+    <Button needs="GET /v1/standbys" onClick={() => route('/standby')}>
       Standby VMs
     </Button>
   );
@@ -135,7 +135,7 @@ export function VmActions({ vm }: { vm: VmReply }) {
     <>
       {isOff && vm.suspended && <SuspendedActions vm={vm} />}
       {isOff && !vm.suspended && !isTemplate && (
-        <Button variant="primary" icon={Play} needs="operator" onClick={start}>
+        <Button variant="primary" icon={Play} needs="POST /v1/vms/:vm/start" onClick={start}>
           Start
         </Button>
       )}
@@ -144,7 +144,7 @@ export function VmActions({ vm }: { vm: VmReply }) {
           <Button
             key={action}
             icon={icon}
-            needs="operator"
+            needs="POST /v1/vms/:vm/stop"
             disabledReason={needsGuest ? notRunning : null}
             onClick={() =>
               // A guest may take minutes to shut down, so the dialog does not wait.
@@ -162,7 +162,7 @@ export function VmActions({ vm }: { vm: VmReply }) {
       {!isDown && (
         <Button
           icon={Pause}
-          needs="operator"
+          needs="POST /v1/vms/:vm/suspend"
           disabledReason={notRunning}
           onClick={() => askToSuspend(vm)}
         >
@@ -171,7 +171,7 @@ export function VmActions({ vm }: { vm: VmReply }) {
       )}
       <Button
         icon={ArrowRightLeft}
-        needs="clusterOperator"
+        needs="POST /v1/vms/:vm/migrate"
         disabledReason={notRunning}
         onClick={() => setDialog('migrate')}
       >
@@ -180,17 +180,17 @@ export function VmActions({ vm }: { vm: VmReply }) {
       <Button
         variant={isTemplate ? 'primary' : 'default'}
         icon={Copy}
-        needs="operator"
+        needs="POST /v1/vms/:vm/clone"
         onClick={() => setDialog('clone')}
       >
         Clone
       </Button>
-      <Button icon={Pencil} needs="operator" onClick={() => setDialog('edit')}>
+      <Button icon={Pencil} needs="PATCH /v1/vms/:vm" onClick={() => setDialog('edit')}>
         Edit
       </Button>
       <Button
         icon={Trash2}
-        needs="operator"
+        needs="DELETE /v1/vms/:vm"
         disabledReason={isOff ? null : `Shut ${vm.name} down first.`}
         onClick={remove}
       >

@@ -91,10 +91,15 @@ export function VmListPage() {
       title="VMs"
       actions={
         <>
-          <Button icon={Import} needs="operator" onClick={() => route('/import')}>
+          <Button icon={Import} needs="POST /v1/imports" onClick={() => route('/import')}>
             Import VM
           </Button>
-          <Button variant="primary" icon={Plus} needs="operator" onClick={() => setCreating(true)}>
+          <Button
+            variant="primary"
+            icon={Plus}
+            needs="POST /v1/vms"
+            onClick={() => setCreating(true)}
+          >
             Create VM
           </Button>
         </>

@@ -45,7 +45,7 @@ function Tab({ vm, tab }: { vm: VmDetailReply; tab: string }) {
   if (tab === 'agent') return <AgentTab key={vm.id} vm={vm.id} />;
   if (tab === 'timeline') return <VmTimeline vm={vm.id} />;
   if (tab !== 'console' && tab !== 'screen') return <VmSummary vm={vm} />;
-  const reason = refusal('operator');
+  const reason = refusal('GET /v1/vms/:vm/console');
   if (reason === null) return tab === 'console' ? <SerialConsole vm={vm.id} /> : <Screen vm={vm} />;
   return (
     <Card flush>

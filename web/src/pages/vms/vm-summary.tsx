@@ -90,7 +90,7 @@ function Migration({
     <Card
       title={`Migrating from ${from} to ${to}`}
       actions={
-        <Button needs="operator" onClick={cancel}>
+        <Button needs="POST /v1/vms/:vm/migrate/cancel" onClick={cancel}>
           Cancel migration
         </Button>
       }

@@ -28,7 +28,11 @@ const time = (atMs: number | null) => (atMs === null ? '–' : formatTime(atMs))
 function Actions({ job, onEdit }: { job: Job; onEdit: () => void }) {
   const { name } = job;
   const common = (verb: string) =>
-    ({ variant: 'quiet', needs: 'admin', label: `${verb} job ${name}` }) as const;
+    ({
+      variant: 'quiet',
+      needs: 'PUT /v1/backup-jobs/:job',
+      label: `${verb} job ${name}`,
+    }) as const;
   const post = (verb: 'run' | 'pause' | 'resume') => () =>
     call(`POST /v1/backup-jobs/:job/${verb}`, { job: name });
   const remove = () =>
@@ -85,7 +89,13 @@ function RunOne({ member: { vm, vmName, job } }: { member: Member }) {
   const label = `Run job ${job.name} for ${vmName}`;
   return (
     job.state !== 'paused' && (
-      <Button variant="quiet" needs="backups" label={label} icon={Play} onClick={run} />
+      <Button
+        variant="quiet"
+        needs="POST /v1/vms/:vm/backup-jobs/:job/run"
+        label={label}
+        icon={Play}
+        onClick={run}
+      />
     )
   );
 }
@@ -172,7 +182,7 @@ export function Jobs({ jobs }: { jobs: readonly Job[] }) {
     },
   ];
   const add = (
-    <Button icon={Plus} needs="admin" onClick={() => setEdit({ job: null })}>
+    <Button icon={Plus} needs="PUT /v1/backup-jobs/:job" onClick={() => setEdit({ job: null })}>
       Add job
     </Button>
   );

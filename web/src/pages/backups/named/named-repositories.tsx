@@ -82,7 +82,11 @@ export function NamedRepositories({ named }: { named: readonly RepositoryReply[]
   function actions(one: RepositoryReply) {
     const { name } = one;
     const common = (verb: string) =>
-      ({ variant: 'quiet', needs: 'admin', label: `${verb} repository ${name}` }) as const;
+      ({
+        variant: 'quiet',
+        needs: 'PATCH /v1/backup-repositories/:repository',
+        label: `${verb} repository ${name}`,
+      }) as const;
     const changeKey = () => setDialog(<KeyDialog name={name} onClose={close} />);
     return (
       <div class="row backup-actions">
@@ -96,7 +100,7 @@ export function NamedRepositories({ named }: { named: readonly RepositoryReply[]
     );
   }
   const add = (
-    <Button icon={Plus} needs="admin" onClick={() => edit()}>
+    <Button icon={Plus} needs="POST /v1/backup-repositories" onClick={() => edit()}>
       Add repository
     </Button>
   );

@@ -97,7 +97,7 @@ export function RestoreDialog({ backup, name, at, onClose }: Props) {
       ) : (
         <>
           <TextField label="Name of the new VM" required {...bind('name')} />
-          {refusal('admin') === null && (
+          {refusal({ role: 'admin' }) === null && (
             <ProjectField emptyLabel="That of the original" {...bind('project')} />
           )}
           <SelectField

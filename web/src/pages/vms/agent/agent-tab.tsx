@@ -44,13 +44,16 @@ export function AgentTab({ vm }: { vm: string }) {
         <div class="stack">
           <p class="muted">The guest must run qemu-guest-agent. It needs no network.</p>
           <div class="row">
-            <Button needs="operator" onClick={ping}>
+            <Button needs="POST /v1/vms/:vm/agent/ping" onClick={ping}>
               Ping
             </Button>
-            <Button needs="operator" onClick={() => setDialog('exec')}>
+            <Button needs="POST /v1/vms/:vm/agent/exec" onClick={() => setDialog('exec')}>
               Run a program
             </Button>
-            <Button needs="operator" onClick={() => setDialog('password')}>
+            <Button
+              needs="POST /v1/vms/:vm/agent/set-password"
+              onClick={() => setDialog('password')}
+            >
               Set a password
             </Button>
           </div>

@@ -75,7 +75,7 @@ export function CloudInitCard({ vm }: { vm: VmReply }) {
   const [isEditing, setEditing] = useState(false);
   const { sshKeys = [], ip = {}, userData } = vm.spec.cloudInit ?? {};
   const edit = (
-    <Button icon={Pencil} needs="operator" onClick={() => setEditing(true)}>
+    <Button icon={Pencil} needs="PATCH /v1/vms/:vm" onClick={() => setEditing(true)}>
       Edit cloud-init
     </Button>
   );

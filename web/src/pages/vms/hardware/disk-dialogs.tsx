@@ -116,7 +116,7 @@ export function MoveDiskDialog({ vm, disk, onClose }: DiskDialogProps) {
   const bind = binder(form, setForm);
   const name = `${vm.name}/${disk.name}`;
   const present = 'path' in disk ? null : 'storage' in disk ? disk.storage : 'builtin';
-  const notAdmin = refusal('admin') !== null;
+  const notAdmin = refusal({ role: 'admin' }) !== null;
   const options = [
     { value: '', label: 'Choose…' },
     ...useStorages().map(({ name: value }) => ({

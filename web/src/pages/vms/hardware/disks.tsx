@@ -26,7 +26,7 @@ function Actions(props: { vm: VmReply; disk: Disk; open: (dialog: DiskDialog) =>
   const { vm, disk, open } = props;
   if (mediaOf(disk) === 'cdrom') return <DriveButton vm={vm} disk={disk} />;
   const common = (verb: string) =>
-    ({ variant: 'quiet', needs: 'operator', label: `${verb} ${disk.name}` }) as const;
+    ({ variant: 'quiet', needs: 'POST /v1/vms/:vm/disks', label: `${verb} ${disk.name}` }) as const;
   return (
     <div class="row vm-row-actions">
       <Button {...common('Edit')} icon={Pencil} onClick={() => open(DiskSettingsDialog)}>
@@ -84,10 +84,10 @@ export function Disks({ vm }: { vm: VmReply }) {
   ];
   const add = (
     <div class="row">
-      <Button icon={Disc3} needs="operator" onClick={() => setInserting(true)}>
+      <Button icon={Disc3} needs="PUT /v1/vms/:vm/drives/:drive" onClick={() => setInserting(true)}>
         Insert ISO
       </Button>
-      <Button icon={Plus} needs="operator" onClick={() => setAdding(true)}>
+      <Button icon={Plus} needs="POST /v1/vms/:vm/disks" onClick={() => setAdding(true)}>
         Add disk
       </Button>
     </div>

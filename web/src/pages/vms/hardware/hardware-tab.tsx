@@ -42,7 +42,7 @@ function Machine({ vm }: { vm: VmReply }) {
   const [isEditing, setEditing] = useState(false);
   const { spec } = vm;
   const edit = (
-    <Button icon={Pencil} needs="operator" onClick={() => setEditing(true)}>
+    <Button icon={Pencil} needs="PATCH /v1/vms/:vm" onClick={() => setEditing(true)}>
       Edit machine
     </Button>
   );

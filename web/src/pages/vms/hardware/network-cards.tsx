@@ -37,7 +37,7 @@ function AddCardDialog({ vm, onClose }: { vm: VmReply; onClose: () => void }) {
     <Dialog
       title={`Add a network card to ${vm.name}`}
       submitLabel="Add"
-      disabledReason={isUser ? refusal('admin') : null}
+      disabledReason={isUser ? refusal({ role: 'admin' }) : null}
       onSubmit={add}
       onClose={onClose}
     >
@@ -105,7 +105,7 @@ export function NetworkCards({ vm }: { vm: VmReply }) {
         <Button
           variant="quiet"
           icon={Trash2}
-          needs="operator"
+          needs="PATCH /v1/vms/:vm"
           label={`Remove ${nic.name}`}
           onClick={() => askToRemove(vm, nic)}
         >
@@ -115,7 +115,7 @@ export function NetworkCards({ vm }: { vm: VmReply }) {
     },
   ];
   const add = (
-    <Button icon={Plus} needs="operator" onClick={() => setAdding(true)}>
+    <Button icon={Plus} needs="PATCH /v1/vms/:vm" onClick={() => setAdding(true)}>
       Add card
     </Button>
   );

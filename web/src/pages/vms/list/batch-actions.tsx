@@ -36,7 +36,7 @@ export interface BatchAction {
   readonly name: string;
   readonly icon: LucideIcon;
   readonly effect: string;
-  /** The default is `operator`. */
+  /** Absent: whoever may change a VM may do it. */
   readonly needs?: Need;
   readonly harm?: 'interrupts' | 'destroys';
   readonly skipReason?: (vm: VmReply, form: BatchForm) => string | false;
@@ -113,7 +113,7 @@ export const batchActions: readonly BatchAction[] = [
     effect: 'The guests keep running while their memory is copied.',
     skipReason: (vm, { to }) => unlessRunning(vm) || (vm.host === to && `Already on ${to}`),
     fields: (form, onChange) => <TargetField from={null} {...binder(form, onChange)('to')} />,
-    needs: 'clusterOperator',
+    needs: 'POST /v1/vms/:vm/migrate',
     run: migrate,
   },
   {
@@ -137,7 +137,7 @@ export const batchActions: readonly BatchAction[] = [
     name: 'Back up',
     icon: Archive,
     effect: 'Running guests keep running.',
-    needs: 'backups',
+    needs: 'POST /v1/vms/:vm/backups',
     fields: (form, onChange) => <RepositoryFields isTarget value={form} onChange={onChange} />,
     async run({ id }, form) {
       const task = await call('POST /v1/vms/:vm/backups', { vm: id, body: repositoryKeys(form) });

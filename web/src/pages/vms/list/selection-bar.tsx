@@ -72,7 +72,7 @@ export function SelectionBar({ vms }: { vms: readonly VmReply[] }) {
             <Button
               key={action.name}
               icon={action.icon}
-              needs={action.needs ?? 'operator'}
+              needs={action.needs ?? 'PATCH /v1/vms/:vm'}
               onClick={() => setQuestion({ action, vms })}
             >
               {action.name}

@@ -27,7 +27,7 @@ function Actions(props: { vm: VmReply; snapshot: SnapshotReply; onClone: () => v
   const common = (label: string) =>
     ({
       variant: 'quiet',
-      needs: 'operator',
+      needs: 'POST /v1/vms/:vm/snapshots',
       label: `${label} ${name}`,
       disabledReason: state === 'ready' ? null : `${name} is not ready.`,
     }) as const;
@@ -89,7 +89,7 @@ export function SnapshotsTab({ vm }: { vm: VmReply }) {
     },
   ];
   const take = (
-    <Button icon={Camera} needs="operator" onClick={() => setTaking(true)}>
+    <Button icon={Camera} needs="POST /v1/vms/:vm/snapshots" onClick={() => setTaking(true)}>
       Take snapshot
     </Button>
   );
