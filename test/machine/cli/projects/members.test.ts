@@ -19,6 +19,7 @@ it('lets a member create, back up and restore VMs, within what the project allow
   const web = { ...webVm, nics: [{ bridge: 'br0', vlan: 25 }], separate: 'shop/web' };
   expect((await ann('POST /v1/vms', web)).body).toMatchObject({ spec: { project: 'shop' } });
   expect((await ann('POST /v1/plans', { vms: [web] })).body).toMatchObject([{ action: 'none' }]);
+  expect((await ann('GET /v1/vms/web/stats?after=1')).status).toBe(200);
   for (const [route, body, message] of [
     ['PATCH ', { addNics: [{ bridge: 'br0' }] }, 'may not use the network br0'],
     ['PATCH ', { addNics: [{ bridge: 'br0', vlan: 30 }] }, 'may not use the network br0:30'],
