@@ -85,7 +85,7 @@ async function nextPass({ client, processes: [daemon] }: Daemons): Promise<Pass>
     Number(/^read_bytes: (\d+)/m.exec(readFileSync(`/proc/${daemon?.pid}/io`, 'utf8'))?.[1]) / MiB;
   const [beganMs, beforeMiB] = [performance.now(), readMiB()];
   for (let lastAgeMs = 0; ; await sleep(200)) {
-    const scrub = (await client.hosts())[0]?.devices[0]?.scrub;
+    const scrub = (await client.hosts())[0]?.devices?.[0]?.scrub;
     if (scrub == null || scrub.skipped.length > 0) throw new Error('the scrub does not work');
     if (scrub.completed && scrub.ageMs < lastAgeMs) break;
     lastAgeMs = scrub.ageMs;

@@ -62,6 +62,8 @@ export interface Waiting {
   readonly reason: WaitReason;
   /** A sentence that says what the VM waits for. */
   readonly text: string;
+  /** The host of another HA partition that keeps renewing its lock. */
+  readonly runsOn?: HostId;
 }
 
 /** The state of a VM's failover on the master. */

@@ -277,7 +277,7 @@ interface ErrorOptions {
   readonly hint?: string | Hint | undefined;
   /** Those of a hint that is only text by now. */
   readonly actions?: readonly Action[] | undefined;
-  /** Each VM that the error names, other than the one that was asked about. */
+  /** Each VM that the error names, other than the one that was asked about. Absent: those of its cause, or none. */
   readonly subjects?: readonly Subject[] | undefined;
   readonly details?: ErrorDetails | undefined;
 }
@@ -288,7 +288,8 @@ export class HoldfastError extends Error {
   readonly reason: string;
   readonly hint: string;
   readonly actions: readonly Action[];
-  readonly subjects: readonly Subject[];
+  /** Undefined: it is not known which VMs the error names, so the member of a project does not get its words. */
+  readonly subjects: readonly Subject[] | undefined;
   readonly details: ErrorDetails | undefined;
 
   constructor(code: ErrorCode, said: Statement, options?: ErrorOptions) {
@@ -299,9 +300,23 @@ export class HoldfastError extends Error {
     const { hint = errorCatalogue[code], actions = [] } = options ?? {};
     this.hint = typeof hint === 'string' ? hint : hint.hint;
     this.actions = typeof hint === 'object' && 'actions' in hint ? hint.actions : actions;
-    this.subjects = options?.subjects ?? [];
+    this.subjects = subjectsOf(code, options);
     this.details = options?.details;
   }
+}
+
+/** These are about other VMs, or can quote anything, so an error must say what it names, even if that is nothing. */
+const codesAboutOthers: readonly ErrorCode[] = [
+  'name-in-use',
+  'rule-violation',
+  'migration-failed',
+  'internal',
+];
+
+function subjectsOf(code: ErrorCode, options: ErrorOptions = {}): readonly Subject[] | undefined {
+  if ('subjects' in options) return options.subjects;
+  if (options.cause instanceof HoldfastError) return options.cause.subjects;
+  return codesAboutOthers.includes(code) ? undefined : [];
 }
 
 export function isError(error: unknown, code: ErrorCode): error is HoldfastError {
@@ -359,7 +374,7 @@ export function errorData(error: unknown, otherwise?: ErrorCode): ErrorData {
     todo: hint,
     ...(reason !== message && { reason }),
     ...(actions.length > 0 && { actions }),
-    ...(subjects.length > 0 && { subjects }),
+    ...(subjects && { subjects }),
     ...(details && { details }),
   };
 }
@@ -370,7 +385,7 @@ export function errorFrom(
   // A code of a newer release. It must not become `bad-request`, which proves to a proposer that the voter did nothing.
   const code = data.code in errorCatalogue ? (data.code as ErrorCode) : 'internal';
   const { message, todo: hint, reason = olderReason(message) } = data;
-  return new HoldfastError(code, { message, reason }, { ...data, hint });
+  return new HoldfastError(code, { message, reason }, { ...data, hint, subjects: data.subjects });
 }
 
 /** The same error with more in its message. It keeps its data, and its hint unless another is given. */

@@ -1,6 +1,7 @@
 // Cluster events, for people and for timelines. An event is a fact that one host observed; its text is a sentence that
 // names the VM, object or host.
 
+import { type Subject } from './facts/subject.ts';
 import type { HostId, VmId } from './ids.ts';
 import type { JsonValue } from './json.ts';
 import type { AuditRecord } from './settings/access.ts';
@@ -201,6 +202,8 @@ export interface ClusterEvent {
   readonly project?: string;
   readonly audit?: AuditRecord;
   readonly text: string;
+  /** The other VMs that `text` names, if it gives a reason. */
+  readonly subjects?: readonly Subject[];
   /** Facts for programs; the keys depend on the type. */
   readonly details?: EventDetails;
 }
@@ -210,4 +213,5 @@ export type Emit = (
   text: string,
   vm?: { readonly vm: VmId; readonly name: string; readonly project?: string | undefined },
   details?: EventDetails,
+  subjects?: readonly Subject[],
 ) => void;

@@ -123,7 +123,7 @@ export class GuestEvents {
         return;
       case 'thawFailed': {
         const text = `The file systems of VM ${entry.name} may still be frozen: ${event.detail}`;
-        emit('vm.thawFailed', text, entry);
+        emit('vm.thawFailed', text, entry, undefined, []);
         return;
       }
       case 'ioError': {

@@ -69,6 +69,11 @@ export function optional<Schema extends TSchema>(
   return Type.Optional(field(schema, meaning, defaultText));
 }
 
+/** A field of a reply that is left out unless the caller has a role for the cluster. */
+export function forCluster<Schema extends TSchema>(schema: Schema) {
+  return optional(schema, `${(schema as KeyNotes).meaning} Absent for the members of projects.`);
+}
+
 export function formerName<Schema extends TSchema>(aliasOf: string, schema: Schema): Schema {
   return annotate(schema, { aliasOf });
 }
@@ -125,7 +130,7 @@ export const NothingSchema = closed({});
 
 export const SubjectSchema = closed({
   kind: field(Type.Enum([...subjectKinds]), 'What it is. Later releases may add kinds.'),
-  name: text('Its name.'),
+  name: text('Its name. `*` stands for any VM.'),
   id: optional(Type.String(), 'The id of a VM.'),
 });
 
@@ -168,7 +173,7 @@ export const ErrorSchema = closed({
   todo: text('A hint on what to do; empty if there is none.'),
   reason: optional(Type.String(), 'The message without the VM that it begins with.'),
   actions: optional(Type.Array(ActionSchema), 'What the commands in the hint do.'),
-  subjects: optional(Type.Array(SubjectSchema), 'The other VMs that it names.'),
+  subjects,
   details: optional(Type.Unsafe<ErrorDetails>(Details), 'Set where the code says too little.'),
 });
 export type ErrorReply = Infer<typeof ErrorSchema>;

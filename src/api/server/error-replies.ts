@@ -68,7 +68,7 @@ export function errorReply(error: unknown): { status: number; body: ErrorReply }
   const { statusCode, message } = error as FastifyError;
   if (statusCode !== undefined && statusCode >= 400 && statusCode < 500) {
     const hint = statusCode === 413 ? 'Split it into several requests.' : 'Send one JSON object.';
-    const body = { code: 'bad-request', message, todo: hint };
+    const body = { code: 'bad-request', message, todo: hint, subjects: [] };
     return { status: statusCode, body };
   }
   const text = error instanceof Error ? error.message : String(error);

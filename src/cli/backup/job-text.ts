@@ -33,7 +33,7 @@ export function jobTable(io: Io, jobs: readonly BackupJobReply[], vm?: string): 
       inline(job.calendar),
       keepText(job.keep),
       stateText(io, job.state),
-      job.lastRun === null ? '-' : summaryText(job.lastRun),
+      job.lastRun ? summaryText(job.lastRun) : '-',
       nextText(job),
       inline(job.repository),
     ]),
@@ -55,7 +55,7 @@ export function jobText(io: Io, job: BackupJobReply): string {
     ['Checks', checksText(job) || '-'],
     ['Parallel', String(job.parallel)],
     ['Retries', String(job.retries)],
-    ['Last run', lastRun === null ? '-' : `${utcText(lastRun.dueAt)}: ${summaryText(lastRun)}`],
+    ['Last run', lastRun ? `${utcText(lastRun.dueAt)}: ${summaryText(lastRun)}` : '-'],
     ['Next run', nextText(job)],
   ]);
   if (job.vms.length === 0) return `${facts}\nIt covers no VM.\n`;

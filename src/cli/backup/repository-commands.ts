@@ -49,7 +49,7 @@ function addList(group: Command, session: Session): void {
       };
       const list = await session.call('GET /v1/backups', { query });
       session.print(list.backups, () => backupTable(session.io, list));
-      for (const { text } of list.unreadable) session.io.err(`warning: ${inline(text)}.\n`);
+      for (const { text } of list.unreadable ?? []) session.io.err(`warning: ${inline(text)}.\n`);
     });
 }
 

@@ -16,7 +16,7 @@ function stateText(io: Io, { damaged, abandoned }: BackupReply): string {
   return abandoned ? io.style('yellow', 'abandoned') : 'ok';
 }
 
-export function backupTable(io: Io, { backups, unreadable }: BackupListReply): string {
+export function backupTable(io: Io, { backups, unreadable = [] }: BackupListReply): string {
   if (backups.length + unreadable.length === 0) return 'There are no backups.\n';
   const row = (backup: BackupReply): string[] => [
     backup.id,

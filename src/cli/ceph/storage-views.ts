@@ -2,7 +2,7 @@
 
 import { roundSize } from '../../model/quantities.ts';
 import type { ClusterReply } from '../../schema/cluster/cluster.ts';
-import type { StorageReply, StorageSavedReply } from '../../schema/storage/ceph.ts';
+import type { ListedStorage, StorageReply, StorageSavedReply } from '../../schema/storage/ceph.ts';
 import type { Io } from '../shell/io.ts';
 import { columns, pairs } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
@@ -10,7 +10,7 @@ import { pendingText } from '../tables/pending.ts';
 
 const colours = { ok: 'green', degraded: 'yellow', unavailable: 'red' } as const;
 
-const size = (bytes: number | null): string => (bytes === null ? '-' : roundSize(bytes));
+const size = (bytes?: number | null): string => (bytes == null ? '-' : roundSize(bytes));
 
 /** For the cluster status. */
 export function storageRows(io: Io, { storages = [] }: ClusterReply): [string, string][] {
@@ -18,16 +18,16 @@ export function storageRows(io: Io, { storages = [] }: ClusterReply): [string, s
   return states.length === 0 ? [] : [['Storages', states.join(', ')]];
 }
 
-export function storageTable(io: Io, storages: readonly StorageReply[]): string {
+export function storageTable(io: Io, storages: readonly ListedStorage[]): string {
   return columns(
     io,
     ['STORAGE', 'TYPE', 'POOL', 'STATE', 'DISKS', 'USED', 'FREE', 'DEFAULT', 'NOTE'],
     storages.map((one) => {
-      const failed = one.hosts.filter(({ state }) => state === 'failed');
+      const failed = one.hosts?.filter(({ state }) => state === 'failed') ?? [];
       const hosts = failed.map(({ host }) => host).join(', ');
       return [
         ...[one.name, one.type, one.pool ?? '-', io.style(colours[one.state], one.state)],
-        ...[one.disks, size(one.storedBytes), size(one.availableBytes)],
+        ...[one.disks ?? '-', size(one.storedBytes), size(one.availableBytes)],
         one.isDefault ? 'yes' : 'no',
         failed.length === 0 ? '' : `${hosts}: ${failed[0]?.problem}`,
       ];

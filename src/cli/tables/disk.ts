@@ -3,7 +3,7 @@
 import { roundSize } from '../../model/quantities.ts';
 import { optionalObjects } from '../../model/snapshots/dependence.ts';
 import { type VmSpec } from '../../model/vm/vm.ts';
-import type { StorageReply } from '../../schema/storage/ceph.ts';
+import type { ListedStorage } from '../../schema/storage/ceph.ts';
 import type { ObjectReply } from '../../schema/storage/storage.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
 import type { Io } from '../shell/io.ts';
@@ -45,7 +45,7 @@ export interface DiskEntry {
 export function diskEntries(
   vms: readonly VmReply[],
   objects: readonly ObjectReply[],
-  storages: readonly StorageReply[],
+  storages: readonly ListedStorage[],
 ): DiskEntry[] {
   const byDisk = new Map(objects.map((object) => [`${object.vm}/${object.label}`, object]));
   return vms.flatMap(({ id, name: vm, spec }) => {
@@ -77,7 +77,7 @@ export function diskEntries(
 
 function imageFields(
   { storage, image }: { readonly storage: string; readonly image: string },
-  storages: readonly StorageReply[],
+  storages: readonly ListedStorage[],
 ): Partial<DiskEntry> {
   const found = storages.find(({ name }) => name === storage);
   const states = { ok: 'ok', degraded: 'degraded', unavailable: 'inaccessible' } as const;
@@ -86,7 +86,7 @@ function imageFields(
     storage,
     image,
     state: found === undefined ? 'unknown' : states[found.state],
-    problems: [...new Set(found?.hosts.flatMap(({ problem }) => problem ?? []))],
+    problems: [...new Set(found?.hosts?.flatMap(({ problem }) => problem ?? []))],
   };
 }
 

@@ -5,7 +5,7 @@ import { blackHoleText } from '../../model/link-health.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { lastScrubText, scrubProblems, scrubProgressText } from '../../model/text/scrub-text.ts';
 import { hostStateText } from '../../model/text/state-words.ts';
-import type { ClusterReply, HostReply } from '../../schema/cluster/cluster.ts';
+import type { ClusterReply, Device, HostReply } from '../../schema/cluster/cluster.ts';
 import { storageRows } from '../ceph/storage-views.ts';
 import type { Io } from '../shell/io.ts';
 import { columns, pairs } from '../shell/tables.ts';
@@ -16,6 +16,8 @@ import { warningsText } from './warnings.ts';
 export function hostTable(io: Io, hosts: readonly HostReply[]): string {
   if (hosts.length === 0) return 'No host is known.\n';
   const hasLoad = hosts.some((host) => host.load != null);
+  // The member of a project is not told.
+  const hasDisks = hosts.some((host) => host.diskTotalBytes !== undefined);
   const hasSites = hosts.some((host) => host.site !== null);
   return columns(
     io,
@@ -28,8 +30,7 @@ export function hostTable(io: Io, hosts: readonly HostReply[]): string {
       'CPUS',
       'MEMORY',
       ...(hasLoad ? ['CPU%', 'MEM%'] : []),
-      'DISK FREE',
-      'DISK TOTAL',
+      ...(hasDisks ? ['DISK FREE', 'DISK TOTAL'] : []),
       'VERSION',
       'ACCEL',
       'PROBLEM',
@@ -43,8 +44,9 @@ export function hostTable(io: Io, hosts: readonly HostReply[]): string {
       host.cpus,
       roundSize(host.memoryBytes),
       ...(hasLoad ? loadCells(host) : []),
-      roundSize(host.diskFreeBytes),
-      roundSize(host.diskTotalBytes),
+      ...(hasDisks
+        ? [host.diskFreeBytes, host.diskTotalBytes].map((it) => roundSize(it ?? 0))
+        : []),
       host.version ?? '-',
       host.capabilities?.accelerator ?? '-',
       problemText(io, host),
@@ -66,6 +68,7 @@ export function hostText(io: Io, host: HostReply): string {
     ['Version', host.version ?? '-'],
     ...capabilityRows(host),
   ]);
+  if (host.devices === undefined) return overview;
   if (host.devices.length === 0) return `${overview}\nIts devices have not been reported yet.\n`;
   const devices = columns(
     io,
@@ -111,8 +114,6 @@ function linkProblem({ quarantine = null, blackHoles = [] }: HostReply): string 
   return blackHoles.length === 0 ? null : blackHoleText(blackHoles);
 }
 
-type Device = HostReply['devices'][number];
-
 function healthText(io: Io, { problem, slow, drain = null }: Device): string {
   const suffix = drain === null ? '' : `, ${io.style('yellow', drain)}`;
   if (problem !== null) return io.style('red', 'failed') + suffix;
@@ -137,7 +138,7 @@ function deviceWarnings(io: Io, { slow, probeMs, fill, scrub }: Device): string 
 
 /** A line for each device, such as `main: 150 GiB provisioned, 1.50x its capacity`. A daemon of an older
  * release reports none. */
-function provisionedText(io: Io, { devices }: HostReply): string {
+function provisionedText(io: Io, { devices = [] }: HostReply): string {
   const lines = devices
     .filter(({ provisionedBytes, totalBytes }) => provisionedBytes > 0 && totalBytes > 0)
     .map(({ name, provisionedBytes, totalBytes, overcommitRatio }) => {
@@ -201,16 +202,16 @@ export function clusterText(io: Io, cluster: ClusterReply): string {
   return `${overview}\n${hostTable(io, cluster.hosts)}${waiting}${moving}${attention}`;
 }
 
-function problemText(io: Io, host: HostReply): string {
-  if (host.problem !== null) return host.problem;
+function problemText(io: Io, { devices = [], ...host }: HostReply): string {
+  if (host.problem) return host.problem;
   const link = linkProblem(host);
   if (link !== null) return io.style('red', link);
-  const failed = host.devices.find(({ problem }) => problem !== null);
+  const failed = devices.find(({ problem }) => problem !== null);
   if (failed !== undefined) return io.style('red', `device ${failed.name}: ${failed.problem}`);
-  const slowDevices = host.devices.flatMap(({ name, slow }) =>
+  const slowDevices = devices.flatMap(({ name, slow }) =>
     slow ? io.style('yellow', `device ${name} is slow`) : [],
   );
-  const drained = host.devices.flatMap(({ name, drain = null }) =>
+  const drained = devices.flatMap(({ name, drain = null }) =>
     drain === null ? [] : io.style('yellow', `device ${name} is ${drain}`),
   );
   const emulates = host.capabilities?.fallbackReason !== undefined;

@@ -3,7 +3,7 @@
 
 import { devNull } from 'node:os';
 import { qemuFeatures } from '../../qemu/qemu-features.ts';
-import type { StorageReply } from '../../schema/storage/ceph.ts';
+import type { ListedStorage } from '../../schema/storage/ceph.ts';
 import { isInstalled } from '../artifacts/prerequisites.ts';
 import { type Finding, findingsOf, installFix, type Subject } from './finding.ts';
 
@@ -19,8 +19,8 @@ export async function checkCeph({ config, status, storages = [] }: Subject): Pro
     const { hasRbdDriver } = await qemuFeatures('qemu-system-x86_64', 'tcg', devNull);
     if (!hasRbdDriver) findings.push(failed('QEMU has no rbd driver', installFix('block-rbd.so')));
   }
-  const access = ({ name, pool, hosts }: StorageReply): Finding => {
-    const here = hosts.find(({ host }) => host === status?.answeredBy);
+  const access = ({ name, pool, hosts }: ListedStorage): Finding => {
+    const here = hosts?.find(({ host }) => host === status?.answeredBy);
     if (here?.state === 'ok') return ok(`Storage ${name}: pool ${pool} answers`);
     if (here?.state !== 'failed') return skipped(`Storage ${name}: this host has not probed it`);
     const fix = `Run \`holdfast storage show ${name}\` to compare with the other hosts, and \`ceph health detail\`.`;

@@ -2,7 +2,7 @@
 
 import { installCommand } from '../../model/debian-packages.ts';
 import type { ClusterReply } from '../../schema/cluster/cluster.ts';
-import type { StorageReply } from '../../schema/storage/ceph.ts';
+import type { ListedStorage } from '../../schema/storage/ceph.ts';
 import type { HostConfig } from '../config.ts';
 
 export type CheckName =
@@ -36,7 +36,7 @@ export interface Subject {
   /** The view of the host's own daemon; null if it does not answer. */
   readonly status: ClusterReply | null;
   /** Absent if the daemon does not tell. */
-  readonly storages?: readonly StorageReply[];
+  readonly storages?: readonly ListedStorage[];
   /** The kernel for the test of KVM; null: the firmware. */
   readonly kernel: string | null;
 }

@@ -47,7 +47,7 @@ export type Wait = {
 } & (
   | { readonly reason: 'storage' }
   | { readonly reason: 'disarmed' }
-  | { readonly reason: 'lock'; readonly queryAtMs: number }
+  | { readonly reason: 'lock'; readonly queryAtMs: number; readonly runsOn?: HostId }
   | CapacityWait
   | { readonly reason: 'dependency'; readonly freeLock: LockStatus }
   | { readonly reason: 'retry'; readonly freeLock: LockStatus | null }

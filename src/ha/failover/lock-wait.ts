@@ -107,9 +107,15 @@ export class LockWait {
       ? Math.max(leaseDurationMs, roundMs)
       : this.#untilNextQueryMs(status.remainingMs);
     const isSilent = isElsewhere && !isHeld;
-    this.#waitList.add(entry, { reason: 'lock', text, queryAtMs: nowMs + waitMs }, nowMs, {
-      isSilent,
-    });
+    const where = isHeld && status.holder !== null && { runsOn: status.holder };
+    this.#waitList.add(
+      entry,
+      { reason: 'lock', text, queryAtMs: nowMs + waitMs, ...where },
+      nowMs,
+      {
+        isSilent,
+      },
+    );
   }
 
   #lockIsFree(entry: Entry, freeLock: LockStatus, nowMs: number): void {

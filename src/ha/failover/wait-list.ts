@@ -38,7 +38,16 @@ export class WaitList {
   list(): Waiting[] {
     return this.#context.entries.inOrder().flatMap(({ vm, name, stage }) => {
       if (stage.name !== 'waiting') return [];
-      return [{ vm, name, reason: stage.wait.reason, text: stage.wait.text }];
+      const { wait } = stage;
+      return [
+        {
+          vm,
+          name,
+          reason: wait.reason,
+          text: wait.text,
+          ...('runsOn' in wait && { runsOn: wait.runsOn }),
+        },
+      ];
     });
   }
 

@@ -1,24 +1,36 @@
 // Reports the steps of a master's failovers as events, with the details from which timelines are derived.
 
 import type { EventDetails } from '../../model/events.ts';
+import { ruleSubjects } from '../../model/facts/rule-subjects.ts';
+import { type Subject } from '../../model/facts/subject.ts';
 import type { VmId } from '../../model/ids.ts';
 import type { FailureDetails } from '../../model/monitoring/history.ts';
 import type { Clock } from '../../ports/clock.ts';
+import { type StorageCatalog } from '../../storage/api/storage.ts';
 import type { Emit } from '../events.ts';
 import type { Note } from '../failover/io.ts';
 
 export class FailoverEvents {
   readonly #clock: Clock;
   readonly #emit: Emit;
+  readonly #storage: StorageCatalog;
+  /** Shared by the notes of one turn. */
+  #rules: { atMs: number; boundTo: ReturnType<typeof ruleSubjects> } | null = null;
   readonly #electionSinceMs: number;
   readonly #electedAtMs: number;
   /** The names of VMs whose failure was reported, and no outcome yet. */
   readonly #open = new Map<VmId, string>();
 
   /** Must be created when the master is elected. */
-  constructor(options: { clock: Clock; emit: Emit; electionSinceMs: number }) {
+  constructor(options: {
+    clock: Clock;
+    emit: Emit;
+    storage: StorageCatalog;
+    electionSinceMs: number;
+  }) {
     this.#clock = options.clock;
     this.#emit = options.emit;
+    this.#storage = options.storage;
     this.#electionSinceMs = options.electionSinceMs;
     this.#electedAtMs = options.clock.now();
   }
@@ -29,7 +41,13 @@ export class FailoverEvents {
     if (type === 'over') return this.#cancel(vm, text);
     if (type === 'detected') this.#open.set(vm, name);
     if (type === 'started' || type === 'abandoned') this.#open.delete(vm);
-    this.#emit(`failover.${type}`, text, { id: vm, name }, this.#detailsOf(note));
+    this.#emit(
+      `failover.${type}`,
+      text,
+      { id: vm, name },
+      this.#detailsOf(note),
+      this.#subjectsOf(note),
+    );
   }
 
   /** The master has stepped down. */
@@ -43,6 +61,12 @@ export class FailoverEvents {
     this.#open.delete(vm);
     const text = `The failover of VM ${name} has ended without a restart: ${why}`;
     this.#emit('failover.cancelled', text, { id: vm, name });
+  }
+
+  #subjectsOf({ reason, candidate, atMs }: Note): Subject[] {
+    if (reason !== 'capacity' && reason !== 'dependency') return [];
+    if (this.#rules?.atMs !== atMs) this.#rules = { atMs, boundTo: ruleSubjects(this.#storage) };
+    return this.#rules.boundTo({ vm: candidate.vm, spec: candidate });
   }
 
   #detailsOf({ type, candidate, atMs, host, reason }: Note): EventDetails | undefined {

@@ -12,7 +12,7 @@ import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Probe } from '../../ports/probe.ts';
 import type { Random } from '../../ports/random.ts';
-import type { StorageAccess, StorageLocks } from '../../storage/api/storage.ts';
+import type { StorageAccess, StorageCatalog, StorageLocks } from '../../storage/api/storage.ts';
 import type { Waiting } from '../api.ts';
 import type { Emit } from '../events.ts';
 import type { AttemptsToSave } from '../failover/attempts.ts';
@@ -41,7 +41,7 @@ interface MasterOptions {
   readonly random: Random;
   readonly log: Log;
   readonly probe: Probe;
-  readonly storage: StorageAccess & StorageLocks;
+  readonly storage: StorageAccess & StorageCatalog & StorageLocks;
   readonly membership: Membership;
   readonly targets: Targets;
   /** What this host itself sees of VMs, without proxy agents. */

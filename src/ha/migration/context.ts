@@ -1,9 +1,8 @@
 // What the parts of the migration queue get from the rest of HA.
 
-import type { EventType } from '../../model/events.ts';
 import type { WaitReason } from '../../model/ha/recovery.ts';
 import type { HostKind } from '../../model/host.ts';
-import type { HostId, VmId } from '../../model/ids.ts';
+import type { HostId } from '../../model/ids.ts';
 import { type ClusterSettings, isDisarmed } from '../../model/settings/settings.ts';
 import type { TypedPeer } from '../../peer/typed-peer.ts';
 import type { Clock } from '../../ports/clock.ts';
@@ -11,6 +10,7 @@ import type { Log } from '../../ports/log.ts';
 import type { Random } from '../../ports/random.ts';
 import type { VmRunner } from '../../runner/api.ts';
 import type { HaStorage, Waiting } from '../api.ts';
+import { type Emit } from '../events.ts';
 import type { Candidate } from '../failover/candidate.ts';
 import type { Membership } from '../membership/membership.ts';
 import type { Target } from '../placement/placement.ts';
@@ -38,7 +38,7 @@ export interface MigrationContext {
   readonly targets: () => readonly Target[];
   readonly placement: Pick<Targets, 'rules' | 'ruledVms'>;
   readonly hasStalledSince: (atMs: number) => boolean;
-  readonly emit: (type: EventType, text: string, vm: { id: VmId; name: string }) => void;
+  readonly emit: Emit;
   readonly scheduleTurn: () => void;
 }
 

@@ -32,7 +32,7 @@ export function inferOutcome(
   if (isCutOff) {
     error = `${context.self} no longer reaches ${from} on the HA network; the migration may still complete`;
   }
-  return { ...withMigration(order, { ...ended, phase, error }), isInferred: true };
+  return { ...withMigration(order, { ...ended, phase, error, subjects: [] }), isInferred: true };
 }
 
 /** Whether HA has restarted the VM since the migration was queued. It may have chosen the migration's target. */

@@ -2,6 +2,7 @@
 // its restart. Each waiting VM is considered once, when it begins to wait. If it does not use the memory then,
 // something else is in its way, and later migrations are left alone.
 
+import { vmSubject } from '../../model/facts/subject.ts';
 import { footprintOf, freed, less } from '../../model/ha/footprint.ts';
 import { restartFacts } from '../../model/ha/protection.ts';
 import type { VmId } from '../../model/ids.ts';
@@ -33,8 +34,7 @@ export class Preemption {
       if (orders.length === 0) return;
       if (before.has(vm)) continue;
       const victims = this.#inTheWayOf(vm, orders);
-      for (const order of victims)
-        this.#queue.preempt(order, `the restart of VM ${name} needs its memory`);
+      for (const order of victims) this.#queue.preempt(order, vmSubject({ vm, name }));
       orders = orders.filter((order) => !victims.includes(order));
     }
   }

@@ -3,6 +3,8 @@
 // migrations that its host's table has from the last master.
 
 import { aboutVm, asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { ruleSubjects } from '../../model/facts/rule-subjects.ts';
+import { anyVm, type Subject } from '../../model/facts/subject.ts';
 import { sizingOf } from '../../model/ha/footprint.ts';
 import {
   hasEnded,
@@ -42,7 +44,7 @@ export class MigrationQueue {
     { readonly order: MigrationOrder; readonly untilMs: number }
   >();
   /** Why running migrations are being cancelled. */
-  readonly #preempted = new Map<string, string>();
+  readonly #preempted = new Map<string, Pick<Migration, 'error' | 'subjects'>>();
   #isClosed = false;
 
   constructor(
@@ -106,10 +108,11 @@ export class MigrationQueue {
   }
 
   /** Cancels a running migration in favour of a failover. */
-  preempt(order: MigrationOrder, why: string): void {
+  preempt(order: MigrationOrder, waiting: Subject): void {
     const { id, name } = order.migration;
+    const why = `the restart of VM ${waiting.name} needs its memory`;
     this.#context.log.info(`${name}: cancelling its migration, because ${why}`);
-    this.#preempted.set(id, why);
+    this.#preempted.set(id, { error: why, subjects: [waiting] });
     this.#abort(order).catch(() => this.#preempted.delete(id));
   }
 
@@ -136,7 +139,7 @@ export class MigrationQueue {
       this.#outcomes.delete(id);
       const why = order.migration.phase === 'cancelled' ? this.#preempted.get(id) : undefined;
       this.#preempted.delete(id);
-      this.#put(why === undefined ? order : withMigration(order, { phase: 'failed', error: why }));
+      this.#put(why === undefined ? order : withMigration(order, { phase: 'failed', ...why }));
       if (order.migration.phase !== 'completed') this.#dropRestOfBatch(order);
     }
     const active = this.#table.active();
@@ -321,10 +324,18 @@ export class MigrationQueue {
 
   /** Ends a migration that its source has not begun. */
   #end(order: MigrationOrder, phase: 'failed' | 'cancelled', error: string): void {
-    const { clock, emit } = this.#context;
+    const { clock, emit, storage } = this.#context;
     const { vm, name, to } = order.migration;
-    this.#put(withMigration(order, { phase, error, endedAt: clock.wallTime() }));
-    emit('vm.migrationFailed', `VM ${name} was not migrated to ${to}: ${error}.`, { id: vm, name });
+    const view = storage.vm(vm);
+    const subjects = view === null ? [anyVm] : ruleSubjects(storage)(view);
+    this.#put(withMigration(order, { phase, error, subjects, endedAt: clock.wallTime() }));
+    emit(
+      'vm.migrationFailed',
+      `VM ${name} was not migrated to ${to}: ${error}.`,
+      { id: vm, name },
+      undefined,
+      subjects,
+    );
   }
 
   #put(order: MigrationOrder): MigrationOrder {

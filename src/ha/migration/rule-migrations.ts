@@ -120,7 +120,9 @@ export class RuleMigrations {
       const rule = offender?.broken.find(({ isHard }) => isHard)?.text;
       if (offender === null || obstacle === null || rule === undefined) return [];
       const { ruled: spec, host } = offender;
-      return [{ vm, name: spec.name, host, rule, obstacle, subjects: boundTo({ vm, spec }) }];
+      const quoted = this.#table.history(vm)?.last.migration.subjects ?? [];
+      const subjects = [...boundTo({ vm, spec }), ...quoted];
+      return [{ vm, name: spec.name, host, rule, obstacle, subjects }];
     });
     this.violations = violations.slice(0, migrationLimits.violationsKept);
   }

@@ -18,7 +18,6 @@ import { contradictingFields, ruleComparison } from '../vm/placement-rules.ts';
 import { refused } from '../vm/refused.ts';
 import { diffDisks } from './disks-diff.ts';
 import { diffSettings } from './settings-diff.ts';
-import type { Refusal } from './vm-plan.ts';
 
 const nothing = { differences: [], change: {}, disks: [], notes: [], refusals: [] } as const;
 
@@ -111,7 +110,7 @@ class Planner {
     );
     const { change } = settings;
     const differences = [...settings.differences, ...diff.differences];
-    const refusals = immutable.map((message): Refusal => ({ code: 'conflict', message, todo: '' }));
+    const refusals = immutable.map((text) => errorData(new HoldfastError('conflict', text)));
     try {
       if (change.boot === 'counter') {
         const hint = advise`If that is intended: ${action('PATCH /v1/vms/:vm', { vm: name, body: { boot: 'counter' } })}.`;
@@ -154,7 +153,7 @@ class Planner {
       const owner = this.#taken.get(thing);
       if (owner !== undefined) {
         const text = `${thing} is also in the definition of VM ${owner}`;
-        throw new HoldfastError('name-in-use', text);
+        throw new HoldfastError('name-in-use', text, { subjects: [] });
       }
       this.#taken.set(thing, vm);
     }

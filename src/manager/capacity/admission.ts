@@ -7,6 +7,7 @@ import { grown, type Snapshot, takeSnapshot } from '../../ha/capacity/snapshot.t
 import { reserveProblem } from '../../ha/capacity/tolerance.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
+import { anyVm } from '../../model/facts/subject.ts';
 import { type Reserve, reserveText } from '../../model/ha/capacity.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
@@ -22,6 +23,8 @@ const listDelayMs = 3000;
 /** How many other hosts are tried if the best one would break the reserve. */
 const maxAlternatives = 4;
 
+/** A broken reserve is explained by the VM that would be down, which can be any. */
+const subjects = [anyVm];
 const hint = advise`Stop other VMs, add a host, or lower the reserve with ${action('GET /v1/cluster/admission')}.`;
 
 /** Places the VM on the best host but these; null if there is none. */
@@ -106,6 +109,7 @@ export class AdmissionControl {
       if (reserve.action === 'refuse') {
         throw new HoldfastError('no-capacity', `Growing VM ${view.name} would break ${breach}`, {
           hint,
+          subjects,
         });
       }
       await store();
@@ -145,6 +149,7 @@ export class AdmissionControl {
     if (problem !== null && reserve.action === 'refuse') {
       throw new HoldfastError('no-capacity', `Starting VM ${view.name} would break ${breach}`, {
         hint,
+        subjects,
       });
     }
     this.#starts.add(start);

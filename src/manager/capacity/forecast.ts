@@ -6,6 +6,7 @@ import { inSlices, type Work } from '../../ha/capacity/slices.ts';
 import { fingerprint, takeSnapshot } from '../../ha/capacity/snapshot.ts';
 import { reserveProblem, toleranceOf } from '../../ha/capacity/tolerance.ts';
 import { action, advise } from '../../model/facts/action.ts';
+import { anyVm } from '../../model/facts/subject.ts';
 import { reserveText } from '../../model/ha/capacity.ts';
 import { batched } from '../../model/primitives/mutex.ts';
 import { isDisarmed } from '../../model/settings/settings.ts';
@@ -50,7 +51,7 @@ export class Forecaster {
       'reserve-broken',
       `The reserve for ${reserveText(hostFailures)} is broken: ${problem}`,
       advise`Bring back or add hosts, or stop VMs. ${action('POST /v1/cluster/what-if')} lists the VMs at risk.`,
-      { kind: 'cluster', name: this.#context.cluster },
+      anyVm,
     );
     const forecast = { tolerance, warnings: problem === null ? [] : [broken] };
     this.#last = { key, forecast };

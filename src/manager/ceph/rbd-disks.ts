@@ -103,6 +103,6 @@ export function assertImagesFree(spec: VmSpec, others: () => readonly VmView[]):
       const text = `${disk.name} of VM ${spec.name}: image ${disk.image} is already used by ${user.text}`;
       throw new HoldfastError('name-in-use', text, { subjects: user.subjects });
     }
-    users.set(keyOf(disk), { text: `its ${disk.name}` });
+    users.set(keyOf(disk), { text: `its ${disk.name}`, subjects: [] });
   }
 }

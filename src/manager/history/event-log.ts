@@ -38,12 +38,12 @@ export function createEventLog(
 
   return {
     add,
-    emit(type, text, vm, details) {
+    emit(type, text, vm, details, subjects) {
       const about =
         vm === undefined
           ? {}
           : { vm: vm.vm, vmName: vm.name, ...(vm.project && { project: vm.project }) };
-      const more = details === undefined ? {} : { details };
+      const more = { ...(details && { details }), ...(subjects && { subjects }) };
       add({ at: clock.wallTime(), host: self, type, ...about, text, ...more });
     },
     all: () => events,

@@ -93,7 +93,11 @@ export class ClusterHistory {
   }
 
   /** Also finds a VM that was removed. Rejects with `unknown-vm`. */
-  async timeline(nameOrId: string): Promise<VmTimelineReply> {
+  /** `shown` gives each event as the reader may see it. */
+  async timeline(
+    nameOrId: string,
+    shown = (event: HistoryEvent) => event,
+  ): Promise<VmTimelineReply> {
     const { clock } = this.#options;
     const known = this.#known(nameOrId);
     const query = {
@@ -112,7 +116,10 @@ export class ClusterHistory {
     // Of the removed VMs of that name, the last.
     const vm = known?.id ?? found[0]?.vm;
     if (vm === undefined) throw new HoldfastError('unknown-vm', `There is no VM ${nameOrId}`);
-    const events = found.filter((event) => event.vm === vm).reverse();
+    const events = found
+      .filter((event) => event.vm === vm)
+      .reverse()
+      .map(shown);
     const entries = timelineOf(events, {
       now: clock.wallTime(),
       isRunning: known?.power === 'running',

@@ -3,7 +3,7 @@
 import { vmSubject } from '../../model/facts/subject.ts';
 import { type Warning, warning } from '../../model/warnings.ts';
 import type { VmView } from '../../storage/api/storage.ts';
-import type { VmInfo } from '../vm/info.ts';
+import { type VmInfo, warned } from '../vm/info.ts';
 import { firstFew } from '../warnings/vms.ts';
 import { identityOf, identityText, isMac, ownersAmong } from './identity.ts';
 
@@ -22,12 +22,17 @@ export function duplicateWarnings(vms: readonly VmInfo[]): Warning[] {
   return firstFew(code, warnings);
 }
 
-/** For the user who starts the VM; null if its identity is its own. */
-export function duplicateText({ id, name, spec }: VmInfo, vms: readonly VmView[]): string | null {
-  const owners = ownersAmong(vms.filter(({ vm }) => vm !== id));
-  const value = identityOf(spec, id).find((one) => owners.has(one));
-  if (value === undefined) return null;
-  return `VM ${name} shares the ${identityText(value)} with ${owners.get(value)}`;
+/** Warns the user who starts the VM, unless its identity is its own. */
+export function withDuplicate(info: VmInfo, vms: readonly VmView[]): VmInfo {
+  const owners = ownersAmong(vms.filter(({ vm }) => vm !== info.id));
+  const value = identityOf(info.spec, info.id).find((one) => owners.has(one)) ?? '';
+  const owner = owners.get(value);
+  if (owner === undefined) return info;
+  return warned(
+    info,
+    `VM ${info.name} shares the ${identityText(value)} with ${owner.text}`,
+    owner.subjects,
+  );
 }
 
 function valuesOf({ id, spec, pending }: VmInfo): Iterable<string> {

@@ -10,7 +10,7 @@ import type { VmView } from '../../storage/api/storage.ts';
 export interface Owner {
   /** Such as "nic0 of VM web". */
   readonly text: string;
-  readonly subjects?: readonly Subject[];
+  readonly subjects: readonly Subject[];
 }
 
 /** Who has which UUID, MAC address, file or image. */

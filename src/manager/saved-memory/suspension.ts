@@ -6,7 +6,7 @@ import type { HostId } from '../../model/ids.ts';
 import { resumeOrDiscard, savedMemoryOf } from '../../model/snapshots/saved-memory.ts';
 import type { Runner } from '../../runner/api.ts';
 import type { ManagerContext } from '../context/manager.ts';
-import { duplicateText } from '../identity/duplicates.ts';
+import { withDuplicate } from '../identity/duplicates.ts';
 import type { TaskDefinition } from '../tasks/definition.ts';
 import type { VmInfo } from '../vm/info.ts';
 
@@ -57,9 +57,7 @@ export function createSuspension(context: ManagerContext) {
       }
       const started = await power.start(nameOrId, how.on);
       // Only a VM with a network card can disturb its twin, and the search goes through all VMs.
-      const duplicate = started.spec.nics && duplicateText(started, storage.vms());
-      if (!duplicate) return started;
-      return { ...started, warning: [duplicate, started.warning ?? []].flat().join('. ') };
+      return started.spec.nics ? withDuplicate(started, storage.vms()) : started;
     },
 
     /** Kills the guest after a grace period, or at once with `force`, which also discards saved memory. */

@@ -1,6 +1,7 @@
 // Describes an upgrade to the operator: where it stands, which hosts hold it up, and what to do next.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { action, commandOf } from '../../model/facts/action.ts';
 import type { Build, Levels } from '../../model/feature-level.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { UpgradeHost, UpgradeReply } from '../../schema/cluster/upgrade.ts';
@@ -15,7 +16,7 @@ export interface MemberView {
 
 type Obstacle = 'unreachable' | 'old' | 'unsaved';
 
-const finishCommand = '`holdfast cluster upgrade finish`';
+const finish = action('POST /v1/cluster/upgrade/finish');
 
 export function upgradeStatus(
   levels: Levels,
@@ -84,7 +85,9 @@ function nextStep(levels: Levels, build: Build, members: readonly MemberView[]):
     return affected.length === 0 ? [] : [text(namesOf(affected))];
   });
   if (hasBegun) return [...texts, 'The upgrade has begun and completes by itself.'].join(' ');
-  return [...texts, `${texts.length === 0 ? 'Run' : 'Then run'} ${finishCommand}.`].join(' ');
+  return [...texts, `${texts.length === 0 ? 'Run' : 'Then run'} \`${commandOf(finish)}\`.`].join(
+    ' ',
+  );
 }
 
 /** The error of a `finish` that cannot raise the level. */
@@ -94,7 +97,7 @@ export function notFinished({ state, hosts, nextStep: hint }: UpgradeReply): Hol
   );
   const why = blockers.length > 0 ? blockers.join('; ') : 'not every host has recorded it yet';
   const what = state === 'finishing' ? 'is not finished yet' : 'cannot be finished';
-  const advice = hint === null ? {} : { hint };
+  const advice = hint === null ? {} : { hint, actions: [finish] };
   return new HoldfastError('conflict', `The upgrade ${what}: ${why}`, advice);
 }
 
@@ -114,7 +117,7 @@ export function upgradeRequired(
   return new HoldfastError(
     'upgrade-required',
     `${wanted.feature} needs feature level ${wanted.level}, and the cluster is at level ${levels.level}. ${hosts}`,
-    { hint: nextStep(levels, build, members) },
+    { hint: nextStep(levels, build, members), actions: [finish] },
   );
 }
 

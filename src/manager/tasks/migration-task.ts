@@ -40,7 +40,14 @@ export function migrationTask(migration: Migration): Task {
     startedAt,
     endedAt,
     result: state === 'succeeded' ? { host: to, downtimeMs } : null,
-    error: hasFailed ? { code: 'migration-failed', message, todo: '' } : null,
+    error: hasFailed
+      ? {
+          code: 'migration-failed',
+          message,
+          todo: '',
+          ...(migration.subjects && { subjects: migration.subjects }),
+        }
+      : null,
   };
 }
 

@@ -114,8 +114,9 @@ class Entry implements TaskControl {
     this.update({ progress: { text: clipped(text), percent: wholePercent(percent) } });
   }
 
+  /** The text must name no other VM than the task's own. */
   warn(text: string): void {
-    this.update({ warning: clipped(text) });
+    this.update({ warning: clipped(text), subjects: [] });
   }
 
   setVm({ vm, name }: TaskVm): void {

@@ -51,7 +51,7 @@ export function vmActionTask<Result extends VmInfo | undefined>(
       info && {
         power: info.power,
         host: info.host,
-        ...(info.warning && { warning: info.warning }),
+        ...(info.warning && { warning: info.warning, subjects: info.subjects }),
       },
   );
 }

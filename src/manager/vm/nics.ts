@@ -115,7 +115,7 @@ function assertDistinct(nics: readonly Nic[], ownersFor: (name: string) => Owner
   for (const nic of nics) {
     const owner = own.get(nic.mac) ?? ownersFor(nic.name).get(nic.mac);
     if (owner !== undefined) throw new IdentityInUse(nic.mac, owner);
-    own.set(nic.mac, { text: `${nic.name} of this VM` });
+    own.set(nic.mac, { text: `${nic.name} of this VM`, subjects: [] });
     for (const { protocol, hostAddress, hostPort } of ('user' in nic ? nic.forwards : []) ?? []) {
       const port = `${protocol} port ${hostAddress}:${hostPort}`;
       if (ports.has(port)) throw refused(nic.name, `${port} is forwarded twice`);

@@ -60,7 +60,7 @@ export class OfflineCheck {
       await attempt(['nics', index], () => {
         const [card] = changedNics(vmId(name), [], { addNics: [nic] }, this.#macOwners);
         if (card === undefined || nic.mac === undefined) return;
-        this.#macOwners.set(card.mac, { text: `nic${index} of VM ${name}` });
+        this.#macOwners.set(card.mac, { text: `nic${index} of VM ${name}`, subjects: [] });
       });
     }
     for (const [key, value] of Object.entries(cloudInit)) {

@@ -93,9 +93,10 @@ export function ruleComparison(
     before ??= contradictionsWith(cluster, []);
     if (text === before.of(vm)) return;
     const defined = definitions.map((spec) => ({ vm: spec.vm, spec }));
-    const subjects = defined.flatMap(
-      ruleSubjects({ vms: () => [...cluster.storage.vms(), ...defined] }),
-    );
+    const vms = () => [...cluster.storage.vms(), ...defined];
+    const subjects = defined
+      .flatMap(ruleSubjects({ vms, vmsNamed: () => [] }))
+      .filter(({ id }) => !defined.some((one) => one.vm === id));
     throw new HoldfastError('rule-violation', `The rules contradict each other: ${text}`, {
       subjects,
     });

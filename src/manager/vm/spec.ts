@@ -211,7 +211,7 @@ export function assertPathsFree(spec: VmSpec, others: () => readonly VmView[]): 
       const text = `${name} of VM ${spec.name}: ${path} is already used by ${user.text}`;
       throw new HoldfastError('name-in-use', text, { subjects: user.subjects });
     }
-    users.set(`file ${path}`, { text: `its ${name}` });
+    users.set(`file ${path}`, { text: `its ${name}`, subjects: [] });
   }
 }
 

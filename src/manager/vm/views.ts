@@ -1,9 +1,10 @@
 // VMs as users see them. Each view is built on demand from the VM's objects, the hosts' reports of their guests, and
 // HA's wait list.
 
-import type { HaHostView, RunningVm } from '../../ha/api.ts';
+import { type HaHostView, type RunningVm, type Waiting } from '../../ha/api.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
+import { ruleSubjects } from '../../model/facts/rule-subjects.ts';
 import type { Migration } from '../../model/ha/migration.ts';
 import { offAndUnprotected, type ProtectionStatus } from '../../model/ha/protection.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
@@ -30,7 +31,8 @@ export interface Place {
 interface HaSnapshot {
   readonly hosts: ReadonlyMap<HostId, HaHostView>;
   /** Why VMs on the wait list wait. */
-  readonly waiting: ReadonlyMap<VmId, string>;
+  readonly waiting: ReadonlyMap<VmId, Waiting>;
+  readonly boundTo: ReturnType<typeof ruleSubjects>;
   readonly migrations: ReadonlyMap<VmId, Migration>;
 }
 
@@ -99,6 +101,8 @@ export function createVmViews(context: HostContext, diskServices: DiskServices):
     const served = servedBy(view, now);
     const migration = now.migrations.get(view.vm);
     const suspended = suspensionOf(view);
+    const note = noteOf(view, at, now, served);
+    const wait = now.waiting.get(view.vm);
     return {
       id: view.vm,
       name: view.name,
@@ -112,7 +116,9 @@ export function createVmViews(context: HostContext, diskServices: DiskServices):
       ...(view.unreadable.length === 0 ? {} : { unreadable: view.unreadable }),
       spec: view.spec,
       epoch: view.lock.epoch,
-      note: noteOf(view, at, now, served),
+      note,
+      ...(note !== null && { subjects: wait ? now.boundTo(view) : [] }),
+      ...(wait?.runsOn && { runsOn: wait.runsOn }),
       detached: at === null ? [] : view.detached,
       addresses: at?.guest.addresses ?? [],
       pending: at === null && suspended === null ? [] : pendingOf(view),
@@ -160,10 +166,11 @@ function reportedPlace({ ha }: HostContext, view: VmView): Place | null {
   return placeOf(view, reports);
 }
 
-function snapshotOf({ ha }: HostContext): HaSnapshot {
+function snapshotOf({ ha, storage }: HostContext): HaSnapshot {
   return {
     hosts: new Map(ha.hosts().map((host) => [host.host, host])),
-    waiting: new Map(ha.waiting().map(({ vm, text }) => [vm, text])),
+    waiting: new Map(ha.waiting().map((one) => [one.vm, one])),
+    boundTo: ruleSubjects(storage),
     migrations: new Map(ha.migrations.active().map((migration) => [migration.vm, migration])),
   };
 }
@@ -296,7 +303,7 @@ function noteOf(
     return `${view.repairedBy} is resyncing its disks; it can be started at any time`;
   }
   const waiting = now.waiting.get(view.vm);
-  if (waiting !== undefined) return waiting;
+  if (waiting !== undefined) return waiting.text;
   if (at?.guest.hung === true) return 'its guest is hung: no heartbeat and no disk I/O';
   const accessible: Accessibility = view.accessible;
   if (at !== null && view.detached.length > 0 && accessible.accessible) {

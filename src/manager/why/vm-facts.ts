@@ -52,8 +52,6 @@ export interface VmFacts {
   readonly rivals: ReadonlyMap<string, VmView>;
   /** The VMs that a sentence of HA about its rules can name. */
   readonly bound: readonly Subject[];
-  /** Stands for every VM, in a sentence about the reserve. */
-  readonly cluster: Subject;
   /** What a user's start would come to; null if no host would be found. */
   readonly start: AdmissionPreview | null;
   /** By which another cluster has taken the VM over. */
@@ -102,7 +100,6 @@ export async function vmFacts(
     betterCpu: suggestedCpu(view.spec, hypervisorsOf(hosts, context)),
     rivals: new Map(rivals.flatMap((it) => storage.vm(it.vm) ?? []).map((it) => [it.vm, it])),
     bound: ruleSubjects(storage)(view),
-    cluster: { kind: 'cluster', name: context.cluster },
     superseded:
       view.spec.standby || !successorOf(context, view.vm) ? null : ownershipOf(context, view.vm),
     ruleObstacle: needsHost ? ha.dryRun(view.vm, () => ha.ruleObstacle(view.vm)) : null,

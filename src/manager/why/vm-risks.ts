@@ -1,6 +1,7 @@
 // What makes a VM less safe than it should be, beside its state: missing protection, lost redundancy, a broken rule.
 
 import { haLimits } from '../../ha/limits.ts';
+import { anyVm } from '../../model/facts/subject.ts';
 import { disarmedText } from '../../model/ha/disarm.ts';
 import { drainText } from '../../model/ha/drain.ts';
 import type { VmReason } from '../../model/monitoring/explanation.ts';
@@ -205,7 +206,7 @@ function placement(facts: VmFacts): Risk[] {
   return risk('it breaks a rule', 'rule', `It breaks a rule on ${host}: ${violation.rule}`, {
     details: [sentence(`It is not migrated: ${violation.obstacle}`)],
     next: 'It keeps running there until HA can migrate it.',
-    subjects: violation.subjects ?? [facts.cluster],
+    subjects: violation.subjects ?? [anyVm],
     hosts: [host],
     actions: [
       run('Remove the obstacle, and move it', 'POST /v1/vms/:vm/migrate', { vm: ref }),

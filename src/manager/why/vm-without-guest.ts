@@ -1,5 +1,6 @@
 // Explains a VM that no host of this partition lists: HA is to restart it, or it is off, or its state is unknown.
 
+import { anyVm } from '../../model/facts/subject.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { VmReason } from '../../model/monitoring/explanation.ts';
 import { savedMemoryOf } from '../../model/snapshots/saved-memory.ts';
@@ -287,20 +288,20 @@ function off(facts: VmFacts, holder: HostId | null): Verdict & { readonly wouldS
   const main = finding(hasFailed ? 'host-failed' : 'off', text, {
     ...common,
     details: start.breach === null ? [] : [sentence(`The start would break ${start.breach}`)],
-    subjects: start.breach === null ? [] : [facts.cluster],
+    subjects: start.breach === null ? [] : [anyVm],
     hosts: hasFailed ? [failed.host] : [],
     actions: [run('Start it', 'POST /v1/vms/:vm/start', { vm: ref })],
   });
   return { state: 'off', main, wouldStartOn: start.host };
 }
 
-function reserveObstacle({ start, cluster }: VmFacts): Obstacle | null {
+function reserveObstacle({ start }: VmFacts): Obstacle | null {
   if (start?.isRefused !== true) return null;
   return {
     reason: 'reserve',
     awaited: 'capacity',
     cause: `it would break ${start.breach}`,
-    subjects: [cluster],
+    subjects: [anyVm],
     actions: [
       byHand('Stop other VMs, or add a host'),
       run('Let starts use the reserve, with a warning', 'PATCH /v1/cluster/admission', {

@@ -3,7 +3,7 @@
 
 import { append } from '../primitives/multimap.ts';
 import { separateLabels, type VmSpec } from '../vm/vm.ts';
-import type { Subject } from './subject.ts';
+import { type Subject, vmSubject } from './subject.ts';
 
 interface Ruled {
   readonly vm: string;
@@ -15,29 +15,34 @@ const groupsOf = ({ spec }: Ruled): string[] => [
   ...separateLabels(spec).map((label) => `separate ${label}`),
 ];
 
-/** Most VMs have no rules, so `catalog` is read only when one has, and then once. */
-export function ruleSubjects(catalog: { vms(): Iterable<Ruled> }): (of: Ruled) => Subject[] {
+interface Catalog {
+  vms(): Iterable<Ruled>;
+  vmsNamed(name: string): readonly Ruled[];
+}
+
+/** Most VMs are in no group, so the whole catalog is read only when one is, and then once. */
+export function ruleSubjects(catalog: Catalog): (of: Ruled) => Subject[] {
   let index: Map<string, Ruled[]> | undefined;
-  function having(key: string): Ruled[] {
+  function membersOf(group: string): Ruled[] {
     if (index === undefined) {
       index = new Map();
-      for (const one of catalog.vms())
-        for (const its of [`name ${one.spec.name}`, ...groupsOf(one)]) append(index, its, one);
+      for (const one of catalog.vms()) for (const its of groupsOf(one)) append(index, its, one);
     }
-    return index.get(key) ?? [];
+    const members = index.get(group) ?? [];
+    const isHard =
+      group.startsWith('together') || members.some(({ spec }) => spec.separateRequired);
+    return isHard ? members : [];
   }
   return (of) => {
-    const bound = new Set(of.spec.after?.flatMap((name) => having(`name ${name}`)));
+    const awaited = of.spec.after?.flatMap((name) => catalog.vmsNamed(name)) ?? [];
+    const bound = new Map(awaited.map((one) => [one.vm, one]));
     const groups = new Set(groupsOf(of));
     for (const group of groups) {
-      const members = having(group);
-      if (group.startsWith('separate') && !members.some(({ spec }) => spec.separateRequired))
-        continue;
-      for (const member of members) {
-        if (member.vm !== of.vm) bound.add(member);
+      for (const member of membersOf(group)) {
+        if (member.vm !== of.vm) bound.set(member.vm, member);
         for (const next of groupsOf(member)) groups.add(next);
       }
     }
-    return [...bound].map(({ vm, spec }) => ({ kind: 'vm', name: spec.name, id: vm }));
+    return [...bound].map(([vm, { spec }]) => vmSubject({ vm, name: spec.name }));
   };
 }

@@ -1,14 +1,6 @@
 // What an error, a warning, a finding or an event is about. Programs filter and group by subjects, never by sentences.
 
-/** `cluster`: the sentence may name any VM of the cluster. */
-export const subjectKinds = [
-  'vm',
-  'host',
-  'storage',
-  'repository',
-  'backupJob',
-  'cluster',
-] as const;
+export const subjectKinds = ['vm', 'host', 'storage', 'repository', 'backupJob'] as const;
 
 /** A sentence that names a VM must list it: the member of a project reads the sentence only if all its VMs are theirs. */
 export interface Subject {
@@ -24,3 +16,6 @@ export function vmSubject(of: { name: string } & ({ vm: string } | { id: string 
 }
 
 export const hostSubject = (name: string): Subject => ({ kind: 'host', name });
+
+/** For a sentence that can name any VM of the cluster. */
+export const anyVm: Subject = { kind: 'vm', name: '*' };

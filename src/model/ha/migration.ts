@@ -1,5 +1,6 @@
 // A live migration, as users and other hosts see it.
 
+import { type Subject } from '../facts/subject.ts';
 import type { HostId, VmId } from '../ids.ts';
 
 /** The range of a bandwidth limit. */
@@ -97,6 +98,8 @@ export interface Migration extends MigrationOrder {
   readonly downtimeMs: number | null;
   /** Why it did not complete. */
   readonly error: string | null;
+  /** The other VMs that `error` names. An older host does not say. */
+  readonly subjects?: readonly Subject[];
 }
 
 export interface MigrationRequest extends MigrationLimits {

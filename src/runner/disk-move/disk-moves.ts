@@ -119,7 +119,7 @@ export class DiskMoves implements DiskMover {
     }
     const cause = move.failure ?? new HoldfastError('conflict', 'it was abandoned');
     const failure = reworded(cause, (why) => `${what} was not moved ${route}: ${why}`);
-    emit('vm.diskMoveFailed', failure.message, { vm, name }, details);
+    emit('vm.diskMoveFailed', failure.message, { vm, name }, details, failure.subjects);
     return failure;
   }
 }

@@ -325,8 +325,9 @@ export class MigrationSource {
       `The migration of VM ${name} to ${to} ${how[phase]}: ${error}`,
       entry,
       this.#details(phase),
+      [],
     );
-    return this.#update({ phase, endedAt, error });
+    return this.#update({ phase, endedAt, error, subjects: [] });
   }
 
   #details(phase: Migration['phase'], downtimeMs: number | null = null): MigrationDetails {

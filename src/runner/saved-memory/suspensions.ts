@@ -116,7 +116,8 @@ export class Suspensions implements Suspender {
     } catch (error) {
       // After `#ask` has given up, the guest has ended or is left to the next daemon.
       if (!attempt.mayBeCommitted || !this.#isOver(entry)) await save.release();
-      emit('vm.suspendFailed', failureOf(error, entry.name).message, entry);
+      const { message, subjects } = failureOf(error, entry.name);
+      emit('vm.suspendFailed', message, entry, undefined, subjects);
       throw error;
     }
     this.#reached('checkpoint.committed', entry);

@@ -129,7 +129,7 @@ export class Snapshots implements Snapshotter {
       const failure = explained(error, `Cannot snapshot VM ${about.name}`);
       if (hasVmMoved(error)) throw failure;
       log.info(failure.message, { vm });
-      emit('snapshot.failed', failure.message, about);
+      emit('snapshot.failed', failure.message, about, undefined, failure.subjects);
       if (this.#unsettled(vm).length > 0) void this.#carryOn(vm).catch(() => undefined);
       throw failure;
     }

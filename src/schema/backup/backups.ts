@@ -11,6 +11,7 @@ import {
   closed,
   Flag,
   field,
+  forCluster,
   type Infer,
   integer,
   marked,
@@ -135,9 +136,11 @@ export const BackupListSchema = closed({
     'The repository.',
   ),
   backups: field(Type.Array(BackupSchema), 'The oldest first.'),
-  unreadable: field(
-    Type.Array(closed({ id: text('Id of the backup.'), text: text('Why.') })),
-    'Backups whose manifest cannot be read.',
+  unreadable: forCluster(
+    field(
+      Type.Array(closed({ id: text('Id of the backup.'), text: text('Why.') })),
+      'Backups whose manifest cannot be read.',
+    ),
   ),
 });
 

@@ -7,6 +7,7 @@ import {
   between,
   closed,
   field,
+  forCluster,
   type Infer,
   integer,
   marked,
@@ -78,17 +79,19 @@ export const BackupJobSchema = closed({
     '`new`: it has not run yet. `failed`: the backup of a VM has failed or was missed.',
   ),
   nextAt: number('When the next run is due, in milliseconds since 1970.'),
-  lastRun: field(
-    nullable(
-      closed({
-        dueAt: number('Milliseconds since 1970.'),
-        endedAt: number('Milliseconds since 1970.'),
-        backedUp: integer('The number of VMs that were backed up without an error.'),
-        failed: integer('The number of VMs that have failed or were missed.'),
-        unfinished: integer('The number of VMs that were still running or waiting.'),
-      }),
+  lastRun: forCluster(
+    field(
+      nullable(
+        closed({
+          dueAt: number('Milliseconds since 1970.'),
+          endedAt: number('Milliseconds since 1970.'),
+          backedUp: integer('The number of VMs that were backed up without an error.'),
+          failed: integer('The number of VMs that have failed or were missed.'),
+          unfinished: integer('The number of VMs that were still running or waiting.'),
+        }),
+      ),
+      'The summary of the last run that has ended.',
     ),
-    'The summary of the last run that has ended.',
   ),
   vms: field(Type.Array(JobVmSchema), 'The VMs that it covers now, by name.'),
 });

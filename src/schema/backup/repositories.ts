@@ -9,6 +9,7 @@ import {
   boolean,
   closed,
   field,
+  forCluster,
   type Infer,
   Name,
   nullable,
@@ -85,7 +86,7 @@ export const RepositorySchema = closed({
   temporaryCredentials: boolean('Its credentials have a session token, and so expire.'),
   lockDays: countOrNull('For how long Object Lock protects a new backup.'),
   maxBytesPerSecond: countOrNull('The bandwidth limit of each task.'),
-  schedules: texts('The schedules that use it, as `VM/SCHEDULE`.'),
+  schedules: forCluster(texts('The schedules that use it, as `VM/SCHEDULE`.')),
 });
 
 export const RepositorySavedSchema = closed({

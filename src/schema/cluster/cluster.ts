@@ -8,6 +8,7 @@ import {
   closed,
   DeviceClass,
   field,
+  forCluster,
   type Infer,
   integer,
   nullable,
@@ -22,6 +23,7 @@ import {
 import { StorageSchema } from '../storage/ceph.ts';
 import { CapabilitiesReply } from '../vm/devices.ts';
 import { MigrationSchema } from '../vm/migration.ts';
+import { VmInfoSchema } from '../vm/vm.ts';
 import { HostLoadSchema, ToleranceSchema } from './capacity.ts';
 
 export const HostParamsSchema = closed({
@@ -97,7 +99,7 @@ export const HostInfoSchema = closed({
     'Its HA state.',
   ),
   storage: field(Type.Enum(['reachable', 'unreachable', 'failed']), 'The state of its store.'),
-  problem: textOrNull('What is wrong with it.'),
+  problem: forCluster(textOrNull('What is wrong with it.')),
   maintenance: optional(Type.Boolean(), 'It was put in maintenance.'),
   drain: optional(
     nullable(Type.Enum(['maintenance', 'shutdown', 'clusterShutdown', 'clusterStart'])),
@@ -110,17 +112,17 @@ export const HostInfoSchema = closed({
   ),
   site: textOrNull('Its failure domain.'),
   capabilities: field(nullable(CapabilitiesReply), 'What it offers to guests.'),
-  vms: integer('Number of VMs on it.'),
+  vms: integer('Number of VMs on it; for the member of a project, of theirs.'),
   cpus: integer('CPUs for guests.'),
   memoryBytes: number('Memory for guests.'),
   load: optional(
     nullable(HostLoadSchema),
     'Its load over the last minute; null if unknown. Only with `?load=true`.',
   ),
-  diskTotalBytes: number('Capacity of its devices.'),
-  diskFreeBytes: number('Free space on its devices.'),
+  diskTotalBytes: forCluster(number('Capacity of its devices.')),
+  diskFreeBytes: forCluster(number('Free space on its devices.')),
   diskFill: field(Fullness, '`full`: none of its devices takes new objects.'),
-  devices: field(Type.Array(Device), 'Its devices, the main one first.'),
+  devices: forCluster(field(Type.Array(Device), 'Its devices, the main one first.')),
 });
 
 const Warning = closed({
@@ -169,6 +171,7 @@ export const ClusterStatusSchema = closed({
           'What it waits for.',
         ),
         text: text('The same as a sentence.'),
+        runsOn: VmInfoSchema.properties.runsOn,
         subjects,
         causes,
       }),
@@ -180,13 +183,16 @@ export const ClusterStatusSchema = closed({
     Type.Array(
       closed({ name: StorageSchema.properties.name, state: StorageSchema.properties.state }),
     ),
-    'The Ceph storages; absent if there are none.',
+    'The Ceph storages; absent if there are none, and for the members of projects.',
   ),
   tolerance: optional(
     ToleranceSchema,
     'How many simultaneous host failures the cluster tolerates now.',
   ),
-  warnings: field(Type.Array(Warning), 'What needs attention; empty if the cluster is healthy.'),
+  warnings: field(
+    Type.Array(Warning),
+    'What needs attention; empty if the cluster is healthy. The member of a project gets what concerns their VMs.',
+  ),
 });
 
 const step = (meaning: string) => field(nullable(Type.Number()), meaning);
@@ -219,6 +225,7 @@ export const ClusterEventSchema = closed({
   project: optional(Type.String(), 'The project that the VM was in.'),
   audit: optional(AuditSchema, 'The request, in `audit.*` events.'),
   text: text('What happened. The wording may change between releases.'),
+  subjects,
   details: optional(
     Type.Record(Type.String(), Type.Unknown()),
     'Facts for programs. The keys depend on the type, and later releases add more.',
@@ -233,3 +240,4 @@ export type WarningReply = Infer<typeof Warning>;
 export type RecoveryReply = Infer<typeof VmRecoverySchema>;
 export type EventReply = Infer<typeof ClusterEventSchema>;
 export type TokenReply = Infer<typeof TokenSchema>;
+export type Device = Infer<typeof Device>;

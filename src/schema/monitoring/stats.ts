@@ -5,6 +5,7 @@ import { loadRangeNames } from '../../model/monitoring/load-ranges.ts';
 import {
   closed,
   field,
+  forCluster,
   type Infer,
   integer,
   nullable,
@@ -75,9 +76,11 @@ export const HostStatsSchema = closed({
 });
 
 export const ClusterLoadSchema = closed({
-  hosts: field(
-    Type.Array(closed({ host: text('Name of the host.'), ...HostSampleSchema.properties })),
-    'The latest sample of each host that answered.',
+  hosts: forCluster(
+    field(
+      Type.Array(closed({ host: text('Name of the host.'), ...HostSampleSchema.properties })),
+      'The latest sample of each host that answered.',
+    ),
   ),
   vms: field(
     Type.Array(closed({ vm: text('Id of the VM.'), ...VmSampleSchema.properties })),

@@ -61,7 +61,7 @@ const HostAccess = closed({
 
 const bytesOrNull = (meaning: string) => field(nullable(Type.Number()), meaning);
 
-const storage = {
+const offered = {
   name: text('The name of the storage; `builtin` for the built-in store.'),
   type: field(Type.Enum(['builtin', 'ceph']), 'The kind of storage.'),
   isDefault: boolean('New disks that name no storage are created here.'),
@@ -69,6 +69,10 @@ const storage = {
     Type.Enum(['ok', 'degraded', 'unavailable']),
     '`degraded`: some hosts that answer cannot use it. `unavailable`: none can.',
   ),
+};
+
+const storage = {
+  ...offered,
   pool: textOrNull('The Ceph pool.'),
   user: textOrNull('The Ceph user, without `client.`.'),
   fsid: textOrNull('Id of the Ceph cluster.'),
@@ -89,6 +93,11 @@ const written = {
 };
 
 export const StorageSchema = closed(storage);
+/** The member of a project gets only the name, type and state, and whether it is the default. */
+export const ListedStorageSchema = closed({
+  ...Type.Partial(StorageSchema).properties,
+  ...offered,
+});
 export const StorageWriteSchema = closed(written);
 export const StorageSavedSchema = closed({
   ...storage,
@@ -152,3 +161,4 @@ export type StorageRecoveryBody = Infer<typeof StorageRecoveryRequestSchema>;
 export type StorageRecoveryReply = Infer<typeof StorageRecoverySchema>;
 export type HostAccess = Infer<typeof HostAccess>;
 export type FoundVm = Infer<typeof FoundVm>;
+export type ListedStorage = Infer<typeof ListedStorageSchema>;

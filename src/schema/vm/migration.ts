@@ -18,6 +18,7 @@ import {
   nullable,
   number,
   optional,
+  subjects,
   text,
   textOrNull,
 } from '../common.ts';
@@ -108,6 +109,7 @@ export const MigrationSchema = closed({
   endedAt: field(nullable(Type.Number()), 'Milliseconds since 1970.'),
   downtimeMs: field(nullable(Type.Number()), 'How long the guest was paused, if that is known.'),
   error: textOrNull('Why it did not complete.'),
+  subjects,
 });
 
 export type MigrationRequestBody = Infer<typeof MigrationRequestSchema>;

@@ -13,6 +13,7 @@ import {
   nullable,
   number,
   optional,
+  subjects,
   text,
   textOrNull,
   texts,
@@ -170,12 +171,17 @@ export const VmInfoSchema = closed({
   spec: field(VmSpecSchema, 'Its definition, with pending changes applied.'),
   epoch: integer("Epoch of the VM's lock; it grows with each new holder."),
   note: textOrNull('What else there is to know, such as why it does not run.'),
+  runsOn: optional(
+    Type.String(),
+    'The host in another partition of the HA network that renews its lock.',
+  ),
   detached: texts('Optional disks that the running guest lacks.'),
   addresses: texts('IP addresses that the QEMU guest agent reports.'),
   warning: optional(
     Type.String(),
     'In the reply to a start or a change: how it has broken the reserve of admission control, and what the running guest has not got.',
   ),
+  subjects,
   pending: field(
     Type.Array(
       closed({

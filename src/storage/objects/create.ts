@@ -2,6 +2,7 @@
 // disks, so whatever an interrupted creation leaves can be found and removed (janitor.ts). The VM becomes `ready` last.
 
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
+import { vmSubject } from '../../model/facts/subject.ts';
 import { type HostId, type VmId, vmId } from '../../model/ids.ts';
 import { foldName, ownerText } from '../../model/names.ts';
 import { components, type DiskRecord, type NamespaceRecord } from '../../model/record.ts';
@@ -174,6 +175,7 @@ export class VmCreator {
     throw new HoldfastError(
       'name-in-use',
       `There is a VM named ${other?.name ?? name} already${state}`,
+      { subjects: other ? [vmSubject(other)] : [] },
     );
   }
 
@@ -184,6 +186,7 @@ export class VmCreator {
       throw new HoldfastError(
         'name-in-use',
         `Another VM named ${name} was created at the same time`,
+        { subjects: [] },
       );
     }
   }

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { withOtherPartitions } from '../../../web/src/pages/overview/other-partitions.ts';
 
 const wait = (name: string, text: string) => ({ vm: name, name, reason: 'lock', text }) as const;
-const running = wait('db', 'it is running on h2, in another partition');
+const running = { ...wait('db', 'it runs elsewhere'), runsOn: 'h2' };
 const down = wait('web', 'the lease of h3 has not expired yet');
 const warnings = [{ code: 'vm-waiting', text: 'The same holds for 2 more VMs', fix: '' }] as const;
 

@@ -7,9 +7,9 @@ import { startLive } from '../api/live.ts';
 import { session } from '../api/session.ts';
 import { Confirmations } from '../components/dialog.tsx';
 import { Page } from '../components/page.tsx';
-import { CommandButtons, EmptyState } from '../components/states.tsx';
+import { ActionButtons, EmptyState } from '../components/states.tsx';
 import { Toasts } from '../components/toast.tsx';
-import { CommandButton } from '../suggestions/command-button.tsx';
+import { ActionButton } from '../suggestions/action-button.tsx';
 import { Layout } from './layout.tsx';
 import { LoginPage } from './login-page.tsx';
 import { isOpenPage, pages } from './routes.ts';
@@ -63,10 +63,10 @@ function Pages() {
 export function App() {
   if (session.value === undefined) return null;
   return (
-    <CommandButtons.Provider value={CommandButton}>
+    <ActionButtons.Provider value={ActionButton}>
       {session.value === null ? <LoginPage /> : <Pages />}
       <RecoveryCodes />
       <Toasts />
-    </CommandButtons.Provider>
+    </ActionButtons.Provider>
   );
 }

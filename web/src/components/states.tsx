@@ -3,6 +3,8 @@
 import { CircleAlert, CircleCheck, Info, type LucideIcon, TriangleAlert } from 'lucide-preact';
 import { type ComponentChildren, type ComponentType, createContext } from 'preact';
 import { useContext } from 'preact/hooks';
+import { type Action } from '../../../src/model/facts/action.ts';
+import { type Advice as AdviceReply } from '../../../src/schema/monitoring/why.ts';
 import type { ApiError } from '../api/client.ts';
 import type { Resource } from '../api/resource.ts';
 import type { Tone } from './badge.tsx';
@@ -37,29 +39,35 @@ export function Sentence({ text }: { text: string }) {
 }
 
 /** The application provides the button, which is itself made of these components. */
-export const CommandButtons = createContext<ComponentType<{ command: string }>>(() => null);
+export const ActionButtons = createContext<ComponentType<{ action: Action }>>(() => null);
 
-/** A suggested command, with a button if the UI can run it. */
-export function Command({ text }: { text: string }) {
-  const CommandButton = useContext(CommandButtons);
-  return (
-    <>
-      <code>{text}</code>
-      <CommandButton command={text} />
-    </>
-  );
+/** A `Sentence` that says what to do now, with a button for each action that the UI offers. An older host sends none. */
+export function Advice({
+  text,
+  actions = [],
+}: {
+  text: string;
+  actions?: readonly Action[] | undefined;
+}) {
+  const ActionButton = useContext(ActionButtons);
+  return [<Sentence text={text} />, ...actions.map((action) => <ActionButton action={action} />)];
 }
 
-/** A `Sentence` that says what to do now. Past events and simulations get no buttons. */
-export function Advice({ text }: { text: string }) {
-  return text.split(quoted).map((part, index) => (index % 2 ? <Command text={part} /> : part));
+/** One piece of a finding's advice. */
+export function FindingAdvice({ advice: { text, command, action } }: { advice: AdviceReply }) {
+  return (
+    <Advice
+      text={command === null ? text : `${text}: \`${command}\``}
+      actions={action && [action]}
+    />
+  );
 }
 
 export function ErrorState({ error }: { error: ApiError }) {
   return (
     <div role="alert">
       <Notice tone="danger" title={error.message}>
-        {error.hint !== '' && <Advice text={error.hint} />}
+        {error.hint !== '' && <Advice text={error.hint} actions={error.actions} />}
       </Notice>
     </div>
   );

@@ -33,7 +33,7 @@ export function hostLabel(scene: Scene, host: SceneHost): HostLabel {
     return { text: absent[state], tone: host.inMaintenance ? 'info' : 'danger' };
   }
   if (host.inMaintenance) return { text: 'Maintenance', tone: 'info' };
-  if (host.problem !== null) return { text: host.problem, tone: 'danger' };
+  if (host.problem) return { text: host.problem, tone: 'danger' };
   const networks = ['ha', 'storage'] as const;
   // The last host of a cluster is alone because the others are gone.
   const hasPeers = scene.viewpoint !== null || scene.hosts.filter((it) => !isAbsent(it)).length > 1;

@@ -1,6 +1,7 @@
 // Routes for Ceph pools as named storages, and the recovery of VMs from one.
 
 import {
+  ListedStorageSchema,
   StorageChangeSchema,
   StorageParamsSchema,
   StorageRecoveryRequestSchema,
@@ -20,7 +21,7 @@ export const cephRoutes = {
     role: 'viewer',
     members: 'filtered',
     summary: 'List the storages, the built-in store first.',
-    reply: [StorageSchema],
+    reply: [ListedStorageSchema],
   },
   'POST /v1/storages': {
     role: 'admin',

@@ -60,7 +60,9 @@ export function addGuard(
     if (cookie !== null) assertIntended(request, cookie);
     if (reach === null ? admits(manager, request, token, needed) : token.role === 'admin')
       return token;
-    const text = `${reach ?? 'This request'} needs the role ${reach === null ? needed : 'admin'}; you are ${token.user} with the role ${token.role}`;
+    const isClosed = reach !== null || !request.routeOptions.config.route?.members;
+    const where = isClosed && token.projects.length > 0 ? ' for the cluster' : '';
+    const text = `${reach ?? 'This request'} needs the role ${reach === null ? needed : 'admin'}${where}; you are ${token.user} with the role ${rolesText(token)}`;
     throw new HoldfastError('forbidden', text);
   }
 
@@ -121,6 +123,12 @@ export function addGuard(
       unsubscribe?.();
     },
   };
+}
+
+function rolesText({ role, projects }: TokenInfo): string {
+  const granted = projects.map((one) => `${one.role} in project ${one.project}`);
+  if (granted.length === 0) return role;
+  return [...(role === 'none' ? [] : [`${role} for the cluster`]), ...granted].join(', and ');
 }
 
 /** Gives the request a scope if only the caller's roles in projects admit it. */

@@ -1,9 +1,12 @@
 // Leaves cloud-init user data, which often holds passwords and keys, out of every JSON reply to a viewer. So
 // too the digest of the request that created a VM, against which guesses of the user data could be checked, and the
-// commands and queries of service checks. For the member of a project, it also hides the VMs of others in notes and errors.
+// commands and queries of service checks. For the member of a project, it also hides the notes and errors that may name the VMs of others.
 
 import type { FastifyInstance, FastifyRequest } from 'fastify';
-import { type Scope, scopes } from '../projects/scope.ts';
+import { errorCatalogue, errorFrom } from '../../../model/errors.ts';
+import { type Subject } from '../../../model/facts/subject.ts';
+import { type ErrorReply } from '../../../schema/common.ts';
+import { type Scope, scopes, withheld } from '../projects/scope.ts';
 import { tokenOf } from './callers.ts';
 
 const secretKeys = ['userData', 'idempotency'];
@@ -32,24 +35,22 @@ export function visibleJson(request: FastifyRequest, whole: string): string {
   );
 }
 
-/** These errors only repeat the request, so a hidden word would reveal that a VM has this name. */
-const echoes = /^(unknown-|bad-request|forbidden|quota-exceeded)|^The name \S+ is not available$/;
-
+/** Errors, and the notes and warnings of VMs and tasks, can be anywhere in a reply. */
 function withoutForeignVms(scope: Scope, json: string): string {
-  if (!/"(message|warning|note|waitReason|progress)":["{]/.test(json)) return json;
-  return JSON.stringify(JSON.parse(json), function (this: { code?: string }, key, value: unknown) {
-    if ('todo' in this && (key === 'subjects' || key === 'actions')) {
-      const texts = (value as object[]).map((one) => JSON.stringify(one));
-      return (value as object[]).filter((_, at) => scope.redact(texts[at] ?? '') === texts[at]);
-    }
-    if (typeof value !== 'string') return value;
-    const isError =
-      (['message', 'todo'].includes(key) || (key === 'reason' && 'todo' in this)) &&
-      !echoes.test(this.code ?? '') &&
-      !echoes.test(value);
-    const isNote = ['warning', 'note', 'waitReason'].includes(key) || 'percent' in this;
-    return isError || isNote ? scope.redact(value) : value;
+  if (!/"(todo|warning|note)":"/.test(json)) return json;
+  return JSON.stringify(JSON.parse(json), (_key, value: Record<string, unknown> | null) => {
+    if (typeof value !== 'object' || value === null) return value;
+    if ('todo' in value)
+      return scope.mayRead(value['subjects'] as Subject[]) ? value : hiddenError(value['code']);
+    const hidden = ['warning', ...('spec' in value ? ['note'] : [])].filter((key) => value[key]);
+    const instead = Object.fromEntries(hidden.map((key) => [key, withheld]));
+    return hidden.length === 0 ? value : scope.readable(value, instead);
   });
+}
+
+function hiddenError(given: unknown): ErrorReply {
+  const { code, hint, actions } = errorFrom({ code: String(given), message: '' });
+  return { code, message: `${errorCatalogue[code].meaning} ${withheld}`, todo: hint, actions };
 }
 
 function visibleCheck(check: unknown): unknown {

@@ -65,6 +65,7 @@ export function historyHandlers(
         since: numberOf(query.since),
         until: numberOf(query.until),
       }),
-    'GET /v1/vms/:vm/timeline': ({ params }) => manager.history.timeline(params.vm),
+    'GET /v1/vms/:vm/timeline': ({ params }, { request }) =>
+      manager.history.timeline(params.vm, (event) => scopes.get(request)?.shown(event) ?? event),
   };
 }

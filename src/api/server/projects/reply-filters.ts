@@ -1,4 +1,5 @@
-// Narrows replies to the caller's projects, before they are paged.
+// Narrows replies to the caller's projects, before they are paged. A list of VMs, or of what belongs to VMs, has the caller's
+// own. Any other hidden field is left out: a zero, a null or an empty list in its place would be a false fact.
 
 import { backupWarnings, jobWarnings } from '../../../manager/warnings/backups.ts';
 import { unreadableWarnings } from '../../../manager/warnings/unreadable.ts';
@@ -9,7 +10,7 @@ import type { VmExplanationReply } from '../../../schema/monitoring/why.ts';
 import type { ReplyOf } from '../../routes/call.ts';
 import type { RouteKey, Routes } from '../../routes/table.ts';
 import type { AnyHandler } from '../handlers.ts';
-import { type Scope, scopes } from './scope.ts';
+import { type Scope, scopes, withheld } from './scope.ts';
 
 type Filter<Reply> = (reply: Reply, scope: Scope) => Reply | Promise<Reply>;
 type FilteredKey = {
@@ -29,14 +30,14 @@ export const replyFilters: { [Key in FilteredKey]: Filter<ReplyOf<Key>> | null }
   'GET /v1/history/stream': null,
   'GET /v1/tasks': null,
   'GET /v1/cluster': ownStatus,
-  'GET /v1/cluster/load': ({ vms }, scope) => ({ hosts: [], vms: ofOwnVms(vms, scope) }),
+  'GET /v1/cluster/load': ({ vms }, scope) => ({ vms: ofOwnVms(vms, scope) }),
   'GET /v1/hosts': plainHosts,
   'GET /v1/projects': (all, scope) => all.filter(({ name }) => scope.has(name)),
   'GET /v1/vms': (all, scope) => all.filter(({ spec }) => scope.has(spec.project)),
   'GET /v1/vms/:vm/why': ownExplanation,
   'GET /v1/objects': ofOwnVms,
   'GET /v1/migrations': (all, scope) =>
-    ofOwnVms(all, scope).map((one) => ({ ...one, error: one.error && scope.redact(one.error) })),
+    ofOwnVms(all, scope).map((one) => (one.error ? scope.readable(one, { error: withheld }) : one)),
   'GET /v1/backup-schedules': ofOwnVms,
   'GET /v1/backup-jobs': ownJobs,
   'POST /v1/vms/:vm/backup-jobs/:job/run': ownPartOf,
@@ -47,38 +48,18 @@ export const replyFilters: { [Key in FilteredKey]: Filter<ReplyOf<Key>> | null }
   'GET /v1/storages': (all, scope) =>
     all
       .filter(({ name, isDefault }) => scope.allows('storages', name, isDefault))
-      .map(({ name, type, isDefault, state }) => ({
-        name,
-        type,
-        isDefault,
-        state,
-        ...blankStorage,
-      })),
+      .map(({ name, type, isDefault, state }) => ({ name, type, isDefault, state })),
   'GET /v1/backup-repositories': (all, scope) =>
     all
       .filter(({ name }) => scope.allows('repositories', name))
-      .map((one) => ({ ...one, schedules: [] })),
+      .map(({ schedules: _, ...one }) => one),
   'GET /v1/backups': ({ repository, backups }, scope) => ({
     repository,
     backups: backups.flatMap((one) => {
       const project = scope.manager.projects.ofBackup(one);
       return scope.has(project) ? { ...one, project } : [];
     }),
-    unreadable: [],
   }),
-};
-
-const blankStorage = {
-  pool: null,
-  user: null,
-  fsid: null,
-  conf: null,
-  storedBytes: null,
-  availableBytes: null,
-  provisionedBytes: 0,
-  disks: 0,
-  vms: [],
-  hosts: [],
 };
 
 export function filtered(key: RouteKey, handler: AnyHandler): AnyHandler {
@@ -92,11 +73,10 @@ export function filtered(key: RouteKey, handler: AnyHandler): AnyHandler {
 }
 
 /** Without what tells of other VMs. */
-function ownPartOf(job: BackupJobReply, scope: Scope): BackupJobReply {
-  const vms = ofOwnVms(job.vms, scope);
-  const hasFailed = vms.some(({ state, error }) => state === 'missed' || error !== null);
-  const state = job.state === 'failed' && !hasFailed ? 'ok' : job.state;
-  return { ...job, state, vms, exclude: [], excludedNames: [], lastRun: null };
+function ownPartOf({ lastRun: _, ...job }: BackupJobReply, scope: Scope): BackupJobReply {
+  const isOwn = (_: unknown, at: number) => scope.hasVm(job.exclude[at] ?? '');
+  const [exclude, excludedNames] = [job.exclude.filter(isOwn), job.excludedNames.filter(isOwn)];
+  return { ...job, vms: ofOwnVms(job.vms, scope), exclude, excludedNames };
 }
 
 function ownJobs(jobs: readonly BackupJobReply[], scope: Scope): BackupJobReply[] {
@@ -110,34 +90,33 @@ function plainHosts(hosts: readonly HostReply[], scope: Scope, vms = ownVms(scop
   const networks = scope.allowed('networks').map((one) => one.split(':')[0]);
   const own = (bridges: readonly string[]) =>
     bridges.filter((one) => networks.includes(one) || networks.includes('*'));
-  return hosts.map(({ capabilities, ...host }) => ({
-    ...host,
-    problem: null,
-    load: null,
-    vms: vms.filter((vm) => vm.host === host.name).length,
-    diskTotalBytes: 0,
-    diskFreeBytes: 0,
-    devices: [],
-    capabilities: capabilities && {
-      ...capabilities,
-      bridges: own(capabilities.bridges),
-      vlanBridges: own(capabilities.vlanBridges),
+  const offered = ({ storages: _, ...all }: NonNullable<HostReply['capabilities']>) => ({
+    ...all,
+    bridges: own(all.bridges),
+    vlanBridges: own(all.vlanBridges),
+    ...(all.bridgeMtus && {
       bridgeMtus: Object.fromEntries(
-        Object.entries(capabilities.bridgeMtus ?? {}).filter(([name]) => own([name]).length > 0),
+        Object.entries(all.bridgeMtus).filter(([name]) => own([name]).length > 0),
       ),
-      storages: {},
-    },
+    }),
+  });
+  return hosts.map(({ problem, load, diskTotalBytes, diskFreeBytes, devices, ...host }) => ({
+    ...host,
+    vms: vms.filter((vm) => vm.host === host.name).length,
+    capabilities: host.capabilities && offered(host.capabilities),
   }));
 }
 
+/** They hold for every VM, and tell nothing that a member cannot see in the hosts' states or in `vm why`. */
+const sharedWarnings = ['ha-disarmed', 'no-master', 'cluster-shutdown', 'host-down'];
+
 async function ownStatus(whole: ClusterReply, scope: Scope): Promise<ClusterReply> {
-  const { cluster, answeredBy, master, accelerator } = whole;
+  const { cluster, answeredBy, master, accelerator, clusterAddress, timingProfile } = whole;
   const vms = ownVms(scope);
   const status = scope.manager.status(vms);
-  const waiting = ofOwnVms(status.waiting, scope).map((one) => ({
-    ...one,
-    text: scope.redact(one.text),
-  }));
+  const waiting = ofOwnVms(status.waiting, scope).map((one) =>
+    scope.readable(one, { text: withheld }),
+  );
   const schedules = ofOwnVms(await scope.manager.backupSchedules.list(), scope);
   const jobs = ownJobs(await scope.manager.backupJobs.list(), scope);
   return {
@@ -145,11 +124,14 @@ async function ownStatus(whole: ClusterReply, scope: Scope): Promise<ClusterRepl
     answeredBy,
     master,
     accelerator,
+    ...(clusterAddress && { clusterAddress }),
+    ...(timingProfile && { timingProfile }),
     hosts: plainHosts(whole.hosts, scope, vms),
     vms: status.vms,
     waiting,
     migrations: ofOwnVms(whole.migrations, scope),
     warnings: [
+      ...whole.warnings.filter(({ code }) => sharedWarnings.includes(code)),
       ...unreadableWarnings(
         vms.flatMap(({ id, name, unreadable = [] }) =>
           unreadable.map(({ disk, bytes }) => ({ vm: id, disk: `${name}/${disk}`, bytes })),
@@ -163,14 +145,17 @@ async function ownStatus(whole: ClusterReply, scope: Scope): Promise<ClusterRepl
 }
 
 function ownExplanation(whole: VmExplanationReply, scope: Scope): VmExplanationReply {
-  const isOwn = (text: string): boolean => scope.redact(text) === text;
-  const findings = whole.findings.map((finding) => ({
-    ...finding,
-    text: scope.redact(finding.text),
-    next: finding.next && scope.redact(finding.next),
-    details: finding.details.filter(isOwn),
-    vms: finding.vms.filter(isOwn),
-    actions: finding.actions.filter(({ text, command }) => isOwn(`${text} ${command}`)),
-  }));
-  return { ...whole, summary: scope.redact(whole.summary), findings };
+  const findings = whole.findings.map((finding) => {
+    const actions = finding.actions.filter(({ subjects = [] }) => scope.mayRead(subjects));
+    const named = [finding, ...actions].flatMap(({ subjects = [] }) => subjects);
+    const vms = finding.vms.filter((vm) => named.some(({ name }) => name === vm));
+    const text = `VM ${whole.name} has the finding \`${finding.reason}\`. ${withheld}.`;
+    return scope.readable(
+      { ...finding, vms, actions },
+      { text, details: [], vms: [], actions: [] },
+    );
+  });
+  const [main] = findings;
+  const isHidden = main !== undefined && !scope.mayRead(main.subjects);
+  return { ...whole, ...(isHidden && { summary: main.text }), findings };
 }

@@ -196,6 +196,7 @@ function assertNameFree(scope: Scope, project: string, name: string | undefined)
   if (!isAwaited && others.every(({ vm, spec }) => vm !== name && scope.sees(spec.project))) return;
   throw new HoldfastError('name-in-use', `The name ${name} is not available`, {
     hint: 'Choose another name.',
+    subjects: [],
   });
 }
 

@@ -4,7 +4,8 @@ import type { FastifyRequest } from 'fastify';
 import type { TokenInfo } from '../../../manager/access/tokens.ts';
 import type { Manager } from '../../../manager/api.ts';
 import { HoldfastError } from '../../../model/errors.ts';
-import type { ClusterEvent } from '../../../model/events.ts';
+import { type ClusterEvent, eventTypes } from '../../../model/events.ts';
+import { type Subject, subjectKinds } from '../../../model/facts/subject.ts';
 import { isOfProjects } from '../../../model/monitoring/history.ts';
 import { includesRole, type Role } from '../../../model/settings/access.ts';
 import { type AllowanceKind, allows, type ProjectRole } from '../../../model/settings/projects.ts';
@@ -13,13 +14,12 @@ import type { TaskReply } from '../../../schema/tasks.ts';
 /** A request has none if the caller's role for the cluster is enough. */
 export const scopes = new WeakMap<FastifyRequest, Scope>();
 
-/** Their texts give a reason, which may be another VM. */
-const explainingEvents =
-  /^(?!vm\.|storage\.|backup\.|snapshot\.|audit\.)|cannot|Failed|failed|[rR]eserve/;
+/** Their texts name only the event's own VM. Any other event must say what it names. */
+const plainEvents =
+  /^(vm|storage|backup|snapshot|audit|failover)\.(?!cannot|waiting|abandoned|\w*[fF]ailed)/;
 
-/** Hiding these would garble every sentence, and show that a VM has such a name. */
-const commonWords =
-  /^(holdfast|VMs?|vm|hosts?|disks?|backups?|snapshots?|storage|network|memory|start|stop|the|and|not|is|it|on|of|to|a|\d{1,2})$/;
+/** What stands in place of a sentence that the caller may not read. */
+export const withheld = 'The details are hidden, because they may name VMs outside your projects';
 
 export class Scope {
   readonly manager: Manager;
@@ -113,24 +113,29 @@ export class Scope {
     return this.has(now === undefined ? this.target.project : now);
   }
 
-  /** Replaces the names and ids of the VMs that the caller does not see. */
-  redact(text: string): string {
-    return text.replace(/[A-Za-z0-9](?:[\w.-]*[A-Za-z0-9])?/g, (word) => {
-      if (commonWords.test(word)) return word;
-      const vms = this.manager.projects
-        .vmsCalled(word)
-        .filter(({ vm, name }) => vm === word || name === word);
-      return vms.length === 0 || vms.some(({ spec }) => this.sees(spec.project))
-        ? word
-        : '(hidden)';
-    });
+  /** Whether the caller may read a sentence that names these. One that does not say what it names is hidden. */
+  mayRead(subjects: readonly Subject[] | undefined): boolean {
+    const isKnown = ({ kind, id = '' }: Subject): boolean =>
+      kind === 'vm' ? this.sees(this.manager.projects.ofVm(id)) : subjectKinds.includes(kind);
+    return this.token.role !== 'none' || (subjects?.every(isKnown) ?? false);
+  }
+
+  /** The item, or if the caller may not read its sentences, the item with `instead` in their place. */
+  readable<Item extends { readonly subjects?: readonly Subject[] }>(
+    item: Item,
+    instead: Partial<Item>,
+  ): Item {
+    return this.mayRead(item.subjects) ? item : { ...item, subjects: undefined, ...instead };
+  }
+
+  shown<Event extends ClusterEvent>(event: Event): Event {
+    if (plainEvents.test(event.type)) return event;
+    const text = `${eventTypes[event.type] ?? ''} ${withheld}.`;
+    return this.readable(event, { text } as Partial<Event>);
   }
 
   /** The event as the caller sees it, or nothing. */
   events<Event extends ClusterEvent>(event: Event): Event[] {
-    if (!isOfProjects(event, this.periods)) return [];
-    return [
-      explainingEvents.test(event.type) ? { ...event, text: this.redact(event.text) } : event,
-    ];
+    return isOfProjects(event, this.periods) ? [this.shown(event)] : [];
   }
 }

@@ -22,7 +22,7 @@ export function repositoryTable(io: Io, repositories: readonly RepositoryReply[]
       one.encrypted ? 'yes' : 'no',
       one.lockDays === null ? '-' : counted(one.lockDays, 'day'),
       one.maxBytesPerSecond === null ? '-' : `${roundSize(one.maxBytesPerSecond)}/s`,
-      String(one.schedules.length),
+      one.schedules?.length ?? '-',
     ]),
   );
 }

@@ -62,10 +62,10 @@ function backupTask(
         emit('backup.created', createdText(made), { vm, name }, details);
       return made;
     },
-    onFailure({ vm, name }, { order }, { code, message }) {
+    onFailure({ vm, name }, { order }, { code, message, subjects }) {
       const text = `The backup of VM ${name} to ${order.directory} failed: ${message}`;
       if (order.reported === undefined || order.reported === 'success')
-        emit('backup.failed', text, { vm, name }, { schedule: order.schedule, code });
+        emit('backup.failed', text, { vm, name }, { schedule: order.schedule, code }, subjects);
     },
   };
 }

@@ -146,7 +146,7 @@ export class NamedRepositories {
     const { settings, storage, emit } = this.#context;
     await storage.caughtUp();
     const info = this.#info(name, repositoryNamed(settings, name));
-    if (info.schedules.length > 0) {
+    if (info.schedules?.length) {
       const text = `Repository ${name} is used by ${schedulesText(info.schedules)}`;
       const hint = advise`Change or remove the schedules first: ${action('GET /v1/backup-schedules')}.`;
       throw new HoldfastError('conflict', text, { hint });

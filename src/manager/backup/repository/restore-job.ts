@@ -50,7 +50,9 @@ export async function withFreeIdentity<Result>(
       const hint = 'Use `--identity new`, or remove that VM first.';
       throw withHint(cause, hint);
     }
-    const note = `It has new MAC addresses and a new UUID, because ${cause.owner} has the old identity`;
+    // Notes have no subjects, so the owner is not named to the members of a project.
+    const owner = copy.request.project ? 'another VM' : cause.owner;
+    const note = `It has new MAC addresses and a new UUID, because ${owner} has the old identity`;
     return step({ ...renewed, notes: [note, ...renewed.notes] });
   }
 }

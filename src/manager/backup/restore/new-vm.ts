@@ -141,6 +141,7 @@ export class NewVmRestores {
     if (storage.vmsNamed(name).length > 0) {
       throw new HoldfastError('name-in-use', `There is a VM named ${name} already`, {
         hint: `Give another name with --as, or replace that VM's disks with \`--replace ${name}\`.`,
+        subjects: [],
       });
     }
     const spec = await creation.check({ ...request, layout }).catch((cause: unknown) => {

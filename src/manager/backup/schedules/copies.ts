@@ -57,10 +57,10 @@ export class ScheduledCopies {
     this.#queue.push(subject);
     try {
       const order = await this.#orderInTurn(subject).catch((error: unknown) => {
-        const { code, message } = asHoldfastError(error);
+        const { code, message, subjects } = asHoldfastError(error);
         const text = `Schedule ${schedule.name} of VM ${view.name} could not copy to ${to.path}: ${message}`;
         if (!subject.isStopped())
-          emit('backup.copyFailed', text, view, { schedule: schedule.name, code });
+          emit('backup.copyFailed', text, view, { schedule: schedule.name, code }, subjects);
         throw error;
       });
       const { copies, problems } = await backupCopies.start(

@@ -85,9 +85,10 @@ async function attempt(context: ScheduleContext, run: Run): Promise<void> {
       .runBackup(reported === undefined ? order : { ...order, reported })
       .done.finally(run.onBackupEnded);
   } catch (error) {
-    const { code, message } = asHoldfastError(error);
+    const { code, message, subjects } = asHoldfastError(error);
     const text = `The backup of VM ${view.name} to ${directory} failed: ${message}`;
-    if (reported === 'both') context.emit('backup.failed', text, view, { schedule: name, code });
+    if (reported === 'both')
+      context.emit('backup.failed', text, view, { schedule: name, code }, subjects);
     return record(context, run, { ...claim, backup: null, error: message });
   }
   const backup = made.id;
@@ -212,10 +213,10 @@ async function prune(
     const text = `Schedule ${name} removed ${count} of VM ${view.name} from ${at.path}`;
     context.emit('backup.pruned', text, view, { schedule: name, removed, freedBytes });
   } catch (cause) {
-    const { code, message } = asHoldfastError(cause);
+    const { code, message, subjects } = asHoldfastError(cause);
     const text = `Schedule ${name} of VM ${view.name} could not prune ${at.path}: ${message}`;
     if (!run.isStopped() && recent?.pruneFailed !== true)
-      context.emit('backup.pruneFailed', text, view, { schedule: name, code });
+      context.emit('backup.pruneFailed', text, view, { schedule: name, code }, subjects);
     throw cause;
   }
 }

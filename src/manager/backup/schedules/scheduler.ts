@@ -235,7 +235,7 @@ export class Scheduler {
     if (!(await this.#replace(view, schedule, next)) || isSummarised(schedule, run.startedAt))
       return;
     const text = `The backup of VM ${view.name} by schedule ${schedule.name} was interrupted on ${run.host}`;
-    this.#context.emit('backup.failed', text, view, { schedule: schedule.name });
+    this.#context.emit('backup.failed', text, view, { schedule: schedule.name }, []);
   }
 }
 

@@ -6,7 +6,7 @@ import type { VmView } from '../../../storage/api/storage.ts';
 import type { ManagerContext } from '../../context/manager.ts';
 import type { VmChange } from '../../requests.ts';
 import type { VmCondition } from '../condition.ts';
-import type { VmInfo } from '../info.ts';
+import { type VmInfo, warned } from '../info.ts';
 import type { createVmControl } from '../power/control.ts';
 import type { CdromChange } from './machine.ts';
 
@@ -23,7 +23,8 @@ export function createLiveChanges({ admission, views, changes }: ManagerContext,
           : await store().then(() => null);
       const problems = await syncDevices(views.find(view.vm), change, control);
       const warning = [...(breach === null ? [] : [`${breach}.`]), ...problems].join(' ');
-      return { ...views.again(view.vm), ...(warning !== '' && { warning }) };
+      const info = views.again(view.vm);
+      return warning === '' ? info : warned(info, warning, breach === null ? [] : undefined);
     },
     async setCdromEjected(nameOrId: string, change: CdromChange, condition?: VmCondition) {
       const { vm, name } = views.find(nameOrId);

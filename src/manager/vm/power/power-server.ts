@@ -25,7 +25,7 @@ export function servePowerRequests(context: HostContext): void {
     if (refusal !== null) {
       const view = storage.vm(vm);
       const text = `VM ${view?.name ?? vm} cannot start on ${self}: ${refusal}`;
-      const subjects = view === null ? [] : ruleSubjects(storage)(view);
+      const subjects = view === null ? undefined : ruleSubjects(storage)(view);
       throw new HoldfastError('rule-violation', text, { subjects });
     }
     const isRequester = (one: HaHostView) => one.host === from && isOnHaNetwork(one, timings);

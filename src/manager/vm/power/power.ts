@@ -32,7 +32,7 @@ import type { VmContext } from '../../context/vm.ts';
 import type { ManagerMessages } from '../../messages.ts';
 import { assertAwakeSince } from '../../stalls.ts';
 import { assertAccessible } from '../in-use.ts';
-import type { VmInfo } from '../info.ts';
+import { type VmInfo, warned } from '../info.ts';
 import { isOnline } from '../views.ts';
 import { StartPlacement } from './start-placement.ts';
 
@@ -97,7 +97,7 @@ export class VmPower {
         const problem = placement.problem();
         if (problem === null || problem.code === 'rule-violation') return info;
         const detour = `An attempt on another host failed: ${problem.message}`;
-        return { ...info, warning: [info.warning ?? [], detour].flat().join('. ') };
+        return warned(info, detour, problem.subjects);
       } catch (error) {
         placement.failedOn(target, asHoldfastError(error));
         assertAwakeSince(this.#context, beganAtMs);
@@ -127,7 +127,7 @@ export class VmPower {
     });
     admitted?.end(true);
     const info = this.#started(vm, target, epoch);
-    return admitted?.warning == null ? info : { ...info, warning: admitted.warning };
+    return admitted?.warning == null ? info : warned(info, admitted.warning);
   }
 
   async #askToStart(vm: VmId, target: HostId, attempt = 1): Promise<Epoch> {

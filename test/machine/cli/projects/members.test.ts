@@ -23,7 +23,11 @@ it('lets a member create, back up and restore VMs, within what the project allow
   for (const [route, body, message] of [
     ['PATCH ', { addNics: [{ bridge: 'br0' }] }, 'may not use the network br0'],
     ['PATCH ', { addNics: [{ bridge: 'br0', vlan: 30 }] }, 'may not use the network br0:30'],
-    ['PATCH ', { addNics: [{ bridge: 'br0', vlan: 20, mac }] }, 'VM (hidden)'],
+    [
+      'PATCH ',
+      { addNics: [{ bridge: 'br0', vlan: 20, mac }] },
+      'is already taken. The details are hidden',
+    ],
     ['PATCH ', { name: 'Secret-DB' }, 'The name Secret-DB is not available'],
     ['PATCH ', { after: ['secret-db'] }, 'project shop has no VM'],
     ['PATCH ', { together: 'db' }, 'begin with its name'],

@@ -116,7 +116,7 @@ function Backups(props: { at: RepositoryForm; list: BackupListReply; showsVm: bo
   const rows = list.backups.slice(showsAll ? 0 : -firstRows).reverse();
   return (
     <>
-      {list.unreadable.length > 0 && (
+      {list.unreadable && list.unreadable.length > 0 && (
         <Notice tone="warning" title={`${plural(list.unreadable.length, 'backup')} cannot be read`}>
           {list.unreadable[0]?.text}
         </Notice>

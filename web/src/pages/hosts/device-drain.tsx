@@ -25,7 +25,7 @@ const maxListed = 8;
 
 interface Props {
   readonly host: string;
-  readonly device: HostReply['devices'][number];
+  readonly device: NonNullable<HostReply['devices']>[number];
 }
 
 type DialogProps = Props & { readonly onClose: () => void };

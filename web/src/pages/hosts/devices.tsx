@@ -15,7 +15,7 @@ import { type Column, Table } from '../../components/table.tsx';
 import { Usage } from '../../components/usage.tsx';
 import { DeviceButtons } from './device-drain.tsx';
 
-type Row = HostReply['devices'][number] & { readonly host: HostReply };
+type Row = NonNullable<HostReply['devices']>[number] & { readonly host: HostReply };
 
 function Health({ host, problem, fill, slow, drain }: Row) {
   if (problem !== null) {
@@ -97,7 +97,7 @@ export function Devices({ hosts }: { hosts: readonly HostReply[] }) {
     <Table
       label="Devices"
       columns={hosts.length > 1 ? columns : [...columns.slice(1), actions]}
-      rows={hosts.flatMap((host) => host.devices.map((device) => ({ ...device, host })))}
+      rows={hosts.flatMap((host) => (host.devices ?? []).map((device) => ({ ...device, host })))}
       rowKey={({ host, name }) => `${host.name} ${name}`}
       empty={<EmptyState icon={HardDrive} title="No devices have been reported" />}
     />

@@ -1,7 +1,7 @@
 // The answer of `host why`: each finding with its evidence, what happens next, and what a person can do.
 
 import type { HostExplanationReply } from '../../../../src/schema/monitoring/why.ts';
-import { Command, Notice, Sentence } from '../../components/states.tsx';
+import { FindingAdvice, Notice, Sentence } from '../../components/states.tsx';
 import { formatTime } from '../../format.ts';
 
 export function Findings({ explanation }: { explanation: HostExplanationReply }) {
@@ -27,12 +27,7 @@ export function Findings({ explanation }: { explanation: HostExplanationReply })
           <ul>
             {actions.map((action) => (
               <li key={action.text}>
-                <Sentence text={action.text} />
-                {action.command !== null && (
-                  <>
-                    : <Command text={action.command} />
-                  </>
-                )}
+                <FindingAdvice advice={action} />
               </li>
             ))}
           </ul>

@@ -64,7 +64,7 @@ function Details({ host }: { host: HostReply }) {
     <>
       <Loaded resource={why}>{(found) => <Findings explanation={found} />}</Loaded>
       {host.maintenance && <MaintenanceCard host={name} />}
-      {host.devices
+      {(host.devices ?? [])
         .filter(({ drain }) => drain)
         .map((device) => (
           <DrainCard key={device.store} host={name} device={device} />

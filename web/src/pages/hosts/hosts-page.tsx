@@ -62,14 +62,15 @@ function HostTable({ hosts }: { hosts: readonly HostReply[] }) {
       header: 'Devices',
       width: '16%',
       secondary: true,
-      cell: ({ name, diskTotalBytes, diskFreeBytes }) => (
+      cell: ({ name, diskTotalBytes = 0, diskFreeBytes = 0 }) => (
         <Usage
           label={`Used space on ${name}`}
           usedBytes={diskTotalBytes - diskFreeBytes}
           totalBytes={diskTotalBytes}
         />
       ),
-      sortBy: ({ diskTotalBytes, diskFreeBytes }) => 1 - diskFreeBytes / (diskTotalBytes || 1),
+      sortBy: ({ diskTotalBytes = 0, diskFreeBytes = 0 }) =>
+        1 - diskFreeBytes / (diskTotalBytes || 1),
     },
     { header: 'Version', secondary: true, cell: ({ version }) => version ?? '–' },
   ];

@@ -8,7 +8,7 @@ import { Usage } from '../../components/usage.tsx';
 
 export function useLoadColumns(): Column<HostReply>[] {
   const load = useResource('GET /v1/cluster/load', { when: () => false }).data;
-  const sampleOf = (name: string) => load?.hosts.find(({ host }) => host === name);
+  const sampleOf = (name: string) => load?.hosts?.find(({ host }) => host === name);
   return [
     {
       header: 'CPU in use',

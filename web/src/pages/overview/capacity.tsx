@@ -22,7 +22,8 @@ export function Capacity({ status, vms }: { status: ClusterReply; vms: readonly 
   const names = new Set(hosts.map(({ name }) => name));
   const placed = vms.filter(({ host, power }) => power !== 'off' && names.has(host ?? ''));
   const stores = status.hosts.filter(({ storage }) => storage === 'reachable');
-  const usedDisk = (host: HostReply) => host.diskTotalBytes - host.diskFreeBytes;
+  const usedDisk = ({ diskTotalBytes = 0, diskFreeBytes = 0 }: HostReply) =>
+    diskTotalBytes - diskFreeBytes;
   const [vcpus, cpus] = [sum(placed, (vm) => vm.spec.cpus), sum(hosts, (host) => host.cpus)];
   const reserve = admission?.reserve;
   return (
@@ -51,7 +52,7 @@ export function Capacity({ status, vms }: { status: ClusterReply; vms: readonly 
               <Usage
                 label="Used space on devices"
                 usedBytes={sum(stores, usedDisk)}
-                totalBytes={sum(stores, (host) => host.diskTotalBytes)}
+                totalBytes={sum(stores, (host) => host.diskTotalBytes ?? 0)}
               />,
             ],
             admission !== undefined && [

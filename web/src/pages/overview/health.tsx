@@ -138,7 +138,7 @@ export function Warnings({ status }: { status: ClusterReply }) {
                   <Sentence text={warning.text} />
                 </p>
                 <small class="muted">
-                  <Advice text={warning.fix} />
+                  <Advice text={warning.fix} actions={warning.actions} />
                 </small>
               </div>
             </li>

@@ -165,13 +165,14 @@ function StorageCard({ storage }: { storage: StorageReply }) {
   );
 }
 
+/** Only a role for the cluster opens this page, so the storages have all their fields. */
 export function Storages() {
   return (
     <Loaded resource={useResource('GET /v1/storages', {})}>
       {(storages) => (
         <div class="grid" style={{ '--column': '420px' }}>
           {storages.map((storage) => (
-            <StorageCard key={storage.name} storage={storage} />
+            <StorageCard key={storage.name} storage={storage as StorageReply} />
           ))}
         </div>
       )}

@@ -4,7 +4,6 @@ import { Fragment } from 'preact';
 import { capitalised, protectionWords } from '../../../../src/model/text/state-words.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { Badge, type Tone } from '../../components/badge.tsx';
-import { hostInOtherPartition } from '../overview/other-partitions.ts';
 
 type Word = readonly [string, Tone];
 
@@ -18,12 +17,12 @@ const powers: Readonly<Record<VmReply['power'], Word>> = {
 };
 
 export function stateOf(vm: VmReply): Word {
-  const { power, protection, migration, note, spec, suspended, service } = vm;
+  const { power, protection, migration, runsOn, spec, suspended, service } = vm;
   if (spec.standby) return ['Standby', 'neutral'];
   if (spec.template) return ['Template', 'neutral'];
   if (migration !== undefined) return ['Migrating', 'info'];
   if (service?.state === 'failing') return ['Service failing', 'danger'];
-  if (power === 'unknown' && hostInOtherPartition(note)) return ['Other partition', 'info'];
+  if (power === 'unknown' && runsOn !== undefined) return ['Other partition', 'info'];
   // It may be running in another partition.
   if (power === 'off' && protection.status === 'unknown') return powers.unknown;
   if (power === 'off' && suspended && protection.status !== 'protected')

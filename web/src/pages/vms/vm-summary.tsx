@@ -14,7 +14,7 @@ import { isMember } from '../../api/session.ts';
 import { Button } from '../../components/button.tsx';
 import { Card, Facts } from '../../components/card.tsx';
 import { Progress } from '../../components/progress.tsx';
-import { Command, Loaded, Notice, Sentence } from '../../components/states.tsx';
+import { FindingAdvice, Loaded, Notice, Sentence } from '../../components/states.tsx';
 import { formatTime, plural } from '../../format.ts';
 import { LastBackup, LastTested } from '../backups/backup-ages.tsx';
 import { pendingText } from './change-report.ts';
@@ -65,8 +65,7 @@ function Why({ why }: { why: VmExplanationReply }) {
                   <ul aria-label="What you can do">
                     {actions.map((action) => (
                       <li key={action.text}>
-                        <Sentence text={action.text} />{' '}
-                        {action.command !== null && <Command text={action.command} />}
+                        <FindingAdvice advice={action} />
                       </li>
                     ))}
                   </ul>

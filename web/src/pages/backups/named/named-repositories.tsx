@@ -49,7 +49,7 @@ const factColumns: readonly Column<RepositoryReply>[] = [
     secondary: true,
     cell: ({ maxBytesPerSecond: limit }) => (limit ? `${roundSize(limit)}/s` : '–'),
   },
-  { header: 'Schedules', secondary: true, cell: ({ schedules }) => schedules.length },
+  { header: 'Schedules', secondary: true, cell: ({ schedules }) => schedules?.length ?? '–' },
 ];
 
 function askToRemove(repository: string): void {

@@ -3,7 +3,7 @@
 import { type Signal, signal } from '@preact/signals';
 import { mapInPool } from '../../../../../src/model/primitives/pool.ts';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
-import { asApiError, path } from '../../../api/client.ts';
+import { type ApiError, asApiError, path } from '../../../api/client.ts';
 import { session } from '../../../api/session.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { Button } from '../../../components/button.tsx';
@@ -26,7 +26,11 @@ type State = keyof typeof tones;
 
 interface Entry {
   readonly vm: VmReply;
-  readonly result: Signal<{ readonly state: State; readonly text: string; readonly hint?: string }>;
+  readonly result: Signal<{
+    readonly state: State;
+    readonly text: string;
+    readonly error?: ApiError;
+  }>;
 }
 
 interface Batch {
@@ -74,8 +78,8 @@ export function startBatch(
     try {
       result.value = { state: 'Succeeded', text: (await work(vm)) ?? '' };
     } catch (thrown) {
-      const { message, hint } = asApiError(thrown);
-      result.value = { state: 'Failed', text: `${message.replace(/\.$/, '')}.`, hint };
+      const error = asApiError(thrown);
+      result.value = { state: 'Failed', text: `${error.message.replace(/\.$/, '')}.`, error };
     }
   });
 }
@@ -89,9 +93,10 @@ const columns: readonly Column<Entry>[] = [
   },
   {
     header: 'Details',
-    cell: ({ result }) => (
+    cell: ({ result: { value } }) => (
       <>
-        <Sentence text={result.value.text} /> <Advice text={result.value.hint ?? ''} />
+        <Sentence text={value.text} />{' '}
+        {value.error && <Advice text={value.error.hint} actions={value.error.actions} />}
       </>
     ),
   },
