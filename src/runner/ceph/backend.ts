@@ -52,8 +52,7 @@ export class CephBackend implements DiskBackend {
     if (cephPools.isUndefined(disk.storage)) {
       return log.warn(`image ${disk.image} is kept: there is no storage ${disk.storage}`, { vm });
     }
-    const former = clients.map((it) => (isIdle ? { ...it, state: 'idle' as const } : it));
-    await new ImageFence(cephPools, clock).fence(former);
+    await new ImageFence(cephPools, clock).fence(clients, isIdle);
     const names = snapshots?.map((id) => rbdSnapshotName(vm, id));
     await releaseImage(this.#pool, disk, vm, names);
   }

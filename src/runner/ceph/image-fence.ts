@@ -43,9 +43,12 @@ export class ImageFence {
   }
 
   /** Resolves when none of these clients can write any more, or holds a lock. Returns those that had to be blocklisted
-   * for that. If it rejects, some of them may be. */
-  async fence(clients: readonly CephClient[]): Promise<CephClient[]> {
-    const isNeeded = await Promise.all(clients.map((client) => this.#isNeeded(client)));
+   * for that. If it rejects, some of them may be. Pass the clients as the record lists them: their `state` decides how
+   * long an entry lasts, and Ceph cannot extend it for the next attempt. `areIdle`: the caller knows more than the record. */
+  async fence(clients: readonly CephClient[], areIdle = false): Promise<CephClient[]> {
+    const isNeeded = await Promise.all(
+      clients.map((client) => this.#isNeeded(areIdle ? { ...client, state: 'idle' } : client)),
+    );
     const needed = clients.filter((_, index) => isNeeded[index]);
     const names = [...new Set(needed.map(({ storage }) => storage))];
     await Promise.all(

@@ -1,9 +1,10 @@
 // A disk moves between the built-in store and Ceph while its guest writes. Whatever fails, the record names one complete
 // disk and the other is removed. The guests check every block that they read.
 
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { hasTaskEnded } from '../../../../src/model/operations/task.ts';
 import { locationOf } from '../../../../src/model/storage/disk-move.ts';
+import { ImageSession } from '../../../../src/simulator/world/ceph/session.ts';
 import { MiB, onCeph, storage, WebOnCeph } from './web-on-ceph.ts';
 
 const inStore = { sizeBytes: 4 * MiB };
@@ -168,4 +169,17 @@ it('moves into the store while a host is down, with a warning', async () => {
   await cluster.run(8000);
   const { warning } = await ended((await begin('builtin')).id);
   expect([warning, where()]).toEqual([expect.stringContaining('A host is down'), 'builtin']);
+});
+
+it('removes the former image although its client still watched it, and the first fence came late', async () => {
+  const { web, cluster, blockCopy, task, ended, expectOneCompleteDisk } = await moving('builtin');
+  await cluster.until(() => blockCopy.state === 'copying', 5000);
+  const close = vi.spyOn(ImageSession.prototype, 'close').mockImplementationOnce(() => {});
+  onTestFinished(() => close.mockRestore());
+  web.ceph.delaysMs.set('fence', 7000);
+  await cluster.until(() => web.ceph.calls.some(({ call }) => call === 'fence'), 20_000);
+  web.ceph.delaysMs.clear();
+  expect((await ended(task.id)).state).toBe('succeeded');
+  expect(web.ceph.images.size).toBe(1);
+  await expectOneCompleteDisk();
 });
