@@ -189,6 +189,8 @@ export type Point =
   | { readonly at: 'guest.started'; readonly vm: VmId; readonly epoch: Epoch }
   /** The guest is hung, a final check included, and the master wants it killed; nothing has been done yet. */
   | { readonly at: 'guest.hung'; readonly vm: VmId; readonly epoch: Epoch }
+  /** Like `guest.hung`, for a guest whose service check keeps failing. */
+  | { readonly at: 'guest.failing'; readonly vm: VmId; readonly epoch: Epoch }
   /** A change of the protection state is committed, and is acknowledged next. A metadata write is acknowledged to the
    * master that made it. The end of protection, which comes with the release of the lock after a power-off, is
    * acknowledged to the runner, or to nobody if it was made late. An end with an unknown outcome does not reach this

@@ -72,7 +72,7 @@ export class GuestEvents {
     if (entry === undefined || !isHung || vms.isClosed || !entry.life.is('running')) {
       throw new HoldfastError('conflict', `VM ${entry?.name ?? vm} is not hung on this host`);
     }
-    if (!isFailing) this.#context.probe.reached({ at: 'guest.hung', vm, epoch });
+    this.#context.probe.reached({ at: isFailing ? 'guest.failing' : 'guest.hung', vm, epoch });
     entry.hang.stop();
     const why = isFailing ? 'its service check keeps failing' : 'its guest is hung';
     this.#context.emit('vm.exited', `VM ${entry.name} was killed: ${why}`, entry);

@@ -3,7 +3,7 @@
 
 import { type Recovery, type WaitReason } from '../model/ha/recovery.ts';
 import type { ScenarioCluster, ScenarioVm } from './cluster.ts';
-import type { RequestKind, Step } from './steps/steps.ts';
+import type { Step } from './steps/steps.ts';
 
 export type {
   Network,
@@ -101,7 +101,7 @@ export type CheckKind =
   | {
       readonly kind: 'refused';
       readonly stepAtMs: number;
-      readonly step: RequestKind;
+      readonly step: Step['kind'];
       readonly reason: string | null;
     }
   | { readonly kind: 'restartedWithin'; readonly vms: readonly string[]; readonly withinMs: number }

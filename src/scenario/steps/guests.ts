@@ -26,6 +26,13 @@ export const guestFaultSteps = {
     apply: ({ vm }, stage) => stage.guests(vm).hang(),
     notInLab: needsProcessGuest,
   }),
+  /** The guest fails every service check, until its next boot. */
+  breakService: simulatorStep({
+    keys: { vm },
+    text: ({ vm }) => `the service of ${vm} stops answering`,
+    affects: ({ vm }, stage) => stage.guests(vm).hosts(),
+    apply: ({ vm }, stage) => stage.guests(vm).breakService(),
+  }),
 };
 
 export const guestBehaviourSteps = {

@@ -33,12 +33,14 @@ export interface SimulatedStage extends Stage {
   };
   host(name: string): StageHost & { freezeFor(ms: number): void };
   device(on: OnDevice): SimulatedDevice;
-  guests(vm: string): StageGuests & { failStops(forMs: number | null): void };
+  guests(vm: string): StageGuests & { failStops(forMs: number | null): void; breakService(): void };
   /** The request with which the VM was created at the beginning. */
   requestOf(vm: string): VmRequest;
   useDisk(via: string | null, vm: string, disk: string, forMs: number): Promise<unknown>;
   /** Tells the checkers of a backup, and returns the repository for it. */
   expectBackup(manager: Manager, vm: string): string;
+  /** Likewise for one run of a job, which backs up each of the scenario's VMs. */
+  expectJob(manager: Manager): string;
   expectClone(manager: Manager, vm: string, clone: string): void;
 }
 

@@ -3,6 +3,7 @@
 import { type Entry, type Field, type Form, oneForm, orNull, record, required } from '../fields.ts';
 import { needsCeph } from '../read-storage.ts';
 import { type Plain, type PlainOrNot, timeText, without } from '../values.ts';
+import { administrationSteps } from './administration.ts';
 import { capacitySteps } from './capacity.ts';
 import { cephSteps } from './ceph.ts';
 import { copySteps } from './copies.ts';
@@ -32,9 +33,11 @@ const definitions = {
   ...guestBehaviourSteps,
   ...cephSteps,
   ...capacitySteps,
+  ...administrationSteps,
 };
 
 type Kind = keyof typeof definitions;
+const kinds = Object.keys(definitions) as Kind[];
 
 export type StepKind = {
   [K in Kind]: { readonly kind: K } & FieldsOf<(typeof definitions)[K]['keys']>;
@@ -56,6 +59,12 @@ export function needsCephBackend(kind: Kind): boolean {
   return Object.hasOwn(cephSteps, kind);
 }
 
+/** Whether every daemon goes on answering all others after the step, and no device loses a write. */
+export function keepsHostsInTouch(step: StepKind): boolean {
+  if ('vm' in step || Object.hasOwn({ ...haSteps, ...capacitySteps }, step.kind)) return true;
+  return ['fillDisk', 'freeDisk', 'heal', 'createProject', 'backupJob'].includes(step.kind);
+}
+
 /** Who sends the step's request, and to which host; null: to the first that responds. */
 export function senderOf(step: StepKind): { who: string; via: string | null } {
   const who = 'vm' in step ? `the user of ${step.vm}` : 'the administrator';
@@ -66,7 +75,7 @@ export function senderOf(step: StepKind): { who: string; via: string | null } {
 /** `time` reads the time of a step. */
 export function stepField(time: Field<number>, names: Names, hasCeph: boolean): Field<Step> {
   const refuse: Form<Step> = (place, key) => place.child(key).report(needsCeph);
-  const forms = (Object.keys(definitions) as Kind[]).map((kind) => [
+  const forms = kinds.map((kind) => [
     kind,
     needsCephBackend(kind) && !hasCeph ? refuse : formOf(kind, time, names),
   ]);
@@ -116,37 +125,4 @@ function keysOf(kind: Kind) {
 }
 
 /** The steps that ask Holdfast for something, and that it can therefore refuse. */
-export const requestKinds = [
-  'migrate',
-  'cancelMigration',
-  'maintenance',
-  'drainDevice',
-  'removeDevice',
-  'ha',
-  'timing',
-  'protect',
-  'resizeDisk',
-  'addDisk',
-  'removeDisk',
-  'createSnapshot',
-  'revertSnapshot',
-  'removeSnapshot',
-  'backup',
-  'clone',
-  'suspend',
-  'moveDisk',
-  'setVm',
-  'shutdownCluster',
-  'powerOn',
-  'powerOff',
-  'setPolicy',
-  'removeVm',
-  'createVm',
-  'serveDisk',
-  'removeHost',
-  'prepareRestart',
-  'balance',
-  'admission',
-] as const satisfies Kind[];
-
-export type RequestKind = (typeof requestKinds)[number];
+export const requestKinds = kinds.filter((kind) => definitionOf(kind).request !== undefined);

@@ -3,12 +3,22 @@
 import { hostId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import { formatSize } from '../../model/quantities.ts';
+import { checkLimits } from '../../model/vm/service-checks.ts';
 import { restartPriorities } from '../../model/vm/vm.ts';
 import { memorySizeAt } from '../../yaml/scalars.ts';
-import { boolean, distinctList, integer, line, oneOf, oneOrList, vmName } from '../fields.ts';
+import {
+  boolean,
+  distinctList,
+  integer,
+  label,
+  line,
+  oneOf,
+  oneOrList,
+  vmName,
+} from '../fields.ts';
 import { affinityOf, labels } from '../read-vms.ts';
 import { at, simulatorStep, step } from './definition.ts';
-import { flag, key, named, optional, reference, via, vm, word } from './keys.ts';
+import { duration, flag, key, named, optional, reference, via, vm, word } from './keys.ts';
 
 const memory = named('memory', key(memorySizeAt, formatSize));
 
@@ -48,6 +58,11 @@ const settings = {
   together: optional(key(line)),
   affinity: optional(reference(({ host }) => affinityOf(distinctList(host, 1)))),
   maxRestarts: optional(key(integer(0))),
+  project: optional(key(label)),
+  checks: optional(key<readonly string[]>(oneOrList(line))),
+  checkIntervalMs: optional(named('checkInterval', duration(checkLimits.intervalMs.min))),
+  checkGraceMs: optional(named('checkGrace', duration(checkLimits.graceMs.min))),
+  whenFailing: optional(word('report', 'restart')),
 };
 
 const removable = oneOf('after', 'antiAffinity', 'together', 'affinity', 'maxRestarts');

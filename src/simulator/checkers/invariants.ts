@@ -8,6 +8,7 @@ import type { ObjectId, VmId } from '../../model/ids.ts';
 import type { ObjectRecord, Voting } from '../../model/record.ts';
 import type { Point } from '../../ports/probe.ts';
 import type { StepKind } from '../../scenario/scenario.ts';
+import { keepsHostsInTouch } from '../../scenario/steps/steps.ts';
 import type { Stamp } from '../world/guest/disk-truth.ts';
 import type { VirtualGuest } from '../world/guest/guest.ts';
 import type { DiskWriter } from '../world/guest/program.ts';
@@ -21,14 +22,16 @@ import { HardRules } from './hard-rules.ts';
 import { Images } from './images.ts';
 import { Ledger } from './ledger.ts';
 import { Protection } from './protection.ts';
+import { Quotas } from './quotas.ts';
 import { Registers } from './registers.ts';
 import { Removals } from './removals.ts';
 import { Replicas } from './replicas.ts';
+import { Services } from './services.ts';
 import { type InvariantName, invariantNames, type Violation } from './violation.ts';
 
-export type { Violation };
-
 import { Votes } from './votes.ts';
+
+export type { Violation };
 
 /** A run that breaks an invariant breaks it again and again, so only the first violations are kept. */
 const keptViolations = 200;
@@ -40,6 +43,8 @@ export class Invariants implements Observer {
   readonly ledger = new Ledger();
   readonly rules: HardRules;
   readonly images: Images;
+  readonly services: Services;
+  readonly #quotas: Quotas;
   readonly #bystanders: Bystanders;
   readonly #disarm: Disarm;
   readonly #world: Pick<World, 'nowMs' | 'machines'>;
@@ -65,6 +70,8 @@ export class Invariants implements Observer {
     this.#disks = new Disks(ledger, copies, (vm) => this.#guests.readEpoch(vm), report);
     this.rules = new HardRules(ledger, world.machines, report);
     this.images = new Images(world.ceph, ledger, report);
+    this.services = new Services(world, ledger, report);
+    this.#quotas = new Quotas(ledger, report);
     const { loss } = world.options;
     this.#bystanders = new Bystanders(ledger, loss.storage + loss.ha > 0, report);
     this.#disarm = new Disarm(world.machines, report);
@@ -133,7 +140,12 @@ export class Invariants implements Observer {
         return guest === undefined ? undefined : this.#disks.yielded(point.vm, guest.epoch);
       }
       case 'guest.hung':
+        this.services.killed(machine, point.vm, false);
         return this.#guests.takenForHung(point.vm, point.epoch);
+      case 'guest.failing':
+        return this.services.killed(machine, point.vm, true);
+      case 'ha.elected':
+        return this.services.countAnew();
       case 'protection.set':
         return this.#protection.set(point.vm, point.protected, point.epoch);
       default:
@@ -143,6 +155,8 @@ export class Invariants implements Observer {
   /** Null: the world is changed by something else than a step. */
   stepApplied(step: StepKind | null): void {
     this.#bystanders.stepApplied(step);
+    this.#quotas.stepApplied(step);
+    if (step !== null && !keepsHostsInTouch(step)) this.services.countAnew();
     if (step?.kind === 'removeDisk') this.#removals.askedForDisk(step.vm, step.disk);
   }
 
@@ -201,9 +215,11 @@ export class Invariants implements Observer {
     if (before === undefined) return;
     if (record.kind === 'namespace') {
       this.#guests.lockCommitted(record.vm, record.lock.epoch);
-      this.#protection.committed(record, before?.kind === 'namespace' ? before : null);
-      if (before?.kind === 'namespace') {
-        this.#removals.committed(before, record, (disk) => this.#usersOf(record.vm, disk));
+      const former = before?.kind === 'namespace' ? before : null;
+      this.#protection.committed(record, former);
+      this.#quotas.committed(former, record);
+      if (former !== null) {
+        this.#removals.committed(former, record, (disk) => this.#usersOf(record.vm, disk));
       }
     } else if (record.kind === 'disk') {
       this.#disks.committed(record);

@@ -10,6 +10,8 @@ export const invariantNames = [
   'stopped-before-next-lock',
   /** A guest is ended for hanging only if it does nothing any more. */
   'ends-only-hung',
+  /** A service check ends a guest only if its VM has opted in and its service is down, and no more often than its limit. */
+  'ends-only-failing',
   /** HA takes the lock only of a VM that is protected at that very step. */
   'ha-starts-protected',
   /** After a migration or its rollback, a guest continues from the latest state that any instance had reached. */
@@ -36,6 +38,8 @@ export const invariantNames = [
   'protection-kept',
   /** A VM, or a disk of it, is removed only when its user wants that. */
   'removed-by-user',
+  /** While all hosts have been in touch, no change takes a project beyond its quota. */
+  'quota-kept',
   /** The record names the new in-sync set before a write is acknowledged without the other replicas. */
   'in-sync-before-acknowledge',
   /** When a write-through (FUA) is acknowledged, it is durable on each in-sync replica. So is a guest's last write

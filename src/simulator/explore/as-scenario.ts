@@ -103,7 +103,7 @@ function recovery(plan: Plan, { done }: Exploration): StepKind[] {
   ];
 }
 
-/** The requests that end maintenance, drains and disarming. */
+/** The requests that end maintenance, drains, an update and disarming. */
 function operationEnds(done: readonly StepKind[]): StepKind[] {
   const hosts = new Set(done.flatMap((step) => (step.kind === 'maintenance' ? [step.host] : [])));
   const ends = [...hosts].map(
@@ -114,6 +114,8 @@ function operationEnds(done: readonly StepKind[]): StepKind[] {
     const { force: _, ...drain } = step;
     ends.push({ ...drain, cancel: true, via: null });
   }
+  if (done.some(({ kind }) => kind === 'update'))
+    ends.push({ kind: 'update', action: 'cancel', via: null });
   const isDisarmed = done.some(({ kind }) => kind === 'ha');
   return isDisarmed ? [...ends, { kind: 'ha', armed: true, via: null }] : ends;
 }

@@ -44,6 +44,9 @@ export const quietMs = 12_000;
 /** Images are restored 1.5 s after they were taken at the earliest, so with this `generationInterval` all are detected. */
 const detectingIntervalMs = 1000;
 
+/** How long Holdfast itself may keep taking hosts away after these steps. */
+const goesOnMs: Partial<Record<StepKind['kind'], number>> = { drillHost: 30_000, update: Infinity };
+
 export class Budget implements Observer {
   readonly #world: World;
   readonly #faultBound: FaultBound;
@@ -91,7 +94,8 @@ export class Budget implements Observer {
     const admitted = this.#admitted(step);
     const now = this.#world.nowMs();
     if (admitted === null) return null;
-    if (isDisturbance(admitted)) this.#disturbedMs = now;
+    if (isDisturbance(admitted))
+      this.#disturbedMs = Math.max(this.#disturbedMs, now + (goesOnMs[admitted.kind] ?? 0));
     if (admitted.kind === 'failDisk' || admitted.kind === 'restoreDisk') {
       const { host, device } = admitted;
       this.#lost.add(device === undefined ? host : this.#world.machine(host).device(device).store);
@@ -132,6 +136,9 @@ export class Budget implements Observer {
         return hasLostData(this.#disk(step.host, step.device)) ? step : null;
       case 'hangGuest':
         return this.#standsHang(step.vm) ? step : null;
+      case 'breakService':
+        this.#standsHang(step.vm); // its restart counts like that of a hung guest
+        return step;
       default:
         return step;
     }
@@ -330,6 +337,8 @@ function isDisturbance({ kind }: StepKind): boolean {
     'setLoad',
     'balance',
     'admission',
+    'createProject',
+    'backupJob',
     'addDisk',
     'removeDisk',
     'failStart',

@@ -27,6 +27,7 @@ import { endOperations, MigrationLeftovers } from './ending/maintenance.ts';
 import { MemoryAudit } from './ending/memory-audit.ts';
 import { OperationAudit } from './ending/operation-audit.ts';
 import { SnapshotAudit } from './ending/snapshot-audit.ts';
+import { UpdateAudit } from './ending/update-audit.ts';
 import { type Done, Faults } from './faults.ts';
 import type { Plan } from './plan.ts';
 
@@ -68,6 +69,7 @@ export function explore(plan: Plan, options: ExploreOptions): Exploration {
   for (const network of world.networks('both')) network.manners.redialMs = redialMs;
   const invariants = new Invariants(world);
   const operations = new OperationAudit(world, invariants.ledger);
+  const update = new UpdateAudit(world);
   const memory = new MemoryAudit();
   world.observe(memory);
   const faults = new Faults(world, plan);
@@ -78,7 +80,7 @@ export function explore(plan: Plan, options: ExploreOptions): Exploration {
     tellStory(world, plan, faults, isBroken);
     if (options.skipsRecovery !== true)
       livenessProblems = recover(
-        { world, plan, invariants, leftovers, operations, isBroken },
+        { world, plan, invariants, leftovers, operations, update, isBroken },
         faults.lostDisks,
       );
   }
@@ -132,12 +134,13 @@ interface Run {
   readonly invariants: Invariants;
   readonly leftovers: MigrationLeftovers;
   readonly operations: OperationAudit;
+  readonly update: UpdateAudit;
   isBroken(): boolean;
 }
 
 /** Heals what is not abandoned, and returns what is still wrong when the time to recover is over. */
 function recover(
-  { world, plan, invariants, leftovers, operations, isBroken }: Run,
+  { world, plan, invariants, leftovers, operations, update, isBroken }: Run,
   lost: ReadonlySet<string>,
 ): string[] {
   if (isBroken() || plan.faultBound === 'none') return [];
@@ -163,25 +166,31 @@ function recover(
       );
     const due = expectedVms(ledger, isReachable, hasPlace);
     const isWhole = abandoned.length === 0 && lost.size === 0;
-    if (cut !== undefined) return [...endOperations(world), ...liveness(world, due, invariants)];
+    const isSettled = isWhole && cut === undefined;
+    const urgent = [
+      ...endOperations(world, (host) => isSettled && update.mustRelease(host)),
+      ...liveness(world, due, invariants),
+    ];
+    if (cut !== undefined) return urgent;
     return [
       ...world.machines.flatMap((one) =>
         one.isShuttingDown ? [`${one.name} does not finish its shutdown`] : [],
       ),
-      ...endOperations(world),
+      ...update.problems(isWhole),
+      ...urgent,
       ...leftovers.problems(),
       ...(isWhole ? rules.splitGroups() : []),
-      ...liveness(world, due, invariants),
       ...orphanProblems(ledger, isReachable),
       ...(isWhole ? diskChangeProblems(world, ledger) : []),
       ...(isWhole ? snapshotProblems(world, ledger) : []),
       ...(isWhole ? operations.problems(hasPlace) : []),
+      ...(isWhole ? invariants.services.problems() : []),
       // A VM that has lost its voters is removed without its images.
       ...(isWhole ? invariants.images.orphans().map((name) => `image ${name} has no VM`) : []),
       ...(isWhole ? layoutProblems(ledger, due) : []),
     ];
   };
-  const latestMs = world.nowMs() + longestPauseMs + recoverWithinMs;
+  let latestMs = world.nowMs() + longestPauseMs + recoverWithinMs;
   let endMs = world.nowMs() + recoverWithinMs;
   while (world.nowMs() < endMs) {
     advance(world, world.nowMs() + lookEachMs, isBroken);
@@ -196,8 +205,9 @@ function recover(
       } else if (!audit.revertNext(world, invariants.ledger)) return [];
       endMs = world.nowMs() + recoverWithinMs;
     }
-    // The time limit for the recovery restarts at the end of the pause, and of a host's shutdown.
-    if (hasPause(world) || world.machines.some((one) => one.isShuttingDown))
+    // The time limit for the recovery restarts at the end of the pause, of a host's shutdown, and of an update.
+    if (update.mayStillWait) latestMs = world.nowMs() + longestPauseMs + recoverWithinMs;
+    if (update.mayStillWait || hasPause(world) || world.machines.some((one) => one.isShuttingDown))
       endMs = Math.min(latestMs, world.nowMs() + recoverWithinMs);
   }
   return problems();

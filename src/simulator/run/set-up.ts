@@ -13,6 +13,7 @@ import { cephDefinition } from '../world/ceph/ceph.ts';
 import type { Workload } from '../world/guest/program.ts';
 import type { Machine } from '../world/machine.ts';
 import type { Process } from '../world/process.ts';
+import { virtualSoftware } from '../world/software.ts';
 import { World } from '../world/world.ts';
 import { advance, advanceUntil, fulfilled, type Script } from './script.ts';
 
@@ -60,6 +61,7 @@ export function createWorld(scenario: Scenario, options: SetUpOptions): World {
   });
   for (const { name, accelerator = 'none' } of cluster.hosts) {
     const machine = world.machine(name);
+    machine.software = virtualSoftware(machine, world.time);
     const bridges = scenario.vms.flatMap(({ suitableHosts: hosts }) =>
       hosts?.includes(name) ? bridgeOf(hosts) : [],
     );

@@ -8,8 +8,10 @@ import type { World } from '../world/world.ts';
 import { requestOf } from './set-up.ts';
 
 export function simulatedStage(world: World, vms: readonly ScenarioVm[]): SimulatedStage {
-  const truthOf = (manager: Manager, name: string) =>
-    world.vm({ vm: manager.vm(name).id, name, disks: [] }).truth;
+  const truthOf = (manager: Manager, nameOrId: string) => {
+    const { id, name } = manager.vm(nameOrId);
+    return world.vm({ vm: id, name, disks: [] }).truth;
+  };
   return {
     network: world,
     ceph: () => world.ceph.rados,
@@ -32,6 +34,10 @@ export function simulatedStage(world: World, vms: readonly ScenarioVm[]): Simula
     requestOf: (vm) => requestOf(vms.find(({ name }) => name === vm) as ScenarioVm),
     useDisk: (via, vm, disk, forMs) => (world.answering(via) as Machine).useDisk(vm, disk, forMs),
     expectBackup: (manager, vm) => world.copies.expectBackup(truthOf(manager, vm)),
+    expectJob(manager) {
+      const known = manager.vms().filter(({ name }) => vms.some((vm) => vm.name === name));
+      return world.copies.expectJob(known.map(({ id }) => [id, truthOf(manager, id)]));
+    },
     expectClone: (manager, vm, clone) => world.copies.expectClone(clone, truthOf(manager, vm)),
   };
 }
@@ -74,6 +80,9 @@ function guestsOf(world: World, vm: string): ReturnType<SimulatedStage['guests']
     },
     hang() {
       for (const one of guests) if (one.state !== 'exited') one.isHung = true;
+    },
+    breakService() {
+      for (const one of guests) one.isServiceBroken = true;
     },
     setLoad({ cpu, memory }) {
       if (cpu !== null) world.load(vm).setCpuShare(cpu, time.now());

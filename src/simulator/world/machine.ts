@@ -120,6 +120,7 @@ export class Machine {
   /** The daemon, once it is up. */
   host: Host | null = null;
   isPowered = false;
+  boots = 0;
   /** Memory for guests; a test may take some away. */
   memoryBytes: number;
   /** Why no guest can be started here; null: guests can be started. */
@@ -162,7 +163,7 @@ export class Machine {
   mailSender: MailSender | null = null;
   /** The interfaces of its next daemon, if a test has any. */
   floatingAddress: ((process: Process, clock: MachineClock) => FloatingAddress) | null = null;
-  /** The operating system of its next daemon, if a test has one. */
+  /** The operating system of its next daemon; null: it cannot update itself. */
   software: (() => HostSoftware) | null = null;
   readonly #world: Surroundings;
   readonly cpus: number;
@@ -256,6 +257,7 @@ export class Machine {
     if (this.#shutdown !== null) this.#shutdown.reboots = true;
     if (this.isPowered) return;
     this.isPowered = true;
+    this.boots += 1;
     this.#clock = new MachineClock(this.#world.time, this.#drift, this.wallClock);
     this.startDaemon();
   }

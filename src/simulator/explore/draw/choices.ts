@@ -4,6 +4,7 @@ import type {
   Scenario,
   ScenarioCluster,
   ScenarioHost,
+  Step,
   StepKind,
 } from '../../../scenario/scenario.ts';
 import type { SeededRandom } from '../../world/random.ts';
@@ -36,4 +37,19 @@ export function drawTime(random: SeededRandom, scenario: Scenario, leadsMs: numb
   const { steps, durationMs } = scenario;
   if (steps.length === 0 || !random.chance(0.25)) return random.below(durationMs);
   return Math.max(0, random.pick(steps).atMs - random.below(random.pick(leadsMs)));
+}
+
+/** Draws one of `counts`, and then that many groups of steps, each from a stream of its own. */
+export function some(
+  random: SeededRandom,
+  counts: readonly number[],
+  draw: (own: SeededRandom, index: number) => Step[],
+  name = '',
+): Step[] {
+  const length = random.pick(counts);
+  return Array.from({ length }, (_, index) => draw(random.stream(`${name}${index}`), index)).flat();
+}
+
+export function timed(beginMs: number, acts: readonly Act[]): Step[] {
+  return acts.map(([afterMs, step]) => ({ atMs: beginMs + afterMs, ...step }));
 }

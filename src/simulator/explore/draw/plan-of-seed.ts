@@ -16,6 +16,7 @@ import type { Workload } from '../../world/guest/program.ts';
 import { SeededRandom } from '../../world/random.ts';
 import type { FaultBound } from '../budget.ts';
 import { type Plan } from '../plan.ts';
+import { withAdministration } from './administration.ts';
 import { withCapacityLimits } from './capacity.ts';
 import { withCeph } from './ceph.ts';
 import { type Scope } from './choices.ts';
@@ -45,11 +46,13 @@ import { withWorkers } from './workers.ts';
 /** The same seed gives the same plan. Each part draws from a stream of its own. */
 export function planOf(seed: number): Plan {
   const random = new SeededRandom(`plan ${seed}`);
-  const plan = withSites(random.stream('sites'), roomyPlanOf(seed));
+  let plan = withAdministration(random.stream('administration'), roomyPlanOf(seed));
+  plan = withSites(random.stream('sites'), plan);
   return withCapacityLimits(random.stream('capacity'), plan);
 }
 
-/** The plan on hosts that have ample memory and no sites, without balancing, admission control or restart limits. */
+/** The plan on hosts that have ample memory and no sites, without balancing, admission control, restart limits or
+ * the features of administration.ts. */
 export function roomyPlanOf(seed: number): Plan {
   const random = new SeededRandom(`plan ${seed}`);
   let plan = drawBasicPlan(random, seed);

@@ -9,16 +9,17 @@ import type { Machine } from '../../world/machine.ts';
 import type { World } from '../../world/world.ts';
 
 /** Ends maintenance, drains, disarming and a cluster shutdown wherever a host still has them, and returns what it has found.
- * Call it repeatedly: a host that comes back may bring a setting that the others have never seen. */
-export function endOperations(world: World): string[] {
+ * Call it repeatedly: a host that comes back may bring a setting that the others have never seen. The maintenance of a
+ * host that `endsByItself` is only reported. */
+export function endOperations(world: World, endsByItself: (host: string) => boolean): string[] {
   return world.machines.flatMap(({ name, host }) => {
     if (host === null) return [];
     const { manager, settings } = host;
     const members = manager.hosts().map((one) => one.name as string);
-    const ends = new Map<string, () => Promise<unknown>>();
+    const ends = new Map<string, (() => Promise<unknown>) | null>();
     for (const of of settings.all('maintenance').keys()) {
       const end = () => manager.maintenance.set(of, { on: false });
-      if (members.includes(of)) ends.set(`the maintenance of ${of}`, end);
+      if (members.includes(of)) ends.set(`the maintenance of ${of}`, endsByItself(of) ? null : end);
     }
     for (const [store, drain] of settings.all('deviceDrain')) {
       // By its setting, because the device may have been replaced or removed since.
@@ -44,6 +45,7 @@ export function endOperations(world: World): string[] {
       ends.set('admission control', () => manager.capacity.admission.set({ hostFailures: 0 }));
     }
     for (const [what, end] of ends) {
+      if (end === null) continue;
       void ask(world, 'the administrator', name, () => end().then(() => `${what} has ended`));
     }
     return [...ends.keys()].map((what) => `${what} does not end on ${name}`);

@@ -1,5 +1,5 @@
 // Checks what users' operations have left at the end of a run: every task has ended, every clone can be read, no change of a
-// definition has undone another, and every suspended VM resumes.
+// definition has undone another, every suspended VM resumes, and each backup job has tried each running VM, once.
 
 import type { VmId } from '../../../model/ids.ts';
 import { hasTaskEnded } from '../../../model/operations/task.ts';
@@ -42,7 +42,7 @@ export class OperationAudit implements Observer {
         const active = tasks.filter((task) => !hasTaskEnded(task));
         this.#tasks = active.map((task) => `"${task.title}" does not end: ${task.progress.text}`);
       });
-    const problems = [...this.#tasks];
+    const problems = [...this.#tasks, ...this.#jobProblems()];
     for (const [name, why] of world.copies.unread) problems.push(`${name} cannot be read: ${why}`);
     for (const record of this.#ledger.namespaces()) {
       const { vm, name } = record;
@@ -60,5 +60,19 @@ export class OperationAudit implements Observer {
       );
     }
     return problems;
+  }
+
+  #jobProblems(): string[] {
+    const { copies, machines } = this.#world;
+    const repeated = copies.backups.filter((one, index) => copies.backups.indexOf(one) < index);
+    const open = machines.flatMap(({ host, guests }) =>
+      (host?.manager.backupJobs.known() ?? []).flatMap(({ name, vms }) =>
+        vms
+          .filter(({ vm }) => guests.get(vm as VmId)?.state === 'running')
+          .filter(({ state }) => state === 'waiting' || state === 'running')
+          .map(({ vmName, state }) => `the backup of ${vmName} by ${name} is still ${state}`),
+      ),
+    );
+    return [...repeated.map((one) => `the backup ${one} was made twice`), ...open];
   }
 }

@@ -29,8 +29,11 @@ const retryMs = 3000;
 export class Copies {
   /** By name, the clones that were created and could not be read yet, with the reason. */
   readonly unread = new Map<string, string>();
+  /** The repository and the VM of each complete backup. */
+  readonly backups: string[] = [];
   readonly #world: Surroundings;
-  /** By the name of a clone, or the path of a repository. */
+  #jobs = 0;
+  /** By the name of a clone, the path of a repository, or that of a job's repository and the id of a VM. */
   readonly #judges = new Map<string, ReturnType<DiskTruth['expectCopy']>>();
 
   constructor(world: Surroundings) {
@@ -48,7 +51,20 @@ export class Copies {
     return path;
   }
 
-  check(name: string, blocks: readonly CopiedBlock[]): void {
+  /** Returns a repository for one run of a job. `sources` are by the id of their VM. */
+  expectJob(sources: readonly (readonly [string, DiskTruth])[]): string {
+    this.#jobs += 1;
+    const path = `/jobs/${this.#jobs}`;
+    for (const [vm, source] of sources) this.#judges.set(`${path}/${vm}`, source.expectCopy());
+    return path;
+  }
+
+  checkBackup(path: string, vm: string, blocks: readonly CopiedBlock[]): void {
+    this.backups.push(`${path}/${vm}`);
+    this.#check(this.#judges.has(path) ? path : `${path}/${vm}`, blocks);
+  }
+
+  #check(name: string, blocks: readonly CopiedBlock[]): void {
     const problem = this.#judges.get(name)?.(blocks);
     if (problem === null) this.#world.tell(`the copy ${name} is one instant of its source`);
     else if (problem !== undefined) this.#world.badCopy(`${name}: ${problem}`);
@@ -116,6 +132,6 @@ export class Copies {
         await service.close();
       }
     }
-    if (this.unread.delete(vm)) this.check(vm, blocks);
+    if (this.unread.delete(vm)) this.#check(vm, blocks);
   }
 }

@@ -34,7 +34,7 @@ export function virtualRepositories(
         for (const disk of disks) blocks.push(...(await copies.read(streams, disk, pace)));
         await confirm?.();
         await pace();
-        copies.check(path, blocks);
+        copies.checkBackup(path, header.vm, blocks);
         return {
           ...header,
           disks: disks.map(({ name, sizeBytes }) => ({ name, sizeBytes })),

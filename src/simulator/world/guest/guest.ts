@@ -270,9 +270,14 @@ export class VirtualGuest implements DiskWriter {
     return this.isHung || this.#hasGivenUp;
   }
 
+  /** Its service would not answer even if Holdfast let the guest run. */
+  get isServiceDown(): boolean {
+    const isBooting = this.#with.time.now() < this.#bootedAtMs + this.serviceDelayMs;
+    return this.isServiceBroken || this.doesNothing || isBooting;
+  }
+
   get isServing(): boolean {
-    if (this.#state !== 'running' || this.#program.isStopped || this.doesNothing) return false;
-    return !this.isServiceBroken && this.#with.time.now() >= this.#bootedAtMs + this.serviceDelayMs;
+    return this.#state === 'running' && !this.#program.isStopped && !this.isServiceDown;
   }
 
   missedDisks(forMs: number): readonly string[] {

@@ -1,0 +1,62 @@
+// Steps in which an administrator creates a project, runs a backup job or a drill, or updates the cluster.
+
+import type { Manager } from '../../manager/api.ts';
+import type { DrillKind } from '../../model/ha/drill.ts';
+import { integer, label } from '../fields.ts';
+import { at, itsHost, simulatorStep } from './definition.ts';
+import { flag, host, key, named, optional, size, via, vm, word } from './keys.ts';
+
+/** How long a drill waits for its VMs. The default is longer than most runs. */
+const drillTimeoutMs = 30_000;
+
+async function drill({ drills }: Manager, kind: DrillKind, name: string): Promise<string> {
+  const guests = (await drills.plan({ kind, name })).guests.map(({ vm }) => vm);
+  await drills.start({ kind, name, guests, timeoutMs: drillTimeoutMs }, null);
+  return 'the drill has begun';
+}
+
+export const administrationSteps = {
+  /** The other keys are its quota. Null: no limit. */
+  createProject: simulatorStep({
+    keys: {
+      project: key(label),
+      cpus: optional(key(integer(0)), null),
+      memoryBytes: optional(named('memory', size(0)), null),
+      diskBytes: optional(named('disks', size(0)), null),
+      via,
+    },
+    text: ({ project, via }) => `an administrator creates the project ${project}${at(via)}`,
+    request: ({ project, cpus, memoryBytes, diskBytes }, { projects }) =>
+      projects.create(project, { quota: { cpus, memoryBytes, diskBytes } }).then(() => 'it exists'),
+  }),
+  /** Creates a job for all VMs, which is next due in half a year, and runs it once. */
+  backupJob: simulatorStep({
+    keys: { job: key(label), parallel: optional(key(integer(1, 64)), 1), via },
+    text: ({ job, via }) => `an administrator runs the backup job ${job}${at(via)}`,
+    async request({ job, parallel }, manager, stage) {
+      const repository = stage.expectJob(manager);
+      const settings = { calendar: '*-07-01 00:00', repository, parallel, retries: 0 };
+      await manager.backupJobs.set(job, settings);
+      await manager.backupJobs.run(job);
+      return 'the job has begun';
+    },
+  }),
+  drillVm: simulatorStep({
+    keys: { vm, via },
+    text: ({ vm, via }) => `a user drills ${vm}${at(via)}`,
+    affects: ({ vm }, stage) => stage.guests(vm).hosts(),
+    request: ({ vm }, manager) => drill(manager, 'vm', vm),
+  }),
+  drillHost: simulatorStep({
+    keys: { host, via },
+    text: ({ host, via }) => `an administrator drills ${host}${at(via)}`,
+    affects: itsHost,
+    request: ({ host }, manager) => drill(manager, 'host', host),
+  }),
+  update: simulatorStep({
+    keys: { action: word('begin', 'pause', 'resume', 'cancel'), allowDowntime: flag, via },
+    text: ({ action, via }) => `an administrator ${action}s the cluster update${at(via)}`,
+    request: async ({ action, allowDowntime }, { update }) =>
+      `it is ${(await update[action](allowDowntime ? { allowDowntime } : {})).state}`,
+  }),
+};
