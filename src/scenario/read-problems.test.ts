@@ -76,7 +76,7 @@ describe('keys', () => {
     ],
     [
       'steps: [{at: 1s}]',
-      /^line 6: steps\[0\]: a step needs one of the keys partition, block, .* or admission$/,
+      /^line 6: steps\[0\]: a step needs one of the keys partition, block, .* or update$/,
     ],
     [
       'steps: [{at: 1s, crash: h1, boot: h1}]',

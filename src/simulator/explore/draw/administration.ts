@@ -94,7 +94,8 @@ function drawServiceChecks(random: SeededRandom, scenario: Scenario): Step[] {
       tag: null,
       checks: ['tcp:80'],
       checkIntervalMs: 1000,
-      checkGraceMs: own.pick([1000, 1000, 4000]),
+      // Longer than a guest's boot, so that no check kills a service that is coming up.
+      checkGraceMs: own.pick([2500, 2500, 5000]),
       whenFailing: own.pick(['restart', 'restart', 'report'] as const),
       via: null,
     };
@@ -120,8 +121,9 @@ function drawDrills(random: SeededRandom, scenario: Scenario): Step[] {
   });
 }
 
-/** The administrator tries twice, and may interfere later. */
+/** The administrator tries twice, and may interfere later. The update of a larger cluster would cost several runs. */
 function drawUpdate(random: SeededRandom, scenario: Scenario): Step[] {
+  if (scenario.cluster.hosts.length > 5) return [];
   const ask = (action: 'begin' | 'pause' | 'resume' | 'cancel') =>
     ({ kind: 'update', action, via: drawVia(random, scenario.cluster.hosts) }) as const;
   const later = Array.from(

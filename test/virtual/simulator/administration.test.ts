@@ -1,0 +1,121 @@
+// Exploration with projects, service checks, drills, updates and backup jobs: each of them happens, and its check notices
+// a product that is broken on purpose.
+
+import { crc32 } from 'node:zlib';
+import { afterEach, expect, it, vi } from 'vitest';
+import { HungGuests } from '../../../src/ha/master/hung-guests.ts';
+import { Networks } from '../../../src/host/networks.ts';
+import { Projects } from '../../../src/manager/projects/projects.ts';
+import { StepRun } from '../../../src/manager/update/steps.ts';
+import { inOwnTurn, settlePromises } from '../../../src/platform/promises.ts';
+import { readScenario } from '../../../src/scenario/read.ts';
+import { planOf } from '../../../src/simulator/explore/draw/plan-of-seed.ts';
+import { explore } from '../../../src/simulator/explore/explore-run.ts';
+import { defaultWorkload } from '../../../src/simulator/run/set-up.ts';
+import { VirtualGuest } from '../../../src/simulator/world/guest/guest.ts';
+
+afterEach(() => void vi.restoreAllMocks());
+
+/** Explores these steps on three hosts with the VMs web and db. */
+async function run(seconds: number, steps: readonly string[]) {
+  const scenario = readScenario(`
+name: directed
+duration: ${seconds}s
+cluster: {hosts: 3}
+vms: [{name: web, on: h1, disks: [2MiB]}, {name: db, on: h2, disks: [2MiB]}]
+steps: [${steps.map((step) => `{${step}}`).join(', ')}]`);
+  const plan = { scenario, faultPoints: [], abandoned: [], workload: defaultWorkload, turnMs: 0 };
+  const lines: string[] = [];
+  const options = { settle: settlePromises(), crc32, log: (line) => lines.push(line) };
+  const { violations, livenessProblems } = await inOwnTurn(() =>
+    explore({ ...plan, faultBound: 'data' }, options),
+  );
+  const found = [...violations.map(({ text }) => text), ...livenessProblems];
+  console.log('DBG', found, lines.filter((l) => /world:|pdate/.test(l)).slice(0, 30));
+  const count = (text: string) => lines.filter((line) => line.includes(text)).length;
+  return { found, count };
+}
+
+/** Changes what a method of the product does. `change` gets the original, and the arguments. */
+function broken(prototype, method: string, change): void {
+  const original = prototype[method];
+  vi.spyOn(prototype, method).mockImplementation(function (this: unknown, ...args) {
+    return change(original.bind(this), ...args);
+  });
+}
+
+const growth = [
+  'at: 0s, createProject: shop, disks: 7MiB',
+  'at: 1s, setVm: web, project: shop',
+  'at: 1s, setVm: db, project: shop',
+  'at: 2s, resizeDisk: web, by: 2MiB, via: h1',
+  'at: 2s, resizeDisk: db, by: 2MiB, via: h2',
+];
+
+it('holds a project to its quota', async () => {
+  const kept = await run(5, growth);
+  expect([kept.found, kept.count('grew from')]).toEqual([[], 1]);
+  broken(Projects.prototype, 'create', (create, name) => create(name, {}));
+  expect((await run(5, growth)).found).toEqual([expect.stringContaining('beyond 7340032')]);
+});
+
+const checked =
+  'at: 0s, setVm: web, checks: "tcp:80", checkInterval: 1s, checkGrace: 2500ms, whenFailing: restart';
+const failures = [0, 1, 2, 3].map((number) => `at: ${1 + 9 * number}s, breakService: web`);
+
+it('lets a service check restart a guest only within its limit', async () => {
+  const kept = await run(40, [checked, ...failures]);
+  expect([kept.found, kept.count('ordering the host to kill')]).toEqual([[], 3]);
+  broken(HungGuests.prototype, 'answered', (answered, vm, _, nowMs) => answered(vm, false, nowMs));
+  expect((await run(40, [checked, ...failures])).found[0]).toContain('makes 4 restarts');
+});
+
+it('notices a restart of a service that is up, and one that is missing', async () => {
+  const serving = vi.spyOn(VirtualGuest.prototype, 'isServing', 'get').mockReturnValue(false);
+  expect((await run(10, [checked])).found[0]).toContain('for its service, which was up');
+  serving.mockRestore();
+  broken(HungGuests.prototype, 'advance', () => []);
+  expect((await run(2, [checked, failures[0]])).found).toEqual([
+    'web is failing, and not restarted',
+  ]);
+});
+
+it('expects a drilled host back', async () => {
+  const drills = ['at: 1s, drillVm: db', 'at: 5s, drillHost: h1, via: h3'];
+  const kept = await run(6, drills);
+  expect([kept.found, kept.count('the drill has begun')]).toEqual([[], 2]);
+  broken(Networks.prototype, 'setOffline', (set, isOffline) => isOffline && set(true));
+  expect((await run(6, drills)).found).toContain('h1 does not know web');
+});
+
+it('resumes an update that a fault has stopped, and sees it to its end', async () => {
+  const steps = ['at: 0s, update: begin, via: h3', 'at: 4s, crash: h2', 'at: 9s, boot: h2'];
+  const { found, count } = await run(20, steps);
+  expect([found, count('resumes the cluster update')]).toEqual([[], 1]);
+  expect(count('cancels the cluster update')).toBe(0);
+});
+
+it.each([
+  ['emptying', 'installing', 'h1 was updated under web'],
+  ['returning', 'done', 'the maintenance of h1 does not end on h1'],
+])('notices an update that skips %s', async (step, next, problem) => {
+  broken(StepRun.prototype, 'advance', async (advance, order, own) =>
+    own.step === step ? next : advance(order, own),
+  );
+  expect((await run(1, ['at: 0s, update: begin'])).found).toContain(problem);
+});
+
+it('waits for a backup job, and checks each of its backups', async () => {
+  const { found, count } = await run(1, ['at: 0s, backupJob: nightly']);
+  expect([found, count('is one instant of its source')]).toEqual([[], 2]);
+});
+
+it('draws each feature in some plans, together with backups, snapshots and full devices', () => {
+  const plans = Array.from({ length: 200 }, (_, seed) => planOf(seed).scenario.steps);
+  const having = (...kinds: string[]) =>
+    plans.filter((steps) => kinds.every((kind) => steps.some((step) => step.kind === kind))).length;
+  for (const kind of ['createProject', 'breakService', 'drillHost', 'update', 'backupJob']) {
+    expect(having(kind, 'backup', 'createSnapshot', 'fillDisk'), kind).toBeGreaterThan(5);
+    expect(having(kind), kind).toBeLessThan(40);
+  }
+});
