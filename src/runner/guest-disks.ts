@@ -4,21 +4,18 @@ import type { HoldfastError } from '../model/errors.ts';
 import { chainOf, deviceDisks, isSnapshotPart } from '../model/snapshots/chain.ts';
 import { dormantObjects } from '../model/snapshots/dependence.ts';
 import { diskMovesKey, movedAt, readMoveState } from '../model/storage/disk-move.ts';
-import type { RbdDisk } from '../model/vm/rbd-disk.ts';
 import {
   type DiskSpec,
+  hardDisks,
   imagesOf,
-  isPathDisk,
-  isRbdDisk,
+  isObjectDisk,
   objectDisks,
-  rbdDisks,
   runnerService,
 } from '../model/vm/vm.ts';
 import { type ServedDisk } from '../ports/guests.ts';
 import type { OpenDisks, ParkedDisks } from '../storage/api/storage.ts';
 import { hotplugAbsentDisks } from './absent-disks.ts';
-import type { ImageWriters } from './ceph/image-writers.ts';
-import { openRelay } from './ceph/relays.ts';
+import type { BackendOf } from './backends/backend.ts';
 import type { RunnerContext } from './context.ts';
 import { changeHardware, type LocalVm, type LocalVms } from './local-vms.ts';
 import { closeRelays, type Teardown } from './teardown.ts';
@@ -27,12 +24,12 @@ export class GuestDisks {
   readonly #context: RunnerContext;
   readonly #vms: LocalVms;
   readonly #teardown: Teardown;
-  readonly #writers: ImageWriters;
+  readonly #backendOf: BackendOf;
   /** The latest call of `hotplugLater` for each VM, which ends the retries of earlier ones. */
   readonly #latest = new WeakMap<LocalVm, object>();
 
-  constructor(context: RunnerContext, vms: LocalVms, teardown: Teardown, writers: ImageWriters) {
-    this.#writers = writers;
+  constructor(context: RunnerContext, vms: LocalVms, teardown: Teardown, backendOf: BackendOf) {
+    this.#backendOf = backendOf;
     this.#context = context;
     this.#vms = vms;
     this.#teardown = teardown;
@@ -122,16 +119,16 @@ export class GuestDisks {
     const { guest, disks } = entry;
     const disk = this.#recorded(entry).find((one) => one.name === name);
     if (guest === null || disks === null || disk === undefined || mustWait()) return false;
-    if (isSnapshotPart(disk)) return isRbdDisk(disk) || 'socket' in (await disks.openLate(name));
+    if (isSnapshotPart(disk))
+      return !isObjectDisk(disk) || 'socket' in (await disks.openLate(name));
     const { hotplug } = guest;
     if (hotplug?.changed.includes(name) === true) {
       const presence = await hotplug.presence(name);
       if (presence !== 'absent' || mustWait()) return presence === 'attached';
     }
-    if (isPathDisk(disk) || isRbdDisk(disk)) {
+    if (!isObjectDisk(disk)) {
       if (hotplug === undefined) return false;
-      const plug = async () =>
-        hotplug.plug(disk, isRbdDisk(disk) ? await this.#relay(entry, disk) : null);
+      const plug = async () => hotplug.plug(disk, await this.#relay(entry, disk));
       await changeHardware(entry, plug());
       return true;
     }
@@ -150,19 +147,20 @@ export class GuestDisks {
     return true;
   }
 
-  /** For an adopted guest: serves the RBD images that were hot-plugged, and have not moved since. */
+  /** For an adopted guest: relays the disks that were hot-plugged, and have not moved since. */
   async reopenRelays(entry: LocalVm): Promise<void> {
     const { storage } = this.#context;
     const served = entry.guest?.hotplug?.served ?? [];
-    const images = rbdDisks(this.#recorded(entry)).filter(({ name }) => served.includes(name));
-    if (images.length === 0) return;
+    const plugged = hardDisks(this.#recorded(entry)).filter(({ name }) => served.includes(name));
     const { values, lastKnown } = storage.getMetadata(runnerService, diskMovesKey, [entry.vm]);
     const moved = movedAt(readMoveState((values[0] ?? lastKnown[0])?.value), entry.epoch);
-    for (const disk of images) if (moved[disk.name] === undefined) await this.#relay(entry, disk);
+    for (const disk of plugged) if (moved[disk.name] === undefined) await this.#relay(entry, disk);
   }
 
-  /** Returns the socket. The guest must not have a Ceph client of its own for the image: that is fenced. */
-  async #relay(entry: LocalVm, disk: RbdDisk): Promise<string> {
+  /** Returns the socket; null if the disk needs no relay. The guest must not have a client of its own for it: that is fenced. */
+  async #relay(entry: LocalVm, disk: DiskSpec): Promise<string | null> {
+    const backend = this.#backendOf(disk);
+    if (backend.relay === undefined) return null;
     const { name } = disk;
     const id = `plugged-${name}`;
     const onError = ({ message }: HoldfastError): void => {
@@ -173,7 +171,7 @@ export class GuestDisks {
     };
     if (!entry.relays.has(id)) {
       await closeRelays(entry, (_id, relayed) => relayed === name);
-      await openRelay(this.#context, this.#writers, entry, { id, disk, name }, onError);
+      await backend.relay(entry, { id, name }, onError);
     }
     return this.#context.socketPath(entry.vm, name);
   }

@@ -67,8 +67,8 @@ function createSharedParts(context: RunnerContext) {
   const teardown = new Teardown(context, vms, writers);
   const recorder = new PowerOffRecorder(context, vms, teardown, poweredOff.emit);
   const fencing = new Fencing(context, vms, teardown);
-  const disks = new GuestDisks(context, vms, teardown, writers);
   const backendOf = createBackendOf(context, writers);
+  const disks = new GuestDisks(context, vms, teardown, backendOf);
   const garbage = new MoveGarbage(context, vms, backendOf);
   garbage.onSwept = (entry) => disks.followRecord(entry);
   const diskSets = new DiskSets(context, garbage, backendOf);
@@ -96,8 +96,8 @@ function createSharedParts(context: RunnerContext) {
 
 function createParts(context: RunnerContext) {
   const shared = createSharedParts(context);
-  const { vms, operations, writers, backendOf, garbage, diskSets, admission } = shared;
-  const prestartedGuests = new PrestartedGuests(context, vms, admission);
+  const { operations, writers, backendOf, garbage, diskSets } = shared;
+  const prestartedGuests = new PrestartedGuests(context, shared);
   const snapshots: Snapshots = new Snapshots(context, {
     ...shared,
     participants: [

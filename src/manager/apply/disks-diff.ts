@@ -4,7 +4,7 @@
 import { limits } from '../../model/limits.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
 import { formatSize } from '../../model/quantities.ts';
-import { builtInStorage } from '../../model/storage/storage.ts';
+import { backingOf, isImageOf, namedStorageOf } from '../../model/storage/backing.ts';
 import { formatOf } from '../../model/vm/path-disk.ts';
 import {
   cdromNames,
@@ -13,7 +13,6 @@ import {
   hardDisks,
   isObjectDisk,
   isPathDisk,
-  isRbdDisk,
   isScratch,
   type ObjectDisk,
   type VmSpec,
@@ -125,15 +124,15 @@ function mismatchOf(disk: DiskSpec, wanted: DiskRequest): string | null {
 function storageMismatch(disk: DiskSpec, wanted: DiskRequest): string | null {
   const { name } = disk;
   const { storage, image } = wanted;
-  const is = isRbdDisk(disk) ? disk.storage : isPathDisk(disk) ? null : builtInStorage;
+  const is = backingOf(disk).storage;
   if (storage !== undefined && storage !== is) {
     const place = is === null ? 'at a path' : `on storage ${is}`;
     return `${name} is ${place}, and a definition cannot move it to ${storage}`;
   }
-  if (image !== undefined && !(isRbdDisk(disk) && disk.image === image)) {
+  if (image !== undefined && !isImageOf(disk, { storage: is, image })) {
     return `${name} is not image ${image}, and cannot become it`;
   }
-  if (!isRbdDisk(disk)) return null;
+  if (namedStorageOf(disk) === undefined) return null;
   if ((wanted.path ?? wanted.policy) === undefined && wanted.required !== false) return null;
   return `${name} is on storage ${is}, so it has no path or policy, and is required`;
 }

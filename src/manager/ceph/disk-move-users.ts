@@ -1,12 +1,13 @@
 // Finds the VMs that depend on a storage because of a disk move, beyond what their definitions say.
 
+import { namedStorageOf } from '../../model/storage/backing.ts';
 import {
   diskMovesKey,
   type MoveState,
   movedAt,
   readMoveState,
 } from '../../model/storage/disk-move.ts';
-import { isRbdDisk, rbdDisks, runnerService } from '../../model/vm/vm.ts';
+import { rbdDisks, runnerService } from '../../model/vm/vm.ts';
 import type { StorageCatalog, StorageMetadata, VmView } from '../../storage/api/storage.ts';
 
 export type MoveCatalog = Pick<StorageCatalog, 'vms'> & Pick<StorageMetadata, 'getMetadata'>;
@@ -21,7 +22,7 @@ function vmsWhere(catalog: MoveCatalog, test: (state: MoveState, vm: VmView) => 
 /** VMs with the target of a move, or an image that is still to be deleted, on the storage. */
 export function vmsWithSpareImages(catalog: MoveCatalog, storage: string): string[] {
   return vmsWhere(catalog, ({ spares }) =>
-    spares.some(({ disk }) => isRbdDisk(disk) && disk.storage === storage),
+    spares.some(({ disk }) => namedStorageOf(disk) === storage),
   );
 }
 

@@ -1,8 +1,9 @@
 // Describes the storages, from the settings, the directory and what each host announces about its own probes.
 
+import { backingOf } from '../../model/storage/backing.ts';
 import { isNotProbed, problemText } from '../../model/storage/problem.ts';
 import { builtInStorage, type StorageDefinition } from '../../model/storage/storage.ts';
-import { isPathDisk, isRbdDisk } from '../../model/vm/vm.ts';
+import { isPathDisk } from '../../model/vm/vm.ts';
 import type { PoolUsage } from '../../ports/disk-provider.ts';
 import type { HostAccess, StorageReply } from '../../schema/storage/ceph.ts';
 import type { VmView } from '../../storage/api/storage.ts';
@@ -77,7 +78,7 @@ export function stateOf(hosts: readonly HostAccess[]): StorageReply['state'] {
 function common(name: string, hosts: readonly HostAccess[], { defaultStorage, vms }: StorageFacts) {
   const disks = vms.flatMap((vm) =>
     vm.spec.disks.flatMap((disk) => {
-      if (isPathDisk(disk) || (isRbdDisk(disk) ? disk.storage : builtInStorage) !== name) return [];
+      if (isPathDisk(disk) || backingOf(disk).storage !== name) return [];
       return [{ vm: vm.name, sizeBytes: disk.sizeBytes }];
     }),
   );

@@ -5,6 +5,7 @@
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
+import { namedStorageOf } from '../../model/storage/backing.ts';
 import { builtInStorage } from '../../model/storage/storage.ts';
 import type { CloudInit } from '../../model/vm/cloud-init.ts';
 import { diskSettingsOf } from '../../model/vm/disk-settings.ts';
@@ -17,7 +18,6 @@ import {
   type DiskSpec,
   hardDisks,
   isObjectDisk,
-  isRbdDisk,
   type VmSpec,
 } from '../../model/vm/vm.ts';
 import type { ManagerContext } from '../context/manager.ts';
@@ -143,7 +143,8 @@ function diskRequest(
   const sizeBytes = Math.max(blocks * limits.blockBytes, limits.minDiskBytes);
   const common = { ...diskSettingsOf(disk), sizeBytes };
   if (own?.scratch === true) return { ...common, scratch: true };
-  const former = isRbdDisk(disk) && hasStorage(disk.storage) ? disk.storage : undefined;
+  const named = namedStorageOf(disk);
+  const former = named !== undefined && hasStorage(named) ? named : undefined;
   const storage = wanted.storage ?? ((policy ?? own) ? builtInStorage : former);
   if (storage !== builtInStorage) return { ...common, ...(storage && { storage }) };
   const diskPolicy = policy ?? own?.policy;

@@ -3,13 +3,13 @@
 import { HoldfastError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
 import { type StoragePolicy, strongestFirst } from '../../model/policy.ts';
+import { backingOf, namedStorageOf } from '../../model/storage/backing.ts';
 import { withRemovedDisk } from '../../model/vm/disk-list.ts';
 import { unusableText } from '../../model/vm/path-disk.ts';
 import {
   type DiskSpec,
   hardDisks,
   isPathDisk,
-  isRbdDisk,
   isRemovedDisk,
   isScratch,
   objectDisks,
@@ -17,7 +17,7 @@ import {
 } from '../../model/vm/vm.ts';
 import type { FillDisk } from '../../runner/api.ts';
 import type { AddedDisk } from '../../schema/storage/disk.ts';
-import type { VmView } from '../../storage/api/storage.ts';
+import type { ObjectView, VmView } from '../../storage/api/storage.ts';
 import {
   assertImagesFree,
   assertUnowned,
@@ -98,7 +98,7 @@ export function createDiskChanges(context: ManagerContext) {
     removeDisk: forwarding.routed('removeDisk', (vm, disk: string, user: string | null) =>
       remove.request(vm, user, async (view) => {
         const found = diskNamed(view.spec, disk);
-        const change = { remove: disk, backing: backingOf(context, view, found) };
+        const change = { remove: disk, backing: dataIdOf(context, view, found) };
         await pinAddresses(context, view, found);
         return { change: { ...change, ...(isRemovedDisk(found) && { fromSnapshots: true }) } };
       }),
@@ -136,13 +136,9 @@ function defineCopy(context: ManagerContext) {
 }
 
 /** Null if this host does not know the disk's object. */
-function backingOf({ storage }: ManagerContext, { vm }: VmView, disk: DiskSpec): string | null {
-  if (isPathDisk(disk)) return disk.path;
-  if (isRbdDisk(disk)) return `${disk.storage}/${disk.image}`;
-  return (
-    storage.objects(vm).find(({ kind, name }) => kind === 'disk' && name === disk.name)?.object ??
-    null
-  );
+function dataIdOf({ storage }: ManagerContext, { vm }: VmView, disk: DiskSpec): string | null {
+  const isIt = ({ kind, name }: ObjectView) => kind === 'disk' && name === disk.name;
+  return backingOf(disk).address ?? storage.objects(vm).find(isIt)?.object ?? null;
 }
 
 /** Of two equal requests that have waited, the second must not delete the disk from the snapshots, nor its successor. */
@@ -150,7 +146,7 @@ function assertAsAsked(context: ManagerContext, view: VmView, removal: Removal):
   const { remove, fromSnapshots, backing = null } = removal;
   const disk = view.spec.disks.find(({ name }) => name === remove);
   if (disk === undefined) return;
-  if (backing !== null && backing !== backingOf(context, view, disk)) {
+  if (backing !== null && backing !== dataIdOf(context, view, disk)) {
     const hint = advise`Check ${action('GET /v1/objects', { query: { vm: view.name } })} before you repeat the command.`;
     throw new HoldfastError('conflict', 'it was replaced or moved meanwhile', { hint });
   }
@@ -221,7 +217,7 @@ async function define(
     }
     await assertPathFormats([request], runner);
   }
-  if (!isRbdDisk(disk)) return disk;
+  if (namedStorageOf(disk) === undefined) return disk;
   const complete = await withImages(alone, view.vm, runner.cephPools, () => storage.vms());
   await assertUnowned(complete, view.vm, runner.cephPools);
   return complete.disks[0] as DiskSpec;

@@ -2,7 +2,8 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import { readySnapshot } from '../../model/snapshots/chain.ts';
-import { rbdDisks } from '../../model/vm/vm.ts';
+import { namedStorageOf } from '../../model/storage/backing.ts';
+import { hardDisks } from '../../model/vm/vm.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { VmContext } from '../context/vm.ts';
 import { assertReadable } from '../vm/in-use.ts';
@@ -22,8 +23,8 @@ export async function serveDisk(
   if (snapshot !== undefined) {
     return serveSnapshot(context, view, { ...request, snapshot });
   }
-  const isImage = rbdDisks(view.spec.disks).some(({ name }) => name === request.disk);
-  if (!isImage) assertObjectDisk(view, request.disk);
+  const disk = hardDisks(view.spec.disks).find(({ name }) => name === request.disk);
+  if (!(disk && namedStorageOf(disk))) assertObjectDisk(view, request.disk);
   const at = views.running(view);
   if (at !== null && !(await inUse.isOffUnrecorded(view, at))) {
     throw new HoldfastError(

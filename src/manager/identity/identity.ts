@@ -3,8 +3,9 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import { type Subject, vmSubject } from '../../model/facts/subject.ts';
+import { backingOf } from '../../model/storage/backing.ts';
 import { uuidOf } from '../../model/vm/machine-settings.ts';
-import { type DiskSpec, isPathDisk, isRbdDisk, type VmSpec } from '../../model/vm/vm.ts';
+import type { DiskSpec, VmSpec } from '../../model/vm/vm.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 
 export interface Owner {
@@ -25,8 +26,8 @@ export function identityOf(spec: Pick<VmSpec, 'uuid' | 'nics'>, vm = ''): string
 /** The values for the disks that Holdfast does not create, which a user could name for two VMs. */
 export function externalDisksOf(disks: readonly DiskSpec[]): string[] {
   return disks.flatMap((disk) => {
-    if (isPathDisk(disk)) return `file ${disk.path}`;
-    return isRbdDisk(disk) && disk.adopted === true ? `image ${disk.storage}/${disk.image}` : [];
+    const { external, address } = backingOf(disk);
+    return external ? `${external.noun} ${address}` : [];
   });
 }
 

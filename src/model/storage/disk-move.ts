@@ -5,7 +5,8 @@ import type { Epoch, ObjectId } from '../ids.ts';
 import type { JsonValue } from '../json.ts';
 import type { StoragePolicy } from '../policy.ts';
 import type { Voter } from '../record.ts';
-import { type DiskSpec, isPathDisk, isRbdDisk } from '../vm/vm.ts';
+import type { DiskSpec } from '../vm/vm.ts';
+import { backingOf } from './backing.ts';
 import type { CephClient } from './clients.ts';
 import { builtInStorage } from './storage.ts';
 
@@ -55,8 +56,8 @@ export function movedAt({ moved }: MoveState, epoch: Epoch): Readonly<Record<str
 
 /** The name of a storage, or a path. */
 export function locationOf(disk: DiskSpec): string {
-  if (isPathDisk(disk)) return disk.path;
-  return isRbdDisk(disk) ? disk.storage : builtInStorage;
+  const { storage, address } = backingOf(disk);
+  return storage ?? (address as string);
 }
 
 export function destinationText(to: MoveDestination): string {

@@ -3,15 +3,15 @@
 import { savedMemoryNeed } from '../snapshots/saved-memory.ts';
 import { snapshotsNeed } from '../snapshots/snapshot.ts';
 import { standbyNeed } from '../standby/standby.ts';
-import { rbdNeed } from '../storage/storage.ts';
+import { backingOf } from '../storage/backing.ts';
 import { firmwareNeed, isFirmwareState } from './firmware.ts';
 import { guestDevicesNeed } from './machine-settings.ts';
 import { settingNeeds, usedKeys } from './settings/values.ts';
-import { isRbdDisk, isScratch, scratchNeed, usesGuestDevices, type VmSpec } from './vm.ts';
+import { isScratch, scratchNeed, usesGuestDevices, type VmSpec } from './vm.ts';
 
 export function needsOf(spec: VmSpec): string[] {
   const needs = [
-    ...(spec.disks.some(isRbdDisk) ? [rbdNeed] : []),
+    ...spec.disks.flatMap((disk) => backingOf(disk).needs),
     ...(spec.disks.some(isFirmwareState) ? [firmwareNeed] : []),
     ...(spec.disks.some(isScratch) ? [scratchNeed] : []),
     ...settingNeeds(usedKeys(spec)),

@@ -2,14 +2,14 @@
 // commit protocols. A back end omits the optional steps that it does not need.
 
 import { HoldfastError } from '../../model/errors.ts';
-import type { VmId } from '../../model/ids.ts';
+import type { ObjectId, VmId } from '../../model/ids.ts';
 import type { SpareDisk } from '../../model/storage/disk-move.ts';
 import type { DiskSpec } from '../../model/vm/vm.ts';
-import type { Guest, ServedDisk } from '../../ports/guests.ts';
+import type { Guest, GuestDisk, ServedDisk } from '../../ports/guests.ts';
 import type { BlockCopyTarget } from '../../ports/hypervisor/block-copy.ts';
 import type { ServedObject } from '../../ports/hypervisor/disk-layers.ts';
 import type { GrowableDisk, SettledSize } from '../../storage/api/disk-sizes.ts';
-import type { DiskReader } from '../../storage/api/export-copy.ts';
+import type { DiskReader, ExportAddress } from '../../storage/api/export-copy.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
 import type { LockedVm } from '../ceph/image-writers.ts';
 import type { RunnerContext } from '../context.ts';
@@ -17,11 +17,17 @@ import type { LocalVm } from '../local-vms.ts';
 
 export type BackendOf = (disk: DiskSpec) => DiskBackend;
 export type OnError = (error: HoldfastError) => void;
+export type RelayName = { readonly id: string; readonly name?: string };
 export type GuestSizes = NonNullable<Guest['diskSizes']>;
 /** Makes it durable that the disk may grow, and by which client of Ceph. */
 export type Announce = (client?: string) => Promise<void>;
 
 export interface DiskBackend {
+  /** What a guest is launched with. `opened` has the VM's open objects in the store. */
+  forLaunch(opened: readonly ServedDisk[]): readonly GuestDisk[];
+  /** Serves it to a running guest that cannot open it by itself. `name` is that of the export. */
+  relay?(entry: LocalVm, relay: RelayName, fail: OnError): Promise<ServedDisk>;
+
   /** Creates or adopts a spare that the VM's record names already. */
   create?(locked: LockedVm, spare: SpareDisk, sizeBytes: number): Promise<void>;
   /** The spare must be garbage. `isIdle`: its clients have closed it. */
@@ -34,6 +40,10 @@ export interface DiskBackend {
 
   /** Opens it for reading, beside its guest if it has one. `chain` has its objects in the store, the raw base first. */
   read(scope: ReadScope, chain: readonly ServedObject[]): Promise<DiskReader>;
+  /** Serves it read-only as a snapshot has it, at `socket` if that is given. Absent: it is in no snapshot. */
+  serveSnapshot?(scope: ReadScope, snapshot: number, socket?: string): Promise<ExportAddress>;
+  /** Serves the disk of a stopped VM to whoever overwrites it. */
+  openInPlace(held: HeldObjects, fail: OnError): Promise<OpenTarget>;
   /** Serves a spare to whoever fills it. `ofGuest` is null if the VM is off. */
   openTarget(
     locked: LockedVm,
@@ -53,10 +63,20 @@ export interface DiskBackend {
   growInGuest(holder: DiskHolder, sizes: GuestSizes, sizeBytes: number): Promise<void>;
 }
 
+/** The part of `SnapshotVm` that back ends use. */
+export interface HeldObjects extends LockedVm {
+  readonly running: ServedGuest | null;
+  readonly objects: {
+    openChain(disk: string, snapshot?: number): Promise<ServedObject[]>;
+    io(name: string): Promise<{ flush(): Promise<void> }>;
+    growable(name: string): Promise<GrowableDisk>;
+  };
+}
+
 /** Owns what is opened for reading; see `CaptureScope`. */
 export interface ReadScope {
   readonly context: RunnerContext;
-  readonly held: { readonly running: ServedGuest | null };
+  readonly held: HeldObjects;
   newSocket(): string;
   own<Resource extends { close(): unknown }>(resource: Resource): Resource;
   fail(error: HoldfastError): void;
@@ -69,6 +89,8 @@ export interface ServedGuest {
 
 export interface OpenTarget {
   readonly served: ServedDisk;
+  /** The object in the store that takes the writes. Its writer reserves the space. */
+  readonly object?: ObjectId | undefined;
   /** Makes all writes durable. May never settle. */
   flush(): Promise<void>;
   close(): Promise<void>;
@@ -80,6 +102,6 @@ export interface DiskHolder {
   readonly guest: Guest | null;
   /** Rejects if the disk is not open and cannot be opened. */
   object(name: string): Promise<GrowableDisk>;
-  /** The daemon serves this RBD image to the guest, at the size that it had then. */
+  /** The daemon relays this disk to the guest, at the size that it had then. */
   isRelayed(name: string): boolean;
 }

@@ -10,7 +10,9 @@ import type { DiskBackend, DiskHolder, GuestSizes, ReadScope } from './backend.t
 
 export function pathBackend({ guests, nbd }: RunnerContext, disk: PathDisk): DiskBackend {
   const { name, path } = disk;
+  const notServed = () => Promise.reject(new HoldfastError('internal', `${path} takes no import`));
   return {
+    forLaunch: () => [disk],
     async create(_locked, { draft }, sizeBytes) {
       if (draft !== undefined) await guests.targetFiles?.create(path, draft, sizeBytes);
     },
@@ -22,7 +24,8 @@ export function pathBackend({ guests, nbd }: RunnerContext, disk: PathDisk): Dis
       return scope.own(await nbd.connect(await servePath(scope, disk, access)));
     },
     // A move writes its draft through `servePath`.
-    openTarget: () => Promise.reject(new HoldfastError('internal', `${path} takes no import`)),
+    openTarget: notServed,
+    openInPlace: notServed,
     openForGuest: async (_guest, { draft }) => ({ path: draft as string }),
     size: async (holder) => ({ image: path, sizeBytes: await sizesOf(holder, name).sizeOf(name) }),
     grow: (holder, sizeBytes) => sizesOf(holder, name).grow(name, sizeBytes, false),

@@ -1,15 +1,24 @@
 // Disks in the built-in store. It creates an object when the record names it, and each opening fences the one before.
 
 import { HoldfastError } from '../../model/errors.ts';
-import type { ServedObject } from '../../ports/hypervisor/disk-layers.ts';
-import type { DiskReader } from '../../storage/api/export-copy.ts';
+import type {
+  ChainExport,
+  ChainExportRequest,
+  ServedObject,
+} from '../../ports/hypervisor/disk-layers.ts';
 import type { RunnerContext } from '../context.ts';
-import type { DiskBackend, ReadScope } from './backend.ts';
+import type { DiskBackend, HeldObjects, OpenTarget, ReadScope } from './backend.ts';
 
-export function storeBackend({ storage }: RunnerContext, name: string): DiskBackend {
+export function storeBackend(context: RunnerContext, name: string): DiskBackend {
+  const { storage, nbd } = context;
   return {
+    forLaunch: (opened) => opened.filter((one) => one.name === name),
     remove: (vm, spare) => storage.spareDisks.removeObject(vm, spare),
-    read: readChain,
+    read: async (scope, chain) =>
+      scope.own(await nbd.connect(await serveChain(scope, name, chain))),
+    serveSnapshot: async (scope, snapshot, socket) =>
+      serveChain(scope, name, await scope.held.objects.openChain(name, snapshot), socket),
+    openInPlace: (held) => openInPlace(context, held, name),
     async openTarget({ vm, epoch }, target, fail, ofGuest) {
       const onWritesLost = () =>
         fail(new HoldfastError('disk-error', 'a host failed and lost imported data'));
@@ -20,7 +29,12 @@ export function storeBackend({ storage }: RunnerContext, name: string): DiskBack
       const close = () => (ofGuest === null ? disks.close() : disks.closeDisk(name));
       try {
         const served = await disks.openSpare(target, onWritesLost);
-        return { served, close, flush: () => disks.flushDisk(served.name) };
+        return {
+          served,
+          object: target.object?.id,
+          close,
+          flush: () => disks.flushDisk(served.name),
+        };
       } catch (error) {
         await close();
         throw error;
@@ -48,15 +62,49 @@ export function storeBackend({ storage }: RunnerContext, name: string): DiskBack
   };
 }
 
-async function readChain(scope: ReadScope, chain: readonly ServedObject[]): Promise<DiskReader> {
-  const { nbd, guests, self } = scope.context;
-  const [{ name: exportName, socket: base }] = chain as [ServedObject];
-  if (chain.length === 1) return scope.own(await nbd.connect({ socket: base, exportName }));
-  const address = { socket: scope.newSocket(), exportName };
-  const served = await guests.layerFormat?.serve?.({ ...address, chain, readOnly: true });
-  if (served === undefined) {
-    throw new HoldfastError('bad-request', `${self} cannot read snapshot layers`, { hint: '' });
-  }
+/** The base's own export saves a process. It would take writes, so a user's `socket` never gets it. */
+async function serveChain(
+  scope: ReadScope,
+  exportName: string,
+  chain: readonly ServedObject[],
+  socket?: string,
+) {
+  const [base] = chain as [ServedObject];
+  if (chain.length === 1 && !socket) return { socket: base.socket, exportName: base.name };
+  const address = { socket: socket ?? scope.newSocket(), exportName };
+  const served = await serveLayers(scope.context, { ...address, chain, readOnly: true });
   void scope.own(served).ended.then((error) => scope.fail(error));
-  return scope.own(await nbd.connect(address));
+  return address;
+}
+
+async function openInPlace(
+  context: RunnerContext,
+  { vm, objects }: HeldObjects,
+  name: string,
+): Promise<OpenTarget> {
+  const chain = await objects.openChain(name);
+  const top = chain.at(-1) as ServedObject;
+  const { object } = await objects.growable(top.name);
+  if (chain.length === 1) {
+    const io = await objects.io(name);
+    return { served: top, object, flush: () => io.flush(), close: async () => {} };
+  }
+  const socket = context.socketPath(vm, 'follow');
+  const layers = await serveLayers(context, { chain, readOnly: false, socket, exportName: name });
+  return {
+    served: { name, socket },
+    object,
+    flush: () => layers.flush(),
+    close: () => layers.close(),
+  };
+}
+
+export async function serveLayers(
+  { self, guests }: RunnerContext,
+  request: ChainExportRequest,
+): Promise<ChainExport> {
+  const served = await guests.layerFormat?.serve?.(request);
+  if (served !== undefined) return served;
+  const hint = 'Run the command on a host that runs VMs.';
+  throw new HoldfastError('bad-request', `${self} cannot read snapshot layers`, { hint });
 }

@@ -6,9 +6,9 @@ import { rbdSnapshotName } from '../../model/snapshots/snapshot.ts';
 import type { SpareDisk } from '../../model/storage/disk-move.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
 import type { ImageProvider } from '../../ports/disk-provider.ts';
-import type { ServedDisk } from '../../ports/guests.ts';
+import type { GuestDisk, ServedDisk } from '../../ports/guests.ts';
 import type { SettledSize } from '../../storage/api/disk-sizes.ts';
-import type { DiskReader } from '../../storage/api/export-copy.ts';
+import type { DiskReader, ExportAddress } from '../../storage/api/export-copy.ts';
 import type {
   Announce,
   DiskBackend,
@@ -17,9 +17,11 @@ import type {
   OnError,
   OpenTarget,
   ReadScope,
+  RelayName,
   ServedGuest,
 } from '../backends/backend.ts';
 import type { RunnerContext } from '../context.ts';
+import type { LocalVm } from '../local-vms.ts';
 import { closeRelays } from '../teardown.ts';
 import { ImageFence } from './image-fence.ts';
 import { claimImage, releaseImage } from './image-ownership.ts';
@@ -39,6 +41,15 @@ export class CephBackend implements DiskBackend {
 
   get #pool(): ImageProvider {
     return this.#context.cephPools.provider(this.#disk.storage);
+  }
+
+  forLaunch(): GuestDisk[] {
+    const { name, image, storage } = this.#disk;
+    return [{ name, image, ceph: this.#context.cephPools.access(storage) }];
+  }
+
+  relay(entry: LocalVm, relay: RelayName, fail: OnError): Promise<ServedDisk> {
+    return openRelay(this.#context, this.#writers, entry, { ...relay, disk: this.#disk }, fail);
   }
 
   create({ vm, name }: LockedVm): Promise<void> {
@@ -78,8 +89,33 @@ export class CephBackend implements DiskBackend {
     };
   }
 
+  /** An RBD snapshot never changes, so its reader is not listed in the record, and needs no fence. */
+  async serveSnapshot(scope: ReadScope, id: number, socket?: string): Promise<ExportAddress> {
+    const { vm, name } = scope.held;
+    const { name: exportName, storage } = this.#disk;
+    const failure = (error: unknown): HoldfastError => {
+      const text = `Cannot read ${name}/${exportName} in storage ${storage}`;
+      return new HoldfastError('storage-unavailable', `${text}: ${asHoldfastError(error).message}`);
+    };
+    const opening = this.#pool.open(this.#disk.image, {
+      readOnly: true,
+      snapshot: rbdSnapshotName(vm, id),
+    });
+    const image = scope.own(
+      await opening.catch((error: unknown) => Promise.reject(failure(error))),
+    );
+    const path = socket ?? scope.newSocket();
+    const onError = (error: unknown): void => scope.fail(failure(error));
+    scope.own(await this.#context.serveImage({ image, path, exportName, readOnly: true, onError }));
+    return { socket: path, exportName };
+  }
+
+  openTarget(held: LockedVm, _target: SpareDisk, fail: OnError): Promise<OpenTarget> {
+    return this.openInPlace(held, fail);
+  }
+
   /** The daemon's client is in the record before it writes, so that it is fenced before the image is deleted. */
-  async openTarget(held: LockedVm, _target: SpareDisk, fail: OnError): Promise<OpenTarget> {
+  async openInPlace(held: LockedVm, fail: OnError): Promise<OpenTarget> {
     const { socketPath, serveImage } = this.#context;
     const disk = this.#disk;
     const writers = this.#writers;
@@ -106,7 +142,7 @@ export class CephBackend implements DiskBackend {
   }
 
   openForGuest({ entry }: ServedGuest, { id }: SpareDisk, fail: OnError): Promise<ServedDisk> {
-    return openRelay(this.#context, this.#writers, entry, { id, disk: this.#disk }, fail);
+    return this.relay(entry, { id }, fail);
   }
 
   closeForGuest({ entry }: ServedGuest, isUnused: (id: string) => boolean) {

@@ -4,6 +4,7 @@
 import { HoldfastError } from '../../model/errors.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
 import type { ServedDisk } from '../../ports/guests.ts';
+import type { RelayName } from '../backends/backend.ts';
 import { ImageFence } from '../ceph/image-fence.ts';
 import type { ImageWriters } from '../ceph/image-writers.ts';
 import type { RunnerContext } from '../context.ts';
@@ -14,11 +15,7 @@ export async function openRelay(
   { cephPools, clock, serveImage, socketPath }: RunnerContext,
   writers: ImageWriters,
   entry: LocalVm,
-  {
-    id,
-    disk,
-    name = `m${id}`,
-  }: { readonly id: string; readonly disk: RbdDisk; readonly name?: string },
+  { id, disk, name = `m${id}` }: RelayName & { readonly disk: RbdDisk },
   onError: (error: HoldfastError) => void,
 ): Promise<ServedDisk> {
   const { vm, epoch } = entry;

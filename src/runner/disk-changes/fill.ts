@@ -53,7 +53,7 @@ export async function fillTarget(
   let timer = clock.after(0, () => watch(clock.now()));
   let releaseSpace = (): void => {};
   try {
-    if (target.object) releaseSpace = storage.space.reserve({ objects: [target.object.id] }, fail);
+    if (opened.object) releaseSpace = storage.space.reserve({ objects: [opened.object] }, fail);
     await Promise.race([failed, fill(opened.served, () => opened.flush())]);
   } finally {
     timer.cancel();

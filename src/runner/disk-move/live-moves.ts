@@ -4,13 +4,11 @@
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
 import { movedAt } from '../../model/storage/disk-move.ts';
-import { rbdDisks } from '../../model/vm/vm.ts';
+import { hardDisks } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
 import type { BlockCopy, BlockCopyTarget } from '../../ports/hypervisor/block-copy.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
 import type { BackendOf } from '../backends/backend.ts';
-import type { ImageWriters } from '../ceph/image-writers.ts';
-import { openRelay } from '../ceph/relays.ts';
 import type { RunnerContext } from '../context.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
 import { hasEnded, type RunningGuest } from '../operations/held.ts';
@@ -25,7 +23,6 @@ const settleTimeoutMs = 60_000;
 export interface LiveParts {
   readonly vms: LocalVms;
   readonly backendOf: BackendOf;
-  readonly writers: ImageWriters;
   readonly teardown: Teardown;
   readonly garbage: MoveGarbage;
 }
@@ -61,12 +58,12 @@ export class LiveMoves {
     const disks = await open();
     try {
       const exports = disks.disks.filter(({ name }) => ids[name] !== undefined);
-      for (const disk of rbdDisks(storage.vm(entry.vm)?.spec.disks ?? [])) {
+      for (const disk of hardDisks(storage.vm(entry.vm)?.spec.disks ?? [])) {
         const id = ids[disk.name];
         if (id === undefined) continue;
         const onError = (error: HoldfastError) => this.#kill(entry, error);
-        const { writers } = this.#parts;
-        exports.push(await openRelay(this.#context, writers, entry, { id, disk }, onError));
+        const relayed = await this.#parts.backendOf(disk).relay?.(entry, { id }, onError);
+        if (relayed !== undefined) exports.push(relayed);
       }
       await blockCopy.reconnect(exports);
     } catch (error) {

@@ -13,6 +13,7 @@ import type { IncomingMigration } from '../../ports/hypervisor/migration.ts';
 import type { MigrationStep } from '../../ports/probe.ts';
 import type { ParkedDisks, TransferTicket } from '../../storage/api/storage.ts';
 import type { PowerListener } from '../api.ts';
+import type { BackendOf } from '../backends/backend.ts';
 import type { ImageWriters } from '../ceph/image-writers.ts';
 import type { RunnerContext } from '../context.ts';
 import { gatherScratchDisks } from '../disk-changes/scratch.ts';
@@ -39,6 +40,7 @@ export interface TargetParts {
   readonly admission: Admission;
   readonly prestartedGuests: PrestartedGuests;
   readonly writers: ImageWriters;
+  readonly backendOf: BackendOf;
   readonly teardown: Teardown;
   readonly fencing: Fencing;
   readonly disks: GuestDisks;
@@ -136,7 +138,7 @@ export class MigrationTarget {
   }
 
   async #prepare(): Promise<Prepared> {
-    const { self, storage, guests, cephPools, clock } = this.#context;
+    const { self, storage, guests, clock } = this.#context;
     const { vms, admission, writers } = this.#parts;
     const { vm, epoch, spec, disks, machine, accelerator } = this.request;
     const { from } = this;
@@ -155,7 +157,7 @@ export class MigrationTarget {
     const ticket = await storage.requestTicket(vm, from, epoch);
     this.#abort.assertNone();
     const missing = this.#absentDisks().map((name) => ({ name, reason: 'the guest lacks it' }));
-    const launch = launchOf(spec, { disks: parked.disks, missing }, cephPools);
+    const launch = launchOf(spec, { disks: parked.disks, missing }, this.#parts.backendOf);
     const images = rbdDisks(spec.disks);
     const before = images.length === 0 ? null : await writers.watchers(view.name, images);
     const deadlineMs = clock.now() + receiveForMs;

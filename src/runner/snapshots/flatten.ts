@@ -1,20 +1,21 @@
 // Copies a chain of layers whose objects cannot be opened, for a recovery. Their readers are served over NBD, so that the
 // hypervisor reads the layers as it always does.
 
-import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import type { ServedDisk } from '../../ports/guests.ts';
 import type { ServedObject } from '../../ports/hypervisor/disk-layers.ts';
 import type { ReadChain } from '../../storage/api/salvage.ts';
+import { serveLayers } from '../backends/store.ts';
 import type { RunnerContext } from '../context.ts';
 
 export async function flatten(
-  { self, nbd, guests, socketPath }: RunnerContext,
+  context: RunnerContext,
   objects: ReadChain,
   vm: VmId,
   { name, socket }: ServedDisk,
   until: Promise<unknown>,
 ): Promise<void> {
+  const { nbd, socketPath } = context;
   const servers: { close(): Promise<void> }[] = [];
   const newSocket = (): string => socketPath(vm, `v${servers.length}`);
   try {
@@ -25,12 +26,7 @@ export async function flatten(
       chain.push({ name: object.name, socket: address.socket });
     }
     const from = { socket: newSocket(), exportName: name };
-    const flat = await guests.layerFormat?.serve?.({ ...from, chain, readOnly: true });
-    if (flat === undefined) {
-      const hint = 'Run the command on a host that runs VMs.';
-      throw new HoldfastError('bad-request', `${self} cannot read snapshot layers`, { hint });
-    }
-    servers.push(flat);
+    servers.push(await serveLayers(context, { ...from, chain, readOnly: true }));
     await nbd.copy({ from, to: { socket, exportName: name }, onProgress() {}, until });
   } finally {
     for (const server of servers.reverse()) await server.close();

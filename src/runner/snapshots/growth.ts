@@ -1,7 +1,6 @@
 // Grows a disk that has layers. Only its top layer grows, so the snapshots keep their sizes.
 
 import { chainOf } from '../../model/snapshots/chain.ts';
-import type { ServedObject } from '../../ports/hypervisor/disk-layers.ts';
 import type { RunnerContext } from '../context.ts';
 import { layerFormatOf } from './guest-chains.ts';
 import type { SnapshotVm } from './participant.ts';
@@ -27,7 +26,5 @@ export async function growChain(
   sizeBytes: number,
 ): Promise<void> {
   if (objects.isInGuest(disk)) return running?.guest.diskSizes?.grow(disk, sizeBytes, true);
-  const chain: ServedObject[] = [];
-  for (const name of chainOf(objects.spec, disk)) chain.push(await objects.open(name));
-  await layerFormatOf(context).grow(chain, sizeBytes);
+  await layerFormatOf(context).grow(await objects.openChain(disk), sizeBytes);
 }

@@ -2,6 +2,7 @@
 
 import { HoldfastError, isError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
+import { chainOf } from '../../model/snapshots/chain.ts';
 import { withObject, withSize } from '../../model/snapshots/edits.ts';
 import type { ObjectDisk, VmSpec } from '../../model/vm/vm.ts';
 import { hardDisks, isRemovedDisk, objectDisks } from '../../model/vm/vm.ts';
@@ -120,6 +121,13 @@ export class VmObjects {
     const opened = await this.unlessOver((await this.#disks()).openLate(name));
     if ('reason' in opened) throw new HoldfastError('inaccessible', `${name}: ${opened.reason}`);
     return { name, socket: opened.socket };
+  }
+
+  /** Opens the disk's objects as they are now, or as the snapshot has them, the raw base first. */
+  async openChain(disk: string, snapshot?: number): Promise<ServedObject[]> {
+    const chain: ServedObject[] = [];
+    for (const name of chainOf(this.spec, disk, snapshot)) chain.push(await this.open(name));
+    return chain;
   }
 
   async growable(name: string): Promise<GrowableDisk> {

@@ -6,10 +6,11 @@ import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { Control } from '../../model/operations/control.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
+import type { BackendOf, ReadScope } from '../backends/backend.ts';
 import type { RunnerContext } from '../context.ts';
 import type { Operation } from '../operations/held.ts';
 import { Turn } from '../operations/turn.ts';
-import { SnapshotCapture } from './capture.ts';
+import { captureSnapshot } from './capture.ts';
 import type { VmObjects } from './objects.ts';
 import type { HoldVm, SnapshotVm } from './participant.ts';
 import type { SnapshotSteps } from './steps.ts';
@@ -52,13 +53,15 @@ export class SnapshotReaders {
   readonly #context: RunnerContext;
   readonly #holdVm: HoldVm;
   readonly #steps: SnapshotSteps;
+  readonly #backendOf: BackendOf;
   readonly #shared = new Map<VmId, SharedHold>();
   #sockets = 0;
 
-  constructor(context: RunnerContext, holdVm: HoldVm, steps: SnapshotSteps) {
+  constructor(context: RunnerContext, holdVm: HoldVm, steps: SnapshotSteps, backendOf: BackendOf) {
     this.#context = context;
     this.#holdVm = holdVm;
     this.#steps = steps;
+    this.#backendOf = backendOf;
   }
 
   has(vm: VmId): boolean {
@@ -93,7 +96,7 @@ export class SnapshotReaders {
     shared.snapshots.add(request.snapshot);
     for (const turn of shared.updates) turn.interrupt('a recovery point is to be read');
     const broken = new Signal<HoldfastError>();
-    let capture: SnapshotCapture | null = null;
+    const exports: { close(): unknown }[] = [];
     let reason: HoldfastError | null = null;
     let closing: Promise<void> | null = null;
     const fail = (error: HoldfastError): void => {
@@ -104,15 +107,21 @@ export class SnapshotReaders {
     };
     const opened = shared.opening.run(async () => {
       const newSocket = () => this.#context.socketPath(vm, `v${(this.#sockets++).toString(36)}`);
-      const calls = { newSocket, onError: fail };
       const held = await Promise.race([shared.held, broken.promise]);
       if (held instanceof HoldfastError) throw held;
-      capture = new SnapshotCapture(this.#context, held, request, calls);
-      return capture.open();
+      const own: ReadScope['own'] = (resource) => {
+        exports.unshift(resource);
+        return resource;
+      };
+      const scope = { context: this.#context, held, newSocket, own, fail };
+      return captureSnapshot(scope, this.#backendOf, request);
     });
     const settled = opened.catch(() => undefined);
     const close = (): Promise<void> => {
-      closing ??= settled.then(() => capture?.close()).then(() => this.#leave(shared, fail));
+      closing ??= settled.then(async () => {
+        for (const one of exports) await Promise.allSettled([one.close()]);
+        await this.#leave(shared, fail);
+      });
       return closing;
     };
     const verify = async (): Promise<void> => {

@@ -80,7 +80,7 @@ export class Snapshots implements Snapshotter {
     this.#parts = parts;
     this.chains = new GuestChains(context, parts.vms, parts.teardown);
     this.#steps = new SnapshotSteps(context, this.chains, parts.participants);
-    this.#readers = new SnapshotReaders(context, this.hold, this.#steps);
+    this.#readers = new SnapshotReaders(context, this.hold, this.#steps, parts.backendOf);
   }
 
   readonly hold: HoldVm = (vm, kind, control, work) =>

@@ -6,17 +6,10 @@ import { chainOf, deviceDisks, layersOf } from '../../model/snapshots/chain.ts';
 import { attachmentsByDisk, limitsByDisk } from '../../model/vm/disk-settings.ts';
 import { uefiBuildOf } from '../../model/vm/firmware.ts';
 import { machineKeys, storedSettings } from '../../model/vm/settings/values.ts';
-import {
-  cdromNames,
-  cdromOf,
-  hardDisks,
-  isPathDisk,
-  isRbdDisk,
-  type VmSpec,
-} from '../../model/vm/vm.ts';
-import type { GuestDisk, GuestLaunch } from '../../ports/guests.ts';
+import { cdromNames, cdromOf, hardDisks, type VmSpec } from '../../model/vm/vm.ts';
+import type { GuestLaunch } from '../../ports/guests.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
-import type { CephPools } from '../ceph/ceph-pools.ts';
+import type { BackendOf } from '../backends/backend.ts';
 
 /** The disks that the guest must do without, because an object of their chain is not open. */
 export function missingDisks(
@@ -33,7 +26,7 @@ export function missingDisks(
 export function launchOf(
   spec: VmSpec,
   opened: Pick<OpenDisks, 'disks' | 'missing'>,
-  cephPools: Pick<CephPools, 'access'>,
+  backendOf: BackendOf,
 ): Omit<GuestLaunch, 'vm' | 'epoch' | 'deadlineMs'> {
   const { name, cpus, memoryBytes, boot, hardware, nics, cloudInit, bootOrder } = spec;
   const absentDisks = missingDisks(spec, opened).map((one) => one.name);
@@ -43,13 +36,9 @@ export function launchOf(
     cpus,
     memoryBytes,
     boot,
-    disks: deviceDisks(spec.disks).flatMap((disk): readonly GuestDisk[] => {
-      if (absentDisks.includes(disk.name)) return [];
-      if (isRbdDisk(disk)) {
-        return [{ name: disk.name, image: disk.image, ceph: cephPools.access(disk.storage) }];
-      }
-      return isPathDisk(disk) ? [disk] : opened.disks.filter((one) => one.name === disk.name);
-    }),
+    disks: deviceDisks(spec.disks)
+      .filter((disk) => !absentDisks.includes(disk.name))
+      .flatMap((disk) => backendOf(disk).forLaunch(opened.disks)),
     ...servedLayers(spec, opened, absentDisks),
     absentDisks,
     diskOrder: hardDisks(spec.disks).map((disk) => disk.name),

@@ -18,6 +18,7 @@ import type { Timer } from '../../ports/clock.ts';
 import { settlesWithin } from '../../ports/clock.ts';
 import type { Guest } from '../../ports/guests.ts';
 import type { ParkedDisks, VmView } from '../../storage/api/storage.ts';
+import type { BackendOf } from '../backends/backend.ts';
 import type { RunnerContext } from '../context.ts';
 import type { LocalVms } from '../local-vms.ts';
 import type { Admission } from './admission.ts';
@@ -41,6 +42,12 @@ function allowsPrestart({ spec, needs }: VmView): boolean {
   );
 }
 
+interface Parts {
+  readonly vms: LocalVms;
+  readonly admission: Admission;
+  readonly backendOf: BackendOf;
+}
+
 export class PrestartedGuest {
   readonly footprint: Footprint;
   readonly #context: RunnerContext;
@@ -53,12 +60,12 @@ export class PrestartedGuest {
   #guest: Guest | null = null;
   #discarding: Promise<void> | null = null;
 
-  constructor(context: RunnerContext, admission: Admission, view: VmView) {
+  constructor(context: RunnerContext, parts: Parts, view: VmView) {
     this.#context = context;
     this.#view = view;
     this.#epoch = (view.lock.epoch + 1) as Epoch;
     this.footprint = footprintOf([view.spec], context.guests.capabilities());
-    this.launching = this.#launch(admission).catch((error: unknown) => {
+    this.launching = this.#launch(parts).catch((error: unknown) => {
       context.log.debug(`${view.name}: no prestarted guest: ${String(error)}`, { vm: view.vm });
     });
   }
@@ -96,8 +103,8 @@ export class PrestartedGuest {
     return !this.#isDiscarded() && this.#guest?.state === 'running';
   }
 
-  async #launch(admission: Admission): Promise<void> {
-    const { storage, guests, cephPools, clock, log } = this.#context;
+  async #launch({ admission, backendOf }: Parts): Promise<void> {
+    const { storage, guests, clock, log } = this.#context;
     const { vm, name, spec } = this.#view;
     await admission.assertResources(this.#view);
     if (this.#isDiscarded()) return;
@@ -105,7 +112,7 @@ export class PrestartedGuest {
     this.#parked = await storage.parkDisks(vm, names);
     if (this.#isDiscarded()) return this.#parked.close();
     this.#guest = await guests.start({
-      ...launchOf(spec, { disks: this.#parked.disks, missing: [] }, cephPools),
+      ...launchOf(spec, { disks: this.#parked.disks, missing: [] }, backendOf),
       vm,
       epoch: this.#epoch,
       deadlineMs: clock.now() + guardedForMs,
@@ -127,18 +134,16 @@ export class PrestartedGuest {
 /** The prestarted guests that no start has taken. They reserve no memory: they yield it to any real guest. */
 export class PrestartedGuests {
   readonly #context: RunnerContext;
-  readonly #vms: LocalVms;
-  readonly #admission: Admission;
+  readonly #parts: Parts;
   /** An entry stays until its guest and its exports are gone. */
   readonly #all = new Map<VmId, { readonly prestarted: PrestartedGuest; readonly expiry: Timer }>();
   /** Orders that wait for their launch, with the time at which each expires. */
   readonly #queued = new Map<VmId, number>();
   #launchCount = 0;
 
-  constructor(context: RunnerContext, vms: LocalVms, admission: Admission) {
+  constructor(context: RunnerContext, parts: Parts) {
     this.#context = context;
-    this.#vms = vms;
-    this.#admission = admission;
+    this.#parts = parts;
   }
 
   /** See `VmRunner.prestartedGuests`. */
@@ -156,12 +161,12 @@ export class PrestartedGuests {
   }
 
   #launch(vm: VmId, forMs: number): void {
-    if (forMs <= 0 || this.#all.has(vm) || this.#vms.isClosed) return;
+    if (forMs <= 0 || this.#all.has(vm) || this.#parts.vms.isClosed) return;
     const view = this.#admitted(vm);
     if (view === null || !allowsPrestart(view)) return;
     if (!hasRoom(this.#room(), footprintOf([view.spec], this.#context.guests.capabilities())))
       return;
-    const prestarted = new PrestartedGuest(this.#context, this.#admission, view);
+    const prestarted = new PrestartedGuest(this.#context, this.#parts, view);
     const expiry = this.#context.clock.after(forMs, () => void this.discard(vm));
     this.#all.set(vm, { prestarted, expiry });
     this.#launchCount += 1;
@@ -206,7 +211,7 @@ export class PrestartedGuests {
   #admitted(vm: VmId): VmView | null {
     try {
       this.#context.requireLevel('prestartedGuest');
-      return this.#admission.admit(vm);
+      return this.#parts.admission.admit(vm);
     } catch (error) {
       this.#context.log.debug(`no prestarted guest: ${String(error)}`, { vm });
       return null;
@@ -215,6 +220,6 @@ export class PrestartedGuests {
 
   #room(): Room {
     const footprints = [...this.#all.values()].map(({ prestarted }) => prestarted.footprint);
-    return less(this.#vms.room(), joint(footprints));
+    return less(this.#parts.vms.room(), joint(footprints));
   }
 }

@@ -216,9 +216,10 @@ export class Starter {
   }
 
   #launch(start: Start, epoch: Epoch, spec: VmSpec, disks: OpenDisks): Promise<Guest> {
-    const { guests, cephPools } = this.#context;
+    const { guests } = this.#context;
+    const { backendOf } = this.#parts;
     const deadlineMs = this.#deadlineToLaunch(start, epoch);
-    const launch = { vm: start.view.vm, epoch, ...launchOf(spec, disks, cephPools), deadlineMs };
+    const launch = { vm: start.view.vm, epoch, ...launchOf(spec, disks, backendOf), deadlineMs };
     return start.resume?.launch(launch, disks) ?? guests.start(launch);
   }
 

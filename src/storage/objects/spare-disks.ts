@@ -7,6 +7,7 @@ import type { HostId, ObjectId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import { limits } from '../../model/limits.ts';
 import { isQuorum, type NamespaceRecord, votingOf } from '../../model/record.ts';
+import { backingOf, isImageOf } from '../../model/storage/backing.ts';
 import { cephClientsKey, readClients } from '../../model/storage/clients.ts';
 import {
   diskMovesKey,
@@ -16,7 +17,6 @@ import {
   type SpareDisk,
 } from '../../model/storage/disk-move.ts';
 import { diskResizeKey, readPendingResize } from '../../model/storage/disk-resize.ts';
-import { rbdNeed } from '../../model/storage/storage.ts';
 import { withDiskSettings } from '../../model/vm/disk-settings.ts';
 import {
   type DetachedDisks,
@@ -124,21 +124,20 @@ function withTarget(record: NamespaceRecord, target: SpareDisk): NamespaceRecord
     });
   }
   const named = withState(record, { spares: [...spares, target] });
-  if (!isRbdDisk(target.disk)) return named;
-  return { ...named, needs: [...new Set([...(record.needs ?? []), rbdNeed])] };
+  const { needs } = backingOf(target.disk);
+  if (needs.length === 0) return named;
+  return { ...named, needs: [...new Set([...(record.needs ?? []), ...needs])] };
 }
 
 function isSameImage(a: DiskSpec, b: DiskSpec): boolean {
-  return isRbdDisk(a) && isRbdDisk(b) && a.storage === b.storage && a.image === b.image;
+  return isRbdDisk(b) && isImageOf(a, b);
 }
 
 /** Lists the spare as garbage. The clients of its image go with it, so that no start has to fence them. */
 function withGarbage(record: NamespaceRecord, spare: SpareDisk): NamespaceRecord {
   const { disk } = spare;
   const listed = readClients(record.metadata[runnerService]?.[cephClientsKey]);
-  const clients = listed.filter(
-    ({ storage, image }) => isRbdDisk(disk) && storage === disk.storage && image === disk.image,
-  );
+  const clients = listed.filter((client) => isImageOf(disk, client));
   const others = stateOf(record).spares.filter((one) => one.id !== spare.id);
   const next = withState(record, { spares: [...others, { ...spare, role: 'garbage', clients }] });
   if (clients.length === 0) return next;

@@ -4,9 +4,10 @@ import type { HaHostView } from '../../../ha/api.ts';
 import type { BackupDetail } from '../../../model/backup/backup.ts';
 import { cpuChoiceOf } from '../../../model/cpu/cpu.ts';
 import { HoldfastError } from '../../../model/errors.ts';
+import { backingOf, namedStorageOf } from '../../../model/storage/backing.ts';
 import { builtInStorage } from '../../../model/storage/storage.ts';
 import { unmetText } from '../../../model/vm/capabilities.ts';
-import { isPathDisk, isRbdDisk, type VmSpec } from '../../../model/vm/vm.ts';
+import type { VmSpec } from '../../../model/vm/vm.ts';
 import type { RestoreRequestBody } from '../../../schema/backup/backups.ts';
 import type { RequestCheck } from '../../../schema/vm/vm-request-check.ts';
 import { planCopy, type VmCopy } from '../../clone/vm-copy.ts';
@@ -83,15 +84,13 @@ function storageNotes(
   return disks
     .filter(({ name }) => layout.disks.includes(name))
     .flatMap((disk) => {
-      if (isPathDisk(disk))
-        return `Its ${disk.name} is an ordinary disk, and not the file ${disk.path}`;
-      if (!isRbdDisk(disk)) return [];
-      if (disk.adopted)
-        return `Its ${disk.name} is an ordinary disk, and not the image ${disk.image}`;
-      const isMoved = (storage ?? policy) === undefined && !hasStorage(disk.storage);
-      return isMoved
-        ? `Its ${disk.name} is in the default storage, because there is no ${disk.storage}`
-        : [];
+      const { external } = backingOf(disk);
+      if (external)
+        return `Its ${disk.name} is an ordinary disk, and not the ${external.noun} ${external.name}`;
+      const former = namedStorageOf(disk);
+      if (former === undefined || (storage ?? policy) !== undefined || hasStorage(former))
+        return [];
+      return `Its ${disk.name} is in the default storage, because there is no ${former}`;
     })
     .map((note) => note.slice(0, maxNoteLength));
 }

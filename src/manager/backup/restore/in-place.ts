@@ -12,12 +12,13 @@ import { HoldfastError } from '../../../model/errors.ts';
 import { action, advise } from '../../../model/facts/action.ts';
 import type { Control } from '../../../model/operations/control.ts';
 import { coveredDisks } from '../../../model/snapshots/chain.ts';
+import { backingOf } from '../../../model/storage/backing.ts';
 import { builtInStorage } from '../../../model/storage/storage.ts';
 import { firmwareSettingsOf } from '../../../model/vm/firmware.ts';
 import {
   type DiskSpec,
+  isObjectDisk,
   isPathDisk,
-  isRbdDisk,
   isScratch,
   type VmSpec,
 } from '../../../model/vm/vm.ts';
@@ -133,7 +134,7 @@ function successorOf(former: DiskSpec, saved: DiskRequest, isPlaced: boolean): D
   const disk = { ...unlimited, ...(former.limits && { limits: former.limits }) };
   if (isPlaced || isPathDisk(former)) return disk;
   const { policy: _policy, required, ...content } = disk;
-  if (isRbdDisk(former)) return { ...content, storage: former.storage };
+  if (!isObjectDisk(former)) return { ...content, storage: former.storage };
   const isOptional = required === false && former.required === false;
   return {
     ...content,
@@ -184,9 +185,9 @@ function notesOf(before: VmSpec, replacement: Replacement): string[] {
   const kept = keptDisks(before, replacement);
   return coveredDisks(before).flatMap((disk) => {
     if (kept.includes(disk.name)) return `Its ${disk.name} is not in the backup, and is unchanged`;
-    if (isPathDisk(disk))
-      return `Its ${disk.name} is no longer at ${disk.path}, which is unchanged`;
-    if (!isRbdDisk(disk) || disk.adopted !== true) return [];
-    return `Its ${disk.name} is no longer the image ${disk.image}, which is unchanged`;
+    const { external } = backingOf(disk);
+    if (external === undefined) return [];
+    const place = `${external.noun === 'file' ? 'at' : 'the image'} ${external.name}`;
+    return `Its ${disk.name} is no longer ${place}, which is unchanged`;
   });
 }
