@@ -346,9 +346,7 @@ class HaModule implements Ha {
   #listenToStorage(): void {
     const { storage } = this.#options;
     storage.onLease({
-      extended() {},
       lapsed: (vm) => this.#evacuation.lapsed(vm, this.#clock.now()),
-      regained() {},
       // `lost` is also called for VMs that were removed, wherever they ran. A later master has no use for those.
       lost: (vm) => {
         if (storage.vm(vm) !== null) return;

@@ -40,6 +40,29 @@ export function within<Value>(
   });
 }
 
+/** Settles as the work does, or rejects with the first obstacle that a poll finds. The work itself continues then. */
+export function unlessObstacle<Value>(
+  clock: Clock,
+  pollMs: number,
+  work: Promise<Value>,
+  obstacleOf: () => Error | null,
+): Promise<Value> {
+  return new Promise((resolve, reject) => {
+    const poll = (): void => {
+      const obstacle = obstacleOf();
+      if (obstacle !== null) reject(obstacle);
+      else timer = clock.after(pollMs, poll);
+    };
+    let timer = clock.after(pollMs, poll);
+    void work.then(resolve, reject).finally(() => timer.cancel());
+  });
+}
+
+/** Rejects with the error that `late` makes if the work takes longer. */
+export function inTime<Value>(clock: Clock, ms: number, work: Promise<Value>, late: () => Error) {
+  return unlessObstacle(clock, ms, work, late);
+}
+
 /** Whether the work settles in time. Never rejects. */
 export function settlesWithin(clock: Clock, ms: number, work: Promise<unknown>): Promise<boolean> {
   return new Promise((resolve) => {

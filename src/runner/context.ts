@@ -1,5 +1,6 @@
 // What every part of the runner gets from its host.
 
+import { HoldfastError } from '../model/errors.ts';
 import type { Emit } from '../model/events.ts';
 import type { HostKind } from '../model/host.ts';
 import type { HostId, VmId } from '../model/ids.ts';
@@ -22,6 +23,7 @@ import type {
   StorageLocks,
   StorageLockTransfer,
   StorageMetadata,
+  VmView,
 } from '../storage/api/storage.ts';
 import type { CephPools } from './ceph/ceph-pools.ts';
 
@@ -55,4 +57,10 @@ export interface RunnerContext {
   readonly probe: Probe;
   readonly timings: Timings;
   readonly emit: Emit;
+}
+
+export function viewOf({ storage }: RunnerContext, vm: VmId): VmView {
+  const view = storage.vm(vm);
+  if (view === null) throw new HoldfastError('unknown-vm', `VM ${vm} is not known on this host`);
+  return view;
 }

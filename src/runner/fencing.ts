@@ -121,8 +121,7 @@ export class Fencing implements LeaseEvents {
     try {
       assertMayRun(this.#context, entry, deadlineMs);
     } catch {
-      this.#context.emit('vm.exited', `VM ${entry.name} was killed: an assertion failed`, entry);
-      return this.#teardown.crashed(entry);
+      return this.#teardown.kill(entry, 'an assertion failed');
     }
     await entry.guest.resume(deadlineMs);
     entry.heartbeat.resumed();
@@ -146,9 +145,7 @@ export class Fencing implements LeaseEvents {
   /** Kills a paused guest whose isolation response is `kill`. */
   #killIsolated(entry: LocalVm): void {
     if (this.#vms.isClosed || !this.#vms.isCurrent(entry) || !entry.life.is('paused')) return;
-    const why = 'its lease lapsed, and its isolation response is kill';
-    this.#context.emit('vm.exited', `VM ${entry.name} was killed: ${why}`, entry);
-    this.#teardown.crashed(entry);
+    this.#teardown.kill(entry, 'its lease lapsed, and its isolation response is kill');
   }
 
   #queueKillLost(entry: LocalVm): void {

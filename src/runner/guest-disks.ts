@@ -13,6 +13,7 @@ import {
   runnerService,
 } from '../model/vm/vm.ts';
 import { type ServedDisk } from '../ports/guests.ts';
+import { knownValue } from '../storage/api/metadata.ts';
 import type { OpenDisks, ParkedDisks } from '../storage/api/storage.ts';
 import { hotplugAbsentDisks } from './absent-disks.ts';
 import type { BackendOf } from './backends/backend.ts';
@@ -152,8 +153,8 @@ export class GuestDisks {
     const { storage } = this.#context;
     const served = entry.guest?.hotplug?.served ?? [];
     const plugged = hardDisks(this.#recorded(entry)).filter(({ name }) => served.includes(name));
-    const { values, lastKnown } = storage.getMetadata(runnerService, diskMovesKey, [entry.vm]);
-    const moved = movedAt(readMoveState((values[0] ?? lastKnown[0])?.value), entry.epoch);
+    const state = knownValue(storage, runnerService, diskMovesKey, entry.vm);
+    const moved = movedAt(readMoveState(state), entry.epoch);
     for (const disk of plugged) if (moved[disk.name] === undefined) await this.#relay(entry, disk);
   }
 
@@ -164,10 +165,8 @@ export class GuestDisks {
     const { name } = disk;
     const id = `plugged-${name}`;
     const onError = ({ message }: HoldfastError): void => {
-      if (this.#vms.isStopping(entry)) return;
-      const text = `VM ${entry.name} was killed: ${name} has failed: ${message}`;
-      this.#context.emit('vm.exited', text, entry);
-      this.#teardown.crashed(entry);
+      if (!this.#vms.isStopping(entry))
+        this.#teardown.kill(entry, `${name} has failed: ${message}`);
     };
     if (!entry.relays.has(id)) {
       await closeRelays(entry, (_id, relayed) => relayed === name);
@@ -187,14 +186,12 @@ export class GuestDisks {
 
   /** The guest relies on the lost writes, so it must not continue. */
   #writesLost(entry: LocalVm): void {
-    const { emit, log } = this.#context;
+    const { log } = this.#context;
     // The guest's process may be coming up. The start kills it once it is there, before the lock is released.
     if (entry.life.is('starting')) return entry.start?.cancel('writesLost');
     // A reset would be faster, but it would wait for replies that the disk must not send any more.
-    const lost = 'a disk lost acknowledged writes that were not flushed';
-    emit('vm.exited', `VM ${entry.name} was killed: ${lost}`, entry);
     const wasStopping = this.#vms.isStopping(entry);
-    this.#teardown.crashed(entry);
+    this.#teardown.kill(entry, 'a disk lost acknowledged writes that were not flushed');
     // The teardown kills the guest too, but for an adopted guest it is queued behind the opening of all its disks.
     if (!wasStopping) entry.guest?.kill().catch((error: unknown) => log.debug(String(error)));
   }

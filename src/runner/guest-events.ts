@@ -74,9 +74,7 @@ export class GuestEvents {
     }
     this.#context.probe.reached({ at: isFailing ? 'guest.failing' : 'guest.hung', vm, epoch });
     entry.hang.stop();
-    const why = isFailing ? 'its service check keeps failing' : 'its guest is hung';
-    this.#context.emit('vm.exited', `VM ${entry.name} was killed: ${why}`, entry);
-    teardown.crashed(entry);
+    teardown.kill(entry, isFailing ? 'its service check keeps failing' : 'its guest is hung');
   }
 
   #handle(entry: LocalVm, guest: Guest, event: GuestEvent): void {

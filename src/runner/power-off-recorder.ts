@@ -10,6 +10,7 @@ import {
 } from '../model/ha/protection.ts';
 import type { Epoch } from '../model/ids.ts';
 import { rulesOf } from '../model/vm/vm.ts';
+import { knownValue } from '../storage/api/metadata.ts';
 import type { PowerListener, RecordElsewhere } from './api.ts';
 import type { RunnerContext } from './context.ts';
 import type { LocalVm, LocalVms } from './local-vms.ts';
@@ -99,9 +100,7 @@ export class PowerOffRecorder {
   /** Whether the protection of this run of the VM still stands. HA may have held the lock since, but no host has run
    * the VM, as far as is known, so HA would keep trying to start it. */
   #isStillProtected({ vm, epoch }: LocalVm): boolean {
-    const { storage } = this.#context;
-    const { values, lastKnown } = storage.getMetadata(haService, protectionKey, [vm], 'namespace');
-    const state = readProtection((values[0] ?? lastKnown[0])?.value);
+    const state = readProtection(knownValue(this.#context.storage, haService, protectionKey, vm));
     return state?.protected === true && state.epoch <= epoch;
   }
 

@@ -71,6 +71,12 @@ export class Teardown {
     });
   }
 
+  /** Tells why the guest must not continue, and queues its teardown. `why` is a clause. */
+  kill(entry: LocalVm, why: string): void {
+    this.#context.emit('vm.exited', `VM ${entry.name} was killed: ${why}`, entry);
+    this.crashed(entry);
+  }
+
   /** Queues the teardown of a guest that has crashed or must not continue. If its user is powering it off just now, it
    * counts as powered off instead. */
   crashed(entry: LocalVm): void {

@@ -5,6 +5,7 @@ import { isError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { type JsonValue, sameJson } from '../../model/json.ts';
 import { pause } from '../../ports/clock.ts';
+import { knownValues } from '../../storage/api/metadata.ts';
 import type { ValueOfVm } from '../../storage/api/storage.ts';
 import type { HostContext } from '../context/host.ts';
 
@@ -19,8 +20,7 @@ export function readValues(
   key: string,
   vms?: readonly VmId[],
 ): ValueOfVm[] {
-  const { values, lastKnown } = storage.getMetadata(scheduleService, key, vms);
-  return [...values, ...lastKnown];
+  return knownValues(storage, scheduleService, key, vms);
 }
 
 /** A compare-and-swap, so `edit` may be called several times. Resolves with whether this call has changed the record. */

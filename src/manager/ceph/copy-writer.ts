@@ -18,6 +18,7 @@ import {
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
 import { rbdDisks, runnerService } from '../../model/vm/vm.ts';
 import type { Timer } from '../../ports/clock.ts';
+import { knownValue } from '../../storage/api/metadata.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import { formatCopy } from './definition-copy.ts';
@@ -114,7 +115,9 @@ export class CopyWriter {
     // The revision, the definition and the protection state must be read in one step.
     const view = storage.vm(known.vm) ?? known;
     const { vm, name, spec, needs, revision } = view;
-    const isProtected = readProtection(this.#value(view, haService, protectionKey))?.protected;
+    const isProtected = readProtection(
+      knownValue(this.#context.storage, haService, protectionKey, view.vm),
+    )?.protected;
     const text = formatCopy({ cluster, protected: isProtected === true, needs, spec });
     // The key of a fenced client must go soon: a recovery would have to extend its blocklist entry, and Ceph cannot.
     const clients = this.#clients(view).join(' ');
@@ -159,12 +162,9 @@ export class CopyWriter {
   }
 
   #clients(view: VmView): string[] {
-    const clients = readClients(this.#value(view, runnerService, cephClientsKey));
+    const clients = readClients(
+      knownValue(this.#context.storage, runnerService, cephClientsKey, view.vm),
+    );
     return clients.map(({ address }) => address);
-  }
-
-  #value({ vm }: VmView, service: string, key: string) {
-    const { values, lastKnown } = this.#context.storage.getMetadata(service, key, [vm]);
-    return (values[0] ?? lastKnown[0])?.value;
   }
 }

@@ -8,13 +8,14 @@ import {
   readMoveState,
 } from '../../model/storage/disk-move.ts';
 import { rbdDisks, runnerService } from '../../model/vm/vm.ts';
+import { knownValues } from '../../storage/api/metadata.ts';
 import type { StorageCatalog, StorageMetadata, VmView } from '../../storage/api/storage.ts';
 
 export type MoveCatalog = Pick<StorageCatalog, 'vms'> & Pick<StorageMetadata, 'getMetadata'>;
 
 function vmsWhere(catalog: MoveCatalog, test: (state: MoveState, vm: VmView) => boolean): string[] {
-  const { values, lastKnown } = catalog.getMetadata(runnerService, diskMovesKey);
-  const states = new Map([...values, ...lastKnown].map(({ vm, value }) => [vm, value]));
+  const values = knownValues(catalog, runnerService, diskMovesKey);
+  const states = new Map(values.map(({ vm, value }) => [vm, value]));
   const found = catalog.vms().filter((view) => test(readMoveState(states.get(view.vm)), view));
   return found.map(({ name }) => name);
 }

@@ -3,6 +3,7 @@
 import { HoldfastError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
 import { type StoragePolicy, strongestFirst } from '../../model/policy.ts';
+import { Deferred } from '../../model/primitives/deferred.ts';
 import { backingOf, namedStorageOf } from '../../model/storage/backing.ts';
 import { withRemovedDisk } from '../../model/vm/disk-list.ts';
 import { unusableText } from '../../model/vm/path-disk.ts';
@@ -231,15 +232,8 @@ function beginImport(
   user: string | null,
 ): Promise<Omit<VmImport, 'writtenBytes'>> {
   return new Promise((resolve, reject) => {
-    let finish = (): void => {};
-    let abort = (_reason: HoldfastError): void => {};
-    const finished = new Promise<void>((onFinish) => {
-      finish = onFinish;
-    });
-    const aborted = new Promise<never>((_resolve, onAbort) => {
-      abort = onAbort;
-    });
-    aborted.catch(() => undefined);
+    const { promise: finished, resolve: finish } = new Deferred();
+    const { promise: aborted, reject: abort } = new Deferred<never>();
     const fill: FillDisk = (served, flush) => {
       resolve({ vm, disks: [served], done, finish, abort });
       return Promise.race([aborted, finished.then(flush)]);

@@ -5,6 +5,7 @@
 
 import { aboutVm, asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
+import { Deferred } from '../../model/primitives/deferred.ts';
 import { deviceDisks } from '../../model/snapshots/chain.ts';
 import { isPathDisk } from '../../model/vm/vm.ts';
 import type { StorageCatalog, StorageMetadata, VmView } from '../../storage/api/storage.ts';
@@ -51,8 +52,7 @@ interface Export {
   /** Why the export ended before it was finished; null if it did not. */
   reason: HoldfastError | null;
   /** Resolves when there is a `reason`. */
-  readonly ended: Promise<void>;
-  readonly signalEnded: () => void;
+  readonly ended: Deferred;
 }
 
 /** Says who exports a disk, for as long as the lock has this epoch. */
@@ -94,7 +94,6 @@ export class DiskServices {
     const { self, storage } = context;
     this.#context = context;
     storage.onLease({
-      extended() {},
       // Requests wait in the disk until the lease is valid again, so nothing has to be stopped.
       lapsed: (vm, quiesced) => {
         const one = this.#exports.get(vm);
@@ -102,7 +101,6 @@ export class DiskServices {
         quiesced();
         if (this.#removal !== null) this.#end(one, this.#removal);
       },
-      regained() {},
       lost: (vm) => {
         const one = this.#exports.get(vm);
         if (one === undefined) return;
@@ -133,10 +131,6 @@ export class DiskServices {
     const spec = servedDisk(view, disk);
     if (this.#isStopped) throw new HoldfastError('stopped', 'The daemon is stopping');
     const epoch = await storage.lock(vm, { use: 'serve', evenIfSuspended: readOnly });
-    let signalEnded = (): void => {};
-    const ended = new Promise<void>((resolve) => {
-      signalEnded = resolve;
-    });
     const one: Export = {
       view,
       request,
@@ -145,8 +139,7 @@ export class DiskServices {
       isServed: false,
       closing: null,
       reason: null,
-      ended,
-      signalEnded,
+      ended: new Deferred(),
     };
     this.#exports.set(vm, one);
     try {
@@ -187,7 +180,7 @@ export class DiskServices {
         return this.#close(one);
       },
       finish: async () => {
-        await this.#close(one, readOnly ? undefined : one.ended);
+        await this.#close(one, readOnly ? undefined : one.ended.promise);
         if (one.reason !== null) throw one.reason;
       },
     };
@@ -243,7 +236,7 @@ export class DiskServices {
 
 function abort(one: Export, reason: HoldfastError): void {
   one.reason ??= reason;
-  one.signalEnded();
+  one.ended.resolve();
 }
 
 function servedDisk({ name, spec }: VmView, disk: string) {

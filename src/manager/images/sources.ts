@@ -2,6 +2,7 @@
 
 import { HoldfastError, reworded } from '../../model/errors.ts';
 import { defaultMaxImageBytes, isUrl, publicSource } from '../../model/images/image.ts';
+import { Deferred } from '../../model/primitives/deferred.ts';
 import type { ServedDisk } from '../../ports/guests.ts';
 import type { DownloadJob, OpenImage } from '../../ports/image-downloads.ts';
 import type { HostContext } from '../context/host.ts';
@@ -32,10 +33,7 @@ export class ImageSources {
 
   /** What `work` opens is closed when it ends. */
   async using<Result>(task: ImageTask, work: (open: Open) => Promise<Result>): Promise<Result> {
-    let cancel = (_reason: HoldfastError): void => {};
-    const cancelled = new Promise<HoldfastError>((resolve) => {
-      cancel = resolve;
-    });
+    const { promise: cancelled, resolve: cancel } = new Deferred<HoldfastError>();
     task.control.onCancel(cancel);
     this.#cancels.add(cancel);
     const opened: OpenImage[] = [];

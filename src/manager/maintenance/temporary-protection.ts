@@ -13,6 +13,7 @@ import {
 import type { VmId } from '../../model/ids.ts';
 import { within } from '../../ports/clock.ts';
 import type { RunningVm } from '../../runner/api.ts';
+import { knownValue } from '../../storage/api/metadata.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { HostContext } from '../context/host.ts';
 import { temporaryMarks } from '../temporary/mark.ts';
@@ -56,8 +57,8 @@ export class TemporaryProtection {
   }
 
   #isProtected(vm: VmId): boolean {
-    const found = this.#context.storage.getMetadata(haService, protectionKey, [vm], 'namespace');
-    return readProtection((found.values[0] ?? found.lastKnown[0])?.value)?.protected === true;
+    const value = knownValue(this.#context.storage, haService, protectionKey, vm);
+    return readProtection(value)?.protected === true;
   }
 
   async #write(view: VmView, { vm, epoch }: RunningVm, isProtected: boolean): Promise<void> {

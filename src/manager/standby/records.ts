@@ -6,6 +6,7 @@ import type { VmId } from '../../model/ids.ts';
 import { recoveryPoints } from '../../model/standby/recovery-points.ts';
 import { settingsOf, standbyKey, standbyOf, standbyService } from '../../model/standby/standby.ts';
 import type { StandbyReply } from '../../schema/standby/standbys.ts';
+import { knownValue, knownValues } from '../../storage/api/metadata.ts';
 import type { Creation, VmView } from '../../storage/api/storage.ts';
 import type { HostContext } from '../context/host.ts';
 import { successorOf } from './promotion/ownership.ts';
@@ -14,11 +15,6 @@ const problemKey = 'problem';
 const maxProblemLength = 400;
 
 type Context = Pick<HostContext, 'storage' | 'clock' | 'settings'>;
-
-function read({ storage }: Context, key: string, vms?: readonly VmId[]) {
-  const { values, lastKnown } = storage.getMetadata(standbyService, key, vms);
-  return [...values, ...lastKnown];
-}
 
 type Fill = NonNullable<Creation['fill']>;
 
@@ -32,7 +28,9 @@ export function announcing(storage: Context['storage'], fill: Fill): Fill {
 
 /** With those that are being created or removed. */
 export function markedVms(context: Context): VmId[] {
-  return read(context, standbyKey).flatMap(({ vm, value }) => (value === true ? vm : []));
+  return knownValues(context.storage, standbyService, standbyKey).flatMap(({ vm, value }) =>
+    value === true ? vm : [],
+  );
 }
 
 export function standbyViews(context: Context): VmView[] {
@@ -57,7 +55,7 @@ export function assertNotFollowed(context: Context, repository: string): void {
 }
 
 function problemOf(context: Context, vm: VmId): string | null {
-  return (read(context, problemKey, [vm])[0]?.value as string | undefined) ?? null;
+  return knownValue(context.storage, standbyService, problemKey, vm) as string | null;
 }
 
 export function standbyInfo(

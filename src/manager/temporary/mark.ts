@@ -3,6 +3,7 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
+import { knownValues } from '../../storage/api/metadata.ts';
 import type { Creation, Storage, StorageMetadata } from '../../storage/api/storage.ts';
 
 export const temporaryService = 'holdfast-temporary';
@@ -30,8 +31,8 @@ export function temporaryMarks(
   storage: StorageMetadata,
   vms?: readonly VmId[],
 ): Map<VmId, TemporaryMark> {
-  const { values, lastKnown } = storage.getMetadata(temporaryService, ownerKey, vms);
-  return new Map([...values, ...lastKnown].map(({ vm, value }) => [vm, value as TemporaryMark]));
+  const values = knownValues(storage, temporaryService, ownerKey, vms);
+  return new Map(values.map(({ vm, value }) => [vm, value as TemporaryMark]));
 }
 
 /** An unknown VM passes. */

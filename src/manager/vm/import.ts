@@ -6,6 +6,7 @@
 import { HoldfastError, reworded } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
+import { Deferred } from '../../model/primitives/deferred.ts';
 import type { Timer } from '../../ports/clock.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
 import type { HostContext } from '../context/host.ts';
@@ -41,18 +42,12 @@ class Filling {
   reason: HoldfastError | null = null;
   timer: Timer | null = null;
   io: OpenDisks['io'] = () => [];
-  finish: () => void = () => {};
-  #aborted: () => void = () => {};
-  readonly finished = new Promise<void>((resolve) => {
-    this.finish = resolve;
-  });
-  readonly aborted = new Promise<void>((resolve) => {
-    this.#aborted = resolve;
-  });
+  readonly finished = new Deferred();
+  readonly aborted = new Deferred();
 
   abort(reason: HoldfastError): void {
     this.reason ??= reason;
-    this.#aborted();
+    this.aborted.resolve();
   }
 }
 
@@ -65,10 +60,8 @@ export function createVmImports(context: HostContext): VmImports {
     if (isListening) return;
     isListening = true;
     storage.onLease({
-      extended() {},
       // Writes wait in the disks until the lease is valid again.
       lapsed: (vm, quiesced) => void (fillings.has(vm) && quiesced()),
-      regained() {},
       lost: (vm) => fillings.get(vm)?.abort(cutOff(self)),
     });
     // A guest's writes wait for free space, or continue with fewer replicas. Neither is what an import is for.
@@ -109,8 +102,8 @@ export function createVmImports(context: HostContext): VmImports {
       filling.io = () => opened.io();
       watch(context, vm, filling, clock.now());
       if (filling.reason === null) onOpen(opened.disks);
-      await Promise.race([filling.finished, filling.aborted]);
-      await opened.close(filling.reason === null ? filling.aborted : undefined);
+      await Promise.race([filling.finished.promise, filling.aborted.promise]);
+      await opened.close(filling.reason === null ? filling.aborted.promise : undefined);
       if (filling.reason !== null) throw filling.reason;
     } finally {
       filling.timer?.cancel();
@@ -132,7 +125,7 @@ export function createVmImports(context: HostContext): VmImports {
         const filling = new Filling();
         const controls = {
           writtenBytes: () => filling.io().reduce((sum, disk) => sum + disk.writtenBytes, 0),
-          finish: () => filling.finish(),
+          finish: filling.finished.resolve,
           abort: (reason: HoldfastError) => filling.abort(reason),
         };
         const done: Promise<void> = create((vm, epoch) =>

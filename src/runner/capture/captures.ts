@@ -6,9 +6,10 @@ import { action, advise } from '../../model/facts/action.ts';
 import type { VmId } from '../../model/ids.ts';
 import { Control } from '../../model/operations/control.ts';
 import { backoffMs } from '../../model/primitives/backoff.ts';
+import { Deferred } from '../../model/primitives/deferred.ts';
 import { assertNotReverting } from '../../model/snapshots/chain.ts';
 import { rbdDisks } from '../../model/vm/vm.ts';
-import { pause } from '../../ports/clock.ts';
+import { pause, settlesWithin } from '../../ports/clock.ts';
 import type { BackendOf } from '../backends/backend.ts';
 import type { ImageWriters } from '../ceph/image-writers.ts';
 import type { RunnerContext } from '../context.ts';
@@ -92,17 +93,14 @@ export class Captures {
       this.#admit(held.vm, held.name, request); // it may have started during the wait
       await this.#prepare(held);
       const capture = await opened.open((work) => this.#whileHeld(entry as LocalVm, work, held));
-      const closing = new Promise<string | undefined>((onClose) => {
-        const close = (keepAs?: string) =>
-          new Promise<void>((resolve) => {
-            onClose(keepAs);
-            const timer = clock.after(closeTimeoutMs, resolve);
-            void ended().then(() => resolve(timer.cancel()));
-          });
-        onOpen({ ...capture, close });
-      });
+      const closing = new Deferred<string | undefined>();
+      const close = async (keepAs?: string): Promise<void> => {
+        closing.resolve(keepAs);
+        await settlesWithin(clock, closeTimeoutMs, ended());
+      };
+      onOpen({ ...capture, close });
       const end = await held.objects
-        .unlessOver(Promise.race([closing, opened.broken]))
+        .unlessOver(Promise.race([closing.promise, opened.broken]))
         .catch((error: unknown) => opened.fail(asHoldfastError(error)));
       if (typeof end !== 'string') return;
       await opened.keep(end);

@@ -5,7 +5,7 @@
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import { clusterBytes } from '../../ports/capture/copy-before-write.ts';
 import type { ScratchFile } from '../../ports/capture/scratch-files.ts';
-import type { Clock } from '../../ports/clock.ts';
+import { type Clock, inTime } from '../../ports/clock.ts';
 import type { DiskReader, PlainDevice } from '../../storage/api/local-nbd.ts';
 import { ClusterSet } from './cluster-set.ts';
 
@@ -83,12 +83,8 @@ export class PreservedDisk {
       throw new HoldfastError('guest-failed', 'the guest has sent part of a cluster, or one twice');
     }
     if (bytes !== null) {
-      await new Promise<void>((resolve, reject) => {
-        const late = () => reject(new HoldfastError('timeout', 'its device is not responding'));
-        const timer = clock.after(writeTimeoutMs, late);
-        const written = file.write(offset, bytes).then(resolve, reject);
-        void written.finally(() => timer.cancel());
-      });
+      const late = () => new HoldfastError('timeout', 'its device is not responding');
+      await inTime(clock, writeTimeoutMs, file.write(offset, bytes), late);
     }
     this.copied.add(offset, length);
   }

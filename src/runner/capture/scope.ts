@@ -1,25 +1,23 @@
 // The sockets, processes and clients through which an operation reads a held VM's disks, and the first failure of any.
 
 import { aboutVm, HoldfastError, reworded } from '../../model/errors.ts';
+import { Deferred } from '../../model/primitives/deferred.ts';
 import type { RunnerContext } from '../context.ts';
 import type { SnapshotVm } from '../snapshots/participant.ts';
 
 export class CaptureScope {
   readonly context: RunnerContext;
   readonly held: SnapshotVm;
-  readonly broken: Promise<HoldfastError>;
+  readonly #broken = new Deferred<HoldfastError>();
+  readonly broken = this.#broken.promise;
   protected failure: HoldfastError | null = null;
   protected isClosed = false;
   readonly #resources: { close(): unknown }[] = [];
-  #onBroken: (error: HoldfastError) => void = () => {};
   #sockets = 0;
 
   constructor(context: RunnerContext, held: SnapshotVm) {
     this.context = context;
     this.held = held;
-    this.broken = new Promise((resolve) => {
-      this.#onBroken = resolve;
-    });
   }
 
   /** A path for one more socket. */
@@ -39,7 +37,7 @@ export class CaptureScope {
     if (this.isClosed || this.failure !== null) return;
     const cause = this.held.objects.obstacle ?? error;
     this.failure = reworded(cause, (why) => aboutVm(this.held.name, why));
-    this.#onBroken(this.failure);
+    this.#broken.resolve(this.failure);
   }
 
   /** Never rejects. */

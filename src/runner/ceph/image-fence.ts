@@ -3,7 +3,7 @@
 
 import { HoldfastError, isError } from '../../model/errors.ts';
 import type { CephClient } from '../../model/storage/clients.ts';
-import type { Clock } from '../../ports/clock.ts';
+import { type Clock, inTime } from '../../ports/clock.ts';
 import type { CephPools } from './ceph-pools.ts';
 import { otherOwner } from './image-ownership.ts';
 
@@ -98,11 +98,6 @@ export class ImageFence {
   }
 
   #inTime<Result>(call: Promise<Result>, text: string): Promise<Result> {
-    return new Promise((resolve, reject) => {
-      const timer = this.#clock.after(callTimeoutMs, () =>
-        reject(new HoldfastError('timeout', text)),
-      );
-      call.then(resolve, reject).finally(() => timer.cancel());
-    });
+    return inTime(this.#clock, callTimeoutMs, call, () => new HoldfastError('timeout', text));
   }
 }

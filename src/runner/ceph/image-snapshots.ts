@@ -5,13 +5,14 @@
 
 import { aboutVm, asHoldfastError, HoldfastError, type Statement } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
+import { Deferred } from '../../model/primitives/deferred.ts';
 import { sizeAt } from '../../model/snapshots/disk-history.ts';
 import { rbdSnapshotName } from '../../model/snapshots/snapshot.ts';
 import type { CephClient } from '../../model/storage/clients.ts';
 import { problemText } from '../../model/storage/problem.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
 import { imagesOf, isRbdDisk, rbdDisks, type VmSnapshot } from '../../model/vm/vm.ts';
-import type { Timer } from '../../ports/clock.ts';
+import { inTime, type Timer } from '../../ports/clock.ts';
 import type { OpenImage } from '../../ports/disk-provider.ts';
 import type { RunnerContext } from '../context.ts';
 import type { SnapshotParticipant, SnapshotVm } from '../snapshots/participant.ts';
@@ -57,12 +58,9 @@ export class ImageSnapshots implements SnapshotParticipant {
     const created = session.images.map(({ disk, image }) =>
       image.createSnapshot(name).catch(failed('take a snapshot of', held, disk)),
     );
-    let timer: Timer | undefined;
-    const late = new Promise<never>((_resolve, reject) => {
-      const text = `Ceph has not taken the snapshot of VM ${held.name} within ${captureTimeoutMs / 1000} s`;
-      timer = this.#context.clock.after(captureTimeoutMs, () => reject(unavailable(text)));
-    });
-    await Promise.race([Promise.all(created), late, session.lost]).finally(() => timer?.cancel());
+    const text = `Ceph has not taken the snapshot of VM ${held.name} within ${captureTimeoutMs / 1000} s`;
+    const taken = Promise.race([Promise.all(created), session.lost]);
+    await inTime(this.#context.clock, captureTimeoutMs, taken, () => unavailable(text));
   }
 
   async complete(held: SnapshotVm): Promise<void> {
@@ -161,17 +159,13 @@ export class ImageSnapshots implements SnapshotParticipant {
 
   /** The next step may never come on this host. */
   #watched(held: SnapshotVm, images: Session['images']): Session {
-    let lose = (): void => {};
-    const lost = new Promise<never>((_resolve, reject) => {
-      lose = () => reject(lockLost(held));
-    });
-    lost.catch(() => undefined);
+    const { promise: lost, reject } = new Deferred<never>();
     const session: Session = { images, lost, timer: null };
     const watch = (): void => {
       session.timer = this.#context.clock.after(watchMs, () => {
         if (!held.isOver()) return watch();
         if (this.#sessions.get(held.vm) === session) this.#abandon(held.vm);
-        lose();
+        reject(lockLost(held));
       });
     };
     watch();

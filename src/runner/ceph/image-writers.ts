@@ -15,6 +15,7 @@ import { diskMovesKey, readMoveState } from '../../model/storage/disk-move.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
 import { isRbdDisk, isRemovedDisk, rbdDisks, runnerService } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
+import { knownValue } from '../../storage/api/metadata.ts';
 import type { RunnerContext } from '../context.ts';
 import { ImageFence } from './image-fence.ts';
 
@@ -227,9 +228,7 @@ export class ImageWriters {
   }
 
   #value(vm: VmId, key = cephClientsKey): JsonValue {
-    const { storage } = this.#context;
-    const { values, lastKnown } = storage.getMetadata(runnerService, key, [vm], 'namespace');
-    return (values[0] ?? lastKnown[0])?.value ?? null;
+    return knownValue(this.#context.storage, runnerService, key, vm);
   }
 
   /** Returns whether the record is known to have the change. */

@@ -21,10 +21,9 @@ import {
 import { pause } from '../../ports/clock.ts';
 import type { DiskHotplug } from '../../ports/hypervisor/disk-hotplug.ts';
 import type { AddedDisk } from '../../schema/storage/disk.ts';
-import type { VmView } from '../../storage/api/storage.ts';
 import type { DiskChanger, FillDisk } from '../api.ts';
 import type { BackendOf } from '../backends/backend.ts';
-import type { RunnerContext } from '../context.ts';
+import { type RunnerContext, viewOf } from '../context.ts';
 import type { GuestDisks } from '../guest-disks.ts';
 import type { LocalVms } from '../local-vms.ts';
 import { explained } from '../operations/explained.ts';
@@ -74,17 +73,15 @@ export class DiskChanges implements DiskChanger {
     fill?: FillDisk,
   ): Promise<AddedDisk> {
     return this.#run(vm, 'diskAdd', control, 'Cannot add a disk to VM ', async (held) => {
-      const { self, storage, emit } = this.#context;
+      const { self, emit } = this.#context;
       const disk = await this.#named(held, wanted);
       check();
-      const voters = storage.objects(vm).find(({ kind }) => kind === 'namespace')?.voters ?? [];
-      const preferred = isScratch(disk) ? [self] : voters;
       const parts = { backendOf: this.#parts.backendOf, disks: held.running?.disks ?? null };
       if (isPathDisk(disk)) held.commit();
       await this.#parts.diskSets.change(held, {
         create: disk,
         edit: (spec) => withAddedDisk(spec, disk),
-        placement: { preferred, mayOvercommit: true },
+        placement: { ...(isScratch(disk) && { preferred: [self] }), mayOvercommit: true },
         prepare: async (target) => {
           if (fill !== undefined) await fillTarget(this.#context, parts, held, target, fill);
           held.commit();
@@ -99,7 +96,7 @@ export class DiskChanges implements DiskChanger {
 
   remove(vm: VmId, name: string, control: Control, check: () => void): Promise<void> {
     return this.#run(vm, 'diskRemove', control, `Cannot remove ${name} from VM `, async (held) => {
-      const { spec } = this.#view(vm);
+      const { spec } = viewOf(this.#context, vm);
       const isRemoved = spec.disks.some((disk) => disk.name === name && isRemovedDisk(disk));
       check();
       withRemovedDisk(spec, name); // throws before the guest is asked
@@ -115,12 +112,11 @@ export class DiskChanges implements DiskChanger {
   replace(vm: VmId, replacement: Replacement, control: Control, fill: FillDisk): Promise<void> {
     return this.#run(vm, 'restore', control, 'Cannot replace the disks of VM ', async (held) => {
       const { backendOf, diskSets } = this.#parts;
-      const namespace = this.#context.storage.objects(vm).find(({ kind }) => kind === 'namespace');
-      withReplacedDisks(this.#view(vm).spec, replacement); // throws before anything is copied
+      withReplacedDisks(viewOf(this.#context, vm).spec, replacement); // throws before anything is copied
       await diskSets.change(held, {
         create: replacement.disks,
         edit: (spec) => withReplacedDisks(spec, replacement),
-        placement: { preferred: namespace?.voters ?? [], isCopy: true },
+        placement: { isCopy: true },
         prepare: async (target) => {
           await fillTarget(this.#context, { backendOf, disks: null }, held, target, fill);
           if (target.disk.name === replacement.disks.at(-1)?.name) held.commit();
@@ -148,12 +144,6 @@ export class DiskChanges implements DiskChanger {
     });
   }
 
-  #view(vm: VmId): VmView {
-    const view = this.#context.storage.vm(vm);
-    if (view === null) throw new HoldfastError('unknown-vm', `VM ${vm} is not known on this host`);
-    return view;
-  }
-
   async #run<T>(
     vm: VmId,
     kind: 'diskAdd' | 'diskRemove' | 'restore' | 'cdromInsert' | 'cdromEject',
@@ -162,7 +152,7 @@ export class DiskChanges implements DiskChanger {
     work: (held: Held) => Promise<T>,
   ): Promise<T> {
     this.#context.requireLevel('diskChange');
-    const { name } = this.#view(vm);
+    const { name } = viewOf(this.#context, vm);
     try {
       return await this.#parts.operations.run(vm, kind, control, (it) =>
         this.#withHotplug(it, work),
@@ -180,7 +170,7 @@ export class DiskChanges implements DiskChanger {
   async #withHotplug<T>(operation: Operation, work: (held: Held) => Promise<T>): Promise<T> {
     const { vms, disks } = this.#parts;
     const { running } = operation;
-    if (this.#view(operation.vm).spec.snapshots !== undefined) {
+    if (viewOf(this.#context, operation.vm).spec.snapshots !== undefined) {
       this.#context.requireLevel('diskChangeWithSnapshots');
     }
     if (running === null) return work({ ...operation, running });
@@ -199,7 +189,7 @@ export class DiskChanges implements DiskChanger {
 
   /** The disk under the first free name that the guest can take. */
   async #named({ vm, name: vmName, running }: Held, wanted: DiskSpec): Promise<DiskSpec> {
-    const used = this.#view(vm).spec.disks.map(({ name }) => name);
+    const used = viewOf(this.#context, vm).spec.disks.map(({ name }) => name);
     let why: string | undefined;
     for (const name of freeDiskNames(used)) {
       const disk = { ...wanted, name, ...(isNewImage(wanted) && { image: imageNameOf(vm, name) }) };
@@ -224,7 +214,7 @@ export class DiskChanges implements DiskChanger {
 
   async #unplug(held: Held, { hotplug, guest }: Running, name: string): Promise<void> {
     const { storage, clock } = this.#context;
-    const chain = chainOf(this.#view(held.vm).spec, name);
+    const chain = chainOf(viewOf(this.#context, held.vm).spec, name);
     const isAway = storage
       .objects(held.vm)
       .some((one) => chain.includes(one.name) && !one.accessible.accessible);
@@ -257,10 +247,10 @@ export class DiskChanges implements DiskChanger {
   async #drop(held: Held, name: string): Promise<void> {
     const { diskSets } = this.#parts;
     const { running } = held;
-    const before = this.#view(held.vm).spec.disks.map((disk) => disk.name);
+    const before = viewOf(this.#context, held.vm).spec.disks.map((disk) => disk.name);
     // It stays open until the commit, so that nothing is lost if that fails.
     await diskSets.change(held, { edit: (spec) => withRemovedDisk(spec, name) });
-    const kept = this.#view(held.vm).spec.disks.map((disk) => disk.name);
+    const kept = viewOf(this.#context, held.vm).spec.disks.map((disk) => disk.name);
     for (const one of before) if (!kept.includes(one)) await running?.disks.closeDisk(one);
     if (running !== null) await closeRelays(running.entry, (_id, disk) => disk === name);
     await diskSets.collect(held);

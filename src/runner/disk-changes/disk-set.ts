@@ -31,6 +31,7 @@ export interface DiskSetChange {
   readonly edit: SpecEditor;
   /** Storage to create. Each becomes the disk of its name, in the place of a former one. A new image gets a suffix. */
   readonly create?: DiskSpec | readonly DiskSpec[];
+  /** Without `preferred`, new objects prefer the voters of the VM's record. */
   readonly placement?: SparePlacement;
   /** Runs after each creation, and prevents the commit by rejecting. It must close what it opens. */
   readonly prepare?: (target: SpareDisk) => Promise<void>;
@@ -67,7 +68,9 @@ export class DiskSets {
           role: 'target',
           disk,
         } as const;
+        const namespace = storage.objects(vm).find(({ kind }) => kind === 'namespace');
         await storage.spareDisks.add(vm, epoch, target, (it) => named.push(it), {
+          preferred: namespace?.voters ?? [],
           ...placement,
           toleratesOutage: true,
         });

@@ -1,8 +1,10 @@
 // Serves a new disk to the client that imports its content, before it becomes a disk of its VM.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { Deferred } from '../../model/primitives/deferred.ts';
 import { diskMovesKey, readMoveState, type SpareDisk } from '../../model/storage/disk-move.ts';
 import { runnerService } from '../../model/vm/vm.ts';
+import { knownValue } from '../../storage/api/metadata.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
 import type { FillDisk } from '../api.ts';
 import type { BackendOf } from '../backends/backend.ts';
@@ -15,8 +17,7 @@ export function abandonmentOf(
   { vm }: Operation,
   target: SpareDisk,
 ): HoldfastError | null {
-  const { values, lastKnown } = storage.getMetadata(runnerService, diskMovesKey, [vm]);
-  const { spares } = readMoveState((values[0] ?? lastKnown[0])?.value);
+  const { spares } = readMoveState(knownValue(storage, runnerService, diskMovesKey, vm));
   const isTarget = spares.some(({ id, role }) => id === target.id && role === 'target');
   return isTarget ? null : new HoldfastError('conflict', 'it was abandoned; try again');
 }
@@ -30,11 +31,7 @@ export async function fillTarget(
   fill: FillDisk,
 ): Promise<void> {
   const { self, storage, clock, timings } = context;
-  let fail: (error: HoldfastError) => void = () => {};
-  const failed = new Promise<never>((_resolve, reject) => {
-    fail = reject;
-  });
-  failed.catch(() => undefined);
+  const { promise: failed, reject: fail } = new Deferred<never>();
   held.onCancel(fail);
   const opened = await backendOf(target.disk).openTarget(held, target, fail, disks);
 

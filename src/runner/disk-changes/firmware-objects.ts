@@ -21,7 +21,6 @@ export async function changeFirmware(
     const view = storage.vm(vm);
     if (view === null) throw new HoldfastError('unknown-vm', `VM ${vm} was removed`);
     assertNotReverting(view.spec);
-    const preferred = storage.objects(vm).find(({ kind }) => kind === 'namespace')?.voters ?? [];
     const wanted = objects(view.spec);
     if (wanted.length === 0) return storage.changeSpec(vm, edit);
     // The settings change with the last object. Until then a new object is unused.
@@ -29,7 +28,6 @@ export async function changeFirmware(
       const isLast = create === wanted.at(-1);
       await diskSets.change(held, {
         create,
-        placement: { preferred },
         edit: (spec) => withObject(isLast ? edit(spec) : spec, create),
       });
     }

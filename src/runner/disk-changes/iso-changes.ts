@@ -38,7 +38,7 @@ export class IsoChanges {
   }
 
   async #replace(iso: DiskSpec & { name: CdromName }, fill: FillDisk): Promise<boolean> {
-    const { storage, emit } = this.#context;
+    const { emit } = this.#context;
     const { backendOf, disks, diskSets } = this.#parts;
     const held = this.#held;
     const { running } = held;
@@ -47,11 +47,10 @@ export class IsoChanges {
       await this.eject(iso.name);
       await this.#takeFromGuest(running, iso.name); // a resumed guest may remember its drive as ejected
     }
-    const namespace = storage.objects(held.vm).find(({ kind }) => kind === 'namespace');
     await diskSets.change(held, {
       create: iso,
       edit: (spec) => withIso(spec, iso),
-      placement: { preferred: namespace?.voters ?? [], isCopy: true },
+      placement: { isCopy: true },
       prepare: async (target) => {
         await fillTarget(
           this.#context,

@@ -4,6 +4,7 @@
 import type { VmId } from '../../model/ids.ts';
 import { diskMovesKey, readMoveState, type SpareDisk } from '../../model/storage/disk-move.ts';
 import { runnerService } from '../../model/vm/vm.ts';
+import { knownValue } from '../../storage/api/metadata.ts';
 import type { BackendOf } from '../backends/backend.ts';
 import type { RunnerContext } from '../context.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
@@ -61,10 +62,8 @@ export class MoveGarbage {
   }
 
   #hasSpares(vm: VmId): boolean {
-    const { storage } = this.#context;
-    // The scope only sorts the values into the two lists.
-    const { values, lastKnown } = storage.getMetadata(runnerService, diskMovesKey, [vm]);
-    return [...values, ...lastKnown].some(({ value }) => readMoveState(value).spares.length > 0);
+    const state = knownValue(this.#context.storage, runnerService, diskMovesKey, vm);
+    return readMoveState(state).spares.length > 0;
   }
 
   async #sweep(vm: VmId): Promise<void> {

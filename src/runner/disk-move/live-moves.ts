@@ -154,8 +154,6 @@ export class LiveMoves {
 
   #kill(entry: LocalVm, { message }: HoldfastError): void {
     if (hasEnded(this.#parts.vms, entry)) return;
-    const text = `VM ${entry.name} was killed: a disk has failed during or after its move: ${message}`;
-    this.#context.emit('vm.exited', text, entry);
-    this.#parts.teardown.crashed(entry);
+    this.#parts.teardown.kill(entry, `a disk has failed during or after its move: ${message}`);
   }
 }

@@ -38,12 +38,8 @@ export class DiskResizes {
     this.#context = context;
     this.#operations = operations;
     this.#backendOf = backendOf;
-    context.storage.onLease({
-      extended() {},
-      lapsed() {}, // the disk waits until the lease is valid again
-      regained() {},
-      lost: (vm) => void this.#closeOffline(vm),
-    });
+    // After a lapse the disk waits until the lease is valid again.
+    context.storage.onLease({ lost: (vm) => void this.#closeOffline(vm) });
   }
 
   sweeps(): Sweepable[] {

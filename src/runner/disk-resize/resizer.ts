@@ -23,6 +23,7 @@ import {
   runnerService,
 } from '../../model/vm/vm.ts';
 import type { DiskResized } from '../../schema/storage/disk.ts';
+import { knownValue } from '../../storage/api/metadata.ts';
 import type { BackendOf, DiskHolder } from '../backends/backend.ts';
 import type { RunnerContext, RunnerStorage } from '../context.ts';
 import { growChain, prepareChainGrowth } from '../snapshots/growth.ts';
@@ -33,13 +34,7 @@ interface Holder extends DiskHolder {
 }
 
 export function pendingResize(storage: RunnerStorage, vm: VmId): PendingResize | null {
-  const { values, lastKnown } = storage.getMetadata(
-    runnerService,
-    diskResizeKey,
-    [vm],
-    'namespace',
-  );
-  return readPendingResize((values[0] ?? lastKnown[0])?.value);
+  return readPendingResize(knownValue(storage, runnerService, diskResizeKey, vm));
 }
 
 export class Resizer {

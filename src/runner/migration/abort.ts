@@ -1,11 +1,11 @@
 // The first reason to abort a migration. It interrupts whatever step is awaited.
 
+import { Deferred } from '../../model/primitives/deferred.ts';
+
 export class Abort {
   #reason: string | null = null;
-  #resolve: () => void = () => {};
-  readonly signalled = new Promise<void>((resolve) => {
-    this.#resolve = resolve;
-  });
+  readonly #signalled = new Deferred();
+  readonly signalled = this.#signalled.promise;
 
   get reason(): string | null {
     return this.#reason;
@@ -15,7 +15,7 @@ export class Abort {
   signal(reason: string): boolean {
     if (this.#reason !== null) return false;
     this.#reason = reason;
-    this.#resolve();
+    this.#signalled.resolve();
     return true;
   }
 

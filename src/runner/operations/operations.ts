@@ -66,9 +66,6 @@ export class Operations implements VmOperations {
         const turn = this.#active.get(vm);
         if (turn?.isOffline && turn.rule.content === 'reads' && !vms.has(vm)) onPaused();
       },
-      extended() {},
-      regained() {},
-      lost() {},
     });
   }
 

@@ -4,6 +4,7 @@ import { asHoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { backoffMs } from '../../model/primitives/backoff.ts';
 import { runnerService } from '../../model/vm/vm.ts';
+import { knownValues } from '../../storage/api/metadata.ts';
 import type { RunnerContext } from '../context.ts';
 import type { LocalVms } from '../local-vms.ts';
 
@@ -48,8 +49,7 @@ export function startSweep(context: RunnerContext, vms: LocalVms, work: Sweepabl
   }
 
   function look(changed?: readonly VmId[]): void {
-    const { values, lastKnown } = storage.getMetadata(runnerService, work.key, changed);
-    for (const { vm } of [...values, ...lastKnown]) watch(vm);
+    for (const { vm } of knownValues(storage, runnerService, work.key, changed)) watch(vm);
   }
 
   storage.watchMetadata(runnerService, look);

@@ -8,6 +8,7 @@ import {
   operationRules,
 } from '../../model/operations/conflicts.ts';
 import { Control, VmMoved } from '../../model/operations/control.ts';
+import { Deferred } from '../../model/primitives/deferred.ts';
 import { type Hold, holdEnded, type Operation } from './held.ts';
 
 export class Turn {
@@ -16,10 +17,9 @@ export class Turn {
   readonly control: Control;
   /** It takes or holds the lock of a stopped VM. */
   isOffline = false;
-  end: () => void = () => {};
-  readonly ended = new Promise<void>((resolve) => {
-    this.end = resolve;
-  });
+  readonly #ended = new Deferred();
+  readonly ended = this.#ended.promise;
+  readonly end = this.#ended.resolve;
   /** Not the requester's token: after an interruption, its task may want to begin again. */
   readonly #token = new Control();
   #isCommitted = false;

@@ -18,7 +18,7 @@ import type { SpareDisk } from '../../model/storage/disk-move.ts';
 import { pause } from '../../ports/clock.ts';
 import type { SavedMemoryStep } from '../../ports/probe.ts';
 import type { Suspender } from '../api.ts';
-import type { RunnerContext } from '../context.ts';
+import { type RunnerContext, viewOf } from '../context.ts';
 import type { DiskSets } from '../disk-changes/disk-set.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
 import { explained } from '../operations/explained.ts';
@@ -55,10 +55,8 @@ export class Suspensions implements Suspender {
   }
 
   check(vm: VmId): void {
-    const { storage, requireLevel } = this.#context;
-    requireLevel('suspend');
-    const view = storage.vm(vm);
-    if (view === null) throw new HoldfastError('unknown-vm', `VM ${vm} is not known on this host`);
+    this.#context.requireLevel('suspend');
+    const view = viewOf(this.#context, vm);
     try {
       assertMaySaveMemory(view.spec, 'suspend');
     } catch (error) {
@@ -131,7 +129,7 @@ export class Suspensions implements Suspender {
     const active = storage.vm(vm)?.activeSpec;
     if (active === undefined) throw holdEnded();
     assertMaySaveMemory(active, 'suspend');
-    const { policy, voters } = namespaceOf(this.#context, vm);
+    const { policy } = namespaceOf(this.#context, vm);
     const object = memoryObject(memoryName, active, policy);
     const saved = { ...object, checkpoint: newSavedMemory(active, clock.wallTime()) };
     const onWritesLost = (): void => {
@@ -156,7 +154,7 @@ export class Suspensions implements Suspender {
     await this.#parts.diskSets.change(operation, {
       create: object,
       prepare,
-      placement: { preferred: voters, mayOvercommit: true },
+      placement: { mayOvercommit: true },
       edit: (spec) => ({ ...spec, disks: [...withoutMemoryObject(spec).disks, saved] }),
     });
   }

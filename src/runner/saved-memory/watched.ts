@@ -1,7 +1,7 @@
 // Bounds a transfer of memory, which would wait for as long as its object is inaccessible.
 
 import { HoldfastError } from '../../model/errors.ts';
-import type { Clock } from '../../ports/clock.ts';
+import { type Clock, unlessObstacle } from '../../ports/clock.ts';
 
 const pollMs = 200;
 const maxStallMs = 30_000;
@@ -21,18 +21,14 @@ export function watched<Result>(
   const note = (bytes: number): void => {
     if (bytes > last.bytes) last = { bytes, atMs: clock.now() };
   };
-  return new Promise((resolve, reject) => {
-    const poll = (): void => {
-      const found = obstacle();
-      if (found !== null) return reject(found);
-      if (clock.now() - last.atMs > maxStallMs) {
-        const why = `the transfer of its memory has stalled for ${maxStallMs / 1000} s`;
-        return reject(new HoldfastError('inaccessible', why, { hint: '' }));
-      }
-      doneBytes().then(note, () => undefined); // a broken stream also fails the work
-      timer = clock.after(pollMs, poll);
-    };
-    let timer = clock.after(pollMs, poll);
-    work.finally(() => timer.cancel()).then(resolve, reject);
+  return unlessObstacle(clock, pollMs, work, () => {
+    const found = obstacle();
+    if (found !== null) return found;
+    if (clock.now() - last.atMs > maxStallMs) {
+      const why = `the transfer of its memory has stalled for ${maxStallMs / 1000} s`;
+      return new HoldfastError('inaccessible', why, { hint: '' });
+    }
+    doneBytes().then(note, () => undefined); // a broken stream also fails the work
+    return null;
   });
 }

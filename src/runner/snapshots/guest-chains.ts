@@ -96,9 +96,7 @@ export class GuestChains {
   }
 
   kill(entry: LocalVm, why: string): void {
-    if (this.#vms.isStopping(entry) || entry.isLost) return;
-    this.#context.emit('vm.exited', `VM ${entry.name} was killed: ${why}`, entry);
-    this.#teardown.crashed(entry);
+    if (!this.#vms.isStopping(entry) && !entry.isLost) this.#teardown.kill(entry, why);
   }
 }
 

@@ -6,6 +6,7 @@ import { chainOf } from '../../model/snapshots/chain.ts';
 import { withObject, withSize } from '../../model/snapshots/edits.ts';
 import type { ObjectDisk, VmSpec } from '../../model/vm/vm.ts';
 import { hardDisks, isRemovedDisk, objectDisks } from '../../model/vm/vm.ts';
+import { unlessObstacle } from '../../ports/clock.ts';
 import type { ServedObject } from '../../ports/hypervisor/disk-layers.ts';
 import type { SpecEditor } from '../../storage/api/catalog.ts';
 import { type GrowableDisk } from '../../storage/api/disk-sizes.ts';
@@ -85,23 +86,8 @@ export class VmObjects {
   }
 
   /** For I/O, which waits for as long as an object is inaccessible. */
-  async unlessOver<Result>(
-    work: Promise<Result>,
-    obstacleOf = () => this.obstacle,
-  ): Promise<Result> {
-    const { clock } = this.#context;
-    const { promise, reject } = rejectable();
-    const poll = (): void => {
-      const obstacle = obstacleOf();
-      if (obstacle !== null) reject(obstacle);
-      else timer = clock.after(pollMs, poll);
-    };
-    let timer = clock.after(pollMs, poll);
-    try {
-      return await Promise.race([work, promise]);
-    } finally {
-      timer.cancel();
-    }
+  unlessOver<Result>(work: Promise<Result>, obstacleOf = () => this.obstacle): Promise<Result> {
+    return unlessObstacle(this.#context.clock, pollMs, work, obstacleOf);
   }
 
   /** Changes the definition, but not its list of disks. */
@@ -283,12 +269,4 @@ function inOrderOf({ disks }: VmSpec, spec: VmSpec): VmSpec {
 
 function offsets(totalBytes: number, stepBytes: number): number[] {
   return Array.from({ length: Math.ceil(totalBytes / stepBytes) }, (_, index) => index * stepBytes);
-}
-
-function rejectable(): { promise: Promise<never>; reject: (error: HoldfastError) => void } {
-  let reject: (error: HoldfastError) => void = () => {};
-  const promise = new Promise<never>((_resolve, onError) => {
-    reject = onError;
-  });
-  return { promise, reject };
 }

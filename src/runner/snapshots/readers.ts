@@ -5,7 +5,9 @@ import type { SnapshotCaptureRequest, VmCapture } from '../../model/capture/capt
 import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { Control } from '../../model/operations/control.ts';
+import { Deferred } from '../../model/primitives/deferred.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
+import { unlessObstacle } from '../../ports/clock.ts';
 import type { BackendOf, ReadScope } from '../backends/backend.ts';
 import type { RunnerContext } from '../context.ts';
 import type { Operation } from '../operations/held.ts';
@@ -16,14 +18,6 @@ import type { HoldVm, SnapshotVm } from './participant.ts';
 import type { SnapshotSteps } from './steps.ts';
 
 const pollMs = 200;
-
-/** A promise that somebody else resolves. */
-class Signal<Value> {
-  resolve: (value: Value) => void = () => {};
-  readonly promise = new Promise<Value>((resolve) => {
-    this.resolve = resolve;
-  });
-}
 
 /** The readers in whose hold a standby VM is updated. */
 export interface Readers {
@@ -95,7 +89,7 @@ export class SnapshotReaders {
     const shared = this.#shared.get(vm) ?? this.#hold(vm, request);
     shared.snapshots.add(request.snapshot);
     for (const turn of shared.updates) turn.interrupt('a recovery point is to be read');
-    const broken = new Signal<HoldfastError>();
+    const broken = new Deferred<HoldfastError>();
     const exports: { close(): unknown }[] = [];
     let reason: HoldfastError | null = null;
     let closing: Promise<void> | null = null;
@@ -151,23 +145,19 @@ export class SnapshotReaders {
 
   #hold(vm: VmId, { purpose, control: first }: SnapshotCaptureRequest): SharedHold {
     const { clock } = this.#context;
-    const granted = new Signal<SnapshotVm>();
-    const released = new Signal<void>();
+    const granted = new Deferred<SnapshotVm>();
+    const released = new Deferred();
     const keep = async (held: SnapshotVm): Promise<void> => {
       // This also ends a merge that an earlier daemon has left running in the guest.
       await this.#steps.abandonCreations(held);
       granted.resolve(held);
-      const poll = (): void => {
-        const loss = lossOf(held);
-        if (loss === null) timer = clock.after(pollMs, poll);
-        else {
+      await unlessObstacle(clock, pollMs, released.promise, () => lossOf(held)).catch(
+        (loss: HoldfastError) => {
           shared.isEnding = true;
           for (const fail of shared.captures) fail(loss);
-        }
-      };
-      let timer = clock.after(pollMs, poll);
-      await released.promise;
-      timer.cancel();
+          return released.promise;
+        },
+      );
       if (shared.updates.size > 0) await shared.opening;
     };
     // Its own token: the first reader's must not end the hold for the others.

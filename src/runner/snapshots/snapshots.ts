@@ -7,6 +7,7 @@ import { action, advise } from '../../model/facts/action.ts';
 import type { VmId } from '../../model/ids.ts';
 import { cancelledRemoval, wasCancelled } from '../../model/older-messages.ts';
 import { Control, hasVmMoved } from '../../model/operations/control.ts';
+import { Deferred } from '../../model/primitives/deferred.ts';
 import {
   assertNotReverting,
   chainOf,
@@ -30,10 +31,9 @@ import { snapshotFor, withPromotion } from '../../model/standby/recovery-points.
 import { type Standby, standbyOf } from '../../model/standby/standby.ts';
 import { objectDisks, type VmSnapshot } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
-import type { VmView } from '../../storage/api/storage.ts';
 import type { NextPoint, Snapshotter } from '../api.ts';
 import type { BackendOf } from '../backends/backend.ts';
-import type { RunnerContext } from '../context.ts';
+import { type RunnerContext, viewOf } from '../context.ts';
 import type { DiskSets, HeldVm } from '../disk-changes/disk-set.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
 import { explained } from '../operations/explained.ts';
@@ -103,10 +103,10 @@ export class Snapshots implements Snapshotter {
   async create(vm: VmId, request: SnapshotRequest, control: Control): Promise<VmSnapshot> {
     const { clock, log, emit, requireLevel } = this.#context;
     requireLevel('snapshot');
-    assertMaySnapshot(this.#view(vm).spec, request.name);
+    assertMaySnapshot(viewOf(this.#context, vm).spec, request.name);
     const create = async (held: SnapshotVm): Promise<VmSnapshot> => {
       await this.#steps.abandonCreations(held);
-      const { activeSpec, revision } = this.#view(vm);
+      const { activeSpec, revision } = viewOf(this.#context, vm);
       const guest = held.running === null ? 'off' : 'running';
       // Each snapshot that was ever in the record has raised the revision.
       const facts = { id: revision, createdAtMs: clock.wallTime(), guest } as const;
@@ -117,7 +117,7 @@ export class Snapshots implements Snapshotter {
       });
       return this.#find(vm, snapshot.id) ?? snapshot;
     };
-    const about = { vm, name: this.#view(vm).name };
+    const about = { vm, name: viewOf(this.#context, vm).name };
     try {
       const kind = request.memory === true ? 'memorySnapshot' : 'snapshot';
       const made = await this.hold(vm, kind, control, create);
@@ -137,7 +137,7 @@ export class Snapshots implements Snapshotter {
 
   async revert(vm: VmId, name: string, removeLater: boolean, control: Control): Promise<void> {
     this.#context.requireLevel('snapshot');
-    const { spec } = this.#view(vm);
+    const { spec } = viewOf(this.#context, vm);
     const { id } = assertMayRevert(spec, name, removeLater);
     const begin = async (held: SnapshotVm): Promise<void> => {
       await this.#steps.abandonCreations(held);
@@ -172,7 +172,7 @@ export class Snapshots implements Snapshotter {
   }
 
   async promote(vm: VmId, backup: string, control: Control, seen?: Demotion): Promise<void> {
-    const { name } = this.#view(vm);
+    const { name } = viewOf(this.#context, vm);
     await this.hold(vm, 'revert', control, async (held) => {
       const { objects } = held;
       standbyOf(objects.spec);
@@ -196,7 +196,7 @@ export class Snapshots implements Snapshotter {
   async remove(vm: VmId, name: string, control: Control): Promise<void> {
     const { storage, requireLevel } = this.#context;
     requireLevel('snapshot');
-    const { spec } = this.#view(vm);
+    const { spec } = viewOf(this.#context, vm);
     const { id, state, stopped } = snapshotNamed(spec, name);
     const what = `Cannot remove snapshot ${name} of VM ${spec.name}`;
     const mark = async (held: SnapshotVm): Promise<void> => {
@@ -233,14 +233,12 @@ export class Snapshots implements Snapshotter {
     const { clock, storage, timings } = this.#context;
     const follower = { vm, report: control.reportBytes };
     let accessibleAtMs = clock.now();
-    const failed = new Promise<never>((_resolve, reject) => {
-      // A daemon that stops ends only the task.
-      control.onCancel((reason) => {
-        if (reason.details?.kind !== 'cancelled-by-user') return reject(reason);
-        this.#stopRemoval(vm, id, cancelledRemoval).catch(reject);
-      });
+    const { promise: failed, reject } = new Deferred<never>();
+    // A daemon that stops ends only the task.
+    control.onCancel((reason) => {
+      if (reason.details?.kind !== 'cancelled-by-user') return reject(reason);
+      this.#stopRemoval(vm, id, cancelledRemoval).catch(reject);
     });
-    failed.catch(() => undefined);
     this.#followers.add(follower);
     try {
       while (this.#unsettled(vm).some((one) => one.id === id)) {
@@ -263,7 +261,7 @@ export class Snapshots implements Snapshotter {
     await storage.changeSpec(vm, (spec) => withRemovalStopped(spec, id, why));
     const snapshot = this.#find(vm, id)?.name;
     if (snapshot === undefined) return;
-    const { name } = this.#view(vm);
+    const { name } = viewOf(this.#context, vm);
     emit('snapshot.removalStopped', stoppedText(name, snapshot, why), { vm, name }, { snapshot });
   }
 
@@ -285,7 +283,7 @@ export class Snapshots implements Snapshotter {
   }
 
   async read(vm: VmId, request: SnapshotCaptureRequest): Promise<VmCapture> {
-    const { spec } = this.#view(vm);
+    const { spec } = viewOf(this.#context, vm);
     readySnapshot(spec, request.snapshot);
     return this.#readers.open(vm, request).catch((error: unknown) => {
       if (isError(error, 'unknown-object')) throw error;
@@ -373,12 +371,6 @@ export class Snapshots implements Snapshotter {
 
   #find(vm: VmId, id: number): VmSnapshot | undefined {
     return this.#context.storage.vm(vm)?.spec.snapshots?.find((one) => one.id === id);
-  }
-
-  #view(vm: VmId): VmView {
-    const view = this.#context.storage.vm(vm);
-    if (view === null) throw new HoldfastError('unknown-vm', `VM ${vm} is not known on this host`);
-    return view;
   }
 }
 

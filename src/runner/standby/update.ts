@@ -142,7 +142,7 @@ export class StandbyUpdate {
     if (create.length > 0) {
       await this.#reopen();
       const edit = (spec: VmSpec) => create.reduce(withCreatedDisk, spec);
-      await diskSets.change(this.#held, { create, edit, placement: this.#placement() });
+      await diskSets.change(this.#held, { create, edit, placement: { isCopy: true } });
       await diskSets.collect(this.#held);
     }
     const locked = this.#held;
@@ -176,7 +176,7 @@ export class StandbyUpdate {
     await diskSets.change(this.#held, {
       create: definition.disks,
       edit: (spec) => reached(withSettingsOf(withoutSnapshots(spec), definition), next),
-      placement: this.#placement(),
+      placement: { isCopy: true },
       prepare: async (target) => {
         if (!disks.includes(target.disk.name) || isScratch(target.disk)) return;
         let job: ReturnType<NextPoint['write']> | undefined;
@@ -232,14 +232,6 @@ export class StandbyUpdate {
         this.#readers?.objects,
       ),
     };
-  }
-
-  #placement() {
-    const objects = this.#context.storage.objects(this.#held.vm);
-    return {
-      preferred: objects.find(({ kind }) => kind === 'namespace')?.voters ?? [],
-      isCopy: true,
-    } as const;
   }
 }
 

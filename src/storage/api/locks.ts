@@ -81,7 +81,7 @@ export interface StorageLocks {
   heldEpoch(vm: VmId): Epoch | null;
   /** The time until which the VM's guest may run; null without a valid lease. */
   leaseDeadline(vm: VmId): number | null;
-  onLease(events: LeaseEvents): void;
+  onLease(events: Partial<LeaseEvents>): void;
   /** For whoever takes locks with the use `repair`: `release` must end that use, and resolves when the lock is free. */
   onYield(release: (vm: VmId) => Promise<void>): void;
 }

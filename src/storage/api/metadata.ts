@@ -71,3 +71,22 @@ export interface StorageMetadata {
   /** Calls the listener with VMs whose metadata of this service changed in the directory. */
   watchMetadata(service: string, listener: (vms: readonly VmId[]) => void): void;
 }
+
+type Reader = Pick<StorageMetadata, 'getMetadata'>;
+
+/** The values of these VMs or of all, with the last known ones of those that are not accessible. */
+export function knownValues(
+  storage: Reader,
+  service: string,
+  key: string,
+  vms?: readonly VmId[],
+): ValueOfVm[] {
+  const { values, lastKnown } = storage.getMetadata(service, key, vms);
+  return [...values, ...lastKnown];
+}
+
+/** Like `knownValues`, for one VM. Null: it has no value. */
+export function knownValue(storage: Reader, service: string, key: string, vm: VmId): JsonValue {
+  const { values, lastKnown } = storage.getMetadata(service, key, [vm], 'namespace');
+  return (values[0] ?? lastKnown[0])?.value ?? null;
+}

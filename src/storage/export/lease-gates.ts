@@ -20,7 +20,6 @@ export function createLeaseGates(holder: LeaseHolder): (vm: VmId) => Gate {
   holder.onLease({
     extended: resume,
     regained: resume,
-    lapsed: () => {},
     lost: (vm) => blocked.delete(vm),
   });
 

@@ -40,7 +40,7 @@ export class LeaseHolder {
   readonly #leases = new Map<VmId, Lease>();
   readonly #quorums: LeaseQuorums;
   readonly #disowned = new Set<VmId>();
-  readonly #listeners: LeaseEvents[] = [];
+  readonly #listeners: Partial<LeaseEvents>[] = [];
   readonly #deadlineListeners: ((vm: VmId) => void)[] = [];
   #lastSequence = 0;
   /** The latest deadline that a guard may have apart from those of the leases: see `guardedUntil`. */
@@ -193,14 +193,14 @@ export class LeaseHolder {
     if (this.#leases.get(vm)?.epoch !== epoch) return;
     this.#end(vm);
     this.#options.log.debug(`lock of ${vm} is lost`, { vm });
-    for (const listener of this.#listeners) listener.lost(vm);
+    for (const listener of this.#listeners) listener.lost?.(vm);
   }
 
   /** The VM was removed. Ends everything that this host has of it, even if the VM was never held here. */
   removed(vm: VmId): void {
     this.#end(vm);
     this.#disowned.delete(vm);
-    for (const listener of this.#listeners) listener.lost(vm);
+    for (const listener of this.#listeners) listener.lost?.(vm);
   }
 
   /** The VMs that the heartbeat with this number lists as lapsed. Must be called once per heartbeat. */
@@ -238,7 +238,7 @@ export class LeaseHolder {
     this.#quorums.acknowledged(from, { sequence, number, sentAtMs, deadlineMs: sentAtMs + runMs });
   }
 
-  onLease(events: LeaseEvents): void {
+  onLease(events: Partial<LeaseEvents>): void {
     this.#listeners.push(events);
   }
 
@@ -282,11 +282,11 @@ export class LeaseHolder {
     const { vm, epoch } = lease;
     if (wasValid || !lease.everValid) {
       lease.everValid = true;
-      for (const listener of this.#listeners) listener.extended(vm, deadlineMs);
+      for (const listener of this.#listeners) listener.extended?.(vm, deadlineMs);
     } else {
       options.log.debug(`lease of ${vm} is valid again`, { vm, epoch });
       options.probe.reached({ at: 'lease.regained', vm, epoch });
-      for (const listener of this.#listeners) listener.regained(vm, deadlineMs);
+      for (const listener of this.#listeners) listener.regained?.(vm, deadlineMs);
     }
   }
 
@@ -326,7 +326,7 @@ export class LeaseHolder {
     const onPaused = () => {
       if (lease.lapse === lapse && lease.state !== 'valid') lease.isPaused = true;
     };
-    for (const listener of this.#listeners) listener.lapsed(vm, onPaused);
+    for (const listener of this.#listeners) listener.lapsed?.(vm, onPaused);
   }
 
   #end(vm: VmId): void {

@@ -96,12 +96,10 @@ class OfflineScheduler {
     locks.onYield((vm) => this.yieldLock(vm));
     locks.pauseRepair = (vm) => this.pause(vm);
     holder.onLease({
-      extended() {},
       // A resync blocks until the lease is valid again, so there is nothing to pause.
       lapsed: (vm, paused) => {
         if (this.running.has(vm)) paused();
       },
-      regained() {},
       lost: (vm) => {
         const running = this.running.get(vm);
         if (running !== undefined) running.session.isInterrupted = true;

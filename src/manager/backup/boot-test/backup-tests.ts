@@ -13,7 +13,7 @@ import type { ManagerContext } from '../../context/manager.ts';
 import type { TaskControl } from '../../tasks/registry.ts';
 import type { TemporaryVms } from '../../temporary/temporary-vms.ts';
 import { refused } from '../../vm/refused.ts';
-import { requireRepositories } from '../create/backup-job.ts';
+import { requireRepositories } from '../repository/access.ts';
 import { addressOf, type RepositoryRequest } from '../repository/requests.ts';
 import { type RestoreOrder, restoreVm } from '../repository/restore-job.ts';
 import { planRestore } from '../repository/restore-plan.ts';

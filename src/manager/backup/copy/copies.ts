@@ -9,7 +9,7 @@ import type { Task } from '../../../schema/tasks.ts';
 import type { VmContext } from '../../context/vm.ts';
 import type { StartedTask } from '../../tasks/registry.ts';
 import { refused } from '../../vm/refused.ts';
-import { requireRepositories } from '../create/backup-job.ts';
+import { requireRepositories } from '../repository/access.ts';
 import { selected } from '../repository/selection.ts';
 import { refreshStatus } from '../status.ts';
 import { openTarget } from '../target.ts';

@@ -4,7 +4,6 @@ import { type Backup, newBackupId } from '../../../model/backup/backup.ts';
 import { withRepository } from '../../../model/backup/status.ts';
 import type { CapturedDisk, VmCapture } from '../../../model/capture/capture.ts';
 import { asHoldfastError, HoldfastError, reworded } from '../../../model/errors.ts';
-import type { HostId } from '../../../model/ids.ts';
 import { hardDisks, isScratch } from '../../../model/vm/vm.ts';
 import type { OnProgress, RepositoryJob, SourceDisk } from '../../../ports/backup-repositories.ts';
 import type { CreatedBackupReply } from '../../../schema/backup/create.ts';
@@ -12,19 +11,9 @@ import type { ManagerContext } from '../../context/manager.ts';
 import { ownershipOf, placeOf } from '../../standby/promotion/ownership.ts';
 import type { TaskControl } from '../../tasks/registry.ts';
 import type { BackupOrder } from '../order.ts';
+import { requireRepositories } from '../repository/access.ts';
 import { schedulesToSave } from '../restore/saved-schedules.ts';
 import { changeStatus } from '../status.ts';
-
-export function requireRepositories<Port>({
-  self,
-  repositories,
-}: {
-  readonly self: HostId;
-  readonly repositories?: Port | undefined;
-}): Port {
-  if (repositories !== undefined) return repositories;
-  throw new HoldfastError('bad-request', `${self} cannot use backup repositories`);
-}
 
 export class BackupJob {
   readonly #context: ManagerContext;

@@ -7,8 +7,9 @@ import type { ManagerContext } from '../../context/manager.ts';
 import type { TaskDefinition } from '../../tasks/definition.ts';
 import { assertAccessible } from '../../vm/in-use.ts';
 import type { BackupOrder, BackupRequest, RunBackup } from '../order.ts';
+import { requireRepositories } from '../repository/access.ts';
 import { openTarget } from '../target.ts';
-import { BackupJob, requireRepositories } from './backup-job.ts';
+import { BackupJob } from './backup-job.ts';
 
 interface Backups {
   /** Creates the repository if it is new. */

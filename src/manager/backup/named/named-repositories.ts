@@ -15,7 +15,7 @@ import type {
 import type { HostContext } from '../../context/host.ts';
 import { assertNotFollowed } from '../../standby/records.ts';
 import { refused } from '../../vm/refused.ts';
-import { requireRepositories } from '../create/backup-job.ts';
+import { requireRepositories } from '../repository/access.ts';
 import type { ScheduleInfo } from '../schedules/api.ts';
 import { readJobs } from '../schedules/job-records.ts';
 import { scheduleInfos } from '../schedules/records.ts';

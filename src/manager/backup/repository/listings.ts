@@ -4,8 +4,9 @@ import type { LabelledBackup, RepositoryAddress } from '../../../model/backup/ba
 import { type Handover, lastHandover } from '../../../model/backup/handover.ts';
 import { byLineage, type Listing } from '../../../model/backup/lineage.ts';
 import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
-import { settlesWithin } from '../../../ports/clock.ts';
+import { inTime, settlesWithin } from '../../../ports/clock.ts';
 import type { HostContext } from '../../context/host.ts';
+import { requireRepositories } from './access.ts';
 
 /** For a repository to answer at all. */
 export const logTimeoutMs = 10_000;
@@ -30,9 +31,7 @@ export class Listings {
   }
 
   get #repositories(): NonNullable<HostContext['repositories']> {
-    const { self, repositories } = this.#context;
-    if (repositories !== undefined) return repositories;
-    throw new HoldfastError('bad-request', `${self} cannot use backup repositories`);
+    return requireRepositories(this.#context);
   }
 
   async read(at: RepositoryAddress): Promise<Listing> {
@@ -99,11 +98,14 @@ export class Listings {
   }
 
   /** Rejects if the repository does not answer in time. */
-  async within<Value>(ms: number, at: RepositoryAddress, answer: Promise<Value>): Promise<Value> {
-    if (await settlesWithin(this.#context.clock, ms, answer)) return answer;
+  within<Value>(ms: number, at: RepositoryAddress, answer: Promise<Value>): Promise<Value> {
     const text = `Repository ${at.path} has not answered within ${ms / 1000} s`;
-    throw new HoldfastError('timeout', text, {
-      hint: 'Check the repository, and run the command again.',
-    });
+    const hint = 'Check the repository, and run the command again.';
+    return inTime(
+      this.#context.clock,
+      ms,
+      answer,
+      () => new HoldfastError('timeout', text, { hint }),
+    );
   }
 }

@@ -2,7 +2,7 @@
 
 import type { Backup, RepositoryAddress } from '../../../model/backup/backup.ts';
 import type { ManagerContext } from '../../context/manager.ts';
-import { requireRepositories } from '../create/backup-job.ts';
+import { requireRepositories } from './access.ts';
 
 export interface RepositoryRequest {
   readonly repository: string;

@@ -16,8 +16,8 @@ import { asHoldfastError, HoldfastError, isError } from '../../../model/errors.t
 import type { Emit } from '../../../model/events.ts';
 import { pause } from '../../../ports/clock.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
-import { requireRepositories } from '../create/backup-job.ts';
 import type { BackupOrder } from '../order.ts';
+import { requireRepositories } from '../repository/access.ts';
 import { readStatuses } from '../status.ts';
 import type { ScheduledChecks } from './checks.ts';
 import type { MadeBackup, ScheduleContext } from './context.ts';

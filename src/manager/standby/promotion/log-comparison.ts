@@ -13,7 +13,7 @@ import { type Listing, lineageIn } from '../../../model/backup/lineage.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import { sameJson } from '../../../model/json.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
-import { requireRepositories } from '../../backup/create/backup-job.ts';
+import { requireRepositories } from '../../backup/repository/access.ts';
 import type { ManagerContext } from '../../context/manager.ts';
 import {
   changeOwnership,

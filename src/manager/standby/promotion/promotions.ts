@@ -20,7 +20,7 @@ import type {
 } from '../../../schema/standby/promotion.ts';
 import type { Task } from '../../../schema/tasks.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
-import { requireRepositories } from '../../backup/create/backup-job.ts';
+import { requireRepositories } from '../../backup/repository/access.ts';
 import type { ReadOnce } from '../../backup/repository/listings.ts';
 import type { ManagerContext } from '../../context/manager.ts';
 import type { DefinedTask } from '../../tasks/definition.ts';

@@ -79,9 +79,6 @@ export class RemoteDisks implements DataPlane {
       for (const entry of this.#byVm.get(vm) ?? []) this.#publish(entry);
     });
     options.holder.onLease({
-      extended() {},
-      regained() {},
-      lapsed() {},
       lost: (vm) => {
         for (const { worker, handle } of this.#byVm.get(vm) ?? []) {
           worker.calls.notify('leaseLost', handle);

@@ -1,0 +1,14 @@
+// A promise that somebody else settles, as `Promise.withResolvers` makes from Node 22 on. Nobody needs to await it.
+
+export class Deferred<Value = void> {
+  resolve: (value: Value) => void = () => {};
+  reject: (error: unknown) => void = () => {};
+  readonly promise = new Promise<Value>((resolve, reject) => {
+    this.resolve = resolve;
+    this.reject = reject;
+  });
+
+  constructor() {
+    this.promise.catch(() => undefined);
+  }
+}
