@@ -2,6 +2,7 @@
 // through the ports, so the same code runs on real machines and on virtual time.
 
 import type { Manager } from '../manager/api.ts';
+import { createLifetime } from '../manager/context/lifetime.ts';
 import { HoldfastError } from '../model/errors.ts';
 import type { ClusterEvent } from '../model/events.ts';
 import type { Levels } from '../model/feature-level.ts';
@@ -42,7 +43,7 @@ export class Host {
   readonly settings: ClusterSettings;
   readonly #base: Base;
   readonly #modules: ReturnType<typeof createModules>;
-  readonly #stops: (() => void | Promise<void>)[] = [];
+  readonly #endWork: () => Promise<unknown>;
   readonly #gossip: readonly MemberGossip[];
   readonly #caKeySharing: CaKeySharing | undefined;
   readonly #certificateRotation: CertificateRotation | undefined;
@@ -57,10 +58,12 @@ export class Host {
     const { members } = options;
     this.#base = base;
     this.settings = base.settings;
+    const { lifetime, end } = createLifetime(clock);
+    this.#endWork = end;
     this.#modules = createModules(base, parts, {
+      ...lifetime,
       removeHost: (host) => this.#removeHost(host),
       upSinceMs: () => this.#upSinceMs ?? clock.now(),
-      onStop: (stop) => void this.#stops.push(stop),
     });
     this.manager = this.#modules.manager;
     this.#gossip = networks.peers.map((peer) =>
@@ -122,7 +125,7 @@ export class Host {
     this.#modules.downtime.stop();
     this.#base.settings.stop();
     this.#modules.ha.stop();
-    await Promise.all(this.#stops.map(async (stop) => stop()));
+    await this.#endWork();
     await this.#modules.runner.detach();
     this.#base.cephPools.stop();
     await Promise.all([this.#base.storage.stop(), this.#modules.history.stop()]);

@@ -3,6 +3,7 @@
 import { createHa } from '../ha/ha.ts';
 import { createDiskExporter, type ExportDisks } from '../manager/ceph/image-exports.ts';
 import { type HostContext, loggingAs } from '../manager/context/host.ts';
+import type { Lifetime } from '../manager/context/lifetime.ts';
 import { createManagerContext } from '../manager/context/manager.ts';
 import { withChains } from '../manager/disk/chain-export.ts';
 import { createEventLog } from '../manager/history/event-log.ts';
@@ -136,7 +137,7 @@ function deviceOptions(ports: HostPorts, options: HostOptions) {
 export function createModules(
   base: Base,
   parts: HostParts,
-  host: Pick<HostContext, 'removeHost' | 'upSinceMs' | 'onStop'>,
+  host: Lifetime & Pick<HostContext, 'removeHost' | 'upSinceMs'>,
 ) {
   const { ports, options, networks, upgrade, random, log } = base;
   const { members } = options;

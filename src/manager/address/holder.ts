@@ -3,7 +3,7 @@
 
 import { readClusterAddress } from '../../model/cluster-address.ts';
 import type { Epoch, VmId } from '../../model/ids.ts';
-import { atTick, pause, settlesWithin, type Timer } from '../../ports/clock.ts';
+import { pause, settlesWithin, type Timer } from '../../ports/clock.ts';
 import type { AddressGuard, InterfaceAddress } from '../../ports/floating-address.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { HostContext } from '../context/host.ts';
@@ -39,7 +39,6 @@ export class AddressHolder {
   #failure: { address: string; text: string; untilMs: number } | null = null;
   #checkedAtMs = Number.NEGATIVE_INFINITY;
   #timer: Timer | null = null;
-  #isStopped = false;
 
   constructor(context: HostContext) {
     this.#context = context;
@@ -56,8 +55,6 @@ export class AddressHolder {
     });
     context.settings.onChange(() => this.#schedule());
     context.onStop(async () => {
-      this.#isStopped = true;
-      this.#timer?.cancel();
       if (this.#tenure === null) return;
       this.#release('its daemon is stopping');
       await settlesWithin(context.clock, stopMs, this.#unlocked);
@@ -85,10 +82,10 @@ export class AddressHolder {
   }
 
   #schedule(): void {
-    const { clock, timings, log } = this.#context;
-    if (this.#timer !== null || this.#isStopped) return;
+    const { timers, timings, log } = this.#context;
+    if (this.#timer !== null) return;
     if (this.#tenure === null && claimedRecords(this.#context).length === 0) return;
-    this.#timer = atTick(clock, timings.heartbeatIntervalMs, () => {
+    this.#timer = timers.atTick(timings.heartbeatIntervalMs, () => {
       void this.#step()
         .catch((error: unknown) => log.debug(`cluster address: ${String(error)}`))
         .then(() => {
@@ -149,7 +146,7 @@ export class AddressHolder {
     if (before.remainingMs > 2 * timings.heartbeatIntervalMs) return;
     if (problem !== null && (await this.#hasHealthierHost(address))) return;
     await pause(clock, before.remainingMs + turnMs * Math.log2(1 + rank));
-    if (this.#isStopped || storage.vm(vm)?.lock.epoch !== before.epoch) return;
+    if (this.#context.isStopping() || storage.vm(vm)?.lock.epoch !== before.epoch) return;
     const epoch = await storage.lock(vm, { use: 'serve' });
     this.#unlocked = this.#hold(vm, epoch, { device, address })
       .then(() => storage.unlock(vm, epoch))
@@ -161,7 +158,7 @@ export class AddressHolder {
     const { self, storage, clock, log, emit, floatingAddress } = this.#context;
     const { address, device } = place;
     const deadlineMs = storage.leaseDeadline(vm);
-    if (deadlineMs === null || floatingAddress === undefined || this.#isStopped) return;
+    if (deadlineMs === null || floatingAddress === undefined || this.#context.isStopping()) return;
     if (wantedAddress(this.#context) !== address) return;
     const { ip } = readClusterAddress(address);
     const data = { address, device, epoch };

@@ -16,7 +16,6 @@ import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { isDisarmed } from '../../model/settings/settings.ts';
-import type { Timer } from '../../ports/clock.ts';
 import type { BalancePlanReply } from '../../schema/cluster/capacity.ts';
 import type { VmContext } from '../context/vm.ts';
 import type { Loads } from './loads.ts';
@@ -32,8 +31,6 @@ const restMs = 60 * 60_000;
 export class Balancing {
   readonly #context: VmContext;
   readonly #loads: Loads;
-  #timer: Timer;
-  #isStopped = false;
   #isMoving = false;
   /** Since when each overload and the present set of hosts have been seen at every check. */
   #seenSince = new Map<string, number>();
@@ -42,11 +39,7 @@ export class Balancing {
   constructor(context: VmContext, loads: Loads) {
     this.#context = context;
     this.#loads = loads;
-    this.#timer = context.clock.after(checkIntervalMs, () => void this.#tick());
-    context.onStop(() => {
-      this.#isStopped = true;
-      this.#timer.cancel();
-    });
+    context.timers.after(checkIntervalMs, () => void this.#tick());
   }
 
   async plan(): Promise<BalancePlanReply> {
@@ -134,20 +127,20 @@ export class Balancing {
 
   #isResponsible(): boolean {
     const { ha, settings, clock, peer } = this.#context;
-    if (this.#isStopped || settings.get('balancing')?.vms !== true) return false;
+    if (this.#context.isStopping() || settings.get('balancing')?.vms !== true) return false;
     if (isDisarmed(settings, clock.wallTime()) || settings.get('shutdown') !== null) return false;
     return ha.master() === peer.self;
   }
 
   async #tick(): Promise<void> {
-    const { clock, emit } = this.#context;
+    const { emit } = this.#context;
     if (!this.#isResponsible()) this.#seenSince.clear();
     else {
       await this.#balanceOnce().catch((error: unknown) => {
-        if (!this.#isStopped) emit('balancing.failed', asHoldfastError(error).message);
+        if (!this.#context.isStopping()) emit('balancing.failed', asHoldfastError(error).message);
       });
     }
-    if (!this.#isStopped) this.#timer = clock.after(checkIntervalMs, () => void this.#tick());
+    this.#context.timers.after(checkIntervalMs, () => void this.#tick());
   }
 
   async #balanceOnce(): Promise<void> {

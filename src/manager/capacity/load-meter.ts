@@ -1,9 +1,11 @@
 // Measures what the guests of this host use, as a moving average over the last minute.
 
 import type { VmId } from '../../model/ids.ts';
-import { atTick, type Clock, type Timer } from '../../ports/clock.ts';
+import type { Clock } from '../../ports/clock.ts';
 import type { GuestUsage } from '../../ports/hypervisor/migration.ts';
 import type { Runner } from '../../runner/api.ts';
+import type { HostContext } from '../context/host.ts';
+import type { Lifetime } from '../context/lifetime.ts';
 import type { VmLoad } from './messages.ts';
 
 const sampleIntervalMs = 10_000;
@@ -26,13 +28,17 @@ export class LoadMeter {
   #series = new Map<VmId, Series>();
   /** When each guest that migrated to this host was last seen incoming. */
   readonly #arrivals = new Map<VmId, number>();
-  #timer: Timer;
+  readonly #timers: Lifetime['timers'];
 
-  constructor(runner: Runner, clock: Clock, onMeasured: (loads: readonly VmLoad[]) => void) {
+  constructor(
+    { runner, clock, timers }: Pick<HostContext, 'runner' | 'clock' | 'timers'>,
+    onMeasured: (loads: readonly VmLoad[]) => void,
+  ) {
     this.#onMeasured = onMeasured;
     this.#runner = runner;
     this.#clock = clock;
-    this.#timer = atTick(clock, sampleIntervalMs, () => this.#sample());
+    this.#timers = timers;
+    timers.atTick(sampleIntervalMs, () => this.#sample());
     runner.onChange(() => this.#noteArrivals());
   }
 
@@ -57,16 +63,12 @@ export class LoadMeter {
     });
   }
 
-  stop(): void {
-    this.#timer.cancel();
-  }
-
   #noteArrivals(): void {
     for (const { vm } of this.#runner.incoming()) this.#arrivals.set(vm, this.#clock.now());
   }
 
   #sample(): void {
-    this.#timer = atTick(this.#clock, sampleIntervalMs, () => this.#sample());
+    this.#timers.atTick(sampleIntervalMs, () => this.#sample());
     const before = this.#series;
     this.#series = new Map();
     const reads: Promise<void>[] = [];

@@ -17,11 +17,10 @@ export class Loads {
   constructor(context: VmContext) {
     this.#context = context;
     this.#peer = typedPeer<LoadMessages>(context.peer);
-    this.#meter = new LoadMeter(context.runner, context.clock, (loads) =>
+    this.#meter = new LoadMeter(context, (loads) =>
       context.ha.measured(new Map(loads.map((it) => [it.vm, it]))),
     );
     this.#peer.serve('capacity.load', () => this.#meter.report());
-    context.onStop(() => this.#meter.stop());
   }
 
   /** Hosts that do not answer are left out. */

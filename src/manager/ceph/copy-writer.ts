@@ -46,27 +46,21 @@ export class CopyWriter {
   /** A storage that is slow does not delay the others. */
   readonly #busy = new Set<string>();
   #timer: Timer | null = null;
-  #isStopped = false;
 
   constructor(context: ManagerContext) {
     this.#context = context;
   }
 
   start(): void {
-    const unsubscribe = this.#context.settings.onChange(() => this.#schedule());
+    this.#context.settings.onChange(() => this.#schedule());
     this.#schedule();
-    this.#context.onStop(() => {
-      this.#isStopped = true;
-      unsubscribe();
-      this.#timer?.cancel();
-    });
   }
 
   /** No timer runs in a cluster without Ceph. */
   #schedule(): void {
-    const { settings, clock, log } = this.#context;
+    const { settings, timers, log } = this.#context;
     if (this.#timer !== null || settings.all('storage').size === 0) return;
-    this.#timer = clock.after(intervalMs, () => {
+    this.#timer = timers.after(intervalMs, () => {
       this.#timer = null;
       this.#schedule();
       for (const name of settings.all('storage').keys()) {
@@ -85,7 +79,7 @@ export class CopyWriter {
     const access = hostAccess(name, hosts());
     const writer =
       access.find(({ state }) => state === 'ok') ?? access.find(({ state }) => state === 'failed');
-    return !this.#isStopped && writer?.host === self;
+    return !this.#context.isStopping() && writer?.host === self;
   }
 
   async #pass(name: string): Promise<void> {
@@ -98,7 +92,10 @@ export class CopyWriter {
       const view = storage.vm(vm);
       if (view?.lifecycle !== 'ready') continue;
       for (const disk of rbdDisks(view.spec.disks).filter((one) => one.storage === name)) {
-        if (this.#isStopped || runner.cephPools.problemOf({ [name]: [disk.image] }) !== null)
+        if (
+          this.#context.isStopping() ||
+          runner.cephPools.problemOf({ [name]: [disk.image] }) !== null
+        )
           continue;
         const key = `${vm}/${disk.image}`;
         const last = before?.get(key);
@@ -126,7 +123,11 @@ export class CopyWriter {
       await this.#write(disk, view, text);
       return { text, clients, revision, hasFailed: false, repeatAtMs: clock.now() + verifyMs };
     } catch (error) {
-      if (last?.hasFailed !== true && !this.#isStopped && storage.vm(vm)?.lifecycle === 'ready') {
+      if (
+        last?.hasFailed !== true &&
+        !this.#context.isStopping() &&
+        storage.vm(vm)?.lifecycle === 'ready'
+      ) {
         const { message } = asHoldfastError(error);
         log.warn(`the definition of VM ${name} is not yet copied to ${disk.image}: ${message}`);
       }

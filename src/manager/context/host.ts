@@ -17,6 +17,7 @@ import type { EventLog } from '../history/event-log.ts';
 import type { Policies } from '../policy/api.ts';
 import type { ProjectLimits } from '../projects/limits.ts';
 import type { Upgrade } from '../settings/upgrade.ts';
+import type { Lifetime } from './lifetime.ts';
 
 type Ports = Pick<
   HostPorts,
@@ -35,7 +36,7 @@ type Ports = Pick<
   | 'software'
 >;
 
-export interface HostContext extends Ports {
+export interface HostContext extends Ports, Lifetime {
   readonly self: HostId;
   readonly cluster: string;
   readonly clusterId: string;
@@ -73,8 +74,6 @@ export interface HostContext extends Ports {
   readonly setOffline: (isOffline: boolean) => void;
   /** Since when this host listens to the others. */
   readonly upSinceMs: () => number;
-  /** Calls back when the daemon stops. The runner and the store stay up until the result has settled. */
-  readonly onStop: (stop: () => void | Promise<void>) => void;
 }
 
 /** For a part that logs under its own name. */

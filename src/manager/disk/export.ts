@@ -86,7 +86,6 @@ export function noteOf(storage: StorageMetadata, { vm, lock }: VmView) {
 export class DiskServices {
   readonly #context: HostContext;
   readonly #exports = new Map<VmId, Export>();
-  #isStopped = false;
   /** Set once this host was removed from the cluster. */
   #removal: HoldfastError | null = null;
 
@@ -111,7 +110,6 @@ export class DiskServices {
       },
     });
     context.onStop(async () => {
-      this.#isStopped = true;
       const reason = new HoldfastError('stopped', `The daemon of ${self} is stopping`);
       await Promise.all(
         [...this.#exports.values()].map(async (one) => {
@@ -129,7 +127,7 @@ export class DiskServices {
     const { disk, socket, readOnly } = request;
     const { vm, name } = view;
     const spec = servedDisk(view, disk);
-    if (this.#isStopped) throw new HoldfastError('stopped', 'The daemon is stopping');
+    if (this.#context.isStopping()) throw new HoldfastError('stopped', 'The daemon is stopping');
     const epoch = await storage.lock(vm, { use: 'serve', evenIfSuspended: readOnly });
     const one: Export = {
       view,
@@ -156,7 +154,7 @@ export class DiskServices {
         onImageError: (error) => this.#end(one, error),
         only: { disk, socket, readOnly },
       });
-      if (one.closing !== null || this.#isStopped) {
+      if (one.closing !== null || this.#context.isStopping()) {
         throw new HoldfastError(
           'stopped',
           `${name}/${disk}: the export was stopped while it was starting`,

@@ -47,10 +47,6 @@ export class DrillParticipant {
       this.#comeBack();
       return null;
     });
-    context.onStop(() => {
-      this.#turn?.expiry?.cancel();
-      this.#comeback?.cancel();
-    });
   }
 
   async #check(fault: Fault): Promise<string[]> {
@@ -90,9 +86,9 @@ export class DrillParticipant {
   }
 
   #reserve(id: string, fault: Fault, isOwn: boolean): null {
-    const { self, clock, runner } = this.#context;
+    const { self, clock, timers, runner } = this.#context;
     if (this.#turn !== null) throw drillRefusal([anotherDrill]);
-    const expiry = isOwn ? null : clock.after(turnMs, () => this.#release());
+    const expiry = isOwn ? null : timers.after(turnMs, () => this.#release());
     this.#turn = { id, sinceMs: clock.now(), fault: fault.host === self ? fault : null, expiry };
     for (const { vm } of this.#turn.fault?.guests ?? []) runner.markForDrill(vm, true);
     return null;
@@ -107,7 +103,7 @@ export class DrillParticipant {
 
   /** Synchronous, so that no guest arrives and no operation begins between the check and the kill. */
   #strike(id: string): null {
-    const { self, clock, runner, peers, members, setOffline } = this.#context;
+    const { self, clock, timers, runner, peers, members, setOffline } = this.#context;
     const turn = this.#turn;
     if (turn?.id !== id || turn.fault === null || clock.now() - turn.sinceMs > strikeWithinMs) {
       throw new HoldfastError('conflict', `The order for the drill has reached ${self} too late`);
@@ -121,7 +117,7 @@ export class DrillParticipant {
     if (obstacles.length > 0) throw drillRefusal(obstacles);
     turn.fault = null;
     if (fault.kind === 'host') {
-      this.#comeback = clock.after(Math.min(fault.awayMs, drillLimits.awayMs.max), () =>
+      this.#comeback = timers.after(Math.min(fault.awayMs, drillLimits.awayMs.max), () =>
         this.#comeBack(),
       );
       setOffline(true); // first, or it would release its guests' locks, which a dead host cannot

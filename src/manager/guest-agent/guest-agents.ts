@@ -35,15 +35,11 @@ interface Target {
 export class GuestAgents {
   readonly #context: VmContext;
   readonly #network: AnyNetwork<GuestAgentMessages>;
-  #isStopped = false;
 
   constructor(context: VmContext) {
     this.#context = context;
     this.#network = new AnyNetwork(context.peers);
     this.#network.serve('guestAgent.run', (call) => this.#runHere(call), { keepaliveMs });
-    context.onStop(() => {
-      this.#isStopped = true;
-    });
   }
 
   async ping(nameOrId: string, timeoutMs?: number): Promise<{ readonly version: string }> {
@@ -93,7 +89,7 @@ export class GuestAgents {
   /** Resolves with false if the time is up. */
   async #waitToRetry({ deadlineMs }: Target, attempts: number): Promise<boolean> {
     const { clock } = this.#context;
-    if (this.#isStopped) throw new HoldfastError('stopped', 'The daemon is stopping');
+    if (this.#context.isStopping()) throw new HoldfastError('stopped', 'The daemon is stopping');
     const leftMs = deadlineMs - clock.now();
     if (leftMs > 0) await pause(clock, Math.min(leftMs, backoffMs(retry, attempts)));
     return leftMs > 0;

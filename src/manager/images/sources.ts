@@ -21,21 +21,19 @@ type Open = (from: string, limits?: Limits) => Promise<Source>;
 
 export class ImageSources {
   readonly #context: HostContext;
-  readonly #cancels = new Set<(reason: HoldfastError) => void>();
 
   constructor(context: HostContext) {
     this.#context = context;
-    context.onStop(() => {
-      const reason = new HoldfastError('stopped', `The daemon of ${context.self} is stopping`);
-      for (const cancel of this.#cancels) cancel(reason);
-    });
   }
 
   /** What `work` opens is closed when it ends. */
   async using<Result>(task: ImageTask, work: (open: Open) => Promise<Result>): Promise<Result> {
     const { promise: cancelled, resolve: cancel } = new Deferred<HoldfastError>();
     task.control.onCancel(cancel);
-    this.#cancels.add(cancel);
+    const { self, onStop } = this.#context;
+    const forget = onStop(() =>
+      cancel(new HoldfastError('stopped', `The daemon of ${self} is stopping`)),
+    );
     const opened: OpenImage[] = [];
     const open: Open = async (from, { checksum, maxBytes = defaultMaxImageBytes } = {}) => {
       const onProgress = task.progress.bind(task);
@@ -51,7 +49,7 @@ export class ImageSources {
     try {
       return await work(open);
     } finally {
-      this.#cancels.delete(cancel);
+      forget();
       cancel(new HoldfastError('stopped', 'The copy was ended'));
       for (const image of opened) await image.close();
     }

@@ -33,17 +33,10 @@ export class TaskDispatcher {
   readonly #context: VmContext;
   readonly #peer: TypedPeer<Record<string, Message<Envelope, Task>>>;
   readonly #definitions: Job['definition'][] = [];
-  readonly #endingWithDaemon = new Set<TaskControl>();
 
   constructor(context: VmContext) {
     this.#context = context;
     this.#peer = typedPeer(context.peer);
-    context.onStop(() => {
-      for (const task of this.#endingWithDaemon) {
-        if (!task.isCommitted())
-          task.control.cancel(`the daemon of ${this.#peer.self} is stopping`);
-      }
-    });
   }
 
   define<Order extends object, Result>(
@@ -130,14 +123,17 @@ export class TaskDispatcher {
       ...definition.describe(view, order),
     };
     return tasks.start(spec, async (task) => {
-      if (definition.endsWithDaemon) this.#endingWithDaemon.add(task);
+      const forget = this.#context.onStop(() => {
+        if (definition.endsWithDaemon && !task.isCommitted())
+          task.control.cancel(`the daemon of ${this.#peer.self} is stopping`);
+      });
       const outcome = await this.#run(job, task)
         .catch((cause: unknown) => {
           const error = asHoldfastError(cause);
           definition.onFailure?.(view, order, error);
           throw withSubject(error, spec.title, task);
         })
-        .finally(() => this.#endingWithDaemon.delete(task));
+        .finally(forget);
       if ('successor' in outcome) return (await tasks.resultOf(outcome.successor)) as Result;
       const owner = definition.addsObjectsTo?.(view, outcome.result);
       if (owner !== undefined) warnIfDegraded(this.#context.storage, owner, task);

@@ -32,7 +32,6 @@ export class Tasks {
   readonly #own: TaskRegistry;
   readonly #network: AnyNetwork<TaskMessages>;
   readonly #following = new Map<string, StartedTask<object>>();
-  #isStopped = false;
 
   constructor(context: HostContext) {
     this.#context = context;
@@ -47,9 +46,6 @@ export class Tasks {
     this.#network.serve('tasks.list', async () => this.#listOwn());
     this.#network.serve('tasks.get', ({ id }) => this.#answer('tasks.get', id));
     this.#network.serve('tasks.cancel', ({ id }) => this.#answer('tasks.cancel', id));
-    context.onStop(() => {
-      this.#isStopped = true;
-    });
   }
 
   /** In no particular order. */
@@ -115,7 +111,7 @@ export class Tasks {
   /** The time between two looks at something that a task waits for. Rejects if the daemon stops. */
   async pause(): Promise<void> {
     await pause(this.#context.clock, taskLimits.pollMs);
-    if (this.#isStopped) throw new HoldfastError('stopped', 'The daemon is stopping');
+    if (this.#context.isStopping()) throw new HoldfastError('stopped', 'The daemon is stopping');
   }
 
   get host(): HostId {
@@ -150,11 +146,10 @@ export class Tasks {
   /** Calls `report` regularly until `work` settles. */
   during<Result>(work: Promise<Result>, report: () => void): Promise<Result> {
     const tick = (): void => {
-      if (this.#isStopped) return;
       report();
-      timer = this.#context.clock.after(taskLimits.pollMs, tick);
+      timer = this.#context.timers.after(taskLimits.pollMs, tick);
     };
-    let timer = this.#context.clock.after(0, tick);
+    let timer = this.#context.timers.after(0, tick);
     return work.finally(() => timer.cancel());
   }
 

@@ -19,17 +19,12 @@ export class Sweeper {
   /** Since when the host of each VM's task has been down. */
   #downSinceMs = new Map<VmId, number>();
   #timer: Timer | null = null;
-  #isStopped = false;
 
   constructor(context: ManagerContext, activeTasks: ReadonlySet<string>) {
     this.#context = context;
     this.#activeTasks = activeTasks;
     context.storage.watchMetadata(temporaryService, () => this.#wake());
     if (temporaryMarks(context.storage).size > 0) this.#wake();
-    context.onStop(() => {
-      this.#isStopped = true;
-      this.#timer?.cancel();
-    });
   }
 
   /** One attempt. Resolves with whether the VM is gone. */
@@ -49,8 +44,7 @@ export class Sweeper {
   }
 
   #wake(): void {
-    if (!this.#isStopped)
-      this.#timer ??= this.#context.clock.after(intervalMs, () => this.#sweep());
+    this.#timer ??= this.#context.timers.after(intervalMs, () => this.#sweep());
   }
 
   #sweep(): void {

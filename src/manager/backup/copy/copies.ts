@@ -2,7 +2,6 @@
 
 import type { RepositoryAddress } from '../../../model/backup/backup.ts';
 import { asHoldfastError } from '../../../model/errors.ts';
-import type { Control } from '../../../model/operations/control.ts';
 import { roundSize } from '../../../model/quantities.ts';
 import type { CopyRequestBody, CopyTaskResult } from '../../../schema/backup/copy.ts';
 import type { Task } from '../../../schema/tasks.ts';
@@ -20,13 +19,9 @@ const addressOf = (path: string, keyFile: string | undefined): RepositoryAddress
 
 export class BackupCopies {
   readonly #context: VmContext;
-  readonly #running = new Set<Control>();
 
   constructor(context: VmContext) {
     this.#context = context;
-    context.onStop(() => {
-      for (const control of this.#running) control.cancel('the daemon is stopping');
-    });
   }
 
   async copy(request: CopyRequestBody, user: string | null): Promise<Task<CopyTaskResult>> {
@@ -67,7 +62,7 @@ export class BackupCopies {
         if (from.list.repository.encrypted && !to.list.repository.encrypted) {
           task.warn(`The copies in ${to.at.path} are not encrypted`);
         }
-        this.#running.add(task.control);
+        const forget = context.onStop(() => task.control.cancel('the daemon is stopping'));
         try {
           const result = await job.run(task.control);
           const { copied, failed, storedBytes } = result;
@@ -91,7 +86,7 @@ export class BackupCopies {
           );
           throw error;
         } finally {
-          this.#running.delete(task.control);
+          forget();
         }
       },
     );

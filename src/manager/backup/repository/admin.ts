@@ -29,13 +29,9 @@ const counted = (count: number): string => (count === 1 ? '1 backup' : `${count}
 
 export class RepositoryTasks {
   readonly #context: ManagerContext;
-  readonly #jobs = new Set<RepositoryJob<unknown>>();
 
   constructor(context: ManagerContext) {
     this.#context = context;
-    context.onStop(() => {
-      for (const job of this.#jobs) job.cancel();
-    });
   }
 
   async list(request: VerifyRequestBody): Promise<BackupList> {
@@ -149,8 +145,7 @@ export class RepositoryTasks {
     const started = tasks.start(spec, async (task) => {
       const job = begin(task);
       task.control.onCancel(() => job.cancel());
-      this.#jobs.add(job);
-      const result = await job.done.finally(() => this.#jobs.delete(job));
+      const result = await job.done.finally(this.#context.onStop(() => job.cancel()));
       if (changed !== null) await refreshStatus(this.#context, changed);
       return conclude(result);
     });

@@ -56,7 +56,6 @@ export class Scheduler {
   #foreignSinceMs = new Map<string, number>();
   #timer: Timer | null = null;
   #isWaking = false;
-  #isStopped = false;
 
   constructor(context: ScheduleContext, summaries: JobSummaries) {
     this.#context = context;
@@ -74,17 +73,13 @@ export class Scheduler {
       if (hasJobs()) this.#wake();
     });
     if (hasJobs() || ownSchedules(context).length > 0) this.#wake();
-    context.onStop(() => {
-      this.#isStopped = true;
-      this.#timer?.cancel();
-    });
   }
 
   #wake(): void {
-    if (this.#isWaking || this.#isStopped) return;
+    if (this.#isWaking) return;
     this.#isWaking = true;
     this.#timer?.cancel();
-    this.#timer = this.#context.clock.after(wakeAfterMs, () => this.#poll());
+    this.#timer = this.#context.timers.after(wakeAfterMs, () => this.#poll());
   }
 
   #poll(): void {
@@ -93,7 +88,7 @@ export class Scheduler {
     const jobs = readCovered(this.#context);
     const all = withJobs(ownSchedules(this.#context), jobs);
     if (all.length === 0 && jobs.length === 0) return;
-    this.#timer = clock.after(pollIntervalMs, () => this.#poll());
+    this.#timer = this.#context.timers.after(pollIntervalMs, () => this.#poll());
     if (!upgrade.has('backupSchedule') || clock.now() - upSinceMs() < settleMs) return;
     this.#visit(all);
     this.#summaries.visit(jobs);
@@ -206,14 +201,14 @@ export class Scheduler {
   async #run(view: VmView, schedule: Schedule, claim: ScheduledRun): Promise<void> {
     this.#unconfirmed.delete(keyOf(view, schedule));
     if (schedule.job) this.#slots.claimed(schedule.job.name, view.vm);
-    if (this.#isStopped) return;
+    if (this.#context.isStopping()) return;
     await carryOut(this.#context, {
       view,
       schedule,
       claim,
       copies: this.#copies,
       checks: this.#checks,
-      isStopped: () => this.#isStopped,
+      isStopped: this.#context.isStopping,
       onBackupEnded: () => this.#backingUp.delete(view.vm),
     });
     this.#wake();

@@ -1,7 +1,7 @@
 // Samples the counters of this machine and of its guests into the archive. It sends nothing to other hosts.
 
 import { type LoadRange, loadRanges } from '../../../model/monitoring/load-ranges.ts';
-import { atTick, type Timer, within } from '../../../ports/clock.ts';
+import { within } from '../../../ports/clock.ts';
 import type { LoadCounters } from '../../../ports/hypervisor/load.ts';
 import type { RunningVm } from '../../../runner/api.ts';
 import type { LoadSample } from '../../../schema/monitoring/stats.ts';
@@ -27,7 +27,6 @@ export class LoadSampler {
   readonly #context: HostContext;
   readonly #archive: LoadArchive;
   #sources = new Map<string, Source>();
-  #timer: Timer;
   #ticks = 0;
   #hasWarned = false;
 
@@ -40,9 +39,8 @@ export class LoadSampler {
       .open(startedAt)
       .then(() => this.#reportStart(startedAt))
       .catch((error: unknown) => this.#warn(error));
-    this.#timer = atTick(clock, intervalMs, () => this.#tick());
+    context.timers.atTick(intervalMs, () => this.#tick());
     context.onStop(async () => {
-      this.#timer.cancel();
       if (load !== undefined) await within(clock, lastSaveMs, this.#save());
     });
   }
@@ -70,8 +68,8 @@ export class LoadSampler {
   }
 
   #tick(): void {
-    const { clock, runner, load } = this.#context;
-    this.#timer = atTick(clock, intervalMs, () => this.#tick());
+    const { runner, load } = this.#context;
+    this.#context.timers.atTick(intervalMs, () => this.#tick());
     if (++this.#ticks % ticksPerSave === 0) void this.#save();
     const before = this.#sources;
     this.#sources = new Map();

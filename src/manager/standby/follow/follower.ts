@@ -44,31 +44,24 @@ export class Follower {
   /** The VMs and tags that this host is looking after right now. */
   readonly #busy = new Set<string>();
   readonly #updates = new Set<VmId>();
-  readonly #controls = new Set<Control>();
   /** The VMs and origins that rest after a failure. */
   readonly #resting = new Set<string>();
   /** By origin: why the last first copy has failed. */
   readonly #failures = new Map<string, string>();
   #ticks = 0;
   #timer: Timer | null = null;
-  #isStopped = false;
 
   constructor(context: StandbyContext) {
     this.#context = context;
     context.storage.watchMetadata(standbyService, () => this.#wake());
     context.settings.onChange(() => this.#wake());
-    context.onStop(() => {
-      this.#isStopped = true;
-      this.#timer?.cancel();
-      for (const control of this.#controls) control.cancel('the daemon is stopping');
-    });
     this.#wake();
   }
 
   /** Applies the newest backup now, on this host. It waits for whoever else works on the VM. */
   async catchUp(vm: VmId, control: Control): Promise<void> {
     const { views, clock, listings } = this.#context;
-    for (; !this.#isStopped; await pause(clock, retryMs.busy)) {
+    for (; !this.#context.isStopping(); await pause(clock, retryMs.busy)) {
       control.assertWanted();
       const view = views.find(vm);
       const listing = await listings.read({ path: standbyOf(view.spec).repository });
@@ -121,10 +114,10 @@ export class Follower {
   }
 
   #wake(): void {
-    const { settings, clock } = this.#context;
-    if (this.#timer !== null || this.#isStopped) return;
+    const { settings, clock, timers } = this.#context;
+    if (this.#timer !== null) return;
     if (markedVms(this.#context).length + settings.all('standbyTag').size === 0) return;
-    this.#timer = clock.after(tickMs, () => {
+    this.#timer = timers.after(tickMs, () => {
       this.#timer = null;
       this.#wake();
       if (clock.now() - this.#context.upSinceMs() >= settleMs) this.#tick();
@@ -171,7 +164,7 @@ export class Follower {
       const { backup, problem } = await this.#next(view, await listing);
       if (backup !== null) {
         while (this.#updates.size >= updatesAtOnce) await pause(clock, retryMs.busy);
-        if (this.#updates.has(vm) || this.#isStopped || storage.vm(vm) === null) return;
+        if (this.#updates.has(vm) || this.#context.isStopping() || storage.vm(vm) === null) return;
         const task = {
           kind: 'standby.update',
           title: `Update standby VM ${name}`,
@@ -189,7 +182,8 @@ export class Follower {
       }
       await noteProblem(this.#context, view, problem);
     } catch (error) {
-      if (isDisplaced(error) || isError(error, 'unknown-backup') || this.#isStopped) return;
+      if (isDisplaced(error) || isError(error, 'unknown-backup') || this.#context.isStopping())
+        return;
       this.#rest(vm, Math.min(retryMs.update, standbyOf(spec).rpoMs / 4));
       await noteProblem(this.#context, view, asHoldfastError(error).message);
     }
@@ -198,7 +192,8 @@ export class Follower {
   async #addTagged(tag: string, rule: StandbyTag, listing: Listing): Promise<void> {
     const context = this.#context;
     await context.storage.caughtUp();
-    if (!sameJson(context.settings.get('standbyTag', tag), rule) || this.#isStopped) return;
+    if (!sameJson(context.settings.get('standbyTag', tag), rule) || this.#context.isStopping())
+      return;
     const backup = backupsTagged(context, untendedVms(context, listing, tag, rule)).find(
       ({ origin }) => !this.#resting.has(origin),
     );
@@ -221,7 +216,8 @@ export class Follower {
     const context = this.#context;
     const read = await listing.catch((error: unknown) => asHoldfastError(error).message);
     await context.storage.caughtUp();
-    if (!sameJson(context.settings.get('standbyTag', tag), rule) || this.#isStopped) return;
+    if (!sameJson(context.settings.get('standbyTag', tag), rule) || this.#context.isStopping())
+      return;
     if (typeof read === 'string') return publishGaps(context, tag, read);
     const missing = untendedVms(context, read, tag, rule).map((one) =>
       missingOf(one, one.obstacle ?? this.#failures.get(one.backup.origin) ?? unfinishedCopy),
@@ -233,8 +229,8 @@ export class Follower {
     return this.#context.tasks.start(
       { ...spec, rank: 'scheduled', isRoutine: true },
       ({ control }) => {
-        this.#controls.add(control);
-        return work(control).finally(() => this.#controls.delete(control));
+        const forget = this.#context.onStop(() => control.cancel('the daemon is stopping'));
+        return work(control).finally(forget);
       },
     ).done;
   }

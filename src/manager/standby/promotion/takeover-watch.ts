@@ -50,7 +50,6 @@ export class TakeoverWatch {
   /** By VM and repository: those that have got an entry which is still owed to another. */
   readonly #told = new Set<string>();
   #timer: Timer | null = null;
-  #isStopped = false;
 
   constructor(context: ManagerContext) {
     this.#context = context;
@@ -61,10 +60,6 @@ export class TakeoverWatch {
       for (const at of this.#newRepositories()) void this.#examine(at);
     });
     this.#retryOwed();
-    context.onStop(() => {
-      this.#isStopped = true;
-      this.#timer?.cancel();
-    });
   }
 
   /** Brings the VM's record and the log in step, and resolves with the log's last entry and the lineage's. Rejects if the
@@ -148,7 +143,7 @@ export class TakeoverWatch {
   #look(vm: VmId, occasion: 'start' | 'failover' | 'backup'): Look | null {
     const context = this.#context;
     const view = context.storage.vm(vm);
-    if (view === null || view.spec.standby || this.#isStopped) return null;
+    if (view === null || view.spec.standby || this.#context.isStopping()) return null;
     const [own, now] = [repositoriesOf(context, vm), ownershipOf(context, vm)];
     const unread = now?.unread?.filter(({ id }) => own.every((one) => one.id !== id)) ?? [];
     // A restored copy may be a rehearsal, so it takes the original's place only where it is backed up.
@@ -202,8 +197,8 @@ export class TakeoverWatch {
   }
 
   #retryOwed(changed?: readonly VmId[]): void {
-    if (this.#isStopped || this.#timer !== null || this.#owing(changed).length === 0) return;
-    this.#timer = this.#context.clock.after(retryMs, () => void this.#settleAll());
+    if (this.#timer !== null || this.#owing(changed).length === 0) return;
+    this.#timer = this.#context.timers.after(retryMs, () => void this.#settleAll());
   }
 
   /** A repository that replaces a lost one gets the entry before the VM's first backup, which may take hours. */
@@ -212,7 +207,11 @@ export class TakeoverWatch {
     if (now === null || view.spec.standby) return;
     for (const at of repositoriesOf(this.#context, view.vm)) {
       const key = `${view.vm} ${at.id} ${now.entry.at}`;
-      if (this.#isStopped || this.#told.has(key) || at.id === creditorOf(view.vm, now)?.id)
+      if (
+        this.#context.isStopping() ||
+        this.#told.has(key) ||
+        at.id === creditorOf(view.vm, now)?.id
+      )
         continue;
       // It is tried once here, and again with each backup.
       this.#told.add(key);
@@ -230,7 +229,7 @@ export class TakeoverWatch {
     for (const { vm, name } of views) {
       const now = ownershipOf(this.#context, vm);
       const id = (now && creditorOf(vm, now))?.id;
-      if (this.#isStopped) return;
+      if (this.#context.isStopping()) return;
       if (silent.has(id)) continue;
       await this.settle(vm).catch((error: unknown) => {
         if (isError(error, 'timeout')) silent.add(id);
