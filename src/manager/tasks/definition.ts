@@ -10,7 +10,7 @@ import type { StartedTask, TaskControl, TaskSpec } from './registry.ts';
 /** `Order` travels between hosts and releases, as fields of `message`. */
 export interface TaskDefinition<Order extends object, Result> {
   readonly kind: string;
-  /** It decides the feature level that the task needs. */
+  /** The host that is asked and the one that runs the task both check its feature level. */
   readonly feature: Feature;
   /** The request on the HA network that begins the task on the receiver. */
   readonly message: string;

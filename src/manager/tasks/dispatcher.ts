@@ -100,6 +100,7 @@ export class TaskDispatcher {
   }
 
   async #admit({ definition, vm, order }: Job): Promise<void> {
+    this.#context.upgrade.require(definition.feature); // this host may be behind the sender
     const view = this.#context.views.find(vm);
     await assertMayLock(
       this.#context,

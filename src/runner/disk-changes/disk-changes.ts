@@ -151,7 +151,6 @@ export class DiskChanges implements DiskChanger {
     what: string,
     work: (held: Held) => Promise<T>,
   ): Promise<T> {
-    this.#context.requireLevel('diskChange');
     const { name } = viewOf(this.#context, vm);
     try {
       return await this.#parts.operations.run(vm, kind, control, (it) =>

@@ -36,7 +36,6 @@ export class DiskMoves implements DiskMover {
   }
 
   check(vm: VmId, disk: string, to: MoveDestination): void {
-    this.#context.requireLevel('diskMove');
     try {
       this.#source(vm, disk, to);
     } catch (error) {

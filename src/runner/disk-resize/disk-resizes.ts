@@ -62,8 +62,7 @@ export class DiskResizes {
 
   /** The VM must run on this host, or be off. */
   async resize(vm: VmId, disk: string, change: SizeChange, control: Control): Promise<DiskResized> {
-    const { storage, requireLevel } = this.#context;
-    requireLevel('diskResize');
+    const { storage } = this.#context;
     let hasBegun = false;
     const resize = (operation: Operation): Promise<DiskResized> => {
       operation.commit();

@@ -55,7 +55,6 @@ export class Suspensions implements Suspender {
   }
 
   check(vm: VmId): void {
-    this.#context.requireLevel('suspend');
     const view = viewOf(this.#context, vm);
     try {
       assertMaySaveMemory(view.spec, 'suspend');

@@ -101,8 +101,7 @@ export class Snapshots implements Snapshotter {
   }
 
   async create(vm: VmId, request: SnapshotRequest, control: Control): Promise<VmSnapshot> {
-    const { clock, log, emit, requireLevel } = this.#context;
-    requireLevel('snapshot');
+    const { clock, log, emit } = this.#context;
     assertMaySnapshot(viewOf(this.#context, vm).spec, request.name);
     const create = async (held: SnapshotVm): Promise<VmSnapshot> => {
       await this.#steps.abandonCreations(held);
@@ -136,7 +135,6 @@ export class Snapshots implements Snapshotter {
   }
 
   async revert(vm: VmId, name: string, removeLater: boolean, control: Control): Promise<void> {
-    this.#context.requireLevel('snapshot');
     const { spec } = viewOf(this.#context, vm);
     const { id } = assertMayRevert(spec, name, removeLater);
     const begin = async (held: SnapshotVm): Promise<void> => {
@@ -194,8 +192,7 @@ export class Snapshots implements Snapshotter {
   }
 
   async remove(vm: VmId, name: string, control: Control): Promise<void> {
-    const { storage, requireLevel } = this.#context;
-    requireLevel('snapshot');
+    const { storage } = this.#context;
     const { spec } = viewOf(this.#context, vm);
     const { id, state, stopped } = snapshotNamed(spec, name);
     const what = `Cannot remove snapshot ${name} of VM ${spec.name}`;
