@@ -10,7 +10,7 @@ import { createEventLog } from '../manager/history/event-log.ts';
 import { ClusterHistory } from '../manager/history/history.ts';
 import { PlannedDowntime } from '../manager/maintenance/planned-downtime.ts';
 import { createManager } from '../manager/manager.ts';
-import { createPolicies } from '../manager/policy/policies.ts';
+import { Policies } from '../manager/policy/policies.ts';
 import { limitedStorage } from '../manager/projects/limited-storage.ts';
 import { ProjectLimits } from '../manager/projects/limits.ts';
 import { loadLevels } from '../manager/settings/level-setting.ts';
@@ -152,7 +152,7 @@ export function createModules(
     vm: (nameOrId) => manager.vm(nameOrId),
     log: log.child('history'),
   });
-  const policies = createPolicies({
+  const policies = new Policies({
     ...base,
     peers: networks.peers,
     file: options.policyFile,

@@ -2,7 +2,6 @@
 
 export type { Manager } from './manager.ts';
 export type { Snapshot } from './monitoring/api.ts';
-export type * from './policy/api.ts';
 export type * from './replies.ts';
 export type * from './requests.ts';
 export type { VmInfo } from './vm/info.ts';

@@ -105,7 +105,7 @@ export async function remove(resource: Resource, context: Context, prior: Values
 }
 
 export async function adopt(resource: Resource, context: Context, id: string): Promise<Values> {
-  const found = await resource.adopt(context, id);
+  const found = await (resource.adopt?.(context, id) ?? resource.observe(context, { id }));
   if (found === null) throw new Error(`There is no ${resource.noun} ${id}.`);
   return withDefaults(resource, found);
 }

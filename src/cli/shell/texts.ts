@@ -1,9 +1,9 @@
 // Counts and times, as all commands print them.
 
+import { counted } from '../../model/text/counted.ts';
+
 /** `1 VM`, `2 VMs`. */
-export function counted(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? '' : 's'}`;
-}
+export { counted } from '../../model/text/counted.ts';
 
 /** `2026-01-31 12:00:00`, in UTC. */
 export function timeText(wallTimeMs: number): string {

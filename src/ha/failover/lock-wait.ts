@@ -2,6 +2,7 @@
 // expired. The answers also show whether the VM has failed at all, or runs in another partition.
 
 import type { VmId } from '../../model/ids.ts';
+import { counted } from '../../model/text/counted.ts';
 import type { LockStatus } from '../../storage/api/storage.ts';
 import { haLimits } from '../limits.ts';
 import { failureText, guestEndText } from './candidate.ts';
@@ -142,7 +143,7 @@ export class LockWait {
       const { maxRestarts: limit, prefer, from } = candidate;
       const exit = `its guest ${guestEndText(candidate)} on ${prefer}`;
       const last = lastFailure ?? (prefer === null ? `it was lost on ${from ?? 'its host'}` : exit);
-      const text = `HA has reached its limit of ${limit} ${limit === 1 ? 'restart' : 'restarts'}; last failure: ${last}`;
+      const text = `HA has reached its limit of ${counted(limit, 'restart')}; last failure: ${last}`;
       attempts.abandon(vm, { epoch, text }, nowMs);
       outbox.note(entry, 'abandoned', nowMs, `VM ${name} is left in the error state: ${text}`);
     }

@@ -7,6 +7,7 @@ import { vmSubject } from '../../model/facts/subject.ts';
 import { footprintOf, hasRoom, shortageOf } from '../../model/ha/footprint.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { formatSize, roundSize } from '../../model/quantities.ts';
+import { counted } from '../../model/text/counted.ts';
 import { unmetRequirement } from '../../model/vm/capabilities.ts';
 import { requirementsOf } from '../../model/vm/vm.ts';
 import type { VmView } from '../../storage/api/storage.ts';
@@ -251,7 +252,7 @@ export class MigrationPlanner {
       return { code: 'conflict', text };
     }
     if (row.cpus > cpus) {
-      const text = `${host} has ${cpus} ${cpus === 1 ? 'CPU' : 'CPUs'}, and it needs ${row.cpus}`;
+      const text = `${host} has ${counted(cpus, 'CPU')}, and it needs ${row.cpus}`;
       return { code: 'no-capacity', text };
     }
     if (!this.#reaches(host, from) || !this.#reaches(from, host)) {

@@ -3,6 +3,7 @@
 
 import type { VmId } from '../../model/ids.ts';
 import { formatSize } from '../../model/quantities.ts';
+import { counted } from '../../model/text/counted.ts';
 import { separateLabels } from '../../model/vm/vm.ts';
 import { areRivals } from './label-counts.ts';
 import { RuleCheck, type RuledVm, type Unit } from './rule-check.ts';
@@ -145,7 +146,7 @@ export class Contradictions {
   #apartText(units: readonly Unit[], labels: readonly string[]): string {
     const hosts = [...new Set(units.flatMap((unit) => this.#allowed(unit)))].sort();
     const groups = `anti-affinity group${labels.length === 1 ? '' : 's'} ${labels.toSorted().join(', ')}`;
-    const only = `only ${hosts.length} ${hosts.length === 1 ? 'host' : 'hosts'}, ${listed(hosts)}`;
+    const only = `only ${counted(hosts.length, 'host')}, ${listed(hosts)}`;
     return `${namesOf(units)} must run apart (${groups}), but may use ${only}${affinitiesOf(units)}`;
   }
 }

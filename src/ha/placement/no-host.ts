@@ -2,6 +2,7 @@
 
 import { footprintText, hypervisorOf } from '../../model/ha/footprint.ts';
 import type { HostId } from '../../model/ids.ts';
+import { counted } from '../../model/text/counted.ts';
 import { unmetRequirement, unmetText } from '../../model/vm/capabilities.ts';
 import type { Need, Target } from './placement.ts';
 
@@ -37,7 +38,7 @@ function shortageText(
   const isMet = ({ offer }: Target): boolean => unmetRequirement(requires, offer) === null;
   if (unmet !== null && !allowed.some(isMet)) return unmet;
   const memory = footprintText(vm, hypervisorOf(targets), 'of free');
-  const need = `${memory} and ${cpus} ${cpus === 1 ? 'CPU' : 'CPUs'}`;
+  const need = `${memory} and ${counted(cpus, 'CPU')}`;
   if (unmet !== null) return `${unmet}, and no other host that reaches its objects has ${need}`;
   if (only === null) return `no host that reaches its objects has ${need}`;
   return `its affinity allows only ${only.join(', ')}, and none that reaches its objects has ${need}`;

@@ -2,7 +2,7 @@
 
 import { defaultHttpsPort } from '../../model/settings/access.ts';
 import type { SettingWrite } from '../../model/settings/settings.ts';
-import { type Audit, createAudit } from './audit.ts';
+import { createAudit } from './audit.ts';
 import { type AccessContext, assertWritable } from './context.ts';
 import { LoginLinks } from './login-links.ts';
 import { Logins } from './logins.ts';
@@ -11,26 +11,14 @@ import { SingleSignOn } from './single-sign-on.ts';
 import { Tokens } from './tokens.ts';
 import { Users } from './users.ts';
 
-export interface Access {
-  readonly users: Users;
-  readonly tokens: Tokens;
-  readonly logins: Logins;
-  readonly links: LoginLinks;
-  readonly factors: SecondFactors;
-  readonly sso: SingleSignOn;
-  readonly audit: Audit;
-  /** The port on which the hosts serve HTTPS; null while remote access is off. */
-  port(): number | null;
-  setEnabled(enabled: boolean, port?: number): Promise<SettingWrite>;
-  /** Calls back when users, tokens or the port may have changed. Returns a function that removes the listener. */
-  onChange(listener: () => void): () => void;
-}
+export type Access = Readonly<ReturnType<typeof createAccess>>;
 
-export function createAccess(context: AccessContext): Access {
+export function createAccess(context: AccessContext) {
   const { settings } = context;
   const users = new Users(context);
   const tokens = new Tokens(context, users);
   const factors = new SecondFactors(context, users);
+  /** The port on which the hosts serve HTTPS; null while remote access is off. */
   const port = (): number | null => settings.get('remoteAccess')?.port ?? null;
   return {
     users,
@@ -41,10 +29,11 @@ export function createAccess(context: AccessContext): Access {
     logins: new Logins(context, users, tokens, factors),
     links: new LoginLinks(context, users, tokens),
     audit: createAudit(context),
-    async setEnabled(enabled, wanted = port() ?? defaultHttpsPort) {
+    async setEnabled(enabled: boolean, wanted = port() ?? defaultHttpsPort): Promise<SettingWrite> {
       assertWritable(context);
       return settings.set('remoteAccess', enabled ? { port: wanted } : null);
     },
-    onChange: (listener) => settings.onChange(listener),
+    /** Calls back when users, tokens or the port may have changed. Returns a function that removes the listener. */
+    onChange: (listener: () => void) => settings.onChange(listener),
   };
 }

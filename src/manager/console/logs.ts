@@ -9,7 +9,7 @@ import { pause } from '../../ports/clock.ts';
 import type { LogSource } from '../../ports/hypervisor/consoles.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { VmContext } from '../context/vm.ts';
-import { hostOf } from '../vm/views.ts';
+import { hostOf, isOnHaNetwork } from '../vm/views.ts';
 import { advance, type Cursor, formatCursor, parseCursor } from './cursor.ts';
 import type { LogPosition } from './messages.ts';
 import type { ConsoleRpc } from './rpc.ts';
@@ -89,7 +89,7 @@ export class LogReader {
     const { ha, timings } = this.#context;
     return ha
       .hosts()
-      .filter(({ silentForMs }) => silentForMs !== null && silentForMs < timings.failAfterMs)
+      .filter((one) => isOnHaNetwork(one, timings))
       .map(({ host }) => host);
   }
 

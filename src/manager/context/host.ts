@@ -14,7 +14,7 @@ import type { StorageLimits } from '../../storage/api/limits.ts';
 import type { Storage } from '../../storage/api/storage.ts';
 import type { ExportDisks } from '../ceph/image-exports.ts';
 import type { EventLog } from '../history/event-log.ts';
-import type { Policies } from '../policy/api.ts';
+import type { Policies } from '../policy/policies.ts';
 import type { ProjectLimits } from '../projects/limits.ts';
 import type { Upgrade } from '../settings/upgrade.ts';
 import type { Lifetime } from './lifetime.ts';

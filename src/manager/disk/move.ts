@@ -5,7 +5,7 @@ import { builtInStorage } from '../../model/storage/storage.ts';
 import { formatOf, isPlainPath } from '../../model/vm/path-disk.ts';
 import type { DiskMoveRequestBody } from '../../schema/storage/disk.ts';
 import type { ManagerContext } from '../context/manager.ts';
-import type { Policies } from '../policy/api.ts';
+import type { Policies } from '../policy/policies.ts';
 import { refused } from '../vm/refused.ts';
 import { createSharedPathCheck } from './shared-path.ts';
 

@@ -2,6 +2,7 @@
 
 import type { HostId } from '../../model/ids.ts';
 import { majority } from '../../model/record.ts';
+import { counted } from '../../model/text/counted.ts';
 import type { StopBlocker } from '../../schema/cluster/maintenance.ts';
 import type { ObjectView } from '../../storage/api/storage.ts';
 
@@ -63,7 +64,7 @@ export function evacuationBlocker(
   const isThere = voters.includes(host) || components.some((it) => it.host === host);
   if (!isThere || others.length >= voters.length) return null;
   const available = `${others.length} ${others.length === 1 ? 'is' : 'are'} available`;
-  const text = `${name} needs ${voters.length} other ${voters.length === 1 ? 'host' : 'hosts'}, and ${available}`;
+  const text = `${name} needs ${counted(voters.length, 'other host')}, and ${available}`;
   return { object: name, loses: 'spareHost', isResyncing: false, text };
 }
 

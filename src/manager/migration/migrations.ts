@@ -1,27 +1,13 @@
 // `vm migrate` on the host that the user has asked: resolves the VM's name, and passes the request to HA's master.
 
-import type { HaMigrations } from '../../ha/migration/api.ts';
-import {
-  defaultMaxDowntimeMs,
-  type Migration,
-  type MigrationRequest,
-} from '../../model/ha/migration.ts';
+import { defaultMaxDowntimeMs, type MigrationRequest } from '../../model/ha/migration.ts';
 import type { MigrationDefaults, MigrationDefaultsChange } from '../../schema/vm/migration.ts';
 import type { ManagerContext } from '../context/manager.ts';
 
-export interface Migrations extends Pick<HaMigrations, 'list' | 'get' | 'wait'> {
-  /** Resolves when the migration is queued, with those of the VM's `together` group after it. */
-  start(nameOrId: string, request: MigrationRequest): Promise<Migration[]>;
-  /** Cancels the migrations of the VM and its group. */
-  cancel(nameOrId: string): Promise<void>;
-  /** The limits of migrations that have none of their own. */
-  defaults(): MigrationDefaults;
-  setDefaults(change: MigrationDefaultsChange): Promise<MigrationDefaults>;
-}
-
-export function createMigrations(context: ManagerContext): Migrations {
+export function createMigrations(context: ManagerContext) {
   const { views, upgrade, forwarding, settings } = context;
   const { migrations } = context.ha;
+  /** The limits of migrations that have none of their own. */
   const defaults = (): MigrationDefaults => ({
     maxDowntimeMs: defaultMaxDowntimeMs,
     bandwidthBytesPerSecond: null,
@@ -29,7 +15,7 @@ export function createMigrations(context: ManagerContext): Migrations {
   });
   return {
     defaults,
-    async setDefaults(change) {
+    async setDefaults(change: MigrationDefaultsChange): Promise<MigrationDefaults> {
       upgrade.require('defaultMigrationLimit');
       const { bandwidthBytesPerSecond, ...others } = {
         ...settings.get('migrationLimits'),
@@ -41,17 +27,19 @@ export function createMigrations(context: ManagerContext): Migrations {
       );
       return defaults();
     },
-    start: forwarding.routed('startMigration', async (nameOrId, request) => {
+    /** Resolves when the migration is queued, with those of the VM's `together` group after it. */
+    start: forwarding.routed('startMigration', async (nameOrId, request: MigrationRequest) => {
       upgrade.require('migration');
       if (request.maxDowntimeMs !== undefined) upgrade.require('downtimeLimit');
       return migrations.request(views.find(nameOrId).vm, 'user', request);
     }),
+    /** Cancels the migrations of the VM and its group. */
     cancel: forwarding.routed('cancelMigration', async (nameOrId) => {
       upgrade.require('migration');
       await migrations.cancel(views.find(nameOrId).vm);
     }),
     list: () => migrations.list(),
-    get: (id) => migrations.get(id),
-    wait: (id) => migrations.wait(id),
+    get: (id: string) => migrations.get(id),
+    wait: (id: string) => migrations.wait(id),
   };
 }

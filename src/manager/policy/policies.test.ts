@@ -7,7 +7,7 @@ import { TestNetwork, VirtualClock } from '../../../test/support/virtual-ports.t
 import { type HostId, hostId } from '../../model/ids.ts';
 import { timings } from '../../model/limits.ts';
 import { createPeer, type Peer } from '../../peer/peer.ts';
-import { createPolicies } from './policies.ts';
+import { Policies } from './policies.ts';
 
 const names = ['h1', 'h2', 'h3'].map(hostId);
 let clock: VirtualClock;
@@ -18,7 +18,7 @@ class Host {
   readonly name: HostId;
   content: string | null = null;
   failure: Error | null = null;
-  policies!: ReturnType<typeof createPolicies>;
+  policies!: Policies;
   #run: { kill(): void } | null = null;
   #peer: Peer | null = null;
 
@@ -33,7 +33,7 @@ class Host {
     const peer = createPeer({ self: this.name, network: 'storage', transport, clock: run, log });
     this.#run = run;
     this.#peer = peer;
-    this.policies = createPolicies({
+    this.policies = new Policies({
       peers: [peer],
       upgrade: { require() {} },
       file: {

@@ -21,7 +21,6 @@ import {
 import type { Log } from '../../ports/log.ts';
 import type { PolicyReply } from '../../schema/storage/storage.ts';
 import { compareNames } from '../name-order.ts';
-import type { Policies } from './api.ts';
 import {
   chosenDefault,
   defaultKey,
@@ -39,19 +38,16 @@ interface Options extends PolicyReplicaOptions {
   readonly upgrade: { require(feature: Feature): void };
 }
 
-export function createPolicies(options: Options): Policies & { stop(): void } {
-  return new NamedPolicies(new PolicyReplica(options), options);
-}
-
-class NamedPolicies implements Policies {
+/** The content of a policy is copied into an object when the object is created, or is given the policy. */
+export class Policies {
   readonly #replica: PolicyReplica;
   readonly #log: Log;
   readonly #upgrade: Options['upgrade'];
 
-  constructor(replica: PolicyReplica, { log, upgrade }: Options) {
-    this.#replica = replica;
-    this.#log = log;
-    this.#upgrade = upgrade;
+  constructor(options: Options) {
+    this.#replica = new PolicyReplica(options);
+    this.#log = options.log;
+    this.#upgrade = options.upgrade;
   }
 
   async list(): Promise<PolicyReply[]> {
@@ -59,11 +55,13 @@ class NamedPolicies implements Policies {
     return this.#names().map((name) => this.#info(name));
   }
 
+  /** Rejects with `unknown-object`. The name `default` stands for whichever policy is the default. */
   async get(name: string): Promise<PolicyReply> {
     await this.#replica.loaded();
     return this.#info(name === defaultPolicyName ? this.#defaultName() : name);
   }
 
+  /** Resolves when this host has it durably. Rejects with `name-in-use`, `bad-request`. */
   async create(name: string, wanted: StoragePolicy): Promise<PolicyReply> {
     assertNotBuiltIn(name);
     assertValid(wanted);
@@ -88,6 +86,7 @@ class NamedPolicies implements Policies {
     return this.#info(name);
   }
 
+  /** Objects keep its content. Rejects with `bad-request` for a built-in policy, and with `conflict` for the default. */
   async remove(name: string): Promise<void> {
     assertNotBuiltIn(name);
     await this.#replica.change((map) => {
@@ -104,6 +103,7 @@ class NamedPolicies implements Policies {
     });
   }
 
+  /** Returns the policy that a name stands for now. Rejects with `bad-request`, naming the request's `key`. */
   async resolve(
     key: string,
     policy: StoragePolicy | string = defaultPolicyName,

@@ -17,7 +17,7 @@ import type { Peer } from '../../peer/peer.ts';
 import { type Clock, pause } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Storage } from '../../storage/api/storage.ts';
-import type { Policies } from '../policy/api.ts';
+import type { Policies } from '../policy/policies.ts';
 import type { Account, QuotaMessages, Reservation } from './messages.ts';
 import { totalOf, type Usage, usageBy, usageOf } from './usage.ts';
 

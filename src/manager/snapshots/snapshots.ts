@@ -9,23 +9,10 @@ import {
   type SnapshotRequest,
 } from '../../model/snapshots/edits.ts';
 import { maxDescriptionLength } from '../../model/snapshots/snapshot.ts';
-import type { VmSnapshot } from '../../model/vm/vm.ts';
-import type { Task } from '../../schema/tasks.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import { IdentityInUse, identityOf } from '../identity/identity.ts';
 import type { TaskDefinition } from '../tasks/definition.ts';
 import { refused } from '../vm/refused.ts';
-
-type Begun = Promise<Task<{ snapshot: string }>>;
-
-export interface VmSnapshots {
-  /** The oldest first. */
-  list(vm: string): Promise<readonly VmSnapshot[]>;
-  create(vm: string, request: SnapshotRequest, user: string | null): Begun;
-  revert(vm: string, name: string, removeLater: boolean, user: string | null): Begun;
-  /** The task ends when the snapshot is gone. Cancelling it stops the removal, and another call resumes that. */
-  remove(vm: string, name: string, user: string | null): Begun;
-}
 
 type SnapshotTask<Change> = TaskDefinition<{ readonly change: Change }, { snapshot: string }>;
 
@@ -35,24 +22,28 @@ const common = {
   whileOff: 'lockHolder',
 } as const;
 
-export function createSnapshots(context: ManagerContext): VmSnapshots {
+export function createSnapshots(context: ManagerContext) {
   const { dispatcher, storage, views } = context;
   const { routed } = context.forwarding;
   const create = dispatcher.define(createTask(context));
   const revert = dispatcher.define(revertTask(context));
   const remove = dispatcher.define(removeTask(context));
   return {
+    /** The oldest first. */
     list: routed('listSnapshots', async (nameOrId) => {
       await storage.caughtUp();
       return views.find(nameOrId).spec.snapshots ?? [];
     }),
-    create: routed('createSnapshot', (vm, request, user) =>
+    create: routed('createSnapshot', (vm, request: SnapshotRequest, user: string | null) =>
       create.request(vm, user, () => ({ change: { create: request } })),
     ),
-    revert: routed('revertSnapshot', (vm, name, removeLater, user) =>
-      revert.request(vm, user, () => ({ change: { revert: name, removeLater } })),
+    revert: routed(
+      'revertSnapshot',
+      (vm, name: string, removeLater: boolean, user: string | null) =>
+        revert.request(vm, user, () => ({ change: { revert: name, removeLater } })),
     ),
-    remove: routed('removeSnapshot', (vm, name, user) =>
+    /** The task ends when the snapshot is gone. Cancelling it stops the removal, and another call resumes that. */
+    remove: routed('removeSnapshot', (vm, name: string, user: string | null) =>
       remove.request(vm, user, () => ({ change: { remove: name } })),
     ),
   };

@@ -2,6 +2,7 @@
 
 import { HoldfastError, isError } from '../../model/errors.ts';
 import { isUpdating, stepTexts } from '../../model/ha/update.ts';
+import { counted } from '../../model/text/counted.ts';
 import { afterDrainFix, unreadableText } from '../../model/text/unreadable-text.ts';
 import type { DeviceDrainReply } from '../../schema/cluster/devices.ts';
 import type {
@@ -15,9 +16,6 @@ import type { ShutdownRequest } from '../maintenance/api.ts';
 import type { StartedTask, TaskControl } from './registry.ts';
 
 type User = string | null;
-
-const counted = (count: number, noun: string): string =>
-  `${count} ${noun}${count === 1 ? '' : 's'}`;
 
 /** Shows work that is counted down. It may grow on the way. */
 function countdown(total: number): (task: TaskControl, left: number, text: string) => void {

@@ -12,6 +12,7 @@ import {
   roomOf,
 } from '../../model/ha/footprint.ts';
 import { hasFeature } from '../../model/older-releases.ts';
+import { counted } from '../../model/text/counted.ts';
 import {
   type HostCapabilities,
   type Offer,
@@ -158,7 +159,7 @@ export function assertSomeHostIsLargeEnough(spec: VmSpec, hosts: readonly HaHost
     (cpus <= host.cpus && hasRoom(roomOf(host), footprintOf([spec], host.offer)));
   if (allowed.some(mayFit)) return;
   const where = bound.length > 0 ? `none of ${only.join(', ')} has` : 'none has';
-  const need = `${cpus} ${cpus === 1 ? 'CPU' : 'CPUs'} and ${footprintText(spec, hypervisorOf(hosts), 'of')}`;
+  const need = `${counted(cpus, 'CPU')} and ${footprintText(spec, hypervisorOf(hosts), 'of')}`;
   const hint = advise`${action('GET /v1/hosts')} shows the size of each host.`;
-  throw new HoldfastError('bad-request', `No host can run VM ${name}: ${where} ${need}`, { hint });
+  throw refused(`No host can run VM ${name}`, `${where} ${need}`, hint);
 }

@@ -7,24 +7,17 @@ import type { StorageInventory, VmView } from '../../storage/api/storage.ts';
 import type { HostContext } from '../context/host.ts';
 import type { Place, VmViews } from './views.ts';
 
-export interface InUseChecks {
-  /** Whether the VM was powered off on a host that cannot record that, and whose lease has expired. */
-  isOffUnrecorded(view: VmView, at: Place): Promise<boolean>;
-  /** Rejects with `lock-held` while a disk of the VM is exported. */
-  assertNotExported(view: VmView): Promise<void>;
-  /** Throws if HA is to restart the VM: it may be off only because its host has just failed. */
-  assertNotProtected(view: VmView): void;
-}
-
-export function createInUseChecks({ storage, ha }: HostContext, views: VmViews): InUseChecks {
+export function createInUseChecks({ storage, ha }: HostContext, views: VmViews) {
   return {
-    async isOffUnrecorded({ vm, accessible, lock }, { guest }) {
+    /** Whether the VM was powered off on a host that cannot record that, and whose lease has expired. */
+    async isOffUnrecorded({ vm, accessible, lock }: VmView, { guest }: Place): Promise<boolean> {
       // The release of the lock may arrive before any report of the stop.
       if (guest.state === 'running') return lock.holder === null && lock.epoch === guest.epoch;
       if (guest.state !== 'stopping' || !accessible.accessible) return false;
       return (await storage.lockStatus(vm)).remainingMs === 0;
     },
-    async assertNotExported(view) {
+    /** Rejects with `lock-held` while a disk of the VM is exported. */
+    async assertNotExported(view: VmView): Promise<void> {
       const served = views.servedBy(view);
       if (served === null) return;
       // A host that cannot reach the VM's voters cannot release the lock either, but its lease expires.
@@ -34,7 +27,8 @@ export function createInUseChecks({ storage, ha }: HostContext, views: VmViews):
         hint: 'Stop that command first.',
       });
     },
-    assertNotProtected({ vm, name }) {
+    /** Throws if HA is to restart the VM: it may be off only because its host has just failed. */
+    assertNotProtected({ vm, name }: VmView): void {
       if (ha.protectionStatus(vm).status === 'protected') throw stillProtectedError(name);
     },
   };

@@ -29,7 +29,7 @@ import type { VmView } from '../../storage/api/storage.ts';
 import { asScratchRequest } from '../disk/scratch.ts';
 import { assertFirmware, firmwareObjects } from '../firmware/request.ts';
 import { ownersAmong } from '../identity/identity.ts';
-import type { Policies } from '../policy/api.ts';
+import type { Policies } from '../policy/policies.ts';
 import type { DiskRequest, IsoRequest, VmRequest } from '../requests.ts';
 import { assertApicIds } from './devices/cpu.ts';
 import {

@@ -12,6 +12,7 @@ import { isImageName } from '../../model/images/image.ts';
 import { type JsonValue, sameJson } from '../../model/json.ts';
 import type { Timings } from '../../model/limits.ts';
 import { isVmRecord } from '../../model/names.ts';
+import { append } from '../../model/primitives/multimap.ts';
 import { savedMemoryOf } from '../../model/snapshots/saved-memory.ts';
 import { type PowerState, startFields } from '../../model/vm/vm.ts';
 import type { PendingChange } from '../../schema/vm/vm.ts';
@@ -66,11 +67,7 @@ export function createVmViews(context: HostContext, diskServices: DiskServices):
     const reports = new Map<VmId, Place[]>();
     const now = haSnapshot();
     for (const { host, running } of now.hosts.values()) {
-      for (const guest of running) {
-        const known = reports.get(guest.vm);
-        if (known === undefined) reports.set(guest.vm, [{ host, guest }]);
-        else known.push({ host, guest });
-      }
+      for (const guest of running) append(reports, guest.vm, { host, guest });
     }
     const agesOf = backupAges(context);
     return (view) => info(view, placeOf(view, reports.get(view.vm) ?? []), now, agesOf);

@@ -2,6 +2,7 @@
 // can take over the job in the middle of a run.
 
 import type { VmId } from '../ids.ts';
+import { counted } from '../text/counted.ts';
 import type { Job, JobRuns, JobSummary } from './job.ts';
 import { nextAfter, type Schedule, scheduleLimits } from './schedule.ts';
 
@@ -90,7 +91,7 @@ export function endedRun(job: Job, members: readonly JobMember[], now: number): 
 export function summaryText({ backedUp, failed, unfinished }: JobSummary): string {
   const total = backedUp + failed + unfinished;
   return [
-    `${backedUp} of ${total} ${total === 1 ? 'VM' : 'VMs'} backed up`,
+    `${backedUp} of ${counted(total, 'VM')} backed up`,
     ...(failed > 0 ? [`${failed} failed`] : []),
     ...(unfinished > 0 ? [`${unfinished} not finished`] : []),
   ].join(', ');

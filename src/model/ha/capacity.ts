@@ -1,6 +1,7 @@
 // Why failures would cost a VM, and the reserve for them.
 
 import type { SettingValues } from '../settings/settings.ts';
+import { counted } from '../text/counted.ts';
 
 /** `rules` also covers what a VM needs of its host, such as a bridge. */
 export const lossCauses = ['storage', 'memory', 'cpus', 'rules', 'unprotected'] as const;
@@ -9,5 +10,5 @@ export type LossCause = (typeof lossCauses)[number];
 export type Reserve = SettingValues['admission'];
 
 export function reserveText(hostFailures: number): string {
-  return `${hostFailures} host ${hostFailures === 1 ? 'failure' : 'failures'}`;
+  return counted(hostFailures, 'host failure');
 }

@@ -4,6 +4,7 @@
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { EventType } from '../../model/events.ts';
 import type { HostId, StoreId } from '../../model/ids.ts';
+import { counted } from '../../model/text/counted.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import { type Clock, pause } from '../../ports/clock.ts';
@@ -79,18 +80,21 @@ export class DeviceRemover implements StorageDevices {
     const drain = `\`holdfast host drain-device ${self} ${device.name}\``;
     if (device.isNew) return { text: `${what} is still being opened`, todo: 'Try again.' };
     if (named > 0 && device.problem === null) {
-      return { text: `${what} still holds ${counted(named)}`, todo: `Empty it with ${drain}.` };
+      return {
+        text: `${what} still holds ${counted(named, 'component')}`,
+        todo: `Empty it with ${drain}.`,
+      };
     }
     if (force) return null;
     if (named > 0) {
       const rebuild =
         device.report().id === null ? 'Wait for their repair' : `Rebuild them with ${drain}`;
-      const text = `${what} is not in use, but disks still count on ${counted(named)} there`;
+      const text = `${what} is not in use, but disks still count on ${counted(named, 'component')} there`;
       return { text, todo: `${rebuild}, or give them up with --force.` };
     }
     if (files === 0) return null;
     return {
-      text: `${what} has the files of ${counted(files)} that no disk known to ${self} uses`,
+      text: `${what} has the files of ${counted(files, 'component')} that no disk known to ${self} uses`,
       todo: 'If hosts are down, bring them back first: the files may belong to their VMs. --force removes the device and leaves the files on it.',
     };
   }
@@ -113,5 +117,3 @@ type Refusal = { readonly text: string; readonly todo: string };
 function filesOn({ problem, components }: PooledDevice): number {
   return problem === null ? components.size : 0;
 }
-
-const counted = (count: number): string => `${count} ${count === 1 ? 'component' : 'components'}`;

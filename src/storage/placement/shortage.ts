@@ -6,6 +6,7 @@ import { limits } from '../../model/limits.ts';
 import { hostsNeeded, type StoragePolicy } from '../../model/policy.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { DiskRecord } from '../../model/record.ts';
+import { counted } from '../../model/text/counted.ts';
 import { devicesAt, largestFit, offerOf, type PlacementHost, type ReplicaShape } from './offers.ts';
 
 export function tooFewHosts(
@@ -120,5 +121,4 @@ function hasDevice(host: PlacementHost, { deviceClass }: ReplicaShape): boolean 
 }
 
 const deviceKind = ({ deviceClass }: ReplicaShape) => `usable ${deviceClass ?? 'storage'} device`;
-const counted = (count: number, noun: string) => `${count} ${noun}${count === 1 ? '' : 's'}`;
 const listed = (hosts: readonly PlacementHost[]) => hosts.map(({ host }) => host).join(', ');

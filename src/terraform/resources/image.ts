@@ -43,7 +43,6 @@ export const imageResource: Resource = {
       (key) => key in prior || (key === 'from' && !isSourceOf(prior, planned[key])),
     ),
   observe,
-  adopt: (context, id) => observe(context, { id }),
   async create({ client, config, note }) {
     const begun = await client.call('POST /v1/images', { body: config as ImageDownloadBody });
     note({ id: (await taskResult(client, begun)).id });

@@ -48,7 +48,6 @@ export const jobResource: Resource = {
   ),
   replacedBy: (prior, planned) => changedKeys(prior, planned, ['name']),
   observe,
-  adopt: (context, id) => observe(context, { id }),
   async create(work) {
     const id = String(work.config['name']);
     // The request would replace it.

@@ -24,7 +24,6 @@ export const policyResource: Resource = {
   problems: requestCheck(PolicyRequestSchema),
   replacedBy: (prior, planned) => changedKeys(prior, planned, Object.keys(settings)),
   observe,
-  adopt: (context, id) => observe(context, { id }),
   async create({ client, config, note }) {
     const body = config as PartOf<'POST /v1/policies', 'body'>;
     note({ id: (await client.call('POST /v1/policies', { body })).name });

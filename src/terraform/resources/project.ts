@@ -35,7 +35,6 @@ export const projectResource: Resource = {
   problems: requestCheck(ProjectRequestSchema),
   replacedBy: (prior, planned) => changedKeys(prior, planned, ['name']),
   observe,
-  adopt: (context, id) => observe(context, { id }),
   async create({ client, config, note }) {
     const body = config as PartOf<'POST /v1/projects', 'body'>;
     note({ id: (await client.call('POST /v1/projects', { body })).name });

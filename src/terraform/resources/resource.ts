@@ -45,8 +45,8 @@ export interface Resource {
 
   /** The settings as the cluster reports them; null if the answering host knows no such resource. */
   observe(context: Context, known: Values): Promise<Values | null>;
-  /** The first state of an imported resource. */
-  adopt(context: Context, importId: string): Promise<Values | null>;
+  /** The first state of an imported resource. Absent: what `observe` finds under that id. */
+  adopt?(context: Context, importId: string): Promise<Values | null>;
   create(work: Work): Promise<void>;
   update?(work: Work, prior: Values): Promise<void>;
   remove(context: Context, prior: Values): Promise<void>;

@@ -56,7 +56,6 @@ export const scheduleResource: Resource = {
   ),
   replacedBy: (prior, planned) => changedKeys(prior, planned, ['vm', 'name']),
   observe,
-  adopt: (context, id) => observe(context, { id }),
   async create(work) {
     const id = `${String(work.config['vm'])}/${String(work.config['name'])}`;
     // The request would replace it.

@@ -16,7 +16,7 @@ import { refused } from '../../vm/refused.ts';
 import { requireRepositories } from '../repository/access.ts';
 import { addressOf, type RepositoryRequest } from '../repository/requests.ts';
 import { type RestoreOrder, restoreVm } from '../repository/restore-job.ts';
-import { planRestore } from '../repository/restore-plan.ts';
+import { destinationOf, planRestore } from '../repository/restore-plan.ts';
 import { newestFor } from '../repository/selection.ts';
 import { changeStatus, refreshStatus } from '../status.ts';
 
@@ -67,14 +67,13 @@ export class BackupTests {
   }
 
   async #order(request: TestRequestBody, id: string): Promise<RestoreOrder> {
-    const { ha, runner, random } = this.#context;
+    const { random } = this.#context;
     const at = addressOf(request);
     const detail = await requireRepositories(this.#context).read(at, id);
     const { backup } = detail;
     const name = `test-${backup.vmName.slice(0, 40)}-${random.id().slice(0, 6)}`;
-    const hasStorage = (storage: string): boolean => !runner.cephPools.isUndefined(storage);
     const wanted = { ...request, name, identity: 'new', allowDegraded: true } as const;
-    const copy = planRestore(detail, wanted, { hosts: ha.hosts(), hasStorage }, this.#check);
+    const copy = planRestore(detail, wanted, destinationOf(this.#context), this.#check);
     return { at, backup, copy, renewed: null };
   }
 

@@ -9,13 +9,11 @@ import type { VmContext } from '../../context/vm.ts';
 import type { StartedTask } from '../../tasks/registry.ts';
 import { refused } from '../../vm/refused.ts';
 import { requireRepositories } from '../repository/access.ts';
+import { addressOf } from '../repository/requests.ts';
 import { selected } from '../repository/selection.ts';
 import { refreshStatus } from '../status.ts';
 import { openTarget } from '../target.ts';
 import { CopyJob, type CopyOrder, type ListedRepository } from './copy-job.ts';
-
-const addressOf = (path: string, keyFile: string | undefined): RepositoryAddress =>
-  keyFile === undefined ? { path } : { path, keyFile };
 
 export class BackupCopies {
   readonly #context: VmContext;
@@ -27,9 +25,9 @@ export class BackupCopies {
   async copy(request: CopyRequestBody, user: string | null): Promise<Task<CopyTaskResult>> {
     const context = this.#context;
     context.upgrade.require('backupRepository');
-    const from = await this.listed(addressOf(request.repository, request.keyFile));
+    const from = await this.listed(addressOf(request));
     const ids = selected(context, from.list, request);
-    const target = addressOf(request.to, request.toKeyFile);
+    const target = addressOf({ repository: request.to, keyFile: request.toKeyFile });
     const { id } = await openTarget(
       context,
       requireRepositories(context),

@@ -2,38 +2,29 @@
 
 import { roundSize } from '../../../model/quantities.ts';
 import type { CreatedBackupReply } from '../../../schema/backup/create.ts';
-import type { Task } from '../../../schema/tasks.ts';
 import type { ManagerContext } from '../../context/manager.ts';
 import type { TaskDefinition } from '../../tasks/definition.ts';
 import { assertAccessible } from '../../vm/in-use.ts';
-import type { BackupOrder, BackupRequest, RunBackup } from '../order.ts';
+import type { BackupOrder, BackupRequest } from '../order.ts';
 import { requireRepositories } from '../repository/access.ts';
 import { openTarget } from '../target.ts';
 import { BackupJob } from './backup-job.ts';
 
-interface Backups {
-  /** Creates the repository if it is new. */
-  readonly create: (
-    vm: string,
-    request: BackupRequest,
-    user: string | null,
-  ) => Promise<Task<CreatedBackupReply>>;
-  readonly run: RunBackup;
-}
-
-export function createBackups(context: ManagerContext): Backups {
+export function createBackups(context: ManagerContext) {
   const { dispatcher, self, views } = context;
   const backup = dispatcher.define(backupTask(context));
   return {
-    create: (nameOrId, { repository: path, keyFile = null, newRepository }, user) =>
+    /** Creates the repository if it is new. */
+    create: (nameOrId: string, request: BackupRequest, user: string | null) =>
       backup.request(nameOrId, user, async (view) => {
+        const { repository: path, keyFile = null, newRepository } = request;
         const { vm } = view;
         if ((views.running(view)?.host ?? self) === self) assertAccessible(view);
         const at = keyFile === null ? { path } : { path, keyFile };
         const { id } = await openTarget(context, requireRepositories(context), at, newRepository);
         return { order: { vm, directory: path, repositoryId: id, keyFile, schedule: null, user } };
       }),
-    run: (order) => backup.startHere(order.vm, { order }),
+    run: (order: BackupOrder) => backup.startHere(order.vm, { order }),
   };
 }
 

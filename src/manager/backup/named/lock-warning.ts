@@ -1,6 +1,7 @@
 // No prune can remove a locked backup, so a frequent schedule and a long lock pile up backups, whatever the schedule keeps.
 
 import { parseCalendar, runsPerDay } from '../../../model/calendar/calendar.ts';
+import { counted } from '../../../model/text/counted.ts';
 
 const maxLockedBackups = 1000;
 
@@ -23,6 +24,6 @@ export function lockWarnings(
       ? ''
       : `, and ${others.length} more will keep over ${maxLockedBackups} each`;
   return [
-    `With a lock of ${lockDays === 1 ? '1 day' : `${lockDays} days`}, ${worst.title} will keep about ${worst.count} backups that no prune can remove${more}. Run it less often, or shorten the lock: \`holdfast backup repository set ${repository} --lock-days DAYS\`.`,
+    `With a lock of ${counted(lockDays, 'day')}, ${worst.title} will keep about ${worst.count} backups that no prune can remove${more}. Run it less often, or shorten the lock: \`holdfast backup repository set ${repository} --lock-days DAYS\`.`,
   ];
 }

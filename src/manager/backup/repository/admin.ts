@@ -12,6 +12,7 @@ import type {
   FileList,
   FileListRequest,
 } from '../../../model/backup/files.ts';
+import { counted } from '../../../model/text/counted.ts';
 import type { BackupRepositories, RepositoryJob } from '../../../ports/backup-repositories.ts';
 import type { PruneRequestBody, VerifyRequestBody } from '../../../schema/backup/backups.ts';
 import type { PruneTaskResult, VerifyTaskResult } from '../../../schema/backup/results.ts';
@@ -24,8 +25,6 @@ import { assertPruneRequest, backupsOf, selected, toPrune } from './selection.ts
 
 /** The result of a task must be small. */
 const maxListedIds = 1000;
-
-const counted = (count: number): string => (count === 1 ? '1 backup' : `${count} backups`);
 
 export class RepositoryTasks {
   readonly #context: ManagerContext;
@@ -59,7 +58,7 @@ export class RepositoryTasks {
     const list = await this.#repositories.list(addressOf(request));
     const at = { ...addressOf(request), id: list.repository.id };
     const ids = selected(this.#context, list, request);
-    const title = `Verify ${counted(ids.length)} in ${at.path}`;
+    const title = `Verify ${counted(ids.length, 'backup')} in ${at.path}`;
     return this.#start(
       { kind: 'backup.verify', title, user, bytesVerb: 'verified' },
       at,
@@ -81,7 +80,7 @@ export class RepositoryTasks {
     const at = { ...addressOf(request), id: list.repository.id };
     await this.#context.storage.caughtUp();
     const { ids, foreign } = toPrune(this.#context, list, request);
-    const title = `${dryRun ? 'Plan to remove' : 'Remove'} ${counted(ids.length)} from ${at.path}`;
+    const title = `${dryRun ? 'Plan to remove' : 'Remove'} ${counted(ids.length, 'backup')} from ${at.path}`;
     const planned = {
       freedBytes: 0,
       locked: list.locked?.filter(({ id }) => ids.includes(id)) ?? [],
@@ -95,7 +94,7 @@ export class RepositoryTasks {
         const gone = ids.filter((id) => !locked.some((one) => one.id === id));
         const removed = gone.length;
         if (!dryRun && removed > 0) {
-          const text = `Removed ${counted(removed)} from ${at.path}`;
+          const text = `Removed ${counted(removed, 'backup')} from ${at.path}`;
           this.#context.emit('backup.pruned', text, undefined, { removed, freedBytes });
         }
         const kept = list.backups.length + list.unreadable.length - removed;
@@ -122,7 +121,7 @@ export class RepositoryTasks {
   #verified({ path }: RepositoryAddress, result: VerifyResult): VerifyTaskResult {
     const { damaged, problems } = result;
     if (damaged.length > 0) {
-      const text = `Found damage in ${counted(damaged.length)} in ${path}: ${problems[0]?.text}`;
+      const text = `Found damage in ${counted(damaged.length, 'backup')} in ${path}: ${problems[0]?.text}`;
       this.#context.emit('backup.damaged', text, undefined, { damaged: damaged.length });
     }
     return {

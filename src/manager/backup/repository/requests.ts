@@ -6,7 +6,7 @@ import { requireRepositories } from './access.ts';
 
 export interface RepositoryRequest {
   readonly repository: string;
-  readonly keyFile?: string;
+  readonly keyFile?: string | undefined;
 }
 
 export function addressOf({ repository: path, keyFile }: RepositoryRequest): RepositoryAddress {

@@ -11,6 +11,7 @@ import type { VmSpec } from '../../../model/vm/vm.ts';
 import type { RestoreRequestBody } from '../../../schema/backup/backups.ts';
 import type { RequestCheck } from '../../../schema/vm/vm-request-check.ts';
 import { planCopy, type VmCopy } from '../../clone/vm-copy.ts';
+import type { HostContext } from '../../context/host.ts';
 import type { VmRequest } from '../../requests.ts';
 import { withOfferedHardware } from '../../vm/hardware.ts';
 import { refused } from '../../vm/refused.ts';
@@ -20,6 +21,10 @@ const maxNoteLength = 200;
 export interface Destination {
   readonly hosts: readonly Pick<HaHostView, 'host' | 'offer'>[];
   readonly hasStorage: (name: string) => boolean;
+}
+
+export function destinationOf({ ha, runner }: Pick<HostContext, 'ha' | 'runner'>): Destination {
+  return { hosts: ha.hosts(), hasStorage: (name) => !runner.cephPools.isUndefined(name) };
 }
 
 export function planRestore(

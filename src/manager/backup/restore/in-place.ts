@@ -35,7 +35,7 @@ import type { ManagerContext } from '../../context/manager.ts';
 import type { DiskRequest } from '../../requests.ts';
 import { toSpec } from '../../vm/spec.ts';
 import { addressOf, betweenDisks, repositoriesOf } from '../repository/requests.ts';
-import { planRestore } from '../repository/restore-plan.ts';
+import { destinationOf, planRestore } from '../repository/restore-plan.ts';
 import { refreshAfterDamage, reportRestored } from './report.ts';
 
 const feature = 'diskReplacement';
@@ -48,7 +48,7 @@ interface Order {
 }
 
 export function createRestoreInPlace(context: ManagerContext) {
-  const { dispatcher, forwarding, ha, runner, upgrade } = context;
+  const { dispatcher, forwarding, upgrade } = context;
   const task = dispatcher.define<Order, RestoreTaskResult>({
     kind: 'backup.restore',
     feature,
@@ -97,8 +97,7 @@ export function createRestoreInPlace(context: ManagerContext) {
   ) => {
     upgrade.require(feature);
     const detail = await repositoriesOf(context).read(addressOf(request), request.backup);
-    const hasStorage = (name: string): boolean => !runner.cephPools.isUndefined(name);
-    const copy = planRestore(detail, request, { hosts: ha.hosts(), hasStorage }, check);
+    const copy = planRestore(detail, request, destinationOf(context), check);
     return begin(vm, request, { backup: detail.backup, copy }, user);
   };
 }

@@ -16,7 +16,7 @@ import type { TaskControl } from '../../tasks/registry.ts';
 import { assertFitsOtherRules } from '../../vm/placement-rules.ts';
 import { addressOf, repositoriesOf } from '../repository/requests.ts';
 import { type RestoreOrder, restoreVm, withFreeIdentity } from '../repository/restore-job.ts';
-import { planRestore } from '../repository/restore-plan.ts';
+import { destinationOf, planRestore } from '../repository/restore-plan.ts';
 import {
   barNotes,
   inheritanceOf,
@@ -66,12 +66,11 @@ export class NewVmRestores {
     surveyed?: Survey,
   ): Promise<Order> {
     const context = this.#context;
-    const { ha, runner, storage } = context;
+    const { storage } = context;
     if (request.project && !this.#context.settings.get('project', request.project))
       throw unknownProject(request.project);
     const at = addressOf(request);
     const detail = await repositoriesOf(this.#context).read(at, id);
-    const hasStorage = (name: string): boolean => !runner.cephPools.isUndefined(name);
     // Backups move with their VM.
     const project = request.project ?? storage.vm(detail.backup.vm as VmId)?.spec.project;
     const plan = (wanted: RestoreRequestBody): VmCopy =>
@@ -79,7 +78,7 @@ export class NewVmRestores {
         planRestore(
           detail,
           { ...wanted, ...(project && { project }) },
-          { hosts: ha.hosts(), hasStorage },
+          destinationOf(context),
           checks.vmProblem,
         ),
         request.project,

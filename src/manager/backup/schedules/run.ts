@@ -14,6 +14,7 @@ import {
 import { parseCalendar } from '../../../model/calendar/calendar.ts';
 import { asHoldfastError, HoldfastError, isError } from '../../../model/errors.ts';
 import type { Emit } from '../../../model/events.ts';
+import { counted } from '../../../model/text/counted.ts';
 import { pause } from '../../../ports/clock.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import type { BackupOrder } from '../order.ts';
@@ -209,7 +210,7 @@ async function prune(
     const { freedBytes, locked = [] } = await requireRepositories(context).prune(at, expired).done;
     const removed = expired.length - locked.length;
     if (removed === 0 || recent !== null) return;
-    const count = removed === 1 ? '1 backup' : `${removed} backups`;
+    const count = counted(removed, 'backup');
     const text = `Schedule ${name} removed ${count} of VM ${view.name} from ${at.path}`;
     context.emit('backup.pruned', text, view, { schedule: name, removed, freedBytes });
   } catch (cause) {

@@ -7,7 +7,7 @@ import type { BackupScheduleBody } from '../../../schema/backup/schedules.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import type { Forwarding } from '../../forward/forwarding.ts';
 import { assertAccessible } from '../../vm/in-use.ts';
-import type { BackupSchedules, ScheduleInfo } from './api.ts';
+import type { ScheduleInfo } from './api.ts';
 import type { ScheduleContext } from './context.ts';
 import { responsibility } from './duty.ts';
 import { JobSummaries } from './job-summaries.ts';
@@ -16,16 +16,14 @@ import { changeSchedule, infoOf, ownSchedules, scheduleInfos } from './records.t
 import { Scheduler } from './scheduler.ts';
 import { checkSettings, openRepository } from './settings.ts';
 
-export function createScheduling(
-  context: ScheduleContext,
-  { routed }: Forwarding,
-): { readonly backupSchedules: BackupSchedules; readonly backupJobs: BackupJobs } {
+export function createScheduling(context: ScheduleContext, { routed }: Forwarding) {
   const summaries = new JobSummaries(context);
   new Scheduler(context, summaries).start();
   const schedules = new Schedules(context);
   return {
     backupSchedules: {
-      list: (vm) => schedules.list(vm),
+      list: schedules.list.bind(schedules),
+      /** Those for which this host is on duty. */
       own: () => scheduleInfos(context, responsibility(context)),
       set: routed('setSchedule', schedules.set.bind(schedules)),
       run: routed('runSchedule', schedules.run.bind(schedules)),
@@ -43,6 +41,7 @@ class Schedules {
     this.#context = context;
   }
 
+  /** By VM name, then by name. */
   async list(nameOrId?: string): Promise<readonly ScheduleInfo[]> {
     await this.#context.storage.caughtUp();
     if (nameOrId !== undefined) {
@@ -53,6 +52,7 @@ class Schedules {
     return all.sort((a, b) => Number(a.vmName > b.vmName) - Number(a.vmName < b.vmName));
   }
 
+  /** Creates or replaces the schedule. A directory that is new to the cluster becomes a repository if it is missing or empty. */
   async set(nameOrId: string, name: string, request: BackupScheduleBody): Promise<ScheduleInfo> {
     const { clock, emit } = this.#context;
     const { newRepository, ...settings } = request;
@@ -84,6 +84,7 @@ class Schedules {
     return info;
   }
 
+  /** Makes a run due now. */
   async run(nameOrId: string, name: string): Promise<ScheduleInfo> {
     const view = await this.#find(nameOrId);
     const now = this.#context.clock.wallTime();
@@ -102,6 +103,7 @@ class Schedules {
     });
   }
 
+  /** A run that has begun goes on, but prunes nothing. Runs that fall into the pause are not made up for. */
   async setPaused(nameOrId: string, name: string, isPaused: boolean): Promise<ScheduleInfo> {
     const { clock, emit, upgrade } = this.#context;
     upgrade.require('pausedSchedule');
@@ -117,6 +119,7 @@ class Schedules {
     return info;
   }
 
+  /** Its backups stay. */
   async remove(nameOrId: string, name: string): Promise<ScheduleInfo> {
     const view = await this.#find(nameOrId);
     const removed = this.#of(view).find((it) => it.name === name);

@@ -10,7 +10,7 @@ import type { StandbySettings } from '../../../model/standby/standby.ts';
 import { builtInStorage } from '../../../model/storage/storage.ts';
 import type { VmSpec } from '../../../model/vm/vm.ts';
 import type { RequestCheck } from '../../../schema/vm/vm-request-check.ts';
-import { planRestore } from '../../backup/repository/restore-plan.ts';
+import { destinationOf, planRestore } from '../../backup/repository/restore-plan.ts';
 import type { VmCopy } from '../../clone/vm-copy.ts';
 import type { ManagerContext } from '../../context/manager.ts';
 import type { VmRequest } from '../../requests.ts';
@@ -28,12 +28,11 @@ export async function planStandby(
   ownNics: readonly NicRequest[] = [],
 ): Promise<VmCopy> {
   const { repository, storage } = settings;
-  const hasStorage = (one: string): boolean => !runner.cephPools.isUndefined(one);
   const wanted = { repository, name, ...(storage && { storage }) };
   const { request, ...copy } = planRestore(
     detail,
     wanted,
-    { hosts: ha.hosts(), hasStorage },
+    destinationOf({ ha, runner }),
     checkVmRequest,
   );
   // A disk has the values of its policy, and not the name.
