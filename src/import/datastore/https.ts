@@ -1,9 +1,8 @@
 // A datastore through vSphere's HTTP file access, where `/vmfs/volumes/DS/PATH` is `/folder/PATH?dsName=DS`.
 
 import { once, setMaxListeners } from 'node:events';
-import type { IncomingHttpHeaders } from 'node:http';
 import type { TLSSocket } from 'node:tls';
-import { HttpClient } from '../../platform/http/client.ts';
+import { HttpClient, type HttpReply } from '../../platform/http/client.ts';
 import { ByteReader } from '../byte-reader.ts';
 import {
   ConnectionLost,
@@ -19,12 +18,6 @@ export interface HttpsAccess {
   readonly datacenter: string;
   /** Of the host's own certificate, as upper-case digits. Without it, the system's CAs decide. */
   readonly fingerprint: string | undefined;
-}
-
-interface Reply {
-  readonly status: number;
-  readonly headers: IncomingHttpHeaders;
-  readonly body: Buffer;
 }
 
 const maxErrorPageBytes = 2 ** 16;
@@ -80,7 +73,7 @@ export class HttpsDatastore implements Datastore {
     this.#client.disconnect();
   }
 
-  async #call(method: string, path: string, headers: object, length: number): Promise<Reply> {
+  async #call(method: string, path: string, headers: object, length: number): Promise<HttpReply> {
     if (this.#refusal !== null) throw this.#refusal;
     const { user, password, datacenter } = this.#access;
     const [, dsName, file] = /^\/vmfs\/volumes\/([^/]+)\/(.+)$/.exec(path) ?? [];
@@ -112,7 +105,7 @@ export class HttpsDatastore implements Datastore {
     path: string,
     headers: Record<string, string | undefined>,
     length: number,
-  ): Promise<Reply> {
+  ): Promise<HttpReply> {
     try {
       const response = await this.#client.send({
         method,

@@ -32,6 +32,12 @@ export interface HttpRequest extends Pick<http.RequestOptions, 'method' | 'path'
   readonly beforeSend?: (socket: Socket) => unknown;
 }
 
+export interface HttpReply {
+  readonly status: number;
+  readonly headers: http.IncomingHttpHeaders;
+  readonly body: Buffer;
+}
+
 export class HttpClient {
   readonly url: URL;
   readonly #protocol: Pick<typeof http, 'request'>;
@@ -85,18 +91,23 @@ export class HttpClient {
     });
   }
 
+  /** Reads the whole reply, into `scratch` if it fits. Rejects with a `RangeError` beyond `maxBytes`. */
+  async exchange(sent: HttpRequest, maxBytes: number, scratch?: Buffer): Promise<HttpReply> {
+    let lastWait: Promise<void> | undefined;
+    const throttle = (bytes: number) => (lastWait = sent.throttle?.(bytes));
+    const response = await this.send({ ...sent, throttle });
+    const body = await readBody(response, maxBytes, scratch);
+    await lastWait; // a stream ends after its last piece even if it is paused
+    return { status: response.statusCode ?? 0, headers: response.headers, body };
+  }
+
   /** Fails the exchanges in progress. */
   disconnect(): void {
     this.#agent.destroy();
   }
 }
 
-/** Rejects with a `RangeError` beyond `maxBytes`. The result is a part of `scratch` if it fits. */
-export async function readBody(
-  response: http.IncomingMessage,
-  maxBytes: number,
-  scratch?: Buffer,
-): Promise<Buffer> {
+async function readBody(response: http.IncomingMessage, maxBytes: number, scratch?: Buffer) {
   const announcedBytes = Number(response.headers['content-length'] ?? 0);
   let body = scratch ?? Buffer.allocUnsafe(Math.min(maxBytes, announcedBytes));
   let bytes = 0;

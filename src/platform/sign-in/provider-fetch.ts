@@ -1,7 +1,7 @@
 // The `fetch` that `openid-client` uses for the identity provider.
 
 import type { CustomFetch } from 'openid-client';
-import { HttpClient, readBody } from '../http/client.ts';
+import { HttpClient } from '../http/client.ts';
 
 const maxReplyBytes = 2 ** 20;
 
@@ -9,16 +9,11 @@ const maxReplyBytes = 2 ** 20;
 export function providerFetch(ca: string | null, signal: AbortSignal): CustomFetch {
   return async (url, { method, headers, body }) => {
     const form = body instanceof URLSearchParams ? Buffer.from(body.toString()) : undefined;
-    const response = await new HttpClient(url, { ca }).send({
-      method,
-      headers,
-      body: form,
-      signal,
-    });
-    const reply = await readBody(response, maxReplyBytes);
-    return new Response(reply.length === 0 ? null : reply, {
-      status: response.statusCode ?? 500,
-      headers: { 'content-type': response.headers['content-type'] ?? '' },
+    const client = new HttpClient(url, { ca });
+    const reply = await client.exchange({ method, headers, body: form, signal }, maxReplyBytes);
+    return new Response(reply.body.length === 0 ? null : reply.body, {
+      status: reply.status,
+      headers: { 'content-type': reply.headers['content-type'] ?? '' },
     });
   };
 }

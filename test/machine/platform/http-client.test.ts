@@ -16,7 +16,7 @@ import { registerRemote, request } from '../../../src/api/client/remote/transpor
 import { transportTo } from '../../../src/backup/worker/s3/transport.ts';
 import { HttpsDatastore } from '../../../src/import/datastore/https.ts';
 import type { S3Settings } from '../../../src/model/backup/backup.ts';
-import { HttpClient, readBody } from '../../../src/platform/http/client.ts';
+import { HttpClient } from '../../../src/platform/http/client.ts';
 import { Retries } from '../../../src/platform/http/retries.ts';
 import { download } from '../../../src/platform/images/download.ts';
 import { createMailSender } from '../../../src/platform/net/mail-sender.ts';
@@ -52,7 +52,7 @@ function addToStore(ca: string, variable = 'SSL_CERT_FILE'): string {
 }
 
 async function get(client: HttpClient): Promise<string> {
-  const body = await readBody(await client.send(), 100).finally(() => client.disconnect());
+  const { body } = await client.exchange({}, 100).finally(() => client.disconnect());
   return body.toString();
 }
 
@@ -136,7 +136,7 @@ describe('an exchange', () => {
   it('fails when the server falls silent, before or within its response', async () => {
     const client = new HttpClient(await webServer({ silent: () => {}, stalls }));
     for (const path of ['/silent', '/stalls']) {
-      const body = client.send({ path, silenceMs: 50 }).then((it) => readBody(it, 10));
+      const body = client.exchange({ path, silenceMs: 50 }, 10);
       await expect(body).rejects.toMatchObject({ code: 'ETIMEDOUT' });
     }
   });
@@ -145,7 +145,7 @@ describe('an exchange', () => {
     const stop = new AbortController();
     const client = new HttpClient(await webServer({ silent: () => {}, stalls }));
     const send = (path: string) => client.send({ path, signal: stop.signal });
-    const ends = Promise.allSettled([readBody(await send('/stalls'), 10), send('/silent')]);
+    const ends = Promise.allSettled([text(await send('/stalls')), send('/silent')]);
     stop.abort(new Error('enough'));
     expect(await ends).toMatchObject([
       { reason: stop.signal.reason },
@@ -159,12 +159,18 @@ describe('an exchange', () => {
     const client = new HttpClient(`${await webServer({ echo })}/echo`);
     const [body, scratch] = [Buffer.alloc(500_000, 'abc'), Buffer.alloc(600_000)];
     let paced = 0;
-    const throttle = (bytes: number) => sleep(0, void (paced += bytes));
+    const throttle = (bytes: number) => sleep(1).then(() => void (paced += bytes));
     const sent = { method: 'PUT', body, throttle };
-    const reply = await readBody(await client.send(sent), body.length, scratch);
+    const { body: reply } = await client.exchange(sent, body.length, scratch);
     expect([reply.equals(body), reply.buffer === scratch.buffer]).toEqual([true, true]);
     expect(paced).toBe(2 * body.length);
-    await expect(readBody(await client.send(sent), body.length - 1)).rejects.toThrow(RangeError);
+    await expect(client.exchange(sent, body.length - 1)).rejects.toThrow(RangeError);
+  });
+
+  it('ends only when the throttle has passed its last piece', async () => {
+    const client = new HttpClient(`${await webServer({ hello })}/hello`);
+    const throttle = () => sleep(10).then(() => Promise.reject(new Error('enough')));
+    await expect(client.exchange({ throttle }, 10)).rejects.toThrow('enough');
   });
 
   it('is repeated while there is time, until it is cancelled', async () => {

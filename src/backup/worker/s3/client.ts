@@ -7,13 +7,13 @@ import type { Element } from '@xmldom/xmldom';
 import aws4 from 'aws4';
 import type { S3Settings } from '../../../model/backup/backup.ts';
 import type { HoldfastError } from '../../../model/errors.ts';
-import { type HttpClient, readBody } from '../../../platform/http/client.ts';
+import type { HttpClient, HttpReply } from '../../../platform/http/client.ts';
 import { Retries } from '../../../platform/http/retries.ts';
 import type { Job } from '../job.ts';
 import type { Urgency } from '../store/store.ts';
 import type { Throttle } from '../store/throttle.ts';
 import { isPermanent, isTransient, notS3, refusal, unreachable } from './failures.ts';
-import { type Response, transportTo } from './transport.ts';
+import { transportTo } from './transport.ts';
 import { parseXml } from './xml.ts';
 
 /** Work outlasts a restart of the server. Only before the server has answered do `trial` and `question` give up sooner. */
@@ -77,7 +77,7 @@ export class S3Client {
   }
 
   /** Throws unless the status is a success or `expected`. */
-  async send(request: Request, ...expected: readonly number[]): Promise<Response> {
+  async send(request: Request, ...expected: readonly number[]): Promise<HttpReply> {
     // A request has its own time limits, so the worker counts as alive meanwhile.
     const pulse = setInterval(() => void this.#job.step().catch(() => undefined), 1000);
     const response = await this.#retrying(request).finally(() => clearInterval(pulse));
@@ -88,13 +88,13 @@ export class S3Client {
     return response;
   }
 
-  xml(response: Response, root: RegExp): Element {
+  xml(response: HttpReply, root: RegExp): Element {
     const element = parseXml(response.body, root);
     if (element === null) throw notS3(this.#settings.endpoint, response);
     return element;
   }
 
-  refusal({ method, key = '/', query = {} }: Request, response: Response): HoldfastError {
+  refusal({ method, key = '/', query = {} }: Request, response: HttpReply): HoldfastError {
     const resource = Object.keys(query).find((name) => query[name] === '');
     const what = `${method} ${key}${resource === undefined ? '' : `?${resource}`}`;
     return refusal(this.#settings, this.bucket, what, response);
@@ -125,7 +125,7 @@ export class S3Client {
     this.#transport.disconnect();
   }
 
-  async #retrying(request: Request): Promise<Response> {
+  async #retrying(request: Request): Promise<HttpReply> {
     for (const retries = new Retries(); ; ) {
       this.#assertWanted();
       const outcome = await this.#exchange(request).catch((error: Error) => error);
@@ -148,7 +148,7 @@ export class S3Client {
     if (this.#phase !== 'cleaning') this.#job.signal.throwIfAborted();
   }
 
-  async #exchange(request: Request): Promise<Response> {
+  async #exchange(request: Request): Promise<HttpReply> {
     const { method, key, query, body = Buffer.alloc(0), maxBytes = 0 } = request;
     const { region, accessKeyId, secretAccessKey, sessionToken, virtualHost } = this.#settings;
     const { host } = this.#transport.url;
@@ -166,15 +166,14 @@ export class S3Client {
       { service: 's3', region, host, method, path, headers },
       { accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) },
     );
-    const response = await this.#transport.send({
+    const sent = {
       method,
       path: signed.path,
       headers: signed.headers,
       body,
       silenceMs: timeouts[this.#phase].silenceMs,
       throttle: this.#phase === 'cleaning' ? async () => {} : this.#throttle,
-    });
-    const reply = await readBody(response, Math.max(maxBytes, maxXmlBytes), request.scratch);
-    return { status: response.statusCode ?? 0, headers: response.headers, body: reply };
+    };
+    return this.#transport.exchange(sent, Math.max(maxBytes, maxXmlBytes), request.scratch);
   }
 }

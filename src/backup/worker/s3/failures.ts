@@ -2,8 +2,8 @@
 
 import type { S3Settings } from '../../../model/backup/backup.ts';
 import { HoldfastError } from '../../../model/errors.ts';
+import type { HttpReply } from '../../../platform/http/client.ts';
 import { unusable } from '../store/store.ts';
-import type { Response } from './transport.ts';
 import { parseXml, textOf } from './xml.ts';
 
 const checkEndpoint = 'Check the endpoint: its scheme, name and port.';
@@ -17,12 +17,12 @@ export const printable = (text: string): string =>
     .slice(0, 200)
     .trim();
 
-const fieldOf = ({ body }: Response, name: string): string =>
+const fieldOf = ({ body }: HttpReply, name: string): string =>
   printable(textOf(parseXml(body, /^Error$/), name));
 
-export const codeOf = (response: Response): string => fieldOf(response, 'Code');
+export const codeOf = (response: HttpReply): string => fieldOf(response, 'Code');
 
-export function isTransient(response: Response, mayFailLate = false): boolean {
+export function isTransient(response: HttpReply, mayFailLate = false): boolean {
   if ([408, 429, 500, 502, 503, 504].includes(response.status)) return true;
   const codes =
     /^(InternalError|SlowDown|ServiceUnavailable|RequestTimeout|BadDigest|IncompleteBody|OperationAborted|ConditionalRequestConflict)$/;
@@ -34,7 +34,7 @@ export function isPermanent(error: NodeJS.ErrnoException): boolean {
   return error instanceof RangeError || untrusted.test(error.code ?? '');
 }
 
-export function notS3(endpoint: string, { status }: Response): HoldfastError {
+export function notS3(endpoint: string, { status }: HttpReply): HoldfastError {
   return unusable(
     `The endpoint ${endpoint} does not answer as an S3 server (HTTP ${status})`,
     checkEndpoint,
@@ -69,7 +69,7 @@ export function refusal(
   { endpoint, region, sessionToken }: S3Settings,
   bucket: string,
   what: string,
-  response: Response,
+  response: HttpReply,
 ): HoldfastError {
   const [code, message] = [codeOf(response), fieldOf(response, 'Message')];
   const server = `The S3 server ${endpoint}`;

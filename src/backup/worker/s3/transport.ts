@@ -1,17 +1,10 @@
 // The connections to an S3 server.
 
-import type { IncomingHttpHeaders } from 'node:http';
 import type { OnReadOpts, Socket } from 'node:net';
 import type { S3Settings } from '../../../model/backup/backup.ts';
 import { HttpClient } from '../../../platform/http/client.ts';
 
 const readBytes = 512 * 1024;
-
-export interface Response {
-  readonly status: number;
-  readonly headers: IncomingHttpHeaders;
-  readonly body: Buffer;
-}
 
 export function transportTo(settings: S3Settings, bucket: string): HttpClient {
   const { endpoint, caCertificate: ca, virtualHost } = settings;
