@@ -3,7 +3,7 @@
 
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { HoldfastError } from '../model/errors.ts';
+import { HoldfastError, ifMissing } from '../model/errors.ts';
 import type { HostId } from '../model/ids.ts';
 import { smallFile } from '../platform/disk/durable-file.ts';
 import { installationOf, type Members } from '../platform/net/members.ts';
@@ -40,10 +40,7 @@ export function noteSuperseded(members: Members, self: HostId, by: HostId): bool
 async function claimStore(store: string, name: string, installation: number): Promise<void> {
   const mark = smallFile(join(store, 'installation'));
   if (Number(await mark.read()) === installation) return;
-  const votes = await readdir(join(store, storeFolder)).catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOENT') return [];
-    throw error;
-  });
+  const votes = await readdir(join(store, storeFolder)).catch(ifMissing([]));
   if (votes.length === 0) return mark.write(`${installation}\n`);
   throw new HoldfastError('conflict', `${store} is the store of a former installation of ${name}`, {
     hint: 'Move its contents elsewhere. The host gets its replicas and votes from the other hosts.',

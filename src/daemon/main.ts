@@ -7,6 +7,7 @@ import { createBackupRepositories } from '../backup/repositories.ts';
 import { createHost, type Host } from '../host/create-host.ts';
 import type { HostOptions } from '../host/options.ts';
 import { HoldfastError } from '../model/errors.ts';
+import { Deferred } from '../model/primitives/deferred.ts';
 import { createScratchFiles } from '../platform/capture/scratch-files.ts';
 import { Ceph } from '../platform/ceph/provider.ts';
 import { createClock } from '../platform/clock.ts';
@@ -108,10 +109,7 @@ async function runOnce(
     claimName: (name, assertEnough) => started().claimName(name, assertEnough),
     connectWithinMs: 2000,
   });
-  let restart: (reason: string) => void = () => {};
-  const restartWanted = new Promise<string>((resolve) => {
-    restart = resolve;
-  });
+  const { promise: restartWanted, resolve: restart } = new Deferred<string>();
   const membersChanged = () => host?.membersChanged();
   const daemon = { config, members, certificates, clock, random, log, tokens, membersChanged };
   const { storageNetwork, haNetwork, migrations, workers } = createTransports(daemon);

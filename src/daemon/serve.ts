@@ -6,6 +6,7 @@ import type { HostCommands } from '../api/server/cluster/host-handlers.ts';
 import { type ApiServer, serveApi } from '../api/server/server.ts';
 import type { Manager } from '../manager/api.ts';
 import { HoldfastError } from '../model/errors.ts';
+import { Deferred } from '../model/primitives/deferred.ts';
 import type { Log } from '../ports/log.ts';
 
 export interface Served {
@@ -26,12 +27,9 @@ const signals = ['SIGTERM', 'SIGINT'] as const;
 /** Resolves when the daemon has stopped, on a signal (`stopped`) or for a restart (`again`). */
 export async function serveUntilStopped(host: Served): Promise<'stopped' | 'again'> {
   const { log } = host;
-  let onSignal: (name: NodeJS.Signals) => void = () => {};
+  const { promise: signal, resolve: onSignal } = new Deferred<NodeJS.Signals>();
   // Done first, because a signal during the start must not end the process half-way.
-  const signal = new Promise<NodeJS.Signals>((resolve) => {
-    onSignal = resolve;
-    for (const name of signals) process.once(name, onSignal);
-  });
+  for (const name of signals) process.once(name, onSignal);
   let isSignalled = false;
   void signal.then(() => {
     isSignalled = true;

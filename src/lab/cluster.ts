@@ -14,7 +14,7 @@ import { inHost, type LabNetwork, makeNamespaces } from './infra/namespaces.ts';
 import { relayHttps } from './infra/relay.ts';
 import type { LabRecord } from './labs.ts';
 import { run } from './program.ts';
-import { waitUntil } from './waiting.ts';
+import { waitForCluster, waitUntil } from './waiting.ts';
 
 const upWithinMs = 90_000;
 
@@ -141,10 +141,7 @@ export class LabCluster {
       }),
     );
     first.configure(settingsOf(scenario, specOf(first), accelerator));
-    await waitUntil('waiting for the cluster to form', () => this.#missing(), {
-      timeoutMs: upWithinMs,
-      signal,
-    });
+    await waitForCluster(this.hosts, { timeoutMs: upWithinMs, signal });
     say(`the cluster is up; guests run with ${accelerator}`);
   }
 
@@ -191,23 +188,6 @@ export class LabCluster {
       timeoutMs: upWithinMs,
       signal,
     });
-  }
-
-  /** What is missing until every host sees every host, and all have the same master; null if nothing is. */
-  async #missing(): Promise<string | null> {
-    const masters = new Set<string | null>();
-    for (const { name, client } of this.hosts) {
-      const status = await client.cluster();
-      masters.add(status.master);
-      const up = status.hosts.filter(
-        ({ state, storage }) =>
-          (state === 'master' || state === 'connectedToMaster') && storage === 'reachable',
-      );
-      if (up.length < this.hosts.length) {
-        return `${name} sees ${up.length} of ${this.hosts.length} hosts`;
-      }
-    }
-    return masters.size === 1 && !masters.has(null) ? null : 'the hosts do not agree on a master';
   }
 }
 

@@ -1,7 +1,7 @@
 // Polls a condition with a timeout. The timeout error says what was still missing.
 
 import { setTimeout as delay } from 'node:timers/promises';
-import { ApiError } from '../api/client/client.ts';
+import { type ApiClient, ApiError } from '../api/client/client.ts';
 import { HoldfastError } from '../model/errors.ts';
 
 export interface WaitOptions {
@@ -33,6 +33,27 @@ export async function waitUntil(
     }
     await delay(everyMs, undefined, { signal });
   }
+}
+
+/** Resolves when every host sees every host, and all have the same master. */
+export function waitForCluster(
+  hosts: readonly { readonly name: string; readonly client: ApiClient }[],
+  options: WaitOptions,
+): Promise<void> {
+  const missing = async (): Promise<string | null> => {
+    const masters = new Set<string | null>();
+    for (const { name, client } of hosts) {
+      const status = await client.cluster();
+      masters.add(status.master);
+      const up = status.hosts.filter(
+        ({ state, storage }) =>
+          (state === 'master' || state === 'connectedToMaster') && storage === 'reachable',
+      );
+      if (up.length < hosts.length) return `${name} sees ${up.length} of ${hosts.length} hosts`;
+    }
+    return masters.size === 1 && !masters.has(null) ? null : 'the hosts do not agree on a master';
+  };
+  return waitUntil('waiting for the cluster to form', missing, options);
 }
 
 const transient = new Set(['unreachable', 'outcome-unknown', 'timeout', 'no-master', 'stopped']);

@@ -351,6 +351,14 @@ function isSystemError(error: unknown): boolean {
   return error instanceof Error && 'syscall' in error && 'path' in error;
 }
 
+/** For `catch`: a file that does not exist gives `value`, and any other failure is thrown again. */
+export function ifMissing<Value>(value: Value): (error: unknown) => Value {
+  return (error) => {
+    if ((error as { code?: unknown }).code === 'ENOENT') return value;
+    throw error;
+  };
+}
+
 /** An error as JSON: between hosts, threads and processes, and in replies. */
 export type ErrorData = {
   readonly code: ErrorCode;

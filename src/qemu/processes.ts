@@ -3,6 +3,7 @@
 
 import { existsSync } from 'node:fs';
 import { open, readdir, readFile, readlink } from 'node:fs/promises';
+import { ifMissing } from '../model/errors.ts';
 import type { VmId } from '../model/ids.ts';
 import { mapInPool } from '../model/primitives/pool.ts';
 import { flock } from '../platform/linux/flock.ts';
@@ -104,10 +105,7 @@ export async function vmsWithProcesses(runDir: string): Promise<Set<VmId>> {
  * guard shares with all of the guest. */
 async function isLogInUse(files: RunFiles): Promise<boolean> {
   if (!existsSync(files.launch)) return false; // the files were removed after all of the guest had ended
-  const log = await open(files.guestLog).catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOENT') return null; // no guard was ever started
-    throw error;
-  });
+  const log = await open(files.guestLog).catch(ifMissing(null)); // no guard was ever started
   try {
     return log !== null && !flock(log.fd, files.guestLog);
   } finally {

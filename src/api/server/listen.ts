@@ -7,6 +7,7 @@ import { lstat, mkdir, unlink } from 'node:fs/promises';
 import { connect, type Server } from 'node:net';
 import { dirname } from 'node:path';
 import { HoldfastError } from '../../model/errors.ts';
+import { answers } from '../../platform/linux/socket-probe.ts';
 
 /** `sun_path` of Linux has 108 bytes with the final NUL; Node cuts longer paths silently. */
 const maxSocketPathBytes = 107;
@@ -55,18 +56,4 @@ async function removeStaleSocket(path: string): Promise<void> {
     throw new HoldfastError('conflict', `Another daemon is already listening on ${path}.`);
   }
   await unlink(path);
-}
-
-function answers(path: string): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect(path);
-    socket.once('connect', () => {
-      socket.destroy();
-      resolve(true);
-    });
-    // ECONNREFUSED: nobody listens. Anything else (EAGAIN: its queue is full, EACCES) is alive.
-    socket.once('error', (error: NodeJS.ErrnoException) => {
-      resolve(error.code !== 'ECONNREFUSED' && error.code !== 'ENOENT');
-    });
-  });
 }

@@ -10,7 +10,7 @@ import { readConfig } from '../../daemon/config.ts';
 import { changeConfig } from '../../lab/infra/config-file.ts';
 import { signal as sendSignal } from '../../lab/infra/processes.ts';
 import { holdfast, run } from '../../lab/program.ts';
-import { waitUntil } from '../../lab/waiting.ts';
+import { waitForCluster, waitUntil } from '../../lab/waiting.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { type DemoNetwork, hostPorts } from './network.ts';
 import type { Reporter } from './reporter.ts';
@@ -70,7 +70,8 @@ export async function startCluster(options: ClusterOptions): Promise<DemoCluster
     reporter.say(`started ${name} on ${address}`);
   }
   const client = createClient(hosts.map((host) => host.socket));
-  await waitForCluster(hosts, signal);
+  const clients = hosts.map(({ name, socket }) => ({ name, client: createClient([socket]) }));
+  await waitForCluster(clients, { timeoutMs: startTimeoutMs, signal });
   const { master } = await client.cluster();
   reporter.say(`the cluster is up; ${master} is master, guests run with ${accelerator}`);
   return { hosts, client, accelerator };
@@ -164,28 +165,6 @@ function pidOf(child: ChildProcess): number {
 async function lastLine(file: string): Promise<string> {
   const text = await readFile(file, 'utf8').catch(() => '');
   return text.trim().split('\n').at(-1) || 'no output';
-}
-
-/** Resolves when every host sees every host, and all have the same master. */
-async function waitForCluster(hosts: readonly DemoHost[], signal: AbortSignal): Promise<void> {
-  const missing = async (): Promise<string | null> => {
-    const masters = new Set<string | null>();
-    for (const host of hosts) {
-      const status = await createClient([host.socket]).cluster();
-      masters.add(status.master);
-      const up = status.hosts.filter(
-        ({ state, storage }) =>
-          (state === 'master' || state === 'connectedToMaster') && storage === 'reachable',
-      );
-      if (up.length < hosts.length)
-        return `${host.name} sees ${up.length} of ${hosts.length} hosts`;
-    }
-    return masters.size === 1 && !masters.has(null) ? null : 'the hosts do not agree on a master';
-  };
-  await waitUntil('waiting for the cluster to form', missing, {
-    timeoutMs: startTimeoutMs,
-    signal,
-  });
 }
 
 /** Kills processes in `process.on('exit')`, where nothing can be awaited. */

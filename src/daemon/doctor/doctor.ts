@@ -2,6 +2,7 @@
 // daemon; with those they say more.
 
 import { type Member, openMembers } from '../../platform/net/members.ts';
+import { within } from '../../platform/time-limit.ts';
 import { statePaths } from '../config.ts';
 import { readMachineNetwork } from '../setup/machine-network.ts';
 import { checkCeph } from './ceph-checks.ts';
@@ -10,7 +11,6 @@ import { checkFirmware, checkTpm } from './firmware-checks.ts';
 import { checkBridges, checkJail, checkKvm, checkQemu, checkVhost } from './guest-checks.ts';
 import { checkMtu, checkPorts, checkRoundTrips } from './network-checks.ts';
 import { checkStorage } from './storage-checks.ts';
-import { within } from './time-limit.ts';
 
 export interface Check {
   readonly name: CheckName;

@@ -5,8 +5,8 @@ import { open, stat, statfs, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { limits, timings } from '../../model/limits.ts';
 import { roundSize } from '../../model/quantities.ts';
+import { within } from '../../platform/time-limit.ts';
 import { type Finding, findingsOf, formatMs, median, type Subject } from './finding.ts';
-import { within } from './time-limit.ts';
 
 interface FileSystem {
   readonly name: string;

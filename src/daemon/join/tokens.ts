@@ -9,7 +9,7 @@
 // installation, with the next number, if all members agree (`host/name-reuse.ts`).
 
 import { readFile } from 'node:fs/promises';
-import { HoldfastError } from '../../model/errors.ts';
+import { HoldfastError, ifMissing } from '../../model/errors.ts';
 import { isLevel, type Levels } from '../../model/feature-level.ts';
 import { wantedCaKeyHolders } from '../../model/host.ts';
 import type { HostId } from '../../model/ids.ts';
@@ -128,13 +128,7 @@ function lastOf(name: HostId, used: Record<string, UsedToken>): UsedToken | null
 }
 
 async function loadUsed(file: string): Promise<Record<string, UsedToken>> {
-  let text: string;
-  try {
-    text = await readFile(file, 'utf8');
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return {};
-    throw error;
-  }
+  const text = await readFile(file, 'utf8').catch(ifMissing('{}'));
   try {
     const entries = Object.entries(JSON.parse(text) as Record<string, UsedToken>);
     return Object.fromEntries(entries.filter(([, use]) => use.usedAt > Date.now() - rememberMs));

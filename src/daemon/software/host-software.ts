@@ -4,7 +4,7 @@ import { execFile } from 'node:child_process';
 import { readFile, stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
-import { HoldfastError } from '../../model/errors.ts';
+import { HoldfastError, ifMissing } from '../../model/errors.ts';
 import { bootId } from '../../platform/linux/boot-id.ts';
 import type { HostSoftware, UpdateMeans } from '../../ports/host-software.ts';
 import type { HostConfig } from '../config.ts';
@@ -43,10 +43,7 @@ async function meansOf(path: string): Promise<UpdateMeans> {
   // A daemon of a demo or a lab must neither upgrade nor reboot the machine that it happens to run on.
   const cgroups = await readFile('/proc/self/cgroup', 'utf8').catch(() => '');
   const canReboot = /\/holdfast\.service$/m.test(cgroups);
-  const file = await stat(path).catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOENT') return null;
-    throw error;
-  });
+  const file = await stat(path).catch(ifMissing(null));
   if (file === null) {
     const problem = `there is no ${path}, and only the systemd service upgrades the distribution`;
     return { script: null, canReboot, problem: canReboot ? null : problem };

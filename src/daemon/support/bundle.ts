@@ -3,6 +3,7 @@
 
 import { gzipSync } from 'node:zlib';
 import { version } from '../../model/version.ts';
+import { within } from '../../platform/time-limit.ts';
 import { Redactor } from './redaction.ts';
 
 export const sourceTimeoutMs = 10_000;
@@ -32,7 +33,8 @@ export async function assembleBundle(
   const results = await Promise.all(
     sources.map(async ({ name, read }) => {
       try {
-        const content = await inTime(read(redactor));
+        const late = new Error(`no answer within ${sourceTimeoutMs / 1000} s`);
+        const content = await within(sourceTimeoutMs, read(redactor), late);
         return {
           name,
           text: typeof content === 'string' ? content : jsonText(redactor.value(content)),
@@ -60,14 +62,6 @@ export async function assembleBundle(
 }
 
 const jsonText = (value: unknown): string => `${JSON.stringify(value, null, 2)}\n`;
-
-function inTime<Value>(work: Promise<Value>): Promise<Value> {
-  return new Promise((resolve, reject) => {
-    const late = () => reject(new Error(`no answer within ${sourceTimeoutMs / 1000} s`));
-    const timer = setTimeout(late, sourceTimeoutMs);
-    void work.then(resolve, reject).finally(() => clearTimeout(timer));
-  });
-}
 
 /** A regular file in the ustar format of POSIX. The name must be shorter than 100 bytes. */
 function tarEntry(name: string, content: Buffer, modified: Date): Buffer[] {

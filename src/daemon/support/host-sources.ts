@@ -6,6 +6,7 @@ import { open, readdir, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { promisify } from 'node:util';
 import { parse } from 'yaml';
+import { ifMissing } from '../../model/errors.ts';
 import { vmId } from '../../model/ids.ts';
 import { isPlainWord, runFiles } from '../../qemu/run-files.ts';
 import { type HostConfig, statePaths } from '../config.ts';
@@ -56,25 +57,19 @@ export function hostSources({ dataDir, runDir, log }: HostConfig): Source[] {
     ...[policies, level, starts].map(
       (path): Source => ({
         name: `host/${basename(path)}`,
-        read: () => parsed(path, JSON.parse).catch(nullIfAbsent),
+        read: () => parsed(path, JSON.parse).catch(ifMissing(null)),
       }),
     ),
     {
       name: 'host/settings.json',
       read: (redactor) =>
-        parsed(settings, JSON.parse).then((file) => redactor.settings(file), nullIfAbsent),
+        parsed(settings, JSON.parse).then((file) => redactor.settings(file), ifMissing(null)),
     },
     { name: 'system/disk-space', read: () => output('df', '--', dataDir) },
     ...(log.file === null ? [] : [logSource('daemon.log', log.file)]),
     { name: 'logs/history.log', read: () => newestFiles(history) },
     { name: 'logs/guests.log', read: () => guestLogs(runDir) },
   ];
-}
-
-/** For the files that a host writes only when it has something to keep in them. */
-function nullIfAbsent(error: NodeJS.ErrnoException): null {
-  if (error.code === 'ENOENT') return null;
-  throw error;
 }
 
 async function newestFiles(folder: string): Promise<string> {

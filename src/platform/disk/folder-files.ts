@@ -5,6 +5,7 @@
 import { closeSync, constants, statfsSync } from 'node:fs';
 import { open, readdir, rename, stat, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { ifMissing } from '../../model/errors.ts';
 import { identityFile } from '../../ports/device.ts';
 import { DiskError, type LocalDisk } from '../../ports/disk.ts';
 import { DeviceLimiters } from '../linux/call-limiter.ts';
@@ -70,16 +71,8 @@ export class FolderFiles {
     return this.#limitersOf(name).discards.runAsync(() =>
       this.#attempt(`removing ${name}`, name, async () => {
         const path = join(this.#root, checked(name));
-        try {
-          await unlink(path);
-        } catch (error) {
-          if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
-        }
-        try {
-          await syncFolder(dirname(path)); // also if an earlier removal was not made durable
-        } catch (error) {
-          if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
-        }
+        await unlink(path).catch(ifMissing(null));
+        await syncFolder(dirname(path)).catch(ifMissing(null)); // also if an earlier removal was not made durable
       }),
     );
   }

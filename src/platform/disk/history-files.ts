@@ -2,6 +2,7 @@
 
 import { mkdir, open, readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { ifMissing } from '../../model/errors.ts';
 import type { HistoryFiles } from '../../ports/history-files.ts';
 import { CallLimiter } from '../linux/call-limiter.ts';
 import { syncFolder } from './durable-file.ts';
@@ -9,14 +10,7 @@ import { syncFolder } from './durable-file.ts';
 export function historyFiles(folder: string): HistoryFiles {
   const limiter = new CallLimiter(2);
 
-  async function list(): Promise<string[]> {
-    try {
-      return await readdir(folder);
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === 'ENOENT') return [];
-      throw error;
-    }
-  }
+  const list = (): Promise<string[]> => readdir(folder).catch(ifMissing([]));
 
   async function append(name: string, text: string): Promise<void> {
     await mkdir(folder, { mode: 0o700 }).catch((error: NodeJS.ErrnoException) => {

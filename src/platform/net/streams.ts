@@ -6,6 +6,7 @@ import { createConnection, createServer, type Server, type Socket } from 'node:n
 import { HoldfastError } from '../../model/errors.ts';
 import type { Stream, Streams } from '../../ports/streams.ts';
 import { bindPrivateSocket } from '../linux/descriptors.ts';
+import { answers } from '../linux/socket-probe.ts';
 import { readSocket } from './socket-input.ts';
 import { SocketOutput } from './socket-output.ts';
 
@@ -79,20 +80,6 @@ async function removeStale(path: string): Promise<void> {
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
   }
-}
-
-function answers(path: string): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = createConnection(path);
-    const settle = (answer: boolean) => {
-      socket.destroy();
-      resolve(answer);
-    };
-    socket.once('connect', () => settle(true));
-    socket.once('error', (error: NodeJS.ErrnoException) =>
-      settle(error.code !== 'ECONNREFUSED' && error.code !== 'ENOENT'),
-    );
-  });
 }
 
 const nothing = new Uint8Array(0);

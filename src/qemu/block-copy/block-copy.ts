@@ -13,6 +13,14 @@ import { deviceId } from '../devices/disk-buses.ts';
 import { nbdNode, pathNode } from '../devices/disks.ts';
 import type { GuestAccess } from '../guest/access.ts';
 import { importDisk } from '../jail/sockets.ts';
+import {
+  awaitStep,
+  closeNode,
+  continueGuest,
+  findJob,
+  healthyJob,
+  stepTimeoutMs,
+} from '../qmp/block-job.ts';
 import { ifRefused, type QmpObject, textOf } from '../qmp/qmp.ts';
 import { blockNodes } from '../qmp/queries.ts';
 import { guestFailed } from '../run-files.ts';
@@ -24,9 +32,7 @@ type QemuBlockCopyOptions = Pick<
 >;
 
 const jobId = 'disk-move';
-const pollMs = 5;
-/** For the commands that flush a disk, and for the job to reach its next state. */
-const stepTimeoutMs = 20_000;
+const what = 'the copy';
 /** Above the sets that the command line makes. */
 const fdSet = 10_000;
 
@@ -55,7 +61,10 @@ export class QemuBlockCopy implements BlockCopy {
     const node = nodeOf({ disk, id });
     if ('path' in target) await this.#addFile(node, target.path);
     else
-      await qmp().execute('blockdev-add', nbdNode({ ...(await this.#seen(target)), name: node }));
+      await qmp().execute(
+        'blockdev-add',
+        nbdNode({ ...(await importDisk(record()?.jail, target)), name: node }),
+      );
     const job = { 'job-id': jobId, 'auto-finalize': false, 'auto-dismiss': false };
     // With `write-blocking` the job converges however fast the guest writes.
     const copy = { device: source, target: node, sync: 'full', 'copy-mode': 'write-blocking' };
@@ -63,7 +72,7 @@ export class QemuBlockCopy implements BlockCopy {
   }
 
   async progress(): Promise<BlockCopyProgress> {
-    const job = await this.#healthyJob();
+    const job = await healthyJob(this.#options.qmp(), jobId, what);
     return {
       copiedBytes: Number(job['current-progress']),
       totalBytes: Number(job['total-progress']),
@@ -72,41 +81,38 @@ export class QemuBlockCopy implements BlockCopy {
   }
 
   async hold(): Promise<void> {
-    const { qmp } = this.#options;
+    const { qmp, clock } = this.#options;
+    const status = async () => (await healthyJob(qmp(), jobId, what))['status'];
     await qmp().execute('stop', {}, stepTimeoutMs);
-    await this.#until(async () => (await this.#healthyJob())['status'] === 'ready');
+    await awaitStep(clock, what, async () => (await status()) === 'ready');
     await qmp().execute('job-complete', { id: jobId });
     // The job gets there only when nothing is left to copy and the target is flushed.
-    await this.#until(async () => (await this.#healthyJob())['status'] === 'pending');
+    await awaitStep(clock, what, async () => (await status()) === 'pending');
   }
 
   async settle(side: 'source' | 'target'): Promise<void> {
-    const { qmp, record, save } = this.#options;
+    const { qmp, record, save, clock } = this.#options;
     const last = record()?.mirror;
     if (last === undefined || last.isSettled) return;
     const target = nodeOf(last);
-    await this.#until(() => this.#endJob(side, target));
+    await awaitStep(clock, what, () => this.#endJob(side, target));
     const [kept, dropped] = side === 'target' ? [target, last.source] : [last.source, target];
     if ((await this.#nodeInUse(last.disk)) !== kept) {
       throw new HoldfastError('conflict', `QEMU does not use the ${side} of the move`);
     }
-    const { status } = (await qmp().execute('query-status')) as QmpObject;
-    // A reset turns `paused` into `prelaunch`.
-    if (status === 'paused' || status === 'prelaunch') await qmp().execute('cont');
-    if ((await blockNodes(qmp())).has(dropped)) {
-      await qmp().execute('blockdev-del', { 'node-name': dropped }, stepTimeoutMs).catch(ifRefused);
-    }
+    await continueGuest(qmp());
+    await closeNode(qmp(), dropped);
     await save({ mirror: { ...last, isSettled: true } });
   }
 
   async reconnect(exports: readonly ServedDisk[]): Promise<void> {
-    for (const one of exports) await this.#seen(one);
+    for (const one of exports) await importDisk(this.#options.record()?.jail, one);
   }
 
   /** Takes the job one step further; true when it is gone. */
   async #endJob(side: 'source' | 'target', target: string): Promise<boolean> {
     const qmp = this.#options.qmp();
-    const job = await this.#job();
+    const job = await findJob(qmp, jobId);
     if (job === undefined) return true;
     if (job['status'] === 'concluded') await qmp.execute('job-dismiss', { id: jobId });
     else if (side === 'target') await qmp.execute('job-finalize', { id: jobId }, stepTimeoutMs);
@@ -130,11 +136,6 @@ export class QemuBlockCopy implements BlockCopy {
     await removeSet(); // the node has a duplicate
   }
 
-  async #seen(served: ServedDisk): Promise<ServedDisk> {
-    const jail = this.#options.record()?.jail;
-    return jail === undefined ? served : importDisk(jail, served);
-  }
-
   async #inserted(disk: string): Promise<QmpObject> {
     const devices = (await this.#options.qmp().execute('query-block')) as readonly QmpObject[];
     const device = devices.find(({ qdev }) => textOf(qdev, '').split('/').includes(deviceId(disk)));
@@ -144,26 +145,5 @@ export class QemuBlockCopy implements BlockCopy {
 
   async #nodeInUse(disk: string): Promise<string> {
     return textOf((await this.#inserted(disk))['node-name'], '');
-  }
-
-  async #job(): Promise<QmpObject | undefined> {
-    const jobs = (await this.#options.qmp().execute('query-jobs')) as readonly QmpObject[];
-    return jobs.find(({ id }) => id === jobId);
-  }
-
-  async #healthyJob(): Promise<QmpObject> {
-    const job = await this.#job();
-    if (job !== undefined && job['error'] === undefined && job['status'] !== 'concluded')
-      return job;
-    throw guestFailed(`the copy has failed: ${textOf(job?.['error'], 'QEMU has ended it')}`);
-  }
-
-  async #until(isDone: () => Promise<boolean>): Promise<void> {
-    const { clock } = this.#options;
-    const giveUpAtMs = clock.now() + stepTimeoutMs;
-    while (!(await isDone())) {
-      if (clock.now() > giveUpAtMs) throw new HoldfastError('timeout', 'the copy does not end');
-      await pause(clock, pollMs);
-    }
   }
 }

@@ -12,7 +12,7 @@ import type { ServedObject } from '../../ports/hypervisor/disk-layers.ts';
 import { deviceId } from '../devices/disk-buses.ts';
 import type { GuestAccess } from '../guest/access.ts';
 import { importDisk } from '../jail/sockets.ts';
-import { stepTimeoutMs } from '../layers/commit-job.ts';
+import { findJob, stepTimeoutMs } from '../qmp/block-job.ts';
 import { ifRefused, type QmpObject, textOf } from '../qmp/qmp.ts';
 import { blockNodes } from '../qmp/queries.ts';
 import { guestFailed, type LaunchRecord } from '../run-files.ts';
@@ -144,7 +144,7 @@ export class LiveFilters implements CopyBeforeWrite {
   }
 
   async #endSending(): Promise<void> {
-    if ((await this.#job()) !== undefined) {
+    if ((await findJob(this.#options.qmp(), jobId, stepTimeoutMs)) !== undefined) {
       await this.#execute('job-cancel', { id: jobId }).catch(ifRefused);
       await this.#concluded();
       await this.#execute('job-dismiss', { id: jobId });
@@ -157,7 +157,7 @@ export class LiveFilters implements CopyBeforeWrite {
     const { clock } = this.#options;
     let last = { progress: undefined as unknown, atMs: clock.now() };
     for (; ; await pause(clock, pollMs)) {
-      const job = await this.#job();
+      const job = await findJob(this.#options.qmp(), jobId, stepTimeoutMs);
       if (job === undefined || job['status'] === 'concluded') return job;
       const progress = job['current-progress'];
       if (progress !== last.progress) last = { progress, atMs: clock.now() };
@@ -167,14 +167,8 @@ export class LiveFilters implements CopyBeforeWrite {
     }
   }
 
-  async #job(): Promise<QmpObject | undefined> {
-    const jobs = (await this.#execute('query-jobs')) as readonly QmpObject[];
-    return jobs.find(({ id }) => id === jobId);
-  }
-
   async #connect(node: string, served: ServedObject): Promise<void> {
-    const jail = this.#options.record()?.jail;
-    const { socket } = jail === undefined ? served : await importDisk(jail, served);
+    const { socket } = await importDisk(this.#options.record()?.jail, served);
     await this.#execute('blockdev-add', {
       driver: 'nbd',
       'node-name': node,

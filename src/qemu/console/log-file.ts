@@ -2,6 +2,7 @@
 // gigabytes of zeros may precede the text. Readers skip the hole without reading it.
 
 import { type FileHandle, open, stat } from 'node:fs/promises';
+import { ifMissing } from '../../model/errors.ts';
 import type { LogChunk, LogFile } from '../../ports/hypervisor/consoles.ts';
 
 const newline = 0x0a;
@@ -12,13 +13,8 @@ const averageLineBytes = 1024;
 
 /** Returns null if there is no such file. */
 export async function statLog(path: string): Promise<LogFile | null> {
-  try {
-    const { ino, size, mtimeMs } = await stat(path);
-    return { id: ino % 2 ** 32, sizeBytes: size, modifiedMs: mtimeMs };
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
-    throw error;
-  }
+  const found = await stat(path).catch(ifMissing(null));
+  return found && { id: found.ino % 2 ** 32, sizeBytes: found.size, modifiedMs: found.mtimeMs };
 }
 
 export function readLog(path: string, offset: number, maxBytes: number): Promise<LogChunk> {

@@ -11,7 +11,7 @@ import { type CdromName, cdromNames } from '../../model/vm/vm.ts';
 import type { Timer } from '../../ports/clock.ts';
 import type { ServedDisk } from '../../ports/guests.ts';
 import type { GuestDevices } from '../../ports/hypervisor/guest-devices.ts';
-import type { GuestAccess } from '../guest/access.ts';
+import { type GuestAccess, refuseWhileMigrating } from '../guest/access.ts';
 import { importDisk } from '../jail/sockets.ts';
 import { plugIn } from '../qmp/hotplug.ts';
 import { throttle } from '../qmp/throttle.ts';
@@ -75,12 +75,11 @@ export class LiveDevices implements GuestDevices {
     return this.#changes.run(async () => {
       const { record, save } = this.#options;
       const qmp = this.#options.qmp();
-      this.#refuseWhileMigrating();
+      refuseWhileMigrating(this.#options);
       const isIso = cdromNames.some((name) => name === served.name);
       if (isIso && !isInDrive(record(), served.name))
         throw guestFailed('its guest was started without this drive');
-      const jail = record()?.jail;
-      const disk = jail === undefined ? served : await importDisk(jail, served);
+      const disk = await importDisk(record()?.jail, served);
       const before = record()?.disks ?? [];
       await save({
         disks: [...new Set([...before, disk.name])],
@@ -112,7 +111,7 @@ export class LiveDevices implements GuestDevices {
       if (cdrom === undefined && ejected) return;
       if (cdrom === undefined) throw guestFailed(`VM ${vm} was started without a CD-ROM drive`);
       if (cdrom.ejected !== ejected) {
-        this.#refuseWhileMigrating();
+        refuseWhileMigrating(this.#options);
         await save({ [drive]: { ...cdrom, ejected } });
       }
       await this.#updateDrive().catch((error: unknown) => {
@@ -126,7 +125,7 @@ export class LiveDevices implements GuestDevices {
       const { qmp, record, save } = this.#options;
       const drive = record()?.[id];
       if (drive === undefined) return;
-      this.#refuseWhileMigrating();
+      refuseWhileMigrating(this.#options);
       await save(this.#unconfirmed(drive.disk));
       await closeImage(qmp(), { ...drive, id });
       const disks = (record()?.disks ?? []).filter((name) => name !== drive.disk);
@@ -157,14 +156,14 @@ export class LiveDevices implements GuestDevices {
 
   addNic(nic: Nic): Promise<void> {
     return this.#changes.run(async () => {
-      this.#refuseWhileMigrating();
+      refuseWhileMigrating(this.#options);
       await this.#nics.add(nic);
     });
   }
 
   removeNic(name: string): Promise<void> {
     return this.#changes.run(async () => {
-      this.#refuseWhileMigrating();
+      refuseWhileMigrating(this.#options);
       await this.#nics.requestRemoval(name);
     });
   }
@@ -175,7 +174,7 @@ export class LiveDevices implements GuestDevices {
 
   grow(size: VmSize): Promise<void> {
     return this.#changes.run(async () => {
-      this.#refuseWhileMigrating();
+      refuseWhileMigrating(this.#options);
       await this.#size.grow(size);
     });
   }
@@ -187,12 +186,6 @@ export class LiveDevices implements GuestDevices {
       await this.#size.settle();
       return task();
     });
-  }
-
-  #refuseWhileMigrating(): void {
-    const { vm, isMigrating } = this.#options;
-    if (!isMigrating()) return;
-    throw new HoldfastError('conflict', `The devices of VM ${vm} cannot change while it migrates`);
   }
 
   async #updateDrive(): Promise<void> {

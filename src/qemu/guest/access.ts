@@ -1,5 +1,6 @@
 // What the parts of a guest (devices, layers, block copies, migration) share: its monitor and its launch record.
 
+import { HoldfastError } from '../../model/errors.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { QmpClient } from '../qmp/qmp.ts';
@@ -23,4 +24,9 @@ export interface GuestAccess {
   save(change: LaunchChange): Promise<void>;
   /** Runs the task when no device is being changed. */
   betweenChanges<T>(task: () => Promise<T>): Promise<T>;
+}
+
+export function refuseWhileMigrating({ vm, isMigrating }: GuestAccess): void {
+  if (!isMigrating()) return;
+  throw new HoldfastError('conflict', `The devices of VM ${vm} cannot change while it migrates`);
 }

@@ -5,6 +5,7 @@
 import { aboutVm, HoldfastError, isError } from '../../model/errors.ts';
 import type { MigrationLimits } from '../../model/ha/migration.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
+import { Deferred } from '../../model/primitives/deferred.ts';
 import type { MachineSettings } from '../../model/vm/settings/values.ts';
 import type { CdromName } from '../../model/vm/vm.ts';
 import { settlesWithin } from '../../ports/clock.ts';
@@ -67,17 +68,6 @@ const powerDownRepeatMs = 5000;
  * leftover files are no reason to hold it. */
 const filesTimeoutMs = 3000;
 
-/** `Promise.withResolvers`, which Node 20 lacks. */
-function deferred() {
-  let resolve: () => void = () => {};
-  let reject: (error: HoldfastError) => void = () => {};
-  const promise = new Promise<void>((onResolve, onReject) => {
-    resolve = onResolve;
-    reject = onReject;
-  });
-  return { promise, resolve, reject };
-}
-
 export class QemuGuest implements Guest {
   readonly vm: VmId;
   readonly name: string;
@@ -100,7 +90,7 @@ export class QemuGuest implements Guest {
   readonly #devices: LiveDevices;
   readonly #migration: GuestMigration;
   /** Settles when QEMU first responds, or the guest is paused or exits. */
-  readonly #up = deferred();
+  readonly #up = new Deferred();
   /** Killed, powered off or detached: no more events, no more reconnects. */
   #isReleased = false;
   #hasResponded = false;

@@ -31,8 +31,10 @@ export async function importSocket(
   }
 }
 
-/** Links the socket of a disk that is about to be attached, because the linker may not have done so yet. */
-export async function importDisk(jail: string, disk: ServedDisk): Promise<ServedDisk> {
+/** Links the socket of a disk that is about to be attached, because the linker may not have done so yet. A guest without
+ * a jail sees the disk as it is. */
+export async function importDisk(jail: string | undefined, disk: ServedDisk): Promise<ServedDisk> {
+  if (jail === undefined) return disk;
   await importSocket(jail, disk.socket, linkName(disk.name));
   return diskInJail(jail, disk);
 }

@@ -4,13 +4,12 @@
 import { HoldfastError } from '../../model/errors.ts';
 import { type Clock, pause } from '../../ports/clock.ts';
 import type { MergeProgress } from '../../ports/hypervisor/disk-layers.ts';
+import { awaitStep, findJob, healthyJob, stepTimeoutMs } from '../qmp/block-job.ts';
 import { ifRefused, type QmpClient, type QmpObject, textOf } from '../qmp/qmp.ts';
 import { guestFailed } from '../run-files.ts';
 
 const id = 'layer-merge';
-const pollMs = 5;
-/** For the commands that flush a disk, and for the job to reach its next state. */
-export const stepTimeoutMs = 20_000;
+const what = 'the merge';
 /** A guest that keeps writing may never let the job catch up. This much is copied while its processors are stopped. */
 const lastBytes = 8 * 1024 * 1024;
 
@@ -34,7 +33,7 @@ export class CommitJob {
 
   /** `isTop`: the guest writes to the layer. */
   async progress(isTop: boolean): Promise<MergeProgress> {
-    const job = await this.#healthy();
+    const job = await healthyJob(this.#qmp(), id, what);
     const copiedBytes = Number(job['current-progress']);
     const totalBytes = Number(job['total-progress']);
     const isClose = isTop && copiedBytes > 0 && totalBytes - copiedBytes <= lastBytes;
@@ -45,8 +44,8 @@ export class CommitJob {
   /** Resolves when nothing is left to copy. A mirror has then flushed its target, too. */
   async complete(): Promise<void> {
     let isCompleted = false;
-    await this.#until(async () => {
-      const { status } = await this.#healthy();
+    await awaitStep(this.#clock, what, async () => {
+      const { status } = await healthyJob(this.#qmp(), id, what);
       if (status === 'ready' && !isCompleted) {
         await this.#qmp().execute('job-complete', { id });
         isCompleted = true;
@@ -57,35 +56,13 @@ export class CommitJob {
 
   /** Resolves when there is no job. Only a job that is `pending` can take the layer out. */
   async end(outcome: 'merged' | 'kept'): Promise<void> {
-    await this.#until(async () => {
-      const status = (await this.#find())?.['status'];
+    await awaitStep(this.#clock, what, async () => {
+      const status = (await findJob(this.#qmp(), id))?.['status'];
       if (status === undefined) return true;
       const ending = outcome === 'merged' && status === 'pending' ? 'job-finalize' : 'job-cancel';
       const command = status === 'concluded' ? 'job-dismiss' : ending;
       await this.#qmp().execute(command, { id }, stepTimeoutMs).catch(ifRefused);
       return false;
     });
-  }
-
-  async #find(): Promise<QmpObject | undefined> {
-    const jobs = (await this.#qmp().execute('query-jobs')) as readonly QmpObject[];
-    return jobs.find((job) => job['id'] === id);
-  }
-
-  async #healthy(): Promise<QmpObject> {
-    const job = await this.#find();
-    const isHealthy = job?.['error'] === undefined && job?.['status'] !== 'concluded';
-    if (job !== undefined && isHealthy) return job;
-    throw guestFailed(`the merge has failed: ${textOf(job?.['error'], 'QEMU has ended it')}`);
-  }
-
-  async #until(isDone: () => Promise<boolean>): Promise<void> {
-    const giveUpAtMs = this.#clock.now() + stepTimeoutMs;
-    while (!(await isDone())) {
-      if (this.#clock.now() > giveUpAtMs) {
-        throw new HoldfastError('timeout', 'the merge does not end');
-      }
-      await pause(this.#clock, pollMs);
-    }
   }
 }

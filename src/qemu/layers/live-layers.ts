@@ -11,10 +11,11 @@ import type {
 import { nbdNode } from '../devices/disks.ts';
 import type { GuestAccess } from '../guest/access.ts';
 import { importDisk } from '../jail/sockets.ts';
+import { closeNode, continueGuest, stepTimeoutMs } from '../qmp/block-job.ts';
 import { ifRefused, type QmpObject } from '../qmp/qmp.ts';
 import { blockNodes } from '../qmp/queries.ts';
 import { guestFailed, type LaunchRecord } from '../run-files.ts';
-import { CommitJob, stepTimeoutMs } from './commit-job.ts';
+import { CommitJob } from './commit-job.ts';
 import { flushLayer, type GuestChain, guestChains, layerNames, layerNode } from './nodes.ts';
 
 type Work = NonNullable<LaunchRecord['layerWork']>;
@@ -49,16 +50,16 @@ export class LiveLayers implements GuestLayers {
   }
 
   async reconnect(layers: readonly ServedObject[]): Promise<void> {
-    for (const layer of layers) await this.#seen(layer);
+    for (const layer of layers) await importDisk(this.#options.record()?.jail, layer);
   }
 
   async prepare(layers: Readonly<Record<string, ServedObject>>): Promise<void> {
-    const { qmp } = this.#options;
+    const { qmp, record } = this.#options;
     const names = Object.entries(layers).map(([disk, { name }]) => [disk, name]);
     await this.#begin({ kind: 'hold', prepared: Object.fromEntries(names) });
     for (const [disk, layer] of Object.entries(layers)) {
       await this.#idleChain(disk);
-      const node = layerNode(layer.name, nbdNode(await this.#seen(layer)), null);
+      const node = layerNode(layer.name, nbdNode(await importDisk(record()?.jail, layer)), null);
       await qmp().execute('blockdev-add', node, stepTimeoutMs);
     }
   }
@@ -82,10 +83,10 @@ export class LiveLayers implements GuestLayers {
   async release(): Promise<void> {
     const work = this.#work;
     if (work?.kind !== 'hold') return;
-    await this.#run();
+    await continueGuest(this.#options.qmp(), stepTimeoutMs);
     const chains = await this.chains();
     for (const [disk, layer] of Object.entries(work.prepared)) {
-      if (chains[disk]?.includes(layer) !== true) await this.#close(layer);
+      if (chains[disk]?.includes(layer) !== true) await closeNode(this.#options.qmp(), layer);
     }
     await this.#options.save({ layerWork: undefined });
   }
@@ -131,8 +132,8 @@ export class LiveLayers implements GuestLayers {
       const what = outcome === 'kept' ? 'has dropped' : 'still uses';
       throw new HoldfastError('conflict', `QEMU ${what} the layer ${layer}`);
     }
-    if (isTop) await this.#run();
-    if (outcome === 'merged') await this.#close(layer);
+    if (isTop) await continueGuest(this.#options.qmp(), stepTimeoutMs);
+    if (outcome === 'merged') await closeNode(this.#options.qmp(), layer);
     await this.#options.save({ layerWork: undefined });
   }
 
@@ -163,24 +164,5 @@ export class LiveLayers implements GuestLayers {
     const chain = await this.#chain(disk);
     if (chain.root === (chain.layers.at(-1) ?? chain.base)) return chain;
     throw new HoldfastError('conflict', `${this.#options.vm}/${disk} is being copied`);
-  }
-
-  /** Leaves a guest alone that has stopped for another reason, such as a panic. */
-  async #run(): Promise<void> {
-    const qmp = this.#options.qmp();
-    const { status } = (await qmp.execute('query-status', {}, stepTimeoutMs)) as QmpObject;
-    // A reset turns `paused` into `prelaunch`.
-    if (status === 'paused' || status === 'prelaunch') await qmp.execute('cont');
-  }
-
-  async #close(layer: string): Promise<void> {
-    const qmp = this.#options.qmp();
-    if (!(await blockNodes(qmp)).has(layer)) return;
-    await qmp.execute('blockdev-del', { 'node-name': layer }, stepTimeoutMs).catch(ifRefused);
-  }
-
-  async #seen(layer: ServedObject): Promise<ServedObject> {
-    const jail = this.#options.record()?.jail;
-    return jail === undefined ? layer : importDisk(jail, layer);
   }
 }

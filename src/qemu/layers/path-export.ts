@@ -13,8 +13,8 @@ import { imageChain } from '../jail/image-chain.ts';
 import { imageToolJail } from '../jail/jailed-command.ts';
 import type { JailSettings } from '../jail/jailer.ts';
 import { pathKind } from '../path-kind.ts';
+import { stepTimeoutMs } from '../qmp/block-job.ts';
 import type { QmpClient } from '../qmp/qmp.ts';
-import { stepTimeoutMs } from './commit-job.ts';
 import { removeStale, StorageDaemon, type StorageDaemonOptions } from './storage-daemon.ts';
 
 export interface PathExportOptions extends StorageDaemonOptions {

@@ -8,6 +8,7 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { installHint } from '../../model/debian-packages.ts';
 import { HoldfastError, isError } from '../../model/errors.ts';
+import { answers } from '../../platform/linux/socket-probe.ts';
 import { type Clock, pause, settlesWithin } from '../../ports/clock.ts';
 import type { ServedObject } from '../../ports/hypervisor/disk-layers.ts';
 import type { Log } from '../../ports/log.ts';
@@ -202,15 +203,7 @@ export async function removeStale(path: string): Promise<void> {
   const stats = await lstat(path).catch(() => null);
   if (stats === null) return;
   if (!stats.isSocket()) throw new HoldfastError('conflict', `${path} exists and is not a socket`);
-  const isStale = await new Promise<boolean>((resolve) => {
-    const socket = connect(path, () => {
-      socket.destroy();
-      resolve(false);
-    });
-    socket.on('error', ({ code }: NodeJS.ErrnoException) =>
-      resolve(code === 'ECONNREFUSED' || code === 'ENOENT'),
-    );
-  });
-  if (!isStale) throw new HoldfastError('conflict', `${path} is served by another process`);
+  if (await answers(path))
+    throw new HoldfastError('conflict', `${path} is served by another process`);
   await rm(path, { force: true });
 }

@@ -7,7 +7,7 @@ import { aboutVm, asHoldfastError, HoldfastError, isError } from '../../model/er
 import { action, advise } from '../../model/facts/action.ts';
 import type { MigrationLimits } from '../../model/ha/migration.ts';
 import type { Epoch, HostId } from '../../model/ids.ts';
-import { pause } from '../../ports/clock.ts';
+import { pause, settlesWithin } from '../../ports/clock.ts';
 import type { ServedDisk } from '../../ports/guests.ts';
 import type {
   IncomingMigration,
@@ -148,14 +148,9 @@ export class GuestMigration {
     const { vm, clock, record, save } = this.#options;
     if (this.#status !== null || record()?.migration !== 'incoming') return;
     await save({ migration: 'stopped' });
-    await new Promise<void>((resolve, reject) => {
-      const timer = clock.after(beginTimeoutMs, () =>
-        reject(new HoldfastError('guest-failed', aboutVm(vm, 'QEMU does not respond'))),
-      );
-      void this.resumed()
-        .then(resolve, reject)
-        .finally(() => timer.cancel());
-    });
+    const resumed = this.resumed();
+    if (await settlesWithin(clock, beginTimeoutMs, resumed)) return resumed;
+    throw new HoldfastError('guest-failed', aboutVm(vm, 'QEMU does not respond'));
   }
 
   async machineState(limits?: MigrationLimits): Promise<MachineState> {

@@ -10,6 +10,7 @@
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { HostId, StoreId, VmId } from '../../model/ids.ts';
 import { backoffMs } from '../../model/primitives/backoff.ts';
+import { Deferred } from '../../model/primitives/deferred.ts';
 import {
   components,
   type DiskRecord,
@@ -243,10 +244,7 @@ class OfflineScheduler {
   private begin(vm: NamespaceRecord): void {
     const { clock, log } = this.options;
     const session = new OfflineSession(this.options, this.badBlocks, () => this.isStopped);
-    let end = () => {};
-    const ended = new Promise<void>((resolve) => {
-      end = resolve;
-    });
+    const { promise: ended, resolve: end } = new Deferred();
     this.running.set(vm.vm, { session, ended });
     this.idleVms.keepIdle(vm);
     session

@@ -10,7 +10,7 @@ import type { PathDisk } from '../../../model/vm/path-disk.ts';
 import { type DiskSpec, isPathDisk } from '../../../model/vm/vm.ts';
 import type { ServedDisk } from '../../../ports/guests.ts';
 import type { DiskHotplug, DiskPresence } from '../../../ports/hypervisor/disk-hotplug.ts';
-import type { GuestAccess } from '../../guest/access.ts';
+import { type GuestAccess, refuseWhileMigrating } from '../../guest/access.ts';
 import { imageChain } from '../../jail/image-chain.ts';
 import { importDisk } from '../../jail/sockets.ts';
 import { chainNodes } from '../../layers/nodes.ts';
@@ -99,7 +99,7 @@ export class LiveDisks implements DiskHotplug {
     const refusal = await this.refusal(disk);
     if (refusal !== null) throw guestFailed(refusal);
     await betweenChanges(async () => {
-      this.#refuseWhileMigrating();
+      refuseWhileMigrating(this.#options);
       if ((await this.#presence(name)) !== 'absent') return;
       try {
         await this.#add(disk, socket, layers);
@@ -113,7 +113,7 @@ export class LiveDisks implements DiskHotplug {
   unplug(name: string): Promise<void> {
     const { qmp, record, save, isQemu, betweenChanges } = this.#options;
     return betweenChanges(async () => {
-      this.#refuseWhileMigrating();
+      refuseWhileMigrating(this.#options);
       const before = record();
       const machine = before?.machine;
       if (before === null || machine === undefined) {
@@ -146,7 +146,7 @@ export class LiveDisks implements DiskHotplug {
     if ((await deviceIds(qmp)).includes(deviceId(name))) {
       return this.#changes[name]?.isLeaving === true ? 'leaving' : 'attached';
     }
-    this.#refuseWhileMigrating();
+    refuseWhileMigrating(this.#options);
     // Those of a placeholder and of moves, each after the node above it.
     const isOwn = (node: string): boolean => node === name || node.startsWith(`${name}-`);
     // Layers come first, from the top down.
@@ -175,7 +175,7 @@ export class LiveDisks implements DiskHotplug {
     else {
       const chain: ServedDisk[] = [];
       for (const served of [{ name, socket: socket as string }, ...layers]) {
-        chain.push(jail ? await importDisk(jail, served) : served);
+        chain.push(await importDisk(jail, served));
       }
       for (const node of chainNodes(chain.map(nbdNode))) await qmp().execute('blockdev-add', node);
     }
@@ -233,12 +233,6 @@ export class LiveDisks implements DiskHotplug {
       diskChanges: { ...this.#changes, [name]: {} },
       ...(diskLimits && { diskLimits: withoutKey(diskLimits, name) }),
     });
-  }
-
-  #refuseWhileMigrating(): void {
-    const { vm, isMigrating } = this.#options;
-    if (!isMigrating()) return;
-    throw new HoldfastError('conflict', `The devices of VM ${vm} cannot change while it migrates`);
   }
 }
 

@@ -1,4 +1,4 @@
-// Bounds the wait for a check, so that one that hangs does not hide the other findings.
+// Bounds the wait for work that cannot be cancelled, such as a check of the doctor on a device that hangs.
 
 export function within<T>(limitMs: number, work: Promise<T>, failure: Error): Promise<T> {
   return new Promise((resolve, reject) => {

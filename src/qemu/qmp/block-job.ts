@@ -1,0 +1,43 @@
+// What block copies, merges and captures share: following one of QEMU's block jobs, and cleaning up after it.
+
+import { HoldfastError } from '../../model/errors.ts';
+import { type Clock, pause } from '../../ports/clock.ts';
+import { guestFailed } from '../run-files.ts';
+import { ifRefused, type QmpClient, type QmpObject, textOf } from './qmp.ts';
+import { blockNodes } from './queries.ts';
+
+const pollMs = 5;
+/** For the commands that flush a disk, and for a job to reach its next state. */
+export const stepTimeoutMs = 20_000;
+
+export async function findJob(qmp: QmpClient, id: string, timeoutMs?: number) {
+  const jobs = (await qmp.execute('query-jobs', {}, timeoutMs)) as readonly QmpObject[];
+  return jobs.find((job) => job['id'] === id);
+}
+
+/** Rejects if the job has failed or ended. `what` names it, such as "the merge". */
+export async function healthyJob(qmp: QmpClient, id: string, what: string): Promise<QmpObject> {
+  const job = await findJob(qmp, id);
+  if (job !== undefined && job['error'] === undefined && job['status'] !== 'concluded') return job;
+  throw guestFailed(`${what} has failed: ${textOf(job?.['error'], 'QEMU has ended it')}`);
+}
+
+export async function awaitStep(clock: Clock, what: string, isDone: () => Promise<boolean>) {
+  const giveUpAtMs = clock.now() + stepTimeoutMs;
+  while (!(await isDone())) {
+    if (clock.now() > giveUpAtMs) throw new HoldfastError('timeout', `${what} does not end`);
+    await pause(clock, pollMs);
+  }
+}
+
+/** Leaves a guest alone that has stopped for another reason, such as a panic. */
+export async function continueGuest(qmp: QmpClient, timeoutMs?: number): Promise<void> {
+  const { status } = (await qmp.execute('query-status', {}, timeoutMs)) as QmpObject;
+  // A reset turns `paused` into `prelaunch`.
+  if (status === 'paused' || status === 'prelaunch') await qmp.execute('cont');
+}
+
+export async function closeNode(qmp: QmpClient, node: string): Promise<void> {
+  if (!(await blockNodes(qmp)).has(node)) return;
+  await qmp.execute('blockdev-del', { 'node-name': node }, stepTimeoutMs).catch(ifRefused);
+}
