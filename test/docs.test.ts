@@ -12,6 +12,10 @@ const pages = [
   'CHANGELOG.md',
   'CONTRIBUTING.md',
   'bench/README.md',
+  'web/README.md',
+  ...readdirSync(join(root, 'src'))
+    .map((module) => `src/${module}/README.md`)
+    .filter((page) => existsSync(join(root, page))),
   ...readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' })
     .filter((file) => file.endsWith('.md'))
     .map((file) => join('docs', file)),
