@@ -4,7 +4,7 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
-import { mkdir, writeFile } from 'node:fs/promises';
+import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { openDeviceFolder, openLocalDisk } from '../../../src/platform/disk/disk.ts';
@@ -73,14 +73,14 @@ it.runIf(canMount)('what is read waits for no syncs of other files', async () =>
   await other.close();
 });
 
-/** Whoever opens the file to write to it waits for so long: another process has a lease of it (fcntl(2), F_SETLEASE). */
-async function openedAfter(path: string, ms: number): Promise<void> {
+/** Whoever opens the file to write to it waits until the returned process ends: that one has a lease of it (fcntl(2), F_SETLEASE). */
+async function leaseHolder(path: string) {
   const script = `
     const { openSync } = require('node:fs');
     const fcntl = require('koffi').load('libc.so.6').func('int fcntl(int fd, int command, int what)');
-    const [setSignal, setLease, read, none, SIGWINCH] = [10, 1024, 0, 2, 28];
+    const [setSignal, setLease, read, SIGWINCH] = [10, 1024, 0, 28];
     const fd = openSync(process.argv[1], 'r');
-    process.on('SIGWINCH', () => setTimeout(() => fcntl(fd, setLease, none), ${ms}));
+    process.on('SIGWINCH', () => console.log('somebody waits'));
     fcntl(fd, setSignal, SIGWINCH);
     console.log(fcntl(fd, setLease, read));
     setInterval(() => {}, 1000);`;
@@ -88,24 +88,21 @@ async function openedAfter(path: string, ms: number): Promise<void> {
   cleanUp(() => holder.kill('SIGKILL'));
   const [said] = await once(holder.stdout, 'data');
   expect(String(said).trim()).toBe('0');
+  return holder;
 }
 
 it('a device that hangs while it is opened does not hold up its host', async () => {
   const folder = await temporaryFolder();
   await writeFile(join(folder, identityFile), '');
   await writeFile(join(folder, '.lock'), '');
-  await openedAfter(join(folder, '.lock'), 1000);
-  const beganAtMs = performance.now();
-  let lastMs = beganAtMs;
-  let longestMs = 0;
-  const timer = setInterval(() => {
-    longestMs = Math.max(longestMs, performance.now() - lastMs);
-    lastMs = performance.now();
-  }, 10);
-  cleanUp(() => clearInterval(timer));
-  const disk = await openDeviceFolder(folder);
-  cleanUp(() => disk.close());
-  await new Promise((resolve) => setTimeout(resolve, 50));
-  expect(performance.now() - beganAtMs).toBeGreaterThan(1000);
-  expect(longestMs).toBeLessThan(700);
+  const holder = await leaseHolder(join(folder, '.lock'));
+  const waits = once(holder.stdout, 'data').then(() => 'the host goes on');
+  const opening = openDeviceFolder(folder);
+  expect(await Promise.race([waits, opening])).toBe('the host goes on');
+  // After `lease-break-time` the kernel ends the lease, and a blocked host would have gone on too.
+  expect(await readFile('/proc/locks', 'utf8')).toMatch(
+    new RegExp(`LEASE +BREAKING +\\w+ +${holder.pid} `),
+  );
+  holder.kill('SIGKILL');
+  await (await opening).close();
 });
