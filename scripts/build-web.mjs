@@ -41,7 +41,9 @@ renameSync(`${target}.new`, target);
 async function routePolicies() {
   /** @type {{ module: typeof import('../src/api/routes/route-list.ts') }} */
   const { module } = await runnerImport(join(root, 'src/api/routes/route-list.ts'), { root });
-  return Object.fromEntries(module.routeList.map(({ key, role, members }) => [key, { role, members }]));
+  return Object.fromEntries(
+    module.routeList.map(({ key, role, members }) => [key, { role, members }]),
+  );
 }
 
 /** What Vite does not find: the packages of the simulator's worker, and the licences that noVNC only refers to. */

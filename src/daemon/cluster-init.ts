@@ -23,8 +23,8 @@ import {
 import type { HostKind } from '../model/host.ts';
 import { hostId } from '../model/ids.ts';
 import type { JsonValue } from '../model/json.ts';
-import { levelForHostName } from '../model/names.ts';
 import { refusesHostName } from '../model/older-messages.ts';
+import { levelForHostName } from '../model/older-releases.ts';
 import { smallFile, writeFileDurably } from '../platform/disk/durable-file.ts';
 import { joinVersion, requestJoin } from '../platform/net/join-channel.ts';
 import { type Member, openMembers, readMembers } from '../platform/net/members.ts';

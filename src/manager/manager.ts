@@ -72,7 +72,6 @@ interface HostedParts {
 export function createManager(context: ManagerContext, parts: HostedParts) {
   const { storage, runner, ha, events, forwarding } = context;
   const { routed } = forwarding;
-  const stats = new LoadStats(context);
   const capacity = createCapacity(context);
   const backups = createBackups(context);
   const removal = new HostRemoval(context);
@@ -160,7 +159,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     // Observation
     tasks: context.tasks,
     why: createExplainer(context),
-    stats,
+    stats: new LoadStats(context),
     monitoring: new HostMonitoring(context, capacity),
     webhooks: new Webhooks(loggingAs(context, 'webhooks')),
     email: new EmailNotifications(loggingAs(context, 'email')),

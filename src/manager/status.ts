@@ -23,44 +23,45 @@ import { settingWarnings } from './warnings/settings.ts';
 import { standbyWarnings } from './warnings/standbys.ts';
 import { clusterWarnings } from './warnings/warnings.ts';
 
-export function createStatus(context: VmContext) {
-  const { self, storage, ha, runner, views } = context;
+function hostInfo(
+  context: VmContext,
+  known: HaHostView,
+  store: StorageHostView | undefined,
+): HostInfo {
+  const { self, runner } = context;
+  const storageState =
+    store?.store === 'failed' ? 'failed' : store?.reachable === true ? 'reachable' : 'unreachable';
+  const hasLeft = known.host === self && runner.hasLeft;
+  return {
+    name: known.host,
+    version: context.upgrade.versionOf(known.host),
+    state: known.state,
+    storage: storageState,
+    problem: hasLeft ? 'it was removed from the cluster' : (store?.problem ?? null),
+    maintenance: context.settings.get('maintenance', known.host) !== null,
+    drain: known.drain ?? null,
+    quarantine: known.link?.quarantine ?? null,
+    blackHoles: known.link?.blackHoles ?? [],
+    site: store?.site ?? null,
+    capabilities: known.offer ?? null,
+    vms: known.running.length,
+    cpus: known.cpus,
+    memoryBytes: known.memoryBytes,
+    diskTotalBytes: store?.totalBytes ?? 0,
+    diskFreeBytes: store?.freeBytes ?? 0,
+    diskFill: store?.fill ?? 'ok',
+    devices: store?.devices ?? [],
+  };
+}
 
-  function hostInfo(known: HaHostView, store: StorageHostView | undefined): HostInfo {
-    const storageState =
-      store?.store === 'failed'
-        ? 'failed'
-        : store?.reachable === true
-          ? 'reachable'
-          : 'unreachable';
-    const hasLeft = known.host === self && runner.hasLeft;
-    return {
-      name: known.host,
-      version: context.upgrade.versionOf(known.host),
-      state: known.state,
-      storage: storageState,
-      problem: hasLeft ? 'it was removed from the cluster' : (store?.problem ?? null),
-      maintenance: context.settings.get('maintenance', known.host) !== null,
-      drain: known.drain ?? null,
-      quarantine: known.link?.quarantine ?? null,
-      blackHoles: known.link?.blackHoles ?? [],
-      site: store?.site ?? null,
-      capabilities: known.offer ?? null,
-      vms: known.running.length,
-      cpus: known.cpus,
-      memoryBytes: known.memoryBytes,
-      diskTotalBytes: store?.totalBytes ?? 0,
-      diskFreeBytes: store?.freeBytes ?? 0,
-      diskFill: store?.fill ?? 'ok',
-      devices: store?.devices ?? [],
-    };
-  }
+export function createStatus(context: VmContext) {
+  const { self, storage, ha, views } = context;
 
   function hosts(): HostInfo[] {
     const stores = new Map(storage.hosts().map((store) => [store.host, store]));
     return ha
       .hosts()
-      .map((known) => hostInfo(known, stores.get(known.host)))
+      .map((known) => hostInfo(context, known, stores.get(known.host)))
       .sort(byName);
   }
 

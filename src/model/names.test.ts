@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
-import { guestHostName, hostNameRule, labelRule, levelForHostName, vmNameRule } from './names.ts';
+import { guestHostName, hostNameRule, labelRule, vmNameRule } from './names.ts';
+import { levelForHostName } from './older-releases.ts';
 
 const verdicts = (name: string) =>
   [labelRule, vmNameRule, hostNameRule].map((rule) => rule.allows(name));

@@ -5,7 +5,6 @@
 // two hosts must not differ only in case.
 
 import { limits } from './limits.ts';
-import { features } from './older-releases.ts';
 
 export interface NameRule {
   /** A regular expression for the whole name, as JSON Schema takes it. */
@@ -38,12 +37,6 @@ export const hostNameRule = rule(
   `^(?![0-9]+(?:\\.[0-9]+){3}$)${word}$`,
   `${wordSyntax} that is not an IP address`,
 );
-
-/** The feature level that a cluster needs for a host of this name. Older releases refuse a certificate or a member list
- * with a name that is not a DNS label. They take any name of a VM. */
-export function levelForHostName(name: string): number {
-  return labelRule.allows(name) ? 0 : features.freeHostName.level;
-}
 
 /** Equal for names that differ only in case. */
 export function foldName(name: string): string {

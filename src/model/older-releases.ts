@@ -3,6 +3,7 @@
 
 import { HoldfastError, isError } from './errors.ts';
 import type { HostId } from './ids.ts';
+import { labelRule } from './names.ts';
 
 /** `subject` begins the feature's refusal: "A snapshot needs feature level 2". */
 export const features = {
@@ -109,6 +110,12 @@ export type Feature = keyof typeof features;
 /** Whether a cluster at this level may use the feature. */
 export function hasFeature(level: number, feature: Feature): boolean {
   return level >= features[feature].level;
+}
+
+/** The feature level that a cluster needs for a host of this name. Older releases refuse a certificate or a member list
+ * with a name that is not a DNS label. They take any name of a VM. */
+export function levelForHostName(name: string): number {
+  return labelRule.allows(name) ? 0 : features.freeHostName.level;
 }
 
 /** All releases have this code and this text. */

@@ -4,7 +4,7 @@
 
 import { chmodSync } from 'node:fs';
 import { lstat, mkdir, unlink } from 'node:fs/promises';
-import { connect, type Server } from 'node:net';
+import { type Server } from 'node:net';
 import { dirname } from 'node:path';
 import { HoldfastError } from '../../model/errors.ts';
 import { answers } from '../../platform/linux/socket-probe.ts';

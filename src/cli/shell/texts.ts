@@ -1,8 +1,5 @@
 // Counts and times, as all commands print them.
 
-import { counted } from '../../model/text/counted.ts';
-
-/** `1 VM`, `2 VMs`. */
 export { counted } from '../../model/text/counted.ts';
 
 /** `2026-01-31 12:00:00`, in UTC. */

@@ -3,8 +3,8 @@ import type { ClaimName } from '../../host/name-claims.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { Levels } from '../../model/feature-level.ts';
 import type { HostId } from '../../model/ids.ts';
-import { foldName, levelForHostName } from '../../model/names.ts';
-import { features, hasFeature } from '../../model/older-releases.ts';
+import { foldName } from '../../model/names.ts';
+import { features, hasFeature, levelForHostName } from '../../model/older-releases.ts';
 import { installationOf, type Member, type Members } from '../../platform/net/members.ts';
 import type { HostConfig } from '../config.ts';
 

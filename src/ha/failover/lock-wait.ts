@@ -140,7 +140,7 @@ export class LockWait {
     const { vm, name, candidate, lastFailure } = entry;
     if (!attempts.settleError(vm, { protected: true, epoch: candidate.epoch }, nowMs)) {
       if (!attempts.isExhausted(vm, candidate)) return false;
-      const { maxRestarts: limit, prefer, from } = candidate;
+      const { maxRestarts: limit = 0, prefer, from } = candidate;
       const exit = `its guest ${guestEndText(candidate)} on ${prefer}`;
       const last = lastFailure ?? (prefer === null ? `it was lost on ${from ?? 'its host'}` : exit);
       const text = `HA has reached its limit of ${counted(limit, 'restart')}; last failure: ${last}`;

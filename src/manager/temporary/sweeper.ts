@@ -2,7 +2,6 @@
 
 import { asHoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
-import type { Timer } from '../../ports/clock.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import { removeVm } from '../vm/life-cycle.ts';
 import { isOnline } from '../vm/views.ts';
@@ -18,7 +17,7 @@ export class Sweeper {
   readonly #removing = new Set<VmId>();
   /** Since when the host of each VM's task has been down. */
   #downSinceMs = new Map<VmId, number>();
-  #timer: Timer | null = null;
+  #isDue = false;
 
   constructor(context: ManagerContext, activeTasks: ReadonlySet<string>) {
     this.#context = context;
@@ -44,7 +43,8 @@ export class Sweeper {
   }
 
   #wake(): void {
-    this.#timer ??= this.#context.timers.after(intervalMs, () => this.#sweep());
+    if (!this.#isDue) this.#context.timers.after(intervalMs, () => this.#sweep());
+    this.#isDue = true;
   }
 
   #sweep(): void {
@@ -58,7 +58,7 @@ export class Sweeper {
     const timeoutMs = abandonedAfterMs + 2 * intervalMs * online.indexOf(self);
     const before = this.#downSinceMs;
     this.#downSinceMs = new Map();
-    this.#timer = null;
+    this.#isDue = false;
     for (const [vm, { host, task }] of temporaryMarks(storage)) {
       this.#wake();
       // The store removes VMs that are half created or half removed.

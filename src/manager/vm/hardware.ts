@@ -161,5 +161,5 @@ export function assertSomeHostIsLargeEnough(spec: VmSpec, hosts: readonly HaHost
   const where = bound.length > 0 ? `none of ${only.join(', ')} has` : 'none has';
   const need = `${counted(cpus, 'CPU')} and ${footprintText(spec, hypervisorOf(hosts), 'of')}`;
   const hint = advise`${action('GET /v1/hosts')} shows the size of each host.`;
-  throw refused(`No host can run VM ${name}`, `${where} ${need}`, hint);
+  throw new HoldfastError('bad-request', `No host can run VM ${name}: ${where} ${need}`, { hint });
 }

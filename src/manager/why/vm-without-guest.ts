@@ -68,7 +68,8 @@ function blocked(
   obstacle: Obstacle,
   more: Partial<Finding<VmReason>>,
 ): Finding<VmReason> {
-  return finding(obstacle.reason, `${lead}: ${obstacle.cause}`, { ...about(obstacle), ...more });
+  const fields = { ...about(obstacle), obstacle: obstacle.cause, ...more };
+  return finding(obstacle.reason, `${lead}: ${obstacle.cause}`, fields);
 }
 
 /** Without a majority of its voters, this host cannot know what the hosts behind the gap do. */
@@ -138,7 +139,9 @@ function awaitingRestart(facts: VmFacts): Finding<VmReason> {
   if (wait?.reason === 'disarmed' || (disarmed !== null && failover === null)) {
     const until = disarmed?.until ?? null;
     const expiry = until === null ? '' : `, at the latest in ${roughDuration(until - facts.at)}`;
-    return finding('disarmed', `${down}, and HA does not restart it because HA is disarmed`, {
+    const obstacle = 'HA does not restart it because HA is disarmed';
+    return finding('disarmed', `${down}, and ${obstacle}`, {
+      obstacle,
       next: `HA restarts it when it is armed${expiry}.`,
       actions: [run('Arm HA', 'POST /v1/ha/arm'), ...startNow('Start only this VM'), giveUp],
     });
@@ -181,6 +184,7 @@ function awaitingRestart(facts: VmFacts): Finding<VmReason> {
       return awaitingDependency(facts, failover, wait.text, startNow('Start it without waiting'));
     case 'retry':
       return finding('retry', `${down} and waits for HA's next attempt: ${wait.text}`, {
+        obstacle: wait.text,
         details: failedStarts(failover),
         next: `HA tries again ${soon(failover.waitEndsInMs)}.`,
         actions: [...readLogs(ref), ...startNow('Remove the cause, and try at once'), giveUp],
@@ -215,6 +219,7 @@ function awaitingDependency(
   const vms = (down.length > 0 ? down : after).map(({ name }) => name);
   const limit = waitEndsInMs === null ? '' : `, or without it in ${roughDuration(waitEndsInMs)}`;
   return finding('dependency', `VM ${view.name} is down and waits for another VM: ${text}`, {
+    obstacle: text,
     next: `HA restarts it when that VM is ready${limit}.`,
     vms,
     subjects: bound,

@@ -37,7 +37,7 @@ describe('a semaphore', () => {
   test('admits work in order, up to its permits, also after a failure', async () => {
     const { begun, work, end } = jobs();
     const semaphore = new Semaphore(2);
-    const [a, b] = [...'abcd'].map((name) => watch(semaphore.run(() => work(name))));
+    const [a, b] = ['a', 'b', 'c', 'd'].map((name) => watch(semaphore.run(() => work(name))));
     expect(begun).toEqual([]);
     await settle();
     expect([begun.join(''), semaphore.pending]).toEqual(['ab', 4]);
@@ -51,7 +51,7 @@ describe('a semaphore', () => {
   test('rejects cancelled work that waits, and lets running work keep its permit', async () => {
     const { begun, work, end } = jobs();
     const [semaphore, control] = [new Semaphore(1), new Control()];
-    const [a, b] = [...'ab'].map((name) => watch(semaphore.run(() => work(name), control)));
+    const [a, b] = ['a', 'b'].map((name) => watch(semaphore.run(() => work(name), control)));
     void semaphore.run(() => work('c'));
     control.cancel('enough');
     await settle();
@@ -124,7 +124,7 @@ describe('a mutex', () => {
 describe('a pool', () => {
   test('keeps to its limit, and returns the results in the order of the items', async () => {
     const { begun, work, end } = jobs();
-    const all = mapInPool([...'abc'], 2, work);
+    const all = mapInPool(['a', 'b', 'c'], 2, work);
     expect(begun).toEqual(['a', 'b']);
     for (const name of 'bca') await end(name);
     expect(await all).toEqual(['a', 'b', 'c']);
@@ -136,7 +136,7 @@ describe('a pool', () => {
     [true, 'first'],
   ])('begins nothing after a failure (failFast: %s)', async (failFast, early) => {
     const { begun, work, end } = jobs();
-    const all = watch(mapInPool([...'abcd'], 3, work, { failFast }));
+    const all = watch(mapInPool(['a', 'b', 'c', 'd'], 3, work, { failFast }));
     await end('b', new Error('first'));
     await end('a');
     expect(all.outcome).toBe(early);
@@ -147,7 +147,7 @@ describe('a pool', () => {
   test('begins nothing after a cancellation, and waits for what runs', async () => {
     const { begun, work, end } = jobs();
     const cancellation = new Control();
-    const all = watch(mapInPool([...'ab'], 1, work, { cancellation }));
+    const all = watch(mapInPool(['a', 'b'], 1, work, { cancellation }));
     cancellation.cancel('enough');
     await settle();
     expect(all.outcome).toBeUndefined();

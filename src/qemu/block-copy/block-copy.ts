@@ -2,7 +2,6 @@
 // target only in `settle`. The launch record names the block copy before QEMU is told, for a later daemon.
 
 import { HoldfastError } from '../../model/errors.ts';
-import { pause } from '../../ports/clock.ts';
 import type { ServedDisk } from '../../ports/guests.ts';
 import type {
   BlockCopy,
@@ -22,7 +21,6 @@ import {
   stepTimeoutMs,
 } from '../qmp/block-job.ts';
 import { ifRefused, type QmpObject, textOf } from '../qmp/qmp.ts';
-import { blockNodes } from '../qmp/queries.ts';
 import { guestFailed } from '../run-files.ts';
 import { runTool } from '../tool.ts';
 

@@ -2,7 +2,7 @@
 // state is written to the launch record first, and reconciled whenever the monitor connects. So a new daemon completes what an
 // earlier one was doing when it died.
 
-import { HoldfastError, isError } from '../../model/errors.ts';
+import { isError } from '../../model/errors.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
 import type { DiskLimits } from '../../model/vm/disk-settings.ts';
 import type { VmSize } from '../../model/vm/machine-settings.ts';

@@ -1,12 +1,10 @@
 // QEMU's block-commit job, which merges a layer into the node below it. It is finalised by hand, so the layer stays in
 // its chain until `end`. The job for the top layer is a mirror: it has to be completed before it is `pending`.
 
-import { HoldfastError } from '../../model/errors.ts';
-import { type Clock, pause } from '../../ports/clock.ts';
+import { type Clock } from '../../ports/clock.ts';
 import type { MergeProgress } from '../../ports/hypervisor/disk-layers.ts';
 import { awaitStep, findJob, healthyJob, stepTimeoutMs } from '../qmp/block-job.ts';
-import { ifRefused, type QmpClient, type QmpObject, textOf } from '../qmp/qmp.ts';
-import { guestFailed } from '../run-files.ts';
+import { ifRefused, type QmpClient } from '../qmp/qmp.ts';
 
 const id = 'layer-merge';
 const what = 'the merge';

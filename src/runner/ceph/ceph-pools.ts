@@ -10,6 +10,7 @@ import {
   type ImageProblem,
   type ImagesByStorage,
   imageProblem,
+  isNotProbed,
   notProbed,
   problemText,
   type StorageProblem,
@@ -204,7 +205,7 @@ export class CephPools {
           };
     if (JSON.stringify(state) === JSON.stringify(connection.state)) return;
     connection.state = state;
-    const wasKind = before === notProbed ? undefined : before?.kind;
+    const wasKind = before === null || isNotProbed(before) ? undefined : before.kind;
     if (state.problem !== null && state.problem.kind !== wasKind) {
       const text = `${self} cannot use storage ${name}: ${problemText(state.problem)}`;
       emit('storage.unavailable', text, undefined, { storage: name, kind: state.problem.kind });

@@ -158,7 +158,7 @@ export class SnapshotReaders {
           return released.promise;
         },
       );
-      if (shared.updates.size > 0) await shared.opening;
+      if (shared.updates.size > 0) await shared.opening.idle();
     };
     // Its own token: the first reader's must not end the hold for the others.
     const control = new Control(

@@ -42,6 +42,7 @@ function explanation<Code extends string>(reasons: readonly Code[]) {
   const Finding = closed({
     reason: field(Reason, 'Its code. Later releases may add codes.'),
     text: text('One sentence.'),
+    obstacle: optional(Type.String(), 'What keeps a VM down: the clause of `text` that says so.'),
     details: texts('Sentences with the evidence.'),
     since: field(nullable(Type.Number()), 'When it began, in Unix milliseconds; null if unknown.'),
     next: textOrNull('What happens if nobody acts.'),

@@ -58,7 +58,8 @@ function schemaOf(type: SettingType): TSchema {
 /** `schema`: how a value is written, if not as in the API. */
 export function settingSchema(setting: Setting, schema: TSchema = schemaOf(setting.type)): TSchema {
   const isWord = setting.type.kind === 'flag' || setting.type.kind === 'choice';
-  const { meaning, defaultText = isWord ? `\`${String(setting.default)}\`` : '' } = setting;
+  const { meaning, defaultText = isWord ? `\`${setting.default as string | boolean}\`` : '' } =
+    setting;
   return optional(schema, meaning, defaultText);
 }
 

@@ -169,7 +169,7 @@ function* explain(copy: ClusterCopy, vm: ModelVm): Script<Weakness> {
   const { reason: cause = 'no-master', summary = 'no host answers for it' } = why ?? {};
   if (cause === 'requirement')
     return { cause, text: 'no suitable host would be left', cures: [provide] };
-  const text = summary.replace(/^VM \S+ is down(, and| and waits for .*?:) |\.$/g, '');
+  const text = why?.findings[0]?.obstacle ?? summary.replace(/\.$/, '');
   return { cause, text, cures: cause === 'capacity' || cause === 'rule' ? [provide] : [] };
 }
 

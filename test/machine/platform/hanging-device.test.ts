@@ -104,5 +104,5 @@ it('a device that hangs while it is opened does not hold up its host', async () 
     new RegExp(`LEASE +BREAKING +\\w+ +${holder.pid} `),
   );
   holder.kill('SIGKILL');
-  await (await opening).close();
+  (await opening).close();
 });

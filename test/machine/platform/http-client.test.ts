@@ -98,7 +98,7 @@ describe("this machine's CAs", () => {
 
   it('give way to the fingerprint of an ESXi host, which gets no password', async () => {
     addToStore(company.certificate);
-    const listener = vi.fn(hello);
+    const listener = vi.fn<typeof hello>(hello);
     await expect(esxi(await httpsServer(listener), 'AB')).rejects.toThrow('not the one given');
     expect(listener).not.toHaveBeenCalled();
   });
@@ -211,6 +211,7 @@ describe('HOLDFAST_PROXY', () => {
     expect(() => new HttpClient('http://127.0.0.1:1')).toThrow(/^HOLDFAST_PROXY is no [\w ]+$/);
   });
 
+  // oxlint-disable-next-line vitest/no-conditional-tests -- each Node has tests of its own, and none counts as skipped
   if (!process.allowedNodeEnvironmentFlags.has('--use-env-proxy')) {
     it('is not ignored by a Node that lacks proxies', async () => {
       await proxy();

@@ -11,7 +11,7 @@ import { vmResource } from '../../../src/terraform/resources/vm/vm.ts';
 function shown(error: HoldfastError) {
   const diagnostics = new Diagnostics(vmResource.attributes);
   diagnostics.failure('Cannot change VM web', new ApiError(errorData(error)));
-  const [{ detail = '', attribute } = {}] = diagnostics.list;
+  const [{ detail, attribute } = {}] = diagnostics.list;
   return { detail, steps: attribute?.steps };
 }
 

@@ -1,6 +1,6 @@
 // The scene of a real cluster, as the answering host sees it.
 
-import { footprintBytes } from '../../../src/model/ha/footprint.ts';
+import { footprintOf } from '../../../src/model/ha/footprint.ts';
 import type { ClusterReply, HostReply } from '../../../src/schema/cluster/cluster.ts';
 import type { ClusterNetworksReply } from '../../../src/schema/monitoring/why.ts';
 import type { VmReply } from '../../../src/schema/vm/vm.ts';
@@ -14,8 +14,9 @@ export function memoryByHost(
   const offers = new Map(hosts.map(({ name, capabilities }) => [name, capabilities]));
   const used = new Map<string, number>();
   for (const { host, power, spec } of vms) {
-    if (host !== null && power !== 'off')
-      used.set(host, (used.get(host) ?? 0) + footprintBytes(spec, offers.get(host)));
+    if (host === null || power === 'off') continue;
+    // The host's memory is shown without its pool of huge pages.
+    used.set(host, (used.get(host) ?? 0) + footprintOf([spec], offers.get(host)).bytes);
   }
   return used;
 }

@@ -152,7 +152,7 @@ function ownExplanation(whole: VmExplanationReply, scope: Scope): VmExplanationR
     const text = `VM ${whole.name} has the finding \`${finding.reason}\`. ${withheld}.`;
     return scope.readable(
       { ...finding, vms, actions },
-      { text, details: [], vms: [], actions: [] },
+      { text, obstacle: withheld, details: [], vms: [], actions: [] },
     );
   });
   const [main] = findings;

@@ -63,7 +63,8 @@ export function isRemovable(setting: Setting): boolean {
 /** The value in its normal form; undefined if the VM has none, or the default. */
 export function ownValue(vm: AnySettings, key: SettingKey): AnyValue | undefined {
   const { normalise, default: absent = null } = settingOf(key);
-  const given = vm[key] ?? (vm.hardware as SettingsRequest | undefined)?.[key];
+  const hardware: SettingsRequest | undefined = vm.hardware;
+  const given = vm[key] ?? hardware?.[key];
   if (given === undefined) return undefined;
   const value = normalise?.(given as never) ?? given;
   return sameJson(value, absent) ? undefined : value;

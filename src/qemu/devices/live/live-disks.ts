@@ -2,7 +2,7 @@
 // closed it. Meanwhile the disk counts as one that the guest was started without, so a migration asks QEMU about it.
 
 import { realpath } from 'node:fs/promises';
-import { asHoldfastError, HoldfastError, isError } from '../../../model/errors.ts';
+import { asHoldfastError, isError } from '../../../model/errors.ts';
 import { diskNames } from '../../../model/vm/disk-list.ts';
 import { attachmentOf } from '../../../model/vm/disk-settings.ts';
 import { withDiskPlace, withoutPlace } from '../../../model/vm/hardware.ts';

@@ -66,6 +66,7 @@ export class UpdateAudit implements Observer {
     if (state !== 'failed' && state !== 'paused' && (isWhole || state !== 'running')) return;
     const action = isWhole && !this.#wasResumed ? 'resume' : 'cancel';
     this.#wasResumed = true;
-    this.#world.time.after(0, () => apply(this.#world, { kind: 'update', action, via: null }, []));
+    const step = { kind: 'update', action, via: null } as const;
+    this.#world.time.after(0, () => void apply(this.#world, step, []));
   }
 }

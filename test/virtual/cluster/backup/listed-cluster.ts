@@ -57,7 +57,9 @@ export class ListedCluster {
       open: async ({ path }, { create }) => {
         if (create) this.paths.add(path);
         if (this.paths.has(path)) return info;
-        throw new HoldfastError('repository-unusable', `There is no backup repository at ${path}`);
+        throw new HoldfastError('repository-unusable', `There is no backup repository at ${path}`, {
+          details: { kind: 'no-repository' },
+        });
       },
       write: (_at, { header, definition, disks }) => {
         const backup = {

@@ -4,6 +4,7 @@ import { useEffect, useMemo, useState } from 'preact/hooks';
 import { useLocation } from 'preact-iso';
 import type { PartOf } from '../../../../src/api/routes/call.ts';
 import { roundSize } from '../../../../src/model/quantities.ts';
+import { vmSettings } from '../../../../src/model/vm/settings/table.ts';
 import type { ConversionReply } from '../../../../src/schema/vm/conversion.ts';
 import { type ApiError, asApiError, call, path } from '../../api/client.ts';
 import { Button } from '../../components/button.tsx';
@@ -16,7 +17,7 @@ import { importVm, type Uploaded } from '../../upload/import.ts';
 import { UploadProgress } from '../../upload/upload-progress.tsx';
 import { ProjectField } from '../projects/project-field.tsx';
 import { busNames } from '../vms/hardware/disk-values.ts';
-import { firmwareText, systemNames } from '../vms/hardware/machine-values.ts';
+import { firmwareText } from '../vms/hardware/machine-values.ts';
 import { defaultPlacement, PlacementFields } from '../vms/storage-fields.tsx';
 import {
   CardMapping,
@@ -50,7 +51,7 @@ function Converted({ conversion: { format, vm } }: { conversion: ConversionReply
         ['From', formatNames[format]],
         ['vCPUs', vm.cpus],
         ['Memory', roundSize(vm.memoryBytes)],
-        ['Operating system', systemNames[vm.os ?? 'linux']],
+        ['Operating system', vmSettings.os.form.choices[vm.os ?? 'linux']],
         ['Firmware', `${firmwareText(vm)}${vm.tpm ? ', TPM 2.0' : ''}`],
       ]}
     />

@@ -69,7 +69,9 @@ export function memoryPort(
   function open({ path, id }: RepositoryAddress): MemoryRepository {
     const found = repositories.get(path);
     if (found && !found.isLost && !site.isCutOff && found.id === (id ?? found.id)) return found;
-    throw new HoldfastError('repository-unusable', `There is no backup repository at ${path}`);
+    throw new HoldfastError('repository-unusable', `There is no backup repository at ${path}`, {
+      details: { kind: 'no-repository' },
+    });
   }
   const all = (at: RepositoryAddress) => [...open(at).backups.values()];
   const port: Partial<BackupRepositories> = {
