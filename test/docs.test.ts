@@ -74,7 +74,9 @@ describe.each(pages)('%s', (page) => {
   });
 
   test('names only files that exist', () => {
-    expect(pathsOf(page).filter((path) => !existsSync(join(root, path)))).toEqual([]);
+    const exists = (path: string) =>
+      ['', dirname(page)].some((folder) => existsSync(join(root, folder, path)));
+    expect(pathsOf(page).filter((path) => !exists(path))).toEqual([]);
   });
 });
 

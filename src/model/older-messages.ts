@@ -1,6 +1,8 @@
 // Recovers data from the sentences of releases before 0.5.0, which sent nothing else. No other file may match on our
 // own messages, and this one is asked only where the data is absent.
 
+import type { HostId } from './ids.ts';
+
 /** The message of an error without its VM. */
 export function olderReason(message: string): string {
   return message.replace(
@@ -19,6 +21,10 @@ export function olderDetails(message: string) {
 /** Whether an issuer that allows only DNS labels has refused the name: it quotes the whole member entry. */
 export const refusesHostName = (message: string, name: string): boolean =>
   message.includes(`"name":"${name}"`);
+
+/** The host in another partition on which a waiting VM runs. */
+export const olderRunsOn = (text: string): HostId | undefined =>
+  /^it is running on (\S+), in another partition$/.exec(text)?.[1] as HostId | undefined;
 
 /** Whether a VM is unprotected only because it is off. */
 export const saysPoweredOff = (reason?: string): boolean => reason === 'it is powered off';

@@ -30,7 +30,10 @@ import type { CephPools } from './ceph/ceph-pools.ts';
 export type RunnerStorage = StorageLocks &
   StorageLockTransfer &
   StorageLimits &
-  Pick<StorageCatalog, 'vm' | 'changeSpec' | 'exportEntries' | 'importEntries'> &
+  Pick<
+    StorageCatalog,
+    'vm' | 'vms' | 'vmsNamed' | 'changeSpec' | 'exportEntries' | 'importEntries'
+  > &
   Pick<StorageRelocation, 'gatherScratchDisks'> &
   Pick<StorageInventory, 'objects'> &
   Pick<StorageMetadata, 'getMetadata' | 'setMetadata' | 'watchMetadata'> &

@@ -1,6 +1,7 @@
 // Copies the master's wait list to its agents, so that any host can say why a VM waits.
 
 import type { HostId } from '../../model/ids.ts';
+import { olderRunsOn } from '../../model/older-messages.ts';
 import type { TypedPeer } from '../../peer/typed-peer.ts';
 import type { Waiting } from '../api.ts';
 import type { HaMessages } from '../messages.ts';
@@ -31,7 +32,11 @@ export class WaitListCache {
   }
 
   receive(from: HostId, list: readonly Waiting[], atMs: number): void {
-    this.#received = { from, atMs, list };
+    const completed = list.map((one) => {
+      const runsOn = one.runsOn ?? olderRunsOn(one.text);
+      return { ...one, ...(runsOn && { runsOn }) };
+    });
+    this.#received = { from, atMs, list: completed };
   }
 
   /** For an agent: the last list of this master; empty if that is too old. */

@@ -38,7 +38,7 @@ export class FailoverEvents {
   report(note: Note): void {
     const { type, text } = note;
     const { vm, name } = note.candidate;
-    if (type === 'over') return this.#cancel(vm, text);
+    if (type === 'over') return this.#cancel(vm, text, this.#subjectsOf(note));
     if (type === 'detected') this.#open.set(vm, name);
     if (type === 'started' || type === 'abandoned') this.#open.delete(vm);
     this.#emit(
@@ -55,16 +55,19 @@ export class FailoverEvents {
     for (const vm of [...this.#open.keys()]) this.#cancel(vm, 'this host is no longer master');
   }
 
-  #cancel(vm: VmId, why: string): void {
+  #cancel(vm: VmId, why: string, subjects: readonly Subject[] = []): void {
     const name = this.#open.get(vm);
     if (name === undefined) return;
     this.#open.delete(vm);
     const text = `The failover of VM ${name} has ended without a restart: ${why}`;
-    this.#emit('failover.cancelled', text, { id: vm, name });
+    this.#emit('failover.cancelled', text, { id: vm, name }, undefined, subjects);
   }
 
-  #subjectsOf({ reason, candidate, atMs }: Note): Subject[] {
-    if (reason !== 'capacity' && reason !== 'dependency') return [];
+  /** A note that can quote a host's refusal or a wait for room may name the VMs that rules bind to this one. */
+  #subjectsOf({ type, reason, candidate, atMs }: Note): Subject[] {
+    const isRefusal = type === 'failed' || type === 'over' || type === 'abandoned';
+    if (!isRefusal && reason !== 'capacity' && reason !== 'dependency' && reason !== 'retry')
+      return [];
     if (this.#rules?.atMs !== atMs) this.#rules = { atMs, boundTo: ruleSubjects(this.#storage) };
     return this.#rules.boundTo({ vm: candidate.vm, spec: candidate });
   }

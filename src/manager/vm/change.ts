@@ -246,7 +246,9 @@ function editor(context: VmContext, vm: VmId, change: VmChange): (current: VmSpe
     const touchesCpu = cpuModel ?? cpuFlags ?? plain.topology ?? (isLarge && touchesMemory);
     if (touchesCpu) spec = withChangedCpu(spec, change, hypervisors);
     if (touchesHardware || touchesCpu) assertSomeHostCanRun(spec, hosts);
-    const isResized = Object.keys(sizingOf(spec)).some((key) => key in plain);
+    const isResized = Object.keys({ ...sizingOf(current), ...sizingOf(spec) }).some(
+      (key) => key in plain,
+    );
     if (isResized || plain.affinity) assertSomeHostIsLargeEnough(spec, hosts);
     // Only a new affinity is checked: an older one may name a host that was removed since.
     const { affinity: _, ...others } = spec;

@@ -21,6 +21,7 @@ const commands = {
   'POST /v1/vms/:vm/migrate/cancel': ['vm migrate :vm --cancel'],
   'GET /v1/migrations': ['vm migrations'],
   'POST /v1/vms/:vm/disks/:disk/policy': ['disk set-policy :vm/:disk :policy'],
+  'POST /v1/vms/:vm/unpin': ['disk unpin :vm'],
   'POST /v1/vms/:vm/disks/:disk/move': ['disk move :vm/:disk --to STORAGE'],
   'DELETE /v1/vms/:vm/disks/:disk': ['disk remove :vm/:disk'],
   'GET /v1/vms/:vm/snapshots': ['snapshot list :vm'],

@@ -1,11 +1,13 @@
 // The results of a rehearsal: what becomes of each VM when a fault hits a model of the cluster.
 
+import type { Action } from '../facts/action.ts';
 import type { VmReason } from '../monitoring/explanation.ts';
 
 export interface Remedy {
   readonly text: string;
   /** Null: it is not done with Holdfast. */
   readonly command: string | null;
+  readonly action?: Action;
 }
 
 /** Why a VM does not run, and what prevents that if all of it is done beforehand. */

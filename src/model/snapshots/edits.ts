@@ -66,7 +66,8 @@ export function assertMaySnapshot(spec: VmSpec, name: string | undefined): void 
     }
   }
   if (snapshots.some((one) => one.name === name)) {
-    throw new HoldfastError('name-in-use', `VM ${vm} has a snapshot ${name} already`, { hint: '' });
+    const text = `VM ${vm} has a snapshot ${name} already`;
+    throw new HoldfastError('name-in-use', text, { hint: '', subjects: [] });
   }
   if (snapshots.length >= maxSnapshots) {
     const text = `VM ${vm} has ${maxSnapshots} snapshots, which is the most that a VM can have`;

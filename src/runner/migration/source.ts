@@ -2,6 +2,7 @@
 // any failure just ends the stream. source-transfer.ts has the part in which the lock is at stake.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { ruleSubjects } from '../../model/facts/rule-subjects.ts';
 import {
   limitsOf,
   type Migration,
@@ -320,14 +321,12 @@ export class MigrationSource {
     const phase = end.is === 'lost' ? 'lost' : kept;
     const error = end.is === 'lost' ? end.error : (this.#abort.reason ?? 'it was aborted');
     const how = { lost: 'has lost the guest', cancelled: 'was cancelled', failed: 'has failed' };
-    emit(
-      'vm.migrationFailed',
-      `The migration of VM ${name} to ${to} ${how[phase]}: ${error}`,
-      entry,
-      this.#details(phase),
-      [],
-    );
-    return this.#update({ phase, endedAt, error, subjects: [] });
+    // The target may have refused the VM because of a rule.
+    const view = this.#context.storage.vm(entry.vm);
+    const subjects = view === null ? [] : ruleSubjects(this.#context.storage)(view);
+    const text = `The migration of VM ${name} to ${to} ${how[phase]}: ${error}`;
+    emit('vm.migrationFailed', text, entry, this.#details(phase), subjects);
+    return this.#update({ phase, endedAt, error, subjects });
   }
 
   #details(phase: Migration['phase'], downtimeMs: number | null = null): MigrationDetails {

@@ -2,12 +2,12 @@
 // there, and keeps the commands after which the VM runs. So the cures of one fault do not compete for the same memory.
 
 import type { Manager } from '../../manager/api.ts';
-import { byCommand, byHand } from '../../manager/why/finding.ts';
+import { byHand, run } from '../../manager/why/finding.ts';
 import type { Remedy, Weakness } from '../../model/ha/rehearsal.ts';
-import { parseSize } from '../../model/quantities.ts';
 import { restartPriorities } from '../../model/vm/vm.ts';
 import type { StepKind } from '../../scenario/scenario.ts';
 import type { ModelVm } from '../../schema/cluster/model.ts';
+import type { Advice } from '../../schema/monitoring/why.ts';
 import { advanceUntil, type Script } from '../run/script.ts';
 import { ClusterCopy } from './cluster-copy.ts';
 import { storageWeakness } from './storage-remedies.ts';
@@ -15,31 +15,27 @@ import { storageWeakness } from './storage-remedies.ts';
 const maxCommands = 4;
 const startWithinMs = 5000;
 
-type Action = (manager: Manager, a: string, b: string) => Promise<unknown>;
+/** The changes of a VM that also help before a fault, the least harmful first. */
+const changes = ['separateRequired', 'affinity', 'together', 'separate', 'cpus', 'memoryBytes'];
 
-/** The advice that also helps before a fault, the least harmful first. */
-const actions: readonly (readonly [RegExp, Action])[] = [
-  [/^ha arm$/, ({ ha }) => ha.arm()],
-  [/^host maintenance off (\S+)$/, ({ maintenance }, host) => maintenance.set(host, { on: false })],
-  [
-    /^vm set (\S+) --separate-required no$/,
-    (it, vm) => it.changeVm(vm, { separateRequired: false }),
-  ],
-  [
-    /^vm set (\S+) --unset (affinity|together)$/,
-    (it, vm, rule) => it.changeVm(vm, { [rule]: null }),
-  ],
-  [/^vm set (\S+) --unset anti-affinity$/, (it, vm) => it.changeVm(vm, { separate: null })],
-  [/^vm set (\S+) --cpus (\d+)$/, (it, vm, cpus) => it.changeVm(vm, { cpus: Number(cpus) })],
-  [
-    /^vm set (\S+) --memory (\S+)$/,
-    (it, vm, size) => it.changeVm(vm, { memoryBytes: parseSize(size) ?? 0 }),
-  ],
-  [
-    /^vm stop (.+)$/,
-    (it, vms) => Promise.all(vms.split(' ').map((vm) => it.stopVm(vm, { force: true }))),
-  ],
-];
+/** The VMs that the advice stops. No single request stops several, so that advice has only their subjects. */
+function stoppedBy({ action, subjects = [] }: Advice): string[] {
+  if (action === undefined) return subjects.map(({ name }) => name);
+  return action.route === 'POST /v1/vms/:vm/stop' ? [action.params['vm'] ?? ''] : [];
+}
+
+/** How to follow the advice, and its place among the least harmful. Null if it does not help before a fault. */
+function stepFor(advice: Advice): { order: number; act(on: Manager): Promise<unknown> } | null {
+  const { route, params: { vm = '', host = '' } = {}, body = {} } = advice.action ?? {};
+  if (route === 'POST /v1/ha/arm') return { order: -2, act: ({ ha }) => ha.arm() };
+  if (route === 'PUT /v1/hosts/:host/maintenance')
+    return { order: -1, act: ({ maintenance }) => maintenance.set(host, { on: false }) };
+  const order = changes.findIndex((key) => key in body);
+  if (order >= 0) return { order, act: (on) => on.changeVm(vm, body) };
+  const names = stoppedBy(advice);
+  const act = (on: Manager) => Promise.all(names.map((name) => on.stopVm(name, { force: true })));
+  return names.length === 0 ? null : { order: changes.length, act };
+}
 
 /** Of VMs that `fault` has stopped in `copy`. The cures are tried on another copy, where those for storage have worked. */
 export function* weaknesses(
@@ -155,7 +151,8 @@ function rankOf({ isProtected, rules }: ModelVm): number {
   return isProtected ? restartPriorities.indexOf(rules.priority) : restartPriorities.length;
 }
 
-const protect = ({ name }: ModelVm) => byCommand('Protect it', `vm set ${name} --protected yes`);
+const protect = ({ name }: ModelVm) =>
+  run('Protect it', 'PATCH /v1/vms/:vm', { vm: name, body: { protected: true } });
 
 /** Its cures are those for a VM that no command helps. */
 function* explain(copy: ClusterCopy, vm: ModelVm): Script<Weakness> {
@@ -200,26 +197,18 @@ function* tryRemedies(
 function remedies(
   { vms }: ClusterCopy,
   vm: ModelVm,
-  advice: readonly Remedy[],
+  advice: readonly Advice[],
   spared: readonly ModelVm[],
 ) {
-  const all = actions.flatMap(([pattern, action]) =>
-    advice.flatMap(({ text, command }) => {
-      const [line, a = '', b = ''] = pattern.exec(command?.replace('holdfast ', '') ?? '') ?? [];
-      if (line === undefined) return [];
-      const victims = line.startsWith('vm stop')
-        ? vms.filter(({ name }) => a.split(' ').includes(name))
-        : [];
-      if (victims.some((it) => spared.includes(it))) return [];
-      const starves =
-        line.includes(' --memory ') && (parseSize(b) ?? 0) < vm.nextSize.memoryBytes / 2;
-      const harm = starves ? 2 : Number(victims.some((it) => rankOf(it) <= rankOf(vm)));
-      const remedy = {
-        text: harm === 0 ? text : `${text}, unless you can add memory or a host`,
-        command,
-      };
-      return { harm, remedy, act: (manager: Manager) => action(manager, a, b) };
-    }),
-  );
-  return all.sort((a, b) => a.harm - b.harm);
+  const all = advice.flatMap((one) => {
+    const step = stepFor(one);
+    const victims = vms.filter(({ name }) => stoppedBy(one).includes(name));
+    if (step === null || victims.some((it) => spared.includes(it))) return [];
+    const { text, command, action } = one;
+    const starves = Number(action?.body?.['memoryBytes'] ?? Infinity) < vm.nextSize.memoryBytes / 2;
+    const harm = starves ? 2 : Number(victims.some((it) => rankOf(it) <= rankOf(vm)));
+    const caveat = harm === 0 ? '' : ', unless you can add memory or a host';
+    return { ...step, harm, remedy: { text: text + caveat, command, ...(action && { action }) } };
+  });
+  return all.sort((a, b) => a.harm - b.harm || a.order - b.order);
 }

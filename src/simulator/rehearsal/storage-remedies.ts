@@ -1,7 +1,7 @@
 // What would keep a VM's objects accessible without some hosts.
 
 import { isBroken, lostQuorumText } from '../../ha/capacity/failure-model.ts';
-import { byCommand, byHand, named } from '../../manager/why/finding.ts';
+import { byHand, named, run } from '../../manager/why/finding.ts';
 import type { Remedy, Weakness } from '../../model/ha/rehearsal.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { ClusterModel, ModelHost, ModelObject, ModelVm } from '../../schema/cluster/model.ts';
@@ -51,22 +51,21 @@ function objectRemedies(
     // The namespace object follows the disks.
     const disk = object.partOf ?? object.disk ?? vm.objects.find((it) => it.disk !== null)?.disk;
     const isSmall = hosts.length < 3 || full.length < 2;
+    const first = isSmall
+      ? [byHand('Add hosts until there are three; one may be a witness')]
+      : addSites;
+    if (disk == null) return first;
+    const mirror = { vm: vm.name, disk, body: { policy: 'mirror' } };
     return [
-      ...(isSmall ? [byHand('Add hosts until there are three; one may be a witness')] : addSites),
-      ...(disk == null
-        ? []
-        : [
-            byCommand(`Give ${disk} a second replica`, `disk set-policy ${vm.name}/${disk} mirror`),
-          ]),
+      ...first,
+      run(`Give ${disk} a second replica`, 'POST /v1/vms/:vm/disks/:disk/policy', mirror),
     ];
   }
   if (failed.filter(({ name }) => voters.includes(name)).length > failuresToTolerate) {
     if (!isOfSite) return [byHand("Keep all of the VM's objects on the same hosts")];
     if (object.isPinned) {
-      return [
-        ...addSites,
-        byCommand('Let its replicas and voters spread over the sites', `disk unpin ${vm.name}`),
-      ];
+      const text = 'Let its replicas and voters spread over the sites';
+      return [...addSites, run(text, 'POST /v1/vms/:vm/unpin', { vm: vm.name })];
     }
     if (lacksSites) return addSites;
     if (hosts.length - failed.length <= failuresToTolerate)

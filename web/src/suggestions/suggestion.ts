@@ -28,6 +28,7 @@ const offers: Partial<Record<ActionRoute, Offer>> = {
   'PATCH /v1/vms/:vm': { label: 'Change :vm' },
   'POST /v1/vms/:vm/required': { label: 'Make :disk optional' },
   'POST /v1/vms/:vm/disks/:disk/policy': { label: 'Set the policy' },
+  'POST /v1/vms/:vm/unpin': { label: 'Unpin :vm' },
   'POST /v1/vms/:vm/backup-schedules/:schedule/run': { label: 'Run it now' },
   'POST /v1/vms/:vm/backup-schedules/:schedule/resume': { label: 'Resume it' },
   'POST /v1/backup-jobs/:job/run': { label: 'Run it now' },

@@ -148,9 +148,9 @@ export async function leftBehind(
       ...rule.except.map((origin) => [origin, 'Its standby VM was removed'] as const),
       ...rule.missing.map(({ origin, reason }) => [origin, reason] as const),
     ]);
-    const usual = 'rpoMs' in rule ? unfinishedCopy : 'None was added for it';
+    const byDefault = 'rpoMs' in rule ? unfinishedCopy : 'None was added for it';
     return untendedVms(context, listing, rule.tag, { ...rule, except: [] }).map((one) =>
-      missingOf(one, one.obstacle ?? reasons.get(one.backup.origin) ?? usual),
+      missingOf(one, one.obstacle ?? reasons.get(one.backup.origin) ?? byDefault),
     );
   });
   const all = (await Promise.all(found)).flat();

@@ -98,3 +98,12 @@ it('names the roles in projects when it refuses a request', async () => {
     `This request needs the role viewer for the cluster; ${yours}`,
   );
 });
+
+it("tells a member that the name of a snapshot of the member's own VM is taken", async () => {
+  const { ann, addVm, cluster } = await twoProjects();
+  await addVm('web', { project: 'shop' });
+  await ann('POST /v1/vms/web/snapshots', { name: 'first' });
+  await cluster.run(5000);
+  const again = await ann('POST /v1/vms/web/snapshots', { name: 'first' });
+  expect(again.body.message).toContain('has a snapshot first already');
+});

@@ -13,7 +13,8 @@ import { twoProjects, type World } from './two-projects.ts';
 
 type Edit = (key: string, value: unknown) => unknown;
 
-const sentences = /^(text|message|todo|fix|summary|details|next|command|note|warning|error)$/;
+const sentences =
+  /^(text|message|todo|fix|summary|obstacle|details|next|command|note|warning|error)$/;
 const rot13 = (text: string) =>
   text.replace(/[a-z]/gi, (letter) =>
     String.fromCharCode(letter.charCodeAt(0) + (letter.toLowerCase() < 'n' ? 13 : -13)),

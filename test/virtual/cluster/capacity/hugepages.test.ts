@@ -161,3 +161,9 @@ it('is kept from hosts that do not know huge pages, by its need and by the featu
   cluster = await upgradedCluster();
   await expect(create('db', 1)).rejects.toThrow('A VM with huge pages needs feature level 4');
 });
+
+it('refuses to take the pages from a VM that no host could hold without them', async () => {
+  await withPools(16, 16);
+  await run('db', 12, 'host-1');
+  await expect(change('db', { hugepages: false })).rejects.toThrow('No host can run VM db');
+});

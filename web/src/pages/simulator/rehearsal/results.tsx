@@ -12,7 +12,7 @@ import { path } from '../../../api/client.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { Button } from '../../../components/button.tsx';
 import { Card } from '../../../components/card.tsx';
-import { Advice, EmptyState, Notice } from '../../../components/states.tsx';
+import { EmptyState, FindingAdvice, Notice } from '../../../components/states.tsx';
 import { type Column, Table } from '../../../components/table.tsx';
 import { formatDuration } from '../../../format.ts';
 
@@ -103,13 +103,7 @@ export function Weaknesses({ cases }: { cases: readonly RehearsedCase[] }) {
           <p>Cause: {text}.</p>
           {cures.map((remedy) => (
             <p key={remedy.command ?? remedy.text}>
-              <Advice
-                text={
-                  remedy.command === null
-                    ? `${remedy.text}.`
-                    : `${remedy.text}: \`${remedy.command}\``
-                }
-              />
+              <FindingAdvice advice={remedy} />
             </p>
           ))}
         </Notice>
