@@ -36,6 +36,12 @@ export const closed = <Properties extends TProperties>(
 export const nullable = <Schema extends TSchema>(schema: Schema) =>
   Type.Union([schema, Type.Null()]);
 
+/** For a request: a validation error then says "expected ..., or null". */
+export const orNull = <Schema extends TSchema>(
+  schema: Schema,
+  expected = (schema as { description?: string }).description,
+) => Type.Union([schema, Type.Null()], { description: `${expected}, or null` });
+
 /** What the reference says about a key. */
 export interface KeyNotes {
   /** Of a string that has other values too. Generated clients have constants for these. */
@@ -94,7 +100,26 @@ export const textOrNull = (meaning: string) => field(nullable(Type.String()), me
 export const texts = (meaning: string) => field(Type.Array(Type.String()), meaning);
 export const integer = (meaning: string) => field(Type.Integer(), meaning);
 export const number = (meaning: string) => field(Type.Number(), meaning);
+export const integerOrNull = (meaning: string) => field(nullable(Type.Integer()), meaning);
+export const numberOrNull = (meaning: string) => field(nullable(Type.Number()), meaning);
 export const boolean = (meaning: string) => field(Type.Boolean(), meaning);
+
+export const objects = <Properties extends TProperties>(meaning: string, properties: Properties) =>
+  field(Type.Array(closed(properties)), meaning);
+
+export const objectOrNull = <Properties extends TProperties>(
+  meaning: string,
+  properties: Properties,
+) => field(nullable(closed(properties)), meaning);
+
+/** The VM that a reply, or a part of it, is about. */
+export const vmIdAndName = { vm: text('Id of the VM.'), name: text('Name of the VM.') };
+
+/** In the reply to a change of the cluster's settings. */
+export const written = {
+  durableOn: texts('Hosts that have saved the change.'),
+  pendingOn: texts('Hosts that have not. They get it when they are reached again.'),
+};
 
 /** Strings in JSON, and branded in the core, for the fields of replies that it acts on. */
 export const VmIdText = Type.Unsafe<VmId>(Type.String());
@@ -102,6 +127,10 @@ export const HostIdText = Type.Unsafe<HostId>(Type.String());
 
 export const between = (minimum: number, maximum: number, what = 'a whole number') =>
   Type.Integer({ minimum, maximum, description: `${what} from ${minimum} to ${maximum}` });
+
+/** A text that is not empty. */
+export const textUpTo = (maxLength: number, description = `1 to ${maxLength} characters`) =>
+  Type.String({ minLength: 1, maxLength, description });
 
 export const Flag = Type.Boolean({ description: 'true or false' });
 /** A flag in a query string. */
@@ -113,14 +142,7 @@ export const Name = nameOf(labelRule);
 export const VmName = nameOf(vmNameRule);
 export const HostName = nameOf(hostNameRule);
 
-export const VmNameOrId = marked(
-  'vm',
-  Type.String({
-    minLength: 1,
-    maxLength: 128,
-    description: 'the name or the id of a VM',
-  }),
-);
+export const VmNameOrId = marked('vm', textUpTo(128, 'the name or the id of a VM'));
 
 export const DeviceClass = Type.Enum([...deviceClasses], {
   description: deviceClasses.join(' or '),

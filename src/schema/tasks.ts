@@ -8,32 +8,30 @@ import {
   ErrorSchema,
   field,
   type Infer,
+  integerOrNull,
   marked,
   nullable,
   number,
+  numberOrNull,
+  objects,
   optional,
   QueryFlag,
   subjects,
   text,
   textOrNull,
+  textUpTo,
   VmNameOrId,
 } from './common.ts';
 import { pageQuery } from './paging.ts';
 
 export const TaskParamsSchema = closed({
-  id: field(
-    marked('task', Type.String({ minLength: 1, maxLength: 128, description: 'the id of a task' })),
-    'Id of the task.',
-  ),
+  id: field(marked('task', textUpTo(128, 'the id of a task')), 'Id of the task.'),
 });
 
 export const TaskQuerySchema = closed({
   active: optional(QueryFlag, '`true`: only tasks that are queued or running.', '`false`'),
   vm: optional(marked('vmFilter', VmNameOrId), 'Only tasks of this VM, by name or id.'),
-  kind: optional(
-    Type.String({ minLength: 1, maxLength: 64, description: 'a kind of task' }),
-    'Only tasks of this kind.',
-  ),
+  kind: optional(textUpTo(64, 'a kind of task'), 'Only tasks of this kind.'),
   ...pageQuery,
 });
 
@@ -54,7 +52,7 @@ export const TaskSchema = closed({
   ),
   progress: field(
     closed({
-      percent: field(nullable(Type.Integer()), 'From 0 to 100; null if it is not known.'),
+      percent: integerOrNull('From 0 to 100; null if it is not known.'),
       text: text('What it is doing or waiting for. It may be empty.'),
     }),
     'How far it has come.',
@@ -67,7 +65,7 @@ export const TaskSchema = closed({
   warning: optional(Type.String(), 'What to know although it has succeeded.'),
   subjects,
   startedAt: number('Milliseconds since 1970.'),
-  endedAt: field(nullable(Type.Number()), 'Milliseconds since 1970.'),
+  endedAt: numberOrNull('Milliseconds since 1970.'),
   result: field(Type.Unknown(), 'Null unless it has succeeded. The keys depend on the kind.'),
   error: field(nullable(ErrorSchema), 'Why it has failed or was cancelled.'),
 });
@@ -75,10 +73,10 @@ export const TaskSchema = closed({
 export const TaskPageSchema = closed({
   tasks: field(Type.Array(TaskSchema), 'The newest first.'),
   next: textOrNull('The cursor of the next page; null on the last.'),
-  missing: field(
-    Type.Array(closed({ host: text('Name of the host.'), text: text('Why, as a sentence.') })),
-    'The hosts that could not be asked for their tasks.',
-  ),
+  missing: objects('The hosts that could not be asked for their tasks.', {
+    host: text('Name of the host.'),
+    text: text('Why, as a sentence.'),
+  }),
 });
 
 export type TaskQuery = Infer<typeof TaskQuerySchema>;

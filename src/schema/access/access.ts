@@ -16,11 +16,13 @@ import {
   field,
   type Infer,
   integer,
-  nullable,
+  integerOrNull,
+  objects,
   optional,
   text,
   textOrNull,
   texts,
+  textUpTo,
   VmName,
 } from '../common.ts';
 
@@ -28,11 +30,7 @@ const Role = Type.Enum([...roles], { description: 'viewer, operator or admin' })
 const ClusterRole = Type.Enum([...clusterRoles], {
   description: 'none, viewer, operator or admin',
 });
-const UserNameOrId = Type.String({
-  minLength: 1,
-  maxLength: 128,
-  description: 'the name or the id of a user',
-});
+const UserNameOrId = textUpTo(128, 'the name or the id of a user');
 const newPassword = text(
   `The new password, of ${accessLimits.minPasswordLength} to ${accessLimits.maxPasswordLength} characters.`,
 );
@@ -64,15 +62,10 @@ const token = {
   userId: text('Id of its user.'),
   role: field(ClusterRole, "The lower of the token's role and its user's."),
   groups: texts('The groups of its user.'),
-  projects: field(
-    Type.Array(
-      closed({
-        project: text('Name of the project.'),
-        role: field(Type.Enum([...projectRoles]), 'The role in it.'),
-      }),
-    ),
-    'Its roles in projects.',
-  ),
+  projects: objects('Its roles in projects.', {
+    project: text('Name of the project.'),
+    role: field(Type.Enum([...projectRoles]), 'The role in it.'),
+  }),
   createdAt: integer('When it was created, in milliseconds since 1970.'),
   expiresAt: integer('When it expires.'),
 };
@@ -133,7 +126,7 @@ export const TokenRequestSchema = closed({
 
 const remoteAccess = {
   enabled: boolean('Whether the hosts serve the API over HTTPS.'),
-  port: field(nullable(Type.Integer()), 'Their port, unless `api.listen` names another.'),
+  port: integerOrNull('Their port, unless `api.listen` names another.'),
   host: text('The host that answered. The following fields describe it.'),
   url: textOrNull('Where it listens.'),
   fingerprint: textOrNull('SHA-256 of the last certificate in its chain, normally the CA.'),

@@ -3,7 +3,7 @@
 // With the cookie, every request other than a GET needs the header `csrfHeader` with the session's `csrfToken`.
 
 import { type Static, Type } from 'typebox';
-import { boolean, closed, field, type Infer, integer, optional, text } from '../common.ts';
+import { boolean, closed, type Infer, integer, objects, optional, text } from '../common.ts';
 import {
   ApiTokenSchema,
   IssuedTokenSchema,
@@ -33,15 +33,10 @@ export const BrowserSessionSchema = closed({
   recoveryCodes: IssuedTokenSchema.properties.recoveryCodes,
   csrfToken: text('Send this as `X-CSRF-Token` with every request other than a GET.'),
   host: text('The host that answered.'),
-  hosts: field(
-    Type.Array(
-      closed({
-        name: text('Name of the host.'),
-        url: text('Where it serves the web UI and the API, without a final slash.'),
-      }),
-    ),
-    'All hosts that serve the web UI, reachable or not.',
-  ),
+  hosts: objects('All hosts that serve the web UI, reachable or not.', {
+    name: text('Name of the host.'),
+    url: text('Where it serves the web UI and the API, without a final slash.'),
+  }),
 });
 
 export const LoginLinkRequestSchema = closed({

@@ -11,10 +11,12 @@ import {
   marked,
   Name,
   nullable,
+  objects,
   optional,
   text,
   texts,
 } from '../common.ts';
+import { saved } from './access.ts';
 
 const Role = Type.Enum([...projectRoles], { description: 'viewer or operator' });
 const list = (pattern: string, description: string) =>
@@ -65,16 +67,11 @@ const project = {
   quota: field(closed(amounts(Limit)), 'Null: no limit.'),
   used: field(closed(amounts(Type.Number())), 'What counts against the quota.'),
   vms: integer('Number of its VMs.'),
-  grants: field(
-    Type.Array(
-      closed({
-        kind: field(Type.Enum(['user', 'group']), 'Who has the role.'),
-        name: text('Name of the user or group.'),
-        role: field(Role, 'The role in the project.'),
-      }),
-    ),
-    'Its members. Empty unless the caller is one of them, or an admin.',
-  ),
+  grants: objects('Its members. Empty unless the caller is one of them, or an admin.', {
+    kind: field(Type.Enum(['user', 'group']), 'Who has the role.'),
+    name: text('Name of the user or group.'),
+    role: field(Role, 'The role in the project.'),
+  }),
 };
 
 const Subject = Type.String({
@@ -89,8 +86,7 @@ const subject = {
 export const ProjectSchema = closed(project);
 export const ProjectSavedSchema = closed({
   ...project,
-  durableOn: texts('Hosts that have saved the change.'),
-  pendingOn: texts('Hosts that have not. They act as before until they are reached again.'),
+  ...saved,
 });
 export const ProjectParamsSchema = closed({
   project: field(marked('project', Name), 'Name of the project.'),

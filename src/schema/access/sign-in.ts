@@ -10,6 +10,7 @@ import {
   type Infer,
   integer,
   nullable,
+  objectOrNull,
   optional,
   text,
   textOrNull,
@@ -29,28 +30,23 @@ const Issuer = Type.String({ maxLength: 512, pattern: '^[^@?]+$' });
 const Lines = Type.Array(line(256), { maxItems: 64 });
 
 const sso = {
-  provider: field(
-    nullable(
+  provider: objectOrNull('Null while single sign-on is off.', {
+    issuer: text('URL of the OpenID Connect provider.'),
+    clientId: text("The cluster's client id there."),
+    hasClientSecret: boolean('A client secret is set. It is never shown.'),
+    ca: textOrNull("The CA of the provider's certificate, in PEM."),
+    scopes: texts('The scopes that are requested beside `openid`.'),
+    nameClaim: text("The claim with a user's name."),
+    groupsClaim: text("The claim with a user's groups."),
+    groups: field(
       closed({
-        issuer: text('URL of the OpenID Connect provider.'),
-        clientId: text("The cluster's client id there."),
-        hasClientSecret: boolean('A client secret is set. It is never shown.'),
-        ca: textOrNull("The CA of the provider's certificate, in PEM."),
-        scopes: texts('The scopes that are requested beside `openid`.'),
-        nameClaim: text("The claim with a user's name."),
-        groupsClaim: text("The claim with a user's groups."),
-        groups: field(
-          closed({
-            viewer: texts('Groups of viewers.'),
-            operator: texts('Groups of operators.'),
-            admin: texts('Groups of admins.'),
-          }),
-          'The groups that have each role in the cluster.',
-        ),
+        viewer: texts('Groups of viewers.'),
+        operator: texts('Groups of operators.'),
+        admin: texts('Groups of admins.'),
       }),
+      'The groups that have each role in the cluster.',
     ),
-    'Null while single sign-on is off.',
-  ),
+  }),
   redirectUris: texts('The redirect URIs to register at the provider.'),
 };
 export const SsoSchema = closed(sso);

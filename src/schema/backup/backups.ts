@@ -17,9 +17,11 @@ import {
   marked,
   Name,
   number,
+  objects,
   optional,
   text,
   textOrNull,
+  textUpTo,
   VmName,
   VmNameOrId,
 } from '../common.ts';
@@ -108,10 +110,10 @@ export const BackupSchema = closed({
     '`filesystem`: the guest agent had frozen the file systems. `crash`: as after a power cut. `offline`: the VM was off.',
   ),
   schedule: textOrNull('The schedule that has made it, and may prune it.'),
-  disks: field(
-    Type.Array(closed({ name: text('Name of the disk.'), sizeBytes: integer('Its size.') })),
-    'The disks, with the UEFI variables and the TPM state.',
-  ),
+  disks: objects('The disks, with the UEFI variables and the TPM state.', {
+    name: text('Name of the disk.'),
+    sizeBytes: integer('Its size.'),
+  }),
   readBytes: integer('What was read from the disks.'),
   storedBytes: integer('What it added to the repository.'),
   incremental: boolean('Only changed blocks were read.'),
@@ -137,10 +139,10 @@ export const BackupListSchema = closed({
   ),
   backups: field(Type.Array(BackupSchema), 'The oldest first.'),
   unreadable: forCluster(
-    field(
-      Type.Array(closed({ id: text('Id of the backup.'), text: text('Why.') })),
-      'Backups whose manifest cannot be read.',
-    ),
+    objects('Backups whose manifest cannot be read.', {
+      id: text('Id of the backup.'),
+      text: text('Why.'),
+    }),
   ),
 });
 
@@ -164,7 +166,7 @@ export const PruneRequestSchema = closed({
     'Remove all backups of each VM but these. It reaches VMs of other clusters only through `cluster`, or their id in `vm`.',
   ),
   timeZone: optional(
-    Type.String({ minLength: 1, maxLength: 64, description: 'a time zone such as Europe/Berlin' }),
+    textUpTo(64, 'a time zone such as Europe/Berlin'),
     'The zone of the days that `keep` counts.',
     "that of the VM's schedules, or UTC",
   ),
@@ -172,7 +174,7 @@ export const PruneRequestSchema = closed({
   dryRun: optional(Flag, 'Only say what would be removed.', '`false`'),
 });
 
-const StorageName = Type.String({ minLength: 1, maxLength: 128, description: 'a name' });
+const StorageName = textUpTo(128, 'a name');
 
 export const RestoreRequestSchema = closed({
   ...repositoryKeys,
@@ -194,10 +196,7 @@ export const RestoreRequestSchema = closed({
     'keep, unless another VM has one of them',
   ),
   bridge: optional(
-    marked(
-      'network',
-      Type.String({ minLength: 1, maxLength: 15, description: 'the name of a bridge' }),
-    ),
+    marked('network', textUpTo(15, 'the name of a bridge')),
     'Connect all bridged network cards to this bridge.',
   ),
   allowDegraded: optional(Flag, 'Create the VM even if too few hosts are up.', '`false`'),

@@ -1,7 +1,6 @@
 // Schemas of the request to copy backups to another repository, and of its task's result.
 
-import { Type } from 'typebox';
-import { closed, field, type Infer, integer, optional, text } from '../common.ts';
+import { closed, field, type Infer, integer, objects, optional, text } from '../common.ts';
 import { newRepository, repositoryKeys, VerifyRequestSchema } from './backups.ts';
 
 export const CopyRequestSchema = closed({
@@ -24,14 +23,14 @@ export const CopyResultSchema = closed({
   failed: integer('How many have no intact copy, because of damage.'),
   readBytes: integer('What was read from the disks of the originals.'),
   storedBytes: integer('What was added to the repository.'),
-  copies: field(
-    Type.Array(closed({ backup: text('Id of the backup.'), copy: text('Id of its copy.') })),
-    'The newest 100 that were made.',
-  ),
-  problems: field(
-    Type.Array(closed({ backup: text('Id of the backup.'), text: text('Why.') })),
-    'The first 100 that have failed.',
-  ),
+  copies: objects('The newest 100 that were made.', {
+    backup: text('Id of the backup.'),
+    copy: text('Id of its copy.'),
+  }),
+  problems: objects('The first 100 that have failed.', {
+    backup: text('Id of the backup.'),
+    text: text('Why.'),
+  }),
 });
 
 export type CopyRequestBody = Infer<typeof CopyRequestSchema>;

@@ -2,14 +2,10 @@
 
 import { Type } from 'typebox';
 import { fileKinds, filesPerPage } from '../../model/backup/files.ts';
-import { closed, field, type Infer, optional, text, textOrNull } from '../common.ts';
+import { closed, field, type Infer, optional, text, textOrNull, textUpTo } from '../common.ts';
 import { repositoryKeys } from './backups.ts';
 
-const GuestPath = Type.String({
-  minLength: 1,
-  maxLength: 8192,
-  description: 'a path such as /disk0p1/etc',
-});
+const GuestPath = textUpTo(8192, 'a path such as /disk0p1/etc');
 
 export const FileListQuerySchema = closed({
   ...repositoryKeys,

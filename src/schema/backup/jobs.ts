@@ -14,11 +14,14 @@ import {
   Name,
   nullable,
   number,
+  numberOrNull,
+  objectOrNull,
   optional,
   text,
   textOrNull,
   texts,
   VmNameOrId,
+  written,
 } from '../common.ts';
 import { Tag } from '../vm/settings.ts';
 import { newRepository } from './backups.ts';
@@ -58,7 +61,7 @@ const JobVmSchema = closed({
     '`waiting`: its backup is due. `missed`: it has been due for more than an hour, and its run has ended.',
   ),
   nextAt: number('When its next backup or retry is due, in milliseconds since 1970.'),
-  lastSuccessAt: field(nullable(Type.Number()), 'When its last good backup by this job began.'),
+  lastSuccessAt: numberOrNull('When its last good backup by this job began.'),
   error: textOrNull('Why its last backup has failed, or else a step after it.'),
 });
 
@@ -80,26 +83,20 @@ export const BackupJobSchema = closed({
   ),
   nextAt: number('When the next run is due, in milliseconds since 1970.'),
   lastRun: forCluster(
-    field(
-      nullable(
-        closed({
-          dueAt: number('Milliseconds since 1970.'),
-          endedAt: number('Milliseconds since 1970.'),
-          backedUp: integer('The number of VMs that were backed up without an error.'),
-          failed: integer('The number of VMs that have failed or were missed.'),
-          unfinished: integer('The number of VMs that were still running or waiting.'),
-        }),
-      ),
-      'The summary of the last run that has ended.',
-    ),
+    objectOrNull('The summary of the last run that has ended.', {
+      dueAt: number('Milliseconds since 1970.'),
+      endedAt: number('Milliseconds since 1970.'),
+      backedUp: integer('The number of VMs that were backed up without an error.'),
+      failed: integer('The number of VMs that have failed or were missed.'),
+      unfinished: integer('The number of VMs that were still running or waiting.'),
+    }),
   ),
   vms: field(Type.Array(JobVmSchema), 'The VMs that it covers now, by name.'),
 });
 
 export const JobSavedSchema = closed({
   ...BackupJobSchema.properties,
-  durableOn: texts('Hosts that have saved the change.'),
-  pendingOn: texts('Hosts that have not. They get it when they are reached again.'),
+  ...written,
 });
 
 export const BackupJobQuerySchema = closed({

@@ -11,12 +11,15 @@ import {
   field,
   forCluster,
   type Infer,
+  integerOrNull,
   Name,
   nullable,
+  objects,
   optional,
   text,
   textOrNull,
   texts,
+  written,
 } from '../common.ts';
 import { newRepository } from './backups.ts';
 
@@ -27,7 +30,6 @@ const Key = Type.String({
 });
 const Text = Type.String({ maxLength: limits.maxPathLength });
 const location = field(Text, 'A directory that all hosts mount, or `s3://BUCKET/PREFIX`.');
-const countOrNull = (meaning: string) => field(nullable(Type.Integer()), meaning);
 
 const settings = {
   key: optional(Key, 'The content of the key file, in base64.', 'not encrypted'),
@@ -84,32 +86,26 @@ export const RepositorySchema = closed({
   region: textOrNull('Region of the bucket.'),
   virtualHost: boolean('The bucket is reached at `BUCKET.ENDPOINT`.'),
   temporaryCredentials: boolean('Its credentials have a session token, and so expire.'),
-  lockDays: countOrNull('For how long Object Lock protects a new backup.'),
-  maxBytesPerSecond: countOrNull('The bandwidth limit of each task.'),
+  lockDays: integerOrNull('For how long Object Lock protects a new backup.'),
+  maxBytesPerSecond: integerOrNull('The bandwidth limit of each task.'),
   schedules: forCluster(texts('The schedules that use it, as `VM/SCHEDULE`.')),
 });
 
 export const RepositorySavedSchema = closed({
   ...RepositorySchema.properties,
-  durableOn: texts('Hosts that have saved the change.'),
-  pendingOn: texts('Hosts that have not. They get it when they are reached again.'),
+  ...written,
 });
 
 export const RepositoryCheckSchema = closed({
   ok: boolean('Every host can read and write the repository.'),
-  hosts: field(
-    Type.Array(
-      closed({
-        host: text('Name of the host.'),
-        problem: textOrNull('Why it cannot use the repository.'),
-        hint: text('What to do about that; may be empty.'),
-        backups: countOrNull('How many backups it sees.'),
-        freeBytes: countOrNull('The free space of a directory.'),
-        notes: texts('What else it has noticed.'),
-      }),
-    ),
-    'All hosts but witnesses.',
-  ),
+  hosts: objects('All hosts but witnesses.', {
+    host: text('Name of the host.'),
+    problem: textOrNull('Why it cannot use the repository.'),
+    hint: text('What to do about that; may be empty.'),
+    backups: integerOrNull('How many backups it sees.'),
+    freeBytes: integerOrNull('The free space of a directory.'),
+    notes: texts('What else it has noticed.'),
+  }),
   warnings: optional(
     Type.Array(Type.String()),
     'Problems of its settings that concern no single host.',

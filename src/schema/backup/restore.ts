@@ -11,6 +11,7 @@ import {
   text,
   textOrNull,
   texts,
+  textUpTo,
   VmNameOrId,
 } from '../common.ts';
 import { BackupParamsSchema, RestoreRequestSchema, repositoryKeys } from './backups.ts';
@@ -30,7 +31,7 @@ export type ReplaceRequestBody = Infer<typeof ReplaceRequestSchema>;
 export const RestoreAllRequestSchema = closed({
   ...repositoryKeys,
   cluster: optional(
-    Type.String({ minLength: 1, maxLength: 128, description: 'the name of a cluster' }),
+    textUpTo(128, 'the name of a cluster'),
     'Name or id of the cluster whose VMs are restored.',
     'the only one in the repository',
   ),

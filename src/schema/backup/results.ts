@@ -4,13 +4,14 @@ import { Type } from 'typebox';
 import {
   boolean,
   closed,
-  field,
   type Infer,
   integer,
   nullable,
+  objects,
   optional,
   text,
   texts,
+  vmIdAndName,
 } from '../common.ts';
 
 export const VerifyResultSchema = closed({
@@ -18,12 +19,11 @@ export const VerifyResultSchema = closed({
   readBytes: integer('How much was read.'),
   damagedCount: integer('How many are damaged.'),
   damaged: texts('The ids of the first 1000 of them.'),
-  problems: field(
-    Type.Array(
-      closed({ file: Type.String(), chunk: nullable(Type.String()), text: Type.String() }),
-    ),
-    'One per file; at most 100.',
-  ),
+  problems: objects('One per file; at most 100.', {
+    file: Type.String(),
+    chunk: nullable(Type.String()),
+    text: Type.String(),
+  }),
 });
 export type VerifyTaskResult = Infer<typeof VerifyResultSchema>;
 
@@ -52,19 +52,17 @@ export const PruneResultSchema = closed({
 export type PruneTaskResult = Infer<typeof PruneResultSchema>;
 
 export const RestoreResultSchema = closed({
-  vm: text('Id of the VM.'),
-  name: text('Name of the VM.'),
+  ...vmIdAndName,
   backup: text('Id of the backup.'),
   notes: texts('How it differs from the VM that was backed up, as sentences without a full stop.'),
   lost: optional(
     closed({
       bytes: integer('How much in all.'),
-      ranges: field(
-        Type.Array(
-          closed({ disk: Type.String(), offsetBytes: Type.Integer(), lengthBytes: Type.Integer() }),
-        ),
-        'The first 1000.',
-      ),
+      ranges: objects('The first 1000.', {
+        disk: Type.String(),
+        offsetBytes: Type.Integer(),
+        lengthBytes: Type.Integer(),
+      }),
     }),
     'What a salvage has replaced with zeros.',
   ),

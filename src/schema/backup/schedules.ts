@@ -11,6 +11,8 @@ import {
   Name,
   nullable,
   number,
+  numberOrNull,
+  objectOrNull,
   optional,
   text,
   textOrNull,
@@ -77,18 +79,13 @@ export const BackupScheduleSchema = closed({
   ),
   nextAt: number('When the next run is due, in milliseconds since 1970.'),
   running: field(nullable(closed(run)), 'The run that is under way.'),
-  last: field(
-    nullable(
-      closed({
-        ...run,
-        backup: textOrNull('Id of the backup; null if it has failed.'),
-        error: textOrNull('Why the backup has failed, or else a step after it.'),
-        pruneFailed: optional(Type.Literal(true), 'One of the failed steps was a pruning.'),
-      }),
-    ),
-    'The last run that has ended.',
-  ),
-  lastSuccessAt: field(nullable(Type.Number()), 'When the last run that made a backup began.'),
+  last: objectOrNull('The last run that has ended.', {
+    ...run,
+    backup: textOrNull('Id of the backup; null if it has failed.'),
+    error: textOrNull('Why the backup has failed, or else a step after it.'),
+    pruneFailed: optional(Type.Literal(true), 'One of the failed steps was a pruning.'),
+  }),
+  lastSuccessAt: numberOrNull('When the last run that made a backup began.'),
 });
 
 export const BackupScheduleQuerySchema = closed({

@@ -12,18 +12,20 @@ import {
   HostName,
   type Infer,
   integer,
-  nullable,
   number,
+  objectOrNull,
+  objects,
   optional,
   text,
   textOrNull,
   texts,
+  textUpTo,
   VmIdText,
   VmNameOrId,
 } from '../common.ts';
 
 const names = (what: string) =>
-  Type.Array(Type.String({ minLength: 1, maxLength: 128, description: `the name of a ${what}` }), {
+  Type.Array(textUpTo(128, `the name of a ${what}`), {
     maxItems: 256,
     description: `a list of up to 256 ${what}s`,
   });
@@ -45,21 +47,16 @@ const LostVm = closed({
 
 export const WhatIfSchema = closed({
   isDisarmed: boolean('HA is disarmed. The outcomes assume that it is armed.'),
-  failures: field(
-    Type.Array(
-      closed({
-        hosts: field(Type.Array(HostIdText), 'The hosts that fail at once.'),
-        site: textOrNull('The site that they make up, if they were chosen by it.'),
-        restarted: integer('Number of VMs that HA would restart.'),
-        lostCount: integer('Number of VMs that would be down.'),
-        lost: field(
-          Type.Array(LostVm),
-          'These VMs, protected ones first. At most 10, unless the request names hosts or sites.',
-        ),
-      }),
+  failures: objects('The outcome of each failure.', {
+    hosts: field(Type.Array(HostIdText), 'The hosts that fail at once.'),
+    site: textOrNull('The site that they make up, if they were chosen by it.'),
+    restarted: integer('Number of VMs that HA would restart.'),
+    lostCount: integer('Number of VMs that would be down.'),
+    lost: field(
+      Type.Array(LostVm),
+      'These VMs, protected ones first. At most 10, unless the request names hosts or sites.',
     ),
-    'The outcome of each failure.',
-  ),
+  }),
 });
 
 export const ToleranceSchema = closed({
@@ -80,15 +77,10 @@ export const AdmissionRequestSchema = closed({
 });
 
 export const AdmissionSchema = closed({
-  reserve: field(
-    nullable(
-      closed({
-        hostFailures: integer('Number of host failures to keep memory for.'),
-        action: field(action, 'What becomes of a start that would use it.'),
-      }),
-    ),
-    'Null if admission control is off.',
-  ),
+  reserve: objectOrNull('Null if admission control is off.', {
+    hostFailures: integer('Number of host failures to keep memory for.'),
+    action: field(action, 'What becomes of a start that would use it.'),
+  }),
   problem: textOrNull('How the reserve is broken.'),
 });
 
@@ -99,32 +91,22 @@ export const HostLoadSchema = closed({
 
 export const BalancePlanSchema = closed({
   isAutomatic: boolean('Whether automatic balancing of VMs is on.'),
-  hosts: field(
-    Type.Array(
-      closed({
-        host: text('Name of the host.'),
-        cpuPercent: integer('Share of its CPUs that guests use.'),
-        memoryPercent: integer('Share of its memory that guests use.'),
-        cpuPercentAfter: integer('The share of CPUs after the moves.'),
-        memoryPercentAfter: integer('The share of memory after the moves.'),
-      }),
-    ),
-    'The hosts that reported their load.',
-  ),
-  moves: field(
-    Type.Array(
-      closed({
-        vm: field(VmIdText, 'Id of the VM.'),
-        name: text('Name of the VM.'),
-        companions: texts('Names of the VMs that move together with it.'),
-        from: text('Its host.'),
-        to: field(HostIdText, 'The better host.'),
-        reason: field(Type.Enum(['cpu', 'memory', 'locality']), 'What the move improves.'),
-        text: text('The same as a sentence.'),
-      }),
-    ),
-    'The migrations, in the order in which to carry them out.',
-  ),
+  hosts: objects('The hosts that reported their load.', {
+    host: text('Name of the host.'),
+    cpuPercent: integer('Share of its CPUs that guests use.'),
+    memoryPercent: integer('Share of its memory that guests use.'),
+    cpuPercentAfter: integer('The share of CPUs after the moves.'),
+    memoryPercentAfter: integer('The share of memory after the moves.'),
+  }),
+  moves: objects('The migrations, in the order in which to carry them out.', {
+    vm: field(VmIdText, 'Id of the VM.'),
+    name: text('Name of the VM.'),
+    companions: texts('Names of the VMs that move together with it.'),
+    from: text('Its host.'),
+    to: field(HostIdText, 'The better host.'),
+    reason: field(Type.Enum(['cpu', 'memory', 'locality']), 'What the move improves.'),
+    text: text('The same as a sentence.'),
+  }),
   notes: texts('What the moves leave unbalanced or unknown.'),
 });
 

@@ -1,15 +1,12 @@
 // Schemas for the key of the cluster CA, and for a host's certificate.
 
 import { Type } from 'typebox';
-import { closed, field, type Infer, optional, text, texts } from '../common.ts';
+import { boolean, closed, type Infer, optional, text, texts } from '../common.ts';
 
 export const RotatedCertificateSchema = closed({
   host: text('Name of the host.'),
   certificateFingerprint: text('SHA-256 of its new certificate.'),
-  oldRevoked: field(
-    Type.Boolean(),
-    'Whether its earlier certificates are revoked. That needs feature level 3.',
-  ),
+  oldRevoked: boolean('Whether its earlier certificates are revoked. That needs feature level 3.'),
 });
 
 export type RotatedCertificateReply = Infer<typeof RotatedCertificateSchema>;

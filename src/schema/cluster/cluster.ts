@@ -4,6 +4,7 @@ import { Type } from 'typebox';
 import { AuditSchema } from '../access/access.ts';
 import {
   ActionSchema,
+  boolean,
   causes,
   closed,
   DeviceClass,
@@ -13,12 +14,16 @@ import {
   integer,
   nullable,
   number,
+  numberOrNull,
+  objects,
   optional,
   QueryFlag,
   subjects,
   text,
   textOrNull,
   texts,
+  textUpTo,
+  vmIdAndName,
 } from '../common.ts';
 import { StorageSchema } from '../storage/ceph.ts';
 import { CapabilitiesReply } from '../vm/devices.ts';
@@ -27,7 +32,7 @@ import { VmInfoSchema } from '../vm/vm.ts';
 import { HostLoadSchema, ToleranceSchema } from './capacity.ts';
 
 export const HostParamsSchema = closed({
-  host: Type.String({ minLength: 1, maxLength: 128, description: 'the name of a host' }),
+  host: textUpTo(128, 'the name of a host'),
 });
 
 export const HostQuerySchema = Type.Object({
@@ -43,10 +48,10 @@ const Fullness = Type.Enum(['ok', 'nearFull', 'full']);
 const Scrub = closed({
   progress: number('How much of the present pass is done, from 0 to 1.'),
   ageMs: number('Time since the last complete pass ended, or else since the first one began.'),
-  completed: field(Type.Boolean(), 'A pass has been completed.'),
-  overdue: field(Type.Boolean(), "`ageMs` exceeds the host's `scrubInterval`."),
+  completed: boolean('A pass has been completed.'),
+  overdue: boolean("`ageMs` exceeds the host's `scrubInterval`."),
   skipped: texts('Up to 16 components that this pass or the one before could not scrub.'),
-  saved: field(Type.Boolean(), 'False if the position cannot be saved on the device.'),
+  saved: boolean('False if the position cannot be saved on the device.'),
 });
 
 const Device = closed({
@@ -61,17 +66,16 @@ const Device = closed({
     nullable(Scrub),
     'The scrub; null if the device is not used, or its host runs an older release.',
   ),
-  latencyMs: field(nullable(Type.Number()), 'Duration of a small write.'),
-  probeMs: field(nullable(Type.Number()), 'Duration of a test write, corrected for load.'),
-  slow: field(Type.Boolean(), 'It is much slower than the other devices of its class.'),
+  latencyMs: numberOrNull('Duration of a small write.'),
+  probeMs: numberOrNull('Duration of a test write, corrected for load.'),
+  slow: boolean('It is much slower than the other devices of its class.'),
   drain: optional(
     nullable(Type.Enum(['draining', 'drained'])),
     'Unless it is null, the device takes no new replicas. Older releases do not say.',
   ),
   components: integer('Number of components on it.'),
   provisionedBytes: number('What its components may grow to.'),
-  overcommitRatio: field(
-    nullable(Type.Number()),
+  overcommitRatio: numberOrNull(
     'The multiple of its capacity up to which it takes thin disks that exceed its free space; null if it takes none.',
   ),
 });
@@ -161,23 +165,17 @@ export const ClusterStatusSchema = closed({
     }),
     'Numbers of VMs.',
   ),
-  waiting: field(
-    Type.Array(
-      closed({
-        vm: text('Id of the VM.'),
-        name: text('Name of the VM.'),
-        reason: field(
-          Type.Enum(['storage', 'capacity', 'lock', 'dependency', 'retry', 'disarmed']),
-          'What it waits for.',
-        ),
-        text: text('The same as a sentence.'),
-        runsOn: VmInfoSchema.properties.runsOn,
-        subjects,
-        causes,
-      }),
+  waiting: objects('Protected VMs that HA cannot restart yet.', {
+    ...vmIdAndName,
+    reason: field(
+      Type.Enum(['storage', 'capacity', 'lock', 'dependency', 'retry', 'disarmed']),
+      'What it waits for.',
     ),
-    'Protected VMs that HA cannot restart yet.',
-  ),
+    text: text('The same as a sentence.'),
+    runsOn: VmInfoSchema.properties.runsOn,
+    subjects,
+    causes,
+  }),
   migrations: field(Type.Array(MigrationSchema), 'The queued and running migrations.'),
   storages: optional(
     Type.Array(
@@ -195,22 +193,19 @@ export const ClusterStatusSchema = closed({
   ),
 });
 
-const step = (meaning: string) => field(nullable(Type.Number()), meaning);
-
 export const VmRecoverySchema = closed({
-  vm: text('Id of the VM.'),
-  name: text('Name of the VM.'),
+  ...vmIdAndName,
   from: textOrNull('Host that it ran on.'),
   to: textOrNull('Host that it was restarted on.'),
   recovery: field(
     closed({
       failedAtMs: number('The last heartbeat of the failed host.'),
-      detectedAtMs: step('The master detected the failure.'),
-      lockFreeAtMs: step("The VM's lock was free."),
-      accessibleAtMs: step('Its objects were accessible.'),
-      placedAtMs: step('A host was chosen.'),
-      startedAtMs: step('The guest was started.'),
-      guestReadyAtMs: step('The guest sent its first heartbeat.'),
+      detectedAtMs: numberOrNull('The master detected the failure.'),
+      lockFreeAtMs: numberOrNull("The VM's lock was free."),
+      accessibleAtMs: numberOrNull('Its objects were accessible.'),
+      placedAtMs: numberOrNull('A host was chosen.'),
+      startedAtMs: numberOrNull('The guest was started.'),
+      guestReadyAtMs: numberOrNull('The guest sent its first heartbeat.'),
     }),
     'When each step was reached, in milliseconds since the failure; null if not yet.',
   ),

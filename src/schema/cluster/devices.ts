@@ -6,23 +6,21 @@ import {
   Flag,
   field,
   type Infer,
-  nullable,
   number,
+  numberOrNull,
+  objects,
   optional,
   QueryFlag,
   text,
   textOrNull,
+  textUpTo,
 } from '../common.ts';
 import { UnreadableDiskSchema } from '../storage/object.ts';
 import { HostParamsSchema } from './cluster.ts';
 
 export const DeviceParamsSchema = closed({
   ...HostParamsSchema.properties,
-  device: Type.String({
-    minLength: 1,
-    maxLength: 256,
-    description: 'the id or path of a device, or `main`',
-  }),
+  device: textUpTo(256, 'the id or path of a device, or `main`'),
 });
 
 export const DeviceDrainRequestSchema = closed({
@@ -45,24 +43,19 @@ export const DeviceDrainSchema = closed({
     Type.Enum(['none', 'draining', 'drained']),
     'Unless it is `none`, the device takes no new replicas.',
   ),
-  since: field(nullable(Type.Number()), 'When the drain began, in milliseconds since 1970.'),
+  since: numberOrNull('When the drain began, in milliseconds since 1970.'),
   bytesLeft: number('What is left to copy, at most: unwritten parts of thin disks are skipped.'),
-  replicas: field(
-    Type.Array(
-      closed({
-        disk: text('`VM/DISK`.'),
-        sizeBytes: number('Its size on the device.'),
-        bytesLeft: number('What is left to copy of it, at most.'),
-        state: field(
-          Type.Enum(['pending', 'moving', 'blocked']),
-          'A `blocked` replica moves when the cause is removed.',
-        ),
-        to: textOrNull('The host on which its successor is being built.'),
-        problem: textOrNull('Why it cannot move now.'),
-      }),
+  replicas: objects('The replicas on the device. Before a drain, they show what it would meet.', {
+    disk: text('`VM/DISK`.'),
+    sizeBytes: number('Its size on the device.'),
+    bytesLeft: number('What is left to copy of it, at most.'),
+    state: field(
+      Type.Enum(['pending', 'moving', 'blocked']),
+      'A `blocked` replica moves when the cause is removed.',
     ),
-    'The replicas on the device. Before a drain, they show what it would meet.',
-  ),
+    to: textOrNull('The host on which its successor is being built.'),
+    problem: textOrNull('Why it cannot move now.'),
+  }),
   unreadable: field(
     Type.Array(UnreadableDiskSchema),
     'The disks, as `VM/DISK`, that have or had a replica on the device and have lost data.',

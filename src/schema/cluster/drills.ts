@@ -8,8 +8,8 @@ import {
   field,
   HostIdText,
   type Infer,
-  nullable,
   number,
+  numberOrNull,
   optional,
   text,
   textOrNull,
@@ -20,7 +20,6 @@ import {
 import { gaps } from '../monitoring/history.ts';
 
 const { awayMs, timeoutMs } = drillLimits;
-const time = (meaning: string) => field(nullable(Type.Number()), meaning);
 
 const subject = {
   kind: field(Type.Enum([...drillKinds], { description: 'vm or host' }), 'What fails.'),
@@ -59,7 +58,9 @@ export const DrillRequestSchema = closed({
     Type.Array(
       closed({
         name: field(VmNameOrId, 'Name of the VM.'),
-        runsAfterMs: time('When it runs again. Null: it does not, and the drill is refused.'),
+        runsAfterMs: numberOrNull(
+          'When it runs again. Null: it does not, and the drill is refused.',
+        ),
       }),
     ),
     'The result of a rehearsal, which the report is compared with.',
@@ -73,9 +74,9 @@ const DrilledVm = closed({
     '`running`: it has no checks. `notServing`: it runs, but its checks have not passed.',
   ),
   to: textOrNull('The host that restarted it.'),
-  runsAfterMs: time('From the failure until its processors ran.'),
-  servesAfterMs: time('From the failure until its checks passed.'),
-  predictedMs: time('`runsAfterMs` in the rehearsal.'),
+  runsAfterMs: numberOrNull('From the failure until its processors ran.'),
+  servesAfterMs: numberOrNull('From the failure until its checks passed.'),
+  predictedMs: numberOrNull('`runsAfterMs` in the rehearsal.'),
 });
 
 export const DrillReportSchema = closed({

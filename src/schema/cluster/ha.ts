@@ -9,10 +9,10 @@ import {
   closed,
   field,
   type Infer,
-  nullable,
+  numberOrNull,
   optional,
   textOrNull,
-  texts,
+  written,
 } from '../common.ts';
 import { ClusterStatusSchema } from './cluster.ts';
 
@@ -29,8 +29,8 @@ export const TimingRequestSchema = closed({ profile: timingProfile });
 
 const status = {
   armed: boolean('Whether HA restarts and moves VMs by itself.'),
-  disarmedSince: field(nullable(Type.Number()), 'When it was disarmed, in Unix milliseconds.'),
-  disarmedUntil: field(nullable(Type.Number()), 'When it arms itself; null without an expiry.'),
+  disarmedSince: numberOrNull('When it was disarmed, in Unix milliseconds.'),
+  disarmedUntil: numberOrNull('When it arms itself; null without an expiry.'),
   timingProfile,
   master: textOrNull('The HA master.'),
   waiting: ClusterStatusSchema.properties.waiting,
@@ -40,8 +40,7 @@ export const HaStatusSchema = closed(status);
 
 export const HaChangeSchema = closed({
   ...status,
-  durableOn: texts('Hosts that have saved the change.'),
-  pendingOn: texts('Hosts that have not. They get it when they are reached again.'),
+  ...written,
 });
 
 export type HaStatusReply = Infer<typeof HaStatusSchema>;

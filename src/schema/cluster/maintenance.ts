@@ -9,11 +9,14 @@ import {
   field,
   type Infer,
   integer,
-  nullable,
+  integerOrNull,
+  numberOrNull,
+  objects,
   optional,
   text,
   textOrNull,
   texts,
+  textUpTo,
   VmIdText,
 } from '../common.ts';
 
@@ -28,7 +31,7 @@ const RemainingVms = Type.Array(
       'A `blocked` VM cannot move now.',
     ),
     to: textOrNull('The target of its migration.'),
-    percent: field(nullable(Type.Integer()), 'How much of its memory has arrived there.'),
+    percent: integerOrNull('How much of its memory has arrived there.'),
     problem: textOrNull('Why the last attempt to move it failed.'),
   }),
 );
@@ -52,7 +55,7 @@ export type EvacuationEstimate = Infer<typeof EvacuationEstimateSchema>;
 export const MaintenanceStatusSchema = closed({
   host: text('Name of the host.'),
   on: boolean('It is in maintenance.'),
-  since: field(nullable(Type.Number()), 'When that was last ordered, in milliseconds since 1970.'),
+  since: numberOrNull('When that was last ordered, in milliseconds since 1970.'),
   evacuateData: boolean('Its replicas and votes are moved away too.'),
   confirmed: boolean('The host has answered, and agrees with `on`.'),
   vms: field(RemainingVms, 'The VMs that have yet to leave.'),
@@ -69,7 +72,7 @@ export type MaintenanceReply = Infer<typeof MaintenanceStatusSchema>;
 
 export const StopQuerySchema = closed({
   hosts: field(
-    Type.String({ minLength: 1, maxLength: 16_384, description: 'names of hosts' }),
+    textUpTo(16_384, 'names of hosts'),
     'The hosts that would stop together, separated by commas.',
   ),
 });
@@ -77,17 +80,12 @@ export const StopQuerySchema = closed({
 export const StopVerdictSchema = closed({
   hosts: texts('The hosts that were asked about.'),
   ok: boolean('Every object stays accessible without them.'),
-  blockers: field(
-    Type.Array(
-      closed({
-        object: text('`VM` for a namespace object, `VM/DISK` for a disk.'),
-        loses: field(Type.Enum(['majority', 'replica', 'spareHost']), 'What it would lack.'),
-        isResyncing: boolean('One of its replicas is behind, so waiting may help.'),
-        text: text('The same for people, with the hosts that it cannot count on.'),
-      }),
-    ),
-    'The objects that would be inaccessible.',
-  ),
+  blockers: objects('The objects that would be inaccessible.', {
+    object: text('`VM` for a namespace object, `VM/DISK` for a disk.'),
+    loses: field(Type.Enum(['majority', 'replica', 'spareHost']), 'What it would lack.'),
+    isResyncing: boolean('One of its replicas is behind, so waiting may help.'),
+    text: text('The same for people, with the hosts that it cannot count on.'),
+  }),
   vms: texts('Names of the VMs that run on these hosts. They do not affect `ok`.'),
 });
 export type StopVerdictReply = Infer<typeof StopVerdictSchema>;
@@ -110,10 +108,10 @@ export const HostShutdownSchema = closed({
   ),
   vms: field(RemainingVms, 'The guests that it still has.'),
   migrated: texts('Names of the VMs that were migrated.'),
-  stopped: field(
-    Type.Array(closed({ name: text('Name of the VM.'), reason: text('Why it did not move.') })),
-    'The guests that were shut down.',
-  ),
+  stopped: objects('The guests that were shut down.', {
+    name: text('Name of the VM.'),
+    reason: text('Why it did not move.'),
+  }),
 });
 export type HostShutdownReply = Infer<typeof HostShutdownSchema>;
 
@@ -126,11 +124,11 @@ export const ClusterShutdownSchema = closed({
     Type.Enum(['none', 'stopping', 'stopped', 'starting']),
     'While it is `starting`, hosts that have restarted wait for the others.',
   ),
-  since: field(nullable(Type.Number()), 'When it was ordered, in milliseconds since 1970.'),
-  vms: field(
-    Type.Array(closed({ name: text('Name of the VM.'), host: text('Its host.') })),
-    'The guests that still run.',
-  ),
+  since: numberOrNull('When it was ordered, in milliseconds since 1970.'),
+  vms: objects('The guests that still run.', {
+    name: text('Name of the VM.'),
+    host: text('Its host.'),
+  }),
   unconfirmed: texts('Hosts that have not confirmed it. Guests may still run there.'),
 });
 export type ClusterShutdownReply = Infer<typeof ClusterShutdownSchema>;

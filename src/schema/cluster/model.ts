@@ -10,8 +10,9 @@ import {
   HostIdText,
   type Infer,
   integer,
-  nullable,
   number,
+  objectOrNull,
+  objects,
   text,
   textOrNull,
   texts,
@@ -53,10 +54,10 @@ const Vm = closed({
   size: field(Size, 'What it runs with.'),
   nextSize: field(Size, 'What it gets at its next start.'),
   rules: field(Type.Unsafe<HaRules>(closed(haRules)), 'Its restart and placement rules.'),
-  unsuitableHosts: field(
-    Type.Array(closed({ host: text('Name of the host.'), lacks: text('Such as `bridge br0`.') })),
-    'The hosts that cannot run it.',
-  ),
+  unsuitableHosts: objects('The hosts that cannot run it.', {
+    host: text('Name of the host.'),
+    lacks: text('Such as `bridge br0`.'),
+  }),
   usesCeph: boolean('It has a disk on Ceph.'),
   objects: field(Type.Array(StoredObject), 'The objects that it requires.'),
   quorums: field(Type.Array(Quorum), 'What must survive for these to be accessible.'),
@@ -66,15 +67,10 @@ export const ClusterModelSchema = closed({
   name: text('Name of the cluster.'),
   master: textOrNull('The HA master.'),
   isDisarmed: boolean('HA is disarmed.'),
-  admission: field(
-    nullable(
-      closed({
-        hostFailures: integer('The failures that it covers.'),
-        action: field(Type.Enum(['warn', 'refuse']), 'What becomes of a start that breaks it.'),
-      }),
-    ),
-    'The failover reserve.',
-  ),
+  admission: objectOrNull('The failover reserve.', {
+    hostFailures: integer('The failures that it covers.'),
+    action: field(Type.Enum(['warn', 'refuse']), 'What becomes of a start that breaks it.'),
+  }),
   timingProfile: field(Type.Enum([...timingProfiles]), 'The timing profile.'),
   timingsMs: field(
     Type.Record(Type.String(), Type.Number()),

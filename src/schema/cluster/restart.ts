@@ -1,16 +1,16 @@
 // Schemas for preparing a restart of the daemon.
 
-import { Type } from 'typebox';
 import { limits } from '../../model/limits.ts';
 import {
   between,
   closed,
-  field,
   type Infer,
   integer,
+  objects,
   optional,
   text,
   textOrNull,
+  vmIdAndName,
 } from '../common.ts';
 
 export const RestartRequestSchema = closed({
@@ -25,16 +25,10 @@ export const RestartPreparationSchema = closed({
   host: text('The host that answered.'),
   forMs: integer('How long its guests may run without the daemon.'),
   leaseMs: integer('If the host fails, HA restarts its VMs only this long after the request.'),
-  vms: field(
-    Type.Array(
-      closed({
-        vm: text('Id of the VM.'),
-        name: text('Name of the VM.'),
-        problem: textOrNull('Why it did not get the longer lease; null if it did.'),
-      }),
-    ),
-    'The VMs of this host.',
-  ),
+  vms: objects('The VMs of this host.', {
+    ...vmIdAndName,
+    problem: textOrNull('Why it did not get the longer lease; null if it did.'),
+  }),
 });
 
 export type RestartPreparationReply = Infer<typeof RestartPreparationSchema>;

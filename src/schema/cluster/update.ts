@@ -10,7 +10,8 @@ import {
   HostName,
   type Infer,
   integer,
-  nullable,
+  numberOrNull,
+  objects,
   optional,
   text,
   textOrNull,
@@ -23,8 +24,7 @@ const HostNames = Type.Array(HostName, {
   description: 'a list of hosts',
 });
 const Reboot = Type.Enum([...rebootChoices], { description: rebootChoices.join(', ') });
-const timeOrNull = (meaning: string) =>
-  field(nullable(Type.Number()), `${meaning}, in milliseconds since 1970.`);
+const timeOrNull = (meaning: string) => numberOrNull(`${meaning}, in milliseconds since 1970.`);
 
 export const UpdateRequestSchema = closed({
   hosts: optional(
@@ -48,22 +48,17 @@ export const UpdateResumeSchema = closed({
 export type UpdateResume = Infer<typeof UpdateResumeSchema>;
 
 export const UpdatePlanSchema = closed({
-  hosts: field(
-    Type.Array(
-      closed({
-        name: text('Name of the host.'),
-        script: textOrNull("The path of its own script. Null: the distribution's upgrade."),
-        vms: integer('Number of its guests.'),
-        migrationMs: integer('How long they are expected to take to leave.'),
-        stuck: field(
-          Type.Array(closed({ name: text('Name of the VM.'), reason: text('Why not.') })),
-          'Its VMs that cannot migrate.',
-        ),
-        blockers: texts('What would be inaccessible without it.'),
-      }),
-    ),
-    'The hosts, in the order of their turns.',
-  ),
+  hosts: objects('The hosts, in the order of their turns.', {
+    name: text('Name of the host.'),
+    script: textOrNull("The path of its own script. Null: the distribution's upgrade."),
+    vms: integer('Number of its guests.'),
+    migrationMs: integer('How long they are expected to take to leave.'),
+    stuck: objects('Its VMs that cannot migrate.', {
+      name: text('Name of the VM.'),
+      reason: text('Why not.'),
+    }),
+    blockers: texts('What would be inaccessible without it.'),
+  }),
   refusals: texts('Why the update would be refused. Empty if it can begin.'),
 });
 export type UpdatePlan = Infer<typeof UpdatePlanSchema>;
@@ -77,18 +72,13 @@ export const UpdateStatusSchema = closed({
   current: textOrNull('The host whose turn it is.'),
   problem: textOrNull('Why it has failed.'),
   nextStep: textOrNull('What to do now.'),
-  hosts: field(
-    Type.Array(
-      closed({
-        name: text('Name of the host.'),
-        step: field(Type.Enum([...updateSteps]), 'Where it stands.'),
-        since: timeOrNull('When that step began or failed'),
-        detail: textOrNull('What the step waits for.'),
-        hasRebooted: boolean('The update has rebooted it.'),
-      }),
-    ),
-    'The hosts, in the order of their turns.',
-  ),
+  hosts: objects('The hosts, in the order of their turns.', {
+    name: text('Name of the host.'),
+    step: field(Type.Enum([...updateSteps]), 'Where it stands.'),
+    since: timeOrNull('When that step began or failed'),
+    detail: textOrNull('What the step waits for.'),
+    hasRebooted: boolean('The update has rebooted it.'),
+  }),
 });
 export type UpdateReply = Infer<typeof UpdateStatusSchema>;
 

@@ -7,7 +7,8 @@ import {
   field,
   type Infer,
   integer,
-  nullable,
+  integerOrNull,
+  objects,
   text,
   textOrNull,
 } from '../common.ts';
@@ -19,19 +20,14 @@ export const UpgradeStatusSchema = closed({
   ),
   level: integer("The cluster's feature level."),
   supportedLevel: integer('The highest level that the answering host supports.'),
-  hosts: field(
-    Type.Array(
-      closed({
-        name: text('Name of the host.'),
-        reachable: boolean('Whether it answers.'),
-        version: textOrNull('Its release of Holdfast.'),
-        supportedLevel: field(nullable(Type.Integer()), 'The highest level that it supports.'),
-        level: field(nullable(Type.Integer()), 'The level that it has recorded.'),
-        blocker: textOrNull('Why it holds up the upgrade.'),
-      }),
-    ),
-    'All hosts.',
-  ),
+  hosts: objects('All hosts.', {
+    name: text('Name of the host.'),
+    reachable: boolean('Whether it answers.'),
+    version: textOrNull('Its release of Holdfast.'),
+    supportedLevel: integerOrNull('The highest level that it supports.'),
+    level: integerOrNull('The level that it has recorded.'),
+    blocker: textOrNull('Why it holds up the upgrade.'),
+  }),
   nextStep: textOrNull('What the operator should do next.'),
 });
 

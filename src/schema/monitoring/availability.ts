@@ -9,10 +9,10 @@ import {
   type Infer,
   integer,
   marked,
-  nullable,
   number,
+  numberOrNull,
   optional,
-  text,
+  vmIdAndName,
 } from '../common.ts';
 import { gaps, List, Time } from './history.ts';
 
@@ -34,11 +34,9 @@ const Outages = closed({
 });
 
 const Vm = closed({
-  vm: text('Id of the VM.'),
-  name: text('Name of the VM.'),
+  ...vmIdAndName,
   isRemoved: boolean('The VM no longer exists.'),
-  uptimePercent: field(
-    nullable(Type.Number()),
+  uptimePercent: numberOrNull(
     'The share of `upMs` in uptime and downtime, rounded down to three decimals; null if it had neither.',
   ),
   upMs: number('Time in which it ran, and passed its checks if it had any.'),

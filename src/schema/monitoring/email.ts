@@ -13,8 +13,9 @@ import {
   optional,
   text,
   texts,
+  written,
 } from '../common.ts';
-import { deliveries, EventSelectors, written } from './webhooks.ts';
+import { deliveries, EventSelectors } from './webhooks.ts';
 
 const Security = Type.Enum([...smtpSecurities], { description: 'starttls, tls or none' });
 

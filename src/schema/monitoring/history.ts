@@ -19,10 +19,12 @@ import {
   marked,
   nullable,
   number,
+  numberOrNull,
   optional,
   text,
   textOrNull,
   texts,
+  vmIdAndName,
 } from '../common.ts';
 import { RestartReasonSchema } from '../vm/vm.ts';
 
@@ -34,7 +36,6 @@ export const List = Type.String({
   description: `at most ${maxNames} names, separated by commas`,
 });
 export const Time = Type.String({ pattern: '^\\d{1,15}$', description: 'milliseconds since 1970' });
-const numberOrNull = (meaning: string) => field(nullable(Type.Number()), meaning);
 
 const filters = {
   vm: optional(
@@ -117,8 +118,7 @@ const Entry = closed({
 });
 
 export const VmTimelineSchema = closed({
-  vm: text('Id of the VM.'),
-  name: text('Name of the VM.'),
+  ...vmIdAndName,
   entries: field(Type.Array(Entry), 'Its outages and migrations, the oldest first.'),
   truncated: boolean('The VM has older events than were read.'),
   gaps,

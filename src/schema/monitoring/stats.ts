@@ -8,13 +8,13 @@ import {
   forCluster,
   type Infer,
   integer,
-  nullable,
+  numberOrNull,
+  objects,
   optional,
   text,
   textOrNull,
+  vmIdAndName,
 } from '../common.ts';
-
-const measured = (meaning: string) => field(nullable(Type.Number()), meaning);
 
 export const StatsQuerySchema = closed({
   range: optional(
@@ -31,11 +31,15 @@ export const StatsQuerySchema = closed({
 
 const VmSampleSchema = closed({
   at: integer('End of the interval, in milliseconds since 1970.'),
-  cpuPercent: measured('CPU time of the guest; 100 if all its CPUs are busy. Null: not measured.'),
-  diskReadBytesPerSecond: measured('Reads from its disk objects; not those at a path or on Ceph.'),
-  diskWriteBytesPerSecond: measured('Writes to its disk objects.'),
-  networkReceiveBytesPerSecond: measured('Traffic to the guest, on its bridged NICs.'),
-  networkTransmitBytesPerSecond: measured('Traffic from the guest, on its bridged NICs.'),
+  cpuPercent: numberOrNull(
+    'CPU time of the guest; 100 if all its CPUs are busy. Null: not measured.',
+  ),
+  diskReadBytesPerSecond: numberOrNull(
+    'Reads from its disk objects; not those at a path or on Ceph.',
+  ),
+  diskWriteBytesPerSecond: numberOrNull('Writes to its disk objects.'),
+  networkReceiveBytesPerSecond: numberOrNull('Traffic to the guest, on its bridged NICs.'),
+  networkTransmitBytesPerSecond: numberOrNull('Traffic from the guest, on its bridged NICs.'),
   memoryUsedBytes: optional(
     Type.Integer(),
     'Memory that the guest cannot free, if it reports that through a balloon device.',
@@ -45,18 +49,17 @@ const VmSampleSchema = closed({
 
 const HostSampleSchema = closed({
   at: VmSampleSchema.properties.at,
-  cpuPercent: measured('CPU time of the whole machine; 100 if all its CPUs are busy.'),
-  diskReadBytesPerSecond: measured('Reads from its physical disks. Null: not measured.'),
-  diskWriteBytesPerSecond: measured('Writes to them.'),
-  networkReceiveBytesPerSecond: measured('Traffic to its physical network cards.'),
-  networkTransmitBytesPerSecond: measured('Traffic from them.'),
+  cpuPercent: numberOrNull('CPU time of the whole machine; 100 if all its CPUs are busy.'),
+  diskReadBytesPerSecond: numberOrNull('Reads from its physical disks. Null: not measured.'),
+  diskWriteBytesPerSecond: numberOrNull('Writes to them.'),
+  networkReceiveBytesPerSecond: numberOrNull('Traffic to its physical network cards.'),
+  networkTransmitBytesPerSecond: numberOrNull('Traffic from them.'),
   memoryUsedBytes: optional(Type.Integer(), 'Memory that the kernel cannot free.'),
   memoryTotalBytes: optional(Type.Integer(), 'Memory of the machine.'),
 });
 
 export const VmStatsSchema = closed({
-  vm: text('Id of the VM.'),
-  name: text('Name of the VM.'),
+  ...vmIdAndName,
   host: textOrNull('Host that runs it; null if none does.'),
   intervalMs: integer('Time between samples.'),
   samples: field(
@@ -77,15 +80,15 @@ export const HostStatsSchema = closed({
 
 export const ClusterLoadSchema = closed({
   hosts: forCluster(
-    field(
-      Type.Array(closed({ host: text('Name of the host.'), ...HostSampleSchema.properties })),
-      'The latest sample of each host that answered.',
-    ),
+    objects('The latest sample of each host that answered.', {
+      host: text('Name of the host.'),
+      ...HostSampleSchema.properties,
+    }),
   ),
-  vms: field(
-    Type.Array(closed({ vm: text('Id of the VM.'), ...VmSampleSchema.properties })),
-    'The latest sample of each VM that runs on them.',
-  ),
+  vms: objects('The latest sample of each VM that runs on them.', {
+    vm: text('Id of the VM.'),
+    ...VmSampleSchema.properties,
+  }),
 });
 
 export type LoadSample = Infer<typeof VmSampleSchema>;

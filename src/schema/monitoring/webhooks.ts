@@ -13,6 +13,7 @@ import {
   text,
   textOrNull,
   texts,
+  written,
 } from '../common.ts';
 
 export const EventSelectors = Type.Array(
@@ -51,11 +52,6 @@ const webhook = {
   name: text('The name of the webhook.'),
   origin: text('Scheme, host and port of its URL.'),
   ...deliveries,
-};
-
-export const written = {
-  durableOn: texts('Hosts that have saved the change.'),
-  pendingOn: texts('Hosts that have not. They get it when they are reached again.'),
 };
 
 export const WebhookSchema = closed(webhook);

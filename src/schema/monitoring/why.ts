@@ -11,8 +11,9 @@ import {
   field,
   HostIdText,
   type Infer,
-  nullable,
   number,
+  numberOrNull,
+  objects,
   optional,
   SubjectSchema,
   subjects,
@@ -44,7 +45,7 @@ function explanation<Code extends string>(reasons: readonly Code[]) {
     text: text('One sentence.'),
     obstacle: optional(Type.String(), 'What keeps a VM down: the clause of `text` that says so.'),
     details: texts('Sentences with the evidence.'),
-    since: field(nullable(Type.Number()), 'When it began, in Unix milliseconds; null if unknown.'),
+    since: numberOrNull('When it began, in Unix milliseconds; null if unknown.'),
     next: textOrNull('What happens if nobody acts.'),
     hosts: texts('The hosts that it is about.'),
     vms: texts('The other VMs that it is about.'),
@@ -104,17 +105,12 @@ const Network = closed({
 });
 
 export const ClusterNetworksSchema = closed({
-  hosts: field(
-    Type.Array(
-      closed({
-        name: text('Name of the host.'),
-        isWitness: boolean('It only votes.'),
-        hasAnswered: boolean('It was reached on either network, and reported what it sees.'),
-        master: textOrNull('Its HA master; null if it has none, or did not answer.'),
-      }),
-    ),
-    'All hosts.',
-  ),
+  hosts: objects('All hosts.', {
+    name: text('Name of the host.'),
+    isWitness: boolean('It only votes.'),
+    hasAnswered: boolean('It was reached on either network, and reported what it sees.'),
+    master: textOrNull('Its HA master; null if it has none, or did not answer.'),
+  }),
   ha: field(Network, 'The HA network.'),
   storage: field(Network, 'The storage network.'),
   view: field(Viewpoint, 'How much of the cluster the answering host reaches itself.'),

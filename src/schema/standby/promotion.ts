@@ -11,6 +11,7 @@ import {
   type Infer,
   integer,
   nullable,
+  numberOrNull,
   optional,
   text,
   textOrNull,
@@ -43,10 +44,7 @@ const subject = {
   vm: text('Id of the VM.'),
   name: text('Its name.'),
   backup: textOrNull('The backup with its content; null if none is involved.'),
-  createdAt: field(
-    nullable(Type.Number()),
-    'The instant that the backup shows, in milliseconds since 1970.',
-  ),
+  createdAt: numberOrNull('The instant that the backup shows, in milliseconds since 1970.'),
 };
 
 export const PlanRequestSchema = closed({ ...selection, ...point });
@@ -57,10 +55,7 @@ export const PromotionPlanSchema = closed({
     Type.Enum(['planned', 'forced', 'impossible']),
     '`planned`: no other copy can run. `forced`: that is not certain. `impossible`: it has no such recovery point.',
   ),
-  lossMs: field(
-    nullable(Type.Number()),
-    'At most the writes of this time are lost. 0: none. Null: unknown.',
-  ),
+  lossMs: numberOrNull('At most the writes of this time are lost. 0: none. Null: unknown.'),
   text: text('The reason for the mode.'),
   notes: texts('What it leaves out or changes.'),
 });

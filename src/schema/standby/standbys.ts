@@ -8,7 +8,8 @@ import {
   type Infer,
   integer,
   Name,
-  nullable,
+  numberOrNull,
+  objects,
   optional,
   text,
   textOrNull,
@@ -24,20 +25,12 @@ export const StandbySchema = closed({
   name: text('Its name.'),
   tags: texts("The original's tags."),
   ...standbySettings,
-  ageMs: field(
-    nullable(Type.Number()),
-    'The age of its newest recovery point; null if it has none.',
-  ),
+  ageMs: numberOrNull('The age of its newest recovery point; null if it has none.'),
   isLate: boolean('It has no recovery point within `rpoMs`.'),
-  points: field(
-    Type.Array(
-      closed({
-        ...recoveryPoint,
-        snapshot: textOrNull('The snapshot that has it, once that is taken.'),
-      }),
-    ),
-    'Its recovery points, the oldest first.',
-  ),
+  points: objects('Its recovery points, the oldest first.', {
+    ...recoveryPoint,
+    snapshot: textOrNull('The snapshot that has it, once that is taken.'),
+  }),
   problem: textOrNull('Why the newest backup is not applied.'),
   notes: texts('How it differs from the original.'),
 });
@@ -87,16 +80,11 @@ export const StandbyRequestSchema = closed({
 export type StandbyRequest = Infer<typeof StandbyRequestSchema>;
 
 export const StandbysAddedSchema = closed({
-  added: field(
-    Type.Array(
-      closed({
-        vm: text('Id of the standby VM.'),
-        name: text('Its name.'),
-        backup: text('Its first recovery point.'),
-        notes: texts('What it has not got from the original.'),
-      }),
-    ),
-    'The new standby VMs.',
-  ),
+  added: objects('The new standby VMs.', {
+    vm: text('Id of the standby VM.'),
+    name: text('Its name.'),
+    backup: text('Its first recovery point.'),
+    notes: texts('What it has not got from the original.'),
+  }),
 });
 export type StandbysAdded = Infer<typeof StandbysAddedSchema>;

@@ -10,12 +10,15 @@ import {
   integer,
   Name,
   nullable,
+  numberOrNull,
+  objects,
   optional,
   text,
   textOrNull,
   texts,
   VmIdText,
   VmName,
+  written,
 } from '../common.ts';
 
 export const StorageParamsSchema = closed({ storage: Name });
@@ -59,8 +62,6 @@ const HostAccess = closed({
   problem: textOrNull('Why it cannot.'),
 });
 
-const bytesOrNull = (meaning: string) => field(nullable(Type.Number()), meaning);
-
 const offered = {
   name: text('The name of the storage; `builtin` for the built-in store.'),
   type: field(Type.Enum(['builtin', 'ceph']), 'The kind of storage.'),
@@ -77,19 +78,14 @@ const storage = {
   user: textOrNull('The Ceph user, without `client.`.'),
   fsid: textOrNull('Id of the Ceph cluster.'),
   conf: textOrNull('The `ceph.conf` that the hosts use.'),
-  storedBytes: bytesOrNull(
+  storedBytes: numberOrNull(
     'Ceph: data in the pool, without replicas. Built-in: used device space.',
   ),
-  availableBytes: bytesOrNull('Free space, counted in the same way.'),
+  availableBytes: numberOrNull('Free space, counted in the same way.'),
   provisionedBytes: integer('Sum of the sizes of its disks.'),
   disks: integer('Number of VM disks on it.'),
   vms: texts('Names of the VMs with a disk on it.'),
   hosts: field(Type.Array(HostAccess), 'The hosts that run VMs.'),
-};
-
-const written = {
-  durableOn: texts('Hosts that have saved the change.'),
-  pendingOn: texts('Hosts that have not. They get it when they are reached again.'),
 };
 
 export const StorageSchema = closed(storage);
@@ -132,25 +128,20 @@ const FoundVm = closed({
   refusal: textOrNull('Why it is not recovered.'),
   wasProtected: boolean('It was powered on and protected by HA.'),
   started: boolean('It was started by this request.'),
-  disks: field(
-    Type.Array(
-      closed({
-        name: text('Name of the disk in the former VM.'),
-        image: textOrNull('`STORAGE/IMAGE`; null if the disk cannot be brought back.'),
-        problem: textOrNull('Why it cannot.'),
-      }),
-    ),
-    'Its disks.',
-  ),
+  disks: objects('Its disks.', {
+    name: text('Name of the disk in the former VM.'),
+    image: textOrNull('`STORAGE/IMAGE`; null if the disk cannot be brought back.'),
+    problem: textOrNull('Why it cannot.'),
+  }),
   notes: texts('What differs from the former VM, and why it was not started.'),
 });
 
 export const StorageRecoverySchema = closed({
   vms: field(Type.Array(FoundVm), 'The VMs that the images describe.'),
-  skipped: field(
-    Type.Array(closed({ image: text('Name of the image.'), reason: text('What is wrong.') })),
-    'Images whose metadata cannot be read or understood.',
-  ),
+  skipped: objects('Images whose metadata cannot be read or understood.', {
+    image: text('Name of the image.'),
+    reason: text('What is wrong.'),
+  }),
 });
 
 export type StorageRequestBody = Infer<typeof StorageRequestSchema>;

@@ -13,27 +13,24 @@ import {
   marked,
   optional,
   text,
+  textUpTo,
   VmNameOrId,
 } from '../common.ts';
 import { Policy } from '../vm/vm-request.ts';
 
 export const DiskParamsSchema = closed({
   vm: VmNameOrId,
-  disk: Type.String({ minLength: 1, maxLength: 64, description: 'the name of a disk' }),
+  disk: textUpTo(64, 'the name of a disk'),
 });
 
 export const ServeRequestSchema = closed({
   socket: field(
-    Type.String({
-      minLength: 1,
-      maxLength: 107,
-      description: 'an absolute path of at most 107 bytes',
-    }),
+    textUpTo(107, 'an absolute path of at most 107 bytes'),
     'Unix socket to create on the answering host.',
   ),
   readOnly: optional(Flag, 'Refuse writes.', '`false`'),
   snapshot: optional(
-    Type.String({ minLength: 1, maxLength: 64, description: 'the name of a snapshot' }),
+    textUpTo(64, 'the name of a snapshot'),
     'Serve the disk as this snapshot has it, read-only. The VM may run on the answering host.',
     'the present content',
   ),
@@ -42,7 +39,7 @@ export type ServeRequestBody = Infer<typeof ServeRequestSchema>;
 
 export const ServeEndQuerySchema = closed({
   socket: optional(
-    Type.String({ minLength: 1, maxLength: 107, description: 'the path of a socket' }),
+    textUpTo(107, 'the path of a socket'),
     'Which export to end, if snapshots of the disk are served at several sockets.',
     'the oldest',
   ),
@@ -77,21 +74,11 @@ export const RemovedDiskSchema = closed({ disk: text('Name of the disk.') });
 
 export const DiskMoveRequestSchema = closed({
   to: field(
-    marked(
-      'storage',
-      Type.String({
-        minLength: 1,
-        maxLength: limits.maxPathLength,
-        description: 'a storage or a path',
-      }),
-    ),
+    marked('storage', textUpTo(limits.maxPathLength, 'a storage or a path')),
     '`builtin`, the name of a storage, or the absolute path of a raw file to create. A path needs the role admin.',
   ),
   policy: optional(
-    marked(
-      'policy',
-      Type.String({ minLength: 1, maxLength: 128, description: 'the name of a policy' }),
-    ),
+    marked('policy', textUpTo(128, 'the name of a policy')),
     'For `builtin`: the storage policy.',
     'the default policy',
   ),

@@ -16,6 +16,7 @@ import {
   text,
   textOrNull,
   texts,
+  textUpTo,
   VmIdText,
   VmName,
 } from '../common.ts';
@@ -53,11 +54,7 @@ export type ImageReply = Infer<typeof ImageSchema>;
 export const ImageDownloadSchema = closed({
   ...newImage,
   from: optional(
-    Type.String({
-      minLength: 1,
-      maxLength: 4096,
-      description: 'a URL, or a name in the catalogue',
-    }),
+    textUpTo(4096, 'a URL, or a name in the catalogue'),
     'An HTTP or HTTPS URL, or a name in the catalogue.',
     '`name`',
   ),

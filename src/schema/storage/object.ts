@@ -1,7 +1,17 @@
 // Schemas of a storage object as the API reports it: its layout, its voters and its health.
 
 import { Type } from 'typebox';
-import { closed, field, integer, nullable, text, textOrNull, texts } from '../common.ts';
+import {
+  closed,
+  field,
+  integer,
+  integerOrNull,
+  objectOrNull,
+  objects,
+  text,
+  textOrNull,
+  texts,
+} from '../common.ts';
 import { StoragePolicySchema } from '../vm/vm-request.ts';
 
 const Accessibility = Type.Union([
@@ -46,34 +56,22 @@ export const ObjectViewSchema = closed({
   next: field(Type.Array(ComponentSchema), 'The target layout while the disk is restriped.'),
   voters: texts('Hosts that vote on its record.'),
   nextVoters: texts('The new voters while they are being changed.'),
-  votes: field(
-    Type.Array(
-      closed({
-        host: text('Name of the host.'),
-        role: field(Type.Enum(['data', 'witness']), 'A `witness` votes and stores no replica.'),
-        state: field(Type.Enum(['reachable', 'absent', 'degraded']), 'Whether it can vote.'),
-      }),
-    ),
-    'The state of each voter.',
-  ),
+  votes: objects('The state of each voter.', {
+    host: text('Name of the host.'),
+    role: field(Type.Enum(['data', 'witness']), 'A `witness` votes and stores no replica.'),
+    state: field(Type.Enum(['reachable', 'absent', 'degraded']), 'Whether it can vote.'),
+  }),
   inSync: texts('The in-sync set.'),
-  resync: field(
-    nullable(
-      closed({
-        bytesDone: integer('Bytes copied.'),
-        bytesLeft: integer('Bytes still to copy.'),
-        bytesPerSecond: integer('Current rate.'),
-        secondsLeft: field(nullable(Type.Integer()), 'Estimated time left.'),
-      }),
-    ),
-    'Progress of a running resync.',
-  ),
+  resync: objectOrNull('Progress of a running resync.', {
+    bytesDone: integer('Bytes copied.'),
+    bytesLeft: integer('Bytes still to copy.'),
+    bytesPerSecond: integer('Current rate.'),
+    secondsLeft: integerOrNull('Estimated time left.'),
+  }),
   unreadableBytes: integer('Bytes that no replica can read.'),
-  unreadableRanges: field(
-    Type.Array(
-      closed({ offset: integer('Offset on the disk, in bytes.'), length: integer('Bytes.') }),
-    ),
+  unreadableRanges: objects(
     'Where they are. If they are in more than 128 places, a range may include good blocks.',
+    { offset: integer('Offset on the disk, in bytes.'), length: integer('Bytes.') },
   ),
   problems: texts('Why it does not comply with its policy, or has lost data; otherwise empty.'),
 });

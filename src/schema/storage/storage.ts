@@ -14,12 +14,15 @@ import {
   marked,
   Name,
   nullable,
+  objects,
   optional,
   QueryFlag,
   text,
   textOrNull,
   texts,
+  textUpTo,
   VmNameOrId,
+  vmIdAndName,
 } from '../common.ts';
 import { policyKeys } from '../vm/vm-request.ts';
 import type { ObjectInfoSchema } from './object.ts';
@@ -35,7 +38,7 @@ export const PolicyRequestSchema = closed({
 });
 
 export const PolicyParamsSchema = closed({
-  policy: Type.String({ minLength: 1, maxLength: 128, description: 'the name of a policy' }),
+  policy: textUpTo(128, 'the name of a policy'),
 });
 
 export const PolicyInfoSchema = closed({
@@ -51,10 +54,7 @@ export const PolicyInfoSchema = closed({
 });
 
 export const ObjectParamsSchema = closed({
-  object: marked(
-    'object',
-    Type.String({ minLength: 1, maxLength: 192, description: 'an object id, or VM/DISK' }),
-  ),
+  object: marked('object', textUpTo(192, 'an object id, or VM/DISK')),
 });
 
 export const ObjectQuerySchema = closed({
@@ -109,17 +109,11 @@ export const MetadataQuerySchema = closed({
 });
 
 export const MetadataReplySchema = closed({
-  values: field(
-    Type.Array(
-      closed({
-        vm: text('Id of the VM.'),
-        name: text('Name of the VM.'),
-        value: field(Type.Unsafe<JsonValue>({}), 'The value.'),
-        revision: integer("Revision of the VM's record."),
-      }),
-    ),
-    'One entry for each VM that has the key.',
-  ),
+  values: objects('One entry for each VM that has the key.', {
+    ...vmIdAndName,
+    value: field(Type.Unsafe<JsonValue>({}), 'The value.'),
+    revision: integer("Revision of the VM's record."),
+  }),
   without: texts('Requested VMs that lack the key.'),
   inaccessible: texts('Requested VMs that are inaccessible.'),
   objectReads: integer('Object reads that the answer took.'),

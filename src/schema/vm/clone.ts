@@ -1,6 +1,5 @@
 // Schemas of a request to clone a VM, and of its result.
 
-import { Type } from 'typebox';
 import {
   closed,
   Flag,
@@ -12,6 +11,7 @@ import {
   text,
   textOrNull,
   texts,
+  textUpTo,
   VmIdText,
   VmName,
 } from '../common.ts';
@@ -22,7 +22,7 @@ import { Policy } from './vm-request.ts';
 export const CloneRequestSchema = closed({
   name: field(marked('newVm', VmName), 'Name of the clone.'),
   snapshot: optional(
-    Type.String({ minLength: 1, maxLength: 128, description: 'the name of a snapshot' }),
+    textUpTo(128, 'the name of a snapshot'),
     'Clone the VM as it was at this snapshot.',
     'its present state',
   ),

@@ -12,6 +12,7 @@ import {
   text,
   textOrNull,
   texts,
+  vmIdAndName,
 } from '../common.ts';
 import { VmInfoSchema } from './vm.ts';
 
@@ -62,15 +63,13 @@ export const ConsoleInputSchema = closed({
 });
 
 export const ConsoleReplySchema = closed({
-  vm: text('Id of the VM.'),
-  name: text('Name of the VM.'),
+  ...vmIdAndName,
   host: text('Host that runs it.'),
 });
 export type ConsoleReply = Infer<typeof ConsoleReplySchema>;
 
 export const LogReplySchema = closed({
-  vm: text('Id of the VM.'),
-  name: text('Name of the VM.'),
+  ...vmIdAndName,
   power: VmInfoSchema.properties.power,
   host: textOrNull('Host whose log this is; null if none has one.'),
   data: text('At most 32 KiB of the log in Base64, control sequences included.'),

@@ -8,6 +8,8 @@ import {
   field,
   type Infer,
   nullable,
+  numberOrNull,
+  objects,
   optional,
   text,
   textOrNull,
@@ -58,7 +60,7 @@ const NeededFile = closed({
   inPackage: boolean('The path is relative to the OVF descriptor.'),
   gzip: boolean('The file is compressed.'),
   format: textOrNull('The image format that the definition states.'),
-  sizeBytes: field(nullable(Type.Number()), 'The size of the disk that the definition states.'),
+  sizeBytes: numberOrNull('The size of the disk that the definition states.'),
   backingFiles: texts('The backing files that the definition names.'),
   backingFormats: field(
     Type.Array(nullable(Type.String())),
@@ -74,29 +76,17 @@ export const ConversionSchema = closed({
     'The body for `POST /v1/imports`. Add `sizeBytes` for each of `files` but `tpm`: to its entry in `disks`, or under the key `cdrom`, `cdrom2` or `efivars`.',
   ),
   files: field(Type.Array(NeededFile), 'The content that has to be copied.'),
-  networks: field(
-    Type.Array(
-      closed({
-        nic: text('Name of the new card.'),
-        label: text('Its name in the definition.'),
-        network: text('Its bridge or network in the definition.'),
-        attached: boolean('False: the card needs a mapping before the VM can be created.'),
-      }),
-    ),
-    'The network cards.',
-  ),
-  omissions: field(
-    Type.Array(
-      closed({
-        item: text('A device or setting of the definition.'),
-        reason: text('Why it is left out, or what replaces it.'),
-        essential: boolean(
-          'The guest may not start, or may lack data or a device that it works with.',
-        ),
-      }),
-    ),
-    'What the new VM lacks or has in another form, the essential first.',
-  ),
+  networks: objects('The network cards.', {
+    nic: text('Name of the new card.'),
+    label: text('Its name in the definition.'),
+    network: text('Its bridge or network in the definition.'),
+    attached: boolean('False: the card needs a mapping before the VM can be created.'),
+  }),
+  omissions: objects('What the new VM lacks or has in another form, the essential first.', {
+    item: text('A device or setting of the definition.'),
+    reason: text('Why it is left out, or what replaces it.'),
+    essential: boolean('The guest may not start, or may lack data or a device that it works with.'),
+  }),
   unusedMappings: texts('Keys of `networks` and `disks` that match nothing.'),
 });
 export type ConversionReply = Infer<typeof ConversionSchema>;

@@ -14,8 +14,9 @@ import {
   type Infer,
   integer,
   marked,
-  nullable,
+  objectOrNull,
   optional,
+  orNull,
   text,
   texts,
 } from '../common.ts';
@@ -166,7 +167,7 @@ export const CloudInitChange = closed({
     'Addresses by card. Cards that are not named keep theirs; null removes one.',
   ),
   userData: optional(
-    Type.Union([Type.String(), Type.Null()], { description: 'text, or null' }),
+    orNull(Type.String(), 'text'),
     'Replaces the user data, all of which the guest then runs; null removes it.',
   ),
 });
@@ -212,19 +213,14 @@ export const HardwareReply = closed({
 });
 
 const StorageStateReply = closed({
-  problem: field(
-    nullable(
-      closed({
-        kind: text('Such as `no-monitors`, `inactive` or `missing-package`.'),
-        detail: text('The same for people.'),
-        pool: optional(Type.String(), 'The pool of the storage.'),
-        placementGroups: optional(Type.Array(Type.String()), 'The affected placement groups.'),
-        osds: optional(Type.Array(Type.Integer()), 'The OSDs that are down or do not answer.'),
-        package: optional(Type.String(), 'The Debian package to install.'),
-      }),
-    ),
-    'Why the host cannot use the storage; null if it can.',
-  ),
+  problem: objectOrNull('Why the host cannot use the storage; null if it can.', {
+    kind: text('Such as `no-monitors`, `inactive` or `missing-package`.'),
+    detail: text('The same for people.'),
+    pool: optional(Type.String(), 'The pool of the storage.'),
+    placementGroups: optional(Type.Array(Type.String()), 'The affected placement groups.'),
+    osds: optional(Type.Array(Type.Integer()), 'The OSDs that are down or do not answer.'),
+    package: optional(Type.String(), 'The Debian package to install.'),
+  }),
   unaffected: optional(Type.Array(Type.String()), 'Images that it can use despite the problem.'),
 });
 

@@ -8,15 +8,13 @@ import {
   closed,
   field,
   type Infer,
-  nullable,
+  integerOrNull,
   optional,
   text,
+  textUpTo,
 } from '../common.ts';
 
 const { defaultTimeoutMs, maxTimeoutMs, maxInputLength, maxOutputBytes } = agentLimits;
-
-const textUpTo = (maxLength: number) =>
-  Type.String({ minLength: 1, maxLength, description: `1 to ${maxLength} characters` });
 
 const timeoutMs = optional(between(0, maxTimeoutMs), 'How long to wait.', String(defaultTimeoutMs));
 
@@ -32,8 +30,8 @@ export const ExecRequestSchema = closed({
 });
 
 export const ExecReplySchema = closed({
-  exitCode: field(nullable(Type.Integer()), 'Null if a signal has ended the program.'),
-  signal: field(nullable(Type.Integer()), 'That signal, or the exception code on Windows.'),
+  exitCode: integerOrNull('Null if a signal has ended the program.'),
+  signal: integerOrNull('That signal, or the exception code on Windows.'),
   stdout: text(`The first ${maxOutputBytes / 1024} KiB of standard output, read as UTF-8.`),
   stderr: text('The same of standard error.'),
   stdoutTruncated: boolean('Whether there was more standard output.'),

@@ -17,10 +17,15 @@ import {
   type Infer,
   nullable,
   number,
+  numberOrNull,
+  objectOrNull,
   optional,
+  orNull,
   subjects,
   text,
   textOrNull,
+  textUpTo,
+  vmIdAndName,
 } from '../common.ts';
 
 const Bandwidth = between(
@@ -40,9 +45,7 @@ export const MigrationDefaultsSchema = closed({
 export const MigrationDefaultsChangeSchema = closed({
   maxDowntimeMs: optional(Downtime, downtimeMeaning, 'unchanged'),
   bandwidthBytesPerSecond: optional(
-    Type.Union([Bandwidth, Type.Null()], {
-      description: 'a number of bytes from 1 MiB to 1 TiB, or null',
-    }),
+    orNull(Bandwidth, 'a number of bytes from 1 MiB to 1 TiB'),
     bandwidthMeaning,
     'unchanged',
   ),
@@ -69,16 +72,12 @@ export const MigrationRequestSchema = closed({
 });
 
 export const MigrationParamsSchema = closed({
-  id: field(
-    Type.String({ minLength: 1, maxLength: 128, description: 'the id of a migration' }),
-    'Id of the migration.',
-  ),
+  id: field(textUpTo(128, 'the id of a migration'), 'Id of the migration.'),
 });
 
 export const MigrationSchema = closed({
   id: text('Id of the migration.'),
-  vm: text('Id of the VM.'),
-  name: text('Name of the VM.'),
+  ...vmIdAndName,
   from: text('The source.'),
   to: text('The target.'),
   reason: field(Type.Enum([...migrationReasons]), 'Who or what has asked for it.'),
@@ -87,27 +86,19 @@ export const MigrationSchema = closed({
     'The last four are final. After `failed` and `cancelled` the guest is still on its source. After `lost`, HA restarts the VM if it is protected.',
   ),
   ...limits,
-  progress: field(
-    nullable(
-      closed({
-        totalBytes: number("Size of the guest's memory."),
-        sentBytes: number('Sent so far. Memory that changes is sent again.'),
-        remainingBytes: number('Left to send.'),
-        bytesPerSecond: number('The present rate.'),
-        throttlePercent: number('By how much auto-converge slows the guest down.'),
-        passes: optional(Type.Number(), 'Completed passes over the memory.'),
-        allowedDowntimeMs: optional(
-          Type.Number(),
-          'The allowed downtime, once it has been raised.',
-        ),
-      }),
-    ),
-    "The transfer of the guest's memory.",
-  ),
+  progress: objectOrNull("The transfer of the guest's memory.", {
+    totalBytes: number("Size of the guest's memory."),
+    sentBytes: number('Sent so far. Memory that changes is sent again.'),
+    remainingBytes: number('Left to send.'),
+    bytesPerSecond: number('The present rate.'),
+    throttlePercent: number('By how much auto-converge slows the guest down.'),
+    passes: optional(Type.Number(), 'Completed passes over the memory.'),
+    allowedDowntimeMs: optional(Type.Number(), 'The allowed downtime, once it has been raised.'),
+  }),
   waitReason: optional(Type.String(), 'Why its source has not begun it yet.'),
   startedAt: number('Milliseconds since 1970.'),
-  endedAt: field(nullable(Type.Number()), 'Milliseconds since 1970.'),
-  downtimeMs: field(nullable(Type.Number()), 'How long the guest was paused, if that is known.'),
+  endedAt: numberOrNull('Milliseconds since 1970.'),
+  downtimeMs: numberOrNull('How long the guest was paused, if that is known.'),
   error: textOrNull('Why it did not complete.'),
   subjects,
 });

@@ -9,6 +9,7 @@ import {
   type Infer,
   marked,
   nullable,
+  objects,
   optional,
   text,
   texts,
@@ -38,31 +39,21 @@ export const VmPlanSchema = closed({
   id: field(nullable(VmIdText), 'Its id, if it exists.'),
   etag: optional(Type.String(), 'For `If-Match` in an update: the `ETag` of what was compared.'),
   action: field(Type.Enum(['create', 'update', 'none', 'refuse']), 'What has to be done.'),
-  differences: field(
-    Type.Array(
-      closed({
-        key: text('A key of the request, a card such as `nic0`, or a key such as `disk0.policy`.'),
-        from: field(Type.Unknown(), 'The present value; null if there is none.'),
-        to: field(Type.Unknown(), 'The new value; null if it is removed.'),
-      }),
-    ),
-    'What an update changes.',
-  ),
+  differences: objects('What an update changes.', {
+    key: text('A key of the request, a card such as `nic0`, or a key such as `disk0.policy`.'),
+    from: field(Type.Unknown(), 'The present value; null if there is none.'),
+    to: field(Type.Unknown(), 'The new value; null if it is removed.'),
+  }),
   change: field(
     Type.Unsafe<Static<typeof VmChangeSchema>>(Type.Object({})),
     'The body for `PATCH /v1/vms/:vm`; empty if none is needed.',
   ),
-  disks: field(
-    Type.Array(
-      closed({
-        disk: text('Name of the disk.'),
-        policy: optional(StoragePolicySchema, 'For `POST /v1/vms/:vm/disks/:disk/policy`.'),
-        required: optional(Flag, 'For `POST /v1/vms/:vm/required`.'),
-        sizeBytes: optional(Type.Integer(), 'For `POST /v1/vms/:vm/disks/:disk/resize`.'),
-      }),
-    ),
-    'The changes of disks.',
-  ),
+  disks: objects('The changes of disks.', {
+    disk: text('Name of the disk.'),
+    policy: optional(StoragePolicySchema, 'For `POST /v1/vms/:vm/disks/:disk/policy`.'),
+    required: optional(Flag, 'For `POST /v1/vms/:vm/required`.'),
+    sizeBytes: optional(Type.Integer(), 'For `POST /v1/vms/:vm/disks/:disk/resize`.'),
+  }),
   notes: texts('Differences that are left as they are.'),
   refusals: field(Type.Array(ErrorSchema), 'Why the definition cannot be applied.'),
 });

@@ -8,8 +8,9 @@ import {
   field,
   type Infer,
   integer,
-  nullable,
   number,
+  numberOrNull,
+  objects,
   optional,
   text,
   textOrNull,
@@ -29,10 +30,7 @@ const Survivor = closed({
     '`current`: in sync, as far as the reachable hosts know. `stale`: it has missed writes. `incomplete`: it was still being built.',
   ),
   problem: textOrNull('Why it is unavailable.'),
-  lastWriteAt: field(
-    nullable(Type.Number()),
-    'Its last write, in milliseconds since 1970 by the clock of its host.',
-  ),
+  lastWriteAt: numberOrNull('Its last write, in milliseconds since 1970 by the clock of its host.'),
   isSource: boolean('Whether its stripe is copied from it.'),
 });
 
@@ -65,18 +63,13 @@ export const RecoveryRequestSchema = closed({
 
 export const RecoveredVmSchema = closed({
   vm: field(VmInfoSchema, 'The new VM.'),
-  disks: field(
-    Type.Array(
-      closed({
-        ...diskKeys,
-        unreadableBytes: number('Bytes that were corrupt or unreadable, and are zeros.'),
-        unverifiedBytes: number(
-          'Bytes that were copied although their checksums could not confirm them.',
-        ),
-      }),
+  disks: objects('What was copied.', {
+    ...diskKeys,
+    unreadableBytes: number('Bytes that were corrupt or unreadable, and are zeros.'),
+    unverifiedBytes: number(
+      'Bytes that were copied although their checksums could not confirm them.',
     ),
-    'What was copied.',
-  ),
+  }),
 });
 
 export type SurvivorsReply = Infer<typeof VmSurvivorsSchema>;

@@ -14,7 +14,7 @@ import {
   settingOf,
   storedKeys,
 } from '../../model/vm/settings/values.ts';
-import { between, closed, Flag, optional } from '../common.ts';
+import { between, closed, Flag, optional, orNull } from '../common.ts';
 
 export const MemoryBytes = Type.Integer({
   minimum: limits.minMemoryBytes,
@@ -70,7 +70,7 @@ function changeSchema(setting: Setting): TSchema {
     return changeMeaning === undefined ? settingSchema(setting) : optional(schema, changeMeaning);
   const { description } = { ...schema, ...type } as { readonly description: string };
   return optional(
-    Type.Union([schema, Type.Null()], { description: `${description}, or null` }),
+    orNull(schema, description),
     changeMeaning ?? 'As at creation; null removes the setting.',
   );
 }

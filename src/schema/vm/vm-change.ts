@@ -2,7 +2,17 @@
 
 import { type TSchema, Type } from 'typebox';
 import { cdromNames } from '../../model/vm/vm.ts';
-import { closed, type ErrorReply, Flag, field, type Infer, optional, text } from '../common.ts';
+import {
+  closed,
+  type ErrorReply,
+  Flag,
+  field,
+  type Infer,
+  objects,
+  optional,
+  orNull,
+  text,
+} from '../common.ts';
 import { BootOrder, CloudInitChange, NicRequest, NicRequests } from './devices.ts';
 import { firmwareChange } from './firmware.ts';
 import { Bandwidth, diskSettings, Iops, limitsSchema } from './machine.ts';
@@ -11,24 +21,16 @@ import type { VmReply } from './vm.ts';
 import { haRules, VmRequestSchema } from './vm-request.ts';
 
 function removable<Schema extends TSchema>(schema: Schema, expected: string) {
-  const union = Type.Union([schema, Type.Null()], { description: `${expected}, or null` });
-  return optional(union, 'As at creation; null removes the setting.');
+  return optional(orNull(schema, expected), 'As at creation; null removes the setting.');
 }
 
 const { name, cpus, memoryBytes, boot, protected: isProtected } = VmRequestSchema.properties;
-
-const orNull = <Schema extends TSchema>(schema: Schema) =>
-  Type.Union([schema, Type.Null()], {
-    description: `${(schema as { description?: string }).description}, or null`,
-  });
 
 const DiskChange = closed({
   bus: diskSettings.bus,
   serial: removable(diskSettings.serial, 'a serial number'),
   limits: optional(
-    Type.Union([limitsSchema(orNull(Iops), orNull(Bandwidth)), Type.Null()], {
-      description: 'limits, or null',
-    }),
+    orNull(limitsSchema(orNull(Iops), orNull(Bandwidth)), 'limits'),
     'Limits that are not named stay. Null removes one, or all.',
   ),
 });
@@ -68,10 +70,7 @@ export const VmChangeSchema = closed({
   whenHung: removable(haRules.whenHung, 'restart, leave'),
   skipRuleCheck: VmRequestSchema.properties.skipRuleCheck,
   nics: optional(
-    Type.Record(
-      Type.String(),
-      Type.Union([NicRequest, Type.Null()], { description: 'a network card, or null' }),
-    ),
+    Type.Record(Type.String(), orNull(NicRequest, 'a network card')),
     'Cards to replace, by name; null removes one. A replaced card keeps its MAC address.',
   ),
   addNics: optional(NicRequests, 'Cards to add.'),
@@ -93,15 +92,10 @@ export const CdromRequestSchema = closed({
 /** The first line of the reply to `POST /v1/imports`. */
 export const ImportBegunSchema = closed({
   id: text('Id of the new VM, and of the import.'),
-  disks: field(
-    Type.Array(
-      closed({
-        name: text('Name of the disk, and of the NBD export.'),
-        socket: text('Path of its NBD socket on the answering host.'),
-      }),
-    ),
-    'The disks to fill.',
-  ),
+  disks: objects('The disks to fill.', {
+    name: text('Name of the disk, and of the NBD export.'),
+    socket: text('Path of its NBD socket on the answering host.'),
+  }),
 });
 export type ImportBegun = Infer<typeof ImportBegunSchema>;
 

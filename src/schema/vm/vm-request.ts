@@ -14,6 +14,7 @@ import {
   marked,
   Name,
   optional,
+  textUpTo,
   VmName,
   VmNameOrId,
 } from '../common.ts';
@@ -61,11 +62,7 @@ export const Priority = Type.Enum([...restartPriorities], {
 
 const GroupName = marked(
   'separate',
-  Type.String({
-    minLength: 1,
-    maxLength: limits.maxNameLength,
-    description: `a group name of 1 to ${limits.maxNameLength} characters`,
-  }),
+  textUpTo(limits.maxNameLength, `a group name of 1 to ${limits.maxNameLength} characters`),
 );
 
 const GroupNames = Type.Array(GroupName, { minItems: 1, maxItems: limits.maxSeparateLabels });
@@ -139,11 +136,7 @@ export const haRules = {
 
 const Boot = marked(
   'bootImage',
-  Type.String({
-    minLength: 1,
-    maxLength: limits.maxNameLength,
-    description: '`disk`, or the name of a boot image',
-  }),
+  textUpTo(limits.maxNameLength, '`disk`, or the name of a boot image'),
 );
 export const bootMeaning =
   "`disk` boots through the firmware. Any other name boots a kernel from the hosts' `hypervisor.images`, such as the built-in guest `counter`.";
@@ -163,11 +156,7 @@ const DiskBytes = Type.Integer({
 
 const DiskPath = marked(
   'diskPath',
-  Type.String({
-    minLength: 1,
-    maxLength: limits.maxPathLength,
-    description: `an absolute path of at most ${limits.maxPathLength} characters`,
-  }),
+  textUpTo(limits.maxPathLength, `an absolute path of at most ${limits.maxPathLength} characters`),
 );
 
 export const DiskFormat = Type.Enum([...diskFormats], { description: diskFormats.join(' or ') });
@@ -214,10 +203,7 @@ export const diskKeys = {
     'the default storage; `builtin` for a disk that has a policy or storage hosts, or is not required',
   ),
   image: optional(
-    marked(
-      'rbdImage',
-      Type.String({ minLength: 1, maxLength: 200, description: 'the name of an RBD image' }),
-    ),
+    marked('rbdImage', textUpTo(200, 'the name of an RBD image')),
     'An existing RBD image of `storage`, which is adopted in place. It is not removed with the VM.',
   ),
   ...diskSettings,

@@ -12,6 +12,7 @@ import {
   integer,
   nullable,
   number,
+  objects,
   optional,
   subjects,
   text,
@@ -182,15 +183,10 @@ export const VmInfoSchema = closed({
     'In the reply to a start or a change: how it has broken the reserve of admission control, and what the running guest has not got.',
   ),
   subjects,
-  pending: field(
-    Type.Array(
-      closed({
-        field: text('A field of `spec`.'),
-        active: field(Type.Unknown(), 'The value that the running guest has.'),
-      }),
-    ),
-    'Changes that take effect at the next start.',
-  ),
+  pending: objects('Changes that take effect at the next start.', {
+    field: text('A field of `spec`.'),
+    active: field(Type.Unknown(), 'The value that the running guest has.'),
+  }),
   suspended: optional(
     closed({
       savedAt: number('When its memory was saved, in milliseconds since 1970.'),
