@@ -6,21 +6,12 @@ import { hostSubject, type Subject } from '../model/facts/subject.ts';
 import { type VmId } from '../model/ids.ts';
 import { timingProfileOf } from '../model/settings/timing-profile.ts';
 import type { StorageHostView } from '../storage/api/storage.ts';
-import { addressStatus, addressWarnings } from './address/status.ts';
-import { jobInfos } from './backup/schedules/job-records.ts';
-import { scheduleInfos } from './backup/schedules/records.ts';
+import { addressStatus } from './address/status.ts';
 import { hostAccess, stateOf } from './ceph/storage-views.ts';
 import type { VmContext } from './context/vm.ts';
 import { byName } from './name-order.ts';
 import type { ClusterStatus, HostInfo } from './replies.ts';
-import { followedTags } from './standby/follow/gaps.ts';
-import { supersededWarnings } from './standby/promotion/ownership.ts';
-import { standbyInfo, standbyViews } from './standby/records.ts';
-import { updateWarnings } from './update/status.ts';
 import type { VmInfo } from './vm/info.ts';
-import { jobWarnings } from './warnings/backups.ts';
-import { settingWarnings } from './warnings/settings.ts';
-import { standbyWarnings } from './warnings/standbys.ts';
 import { clusterWarnings } from './warnings/warnings.ts';
 
 function hostInfo(
@@ -109,31 +100,8 @@ export function createStatus(context: VmContext) {
       migrations: ha.migrations.active(),
       ...(storages.length === 0 ? {} : { storages }),
     };
-    return {
-      ...status,
-      hosts: all.map(withoutCpu),
-      warnings: [
-        ...settingWarnings(context.settings, self, context.clock.wallTime()),
-        ...supersededWarnings(context),
-        ...clusterWarnings({
-          isShutDown: context.settings.get('shutdown') !== null,
-          status,
-          vms,
-          causesOf,
-          damaged: context.storage.damagedDisks(),
-          violations: ha.migrations.violations(),
-          schedules: scheduleInfos(context),
-          caKeyHolders: context.caKeyHolders(),
-        }),
-        ...jobWarnings(jobInfos(context)),
-        ...updateWarnings(context),
-        ...addressWarnings(context),
-        ...standbyWarnings(
-          standbyViews(context).map((view) => standbyInfo(context, view)),
-          followedTags(context),
-        ),
-      ],
-    };
+    const warnings = clusterWarnings(context, status, vms, causesOf);
+    return { ...status, hosts: all.map(withoutCpu), warnings };
   }
 
   return { status, hosts, causesOf };

@@ -19,23 +19,29 @@ export function hostWarnings(
   damaged: readonly DamagedDisk[],
 ): Warning[] {
   const warnings = hosts.flatMap((host) =>
-    // What a host reported before it went down is out of date.
-    isDown(host)
-      ? [down(host, answeredBy)]
-      : [
-          ...partitioned(host, answeredBy),
-          ...faultyLink(host),
-          ...devices(host),
-          ...slowDevices(host),
-          ...scrubs(host),
-          ...drainedDevices(host, damaged),
-          ...emulating(host),
-        ],
+    ofHost(host, answeredBy, damaged).map((one) => ({
+      ...one,
+      subjects: [hostSubject(host.name), ...one.subjects],
+    })),
   );
   if (master !== null) return warnings;
   const text = 'No HA master is elected, so no VM is restarted';
   const fix = advise`If this lasts, check the HA network; ${action('GET /v1/history')} shows the elections.`;
   return [warning('no-master', text, fix), ...warnings];
+}
+
+function ofHost(host: HostInfo, self: HostId, damaged: readonly DamagedDisk[]): Warning[] {
+  // What a host reported before it went down is out of date.
+  if (isDown(host)) return [down(host, self)];
+  return [
+    ...partitioned(host, self),
+    ...faultyLink(host),
+    ...devices(host),
+    ...slowDevices(host),
+    ...scrubs(host),
+    ...drainedDevices(host, damaged),
+    ...emulating(host),
+  ];
 }
 
 function isDown({ state, storage }: HostInfo): boolean {
@@ -47,7 +53,6 @@ function down({ name }: HostInfo, self: HostId): Warning {
     'host-down',
     `${name} does not answer ${self} on either network`,
     advise`Bring it back. If it is lost permanently: ${action('DELETE /v1/hosts/:host', { host: name })}.`,
-    hostSubject(name),
   );
 }
 
@@ -55,23 +60,11 @@ function partitioned({ name, state, storage }: HostInfo, self: HostId): Warning[
   const fix = advise`Repair the network; ${action('GET /v1/hosts/:host/why', { host: name })} shows who sees it.`;
   const code = 'host-partitioned';
   if (storage === 'unreachable') {
-    return [
-      warning(
-        code,
-        `${name} does not answer ${self} on the storage network`,
-        fix,
-        hostSubject(name),
-      ),
-    ];
+    return [warning(code, `${name} does not answer ${self} on the storage network`, fix)];
   }
   if (state === 'master' || state === 'connectedToMaster' || state === 'election') return [];
   return [
-    warning(
-      code,
-      `${name} is not connected to the HA master (${hostStateText(state)})`,
-      fix,
-      hostSubject(name),
-    ),
+    warning(code, `${name} is not connected to the HA master (${hostStateText(state)})`, fix),
   ];
 }
 
@@ -79,13 +72,11 @@ function faultyLink({ name, quarantine, blackHoles }: HostInfo): Warning[] {
   if (quarantine !== null) {
     const text = `${name} is quarantined: ${quarantine.reason}`;
     const fix = advise`Repair its storage link; ${action('GET /v1/hosts', { host: name })} shows when the quarantine ends.`;
-    return [warning('host-quarantined', text, fix, hostSubject(name))];
+    return [warning('host-quarantined', text, fix)];
   }
   if (blackHoles.length === 0) return [];
   const fix = 'Give the storage ports of all hosts and switches the same MTU.';
-  return [
-    warning('path-black-hole', `${name}: ${blackHoleText(blackHoles)}`, fix, hostSubject(name)),
-  ];
+  return [warning('path-black-hole', `${name}: ${blackHoleText(blackHoles)}`, fix)];
 }
 
 function devices(host: HostInfo): Warning[] {
@@ -93,21 +84,19 @@ function devices(host: HostInfo): Warning[] {
   if (storage === 'failed') {
     const text = `The store of ${name} has failed${problem === null ? '' : `: ${problem}`}`;
     const fix = advise`Repair or replace its main device; ${action('GET /v1/objects', { query: { problems: true } })} shows the effect.`;
-    return [warning('store-failed', text, fix, hostSubject(name))];
+    return [warning('store-failed', text, fix)];
   }
   return host.devices.flatMap((device): Warning[] => {
     const which = `Device ${device.name} of ${name}`;
     if (device.problem !== null) {
       const fix = advise`Repair or replace it; ${action('GET /v1/hosts', { host: name })} shows its components.`;
-      return [
-        warning('device-failed', `${which} has failed: ${device.problem}`, fix, hostSubject(name)),
-      ];
+      return [warning('device-failed', `${which} has failed: ${device.problem}`, fix)];
     }
     if (device.fill === 'ok') return [];
     const state = device.fill === 'full' ? 'full and takes no new objects' : 'nearly full';
     const text = `${which} is ${state}: ${roundSize(device.freeBytes)} free`;
     const fix = 'Add a device with `holdfast host add-device`, or remove VMs.';
-    return [warning('device-full', text, fix, hostSubject(name))];
+    return [warning('device-full', text, fix)];
   });
 }
 
@@ -119,7 +108,6 @@ function slowDevices({ name, devices }: HostInfo): Warning[] {
         'device-slow',
         `Device ${device.name} of ${name} is much slower than its peers: a test write takes ${Math.round(device.probeMs ?? 0)} ms`,
         advise`Check or replace it; ${action('GET /v1/hosts', { host: name })} shows how many components it still has.`,
-        hostSubject(name),
       ),
     );
 }
@@ -133,9 +121,7 @@ function scrubs({ name, devices }: HostInfo): Warning[] {
       scrub.skipped.length > 0 || !scrub.saved
         ? `The log of ${name} has the error. Check the device and its free space.`
         : 'It catches up after an outage. Otherwise check the device, lower its load, or raise `timings.scrubInterval`.';
-    return [
-      warning(scrub.overdue ? 'scrub-overdue' : 'scrub-failing', text, fix, hostSubject(name)),
-    ];
+    return [warning(scrub.overdue ? 'scrub-overdue' : 'scrub-failing', text, fix)];
   });
 }
 
@@ -148,9 +134,7 @@ function drainedDevices(
     const lost = damaged.filter(({ stores }) => stores.some((one) => one === store));
     if (drain === 'drained' && lost.length > 0) {
       const text = `Device ${name} of ${host} is drained, but ${unreadableText(lost)}`;
-      return [
-        warning('device-draining', text, afterDrainFix, hostSubject(host), ...lost.map(ownerOf)),
-      ];
+      return [warning('device-draining', text, afterDrainFix, ...lost.map(ownerOf))];
     }
     const device = { host, device: name };
     const fix =
@@ -160,7 +144,7 @@ function drainedDevices(
           ? advise`When its drive is replaced: ${action('DELETE /v1/hosts/:host/devices/:device/drain', device)}.`
           : advise`Take it out with ${action('DELETE /v1/hosts/:host/devices/:device', device)}.`;
     const text = `Device ${name} of ${host} is ${drain === 'draining' ? 'being ' : ''}drained`;
-    return [warning('device-draining', text, fix, hostSubject(host))];
+    return [warning('device-draining', text, fix)];
   });
 }
 
@@ -168,7 +152,5 @@ function emulating({ name, capabilities }: HostInfo): Warning[] {
   const reason = capabilities?.fallbackReason;
   if (reason === undefined) return [];
   const fix = 'Enable KVM there, or set `hypervisor.accelerator: tcg`, and restart its daemon.';
-  return [
-    warning('host-emulating', `${name} emulates its guests: ${reason}`, fix, hostSubject(name)),
-  ];
+  return [warning('host-emulating', `${name} emulates its guests: ${reason}`, fix)];
 }

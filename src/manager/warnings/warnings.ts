@@ -1,52 +1,59 @@
 // Collects the warnings of the cluster status. Each source is a pure function of what the answering host knows, so a
 // warning ends when its cause does, and nothing is stored.
 
-import type { RuleViolation } from '../../ha/migration/api.ts';
 import { type Subject } from '../../model/facts/subject.ts';
-import { type HostId, type VmId } from '../../model/ids.ts';
+import type { VmId } from '../../model/ids.ts';
 import type { Warning } from '../../model/warnings.ts';
-import type { DamagedDisk } from '../../storage/api/storage.ts';
-import type { ScheduleInfo } from '../backup/schedules/api.ts';
+import { addressWarnings } from '../address/status.ts';
+import { jobInfos } from '../backup/schedules/job-records.ts';
+import { scheduleInfos } from '../backup/schedules/records.ts';
+import type { VmContext } from '../context/vm.ts';
 import { duplicateWarnings } from '../identity/duplicates.ts';
 import type { ClusterStatus } from '../replies.ts';
+import { followedTags } from '../standby/follow/gaps.ts';
+import { supersededWarnings } from '../standby/promotion/ownership.ts';
+import { standbyInfo, standbyViews } from '../standby/records.ts';
+import { updateWarnings } from '../update/status.ts';
 import type { VmInfo } from '../vm/info.ts';
-import { backupWarnings } from './backups.ts';
+import { backupWarnings, jobWarnings } from './backups.ts';
 import { caKeyWarnings } from './ca-key.ts';
 import { hostWarnings } from './hosts.ts';
 import { downtimeWarnings } from './maintenance.ts';
 import { processorWarnings } from './processors.ts';
 import { ruleWarnings } from './rules.ts';
+import { settingWarnings } from './settings.ts';
+import { standbyWarnings } from './standbys.ts';
 import { storageWarnings } from './storages.ts';
 import { unreadableWarnings } from './unreadable.ts';
 import { vmWarnings } from './vms.ts';
 
-export interface ClusterFacts {
-  readonly status: Omit<ClusterStatus, 'warnings'>;
-  readonly vms: readonly VmInfo[];
-  readonly causesOf: (vm: VmId) => Subject[];
-  readonly damaged: readonly DamagedDisk[];
-  readonly violations: readonly RuleViolation[];
-  readonly schedules: readonly ScheduleInfo[];
-  /** A `cluster shutdown` is in force. */
-  readonly isShutDown: boolean;
-  /** Null: the cluster has no CA. */
-  readonly caKeyHolders: readonly HostId[] | null;
-}
-
 /** Causes come before their effects. */
-const sources: readonly ((facts: ClusterFacts) => Warning[])[] = [
-  ({ status, isShutDown }) => downtimeWarnings(status.hosts, isShutDown),
-  ({ status, damaged }) => hostWarnings(status, damaged),
-  ({ damaged }) => unreadableWarnings(damaged),
-  ({ status, vms }) => processorWarnings(status.hosts, vms),
-  ({ status }) => storageWarnings(status.hosts),
-  ({ status, vms, causesOf }) => vmWarnings(vms, status.waiting, causesOf),
-  ({ vms }) => duplicateWarnings(vms),
-  ({ violations }) => ruleWarnings(violations),
-  ({ schedules }) => backupWarnings(schedules),
-  ({ status, caKeyHolders }) => caKeyWarnings(caKeyHolders, status.hosts.length),
-];
-
-export function clusterWarnings(facts: ClusterFacts): Warning[] {
-  return sources.flatMap((source) => source(facts));
+export function clusterWarnings(
+  context: VmContext,
+  status: Omit<ClusterStatus, 'warnings'>,
+  vms: readonly VmInfo[],
+  causesOf: (vm: VmId) => Subject[],
+): Warning[] {
+  const { self, settings, storage, ha, clock } = context;
+  const { hosts, waiting } = status;
+  const damaged = storage.damagedDisks();
+  const standbys = standbyViews(context).map((view) => standbyInfo(context, view));
+  return [
+    ...settingWarnings(settings, self, clock.wallTime()),
+    ...supersededWarnings(context),
+    ...downtimeWarnings(hosts, settings.get('shutdown') !== null),
+    ...hostWarnings(status, damaged),
+    ...unreadableWarnings(damaged),
+    ...processorWarnings(hosts, vms),
+    ...storageWarnings(hosts),
+    ...vmWarnings(vms, waiting, causesOf),
+    ...duplicateWarnings(vms),
+    ...ruleWarnings(ha.migrations.violations()),
+    ...backupWarnings(scheduleInfos(context)),
+    ...caKeyWarnings(context.caKeyHolders(), hosts.length),
+    ...jobWarnings(jobInfos(context)),
+    ...updateWarnings(context),
+    ...addressWarnings(context),
+    ...standbyWarnings(standbys, followedTags(context)),
+  ];
 }
