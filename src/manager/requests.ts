@@ -1,12 +1,10 @@
 // What users ask of the manager.
 
-import type { JsonValue } from '../model/json.ts';
 import type { StandbyMark } from '../model/standby/standby.ts';
 import type { Idempotency } from '../model/vm/vm.ts';
 import type { VmChangeBody } from '../schema/vm/vm-change.ts';
 import type { VmRequestBody } from '../schema/vm/vm-request.ts';
 import type { VmPlacement } from '../storage/api/storage.ts';
-import type { VmPlanOf } from './apply/vm-plan.ts';
 import type { DeviceLayout } from './clone/layout.ts';
 import type { TemporaryMark } from './temporary/mark.ts';
 
@@ -37,19 +35,4 @@ export type VmChange = VmChangeBody;
 export interface VmDefinition extends VmRequest {
   /** The caller will fill the disks. */
   readonly imports?: boolean;
-}
-
-export type VmPlan = VmPlanOf<VmChange>;
-
-export interface MetadataRequest {
-  /** Name or id. */
-  readonly vm: string;
-  readonly service: string;
-  readonly key: string;
-  /** Null removes the key. */
-  readonly value: JsonValue;
-  /** Set only if the key has this value now; null: only if it has none. */
-  readonly expected?: JsonValue;
-  /** Set only if the VM's namespace record has this revision. */
-  readonly revision?: number;
 }

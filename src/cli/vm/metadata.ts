@@ -1,6 +1,7 @@
 // `holdfast vm metadata get|set`: keys that other programs store in a VM's namespace object.
 
 import { Command, InvalidArgumentError } from '@commander-js/extra-typings';
+import type { JsonValue } from '../../model/json.ts';
 import { inexactNumber } from '../../model/text/exact-json.ts';
 import type { MetadataOutcomeReply, MetadataValuesReply } from '../../schema/storage/storage.ts';
 import { wholeNumber } from '../shell/arguments.ts';
@@ -70,10 +71,10 @@ export function metadataCommands(session: Session): Command {
 }
 
 /** Returns the value in an object, because null is a value, too. */
-function json(text: string): { readonly json: unknown } {
-  let value: unknown;
+function json(text: string): { readonly json: JsonValue } {
+  let value: JsonValue;
   try {
-    value = JSON.parse(text);
+    value = JSON.parse(text) as JsonValue;
   } catch {
     throw new InvalidArgumentError('Expected JSON, such as 3, \'"text"\' or {"a":1}.');
   }

@@ -4,12 +4,12 @@ import { HoldfastError } from '../../model/errors.ts';
 import type { SettingWrite } from '../../model/settings/settings.ts';
 import { type SecondFactor, signInLimits } from '../../model/settings/sign-in.ts';
 import type { Totp } from '../../ports/sign-in.ts';
-import type { LoginProof } from '../../schema/access/access.ts';
+import type { LoginProof, UserReply } from '../../schema/access/access.ts';
 import type { OwnSecondFactorReply } from '../../schema/access/sign-in.ts';
 import { CodeUses, plainCode, wrongCode } from './code-uses.ts';
 import { type AccessContext, assertWritable, newId } from './context.ts';
 import { factorStamp, isFactorRequired, secondFactorOf } from './credentials.ts';
-import { assertLocal, type UserInfo, type Users } from './users.ts';
+import { assertLocal, type Users } from './users.ts';
 
 interface Passed {
   /** The `factorStamp` of what was checked. */
@@ -75,7 +75,7 @@ export class SecondFactors {
   }
 
   /** Ends the user's logins. */
-  async reset(nameOrId: string): Promise<UserInfo & SettingWrite> {
+  async reset(nameOrId: string): Promise<UserReply & SettingWrite> {
     this.#assertAvailable();
     const user = this.#users.find(nameOrId);
     assertLocal(user, 'second factor');

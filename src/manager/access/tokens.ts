@@ -8,27 +8,14 @@ import {
   includesRole,
   type StoredToken,
 } from '../../model/settings/access.ts';
-import type { Membership } from '../../model/settings/projects.ts';
 import type { ClusterSettings, SettingWrite } from '../../model/settings/settings.ts';
-import type { TokenRequestBody } from '../../schema/access/access.ts';
+import type { ApiTokenReply, TokenRequestBody } from '../../schema/access/access.ts';
 import { type AccessContext, assertIntact, assertWritable, newId } from './context.ts';
 import { membershipsOf } from './memberships.ts';
 import { RateLimit } from './rate-limit.ts';
 import type { User, Users } from './users.ts';
 
-export interface TokenInfo {
-  readonly id: string;
-  readonly name: string;
-  readonly kind: 'login' | 'api';
-  readonly user: string;
-  readonly userId: string;
-  /** The lower of the token's role and its user's. */
-  readonly role: ClusterRole;
-  readonly groups: readonly string[];
-  readonly projects: readonly Membership[];
-  readonly createdAt: number;
-  readonly expiresAt: number;
-}
+export type TokenInfo = ApiTokenReply;
 
 export type IssuedToken = TokenInfo & SettingWrite & { readonly token: string };
 

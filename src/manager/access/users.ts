@@ -7,27 +7,14 @@ import { action, advise } from '../../model/facts/action.ts';
 import { foldName } from '../../model/names.ts';
 import { accessLimits, type ClusterRole, clusterRoles } from '../../model/settings/access.ts';
 import type { SettingWrite } from '../../model/settings/settings.ts';
-import { type Identity, roleOfGroups } from '../../model/settings/sign-in.ts';
+import { roleOfGroups } from '../../model/settings/sign-in.ts';
+import type { UserReply } from '../../schema/access/access.ts';
 import { type AccessContext, assertWritable, newId } from './context.ts';
 import { factorStamp, secondFactorOf } from './credentials.ts';
 
-export interface User {
-  readonly id: string;
-  readonly name: string;
-  readonly role: ClusterRole;
-  readonly groups: readonly string[];
-  readonly createdAt: number;
-  /** Absent for a local user. */
-  readonly identity?: Identity;
-}
+export type User = Omit<UserReply, 'duplicate' | 'secondFactor'>;
 
-export interface UserInfo extends User {
-  /** Another user has the same name. */
-  readonly duplicate: boolean;
-  readonly secondFactor: boolean;
-}
-
-type UserChange = UserInfo & SettingWrite;
+type UserChange = UserReply & SettingWrite;
 
 /** `what` is something that only local users have. */
 export function assertLocal({ name, identity }: User, what: string): void {
@@ -81,7 +68,7 @@ export class Users {
       .flatMap(([id]) => this.byId(id) ?? []);
   }
 
-  list(): UserInfo[] {
+  list(): UserReply[] {
     const users = [...this.#context.settings.all('user').keys()].flatMap(
       (id) => this.byId(id) ?? [],
     );
@@ -180,7 +167,7 @@ export class Users {
     return this.#context.settings.set('userPassword', { id: newId(this.#context), hash }, user);
   }
 
-  info(user: User, isDuplicate = this.named(user.name).length > 1): UserInfo {
+  info(user: User, isDuplicate = this.named(user.name).length > 1): UserReply {
     const secondFactor = secondFactorOf(this.#context.settings, user.id) !== null;
     return { ...user, secondFactor, duplicate: isDuplicate };
   }

@@ -9,10 +9,11 @@ import { foldName } from '../../model/names.ts';
 import { withDisksNoted } from '../../model/snapshots/disk-history.ts';
 import { vmEntityTag } from '../../model/vm/entity-tag.ts';
 import { canBoot, objectDisks, pathDisks, rbdDisks, type VmSpec } from '../../model/vm/vm.ts';
+import type { VmPlanReply } from '../../schema/vm/plan.ts';
 import type { Storage, VmView } from '../../storage/api/storage.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import { identityOf, identityText } from '../identity/identity.ts';
-import type { VmDefinition, VmPlan, VmRequest } from '../requests.ts';
+import type { VmDefinition, VmRequest } from '../requests.ts';
 import { assertAccessible } from '../vm/in-use.ts';
 import { contradictingFields, ruleComparison } from '../vm/placement-rules.ts';
 import { refused } from '../vm/refused.ts';
@@ -25,10 +26,10 @@ const nothing = { differences: [], change: {}, disks: [], notes: [], refusals: [
 export async function planVms(
   context: ManagerContext,
   definitions: readonly VmDefinition[],
-): Promise<VmPlan[]> {
+): Promise<VmPlanReply[]> {
   await context.storage.caughtUp();
   const planner = new Planner(context);
-  const plans: VmPlan[] = [];
+  const plans: VmPlanReply[] = [];
   for (const definition of definitions) plans.push(await planner.plan(definition));
   return withRulesCompared(context, definitions, plans);
 }
@@ -38,14 +39,14 @@ export async function planVms(
 function withRulesCompared(
   context: ManagerContext,
   definitions: readonly VmDefinition[],
-  plans: readonly VmPlan[],
-): VmPlan[] {
-  const idOf = ({ id, name }: VmPlan): VmId => id ?? (name as VmId);
+  plans: readonly VmPlanReply[],
+): VmPlanReply[] {
+  const idOf = ({ id, name }: VmPlanReply): VmId => id ?? (name as VmId);
   const assertConsistent = ruleComparison(
     context,
     plans.map((plan, index) => ({ ...(definitions[index] as VmDefinition), vm: idOf(plan) })),
   );
-  const changesRules = ({ action, change }: VmPlan): boolean =>
+  const changesRules = ({ action, change }: VmPlanReply): boolean =>
     action === 'create' || (action === 'update' && contradictingFields.some((it) => it in change));
   const changing = plans.filter(changesRules);
   const hasDetour = changing.length > 1 && changing.some(({ action }) => action === 'update');
@@ -75,7 +76,7 @@ class Planner {
     this.#admit = context.projectLimits.trial();
   }
 
-  async plan(definition: VmDefinition): Promise<VmPlan> {
+  async plan(definition: VmDefinition): Promise<VmPlanReply> {
     const { storage, views } = this.#context;
     const { name } = definition;
     let view: VmView | null = null;
@@ -89,7 +90,7 @@ class Planner {
     }
   }
 
-  async #create(request: VmDefinition): Promise<VmPlan> {
+  async #create(request: VmDefinition): Promise<VmPlanReply> {
     const spec = await this.#context.creation.check(request);
     this.#takeDevices(spec);
     await this.#admit(spec);
@@ -97,7 +98,7 @@ class Planner {
     return { name: spec.name, id: null, action: 'create', ...nothing };
   }
 
-  async #update(view: VmView, request: VmRequest): Promise<VmPlan> {
+  async #update(view: VmView, request: VmRequest): Promise<VmPlanReply> {
     const { storage, policies, changes } = this.#context;
     const { vm: id, name, spec } = view;
     assertCurrent(storage, view);
@@ -160,7 +161,7 @@ class Planner {
   }
 }
 
-function withPlannedDisks(spec: VmSpec, plans: VmPlan['disks']): VmSpec {
+function withPlannedDisks(spec: VmSpec, plans: VmPlanReply['disks']): VmSpec {
   const disks = spec.disks.map((one) => {
     const { sizeBytes, policy } = plans.find(({ disk }) => disk === one.name) ?? {};
     return { ...one, ...(sizeBytes !== undefined && { sizeBytes }), ...(policy && { policy }) };

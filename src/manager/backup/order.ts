@@ -4,13 +4,6 @@ import type { VmId } from '../../model/ids.ts';
 import type { CreatedBackupReply } from '../../schema/backup/create.ts';
 import type { StartedTask } from '../tasks/registry.ts';
 
-export interface BackupRequest {
-  /** A directory that is new or empty becomes a repository. */
-  readonly repository: string;
-  readonly keyFile?: string;
-  readonly newRepository?: boolean;
-}
-
 export type BackupOrder = {
   readonly vm: VmId;
   /** The repository's path. It must exist, and have this id. */

@@ -3,12 +3,13 @@
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import type { PowerState } from '../../model/vm/vm.ts';
 import { noPayload } from '../../peer/frame.ts';
 import { pause } from '../../ports/clock.ts';
 import type { LogSource } from '../../ports/hypervisor/consoles.ts';
+import type { LogReply } from '../../schema/vm/console.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { VmContext } from '../context/vm.ts';
+import { findHost } from '../maintenance/stop-check.ts';
 import { hostOf, isOnHaNetwork } from '../vm/views.ts';
 import { advance, type Cursor, formatCursor, parseCursor } from './cursor.ts';
 import type { LogPosition } from './messages.ts';
@@ -29,20 +30,8 @@ export interface LogQuery {
   readonly host: HostId | null;
 }
 
-export interface LogPage {
-  readonly vm: VmId;
-  readonly name: string;
-  readonly power: PowerState;
-  /** The host whose log this is; null if none has one. */
-  readonly host: HostId | null;
+export interface LogPage extends Omit<LogReply, 'data'> {
   readonly bytes: Uint8Array;
-  readonly cursor: string;
-  /** How much more that host's log holds now. */
-  readonly remainingBytes: number;
-  /** Why a follower gets no output at present. */
-  readonly problem: string | null;
-  /** Hosts that could not be asked, and may have a newer log of a VM that is not running. */
-  readonly skippedHosts: readonly HostId[];
 }
 
 /** What the hosts have of one log. */
@@ -65,7 +54,7 @@ export class LogReader {
 
   async read(view: VmView, query: LogQuery): Promise<LogPage> {
     const { views } = this.#context;
-    this.#assertHost(query.host);
+    if (query.host !== null) findHost(this.#context, query.host);
     const given = query.cursor === null ? null : parseCursor(query.cursor);
     const known = query.host ?? hostOf(views, view);
     const needsSurvey = known === null || (given === null && query.host === null);
@@ -78,11 +67,6 @@ export class LogReader {
     const output = rest ?? (await this.#readOrWait(view, query, host, cursor));
     const { name, power } = views.again(view.vm);
     return { vm: view.vm, name, power, skippedHosts, ...output };
-  }
-
-  #assertHost(host: HostId | null): void {
-    if (host === null || this.#context.ha.hosts().some((one) => one.host === host)) return;
-    throw new HoldfastError('unknown-host', `There is no host ${host}`);
   }
 
   #onlineHosts(): HostId[] {

@@ -1,9 +1,12 @@
 // Looks up the disk that a user has named.
 
 import { HoldfastError } from '../../model/errors.ts';
-import type { DiskSpec, VmSpec } from '../../model/vm/vm.ts';
+import type { DiskSpec } from '../../model/vm/vm.ts';
 
-export function diskNamed({ name, disks }: VmSpec, wanted: string): DiskSpec {
+export function diskNamed<Disk extends DiskSpec>(
+  { name, disks }: { readonly name: string; readonly disks: readonly Disk[] },
+  wanted: string,
+): Disk {
   const disk = disks.find((one) => one.name === wanted);
   if (disk !== undefined) return disk;
   const text = `VM ${name} has no disk "${wanted}"; it has ${disks.map((one) => one.name).join(', ')}`;

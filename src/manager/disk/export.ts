@@ -8,32 +8,25 @@ import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import { Deferred } from '../../model/primitives/deferred.ts';
 import { deviceDisks } from '../../model/snapshots/chain.ts';
 import { isPathDisk } from '../../model/vm/vm.ts';
+import type { ServeReply, ServeRequestBody } from '../../schema/storage/disk.ts';
 import type { StorageCatalog, StorageMetadata, VmView } from '../../storage/api/storage.ts';
 import type { ExportedDisks } from '../ceph/image-exports.ts';
 import type { HostContext } from '../context/host.ts';
+import { diskNamed } from './disk-named.ts';
 
 /** The metadata service that names the host which exports a disk. */
 export const serveService = 'serve';
 const key = 'disk';
 
-export interface DiskServiceRequest {
+export interface DiskServiceRequest extends ServeRequestBody {
   readonly disk: string;
-  /** Where to listen, on the machine of the host that is asked. */
-  readonly socket: string;
   readonly readOnly: boolean;
-  /** Serves the disk as this snapshot has it, read-only. The VM may run on the host that is asked. */
-  readonly snapshot?: string;
   /** Called when the export has ended by itself: the lock or writes were lost, or the daemon is stopping. It is closed
    * already. */
   readonly onEnded: (reason: HoldfastError) => void;
 }
 
-export interface DiskService {
-  readonly vm: string;
-  readonly disk: string;
-  readonly socket: string;
-  readonly sizeBytes: number;
-  readonly readOnly: boolean;
+export interface DiskService extends ServeReply {
   /** Disconnects the clients and releases the lock. May also be called while `finish` is in progress. */
   close(): Promise<void>;
   /** Like `close`, once all that the clients have written is durable. Rejects with the reason if the export ended
@@ -239,8 +232,5 @@ function abort(one: Export, reason: HoldfastError): void {
 
 function servedDisk({ name, spec }: VmView, disk: string) {
   const disks = deviceDisks(spec.disks).flatMap((one) => (isPathDisk(one) ? [] : [one]));
-  const found = disks.find((one) => one.name === disk);
-  if (found !== undefined) return found;
-  const text = `VM ${name} has no disk "${disk}"; it has ${disks.map((one) => one.name).join(', ')}`;
-  throw new HoldfastError('unknown-object', text, { hint: '' });
+  return diskNamed({ name, disks }, disk);
 }

@@ -2,9 +2,12 @@
 
 import { asHoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
-import type { MetadataOutcomeReply, MetadataValuesReply } from '../../schema/storage/storage.ts';
+import type {
+  MetadataOutcomeReply,
+  MetadataRequest,
+  MetadataValuesReply,
+} from '../../schema/storage/storage.ts';
 import type { ManagerContext } from '../context/manager.ts';
-import type { MetadataRequest } from '../requests.ts';
 import { createVmMetadata } from '../vm/metadata.ts';
 import type { Remote } from './forwarding.ts';
 import type { Route, Routes } from './proxies.ts';

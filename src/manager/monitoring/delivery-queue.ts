@@ -3,17 +3,12 @@
 
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { Attempt } from '../../ports/notifications.ts';
+import type { WebhookReply } from '../../schema/monitoring/webhooks.ts';
 
-export interface DeliveryStatus {
-  readonly queued: number;
-  readonly delivered: number;
-  /** Refused by the receiver, or out of attempts. */
-  readonly failed: number;
-  /** Pushed out of a full queue. */
-  readonly dropped: number;
-  /** Of the last attempt; null if it succeeded. */
-  readonly lastError: string | null;
-}
+export type DeliveryStatus = Pick<
+  WebhookReply,
+  'queued' | 'delivered' | 'failed' | 'dropped' | 'lastError'
+>;
 
 export interface Delivery<Item> {
   readonly maxQueued: number;

@@ -8,7 +8,11 @@ import type { VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import { standbyService } from '../../model/standby/standby.ts';
 import { runnerService } from '../../model/vm/vm.ts';
-import type { MetadataOutcomeReply, MetadataValuesReply } from '../../schema/storage/storage.ts';
+import type {
+  MetadataOutcomeReply,
+  MetadataRequest,
+  MetadataValuesReply,
+} from '../../schema/storage/storage.ts';
 import type {
   MetadataChange,
   SetCondition,
@@ -17,7 +21,6 @@ import type {
   VmView,
 } from '../../storage/api/storage.ts';
 import { serveService } from '../disk/export.ts';
-import type { MetadataRequest } from '../requests.ts';
 import { temporaryService } from '../temporary/mark.ts';
 
 const ownServices: readonly string[] = [

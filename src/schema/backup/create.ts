@@ -25,4 +25,5 @@ export const CreatedBackupSchema = closed({
   ),
 });
 
+export type BackupRequest = Infer<typeof BackupRequestSchema>;
 export type CreatedBackupReply = Infer<typeof CreatedBackupSchema>;

@@ -1,6 +1,6 @@
 // Schemas of storage policies, object queries and VM metadata.
 
-import { Type } from 'typebox';
+import { type Static, Type } from 'typebox';
 import type { JsonValue } from '../../model/json.ts';
 import { limits } from '../../model/limits.ts';
 import {
@@ -72,15 +72,14 @@ const service = field(
 );
 const key = field(Type.String({ minLength: 1, description: 'the name of a key' }), 'The key.');
 
+const Json = Type.Unsafe<JsonValue>({});
+
 const MetadataChange = closed({
   vm: field(VmNameOrId, 'The VM.'),
   service,
   key,
-  value: field(Type.Unknown(), 'The new value; null removes the key.'),
-  expected: optional(
-    Type.Unknown(),
-    'Set only if the key has this value; null: only if it has none.',
-  ),
+  value: field(Json, 'The new value; null removes the key.'),
+  expected: optional(Json, 'Set only if the key has this value; null: only if it has none.'),
   revision: optional(
     Type.Integer({ minimum: 0, description: 'the revision of a namespace record' }),
     "Set only if the VM's record has this revision.",
@@ -111,7 +110,7 @@ export const MetadataQuerySchema = closed({
 export const MetadataReplySchema = closed({
   values: objects('One entry for each VM that has the key.', {
     ...vmIdAndName,
-    value: field(Type.Unsafe<JsonValue>({}), 'The value.'),
+    value: field(Json, 'The value.'),
     revision: integer("Revision of the VM's record."),
   }),
   without: texts('Requested VMs that lack the key.'),
@@ -126,6 +125,7 @@ export const MetadataOutcomeSchema = closed({
   message: textOrNull('If not: the error message.'),
 });
 
+export type MetadataRequest = Static<typeof MetadataChange>;
 export type MetadataValuesReply = Infer<typeof MetadataReplySchema>;
 export type MetadataOutcomeReply = Infer<typeof MetadataOutcomeSchema>;
 export type ObjectReply = Infer<typeof ObjectInfoSchema>;

@@ -1,6 +1,6 @@
 // Schemas of a plan: what it takes to make VMs match their definitions.
 
-import { type Static, Type } from 'typebox';
+import { Type } from 'typebox';
 import {
   closed,
   ErrorSchema,
@@ -15,7 +15,7 @@ import {
   texts,
   VmIdText,
 } from '../common.ts';
-import type { VmChangeSchema } from './vm-change.ts';
+import type { VmChangeBody } from './vm-change.ts';
 import { StoragePolicySchema, VmRequestSchema } from './vm-request.ts';
 
 const maxPlannedVms = 1000;
@@ -45,7 +45,7 @@ export const VmPlanSchema = closed({
     to: field(Type.Unknown(), 'The new value; null if it is removed.'),
   }),
   change: field(
-    Type.Unsafe<Static<typeof VmChangeSchema>>(Type.Object({})),
+    Type.Unsafe<VmChangeBody>(Type.Object({})),
     'The body for `PATCH /v1/vms/:vm`; empty if none is needed.',
   ),
   disks: objects('The changes of disks.', {

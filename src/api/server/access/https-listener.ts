@@ -12,6 +12,7 @@ import { formatAddress } from '../../../model/address.ts';
 import { Mutex } from '../../../model/primitives/mutex.ts';
 import { revocationListPath } from '../../../model/revocation.ts';
 import type { Log } from '../../../ports/log.ts';
+import type { RemoteAccessReply } from '../../../schema/access/access.ts';
 import { hostCertificateProtocol } from '../../../schema/protocol.ts';
 import type { App } from '../app.ts';
 import { isForWebUi, WebFiles } from '../browser/web-files.ts';
@@ -48,12 +49,10 @@ interface Credentials {
   readonly key: string;
 }
 
-export interface ListenerStatus {
-  readonly url: string | null;
-  readonly fingerprint: string | null;
-  readonly certificateFingerprint: string | null;
-  readonly problem: string | null;
-}
+export type ListenerStatus = Pick<
+  RemoteAccessReply,
+  'url' | 'fingerprint' | 'certificateFingerprint' | 'problem'
+>;
 
 export const maxConnections = 2048;
 export const maxConnectionsPerAddress = 256;

@@ -1,12 +1,13 @@
 // The task of a backup, for `backup create` and for schedules.
 
 import { roundSize } from '../../../model/quantities.ts';
-import type { CreatedBackupReply } from '../../../schema/backup/create.ts';
+import type { BackupRequest, CreatedBackupReply } from '../../../schema/backup/create.ts';
 import type { ManagerContext } from '../../context/manager.ts';
 import type { TaskDefinition } from '../../tasks/definition.ts';
 import { assertAccessible } from '../../vm/in-use.ts';
-import type { BackupOrder, BackupRequest } from '../order.ts';
+import type { BackupOrder } from '../order.ts';
 import { requireRepositories } from '../repository/access.ts';
+import { addressOf } from '../repository/requests.ts';
 import { openTarget } from '../target.ts';
 import { BackupJob } from './backup-job.ts';
 
@@ -20,7 +21,7 @@ export function createBackups(context: ManagerContext) {
         const { repository: path, keyFile = null, newRepository } = request;
         const { vm } = view;
         if ((views.running(view)?.host ?? self) === self) assertAccessible(view);
-        const at = keyFile === null ? { path } : { path, keyFile };
+        const at = addressOf(request);
         const { id } = await openTarget(context, requireRepositories(context), at, newRepository);
         return { order: { vm, directory: path, repositoryId: id, keyFile, schedule: null, user } };
       }),
