@@ -75,13 +75,12 @@ export class StandbyVms {
     if (tag === undefined) {
       const backup = backupNamed(context, listing, request);
       const about = { vm: null, name: name ?? backup.vmName };
-      const started = tasks.start(
+      return tasks.begin(
         { ...spec, title: `Add standby VM ${about.name}`, vm: about },
         async ({ control }) => ({
           added: [await createStandby(context, backup, wanted, control)],
         }),
       );
-      return tasks.stateOf(started);
     }
     if (context.settings.get('standbyTag', tag) !== null) {
       const hint = `Change its settings with \`holdfast standby set --tag ${tag}\`.`;
@@ -90,8 +89,8 @@ export class StandbyVms {
     const rule = { ...settingsOf(wanted), ...(cluster && { cluster }), except: [] };
     const backups = backupsTagged(context, untendedVms(context, listing, tag, rule));
     const title = `Add standby VMs for the tag ${tag}`;
-    return tasks.stateOf(
-      tasks.start({ ...spec, title }, ({ control }) => this.#addAll(backups, tag, rule, control)),
+    return tasks.begin({ ...spec, title }, ({ control }) =>
+      this.#addAll(backups, tag, rule, control),
     );
   }
 
@@ -150,10 +149,8 @@ export class StandbyVms {
       bytesVerb: 'compared',
       cancelRole: 'operator',
     } as const;
-    return tasks.stateOf(
-      tasks.start(spec, ({ control }) =>
-        this.catchUp(view.vm, control).then(() => this.show(view.vm)),
-      ),
+    return tasks.begin(spec, ({ control }) =>
+      this.catchUp(view.vm, control).then(() => this.show(view.vm)),
     );
   }
 

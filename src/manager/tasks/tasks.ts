@@ -80,6 +80,14 @@ export class Tasks {
     return this.get(id) as Promise<Task<Result>>;
   }
 
+  /** Starts a task, and returns its state for the reply to the request. */
+  begin<Result>(
+    spec: TaskSpec,
+    work: (task: TaskControl) => Promise<Result>,
+  ): Promise<Task<Result>> {
+    return this.stateOf(this.start(spec, work));
+  }
+
   /** Rejects with `conflict` if the task has ended or cannot be cancelled. It may run on while it cleans up. */
   async cancel(id: string): Promise<Task> {
     const task = await this.get(id);

@@ -42,7 +42,7 @@ export class BackupTests {
     const { at, backup } = order;
     const title = `Test backup ${backup.id} of VM ${backup.vmName}`;
     const spec = { kind: 'backup.test', title, user, bytesVerb: 'restored' };
-    const started = tasks.start(spec, async (task) => {
+    return tasks.begin(spec, async (task) => {
       if (problem !== null) task.warn(`${problem}. The test takes ${id}.`);
       try {
         const result = await this.#test(order, task, request.timeoutMs ?? defaultTimeoutMs);
@@ -55,7 +55,6 @@ export class BackupTests {
         throw cause;
       }
     });
-    return tasks.stateOf(started);
   }
 
   async screenshot(backup: string, request: RepositoryRequest): Promise<Uint8Array> {

@@ -141,13 +141,12 @@ export class RepositoryTasks {
     conclude: (result: Result) => Conclusion,
   ): Promise<Task<Conclusion>> {
     const { tasks } = this.#context;
-    const started = tasks.start(spec, async (task) => {
+    return tasks.begin(spec, async (task) => {
       const job = begin(task);
       task.control.onCancel(() => job.cancel());
       const result = await job.done.finally(this.#context.onStop(() => job.cancel()));
       if (changed !== null) await refreshStatus(this.#context, changed);
       return conclude(result);
     });
-    return tasks.stateOf(started);
   }
 }

@@ -171,14 +171,13 @@ export class NewVmRestores {
       user,
       bytesVerb: 'restored',
     };
-    const started = tasks.start(spec, (task) =>
+    return tasks.begin(spec, (task) =>
       withFreeIdentity(order, (planned) => {
         const request = { ...planned.request, skipRuleCheck: true };
         const copy = { ...planned, request, notes: [...planned.notes, ...notes] };
         return this.#work({ ...order, copy }, task);
       }),
     );
-    return tasks.stateOf(started);
   }
 
   async #work(order: Order, task: TaskControl): Promise<RestoreTaskResult> {

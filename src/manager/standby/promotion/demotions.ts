@@ -66,7 +66,7 @@ export class Demotions {
       'repository' in one ? one.repository : [],
     );
     const spec = { kind: 'standby.demote', title: titleOf('Demote', views), user };
-    const started = context.tasks.start(spec, async (task) => {
+    return context.tasks.begin(spec, async (task) => {
       const group = new Group(context, task, views);
       // No guest is stopped for a repository that cannot take its backup.
       for (const path of new Set(paths)) {
@@ -85,7 +85,6 @@ export class Demotions {
         await this.#demote(group, view, settings, report);
       });
     });
-    return context.tasks.stateOf(started);
   }
 
   async #demote(

@@ -121,7 +121,7 @@ export class Promotions {
     const all = await selected(context, { vms: request.vms.map(({ vm }) => vm) });
     const orders = new Map(request.vms.map((order) => [views.find(order.vm).vm, order]));
     const spec = { kind: 'standby.promote', title: titleOf('Promote', all), user };
-    const started = tasks.start(spec, (task) => {
+    return tasks.begin(spec, (task) => {
       const group = new Group(context, task, all);
       const run = { group, read: context.listings.readingOnce(), isSchedule };
       return group.run(async (view, report) => {
@@ -133,7 +133,6 @@ export class Promotions {
         void this.#parts.watch.settle(vm).catch(() => undefined);
       });
     });
-    return tasks.stateOf(started);
   }
 
   async #decide(view: VmView, choice: Choice, read: ReadOnce, force = false): Promise<Decision> {

@@ -61,7 +61,7 @@ export class StandbyTests {
     for (const { spec } of views) standbyOf(spec);
     if (request.bridge !== undefined) this.#assertUnused(request.bridge);
     const spec = { kind: 'standby.test', title: titleOf('Test the failover of', views), user };
-    const started = context.tasks.start(spec, (task) =>
+    return context.tasks.begin(spec, (task) =>
       this.#temporaryVms.during(task, async () => {
         const group = new Group(context, task, views);
         const outcomes = await group.run((view, report) =>
@@ -79,7 +79,6 @@ export class StandbyTests {
         return outcomes;
       }),
     );
-    return context.tasks.stateOf(started);
   }
 
   #assertUnused(bridge: string): void {
