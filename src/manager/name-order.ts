@@ -1,7 +1,7 @@
 // Natural order, in which lists are shown: numbers count by value (`web2` before `web10`), and case only breaks ties.
 
 export function compareNames(a: string, b: string): number {
-  return compare(sortKey(a), sortKey(b)) || compare(a, b);
+  return compareTexts(sortKey(a), sortKey(b)) || compareTexts(a, b);
 }
 
 export function byName(a: { readonly name: string }, b: { readonly name: string }): number {
@@ -19,7 +19,7 @@ export function sortedByName<Item extends { readonly name: string }>(
 ): Item[] {
   return items
     .map((item) => ({ item, key: nameKey(item.name) }))
-    .sort((a, b) => compare(a.key, b.key))
+    .sort((a, b) => compareTexts(a.key, b.key))
     .map(({ item }) => item);
 }
 
@@ -33,6 +33,7 @@ function sortKey(name: string): string {
     );
 }
 
-function compare(a: string, b: string): number {
+/** By UTF-16 code unit, which is the same on every host. */
+export function compareTexts(a: string, b: string): number {
   return Number(a > b) - Number(a < b);
 }

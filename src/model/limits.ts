@@ -154,3 +154,13 @@ export const timingRules: readonly { readonly text: string; holds(t: Timings): b
 export function timingsProblem(t: Timings): string | null {
   return timingRules.find((rule) => !rule.holds(t))?.text ?? null;
 }
+
+/** Rounds a size up to whole blocks. */
+export function inBlocks(bytes: number): number {
+  return Math.ceil(bytes / limits.blockBytes) * limits.blockBytes;
+}
+
+/** The size of the smallest disk that holds this content. */
+export function diskBytesFor(contentBytes: number): number {
+  return inBlocks(Math.max(contentBytes, limits.minDiskBytes));
+}

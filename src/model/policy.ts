@@ -30,6 +30,18 @@ export const builtInPolicies: Readonly<Record<string, StoragePolicy>> = {
   'mirror-3': { failuresToTolerate: 2, stripes: 1 },
 };
 
+/** Only the keys of a policy, without those that have their default. */
+export function canonicalPolicy(policy: StoragePolicy): StoragePolicy {
+  const { failuresToTolerate, replicas, stripes, thick, deviceClass } = policy;
+  return {
+    failuresToTolerate,
+    ...(replicas === undefined ? {} : { replicas }),
+    stripes,
+    ...(thick === true ? { thick } : {}),
+    ...(deviceClass === undefined ? {} : { deviceClass }),
+  };
+}
+
 export function policyText(policy: StoragePolicy): string {
   const { failuresToTolerate, replicas, stripes, thick, deviceClass } = policy;
   const where = deviceClass === undefined ? '' : `, on ${deviceClass} devices`;

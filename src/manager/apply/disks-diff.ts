@@ -1,8 +1,8 @@
 // Compares the disks and the CD-ROM of a VM with those of its definition. Of all this only a disk's
 // policy and `required` can change, and its size grow; any other difference is refused, because closing it would take a new disk.
 
-import { limits } from '../../model/limits.ts';
-import type { StoragePolicy } from '../../model/policy.ts';
+import { inBlocks, limits } from '../../model/limits.ts';
+import { canonicalPolicy, type StoragePolicy } from '../../model/policy.ts';
 import { formatSize } from '../../model/quantities.ts';
 import { backingOf, isImageOf, namedStorageOf } from '../../model/storage/backing.ts';
 import { formatOf } from '../../model/vm/path-disk.ts';
@@ -46,8 +46,8 @@ export async function diffDisks(
   const compare = (disk: ObjectDisk, policy: StoragePolicy | undefined, required: boolean) => {
     // The disk's own record is ahead of the VM's.
     const present = objects.find((one) => one.kind === 'disk' && one.name === disk.name) ?? disk;
-    const from = { policy: canonical(present.policy), required: disk.required !== false };
-    const to = { policy: policy === undefined ? from.policy : canonical(policy), required };
+    const from = { policy: canonicalPolicy(present.policy), required: disk.required !== false };
+    const to = { policy: policy === undefined ? from.policy : canonicalPolicy(policy), required };
     for (const key of ['policy', 'required'] as const) {
       if (isSame(from[key], to[key])) continue;
       diff.differences.push({ key: `${disk.name}.${key}`, from: from[key], to: to[key] });
@@ -92,9 +92,6 @@ export async function diffDisks(
   return diff;
 }
 
-const inBlocks = (bytes: number): number =>
-  Math.ceil(bytes / limits.blockBytes) * limits.blockBytes;
-
 function mismatchOf(disk: DiskSpec, wanted: DiskRequest): string | null {
   const { name } = disk;
   const { path, sizeBytes } = wanted;
@@ -135,22 +132,6 @@ function storageMismatch(disk: DiskSpec, wanted: DiskRequest): string | null {
   if (namedStorageOf(disk) === undefined) return null;
   if ((wanted.path ?? wanted.policy) === undefined && wanted.required !== false) return null;
   return `${name} is on storage ${is}, so it has no path or policy, and is required`;
-}
-
-function canonical({
-  failuresToTolerate,
-  replicas,
-  stripes,
-  thick,
-  deviceClass,
-}: StoragePolicy): StoragePolicy {
-  return {
-    failuresToTolerate,
-    ...(replicas === undefined ? {} : { replicas }),
-    stripes,
-    ...(thick === true ? { thick } : {}),
-    ...(deviceClass === undefined ? {} : { deviceClass }),
-  };
 }
 
 /** Not a refusal: repair moves replicas, and the definition must still apply afterwards. */

@@ -11,6 +11,7 @@ import {
   withoutClientPrefix,
 } from '../../model/storage/ceph-conf.ts';
 import { builtInStorage, type StorageDefinition } from '../../model/storage/storage.ts';
+import { namesText } from '../../model/text/names-text.ts';
 import { within } from '../../ports/clock.ts';
 import type { PoolUsage } from '../../ports/disk-provider.ts';
 import type {
@@ -27,6 +28,7 @@ import { builtInInfo, cephInfo, type StorageFacts, stateOf } from './storage-vie
 
 /** A list must not wait for a Ceph that is silent. */
 const usageTimeoutMs = 1500;
+const maxNamed = 5;
 
 /** Calls that name a storage reject with `unknown-storage`. */
 export class NamedStorages {
@@ -87,7 +89,7 @@ export class NamedStorages {
     if (fields === '') throw refused('The request', 'expected conf, user or key');
     const relayed = vmsWithRelays(this.#context.storage, name);
     if (relayed.length > 0 && !force) {
-      const text = `Storage ${name} was not changed: that would kill VM ${someOf(relayed)}, whose disk has moved there since its start`;
+      const text = `Storage ${name} was not changed: that would kill VM ${namesText(relayed, maxNamed)}, whose disk has moved there since its start`;
       const hint = 'Migrate or restart these VMs first, or add --force.';
       throw new HoldfastError('conflict', text, { hint });
     }
@@ -117,7 +119,7 @@ export class NamedStorages {
     const { vms: owners, isDefault } = cephInfo(name, this.#definition(name), null, this.#facts());
     const vms = [...new Set([...owners, ...vmsWithSpareImages(storage, name)])];
     if (vms.length > 0) {
-      const text = `Storage ${name} has disks of VM ${someOf(vms)}`;
+      const text = `Storage ${name} has disks of VM ${namesText(vms, maxNamed)}`;
       const hint = 'It can be removed once no VM has a disk on it.';
       throw new HoldfastError('conflict', text, { hint });
     }
@@ -178,10 +180,6 @@ export class NamedStorages {
     this.#usages.set(name, usage);
     return within(clock, usageTimeoutMs, usage);
   }
-}
-
-function someOf(names: readonly string[]): string {
-  return names.slice(0, 5).join(', ') + (names.length > 5 ? ` and ${names.length - 5} more` : '');
 }
 
 /** No error repeats a value: a key may have been given in the wrong field. */

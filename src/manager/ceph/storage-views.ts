@@ -1,5 +1,6 @@
 // Describes the storages, from the settings, the directory and what each host announces about its own probes.
 
+import { sum } from '../../model/primitives/totals.ts';
 import { backingOf } from '../../model/storage/backing.ts';
 import { isNotProbed, problemText } from '../../model/storage/problem.ts';
 import { builtInStorage, type StorageDefinition } from '../../model/storage/storage.ts';
@@ -90,8 +91,4 @@ function common(name: string, hosts: readonly HostAccess[], { defaultStorage, vm
     vms: [...new Set(disks.map((disk) => disk.vm))].sort(),
     hosts,
   };
-}
-
-function sum(numbers: readonly number[]): number {
-  return numbers.reduce((total, one) => total + one, 0);
 }

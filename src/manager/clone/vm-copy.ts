@@ -4,7 +4,7 @@
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
-import { limits } from '../../model/limits.ts';
+import { diskBytesFor } from '../../model/limits.ts';
 import { namedStorageOf } from '../../model/storage/backing.ts';
 import { builtInStorage } from '../../model/storage/storage.ts';
 import type { CloudInit } from '../../model/vm/cloud-init.ts';
@@ -139,8 +139,7 @@ function diskRequest(
 ): DiskRequest {
   const own = isObjectDisk(disk) ? disk : null;
   // A file or an adopted image may have any size.
-  const blocks = Math.ceil((contentBytes ?? own?.sizeBytes ?? 0) / limits.blockBytes);
-  const sizeBytes = Math.max(blocks * limits.blockBytes, limits.minDiskBytes);
+  const sizeBytes = diskBytesFor(contentBytes ?? own?.sizeBytes ?? 0);
   const common = { ...diskSettingsOf(disk), sizeBytes };
   if (own?.scratch === true) return { ...common, scratch: true };
   const named = namedStorageOf(disk);

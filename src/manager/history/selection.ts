@@ -9,6 +9,7 @@ import {
   isOfProjects,
   isOfType,
 } from '../../model/monitoring/history.ts';
+import { compareTexts } from '../name-order.ts';
 
 export interface Position {
   readonly at: number;
@@ -25,11 +26,13 @@ export interface Search extends EventFilter {
 }
 
 export function comparator(order: Search['order']): (a: Position, b: Position) => number {
-  const byText = (a: string, b: string) => (a < b ? -1 : a > b ? 1 : 0);
   const sign = order === 'asc' ? 1 : -1;
   return (a, b) =>
     sign *
-    (a.at - b.at || byText(a.host, b.host) || byText(a.run, b.run) || a.sequence - b.sequence);
+    (a.at - b.at ||
+      compareTexts(a.host, b.host) ||
+      compareTexts(a.run, b.run) ||
+      a.sequence - b.sequence);
 }
 
 export function matches(event: HistoryEvent, filter: EventFilter): boolean {

@@ -11,7 +11,7 @@ import {
   isUrl,
   publicSource,
 } from '../../model/images/image.ts';
-import { limits } from '../../model/limits.ts';
+import { diskBytesFor, limits } from '../../model/limits.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
 import type { ObjectDisk, VmSpec } from '../../model/vm/vm.ts';
 import type {
@@ -25,7 +25,7 @@ import type { ManagerContext } from '../context/manager.ts';
 import { sortedByName } from '../name-order.ts';
 import type { VmImport } from '../vm/import.ts';
 import { assertName } from '../vm/spec.ts';
-import { diskBytesFor, findImage, type ImageView, isImage, shortName } from './lookup.ts';
+import { findImage, type ImageView, isImage, shortName } from './lookup.ts';
 import { complete, fillFrom } from './new-vm.ts';
 
 const placement = { ...copyPlacement, offersDegraded: false };
@@ -60,7 +60,7 @@ export class ImageLibrary {
     if (this.#downloading.has(name))
       throw new HoldfastError('name-in-use', `Image ${name} is being downloaded already`);
     this.#downloading.add(name);
-    const started = tasks.start({ kind: 'image.add', title: `Add image ${name}`, user }, (task) =>
+    return tasks.begin({ kind: 'image.add', title: `Add image ${name}`, user }, (task) =>
       imageSources
         .using(task, async (open) => {
           task.progress('Connecting');
@@ -72,7 +72,6 @@ export class ImageLibrary {
         })
         .finally(() => this.#downloading.delete(name)),
     );
-    return tasks.stateOf(started);
   }
 
   async remove(nameOrId: string): Promise<void> {

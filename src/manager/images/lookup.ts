@@ -13,7 +13,7 @@ import {
   isUrl,
   publicSource,
 } from '../../model/images/image.ts';
-import { limits } from '../../model/limits.ts';
+import { diskBytesFor } from '../../model/limits.ts';
 import { formatSize, roundSize } from '../../model/quantities.ts';
 import { cdromNames } from '../../model/vm/vm.ts';
 import type { StorageCatalog, VmView } from '../../storage/api/storage.ts';
@@ -66,12 +66,6 @@ export function assertKind(from: string, facts: ImageFacts | undefined, kind: Im
   const text = kind === 'iso' ? 'a disk image, not an ISO image' : 'an ISO image, not a disk image';
   const hint = kind === 'iso' ? 'Use it for a disk.' : 'Put it into a CD-ROM drive.';
   throw new HoldfastError('bad-request', `${publicSource(from)} is ${text}`, { hint });
-}
-
-export function diskBytesFor(imageBytes: number): number {
-  return (
-    Math.ceil(Math.max(imageBytes, limits.minDiskBytes) / limits.blockBytes) * limits.blockBytes
-  );
 }
 
 export function sizedDisk(disk: DiskRequest, factsOf: FactsOf): DiskRequest {

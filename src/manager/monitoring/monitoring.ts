@@ -3,6 +3,7 @@
 
 import { forEachOf, inSlices, type Work } from '../../ha/capacity/slices.ts';
 import type { VmId } from '../../model/ids.ts';
+import { tally } from '../../model/primitives/totals.ts';
 import { isDisarmed } from '../../model/settings/settings.ts';
 import { within } from '../../ports/clock.ts';
 import type { Capacity } from '../capacity/capacity.ts';
@@ -77,11 +78,11 @@ export class HostMonitoring {
       featureLevel: this.#context.upgrade.level,
       onHaNetwork: new Set(reached.map(({ host }) => host)),
       toleratedHostFailures: forecast?.tolerance.hostFailures ?? null,
-      vmsByPower: countBy(vms, ({ power }) => power),
-      vmsByProtection: countBy(vms, ({ protection }) =>
-        'error' in protection ? 'error' : protection.status,
+      vmsByPower: tally(vms.map(({ power }) => power)),
+      vmsByProtection: tally(
+        vms.map(({ protection }) => ('error' in protection ? 'error' : protection.status)),
       ),
-      vmsByRedundancy: countBy(vms, ({ redundancy }) => redundancy.state),
+      vmsByRedundancy: tally(vms.map(({ redundancy }) => redundancy.state)),
       objects,
       guests,
       events: new Map(this.#observations.events),
@@ -134,10 +135,4 @@ export class HostMonitoring {
     this.#reading.delete(vm);
     return usage;
   }
-}
-
-function countBy<Item>(items: readonly Item[], keyOf: (item: Item) => string): Map<string, number> {
-  const counts = new Map<string, number>();
-  for (const key of items.map(keyOf)) counts.set(key, (counts.get(key) ?? 0) + 1);
-  return counts;
 }

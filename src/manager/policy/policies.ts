@@ -21,6 +21,7 @@ import {
 import type { Log } from '../../ports/log.ts';
 import type { PolicyReply } from '../../schema/storage/storage.ts';
 import { compareNames } from '../name-order.ts';
+import { refused, within } from '../vm/refused.ts';
 import {
   chosenDefault,
   defaultKey,
@@ -191,18 +192,11 @@ function assertNotBuiltIn(name: string): void {
 }
 
 function assertValid({ failuresToTolerate, stripes, deviceClass }: StoragePolicy): void {
-  const within = (key: string, value: number, min: number, max: number) => {
-    if (Number.isInteger(value) && value >= min && value <= max) return;
-    throw new HoldfastError(
-      'bad-request',
-      `${key}: expected a whole number from ${min} to ${max}, found ${value}`,
-    );
-  };
   within('failuresToTolerate', failuresToTolerate, 0, limits.maxFailuresToTolerate);
   within('stripes', stripes, 1, limits.maxStripes);
   if (deviceClass === undefined || isDeviceClass(deviceClass)) return;
-  throw new HoldfastError(
-    'bad-request',
-    `deviceClass: expected ${deviceClasses.join(' or ')}, found ${JSON.stringify(deviceClass)}`,
+  throw refused(
+    'deviceClass',
+    `expected ${deviceClasses.join(' or ')}, found ${JSON.stringify(deviceClass)}`,
   );
 }

@@ -10,6 +10,7 @@ import { limits } from '../../model/limits.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
 import { crc32 } from '../../model/primitives/crc32.ts';
 import type { MergeRules } from '../../peer/replicated-map.ts';
+import { compareTexts } from '../name-order.ts';
 
 /** Stands for a value that only newer builds understand. */
 const unsupported = Symbol('unsupported');
@@ -82,10 +83,6 @@ function compareContents(a: Entry, b: Entry): number {
     string,
   ];
   return ours.length - theirs.length || compareTexts(ours, theirs);
-}
-
-function compareTexts(a: string, b: string): number {
-  return a < b ? -1 : Number(a > b);
 }
 
 /** Returns the entries in a fixed order: the same for maps with the same content, in whatever order they received it. */

@@ -1,6 +1,7 @@
 // What a VM counts against its project's quota. It follows from the definition alone, so a start or a failover adds nothing.
 
 import { policyText } from '../../model/policy.ts';
+import { sum } from '../../model/primitives/totals.ts';
 import { networkOf, type QuotaKind, quotaKinds } from '../../model/settings/projects.ts';
 import { sizeAt, withDisksOf } from '../../model/snapshots/disk-history.ts';
 import { sizeOf } from '../../model/standby/reshape.ts';
@@ -9,8 +10,6 @@ import type { Nic } from '../../model/vm/nic.ts';
 import { isScratch, type VmSpec } from '../../model/vm/vm.ts';
 
 export type Usage = Readonly<Record<QuotaKind, number>>;
-
-const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0);
 
 export function usageBy(amount: (kind: QuotaKind) => number): Usage {
   return {

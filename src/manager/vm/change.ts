@@ -55,9 +55,9 @@ import {
   contradictingFields,
   normalised,
 } from './placement-rules.ts';
-import { refused } from './refused.ts';
+import { refused, within, withinSize } from './refused.ts';
 import { assertBootOrder, assertNotMedium, assertRules } from './rules.ts';
-import { assertName, within, withinSize } from './spec.ts';
+import { assertName } from './spec.ts';
 
 export interface VmChanges {
   change(view: VmView, change: VmChange, condition?: VmCondition): Promise<void>;

@@ -3,10 +3,9 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import { hostSourcesOf, publicSource } from '../../model/images/image.ts';
-import { limits } from '../../model/limits.ts';
+import { diskBytesFor, inBlocks, limits } from '../../model/limits.ts';
 import { vmNameRule } from '../../model/names.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
-import { formatSize } from '../../model/quantities.ts';
 import { builtInStorage } from '../../model/storage/storage.ts';
 import { diskSettingsOf } from '../../model/vm/disk-settings.ts';
 import { firmwareSettingsOf } from '../../model/vm/firmware.ts';
@@ -38,7 +37,7 @@ import {
   assertSettings,
   assertTopology,
 } from './devices/machine.ts';
-import { refused } from './refused.ts';
+import { refused, within, withinSize } from './refused.ts';
 
 type PolicyResolver = Pick<Policies, 'resolve'>;
 
@@ -102,11 +101,9 @@ export function toCdrom(
 ): DiskSpec {
   if (imageBytes === undefined) throw refused(name, 'expected `sizeBytes` or `from`');
   withinSize(`${name}.sizeBytes`, imageBytes, 1, limits.maxDiskBytes);
-  const blocks = Math.ceil(Math.max(imageBytes, limits.minDiskBytes) / limits.blockBytes);
-  const sizeBytes = blocks * limits.blockBytes;
   return {
     name,
-    sizeBytes,
+    sizeBytes: diskBytesFor(imageBytes),
     policy,
     required: false,
     media: 'cdrom',
@@ -163,7 +160,7 @@ async function toStoredDisk(
   withinSize(`${key}.sizeBytes`, sizeBytes, limits.minDiskBytes, limits.maxDiskBytes);
   return {
     name,
-    sizeBytes: Math.ceil(sizeBytes / limits.blockBytes) * limits.blockBytes,
+    sizeBytes: inBlocks(sizeBytes),
     policy: policy === undefined ? common : await policies.resolve(`${key}.policy`, policy),
     ...(required === false ? { required } : {}),
   };
@@ -185,8 +182,7 @@ function toRbdDisk(request: DiskRequest, key: string, name: string): RbdDisk {
       throw refused(key, 'expected sizeBytes for a new disk, or the name of an existing image');
     }
     withinSize(`${key}.sizeBytes`, sizeBytes, limits.minDiskBytes, limits.maxDiskBytes);
-    const blocks = Math.ceil(sizeBytes / limits.blockBytes);
-    return { name, storage, image: '', sizeBytes: blocks * limits.blockBytes };
+    return { name, storage, image: '', sizeBytes: inBlocks(sizeBytes) };
   }
   if (storage === builtInStorage) throw refused(`${key}.image`, 'only a Ceph storage has images');
   if (sizeBytes !== undefined) {
@@ -227,15 +223,4 @@ export function assertObjectDisk({ name, spec }: VmView, disk: string): void {
     'bad-request',
     `disk: ${disk} of VM ${name} is ${found.path}, which Holdfast neither stores nor serves`,
   );
-}
-
-export function withinSize(key: string, bytes: number, min: number, max: number): void {
-  if (Number.isInteger(bytes) && bytes >= min && bytes <= max) return;
-  const range = `from ${formatSize(min)} to ${formatSize(max)}`;
-  throw refused(key, `expected a size ${range}, found ${formatSize(bytes)}`);
-}
-
-export function within(key: string, value: number, min: number, max: number): void {
-  if (Number.isInteger(value) && value >= min && value <= max) return;
-  throw refused(key, `expected a whole number from ${min} to ${max}, found ${value}`);
 }

@@ -1,9 +1,9 @@
 // Warnings about backup schedules and jobs whose last run has failed, or whose next run is overdue.
 
-import { namesText } from '../../model/backup/job-run.ts';
 import { utcText } from '../../model/calendar/local-time.ts';
 import { action, advise } from '../../model/facts/action.ts';
 import { type Subject, vmSubject } from '../../model/facts/subject.ts';
+import { namesText } from '../../model/text/names-text.ts';
 import { type Warning, warning } from '../../model/warnings.ts';
 import type { BackupJobReply } from '../../schema/backup/jobs.ts';
 import type { ScheduleInfo } from '../backup/schedules/api.ts';

@@ -2,6 +2,7 @@
 
 import { action, advise } from '../../model/facts/action.ts';
 import { hostSubject } from '../../model/facts/subject.ts';
+import { counted } from '../../model/text/counted.ts';
 import { type Warning, warning } from '../../model/warnings.ts';
 import type { HostInfo } from '../replies.ts';
 
@@ -24,7 +25,7 @@ function hostWarning({ name, maintenance, drain, vms }: HostInfo): Warning[] {
     const fix = advise`When the work is done: ${action('PUT /v1/hosts/:host/maintenance', { host: name, body: { on: false } })}.`;
     return [warning(code, `${name} is in maintenance`, fix, hostSubject(name))];
   }
-  const text = `${name} is in maintenance, but still runs ${vms} ${vms === 1 ? 'VM' : 'VMs'}`;
+  const text = `${name} is in maintenance, but still runs ${counted(vms, 'VM')}`;
   return [
     warning(
       code,

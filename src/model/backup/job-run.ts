@@ -97,12 +97,6 @@ export function summaryText({ backedUp, failed, unfinished }: JobSummary): strin
   ].join(', ');
 }
 
-/** Such as "a, b and 3 more". */
-export function namesText(names: readonly string[], max: number): string {
-  const more = names.length > max ? ` and ${names.length - max} more` : '';
-  return names.slice(0, max).join(', ') + more;
-}
-
 export function selectionText({ tag, project }: Pick<Job, 'tag' | 'project'>): string {
   const parts = [project && `of project ${project}`, tag && `with the tag ${tag}`].filter(Boolean);
   return parts.length === 0 ? 'all VMs' : `the VMs ${parts.join(' ')}`;

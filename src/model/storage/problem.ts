@@ -1,5 +1,7 @@
 // Why a host cannot use a storage, or a disk on it.
 
+import { namesText } from '../text/names-text.ts';
+
 export type StorageProblemKind =
   /** librados, librbd or QEMU's rbd driver is not installed. */
   | 'missing-package'
@@ -77,20 +79,16 @@ export function imageProblem(
 /** A text names this many placement groups or OSDs. */
 const maxListed = 8;
 
-function listed(items: readonly string[]): string {
-  const more = items.length - maxListed;
-  return items.slice(0, maxListed).join(', ') + (more > 0 ? ` and ${more} more` : '');
-}
-
 /** Such as `placement groups of pool vms are inactive (placement groups 2.1, 2.7; osd.0 down)`. */
 export function problemText(problem: StorageProblem): string {
   const { kind, detail, pool, placementGroups = [], osds = [] } = problem;
   const groups = placementGroups.length === 1 ? 'placement group' : 'placement groups';
   const state = kind === 'inactive' ? 'down' : 'not answering';
+  const osdNames = osds.map((osd) => `osd.${osd}`);
   const facts = [
     ...(pool === undefined || detail.split(' ').includes(pool) ? [] : [`pool ${pool}`]),
-    ...(placementGroups.length === 0 ? [] : [`${groups} ${listed(placementGroups)}`]),
-    ...(osds.length === 0 ? [] : [`${listed(osds.map((osd) => `osd.${osd}`))} ${state}`]),
+    ...(placementGroups.length === 0 ? [] : [`${groups} ${namesText(placementGroups, maxListed)}`]),
+    ...(osds.length === 0 ? [] : [`${namesText(osdNames, maxListed)} ${state}`]),
     ...(problem.package === undefined || detail.includes(problem.package)
       ? []
       : [`install the package ${problem.package}`]),

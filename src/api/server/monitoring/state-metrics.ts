@@ -7,6 +7,7 @@ import type { Counts, GuestMeasurement } from '../../../manager/monitoring/api.t
 import type { DeliveryStatus } from '../../../manager/monitoring/delivery-queue.ts';
 import { eventTypes } from '../../../model/events.ts';
 import type { DiskIo } from '../../../model/monitoring/disk-io.ts';
+import { tally } from '../../../model/primitives/totals.ts';
 import { redundancyStates } from '../../../model/redundancy.ts';
 import { warningCodes } from '../../../model/warnings.ts';
 import type { BackupJobReply } from '../../../schema/backup/jobs.ts';
@@ -64,12 +65,6 @@ function counted(
     return keys.map((key) => [[key], known.get(key) ?? 0]);
   };
   return { name: `holdfast_${name}`, help, labelNames: [label], read };
-}
-
-function tally(keys: readonly string[]): Counts<string> {
-  const counts = new Map<string, number>();
-  for (const key of keys) counts.set(key, (counts.get(key) ?? 0) + 1);
-  return counts;
 }
 
 const isUp = ({ state, storage }: HostInfo): boolean =>

@@ -1,6 +1,7 @@
 // Handlers for storage objects, VM metadata and storage policies.
 
-import type { Manager, MetadataRequest } from '../../../manager/api.ts';
+import type { Manager } from '../../../manager/api.ts';
+import { canonicalPolicy } from '../../../model/policy.ts';
 import type { storageRoutes } from '../../routes/storage/storage.ts';
 import type { Handlers } from '../handlers.ts';
 
@@ -19,20 +20,11 @@ export function storageHandlers(manager: Manager): Handlers<typeof storageRoutes
       const { service, key, vms } = query;
       return manager.readMetadata(service, key, vms?.split(','));
     },
-    'PUT /v1/metadata': ({ body }) =>
-      manager.setMetadata(body.changes as readonly MetadataRequest[]),
+    'PUT /v1/metadata': ({ body }) => manager.setMetadata(body.changes),
     'GET /v1/policies': () => manager.policies.list(),
     'GET /v1/policies/:policy': ({ params }) => manager.policies.get(params.policy),
-    'POST /v1/policies': ({ body }) => {
-      const { name, failuresToTolerate, replicas, stripes = 1, thick = false, deviceClass } = body;
-      return manager.policies.create(name, {
-        failuresToTolerate,
-        ...(replicas === undefined ? {} : { replicas }),
-        stripes,
-        ...(thick ? { thick } : {}),
-        ...(deviceClass === undefined ? {} : { deviceClass }),
-      });
-    },
+    'POST /v1/policies': ({ body }) =>
+      manager.policies.create(body.name, canonicalPolicy({ stripes: 1, ...body })),
     'POST /v1/policies/:policy/default': ({ params }) => manager.policies.setDefault(params.policy),
     'DELETE /v1/policies/:policy': ({ params }) => manager.policies.remove(params.policy),
   };

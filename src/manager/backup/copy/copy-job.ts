@@ -11,6 +11,7 @@ import { copyOfEntry, isLaterEntry, lastHandover } from '../../../model/backup/h
 import { compareInCopy, lineageIdOf } from '../../../model/backup/lineage.ts';
 import { asHoldfastError } from '../../../model/errors.ts';
 import type { Control } from '../../../model/operations/control.ts';
+import { sum } from '../../../model/primitives/totals.ts';
 import type {
   BackupRepositories,
   CopyStep,
@@ -35,7 +36,6 @@ export interface CopyOrder {
 /** The result of a task must be small. */
 const maxListed = 100;
 
-const sum = (values: readonly number[]): number => values.reduce((a, b) => a + b, 0);
 const sizeOf = ({ disks }: Backup): number => sum(disks.map(({ sizeBytes }) => sizeBytes));
 const intactIn = ({ list }: ListedRepository): Backup[] =>
   list.backups.filter(({ damaged }) => !damaged);

@@ -15,6 +15,7 @@ import type {
 import type { RestoreTaskResult } from '../../../schema/backup/results.ts';
 import type { Task } from '../../../schema/tasks.ts';
 import type { ManagerContext } from '../../context/manager.ts';
+import { compareTexts } from '../../name-order.ts';
 import { originsHere } from '../../standby/follow/gaps.ts';
 import type { TaskControl } from '../../tasks/registry.ts';
 import { addressOf, repositoriesOf } from '../repository/requests.ts';
@@ -50,7 +51,7 @@ export async function restoreAll(
   const contents = { ...list, handovers, now: clock.wallTime(), present: originsHere(context) };
   const choices = newestBackups(contents, request);
   const title = `${request.dryRun ? 'Plan to restore' : 'Restore'} the VMs in ${request.repository}`;
-  const started = tasks.start({ kind: 'backup.restoreAll', title, user }, async (task) => {
+  return tasks.begin({ kind: 'backup.restoreAll', title, user }, async (task) => {
     if (list.unreadable.length > 0) {
       task.warn(
         'Some backups cannot be read, so a VM may be missing or older. `holdfast backup list` shows them.',
@@ -77,9 +78,8 @@ export async function restoreAll(
         task.control.assertWanted();
       }
     });
-    return { vms: vms.sort((a, b) => Number(a.name > b.name) - Number(a.name < b.name)) };
+    return { vms: vms.sort((a, b) => compareTexts(a.name, b.name)) };
   });
-  return tasks.stateOf(started);
 }
 
 async function outcomeOf(run: Run, choice: Choice): Promise<VmOutcome> {

@@ -7,12 +7,12 @@ import {
   isRunComplete,
   isRunOpen,
   isRunOverdue,
-  namesText,
   summaryText,
 } from '../../../model/backup/job-run.ts';
 import { isFrequent, nextAfter, wasPlannedByFastClock } from '../../../model/backup/schedule.ts';
 import { utcText } from '../../../model/calendar/local-time.ts';
 import { asHoldfastError } from '../../../model/errors.ts';
+import { namesText } from '../../../model/text/names-text.ts';
 import { sortedByName } from '../../name-order.ts';
 import type { ScheduleContext } from './context.ts';
 import { coordinatorOf } from './duty.ts';

@@ -20,6 +20,7 @@ import type { VmId } from '../../../model/ids.ts';
 import { sameJson } from '../../../model/json.ts';
 import type { Timer } from '../../../ports/clock.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
+import { compareTexts } from '../../name-order.ts';
 import { ScheduledChecks } from './checks.ts';
 import type { ScheduleContext } from './context.ts';
 import { ScheduledCopies } from './copies.ts';
@@ -243,8 +244,7 @@ const needsStep = (schedule: Schedule, now: number): boolean =>
 /** Of those with the same due time, the schedules of single VMs go first, and jobs take turns. */
 function inTurn(a: VmSchedule, b: VmSchedule): number {
   const rank = ({ vm, schedule }: VmSchedule): string => (schedule.job ? vm : '');
-  const tie = Number(rank(a) > rank(b)) - Number(rank(a) < rank(b));
-  return a.schedule.nextAt - b.schedule.nextAt || tie;
+  return a.schedule.nextAt - b.schedule.nextAt || compareTexts(rank(a), rank(b));
 }
 
 const keyOf = ({ vm }: VmView, { name }: Schedule): string => `${vm} ${name}`;

@@ -6,6 +6,7 @@ import { action, advise } from '../../../model/facts/action.ts';
 import type { BackupScheduleBody } from '../../../schema/backup/schedules.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import type { Forwarding } from '../../forward/forwarding.ts';
+import { compareTexts } from '../../name-order.ts';
 import { assertAccessible } from '../../vm/in-use.ts';
 import type { ScheduleInfo } from './api.ts';
 import type { ScheduleContext } from './context.ts';
@@ -49,7 +50,7 @@ class Schedules {
       return this.#of(view).map((it) => this.#info(view, it));
     }
     const all = scheduleInfos(this.#context);
-    return all.sort((a, b) => Number(a.vmName > b.vmName) - Number(a.vmName < b.vmName));
+    return all.sort((a, b) => compareTexts(a.vmName, b.vmName));
   }
 
   /** Creates or replaces the schedule. A directory that is new to the cluster becomes a repository if it is missing or empty. */

@@ -3,6 +3,7 @@
 import type { ClusterEvent } from '../../../model/events.ts';
 import { type JsonValue } from '../../../model/json.ts';
 import { withoutDurations } from '../../../model/older-messages.ts';
+import { tally } from '../../../model/primitives/totals.ts';
 import { printable } from '../../../model/text/printable.ts';
 import type { Mail } from '../../../ports/notifications.ts';
 
@@ -52,7 +53,6 @@ function lineOf({ at, host, type, text }: MailedEvent): string {
 }
 
 function countLines(events: readonly MailedEvent[]): string[] {
-  const counts = new Map<string, number>();
-  for (const { type } of events) counts.set(type, (counts.get(type) ?? 0) + 1);
+  const counts = tally(events.map(({ type }) => type));
   return [...counts].map(([type, count]) => `and ${count} more of type ${type}`);
 }
