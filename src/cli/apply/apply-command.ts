@@ -31,7 +31,7 @@ export function applyCommand(session: Session): Command {
       const { io, json, format } = session;
       const sources = await readVmFiles(await withDirectoriesExpanded(file), {
         needsImages: false,
-        note: (text) => void (json || io.err(`note: ${text}\n`)),
+        note: (text) => session.tell(`note: ${text}`),
       });
       const client = await session.client();
       const wanted = sources.map((source) => ({ ...source, ...defined({ allowDegraded }) }));
@@ -49,7 +49,7 @@ export function applyCommand(session: Session): Command {
         return;
       }
       for (const step of steps) {
-        await carryOut(session, client, step).catch((error: unknown) => {
+        await carryOut(session, step).catch((error: unknown) => {
           if (error instanceof Interrupted) throw error;
           step.errors.push(error);
           printVmFailure(io, step.plan.name, error, format);

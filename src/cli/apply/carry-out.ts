@@ -1,6 +1,5 @@
 // Carries out the plan of one VM for `apply`, and says what was done.
 
-import type { ApiClient } from '../../api/client/client.ts';
 import { updateVm } from '../../api/client/vm-update.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
 import type { Session } from '../shell/session.ts';
@@ -10,18 +9,21 @@ import { warnIfOneHost } from '../vm/failover-warning.ts';
 import { createPlanned } from '../vm/vm-create.ts';
 import type { Step } from './steps.ts';
 
-export async function carryOut(session: Session, client: ApiClient, step: Step): Promise<void> {
+export async function carryOut(session: Session, step: Step): Promise<void> {
   const { plan, request } = step;
   if (plan.action === 'none') return;
   const body = { ...request.body, ...defined({ skipRuleCheck: plan.change.skipRuleCheck }) };
   const vm =
     plan.id === null
-      ? await createPlanned(session, client, { ...request, body })
-      : await session.during(`updating ${plan.name}`, updateVm(client, plan.id, plan));
+      ? await createPlanned(session, { ...request, body })
+      : await session.during(
+          `updating ${plan.name}`,
+          updateVm(await session.client(), plan.id, plan),
+        );
   step.result = vm;
   if (!session.json) session.io.out(plan.id === null ? createdText(vm) : updatedText(vm));
   warnOfLag(session, vm);
-  await warnIfOneHost(session, client, vm);
+  await warnIfOneHost(session, vm);
 }
 
 const createdText = ({ name, id }: VmReply): string =>

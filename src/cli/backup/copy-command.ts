@@ -35,12 +35,11 @@ export function addCopyCommand(group: Command, session: Session): void {
       const source = await repositoryKeys(session, from, keyFile);
       const target = await repositoryKeys(session, to, toKeyFile);
       const backups = ids.length === 0 ? undefined : ids;
-      const client = await session.client();
-      const begun = await client.call('POST /v1/backups/copy', {
+      const begun = await session.call('POST /v1/backups/copy', {
         body: { ...source, to: target.repository, toKeyFile: target.keyFile, backups, ...plain },
       });
       if (!wait) return session.print(begun, () => `Copying backups: task ${begun.id}.\n`);
-      const result = await resultOf(session, client, begun);
+      const result = await resultOf(session, begun);
       session.print(result, () => copyText(result, target.repository));
       if (result.failed === 0) return;
       throw new ApiError({

@@ -25,12 +25,11 @@ export function addCreateCommand(group: Command, session: Session): void {
     )
     .action(async (vm, { to, keyFile, newRepository }) => {
       const at = await repositoryKeys(session, to, keyFile);
-      const client = await session.client();
-      const begun = await client.call('POST /v1/vms/:vm/backups', {
+      const begun = await session.call('POST /v1/vms/:vm/backups', {
         vm,
         body: { ...at, newRepository },
       });
-      const result = await resultOf(session, client, begun);
+      const result = await resultOf(session, begun);
       session.print(result, createdText);
     });
 }

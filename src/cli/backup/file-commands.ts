@@ -69,8 +69,7 @@ async function backupMeant(
   const { backups } = await session.call('GET /v1/backups', { query });
   const { backup, problem } = newestBackupOf(backups, given, Date.now());
   if (problem !== null) session.io.err(`warning: ${inline(problem)}.\n`);
-  if (!session.json)
-    session.io.err(`Reading backup ${backup.id} of VM ${inline(backup.vmName)}.\n`);
+  session.tell(`Reading backup ${backup.id} of VM ${inline(backup.vmName)}.`);
   return backup.id;
 }
 
@@ -137,8 +136,7 @@ async function copy(session: Session, request: DownloadRequest, target: string):
     await mkdir(target, { recursive: true });
     await session.during('Copying', unpacker.unpack(archive), amount);
   } catch (error) {
-    if (unpacker.files > 0 && !session.json)
-      session.io.err(`Copied only ${counted(unpacker.files, 'file')}.\n`);
+    if (unpacker.files > 0) session.tell(`Copied only ${counted(unpacker.files, 'file')}.`);
     signals.signal.throwIfAborted();
     throw explained(error as NodeJS.ErrnoException, target);
   } finally {

@@ -58,12 +58,11 @@ function addSet(group: Command, session: Session): void {
       'holdfast backup job set gold --tag gold --calendar hourly --to /mnt/backup --keep-last 24',
     )
     .action(async (name, options) => {
-      const client = await session.client();
-      const old = (await client.call('GET /v1/backup-jobs')).find((one) => one.name === name);
+      const old = (await session.call('GET /v1/backup-jobs')).find((one) => one.name === name);
       const settings = await scheduleBody(session, options, old, `There is no job ${name} yet`);
       const { tag = old?.tag, project = old?.project } = options;
       const { parallel = old?.parallel, retries = old?.retries } = options;
-      const job = await client.call('PUT /v1/backup-jobs/:job', {
+      const job = await session.call('PUT /v1/backup-jobs/:job', {
         job: name,
         body: {
           ...settings,
@@ -137,10 +136,9 @@ function addRun(group: Command, session: Session): void {
     .argument('[vm]', 'back up only this VM')
     .examples('holdfast backup job run nightly', 'holdfast backup job run nightly web')
     .action(async (job, vm) => {
-      const client = await session.client();
       const reply = await (vm === undefined
-        ? client.call('POST /v1/backup-jobs/:job/run', { job })
-        : client.call('POST /v1/vms/:vm/backup-jobs/:job/run', { vm, job }));
+        ? session.call('POST /v1/backup-jobs/:job/run', { job })
+        : session.call('POST /v1/vms/:vm/backup-jobs/:job/run', { vm, job }));
       const subject = `Backup job ${job} is due now${vm === undefined ? '' : ` for VM ${vm}`}`;
       session.print(
         reply,

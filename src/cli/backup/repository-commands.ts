@@ -66,10 +66,9 @@ function addVerify(group: Command, session: Session): void {
     .examples('holdfast backup verify --from /mnt/backup')
     .action(async (ids = [], { from, keyFile, vm, cluster }) => {
       const at = await repositoryKeys(session, from, keyFile);
-      const client = await session.client();
       const which = defined({ vm, cluster, backups: ids.length === 0 ? undefined : ids });
-      const begun = await client.call('POST /v1/backups/verify', { body: { ...at, ...which } });
-      const result = await resultOf(session, client, begun);
+      const begun = await session.call('POST /v1/backups/verify', { body: { ...at, ...which } });
+      const result = await resultOf(session, begun);
       session.print(result, verifyText);
       if (result.damagedCount === 0) return;
       throw new ApiError({
@@ -123,12 +122,11 @@ function addPrune(group: Command, session: Session): void {
       const which = hasRules
         ? defined({ vm, cluster, timeZone, keep })
         : ids.length > 0 && { backups: ids };
-      const client = await session.client();
       const prune = async (isDry: boolean): Promise<PruneTaskResult> => {
-        const begun = await client.call('POST /v1/backups/prune', {
+        const begun = await session.call('POST /v1/backups/prune', {
           body: { ...at, ...which, dryRun: isDry },
         });
-        return resultOf(session, client, begun);
+        return resultOf(session, begun);
       };
       if (!dryRun && yes !== true && isInteractive(session.io)) {
         const { removed, kept } = await prune(true);

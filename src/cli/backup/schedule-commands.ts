@@ -1,11 +1,11 @@
 // `holdfast backup schedule set|list|run|pause|resume|remove`.
 
 import type { Command } from '@commander-js/extra-typings';
-import { type ApiClient, ApiError } from '../../api/client/client.ts';
+import { ApiError } from '../../api/client/client.ts';
 import { plainName } from '../shell/arguments.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
-import { showView, watchOption } from '../shell/watch.ts';
+import { showReply, watchOption } from '../shell/watch.ts';
 import { scheduleBody, warnIfKeepsAll, withScheduleOptions } from './schedule-options.ts';
 import { scheduleSetText, scheduleTable } from './schedule-text.ts';
 
@@ -32,11 +32,10 @@ function addSet(group: Command, session: Session): void {
       "holdfast backup schedule set web offsite --calendar 'Sat 22:00 Europe/Berlin' --to /mnt/offsite",
     )
     .action(async (vm, name, options) => {
-      const client = await session.client();
-      const old = (await client.call('GET /v1/backup-schedules', { query: { vm } })).find(
+      const old = (await session.call('GET /v1/backup-schedules', { query: { vm } })).find(
         (one) => one.name === name,
       );
-      const schedule = await client.call('PUT /v1/vms/:vm/backup-schedules/:schedule', {
+      const schedule = await session.call('PUT /v1/vms/:vm/backup-schedules/:schedule', {
         vm,
         schedule: name,
         body: await scheduleBody(session, options, old, `VM ${vm} has no schedule ${name} yet`),
@@ -53,13 +52,11 @@ function addOthers(group: Command, session: Session): void {
     .argument('[vm]', 'only those of this VM')
     .addOption(watchOption())
     .examples('holdfast backup schedule list')
-    .action(async (vm, { watch }) => {
-      await showView(session, {
-        watch,
-        load: (client) => client.call('GET /v1/backup-schedules', { query: { vm } }),
-        text: (schedules) => scheduleTable(session.io, schedules),
-      });
-    });
+    .action((vm, { watch }) =>
+      showReply(session, { watch, text: scheduleTable }, 'GET /v1/backup-schedules', {
+        query: { vm },
+      }),
+    );
   group
     .command('run')
     .description('Make a run of a backup schedule due now')
@@ -67,10 +64,9 @@ function addOthers(group: Command, session: Session): void {
     .argument('[schedule]', 'name of the schedule (default: the only one)', plainName)
     .examples('holdfast backup schedule run web')
     .action(async (vm, wanted) => {
-      const client = await session.client();
-      const name = wanted ?? (await onlyOf(client, vm));
+      const name = wanted ?? (await onlyOf(session, vm));
       session.print(
-        await client.call('POST /v1/vms/:vm/backup-schedules/:schedule/run', {
+        await session.call('POST /v1/vms/:vm/backup-schedules/:schedule/run', {
           vm,
           schedule: name,
         }),
@@ -85,10 +81,9 @@ function addOthers(group: Command, session: Session): void {
     .argument('[schedule]', 'name of the schedule (default: the only one)', plainName)
     .examples('holdfast backup schedule remove web offsite')
     .action(async (vm, wanted) => {
-      const client = await session.client();
-      const name = wanted ?? (await onlyOf(client, vm));
+      const name = wanted ?? (await onlyOf(session, vm));
       session.print(
-        await client.call('DELETE /v1/vms/:vm/backup-schedules/:schedule', { vm, schedule: name }),
+        await session.call('DELETE /v1/vms/:vm/backup-schedules/:schedule', { vm, schedule: name }),
         () => `Removed schedule ${name} of VM ${vm}. Its backups stay.\n`,
       );
     });
@@ -107,16 +102,15 @@ function addPauseAndResume(group: Command, session: Session): void {
       .argument('[schedule]', 'name of the schedule (default: the only one)', plainName)
       .examples(`holdfast backup schedule ${verb} web`)
       .action(async (vm, wanted) => {
-        const client = await session.client();
-        const schedule = wanted ?? (await onlyOf(client, vm));
+        const schedule = wanted ?? (await onlyOf(session, vm));
         const route = `POST /v1/vms/:vm/backup-schedules/:schedule/${verb}` as const;
-        session.print(await client.call(route, { vm, schedule }), scheduleSetText);
+        session.print(await session.call(route, { vm, schedule }), scheduleSetText);
       });
   }
 }
 
-async function onlyOf(client: ApiClient, vm: string): Promise<string> {
-  const names = (await client.call('GET /v1/backup-schedules', { query: { vm } })).map(
+async function onlyOf(session: Session, vm: string): Promise<string> {
+  const names = (await session.call('GET /v1/backup-schedules', { query: { vm } })).map(
     ({ name }) => name,
   );
   if (names.length > 1) {

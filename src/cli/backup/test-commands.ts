@@ -32,15 +32,12 @@ export function addTestCommands(group: Command, session: Session): void {
     .action(async (given, { from, keyFile, timeout: timeoutMs, wait, ...placement }) => {
       const at = await repositoryKeys(session, from, keyFile);
       const which = new RegExp(backupIdPattern).test(given) ? { backup: given } : { vm: given };
-      const client = await session.client();
-      const begun = await client.call('POST /v1/backups/test', {
+      const begun = await session.call('POST /v1/backups/test', {
         body: { ...at, ...which, ...placement, timeoutMs },
       });
       if (!wait) return session.print(begun, () => `Testing ${given}: task ${begun.id}.\n`);
       const options = `--from ${at.repository}${at.keyFile ? ` --key-file ${at.keyFile}` : ''}`;
-      session.print(await resultOf(session, client, begun), (result) =>
-        passedText(result, options),
-      );
+      session.print(await resultOf(session, begun), (result) => passedText(result, options));
     });
   group
     .command('screenshot')

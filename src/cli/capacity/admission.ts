@@ -25,7 +25,6 @@ export function addAdmission(cluster: Command, session: Session): void {
       'holdfast cluster admission --off',
     )
     .action(async ({ hostFailures, action, off }) => {
-      const client = await session.client();
       const change = {
         ...(off === true ? { hostFailures: 0 } : {}),
         ...(hostFailures === undefined ? {} : { hostFailures }),
@@ -33,8 +32,8 @@ export function addAdmission(cluster: Command, session: Session): void {
       };
       const isQuestion = Object.keys(change).length === 0;
       const status = await (isQuestion
-        ? client.call('GET /v1/cluster/admission')
-        : client.call('PATCH /v1/cluster/admission', { body: change }));
+        ? session.call('GET /v1/cluster/admission')
+        : session.call('PATCH /v1/cluster/admission', { body: change }));
       session.print(status, () => admissionText(session.io, status));
     });
 }

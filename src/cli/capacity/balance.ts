@@ -45,14 +45,13 @@ type Part = 'vms' | 'disks';
 type State = 'on' | 'off';
 
 async function setModes(session: Session, vms?: State, disks?: State): Promise<void> {
-  const client = await session.client();
   const set = {
     ...(vms === undefined
       ? {}
-      : await client.call('PUT /v1/cluster/balance/auto', { body: { vms: vms === 'on' } })),
+      : await session.call('PUT /v1/cluster/balance/auto', { body: { vms: vms === 'on' } })),
     ...(disks === undefined
       ? {}
-      : await client.call('PUT /v1/cluster/balance/disks/auto', {
+      : await session.call('PUT /v1/cluster/balance/disks/auto', {
           body: { disks: disks === 'on' },
         })),
   };
@@ -63,9 +62,8 @@ async function setModes(session: Session, vms?: State, disks?: State): Promise<v
 
 async function showPlans(session: Session, only?: Part): Promise<void> {
   const { io } = session;
-  const client = await session.client();
-  const vms = only === 'disks' ? undefined : await client.call('GET /v1/cluster/balance');
-  const disks = only === 'vms' ? undefined : await client.call('GET /v1/cluster/balance/disks');
+  const vms = only === 'disks' ? undefined : await session.call('GET /v1/cluster/balance');
+  const disks = only === 'vms' ? undefined : await session.call('GET /v1/cluster/balance/disks');
   const hasMoves =
     (vms?.moves.length ?? 0) > 0 || (disks?.isRunning === false && disks.moves.length > 0);
   const command = `holdfast cluster balance${only === undefined ? '' : ` --only ${only}`} --apply`;

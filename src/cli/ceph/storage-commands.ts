@@ -7,7 +7,7 @@ import { plainName } from '../shell/arguments.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { defined, withHome } from '../shell/settings.ts';
-import { showView, watchOption } from '../shell/watch.ts';
+import { showReply, watchOption } from '../shell/watch.ts';
 import { pendingText } from '../tables/pending.ts';
 import { readCephConf, readCephKey } from './ceph-files.ts';
 import { savedText, storageTable, storageText } from './storage-views.ts';
@@ -86,13 +86,7 @@ function addViews(storage: Command, session: Session): void {
     .description('List the storages, with their state and space')
     .addOption(watchOption())
     .examples('holdfast storage list')
-    .action(async ({ watch }) => {
-      await showView(session, {
-        watch,
-        load: (client) => client.call('GET /v1/storages'),
-        text: (storages) => storageTable(session.io, storages),
-      });
-    });
+    .action(({ watch }) => showReply(session, { watch, text: storageTable }, 'GET /v1/storages'));
 
   storage
     .command('show')
@@ -100,13 +94,11 @@ function addViews(storage: Command, session: Session): void {
     .argument('<name>', help.name)
     .addOption(watchOption())
     .examples('holdfast storage show fast')
-    .action(async (name, { watch }) => {
-      await showView(session, {
-        watch,
-        load: (client) => client.call('GET /v1/storages/:storage', { storage: name }),
-        text: (found) => storageText(session.io, found),
-      });
-    });
+    .action((name, { watch }) =>
+      showReply(session, { watch, text: storageText }, 'GET /v1/storages/:storage', {
+        storage: name,
+      }),
+    );
 }
 
 function addSet(storage: Command, session: Session): void {
@@ -124,13 +116,12 @@ function addSet(storage: Command, session: Session): void {
       if (keyring === undefined && (user !== undefined || cephConf === undefined)) {
         throw new UsageError(`Give --keyring${user === undefined ? ' or --ceph-conf' : ' too'}.`);
       }
-      const client = await session.client();
-      const current = await client.call('GET /v1/storages/:storage', { storage: name });
+      const current = await session.call('GET /v1/storages/:storage', { storage: name });
       const owner = user ?? current.user;
       if (owner === null) throw new UsageError('The built-in store has no key or ceph.conf.', '');
       const conf = cephConf === undefined ? undefined : await readCephConf(cephConf, owner);
       const key = keyring === undefined ? undefined : await readCephKey(keyring, owner);
-      const work = client.call('PATCH /v1/storages/:storage', {
+      const work = session.call('PATCH /v1/storages/:storage', {
         storage: name,
         body: { conf: conf?.text, user, key, force },
       });

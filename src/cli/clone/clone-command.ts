@@ -44,17 +44,16 @@ export function addClone(vm: Command, session: Session): void {
     )
     .action(async (source, name, { wait, sshKey, ip, userData, ...plain }) => {
       const cloudInit = await cloudInitOf(defined({ sshKey, ip, userData }));
-      const client = await session.client();
-      const begun = await client.call('POST /v1/vms/:vm/clone', {
+      const begun = await session.call('POST /v1/vms/:vm/clone', {
         vm: source,
         body: { name, ...plain, cloudInit },
       });
       if (!wait) return session.print(begun, () => `Cloning ${source}: task ${begun.id}.\n`);
-      const { vm: id, host, notes } = await resultOf(session, client, begun);
+      const { vm: id, host, notes } = await resultOf(session, begun);
       const off = plain.template === true ? 'a template' : 'powered off';
       const state = host === null ? off : `running on ${host}`;
       const text = `Cloned ${source} as VM ${name} (id ${id}). It is ${state}.\n`;
       session.print({ id, name, host, notes }, () => text);
-      if (!session.json) for (const one of notes) session.io.err(`note: ${one}.\n`);
+      for (const one of notes) session.tell(`note: ${one}.`);
     });
 }

@@ -8,7 +8,7 @@ import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { columns, pairs } from '../shell/tables.ts';
 import { timeText } from '../shell/texts.ts';
-import { showView, watchOption } from '../shell/watch.ts';
+import { showReply, watchOption } from '../shell/watch.ts';
 import { pendingText } from '../tables/pending.ts';
 import { durationUpTo } from '../values/quantity-arguments.ts';
 
@@ -23,10 +23,7 @@ export function haCommands(session: Session): Command {
     .description('Show whether HA is armed, and which VMs wait for a restart')
     .examples('holdfast ha status')
     .addOption(watchOption())
-    .action(async ({ watch }) => {
-      const text = (status: HaStatusReply) => statusText(session.io, status);
-      await showView(session, { watch, load: (client) => client.call('GET /v1/ha'), text });
-    });
+    .action(({ watch }) => showReply(session, { watch, text: statusText }, 'GET /v1/ha'));
 
   ha.command('disarm')
     .description('Stop HA from restarting and moving VMs by itself')

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Command, type CommandUnknownOpts, Option } from '@commander-js/extra-typings';
-import { type ApiClient, ApiError } from '../../api/client/client.ts';
+import { ApiError } from '../../api/client/client.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { isUpdating, rebootChoices, updateRefusal } from '../../model/ha/update.ts';
 import { printableLines } from '../../model/text/printable.ts';
@@ -47,7 +47,7 @@ export function addUpdate(cluster: Command, session: Session): void {
       const body = { hosts, reboot, allowDowntime: options.allowDowntime };
       const plan = await session.call('POST /v1/cluster/update/plan', { body });
       if (dryRun) session.print(plan, () => planText(io, plan));
-      else if (!session.json) io.err(`${planText(io, plan)}\n`);
+      else session.tell(planText(io, plan));
       if (plan.refusals.length > 0) throw updateRefusal(plan.refusals);
       if (dryRun) return;
       const what = `${counted(plan.hosts.length, 'host')} will be updated${reboot === 'never' ? '' : ', and may reboot'}.`;
@@ -127,28 +127,26 @@ function addViews(update: Command, session: Session): void {
 }
 
 async function show(session: Session, first: UpdateReply, waits: boolean): Promise<void> {
-  const client = await session.client();
-  const status = waits ? await follow(session, client, first) : first;
+  const status = waits ? await follow(session, first) : first;
   session.print(status, () => statusText(session.io, status));
   if (!waits) return;
   if (status.state !== 'done') throw new AlreadyReported();
-  const upgrade = await client.call('GET /v1/cluster/upgrade').catch(() => null);
-  if (upgrade?.nextStep && !session.json)
-    session.io.err(`The new release has more features. ${inline(upgrade.nextStep)}\n`);
+  const upgrade = await session.call('GET /v1/cluster/upgrade').catch(() => null);
+  if (upgrade?.nextStep)
+    session.tell(`The new release has more features. ${inline(upgrade.nextStep)}`);
 }
 
-async function follow(session: Session, client: ApiClient, first: UpdateReply) {
+async function follow(session: Session, first: UpdateReply) {
   const line = progressLine(session);
-  if (!session.json)
-    session.io.err(
-      'The update goes on if this command ends. `holdfast cluster update status` shows it.\n',
-    );
+  session.tell(
+    'The update goes on if this command ends. `holdfast cluster update status` shows it.',
+  );
   let status = first;
   try {
     while (isUpdating(status.state)) {
       await sleep(pollMs);
       try {
-        status = await client.call('GET /v1/cluster/update');
+        status = await session.call('GET /v1/cluster/update');
         if (isUpdating(status.state)) line.show(inline(currentText(status)));
       } catch (error) {
         // The host that is asked has its turn too.

@@ -5,7 +5,7 @@ import type { UpgradeReply } from '../../schema/cluster/upgrade.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { columns, pairs } from '../shell/tables.ts';
-import { showView, watchOption } from '../shell/watch.ts';
+import { showReply, watchOption } from '../shell/watch.ts';
 
 export function upgradeCommands(session: Session): Command {
   const upgrade = new Command('upgrade')
@@ -17,13 +17,9 @@ export function upgradeCommands(session: Session): Command {
     .description("Show each host's version, the feature level and the next step")
     .examples('holdfast cluster upgrade status')
     .addOption(watchOption())
-    .action(async ({ watch }) => {
-      await showView(session, {
-        watch,
-        load: (client) => client.call('GET /v1/cluster/upgrade'),
-        text: (status) => statusText(session.io, status),
-      });
-    });
+    .action(({ watch }) =>
+      showReply(session, { watch, text: statusText }, 'GET /v1/cluster/upgrade'),
+    );
 
   upgrade
     .command('finish')

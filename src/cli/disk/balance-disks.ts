@@ -34,8 +34,7 @@ export function diskPlanText(io: Io, plan: DiskBalanceReply): string {
 /** Waits for the moves, which continue if the command is interrupted. Returns the plan that was carried out. */
 export async function applyDiskPlan(session: Session): Promise<DiskBalanceReply> {
   const { io, json } = session;
-  const client = await session.client();
-  const plan = await client.call('POST /v1/cluster/balance/disks');
+  const plan = await session.call('POST /v1/cluster/balance/disks');
   if (!json) io.out(diskPlanText(io, plan));
   let state = plan;
   for (const { disk, to } of plan.moves) {
@@ -43,7 +42,7 @@ export async function applyDiskPlan(session: Session): Promise<DiskBalanceReply>
     const untilMoved = async (): Promise<void> => {
       while (isLeft()) {
         await sleep(pollMs);
-        state = await client.call('GET /v1/cluster/balance/disks');
+        state = await session.call('GET /v1/cluster/balance/disks');
       }
     };
     await session.during(inline(`moving a replica of ${disk} to ${to}`), untilMoved());

@@ -1,7 +1,6 @@
 // `holdfast disk add` and `holdfast disk remove`.
 
 import type { Command } from '@commander-js/extra-typings';
-import type { ApiClient } from '../../api/client/client.ts';
 import { limits } from '../../model/limits.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { addWithImage, type DiskSource, planImport } from '../images/import.ts';
@@ -51,10 +50,9 @@ export function addDiskChanges(disk: Command, session: Session): void {
     .examples('holdfast disk remove web/disk1')
     .action(async (name, { yes }) => {
       const place = parseDiskName(name);
-      const client = await session.client();
-      if (yes !== true && isInteractive(session.io)) await confirmRemoval(session, client, place);
-      const begun = await client.call('DELETE /v1/vms/:vm/disks/:disk', place);
-      await resultOf(session, client, begun);
+      if (yes !== true && isInteractive(session.io)) await confirmRemoval(session, place);
+      const begun = await session.call('DELETE /v1/vms/:vm/disks/:disk', place);
+      await resultOf(session, begun);
       session.print(place, () => `Removed ${place.disk} from VM ${place.vm}.\n`);
     });
 }
@@ -67,7 +65,7 @@ async function add(session: Session, vm: string, source: DiskSource): Promise<Ad
   const [image] = plan.images.values();
   if (image === undefined) {
     const begun = await client.call('POST /v1/vms/:vm/disks', { vm, body: disk });
-    return (disk.from === undefined ? resultOf : resultOrCancel)(session, client, begun);
+    return (disk.from === undefined ? resultOf : resultOrCancel)(session, begun);
   }
   const stop = interruption('The import', 'The disk was not added.');
   const added = await addWithImage(session, client, { vm, disk, image }, stop.signal).finally(
@@ -77,17 +75,16 @@ async function add(session: Session, vm: string, source: DiskSource): Promise<Ad
 }
 
 async function confirmRemoval(
-  { io }: Session,
-  client: ApiClient,
+  session: Session,
   place: { readonly vm: string; readonly disk: string },
 ): Promise<void> {
-  const { name, spec } = await client.vm(place.vm);
+  const { name, spec } = await session.call('GET /v1/vms/:vm', { vm: place.vm });
   const disk = spec.disks.find((one) => one.name === place.disk);
   if (disk === undefined || 'path' in disk || 'adopted' in disk) return;
   const what = `${name}/${disk.name} (${roundSize(disk.sizeBytes)})`;
   const data = spec.snapshots ? 'the data that no snapshot has' : 'all its data';
   const question =
     'media' in disk ? `Delete ${what} from all snapshots?` : `Remove ${what} and destroy ${data}?`;
-  if (await confirm(io, question)) return;
+  if (await confirm(session.io, question)) return;
   throw new Interrupted('The removal was not confirmed.', `VM ${name} is unchanged.`);
 }

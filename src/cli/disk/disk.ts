@@ -182,13 +182,12 @@ function addMove(disk: Command, session: Session): void {
     .examples('holdfast disk move db/disk0 --to fast', 'holdfast disk move db/disk0 --to builtin')
     .action(async (name, { to, policy, wait }) => {
       const place = parseDiskName(name);
-      const client = await session.client();
-      const begun = await client.call('POST /v1/vms/:vm/disks/:disk/move', {
+      const begun = await session.call('POST /v1/vms/:vm/disks/:disk/move', {
         ...place,
         body: { to, policy },
       });
       if (!wait) return session.print(begun, () => `Moving ${name} to ${to}: task ${begun.id}.\n`);
-      const task = await waitForTask(session, client, begun);
+      const task = await waitForTask(session, begun);
       session.print(task, () => (task.error === null ? `Moved ${name} to ${to}.\n` : ''));
       if (task.error !== null) throw new ApiError(task.error);
     });

@@ -2,7 +2,7 @@
 
 import { Command } from '@commander-js/extra-typings';
 import type { Session } from '../shell/session.ts';
-import { showView, watchOption } from '../shell/watch.ts';
+import { showReply, showView, watchOption } from '../shell/watch.ts';
 import { objectTable, objectText } from '../tables/object.ts';
 
 export function objectCommands(session: Session): Command {
@@ -34,12 +34,8 @@ export function objectCommands(session: Session): Command {
     )
     .examples('holdfast object show web/disk0')
     .addOption(watchOption())
-    .action(async (name, { watch }) => {
-      await showView(session, {
-        watch,
-        load: (client) => client.call('GET /v1/objects/:object', { object: name }),
-        text: (found) => objectText(session.io, found),
-      });
-    });
+    .action((name, { watch }) =>
+      showReply(session, { watch, text: objectText }, 'GET /v1/objects/:object', { object: name }),
+    );
   return object;
 }

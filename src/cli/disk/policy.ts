@@ -7,7 +7,7 @@ import { plainName, wholeNumber } from '../shell/arguments.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
-import { showView, watchOption } from '../shell/watch.ts';
+import { showReply, watchOption } from '../shell/watch.ts';
 import { policyTable, policyText } from '../tables/policy.ts';
 
 export function policyCommands(session: Session): Command {
@@ -22,13 +22,7 @@ export function policyCommands(session: Session): Command {
     .description('List the storage policies')
     .examples('holdfast policy list')
     .addOption(watchOption())
-    .action(async ({ watch }) => {
-      await showView(session, {
-        watch,
-        load: (client) => client.call('GET /v1/policies'),
-        text: (policies) => policyTable(session.io, policies),
-      });
-    });
+    .action(({ watch }) => showReply(session, { watch, text: policyTable }, 'GET /v1/policies'));
 
   policy
     .command('show')

@@ -27,14 +27,13 @@ export function addResize(disk: Command, session: Session): void {
         throw new UsageError('Expected VM, DISK and SIZE, such as `db disk0 40GiB`.');
       }
       const change = parseSizeChange(size);
-      const client = await session.client();
-      const begun = await client.call('POST /v1/vms/:vm/disks/:disk/resize', {
+      const begun = await session.call('POST /v1/vms/:vm/disks/:disk/resize', {
         vm,
         disk,
         body: change,
       });
       if (!wait) return session.print(begun, () => `Resizing ${vm}/${disk}: task ${begun.id}.\n`);
-      const task = await waitForTask(session, client, begun);
+      const task = await waitForTask(session, begun);
       session.print(task, () => (task.result === null ? '' : resultText(vm, task.result)));
       if (task.error !== null) throw new ApiError(task.error);
     });

@@ -89,8 +89,7 @@ async function drills(session: Session) {
 
 async function drill(session: Session, subject: DrillSubject, options: Options): Promise<void> {
   const { io } = session;
-  const client = await session.client();
-  const proposed = await client.call('GET /v1/drills/plan', { query: subject });
+  const proposed = await session.call('GET /v1/drills/plan', { query: subject });
   const plan = { ...proposed, awayMs: options.for ?? proposed.awayMs };
   if (plan.refusals.length > 0) throw drillRefusal(plan.refusals);
   if (options.dryRun) return session.print(plan, () => `${planText(plan)}\n`);
@@ -100,14 +99,10 @@ async function drill(session: Session, subject: DrillSubject, options: Options):
   if (!options.yes && !(await confirm(io, `${planText(plan)} Go on?`))) {
     throw new Interrupted('The drill was not confirmed.', 'No guest was killed.');
   }
-  if (options.yes && !session.json) io.err(`${planText(plan)}\n`);
+  if (options.yes) session.tell(planText(plan));
   const guests = plan.guests.map(({ vm }) => vm);
   const body = { ...subject, guests, prediction, awayMs: options.for, timeoutMs: options.timeout };
-  const report = await resultOrCancel(
-    session,
-    client,
-    await client.call('POST /v1/drills', { body }),
-  );
+  const report = await resultOrCancel(session, await session.call('POST /v1/drills', { body }));
   session.print(report, () => reportText(io, report));
   if (report.outcome !== 'passed') throw new AlreadyReported();
 }
@@ -119,8 +114,7 @@ async function rehearse(
   const { predict } = await import('../rehearsal/pool.ts');
   const model = await session.call('GET /v1/cluster/model');
   const result = await session.during('Rehearsing', predict(model, `${kind}:${name}`));
-  if (!session.json)
-    for (const problem of result.problems) session.io.err(`warning: ${inline(problem)}\n`);
+  for (const problem of result.problems) session.tell(`warning: ${inline(problem)}`);
   const refusals = rehearsedRefusals(result);
   if (refusals.length > 0) throw drillRefusal(refusals);
   return predictionOf(result);

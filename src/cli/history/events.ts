@@ -100,7 +100,7 @@ async function followCluster(
 async function followOneHost(session: Session): Promise<void> {
   const { io } = session;
   const { sockets } = await findContext(session.options, io.env);
-  if (!session.json) io.err('The daemon is of an older release, and shows only its own events.\n');
+  session.tell('The daemon is of an older release, and shows only its own events.');
   for await (const event of createClient(sockets).events(followOptions(session))) {
     io.out(eventText(session, event));
   }

@@ -86,7 +86,6 @@ function addDrain(host: Command, session: Session): void {
 
 /** Waits until the device is empty, or nothing more will happen without the user. */
 async function untilSettled(session: Session, begun: DeviceDrainReply): Promise<DeviceDrainReply> {
-  const client = await session.client();
   const target = { host: begun.host, device: begun.store ?? begun.device };
   const line = progressLine(session);
   let status = begun;
@@ -98,7 +97,7 @@ async function untilSettled(session: Session, begun: DeviceDrainReply): Promise<
         `draining ${status.device}: ${counted(status.replicas.length, 'replica')} left${bytes}`,
       );
       await sleep(pollMs);
-      status = await client.call(`GET ${route}`, target);
+      status = await session.call(`GET ${route}`, target);
       const isBlocked = status.replicas.every(({ state }) => state === 'blocked');
       blockedPolls = isBlocked ? blockedPolls + 1 : 0;
     }

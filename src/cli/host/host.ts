@@ -5,7 +5,7 @@ import { deviceClasses } from '../../model/device.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { type CommandGroup, loadParts, type Parts } from '../loading/parts.ts';
 import type { Session } from '../shell/session.ts';
-import { showView, watchOption } from '../shell/watch.ts';
+import { showReply, showView, watchOption } from '../shell/watch.ts';
 import { hostTable, hostText } from '../tables/host.ts';
 import { deviceCapacity } from '../values/quantity-arguments.ts';
 
@@ -79,13 +79,9 @@ function addInspection(host: Command, session: Session): void {
     .description('List the hosts with their state and capacity')
     .examples('holdfast host list')
     .addOption(watchOption())
-    .action(async ({ watch }) => {
-      await showView(session, {
-        watch,
-        load: (client) => client.call('GET /v1/hosts', { query: { load: true } }),
-        text: (hosts) => hostTable(session.io, hosts),
-      });
-    });
+    .action(({ watch }) =>
+      showReply(session, { watch, text: hostTable }, 'GET /v1/hosts', { query: { load: true } }),
+    );
 
   host
     .command('show')

@@ -70,12 +70,12 @@ async function eject(
   const isOwnFile = iso !== undefined && !('source' in iso);
   if (!discard && (keep || isOwnFile || !canDelete)) {
     await setEjected(session, vm, { ejected: true, drive: options.drive });
-    if (canDelete && !keep && !session.json)
-      session.io.err('note: The VM keeps its copy. To free that space, eject it with --discard.\n');
+    if (canDelete && !keep)
+      session.tell('note: The VM keeps its copy. To free that space, eject it with --discard.');
     return;
   }
   const begun = await client.call('DELETE /v1/vms/:vm/drives/:drive', { vm, drive });
-  await resultOrCancel(session, client, begun);
+  await resultOrCancel(session, begun);
   const info = await client.vm(vm);
   session.print(info, () => `The CD-ROM of ${info.name} is ejected, and its space is freed.\n`);
 }
@@ -93,9 +93,8 @@ async function setEjected(
 }
 
 async function insert(session: Session, place: Place, from: string): Promise<Inserted> {
-  const client = await session.client();
-  const begun = await client.call('PUT /v1/vms/:vm/drives/:drive', { ...place, body: { from } });
-  return resultOrCancel(session, client, begun);
+  const begun = await session.call('PUT /v1/vms/:vm/drives/:drive', { ...place, body: { from } });
+  return resultOrCancel(session, begun);
 }
 
 /** The file passes through the library, because only the VM's host can write to the VM, and that may be another. */

@@ -13,7 +13,7 @@ import type { Session } from '../shell/session.ts';
 import { defined, withHome } from '../shell/settings.ts';
 import { columns, pairs } from '../shell/tables.ts';
 import { timeText } from '../shell/texts.ts';
-import { showView, watchOption } from '../shell/watch.ts';
+import { showReply, watchOption } from '../shell/watch.ts';
 import { resultOrCancel } from '../tasks/wait-for-task.ts';
 import { diskSize } from '../values/quantity-arguments.ts';
 
@@ -29,13 +29,7 @@ export function imageCommands(session: Session): Command {
     .description('List the images of the library')
     .addOption(watchOption())
     .examples('holdfast image list')
-    .action(async ({ watch }) => {
-      await showView(session, {
-        watch,
-        load: (client) => client.call('GET /v1/images'),
-        text: (images) => imageTable(session.io, images),
-      });
-    });
+    .action(({ watch }) => showReply(session, { watch, text: imageTable }, 'GET /v1/images'));
   image
     .command('show')
     .description('Show an image')
@@ -121,11 +115,9 @@ async function add(session: Session, from: string, body: ImageDownloadBody): Pro
   if (!/^\w+:\/\//.test(from) && catalogueEntry(from) === undefined) {
     return (await import('./upload.ts')).uploadImage(session, from, body);
   }
-  const client = await session.client();
   return resultOrCancel(
     session,
-    client,
-    await client.call('POST /v1/images', { body: { ...body, from } }),
+    await session.call('POST /v1/images', { body: { ...body, from } }),
   );
 }
 

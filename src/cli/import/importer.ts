@@ -119,10 +119,9 @@ export async function complete(
       text: note + vmFileText(vm, source),
     };
   }
-  if (!session.json) for (const line of omissionLines(source)) session.io.err(`${line}\n`);
-  const client = await session.client();
-  const vm = await createPlanned(session, client, plan);
-  await warnIfOneHost(session, client, vm);
+  for (const line of omissionLines(source)) session.tell(line);
+  const vm = await createPlanned(session, plan);
+  await warnIfOneHost(session, vm);
   const lines = [`Imported VM ${vm.name} (id ${vm.id}). It is powered off.`, ...nextSteps(wanted)];
   return { record: { format, vm, omissions, unusedMappings }, text: `${lines.join('\n')}\n` };
 }

@@ -1,7 +1,6 @@
 // Shows the progress of a host that is being emptied on standard error: one line that is rewritten on a terminal, and
 // otherwise a line for each change.
 
-import type { ApiClient } from '../../api/client/client.ts';
 import { estimateText, lateShutdownText, shutdownMigrateMs } from '../../model/ha/evacuation.ts';
 import type { MaintenanceReply } from '../../schema/cluster/maintenance.ts';
 import type { Session } from '../shell/session.ts';
@@ -46,12 +45,13 @@ export function remainingText({ io }: Session, vms: MaintenanceReply['vms']): st
 
 /** Warns if a shutdown of the host would not migrate all its guests in time. Never rejects. */
 export async function warnOfLateShutdown(
-  { io }: Session,
-  client: ApiClient,
+  session: Session,
   host: string,
   timeoutMs = shutdownMigrateMs,
 ): Promise<void> {
-  const status = await client.call('GET /v1/hosts/:host/maintenance', { host }).catch(() => null);
+  const status = await session.call('GET /v1/hosts/:host/maintenance', { host }).catch(() => null);
   if (status?.estimate === undefined || status.estimate.durationMs <= timeoutMs) return;
-  io.err(`Warning: ${estimateText(host, status.estimate)} ${lateShutdownText(timeoutMs)}\n`);
+  session.io.err(
+    `Warning: ${estimateText(host, status.estimate)} ${lateShutdownText(timeoutMs)}\n`,
+  );
 }

@@ -2,7 +2,6 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from '@commander-js/extra-typings';
-import type { ApiClient } from '../../api/client/client.ts';
 import { estimateText, lateShutdownText } from '../../model/ha/evacuation.ts';
 import type { MaintenanceReply, StopVerdictReply } from '../../schema/cluster/maintenance.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
@@ -10,7 +9,7 @@ import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { columns } from '../shell/tables.ts';
 import { counted } from '../shell/texts.ts';
-import { showView, watchOption } from '../shell/watch.ts';
+import { showReply, watchOption } from '../shell/watch.ts';
 import { durationUpTo } from '../values/quantity-arguments.ts';
 import { pollMs, progressLine, remainingText, warnOfLateShutdown } from './drain-progress.ts';
 
@@ -46,13 +45,11 @@ export function addMaintenance(host: Command, session: Session): void {
     .argument('<host>', 'name of the host')
     .examples('holdfast host maintenance status h1')
     .addOption(watchOption())
-    .action(async (name, { watch }) => {
-      await showView(session, {
-        watch,
-        load: (client) => client.call('GET /v1/hosts/:host/maintenance', { host: name }),
-        text: (status) => statusText(session.io, status),
-      });
-    });
+    .action((name, { watch }) =>
+      showReply(session, { watch, text: statusText }, 'GET /v1/hosts/:host/maintenance', {
+        host: name,
+      }),
+    );
   addOkToStop(host, session);
 }
 
@@ -73,13 +70,12 @@ function addOn(maintenance: Command, session: Session): void {
       if (!wait && timeout !== undefined) {
         throw new UsageError('--timeout and --no-wait exclude each other.');
       }
-      const client = await session.client();
       const request = { on: true, force, ...(evacuateData ? { evacuateData } : {}) };
-      const begun = await client.call('PUT /v1/hosts/:host/maintenance', {
+      const begun = await session.call('PUT /v1/hosts/:host/maintenance', {
         host: name,
         body: request,
       });
-      const status = wait ? await untilSettled(session, client, begun, timeout) : begun;
+      const status = wait ? await untilSettled(session, begun, timeout) : begun;
       session.print(status, () => statusText(session.io, status));
       if (wait && !(status.on && isEmpty(status))) throw new AlreadyReported();
     });
@@ -92,7 +88,6 @@ function isEmpty({ vms, evacuateData, replicas, votes }: MaintenanceReply): bool
 /** Waits until the host is empty, or nothing more will happen without the user. */
 async function untilSettled(
   session: Session,
-  client: ApiClient,
   begun: MaintenanceReply,
   timeoutMs = Number.POSITIVE_INFINITY,
 ): Promise<MaintenanceReply> {
@@ -111,7 +106,7 @@ async function untilSettled(
       const data = `${counted(replicas, 'replica')} and ${counted(votes, 'vote')} left`;
       line.show(`emptying ${host}: ${vms.length > 0 ? remainingText(session, vms) : data}`);
       await sleep(vms.length > 0 ? 2 * pollMs : slowPollMs);
-      status = await client.call('GET /v1/hosts/:host/maintenance', { host });
+      status = await session.call('GET /v1/hosts/:host/maintenance', { host });
     }
     return status;
   } finally {
@@ -164,15 +159,14 @@ function addOkToStop(host: Command, session: Session): void {
       'holdfast host ok-to-stop h2 --wait 10m',
     )
     .action(async (hosts, { wait = 0 }) => {
-      const client = await session.client();
       const deadlineMs = performance.now() + wait;
       const line = progressLine(session);
-      let verdict = await client.call('GET /v1/cluster/ok-to-stop', { query: { hosts } });
+      let verdict = await session.call('GET /v1/cluster/ok-to-stop', { query: { hosts } });
       try {
         while (!verdict.ok && performance.now() < deadlineMs) {
           line.show(`waiting for ${counted(verdict.blockers.length, 'object')}`);
           await sleep(slowPollMs);
-          verdict = await client.call('GET /v1/cluster/ok-to-stop', { query: { hosts } });
+          verdict = await session.call('GET /v1/cluster/ok-to-stop', { query: { hosts } });
         }
       } finally {
         line.end();
@@ -180,7 +174,7 @@ function addOkToStop(host: Command, session: Session): void {
       session.print(verdict, verdictText);
       if (!verdict.ok) throw new AlreadyReported();
       if (verdict.vms.length === 0) return;
-      await Promise.all(verdict.hosts.map((name) => warnOfLateShutdown(session, client, name)));
+      await Promise.all(verdict.hosts.map((name) => warnOfLateShutdown(session, name)));
     });
 }
 

@@ -42,7 +42,7 @@ export function addHostShutdown(host: Command, session: Session): void {
         return session.print(status, (it) => `${it.host} is not shutting down.\n`);
       }
       const { host: name } = await client.call('GET /v1/host/shutdown');
-      await warnOfLateShutdown(session, client, name, timeout);
+      await warnOfLateShutdown(session, name, timeout);
       const work = client.call('POST /v1/host/shutdown', { body: { timeoutMs: timeout } });
       const status = await withProgress(session, work, async () =>
         hostProgress(session, await client.call('GET /v1/host/shutdown')),

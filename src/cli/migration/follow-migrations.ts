@@ -2,7 +2,7 @@
 // and every 10%.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type ApiClient, ApiError } from '../../api/client/client.ts';
+import { ApiError } from '../../api/client/client.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { hasEnded } from '../../model/ha/migration.ts';
 import type { MigrationReply } from '../../schema/vm/migration.ts';
@@ -18,7 +18,6 @@ const barWidth = 16;
 /** Resolves with the migrations when all have ended. */
 export async function followMigrations(
   session: Session,
-  client: ApiClient,
   begun: readonly MigrationReply[],
 ): Promise<readonly MigrationReply[]> {
   const progress = new Progress(session);
@@ -31,7 +30,7 @@ export async function followMigrations(
       try {
         migrations = await Promise.all(
           migrations.map(async (one) =>
-            hasEnded(one) ? one : client.call('GET /v1/migrations/:id', { id: one.id }),
+            hasEnded(one) ? one : session.call('GET /v1/migrations/:id', { id: one.id }),
           ),
         );
         answeredAtMs = performance.now();

@@ -1,14 +1,14 @@
 // `holdfast vm migrate` and `holdfast vm migrations`.
 
 import { type Command, Option } from '@commander-js/extra-typings';
-import type { ApiClient } from '../../api/client/client.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { MigrationReply, MigrationRequestBody } from '../../schema/vm/migration.ts';
 import { Interrupted } from '../shell/failure.ts';
+import type { Io } from '../shell/io.ts';
 import { interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
-import { showView, watchOption } from '../shell/watch.ts';
+import { showReply, watchOption } from '../shell/watch.ts';
 import { migrationTable, timesText } from '../tables/migration.ts';
 import { followMigrations } from './follow-migrations.ts';
 import { bandwidth, downtime } from './migration-limits.ts';
@@ -42,9 +42,8 @@ export function addMigrate(vm: Command, session: Session): void {
       'holdfast vm migrate web --cancel',
     )
     .action(async (name, options) => {
-      const client = await session.client();
       if (options.cancel === true) {
-        await client.call('POST /v1/vms/:vm/migrate/cancel', { vm: name });
+        await session.call('POST /v1/vms/:vm/migrate/cancel', { vm: name });
         return session.print({ cancelled: name }, () => `Cancelled the migration of VM ${name}.\n`);
       }
       const request = defined({
@@ -54,9 +53,9 @@ export function addMigrate(vm: Command, session: Session): void {
         autoConverge: options.autoConverge ? undefined : false,
         moveReplicas: options.moveReplicas,
       });
-      if (options.wait) return migrateAndWait(session, client, name, request);
+      if (options.wait) return migrateAndWait(session, name, request);
       session.print(
-        await client.call('POST /v1/vms/:vm/migrate', { vm: name, body: request }),
+        await session.call('POST /v1/vms/:vm/migrate', { vm: name, body: request }),
         (queued) =>
           queued
             .map((one) => `Queued the migration of VM ${one.name} from ${one.from} to ${one.to}.\n`)
@@ -68,35 +67,32 @@ export function addMigrate(vm: Command, session: Session): void {
     .description('List the queued, running and recent migrations')
     .addOption(watchOption())
     .examples('holdfast vm migrations', 'holdfast vm migrations --watch')
-    .action(async ({ watch }) => {
-      await showView(session, {
-        watch,
-        load: (client) => client.call('GET /v1/migrations'),
-        text: (all) =>
-          all.length === 0 ? 'There are no recent migrations.\n' : migrationTable(session.io, all),
-      });
-    });
+    .action(({ watch }) =>
+      showReply(session, { watch, text: migrationsText }, 'GET /v1/migrations'),
+    );
 }
+
+const migrationsText = (io: Io, all: readonly MigrationReply[]): string =>
+  all.length === 0 ? 'There are no recent migrations.\n' : migrationTable(io, all);
 
 /** A signal cancels the migration. The command still waits for the outcome, because it may be too late to cancel. A
  * second signal ends the command. */
 async function migrateAndWait(
   session: Session,
-  client: ApiClient,
   name: string,
   request: MigrationRequestBody,
 ): Promise<void> {
   const interrupt = interruption('The migration');
   try {
-    const begun = client.call('POST /v1/vms/:vm/migrate', { vm: name, body: request });
+    const begun = session.call('POST /v1/vms/:vm/migrate', { vm: name, body: request });
     interrupt.promise
       .catch(async () => {
         interrupt.release();
         const [own] = await begun;
-        await client.call('POST /v1/vms/:vm/migrate/cancel', { vm: own?.vm ?? name });
+        await session.call('POST /v1/vms/:vm/migrate/cancel', { vm: own?.vm ?? name });
       })
       .catch(() => undefined); // the outcome shows whether it was cancelled
-    const ended = await followMigrations(session, client, await begun);
+    const ended = await followMigrations(session, await begun);
     const moved = ended.filter(({ phase }) => phase === 'completed');
     const failure =
       ended.find(({ phase }) => phase === 'lost' || phase === 'failed') ??

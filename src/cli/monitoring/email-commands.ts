@@ -12,7 +12,7 @@ import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
 import { columns } from '../shell/tables.ts';
-import { showView, watchOption } from '../shell/watch.ts';
+import { showReply, watchOption } from '../shell/watch.ts';
 import { pendingText } from '../tables/pending.ts';
 import { accumulated } from '../values/option-rules.ts';
 
@@ -29,13 +29,9 @@ export function emailCommands(session: Session): Command {
     .description('List the e-mail notifications, with the deliveries of the answering host')
     .examples('holdfast email list')
     .addOption(watchOption())
-    .action(async ({ watch }) => {
-      await showView(session, {
-        watch,
-        load: (client) => client.call('GET /v1/email-notifications'),
-        text: (found) => emailTable(session.io, found),
-      });
-    });
+    .action(({ watch }) =>
+      showReply(session, { watch, text: emailTable }, 'GET /v1/email-notifications'),
+    );
 
   email
     .command('test')

@@ -8,7 +8,7 @@ import { AlreadyReported, UsageError } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { columns } from '../shell/tables.ts';
-import { showView, watchOption } from '../shell/watch.ts';
+import { showReply, watchOption } from '../shell/watch.ts';
 import { pendingText } from '../tables/pending.ts';
 
 export function webhookCommands(session: Session): Command {
@@ -41,10 +41,7 @@ export function webhookCommands(session: Session): Command {
     .description('List the webhooks, with the deliveries of the answering host')
     .examples('holdfast webhook list')
     .addOption(watchOption())
-    .action(async ({ watch }) => {
-      const text = (webhooks: readonly WebhookReply[]) => webhookTable(session.io, webhooks);
-      await showView(session, { watch, load: (client) => client.call('GET /v1/webhooks'), text });
-    });
+    .action(({ watch }) => showReply(session, { watch, text: webhookTable }, 'GET /v1/webhooks'));
 
   webhook
     .command('test')

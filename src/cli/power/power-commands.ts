@@ -33,10 +33,10 @@ export function addPowerCommands(vm: Command, session: Session): void {
           const started = await client
             .call('POST /v1/vms/:vm/start', { vm: name, body: on === undefined ? {} : { on } })
             .catch((error: unknown) => Promise.reject(withWhy(error, name)));
-          if (started.warning !== undefined && !session.json)
-            session.io.err(`warning: ${printable(started.warning)}.\n`);
-          if (wait && started.spec.checks === undefined && !session.json)
-            session.io.err(`warning: VM ${started.name} has no service check to wait for.\n`);
+          if (started.warning !== undefined)
+            session.tell(`warning: ${printable(started.warning)}.`);
+          if (wait && started.spec.checks === undefined)
+            session.tell(`warning: VM ${started.name} has no service check to wait for.`);
           return wait ? waitForService(client, started) : started;
         },
         text: ({ name, power, host, service }) =>
@@ -111,7 +111,7 @@ export async function forEachVm(
   await mapInPool(distinct, concurrency, async (name) => {
     try {
       await check?.(name);
-      if (!json) io.err(`${doing} ${name} ...\n`);
+      session.tell(`${doing} ${name} ...`);
       const vm = await act(name);
       done.set(name, vm);
       if (!json) io.out(text(vm));

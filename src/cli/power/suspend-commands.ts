@@ -22,7 +22,7 @@ export function addSuspendCommands(vm: Command, session: Session): void {
         showsProgress: true,
         async act(name) {
           const begun = await client.call('POST /v1/vms/:vm/suspend', { vm: name });
-          const result = await resultOf(session, client, begun);
+          const result = await resultOf(session, begun);
           // The result is more recent than what the asked host knows of the VM.
           return { ...(await client.vm(name)), ...result };
         },
@@ -46,10 +46,8 @@ export function addSuspendCommands(vm: Command, session: Session): void {
             vm: name,
             body: on === undefined ? {} : { on },
           });
-          const result = await resultOf(session, client, begun);
-          if (result.warning !== undefined && !session.json) {
-            session.io.err(`warning: ${printable(result.warning)}.\n`);
-          }
+          const result = await resultOf(session, begun);
+          if (result.warning !== undefined) session.tell(`warning: ${printable(result.warning)}.`);
           return { ...(await client.vm(name)), ...result };
         },
         text: ({ name, power, host }) => `VM ${name} is ${power} on ${host ?? 'no host'}.\n`,

@@ -22,8 +22,8 @@ export interface Session {
   /** The output is for programs: JSON, or the same fields as YAML. */
   readonly json: boolean;
   readonly options: GlobalOptions;
+  /** All calls of a command share one client, which remembers the host that answers. */
   client(): Promise<ApiClient>;
-  /** For a command that makes one call. */
   call: ApiClient['call'];
   /** Whether `client` goes over HTTPS. */
   isRemote(): Promise<boolean>;
@@ -31,12 +31,24 @@ export interface Session {
   hostClient(command: string): Promise<ApiClient>;
   /** Prints the command's result: as JSON or YAML, or as the text that `human` returns. */
   print<Value>(value: Value, human: (value: Value) => string): void;
+  /** Writes a line to standard error, unless the output is for programs. */
+  tell(line: string): void;
   /** Shows `text` on standard error until `work` settles. A terminal also shows `progress`. */
   during<Value>(text: string, work: Promise<Value>, progress?: () => string): Promise<Value>;
 }
 
 /** Commands are given the session before the command line is parsed, so only their actions may read it. */
 export function createSession(io: Io, globalOptions: () => GlobalOptions): Session {
+  async function connect(): Promise<ApiClient> {
+    const { options } = session;
+    if (options.socket !== undefined && options.context !== undefined) {
+      throw new UsageError('--socket and --context exclude each other.');
+    }
+    const { sockets, hint } = await findContext(options, io.env);
+    return createClient(sockets, hint === undefined ? {} : { noAnswerHint: hint });
+  }
+
+  let client: Promise<ApiClient> | undefined;
   const session: Session = {
     io,
     get options() {
@@ -48,14 +60,7 @@ export function createSession(io: Io, globalOptions: () => GlobalOptions): Sessi
     get json() {
       return session.format !== 'table';
     },
-    async client() {
-      const { options } = session;
-      if (options.socket !== undefined && options.context !== undefined) {
-        throw new UsageError('--socket and --context exclude each other.');
-      }
-      const { sockets, hint } = await findContext(options, io.env);
-      return createClient(sockets, hint === undefined ? {} : { noAnswerHint: hint });
-    },
+    client: () => (client ??= connect()),
     call: async (route, ...rest) => (await session.client()).call(route, ...rest),
     isRemote: async () => (await findContext(session.options, io.env)).sockets.some(isRemote),
     async hostClient(command) {
@@ -67,6 +72,9 @@ export function createSession(io: Io, globalOptions: () => GlobalOptions): Sessi
     },
     print(value, human) {
       io.out(session.json ? resultText(session.format, value) : human(value));
+    },
+    tell(line) {
+      if (!session.json) io.err(`${line}\n`);
     },
     async during(text, work, progress) {
       if (session.json) return work;

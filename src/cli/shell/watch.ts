@@ -4,9 +4,12 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Option } from '@commander-js/extra-typings';
 import { type ApiClient, ApiError } from '../../api/client/client.ts';
+import type { CallArguments, ReplyOf } from '../../api/routes/call.ts';
+import type { RouteKey } from '../../api/routes/table.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { printFailure } from './failure.ts';
 import { recordText } from './formats.ts';
+import type { Io } from './io.ts';
 import type { Session } from './session.ts';
 
 const intervalMs = 1000;
@@ -19,6 +22,22 @@ export interface View<Value> {
   readonly watch: true | undefined;
   readonly load: (client: ApiClient) => Promise<Value>;
   readonly text: (value: Value) => string;
+}
+
+interface ReplyView<Value> {
+  readonly watch: true | undefined;
+  readonly text: (io: Io, reply: Value) => string;
+}
+
+/** Prints the view of one route's reply. */
+export async function showReply<Key extends RouteKey>(
+  session: Session,
+  { watch, text }: ReplyView<ReplyOf<Key>>,
+  route: Key,
+  ...input: CallArguments<Key, never>
+): Promise<void> {
+  const load = (client: ApiClient) => client.call(route, ...input);
+  await showView(session, { watch, load, text: (reply) => text(session.io, reply) });
 }
 
 /** Prints the view, and returns what it showed first. A watch ends only when its output is closed. */

@@ -1,7 +1,7 @@
 // `holdfast snapshot`: points in time to which a VM can return.
 
 import { Command } from '@commander-js/extra-typings';
-import { type ApiClient, ApiError } from '../../api/client/client.ts';
+import { ApiError } from '../../api/client/client.ts';
 import { maxSnapshots } from '../../model/snapshots/snapshot.ts';
 import { confirm, isInteractive } from '../shell/confirm.ts';
 import { Interrupted } from '../shell/failure.ts';
@@ -36,12 +36,11 @@ function addCreateAndList(group: Command, session: Session): void {
       'holdfast snapshot create db --memory',
     )
     .action(async (vm, name, options) => {
-      const client = await session.client();
-      const begun = await client.call('POST /v1/vms/:vm/snapshots', {
+      const begun = await session.call('POST /v1/vms/:vm/snapshots', {
         vm,
         body: { name, ...options },
       });
-      const { snapshot } = await resultOf(session, client, begun);
+      const { snapshot } = await resultOf(session, begun);
       session.print({ vm, snapshot }, () => `Created snapshot ${snapshot} of VM ${vm}.\n`);
     });
   group
@@ -53,7 +52,7 @@ function addCreateAndList(group: Command, session: Session): void {
     .action(async (vm, { watch }) => {
       await showView(session, {
         watch,
-        load: (client) => client.call('GET /v1/vms/:vm/snapshots', { vm }),
+        load: (client) => session.call('GET /v1/vms/:vm/snapshots', { vm }),
         text: (snapshots) => snapshotTable(session.io, vm, snapshots),
       });
     });
@@ -73,19 +72,19 @@ function addRevertAndRemove(group: Command, session: Session): void {
     .examples('holdfast snapshot revert db before-upgrade')
     .action(async (vm, wanted, { removeLater = false, yes }) => {
       const client = await session.client();
-      const snapshot = wanted ?? (await newestOf(client, vm));
+      const snapshot = wanted ?? (await newestOf(session, vm));
       if (yes !== true && isInteractive(session.io)) {
         const question = revertQuestion(await client.vm(vm), snapshot, removeLater);
         if (question !== null && !(await confirm(session.io, question))) {
           throw new Interrupted('The revert was not confirmed.', `VM ${vm} is unchanged.`);
         }
       }
-      const begun = await client.call('POST /v1/vms/:vm/snapshots/:snapshot/revert', {
+      const begun = await session.call('POST /v1/vms/:vm/snapshots/:snapshot/revert', {
         vm,
         snapshot,
         body: { removeLater },
       });
-      await resultOf(session, client, begun);
+      await resultOf(session, begun);
       session.print({ vm, snapshot }, () => `Reverted VM ${vm} to snapshot ${snapshot}.\n`);
     });
   group
@@ -99,10 +98,9 @@ function addRevertAndRemove(group: Command, session: Session): void {
     )
     .examples('holdfast snapshot remove db before-upgrade')
     .action(async (vm, wanted, { wait }) => {
-      const client = await session.client();
-      const snapshot = wanted ?? (await onlyOf(client, vm));
-      const begun = await client.call('DELETE /v1/vms/:vm/snapshots/:snapshot', { vm, snapshot });
-      if (wait || begun.error !== null) await resultOf(session, client, begun);
+      const snapshot = wanted ?? (await onlyOf(session, vm));
+      const begun = await session.call('DELETE /v1/vms/:vm/snapshots/:snapshot', { vm, snapshot });
+      if (wait || begun.error !== null) await resultOf(session, begun);
       session.print({ vm, snapshot, task: begun.id }, () =>
         wait
           ? `Removed snapshot ${snapshot} of VM ${vm}.\n`
@@ -111,16 +109,16 @@ function addRevertAndRemove(group: Command, session: Session): void {
     });
 }
 
-async function newestOf(client: ApiClient, vm: string): Promise<string> {
-  const newest = (await client.call('GET /v1/vms/:vm/snapshots', { vm })).findLast(
+async function newestOf(session: Session, vm: string): Promise<string> {
+  const newest = (await session.call('GET /v1/vms/:vm/snapshots', { vm })).findLast(
     ({ state }) => state === 'ready',
   );
   if (newest === undefined) throw noSnapshots(vm);
   return newest.name;
 }
 
-async function onlyOf(client: ApiClient, vm: string): Promise<string> {
-  const all = await client.call('GET /v1/vms/:vm/snapshots', { vm });
+async function onlyOf(session: Session, vm: string): Promise<string> {
+  const all = await session.call('GET /v1/vms/:vm/snapshots', { vm });
   // A removal that is stopped counts, because the user may mean to resume it.
   const staying = all.filter(({ state, stopped }) => state !== 'removing' || stopped !== undefined);
   const [first, ...others] = (staying.length > 0 ? staying : all).map(({ name }) => name);

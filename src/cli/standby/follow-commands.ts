@@ -49,11 +49,8 @@ function addAdd(group: Command, session: Session): void {
     .action(async (vm, options) => {
       const { tag, from: repository, cluster, as: name } = options;
       const body = { ...subjectOf(vm, tag), ...changeOf(options), repository, cluster, name };
-      const client = await session.client();
-      const begun = await client.call('POST /v1/standbys', { body });
-      session.print(await resultOrCancel(session, client, begun), (result) =>
-        addedText(result, tag),
-      );
+      const begun = await session.call('POST /v1/standbys', { body });
+      session.print(await resultOrCancel(session, begun), (result) => addedText(result, tag));
     });
 }
 
@@ -118,11 +115,9 @@ function addSetAndUpdate(group: Command, session: Session): void {
     .argument('<vm>', 'name or id of the standby VM')
     .examples('holdfast standby update db')
     .action(async (vm) => {
-      const client = await session.client();
       const one = await resultOrCancel(
         session,
-        client,
-        await client.call('POST /v1/standbys/:vm/update', { vm }),
+        await session.call('POST /v1/standbys/:vm/update', { vm }),
       );
       const state =
         one.ageMs === null

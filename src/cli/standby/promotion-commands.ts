@@ -191,7 +191,7 @@ async function report(
   success: string,
 ): Promise<void> {
   const { io } = session;
-  const result = await resultOrCancel(session, await session.client(), begun);
+  const result = await resultOrCancel(session, begun);
   const rows = result.vms.map(({ name, error, createdAt, elapsedMs }) => [
     name,
     error === null ? io.style('green', success) : io.style('red', 'failed'),

@@ -101,5 +101,5 @@ export function changedText(vm: VmReply): string {
 
 /** Says what the running guest has not got after a change. */
 export function warnOfLag(session: Session, { warning }: VmReply): void {
-  if (warning !== undefined && !session.json) session.io.err(`warning: ${inline(warning)}\n`);
+  if (warning !== undefined) session.tell(`warning: ${inline(warning)}`);
 }

@@ -5,7 +5,7 @@ import { ApiError } from '../../api/client/client.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { Session } from '../shell/session.ts';
 import { inline } from '../shell/terminal.ts';
-import { showView, watchOption } from '../shell/watch.ts';
+import { showReply, watchOption } from '../shell/watch.ts';
 import { durationUpTo } from '../values/quantity-arguments.ts';
 import { taskDetails, taskTable } from './task-text.ts';
 import { waitForTask } from './wait-for-task.ts';
@@ -31,13 +31,9 @@ function addViews(group: Command, session: Session): void {
     .option('--limit <count>', 'the most tasks to list', limitArgument, '50')
     .addOption(watchOption())
     .examples('holdfast task list', 'holdfast task list --active --watch')
-    .action(async ({ watch, ...query }) => {
-      await showView(session, {
-        watch,
-        load: (client) => client.call('GET /v1/tasks', { query }),
-        text: (page) => taskTable(session.io, page),
-      });
-    });
+    .action(({ watch, ...query }) =>
+      showReply(session, { watch, text: taskTable }, 'GET /v1/tasks', { query }),
+    );
 
   group
     .command('show')
@@ -45,13 +41,9 @@ function addViews(group: Command, session: Session): void {
     .argument('<task>', 'id of the task')
     .addOption(watchOption())
     .examples('holdfast task show h1.mjk3x9a2')
-    .action(async (id, { watch }) => {
-      await showView(session, {
-        watch,
-        load: (client) => client.call('GET /v1/tasks/:id', { id }),
-        text: (task) => taskDetails(session.io, task),
-      });
-    });
+    .action((id, { watch }) =>
+      showReply(session, { watch, text: taskDetails }, 'GET /v1/tasks/:id', { id }),
+    );
 }
 
 function addWaitAndCancel(group: Command, session: Session): void {
@@ -63,11 +55,9 @@ function addWaitAndCancel(group: Command, session: Session): void {
     .note('The command fails unless the task succeeds. Ctrl-C ends only the wait, not the task.')
     .examples('holdfast task wait h1.mjk3x9a2 --timeout 10min')
     .action(async (id, { timeout }) => {
-      const client = await session.client();
       const task = await waitForTask(
         session,
-        client,
-        await client.call('GET /v1/tasks/:id', { id }),
+        await session.call('GET /v1/tasks/:id', { id }),
         timeout,
       );
       session.print(task, () => (task.error === null ? `${inline(task.title)}: done.\n` : ''));
@@ -81,10 +71,9 @@ function addWaitAndCancel(group: Command, session: Session): void {
     .option('--no-wait', 'return when the task has been told to stop')
     .examples('holdfast task cancel h1.mjk3x9a2')
     .action(async (id, { wait }) => {
-      const client = await session.client();
-      const told = await client.call('POST /v1/tasks/:id/cancel', { id });
+      const told = await session.call('POST /v1/tasks/:id/cancel', { id });
       if (!wait) return session.print(told, () => `${inline(told.title)}: cancelling.\n`);
-      const task = await waitForTask(session, client, told);
+      const task = await waitForTask(session, told);
       if (task.state !== 'cancelled') {
         throw new HoldfastError(
           'conflict',

@@ -1,6 +1,6 @@
 // Follows a task to its end, with progress on standard error.
 
-import { type ApiClient, ApiError } from '../../api/client/client.ts';
+import { ApiError } from '../../api/client/client.ts';
 import { statesOf } from '../../api/client/tasks.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { hasTaskEnded } from '../../model/operations/task.ts';
@@ -16,10 +16,9 @@ const linePauseMs = 2000;
 /** Resolves with the task's result, and rejects with its error. */
 export async function resultOf<Result>(
   session: Session,
-  client: ApiClient,
   begun: TaskReply<Result>,
 ): Promise<Result> {
-  const { error, result } = await waitForTask(session, client, begun);
+  const { error, result } = await waitForTask(session, begun);
   if (error !== null) throw new ApiError(error);
   return result as Result;
 }
@@ -27,24 +26,23 @@ export async function resultOf<Result>(
 /** Like `resultOf`, but Ctrl-C cancels the task. A second one ends the wait. */
 export async function resultOrCancel<Result>(
   session: Session,
-  client: ApiClient,
   begun: TaskReply<Result>,
 ): Promise<Result> {
   const stop = interruption('The command');
   stop.signal.addEventListener('abort', () => {
     stop.release();
-    client.call('POST /v1/tasks/:id/cancel', { id: begun.id }).catch(() => undefined);
+    session.call('POST /v1/tasks/:id/cancel', { id: begun.id }).catch(() => undefined);
   });
-  return resultOf(session, client, begun).finally(stop.release);
+  return resultOf(session, begun).finally(stop.release);
 }
 
 /** Resolves with the task when it has ended, in whatever state. */
 export async function waitForTask<Result>(
-  { io, json }: Session,
-  client: ApiClient,
+  session: Session,
   first: TaskReply<Result>,
   timeoutMs = Number.POSITIVE_INFINITY,
 ): Promise<TaskReply<Result>> {
+  const { io, json } = session;
   const deadlineMs = performance.now() + timeoutMs;
   let task = first;
   let shown = { line: '', atMs: Number.NEGATIVE_INFINITY };
@@ -58,7 +56,7 @@ export async function waitForTask<Result>(
     io.err(`${line}\n`);
   }
   try {
-    for await (task of statesOf(client, first)) {
+    for await (task of statesOf(await session.client(), first)) {
       if (hasTaskEnded(task)) break;
       if (performance.now() >= deadlineMs) {
         throw new HoldfastError('timeout', `Task ${task.id} is still ${task.state}`, { hint: '' });

@@ -2,7 +2,6 @@
 // it. Neither is refused, because the hosts may be configured later. A processor that some hosts lack is
 // reported too.
 
-import type { ApiClient } from '../../api/client/client.ts';
 import { betterCpu } from '../../model/cpu/baseline.ts';
 import { guestCpuOf } from '../../model/cpu/cpu.ts';
 import { footprintOf, hasRoom, roomOf } from '../../model/ha/footprint.ts';
@@ -14,13 +13,9 @@ import type { HostReply } from '../../schema/cluster/cluster.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
 import type { Session } from '../shell/session.ts';
 
-export async function warnIfOneHost(
-  session: Session,
-  client: ApiClient,
-  { name, spec }: VmReply,
-): Promise<void> {
+export async function warnIfOneHost(session: Session, { name, spec }: VmReply): Promise<void> {
   if (session.json) return;
-  const all = await client.hosts().catch(() => []);
+  const all = await session.call('GET /v1/hosts').catch(() => []);
   const hosts = all.filter((host) => host.capabilities);
   if (hosts.length > 0 && hosts.every((host) => lacksImage(host, spec.boot))) {
     const images = new Set(hosts.flatMap((host) => host.capabilities?.bootImages ?? []));

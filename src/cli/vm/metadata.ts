@@ -53,7 +53,6 @@ export function metadataCommands(session: Session): Command {
       'holdfast vm metadata set backup count 4 web --expected 3',
     )
     .action(async (service, key, value, vms, { expected, revision }) => {
-      const client = await session.client();
       const changes = vms.map((vm) => ({
         vm,
         service,
@@ -62,7 +61,7 @@ export function metadataCommands(session: Session): Command {
         ...(expected === undefined ? {} : { expected: expected.json }),
         ...(revision === undefined ? {} : { revision }),
       }));
-      const outcomes = await client.call('PUT /v1/metadata', { body: { changes } });
+      const outcomes = await session.call('PUT /v1/metadata', { body: { changes } });
       session.print(outcomes, () => outcomesText(session.io, outcomes));
       // The printed outcomes say which values were not changed, and why.
       if (outcomes.some((one) => !one.done)) throw new AlreadyReported();

@@ -1,7 +1,6 @@
 // `holdfast vm create`: a VM from options or from a file.
 
 import { type Command, Option } from '@commander-js/extra-typings';
-import type { ApiClient } from '../../api/client/client.ts';
 import { hostSourcesOf } from '../../model/images/image.ts';
 import { limits } from '../../model/limits.ts';
 import { type RestartPriority, restartPriorities } from '../../model/vm/vm.ts';
@@ -185,11 +184,11 @@ export function addCreate(vm: Command, session: Session): void {
       );
       const client = await session.client();
       const created = await createEach(client, plans, async (plan) => {
-        const info = await createPlanned(session, client, plan);
+        const info = await createPlanned(session, plan);
         const state = info.spec.template === true ? 'a template' : 'powered off';
         if (!session.json)
           session.io.out(`Created VM ${info.name} (id ${info.id}). It is ${state}.\n`);
-        await warnIfOneHost(session, client, info);
+        await warnIfOneHost(session, info);
         return info;
       });
       session.print(created.length === 1 ? created[0] : created, () => '');
@@ -202,32 +201,27 @@ export async function planCreation(source: VmSource): Promise<ImportPlan> {
   return planImport({ ...source, boot: source.boot ?? defaultBoot(source) });
 }
 
-export async function createPlanned(
-  session: Session,
-  client: ApiClient,
-  plan: ImportPlan,
-): Promise<VmReply> {
+export async function createPlanned(session: Session, plan: ImportPlan): Promise<VmReply> {
   const { body, images } = plan;
+  const client = await session.client();
   if (images.size === 0 && plan.writeOthers === undefined) {
     const hostCopies = hostSourcesOf(body).size > 0;
     const vm = hostCopies
-      ? await client.vm(
-          (await resultOrCancel(session, client, await client.beginCreation(body))).vm,
-        )
+      ? await client.vm((await resultOrCancel(session, await client.beginCreation(body))).vm)
       : await session.during(`creating ${body.name}`, client.call('POST /v1/vms', { body }));
-    if (hostCopies || body.allowDegraded === true) await warnIfDegraded(session, client, vm);
+    if (hostCopies || body.allowDegraded === true) await warnIfDegraded(session, vm);
     return vm;
   }
   const stop = interruption('The import', `VM ${body.name} was not created.`);
   const vm = await createWithImages(session, client, plan, stop.signal).finally(stop.release);
-  await warnIfDegraded(session, client, vm); // a host with a replica may have failed during the import
+  await warnIfDegraded(session, vm); // a host with a replica may have failed during the import
   return vm;
 }
 
-async function warnIfDegraded(session: Session, client: ApiClient, vm: VmReply): Promise<void> {
+async function warnIfDegraded(session: Session, vm: VmReply): Promise<void> {
   const degraded = session.json
     ? []
-    : await client
+    : await session
         .call('GET /v1/objects', { query: { vm: vm.id, problems: true } })
         .catch(() => []);
   for (const { label, problems } of degraded) {
@@ -253,7 +247,7 @@ async function sourcesOf(
   { file, ...others }: CreateOptions,
 ): Promise<VmSource[]> {
   if (file === undefined) return [await sourceOf(name, others)];
-  const note = (text: string): void => void (session.json || session.io.err(`note: ${text}.\n`));
+  const note = (text: string): void => session.tell(`note: ${text}.`);
   return readVmFiles(file, { name, needsImages: true, note });
 }
 

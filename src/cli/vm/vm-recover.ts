@@ -52,8 +52,7 @@ export function addRecover(vm: Command, session: Session): void {
       if (as === undefined && (acceptDataLoss ?? policy) !== undefined) {
         throw new UsageError('--as is missing: the new VM needs a name.');
       }
-      const client = await session.client();
-      const found = await client.call('GET /v1/vms/:vm/survivors', { vm: name });
+      const found = await session.call('GET /v1/vms/:vm/survivors', { vm: name });
       const text = survivorsText(io, found, Date.now());
       if (as === undefined) {
         const next = `To create a new VM from this: holdfast vm recover ${name} --as NEW-NAME --accept-data-loss`;
@@ -73,7 +72,7 @@ export function addRecover(vm: Command, session: Session): void {
           throw new Interrupted('The recovery was not confirmed.', 'No VM was created.');
         }
       }
-      const work = client.call('POST /v1/vms/:vm/recover', {
+      const work = session.call('POST /v1/vms/:vm/recover', {
         vm: found.vm,
         body: {
           name: as,

@@ -222,17 +222,16 @@ function withUnset(change: VmChangeBody, unset: readonly string[]): VmChangeBody
 }
 
 async function apply(session: Session, name: string, change: VmChangeBody): Promise<void> {
-  const client = await session.client();
   const { boot, ...others } = change;
   // Unlike `changeVm`, this works at every feature level.
   if (boot !== undefined && Object.keys(others).length === 0) {
-    const info = await client.call('POST /v1/vms/:vm/boot', { vm: name, body: { boot } });
+    const info = await session.call('POST /v1/vms/:vm/boot', { vm: name, body: { boot } });
     return session.print(info, () => `VM ${info.name} will boot ${boot} at its next start.\n`);
   }
-  const info = await client.call('PATCH /v1/vms/:vm', { vm: name, body: change });
+  const info = await session.call('PATCH /v1/vms/:vm', { vm: name, body: change });
   session.print(info, changedText);
   warnOfLag(session, info);
-  await warnIfOneHost(session, client, info);
+  await warnIfOneHost(session, info);
 }
 
 type NamedNic = readonly [name: string, card: NicRequestBody];

@@ -222,6 +222,6 @@ async function reportWithCheck(
     { ...saved, ...result },
     () => `${text}\n${pendingText(io, saved)}\n${checkText(io, result)}`,
   );
-  if (!result.ok && !session.json)
-    io.err('warning: A host that fails the check cannot back up its VMs there.\n');
+  if (!result.ok)
+    session.tell('warning: A host that fails the check cannot back up its VMs there.');
 }

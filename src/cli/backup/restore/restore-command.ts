@@ -41,11 +41,11 @@ export function addRestoreCommand(group: Command, session: Session): void {
           })
         : await beginReplacement(session, replace, { ...body, backup }, yes === true);
     if (!wait) return session.print(begun, () => `Restoring ${backup}: task ${begun.id}.\n`);
-    const { vm: id, ...vm } = await resultOf(session, await session.client(), begun);
+    const { vm: id, ...vm } = await resultOf(session, begun);
     const where = replace === undefined ? 'as' : 'over the disks of';
     const text = `Restored backup ${backup} ${where} VM ${vm.name} (id ${id}). It is powered off.\n`;
     session.print({ id, ...vm }, () => text + lossReport(vm.lost));
-    if (!session.json) for (const one of vm.notes) session.io.err(`note: ${inline(one)}.\n`);
+    for (const one of vm.notes) session.tell(`note: ${inline(one)}.`);
   });
 }
 
@@ -132,7 +132,7 @@ async function showPlan(
   const begun = await session.call('POST /v1/backups/restore-all', {
     body: { ...body, dryRun: true },
   });
-  const plan = await resultOf(session, await session.client(), begun);
+  const plan = await resultOf(session, begun);
   const count = plan.vms.filter(({ outcome }) => outcome === 'restorable').length;
   if (count === 0) return;
   io.err(`${outcomeTable(io, plan)}\n`);
@@ -148,7 +148,7 @@ async function restoreAll(
 ): Promise<void> {
   const begun = await session.call('POST /v1/backups/restore-all', { body });
   if (!wait) return session.print(begun, () => `Restoring the VMs: task ${begun.id}.\n`);
-  const result = await resultOf(session, await session.client(), begun);
+  const result = await resultOf(session, begun);
   session.print(result, () => outcomeTable(session.io, result));
   const failed = result.vms.filter(({ outcome }) => outcome === 'failed').length;
   if (failed === 0) return;
