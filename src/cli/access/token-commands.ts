@@ -7,7 +7,7 @@ import type { ApiTokenReply } from '../../schema/access/access.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
-import { columns } from '../shell/tables.ts';
+import { tableOf } from '../shell/tables.ts';
 import { durationUpTo } from '../values/quantity-arguments.ts';
 import { isTokenText } from './login-file.ts';
 import { changeText, rolesText } from './texts.ts';
@@ -68,13 +68,12 @@ export function tokenCommands(session: Session): Command {
 
 function tokensText(io: Io, tokens: readonly ApiTokenReply[]): string {
   if (tokens.length === 0) return 'No tokens.\n';
-  const rows = tokens.map((t) => [
-    t.id,
-    t.kind,
-    t.name,
-    t.user,
-    rolesText(t),
-    utcText(t.expiresAt),
-  ]);
-  return columns(io, ['ID', 'KIND', 'NAME', 'USER', 'ROLE', 'EXPIRES'], rows);
+  return tableOf(io, tokens, (t) => ({
+    ID: t.id,
+    KIND: t.kind,
+    NAME: t.name,
+    USER: t.user,
+    ROLE: rolesText(t),
+    EXPIRES: utcText(t.expiresAt),
+  }));
 }

@@ -8,7 +8,7 @@ import type { UserReply } from '../../schema/access/access.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
-import { columns } from '../shell/tables.ts';
+import { tableOf } from '../shell/tables.ts';
 import { passwordFileOption, readNewPassword, readPassword } from './prompts.ts';
 import { changeText } from './texts.ts';
 
@@ -113,17 +113,18 @@ function addSetPassword(group: Command, session: Session): void {
 
 function usersText(io: Io, users: readonly UserReply[]): string {
   if (users.length === 0) return 'No users. Create one with `holdfast user create`.\n';
-  const rows = users.map((user) => [
-    user.name,
-    user.role,
-    user.id,
-    utcText(user.createdAt),
-    loginMethodText(user),
-  ]);
   const duplicates = new Set(users.flatMap(({ name, duplicate }) => (duplicate ? [name] : [])));
   const warnings = [...duplicates].map(
     (name) =>
       `${io.style('yellow', `Several users are named ${name}.`)} Remove all but one by id.\n`,
   );
-  return columns(io, ['NAME', 'ROLE', 'ID', 'CREATED', 'LOGIN'], rows) + warnings.join('');
+  return (
+    tableOf(io, users, (user) => ({
+      NAME: user.name,
+      ROLE: user.role,
+      ID: user.id,
+      CREATED: utcText(user.createdAt),
+      LOGIN: loginMethodText(user),
+    })) + warnings.join('')
+  );
 }

@@ -5,7 +5,7 @@ import { ApiError } from '../../api/client/client.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { CopyTaskResult } from '../../schema/backup/copy.ts';
 import type { Session } from '../shell/session.ts';
-import { inline } from '../shell/terminal.ts';
+import { textLines } from '../shell/tables.ts';
 import { counted } from '../shell/texts.ts';
 import { resultOf } from '../tasks/wait-for-task.ts';
 import { backupIds } from './repository-commands.ts';
@@ -55,10 +55,9 @@ function copyText(
   to: string,
 ): string {
   const had = present === 0 ? '' : ` It had ${present} already.`;
-  const lines = [
+  return textLines([
     ...copies.map(({ backup, copy }) => `${backup} -> ${copy}`),
     ...problems.map(({ backup, text }) => `${backup}: ${text}.`),
     `Copied ${counted(copied, 'backup')} to ${to}, and stored ${roundSize(storedBytes)}.${had}`,
-  ];
-  return lines.map((line) => `${inline(line)}\n`).join('');
+  ]);
 }

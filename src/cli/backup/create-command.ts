@@ -4,7 +4,7 @@ import type { Command } from '@commander-js/extra-typings';
 import { roundSize } from '../../model/quantities.ts';
 import type { CreatedBackupReply } from '../../schema/backup/create.ts';
 import type { Session } from '../shell/session.ts';
-import { inline } from '../shell/terminal.ts';
+import { textLines } from '../shell/tables.ts';
 import { resultOf } from '../tasks/wait-for-task.ts';
 import { keyFileOption, repositoryHelp, repositoryKeys } from './repository-options.ts';
 
@@ -37,12 +37,11 @@ export function addCreateCommand(group: Command, session: Session): void {
 function createdText(made: CreatedBackupReply): string {
   const { id, vmName, directory, consistency, consistencyNote } = made;
   const read = `${roundSize(made.readBytes)} of ${roundSize(made.sizeBytes)}`;
-  const lines = [
+  return textLines([
     `Created backup ${id} of VM ${vmName} in ${directory}.`,
     `Read ${read}${made.incremental ? ' (only changes)' : ''}, and stored ${roundSize(made.storedBytes)}.`,
     ...(consistency === 'filesystem' ? ['The guest agent had frozen the file systems.'] : []),
     ...(consistency === 'crash' ? [`It is crash-consistent: ${consistencyNote}.`] : []),
     ...made.missingDisks.map((disk) => `It has no ${disk}, which was not accessible.`),
-  ];
-  return lines.map((line) => `${inline(line)}\n`).join('');
+  ]);
 }

@@ -13,7 +13,7 @@ import type { FileEntryReply } from '../../schema/backup/files.ts';
 import type { Io } from '../shell/io.ts';
 import { interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
-import { columns } from '../shell/tables.ts';
+import { columns, tableOf } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
 import { counted, timeText } from '../shell/texts.ts';
 import { fromOption, keyFileOption, repositoryKeys } from './repository-options.ts';
@@ -75,13 +75,12 @@ async function backupMeant(
 
 function fileSystemTable(io: Io, entries: readonly FileEntryReply[]): string {
   if (entries.length === 0) return 'Found no file system. Encrypted ones cannot be read.\n';
-  const rows = entries.map(({ name, format = '-', sizeBytes = 0, label }) => [
-    `/${name}`,
-    format,
-    roundSize(sizeBytes),
-    label || '-',
-  ]);
-  return columns(io, ['PATH', 'TYPE', 'SIZE', 'LABEL'], rows);
+  return tableOf(io, entries, ({ name, format = '-', sizeBytes = 0, label }) => ({
+    PATH: `/${name}`,
+    TYPE: format,
+    SIZE: roundSize(sizeBytes),
+    LABEL: label || '-',
+  }));
 }
 
 /** Fixed widths, because `columns` is too slow for a folder of many thousand files. */

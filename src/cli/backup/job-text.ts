@@ -4,7 +4,7 @@ import { selectionText, summaryText } from '../../model/backup/job-run.ts';
 import { utcText } from '../../model/calendar/local-time.ts';
 import type { BackupJobReply } from '../../schema/backup/jobs.ts';
 import type { Io } from '../shell/io.ts';
-import { columns, pairs } from '../shell/tables.ts';
+import { pairs, tableOf } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
 import { checksText, copiesText, keepText, stateText } from './schedule-text.ts';
 
@@ -23,21 +23,17 @@ export function jobTable(io: Io, jobs: readonly BackupJobReply[], vm?: string): 
   if (jobs.length === 0 && vm !== undefined) return `No backup job covers VM ${vm}.\n`;
   if (jobs.length === 0)
     return 'There are no backup jobs. Add one with `holdfast backup job set`.\n';
-  return columns(
-    io,
-    ['NAME', 'COVERS', 'VMS', 'CALENDAR', 'KEEP', 'STATE', 'LAST RUN', 'NEXT RUN', 'REPOSITORY'],
-    jobs.map((job) => [
-      job.name,
-      selectionText(job),
-      String(job.vms.length),
-      inline(job.calendar),
-      keepText(job.keep),
-      stateText(io, job.state),
-      job.lastRun ? summaryText(job.lastRun) : '-',
-      nextText(job),
-      inline(job.repository),
-    ]),
-  );
+  return tableOf(io, jobs, (job) => ({
+    NAME: job.name,
+    COVERS: selectionText(job),
+    VMS: job.vms.length,
+    CALENDAR: job.calendar,
+    KEEP: keepText(job.keep),
+    STATE: stateText(io, job.state),
+    'LAST RUN': job.lastRun ? summaryText(job.lastRun) : '-',
+    'NEXT RUN': nextText(job),
+    REPOSITORY: job.repository,
+  }));
 }
 
 export function jobText(io: Io, job: BackupJobReply): string {
@@ -59,16 +55,12 @@ export function jobText(io: Io, job: BackupJobReply): string {
     ['Next run', nextText(job)],
   ]);
   if (job.vms.length === 0) return `${facts}\nIt covers no VM.\n`;
-  const table = columns(
-    io,
-    ['VM', 'STATE', 'LAST BACKUP', 'NEXT BACKUP', 'ERROR'],
-    job.vms.map(({ vmName, state, lastSuccessAt, nextAt, error }) => [
-      vmName,
-      stateText(io, state),
-      lastSuccessAt === null ? '-' : utcText(lastSuccessAt),
-      state === 'paused' ? '-' : utcText(nextAt),
-      inline(error ?? '-'),
-    ]),
-  );
+  const table = tableOf(io, job.vms, ({ vmName, state, lastSuccessAt, nextAt, error }) => ({
+    VM: vmName,
+    STATE: stateText(io, state),
+    'LAST BACKUP': lastSuccessAt === null ? '-' : utcText(lastSuccessAt),
+    'NEXT BACKUP': state === 'paused' ? '-' : utcText(nextAt),
+    ERROR: error ?? '-',
+  }));
   return `${facts}\n${table}`;
 }

@@ -4,12 +4,8 @@ import { roundSize } from '../../model/quantities.ts';
 import type { BackupListReply, BackupReply } from '../../schema/backup/backups.ts';
 import type { PruneTaskResult, VerifyTaskResult } from '../../schema/backup/results.ts';
 import type { Io } from '../shell/io.ts';
-import { columns } from '../shell/tables.ts';
-import { inline } from '../shell/terminal.ts';
+import { columns, textLines } from '../shell/tables.ts';
 import { counted, timeText } from '../shell/texts.ts';
-
-const lines = (texts: readonly string[]): string =>
-  texts.map((text) => `${inline(text)}\n`).join('');
 
 function stateText(io: Io, { damaged, abandoned }: BackupReply): string {
   if (damaged) return io.style('red', 'damaged');
@@ -46,7 +42,7 @@ export function verifyText(result: VerifyTaskResult): string {
   const { backups, readBytes, damagedCount, damaged, problems } = result;
   const checked = `Checked ${counted(backups, 'backup')} (${roundSize(readBytes)} read)`;
   if (damagedCount === 0) return `${checked}, and found no damage.\n`;
-  return lines([
+  return textLines([
     ...problems.map(({ text }) => `${text}.`),
     `${checked}. These are damaged:`,
     ...damaged.map((id) => `  ${id}`),
@@ -76,5 +72,5 @@ export function pruneText({
   const read = held.map(
     (id) => `Backup ${id} is being read, so its data stays. A later prune frees it.`,
   );
-  return lines([...backups, ...more, ...others, ...locks, ...read, summary]);
+  return textLines([...backups, ...more, ...others, ...locks, ...read, summary]);
 }

@@ -3,7 +3,7 @@
 import { utcText } from '../../model/calendar/local-time.ts';
 import type { BackupScheduleBody, BackupScheduleReply } from '../../schema/backup/schedules.ts';
 import type { Io } from '../shell/io.ts';
-import { columns } from '../shell/tables.ts';
+import { tableOf } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
 
 export function keepText(keep: BackupScheduleReply['keep']): string {
@@ -41,33 +41,18 @@ export function scheduleTable(io: Io, schedules: readonly BackupScheduleReply[])
   if (schedules.length === 0) {
     return 'There are no backup schedules. Add one with `holdfast backup schedule set`. For jobs, see `holdfast backup job list`.\n';
   }
-  const table = columns(
-    io,
-    [
-      'VM',
-      'NAME',
-      'CALENDAR',
-      'KEEP',
-      'STATE',
-      'LAST BACKUP',
-      'NEXT RUN',
-      'REPOSITORY',
-      'CHECKS',
-      'COPIES',
-    ],
-    schedules.map((one) => [
-      one.vmName,
-      one.name,
-      inline(one.calendar),
-      keepText(one.keep),
-      stateText(io, one.state),
-      one.lastSuccessAt === null ? '-' : utcText(one.lastSuccessAt),
-      one.paused === undefined ? utcText(one.nextAt) : '-',
-      inline(one.repository),
-      checksText(one) || '-',
-      copiesText(one),
-    ]),
-  );
+  const table = tableOf(io, schedules, (one) => ({
+    VM: one.vmName,
+    NAME: one.name,
+    CALENDAR: one.calendar,
+    KEEP: keepText(one.keep),
+    STATE: stateText(io, one.state),
+    'LAST BACKUP': one.lastSuccessAt === null ? '-' : utcText(one.lastSuccessAt),
+    'NEXT RUN': one.paused === undefined ? utcText(one.nextAt) : '-',
+    REPOSITORY: one.repository,
+    CHECKS: checksText(one) || '-',
+    COPIES: copiesText(one),
+  }));
   const errors = schedules.flatMap(({ vmName, name, last }) =>
     last === null || last.error === null
       ? []

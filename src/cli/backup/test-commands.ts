@@ -5,6 +5,7 @@ import { backupIdPattern } from '../../model/backup/backup.ts';
 import type { TestTaskResult } from '../../schema/backup/boot-test.ts';
 import { replaceFile } from '../console/screenshot.ts';
 import type { Session } from '../shell/session.ts';
+import { textLines } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
 import { resultOf } from '../tasks/wait-for-task.ts';
 import { durationUpTo } from '../values/quantity-arguments.ts';
@@ -59,11 +60,10 @@ export function addTestCommands(group: Command, session: Session): void {
 function passedText(result: TestTaskResult, repositoryOptions: string): string {
   const { backup, vmName, restoreMs, bootMs, hasScreenshot } = result;
   const seconds = (ms: number): string => `${Math.ceil(ms / 1000)} s`;
-  const lines = [
+  return textLines([
     `Backup ${backup} of VM ${vmName} has passed: the restore took ${seconds(restoreMs)}, and the guest answered ${seconds(bootMs)} later.`,
     ...(hasScreenshot
       ? [`To see its display: \`holdfast backup screenshot ${backup} ${repositoryOptions}\`.`]
       : []),
-  ];
-  return lines.map((line) => `${inline(line)}\n`).join('');
+  ]);
 }

@@ -4,8 +4,7 @@ import type { StorageRecoveryBody, StorageRecoveryReply } from '../../schema/sto
 import { AlreadyReported } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
-import { columns } from '../shell/tables.ts';
-import { inline } from '../shell/terminal.ts';
+import { tableOf, withNotes } from '../shell/tables.ts';
 
 /** Fails if a VM was refused, so that a script notices an incomplete recovery. */
 export async function recoverFrom(
@@ -29,15 +28,14 @@ function recoveryText(
   { vms, skipped }: StorageRecoveryReply,
   { dryRun, start }: StorageRecoveryBody,
 ): string {
-  const table = columns(
-    io,
-    ['VM', 'FROM CLUSTER', 'DISKS', 'WAS', 'RESULT'],
-    vms.map(({ name, cluster, disks, wasProtected, outcome, started }) => [
-      ...[name, cluster, `${disks.filter(({ image }) => image !== null).length}/${disks.length}`],
-      wasProtected ? 'protected' : 'unprotected',
+  const table = tableOf(io, vms, ({ name, cluster, disks, wasProtected, outcome, started }) => ({
+    VM: name,
+    'FROM CLUSTER': cluster,
+    DISKS: `${disks.filter(({ image }) => image !== null).length}/${disks.length}`,
+    WAS: wasProtected ? 'protected' : 'unprotected',
+    RESULT:
       outcome === 'refused' ? io.style('red', outcome) : `${outcome}${started ? ', started' : ''}`,
-    ]),
-  );
+  }));
   const details = [
     ...vms.flatMap(({ name, refusal, disks, notes }) =>
       [
@@ -59,5 +57,5 @@ function recoveryText(
     );
   }
   const head = vms.length === 0 ? `No image of storage ${storage} describes a VM.\n` : table;
-  return `${head}${details.length === 0 ? '' : `\n${details.map(inline).join('\n')}\n`}`;
+  return withNotes(head, details);
 }

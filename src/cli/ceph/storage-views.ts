@@ -13,9 +13,9 @@ const colours = { ok: 'green', degraded: 'yellow', unavailable: 'red' } as const
 const size = (bytes?: number | null): string => (bytes == null ? '-' : roundSize(bytes));
 
 /** For the cluster status. */
-export function storageRows(io: Io, { storages = [] }: ClusterReply): [string, string][] {
+export function storagesText(io: Io, { storages = [] }: ClusterReply): string | null {
   const states = storages.map(({ name, state }) => `${name} (${io.style(colours[state], state)})`);
-  return states.length === 0 ? [] : [['Storages', states.join(', ')]];
+  return states.join(', ') || null;
 }
 
 export function storageTable(io: Io, storages: readonly ListedStorage[]): string {
@@ -36,24 +36,19 @@ export function storageTable(io: Io, storages: readonly ListedStorage[]): string
 }
 
 export function storageText(io: Io, storage: StorageReply): string {
-  const options = storage.conf?.trim().split('\n').slice(1) ?? [];
-  const rows: (readonly [string, string | null])[] = [
+  const overview = pairs(io, [
     ['Name', storage.name],
     ['Type', storage.type],
     ['State', io.style(colours[storage.state], storage.state)],
     ['Default', storage.isDefault ? 'yes' : 'no'],
     ['Pool', storage.pool],
     ['User', storage.user && `client.${storage.user}`],
-    ...options.map((line, index) => [index === 0 ? 'ceph.conf' : '', line] as const),
+    ['ceph.conf', storage.conf?.trim().split('\n').slice(1)],
     ['Used', size(storage.storedBytes)],
     ['Free', size(storage.availableBytes)],
     ['Disks', `${storage.disks} (${roundSize(storage.provisionedBytes)} provisioned)`],
     ['VMs', storage.vms.join(', ') || '-'],
-  ];
-  const overview = pairs(
-    io,
-    rows.filter((row): row is [string, string] => row[1] !== null),
-  );
+  ]);
   const hosts = storage.hosts.map(({ host, state, problem }) => [
     host,
     state === 'failed' ? io.style('red', state) : state,

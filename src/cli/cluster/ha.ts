@@ -6,9 +6,10 @@ import { timingProfiles } from '../../model/settings/timing-profile.ts';
 import type { HaStatusReply } from '../../schema/cluster/ha.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
-import { columns, pairs } from '../shell/tables.ts';
+import { pairs } from '../shell/tables.ts';
 import { timeText } from '../shell/texts.ts';
 import { showReply, watchOption } from '../shell/watch.ts';
+import { waitingTable } from '../tables/host.ts';
 import { pendingText } from '../tables/pending.ts';
 import { durationUpTo } from '../values/quantity-arguments.ts';
 
@@ -70,18 +71,13 @@ function utcText(wallTimeMs: number): string {
 
 function statusText(io: Io, status: HaStatusReply): string {
   const { armed, disarmedSince, disarmedUntil, master, waiting } = status;
+  const until = disarmedUntil === null ? '`holdfast ha arm`' : utcText(disarmedUntil);
   const summary = pairs(io, [
     ['HA', armed ? io.style('green', 'armed') : io.style('red', 'disarmed')],
-    ...(disarmedSince === null
-      ? []
-      : ([
-          ['Since', utcText(disarmedSince)],
-          ['Until', disarmedUntil === null ? '`holdfast ha arm`' : utcText(disarmedUntil)],
-        ] as const)),
+    ['Since', disarmedSince === null ? null : utcText(disarmedSince)],
+    ['Until', disarmedSince === null ? null : until],
     ['Timing', status.timingProfile],
     ['Master', master ?? io.style('red', 'none')],
   ]);
-  if (waiting.length === 0) return summary;
-  const rows = waiting.map(({ name, reason, text }) => [name, reason, text]);
-  return `${summary}\n${columns(io, ['WAITING', 'FOR', 'REASON'], rows)}`;
+  return summary + waitingTable(io, waiting);
 }

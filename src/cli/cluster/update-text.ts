@@ -4,8 +4,7 @@ import { oldCodeTexts, stepTexts } from '../../model/ha/update.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
 import type { HostSoftwareReply, UpdatePlan, UpdateReply } from '../../schema/cluster/update.ts';
 import type { Io } from '../shell/io.ts';
-import { columns, pairs } from '../shell/tables.ts';
-import { inline } from '../shell/terminal.ts';
+import { columns, pairs, withNotes } from '../shell/tables.ts';
 
 export function planText(io: Io, { hosts }: UpdatePlan): string {
   const table = columns(
@@ -22,7 +21,7 @@ export function planText(io: Io, { hosts }: UpdatePlan): string {
     ...stuck.map((vm) => `${name}: VM ${vm.name} stays. ${vm.reason}`),
     ...blockers.map((text) => `${name}: ${text}`),
   ]);
-  return [table, ...(notes.length === 0 ? [] : [`${notes.map(inline).join('\n')}\n`])].join('\n');
+  return withNotes(table, notes);
 }
 
 function stepText({ step, detail, hasRebooted }: UpdateReply['hosts'][number]): string {
@@ -46,8 +45,8 @@ export function statusText(
   const { state, problem, nextStep, hosts, current } = status;
   const summary = pairs(io, [
     ['Update', state === 'failed' ? io.style('red', state) : state],
-    ...(problem === null ? [] : [['Problem', problem] as const]),
-    ...(nextStep === null ? [] : [['Next step', nextStep] as const]),
+    ['Problem', problem],
+    ['Next step', nextStep],
   ]);
   const steps = hosts.map((host) => [
     host.name,

@@ -4,7 +4,7 @@ import { Command } from '@commander-js/extra-typings';
 import type { UpgradeReply } from '../../schema/cluster/upgrade.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
-import { columns, pairs } from '../shell/tables.ts';
+import { pairs, tableOf } from '../shell/tables.ts';
 import { showReply, watchOption } from '../shell/watch.ts';
 
 export function upgradeCommands(session: Session): Command {
@@ -38,18 +38,14 @@ function statusText(io: Io, status: UpgradeReply): string {
   const summary = pairs(io, [
     ['Feature level', `${status.level} of ${status.supportedLevel}`],
     ['Upgrade', status.state],
-    ...(status.nextStep === null ? [] : [['Next step', status.nextStep] as const]),
+    ['Next step', status.nextStep],
   ]);
-  const hosts = columns(
-    io,
-    ['NAME', 'VERSION', 'SUPPORTS', 'LEVEL', 'PROBLEM'],
-    status.hosts.map((host) => [
-      host.name,
-      host.version ?? '-',
-      host.supportedLevel ?? '-',
-      host.level ?? '-',
-      host.blocker ?? (host.reachable ? '-' : 'unreachable'),
-    ]),
-  );
+  const hosts = tableOf(io, status.hosts, (host) => ({
+    NAME: host.name,
+    VERSION: host.version ?? '-',
+    SUPPORTS: host.supportedLevel ?? '-',
+    LEVEL: host.level ?? '-',
+    PROBLEM: host.blocker ?? (host.reachable ? '-' : 'unreachable'),
+  }));
   return `${summary}\n${hosts}`;
 }

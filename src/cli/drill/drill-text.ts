@@ -4,7 +4,7 @@ import { differenceText, subjectText } from '../../model/ha/drill.ts';
 import { formatDuration } from '../../model/quantities.ts';
 import type { DrillPlan, DrillReport } from '../../schema/cluster/drills.ts';
 import type { Io } from '../shell/io.ts';
-import { columns } from '../shell/tables.ts';
+import { columns, textLines } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
 import { counted, spanText, timeText } from '../shell/texts.ts';
 
@@ -31,7 +31,7 @@ export function reportText(io: Io, report: DrillReport): string {
     differenceText(vm, spanText),
     vm.outcome === 'running' ? 'no checks' : span(vm.servesAfterMs),
   ]);
-  const lines = [title, ...problems].map((line) => `${inline(line)}\n`).join('');
+  const lines = textLines([title, ...problems]);
   return rows.length === 0 ? lines : `${lines}\n${columns(io, head, rows)}`;
 }
 

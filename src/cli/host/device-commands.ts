@@ -10,7 +10,7 @@ import { progressLine } from '../maintenance/drain-progress.ts';
 import { AlreadyReported } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
-import { columns } from '../shell/tables.ts';
+import { tableOf } from '../shell/tables.ts';
 import { counted } from '../shell/texts.ts';
 
 const route = '/v1/hosts/:host/devices/:device/drain';
@@ -129,11 +129,11 @@ function statusText(io: Io, status: DeviceDrainReply): string {
       : `${what} is being drained: ${count} left, at most ${roundSize(bytesLeft)} to copy.\n${loss}`;
   const listed = replicas.filter((one) => state !== 'none' || one.state === 'blocked');
   if (listed.length === 0) return summary;
-  const rows = listed.map((one) => [
-    one.disk,
-    roundSize(one.sizeBytes),
-    one.state === 'blocked' ? io.style('red', one.state) : one.state,
-    one.problem ?? (one.to === null ? '' : `to ${one.to}, ${roundSize(one.bytesLeft)} left`),
-  ]);
-  return `${summary}\n${columns(io, ['DISK', 'SIZE', 'STATE', 'DETAIL'], rows)}`;
+  return `${summary}\n${tableOf(io, listed, (one) => ({
+    DISK: one.disk,
+    SIZE: roundSize(one.sizeBytes),
+    STATE: one.state === 'blocked' ? io.style('red', one.state) : one.state,
+    DETAIL:
+      one.problem ?? (one.to === null ? '' : `to ${one.to}, ${roundSize(one.bytesLeft)} left`),
+  }))}`;
 }

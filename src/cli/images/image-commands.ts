@@ -11,7 +11,7 @@ import type { Io } from '../shell/io.ts';
 import { vmName } from '../shell/names.ts';
 import type { Session } from '../shell/session.ts';
 import { defined, withHome } from '../shell/settings.ts';
-import { columns, pairs } from '../shell/tables.ts';
+import { columns, pairs, tableOf } from '../shell/tables.ts';
 import { timeText } from '../shell/texts.ts';
 import { showReply, watchOption } from '../shell/watch.ts';
 import { resultOrCancel } from '../tasks/wait-for-task.ts';
@@ -123,18 +123,14 @@ async function add(session: Session, from: string, body: ImageDownloadBody): Pro
 
 function imageTable(io: Io, images: readonly ImageReply[]): string {
   if (images.length === 0) return 'The library is empty. Add an image with `holdfast image add`.\n';
-  return columns(
-    io,
-    ['NAME', 'KIND', 'SIZE', 'STATE', 'ADDED', 'SOURCE'],
-    images.map(({ name, kind, sizeBytes, state, addedAt, source }) => [
-      name,
-      kindNames[kind],
-      roundSize(sizeBytes),
-      state,
-      timeText(addedAt),
-      source,
-    ]),
-  );
+  return tableOf(io, images, ({ name, kind, sizeBytes, state, addedAt, source }) => ({
+    NAME: name,
+    KIND: kindNames[kind],
+    SIZE: roundSize(sizeBytes),
+    STATE: state,
+    ADDED: timeText(addedAt),
+    SOURCE: source,
+  }));
 }
 
 function imageText(io: Io, image: ImageReply): string {

@@ -7,7 +7,7 @@ import type { MaintenanceReply, StopVerdictReply } from '../../schema/cluster/ma
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
-import { columns } from '../shell/tables.ts';
+import { tableOf } from '../shell/tables.ts';
 import { counted } from '../shell/texts.ts';
 import { showReply, watchOption } from '../shell/watch.ts';
 import { durationUpTo } from '../values/quantity-arguments.ts';
@@ -134,15 +134,14 @@ function statusText(io: Io, status: MaintenanceReply): string {
     lines.push(`${on ? 'To return afterwards' : 'Returning'}: ${away.join(', ')}`);
   const summary = `${lines.join('\n')}\n`;
   if (vms.length === 0) return summary;
-  const rows = vms.map(({ name, state, to, percent, problem }) => [
-    name,
-    state === 'blocked' ? io.style('red', state) : state,
-    state === 'migrating' ? `to ${to}, ${percent ?? 0}%` : (problem ?? ''),
-  ]);
   const hint = vms.some(({ state }) => state === 'blocked')
     ? `\nRemove the cause or stop the VM, then run \`holdfast host maintenance on ${host}\` again.\n`
     : '';
-  return `${summary}\n${columns(io, ['VM', 'STATE', 'DETAIL'], rows)}${hint}`;
+  return `${summary}\n${tableOf(io, vms, ({ name, state, to, percent, problem }) => ({
+    VM: name,
+    STATE: state === 'blocked' ? io.style('red', state) : state,
+    DETAIL: state === 'migrating' ? `to ${to}, ${percent ?? 0}%` : (problem ?? ''),
+  }))}${hint}`;
 }
 
 function addOkToStop(host: Command, session: Session): void {

@@ -11,7 +11,7 @@ import { readInput } from '../shell/input.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
-import { columns } from '../shell/tables.ts';
+import { tableOf } from '../shell/tables.ts';
 import { showReply, watchOption } from '../shell/watch.ts';
 import { pendingText } from '../tables/pending.ts';
 import { accumulated } from '../values/option-rules.ts';
@@ -116,19 +116,14 @@ function addCreate(email: Command, session: Session): void {
 
 function emailTable(io: Io, notifications: readonly EmailReply[]): string {
   if (notifications.length === 0) return 'There are no e-mail notifications.\n';
-  const rows = notifications.map((one) => [
-    one.name,
-    one.to.join(', '),
-    `${formatAddress({ host: one.server, port: one.port })} (${one.security})`,
-    selectionText(one.events),
-    one.delivered,
-    one.queued,
-    one.failed + one.dropped,
-    one.lastError ?? '',
-  ]);
-  return columns(
-    io,
-    ['NAME', 'TO', 'SERVER', 'EVENTS', 'DELIVERED', 'QUEUED', 'LOST', 'ERROR'],
-    rows,
-  );
+  return tableOf(io, notifications, (one) => ({
+    NAME: one.name,
+    TO: one.to.join(', '),
+    SERVER: `${formatAddress({ host: one.server, port: one.port })} (${one.security})`,
+    EVENTS: selectionText(one.events),
+    DELIVERED: one.delivered,
+    QUEUED: one.queued,
+    LOST: one.failed + one.dropped,
+    ERROR: one.lastError ?? '',
+  }));
 }

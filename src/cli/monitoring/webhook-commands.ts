@@ -7,7 +7,7 @@ import { plainName } from '../shell/arguments.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
-import { columns } from '../shell/tables.ts';
+import { tableOf } from '../shell/tables.ts';
 import { showReply, watchOption } from '../shell/watch.ts';
 import { pendingText } from '../tables/pending.ts';
 
@@ -84,12 +84,13 @@ async function readUrl(file: string | undefined): Promise<string> {
 
 function webhookTable(io: Io, webhooks: readonly WebhookReply[]): string {
   if (webhooks.length === 0) return 'There are no webhooks.\n';
-  const rows = webhooks.map((one) => [
-    one.name,
-    one.origin,
-    one.events.join(','),
-    ...[one.delivered, one.queued, one.failed + one.dropped].map(String),
-    one.lastError ?? '',
-  ]);
-  return columns(io, ['NAME', 'ORIGIN', 'EVENTS', 'DELIVERED', 'QUEUED', 'LOST', 'ERROR'], rows);
+  return tableOf(io, webhooks, (one) => ({
+    NAME: one.name,
+    ORIGIN: one.origin,
+    EVENTS: one.events.join(','),
+    DELIVERED: one.delivered,
+    QUEUED: one.queued,
+    LOST: one.failed + one.dropped,
+    ERROR: one.lastError ?? '',
+  }));
 }

@@ -7,7 +7,7 @@ import {
   withOutcome,
 } from '../../model/ha/rehearsal.ts';
 import type { Io } from '../shell/io.ts';
-import { columns } from '../shell/tables.ts';
+import { columns, textLines } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
 import { counted } from '../shell/texts.ts';
 
@@ -19,22 +19,18 @@ export function rehearsalText(
   const [first] = cases;
   const problems = new Set(cases.flatMap((it) => it.problems));
   const parts = [
-    lines(notes),
+    textLines(notes),
     first !== undefined && cases.length === 1 ? vmTable(io, first) : caseTable(io, cases),
     ...findingsOf(cases).map(({ vms, ids, outcome, weakness: { text, cures } }) =>
-      lines([
+      textLines([
         `${vms.join(', ')} would ${outcome === 'down' ? 'stay down after' : 'be down during'} ${ids.join(', ')}: ${text}.`,
         ...cures.map((it) => `  ${it.text}${it.command === null ? '.' : `: ${it.command}`}`),
       ]),
     ),
-    lines([...problems].map((it) => `The result is unreliable. In the simulator: ${it}`)),
+    textLines([...problems].map((it) => `The result is unreliable. In the simulator: ${it}`)),
     verdict(io, cases),
   ];
   return parts.filter((part) => part !== '').join('\n');
-}
-
-function lines(texts: readonly string[]): string {
-  return texts.map((text) => `${inline(text)}\n`).join('');
 }
 
 function seconds(ms: number | null): string {
@@ -62,7 +58,7 @@ function vmTable(io: Io, { title, vms }: RehearsedCase): string {
   const rows = vms
     .filter(({ outcome }) => outcome !== 'unaffected')
     .map((vm) => [vm.name, vm.outcome, vm.from, vm.to ?? '-', seconds(vm.runsAfterMs)]);
-  const head = lines([
+  const head = textLines([
     `${title}. That affects ${rows.length} of ${counted(vms.length, 'running VM')}.`,
   ]);
   return rows.length === 0

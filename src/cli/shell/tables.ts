@@ -27,15 +27,38 @@ export function columns(
   return `${lines.map((line) => line.map(padded).join('').trimEnd()).join('\n')}\n`;
 }
 
+/** A table whose heads are the keys of its rows. There must be at least one item. */
+export function tableOf<Item>(
+  io: Io,
+  items: readonly Item[],
+  rowOf: (item: Item) => Readonly<Record<string, Cell>>,
+): string {
+  const rows = items.map(rowOf);
+  return columns(io, Object.keys(rows[0] ?? {}), rows.map(Object.values));
+}
+
+/** A list has a line for each entry, and its label on the first. A pair without a value is left out. */
+export type Pair = readonly [label: string, value: Cell | readonly string[] | null | undefined];
+
 /** Labels and values, one pair a line. */
-export function pairs(io: Io, rows: readonly (readonly [string, Cell])[]): string {
+export function pairs(io: Io, given: readonly Pair[]): string {
+  const rows = given.flatMap(([label, value]) =>
+    [value ?? []].flat().map((one, index) => [index === 0 ? label : '', String(one)] as const),
+  );
   const width = Math.max(...rows.map(([label]) => label.length)) + 2;
   return rows
-    .map(
-      ([label, value]) =>
-        `${io.style('bold', inline(label).padEnd(width))}${inline(String(value))}\n`,
-    )
+    .map(([label, value]) => `${io.style('bold', inline(label).padEnd(width))}${inline(value)}\n`)
     .join('');
+}
+
+/** Each text on a line of its own. */
+export function textLines(texts: readonly string[]): string {
+  return texts.map((text) => `${inline(text)}\n`).join('');
+}
+
+/** The notes follow the table after an empty line. */
+export function withNotes(table: string, notes: readonly string[]): string {
+  return notes.length === 0 ? table : `${table}\n${textLines(notes)}`;
 }
 
 /** The library compiles a pattern of all emoji, which ASCII can do without. */

@@ -8,7 +8,7 @@ import { type ComparisonRow, compare, ways } from '../../simulator/run/compare.t
 import { recordText } from '../shell/formats.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
-import { columns } from '../shell/tables.ts';
+import { tableOf } from '../shell/tables.ts';
 import { readScenarioFile } from './scenario-file.ts';
 
 export function addCompare(sim: Command, session: Session): void {
@@ -45,31 +45,18 @@ export function addCompare(sim: Command, session: Session): void {
 }
 
 function table(io: Io, rows: readonly ComparisonRow[]): string {
-  const head = [
-    'strategy',
-    'VMs restarted',
-    'median',
-    'worst',
-    'failed attempts',
-    'updates refused',
-    'lost or in conflict',
-    'new master knows',
-    'queries',
-    'checks failed',
-  ];
   const seconds = (ms: number | null, none: string) =>
     ms === null ? none : `${(ms / 1000).toFixed(1)} s`;
-  const cells = rows.map((row) => [
-    row.way,
-    String(row.vmsRestarted),
-    seconds(row.medianMs, '-'),
-    seconds(row.worstMs, '-'),
-    String(row.attemptsFailed),
-    String(row.updatesRefused),
-    String(row.updatesLost),
-    row.masterKnowsMs === null ? 'never' : `${Math.ceil(row.masterKnowsMs)} ms`,
-    String(row.counters.accessibilityQueries),
-    String(row.checksFailed),
-  ]);
-  return columns(io, head, cells);
+  return tableOf(io, rows, (row) => ({
+    strategy: row.way,
+    'VMs restarted': row.vmsRestarted,
+    median: seconds(row.medianMs, '-'),
+    worst: seconds(row.worstMs, '-'),
+    'failed attempts': row.attemptsFailed,
+    'updates refused': row.updatesRefused,
+    'lost or in conflict': row.updatesLost,
+    'new master knows': row.masterKnowsMs === null ? 'never' : `${Math.ceil(row.masterKnowsMs)} ms`,
+    queries: row.counters.accessibilityQueries,
+    'checks failed': row.checksFailed,
+  }));
 }

@@ -4,7 +4,7 @@ import { disksAddedSince } from '../../model/snapshots/snapshot.ts';
 import type { SnapshotReply } from '../../schema/vm/snapshots.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
 import type { Io } from '../shell/io.ts';
-import { columns } from '../shell/tables.ts';
+import { tableOf } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
 import { timeText } from '../shell/texts.ts';
 
@@ -17,26 +17,26 @@ export function snapshotTable(io: Io, vm: string, snapshots: readonly SnapshotRe
       ? ''
       : `The removal of ${name} is stopped: ${inline(stopped)}. To resume: \`holdfast snapshot remove ${vm} ${name}\`.\n`,
   );
-  const table = columns(
+  const table = tableOf(
     io,
-    ['NAME', 'CREATED', 'STATE', 'GUEST', 'DESCRIPTION'],
-    snapshots.map(({ name, createdAtMs, state, stopped, guest, hasMemory, description }) => [
-      name,
-      timeText(createdAtMs),
-      state === 'ready' ? state : io.style('yellow', stopped ? 'removal stopped' : state),
-      hasMemory === true ? 'with memory' : guest,
-      inline(description ?? '-'),
-    ]),
+    snapshots,
+    ({ name, createdAtMs, state, stopped, guest, hasMemory, description }) => ({
+      NAME: name,
+      CREATED: timeText(createdAtMs),
+      STATE: state === 'ready' ? state : io.style('yellow', stopped ? 'removal stopped' : state),
+      GUEST: hasMemory === true ? 'with memory' : guest,
+      DESCRIPTION: description ?? '-',
+    }),
   );
   return table + notes.join('');
 }
 
 /** For `vm show`. */
-export function snapshotRows({ snapshots = [] }: VmReply['spec']): [string, string][] {
+export function snapshotNames({ snapshots = [] }: VmReply['spec']): string | null {
   const names = snapshots.map(({ name, state, stopped }) =>
     state === 'ready' ? name : `${name} (${stopped ? 'removal stopped' : state})`,
   );
-  return names.length === 0 ? [] : [['Snapshots', names.join(', ')]];
+  return names.join(', ') || null;
 }
 
 /** Null if the revert will be refused anyway. */

@@ -9,8 +9,8 @@ import type {
   StandbyTagReply,
 } from '../../schema/standby/standbys.ts';
 import type { Io } from '../shell/io.ts';
-import { columns, pairs } from '../shell/tables.ts';
-import { inline } from '../shell/terminal.ts';
+import { columns, pairs, textLines, withNotes } from '../shell/tables.ts';
+import { timeText } from '../shell/texts.ts';
 
 export const ageText = ({ ageMs }: StandbyReply): string =>
   ageMs === null ? '-' : roughDuration(ageMs);
@@ -22,8 +22,6 @@ function stateText(io: Io, { isLate, problem }: StandbyReply): string {
 
 /** A host of release 0.4.0 sends no such list. */
 export const orNone = <One>(list: readonly One[] | undefined): readonly One[] => list ?? [];
-
-const lines = (all: readonly string[]): string => all.map((line) => `${inline(line)}\n`).join('');
 
 function tagText({ tag, repository, more, problem }: StandbyTagReply): string {
   if (problem) return `VMs with the tag ${tag} cannot be added from ${repository}: ${problem}`;
@@ -59,7 +57,7 @@ export function standbyTable(
     ...missing.map(({ name, reason }) => `${name}: ${reason}`),
     ...tags.map(tagText),
   ];
-  return notes.length === 0 ? table : `${table}\n${lines(notes)}`;
+  return withNotes(table, notes);
 }
 
 export function standbyDetail(io: Io, one: StandbyReply): string {
@@ -79,7 +77,7 @@ export function standbyDetail(io: Io, one: StandbyReply): string {
   }).filter(([, value]) => value !== '');
   const rows = one.points.map(({ backup, createdAt, cluster }) => [
     backup,
-    new Date(createdAt).toISOString().slice(0, 19).replace('T', ' '),
+    timeText(createdAt),
     cluster,
   ]);
   return `${pairs(io, facts)}\n${columns(io, ['RECOVERY POINT', 'TIME (UTC)', 'CLUSTER'], rows)}`;
@@ -87,7 +85,7 @@ export function standbyDetail(io: Io, one: StandbyReply): string {
 
 export function addedText({ added }: StandbysAdded, tag: string | undefined): string {
   const none = `No new VM of another cluster has the tag ${tag} in its newest backup.`;
-  return lines([
+  return textLines([
     ...added.flatMap(({ name, backup, notes }) => [
       `Added standby VM ${name} at backup ${backup}.`,
       ...notes.map((note) => `  ${note}.`),

@@ -16,7 +16,7 @@ import { confirm, isInteractive } from '../shell/confirm.ts';
 import { AlreadyReported, Interrupted, UsageError } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
-import { columns } from '../shell/tables.ts';
+import { columns, withNotes } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
 import { resultOrCancel } from '../tasks/wait-for-task.ts';
 import { durationUpTo } from '../values/quantity-arguments.ts';
@@ -180,9 +180,9 @@ function planText(io: Io, { vms: plans, missing }: PromotionPlans): string {
   const remarks = [
     ...plans.flatMap(({ name, notes }) => orNone(notes).map((note) => `${name}: ${note}.`)),
     ...orNone(missing).map(missingText),
-  ].map((line) => `${inline(line)}\n`);
+  ];
   const table = columns(io, ['NAME', 'DATA OF (UTC)', 'LOSES', 'PROMOTION'], rows);
-  return remarks.length === 0 ? table : `${table}\n${remarks.join('')}`;
+  return withNotes(table, remarks);
 }
 
 async function report(
@@ -203,8 +203,8 @@ async function report(
     ...result.vms.flatMap(({ name, error }) =>
       error ? `${name}: ${error.message}. ${error.todo}`.trim() : [],
     ),
-  ].map((line) => `${inline(line)}\n`);
+  ];
   const table = columns(io, ['NAME', 'RESULT', 'DATA OF (UTC)', 'AFTER'], rows);
-  session.print(result, () => (remarks.length === 0 ? table : `${table}\n${remarks.join('')}`));
+  session.print(result, () => withNotes(table, remarks));
   if (result.vms.some(({ error }) => error !== null)) throw new AlreadyReported();
 }

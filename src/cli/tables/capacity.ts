@@ -5,29 +5,23 @@ import { roundSize } from '../../model/quantities.ts';
 import type { ClusterReply, HostReply } from '../../schema/cluster/cluster.ts';
 import type { Io } from '../shell/io.ts';
 
-export function loadCells({ load, cpus, memoryBytes }: HostReply): [string, string] {
-  if (load == null) return ['-', '-'];
-  return [percent(load.cpus, cpus), percent(load.memoryBytes, memoryBytes)];
+export function loadCells({ load, cpus, memoryBytes }: HostReply): Record<'CPU%' | 'MEM%', string> {
+  if (load == null) return { 'CPU%': '-', 'MEM%': '-' };
+  return { 'CPU%': percent(load.cpus, cpus), 'MEM%': percent(load.memoryBytes, memoryBytes) };
 }
 
-export function loadRows(host: HostReply): [string, string][] {
-  if (host.load == null) return [];
-  const [cpu, memory] = loadCells(host);
-  const { cpus, memoryBytes } = host.load;
-  return [
-    [
-      'Guest load',
-      `${cpus.toFixed(2)} CPUs (${cpu}), ${roundSize(memoryBytes)} of memory (${memory})`,
-    ],
-  ];
+export function loadText({ load, cpus, memoryBytes }: HostReply): string | null {
+  if (load == null) return null;
+  const cpu = `${load.cpus.toFixed(2)} CPUs (${percent(load.cpus, cpus)})`;
+  return `${cpu}, ${roundSize(load.memoryBytes)} of memory (${percent(load.memoryBytes, memoryBytes)})`;
 }
 
-export function toleranceRows(io: Io, { tolerance }: ClusterReply): [string, string][] {
-  if (tolerance === undefined) return [];
+export function toleranceText(io: Io, { tolerance }: ClusterReply): string | null {
+  if (tolerance === undefined) return null;
   const { hostFailures, isExact, limit } = tolerance;
   const count = `${isExact ? '' : 'at least '}${reserveText(hostFailures)}`;
   const styled = hostFailures === 0 ? io.style('yellow', count) : count;
-  return [['Tolerates', limit === null ? styled : `${styled}; ${limit}`]];
+  return limit === null ? styled : `${styled}; ${limit}`;
 }
 
 function percent(used: number, total: number): string {

@@ -7,7 +7,7 @@ import type { ListedStorage } from '../../schema/storage/ceph.ts';
 import type { ObjectReply } from '../../schema/storage/storage.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
 import type { Io } from '../shell/io.ts';
-import { columns } from '../shell/tables.ts';
+import { tableOf } from '../shell/tables.ts';
 import { failures } from './policy.ts';
 
 /** What does not apply to a kind of disk is null. */
@@ -99,19 +99,15 @@ function stateOf(object: ObjectReply | undefined): DiskEntry['state'] {
 
 export function diskTable(io: Io, disks: readonly DiskEntry[]): string {
   if (disks.length === 0) return 'There are no disks.\n';
-  return columns(
-    io,
-    ['DISK', 'SIZE', 'TOLERATES', 'HOSTS', 'REQUIRED', 'STATE', 'NOTE'],
-    disks.map((disk) => [
-      `${disk.vm}/${disk.disk}`,
-      disk.sizeBytes === null ? '-' : roundSize(disk.sizeBytes),
-      disk.policy === null ? '-' : failures(disk.policy),
-      disk.hosts.join(',') || '-',
-      disk.required ? 'yes' : 'no',
-      stateText(io, disk),
-      noteText(disk),
-    ]),
-  );
+  return tableOf(io, disks, (disk) => ({
+    DISK: `${disk.vm}/${disk.disk}`,
+    SIZE: disk.sizeBytes === null ? '-' : roundSize(disk.sizeBytes),
+    TOLERATES: disk.policy === null ? '-' : failures(disk.policy),
+    HOSTS: disk.hosts.join(',') || '-',
+    REQUIRED: disk.required ? 'yes' : 'no',
+    STATE: stateText(io, disk),
+    NOTE: noteText(disk),
+  }));
 }
 
 function noteText(disk: DiskEntry): string {

@@ -4,13 +4,12 @@ import { roughDuration } from '../../model/text/rough-duration.ts';
 import { hostStateText, protectionWords } from '../../model/text/state-words.ts';
 import type { HostExplanationReply, VmExplanationReply } from '../../schema/monitoring/why.ts';
 import type { Io } from '../shell/io.ts';
-import { pairs } from '../shell/tables.ts';
+import { type Pair, pairs } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
 import { timeText } from '../shell/texts.ts';
 
 type Explanation = VmExplanationReply | HostExplanationReply;
 type Finding = Explanation['findings'][number];
-type Row = readonly [string, string];
 
 export function vmExplanationText(io: Io, answer: VmExplanationReply): string {
   return explanationText(io, answer, [
@@ -37,26 +36,24 @@ function contactsText({ seenBy, notSeenBy }: HostExplanationReply['haNetwork']):
   return parts.join('; ') || 'no other host is in contact';
 }
 
-function explanationText(io: Io, answer: Explanation, overview: readonly Row[]): string {
+function explanationText(io: Io, answer: Explanation, overview: readonly Pair[]): string {
   const { summary, findings, view, at } = answer;
   const blocks = findings.map((finding, index) => {
     const rows = [...(index === 0 ? overview : []), ...rowsOf(finding, at)];
     const head = io.style('bold', inline(index === 0 ? summary : finding.text));
     const gap = index === 0 ? '\n' : '';
-    return `${head}\n${gap}${rows.length === 0 ? '' : pairs(io, rows)}${actionsText(finding)}`;
+    return `${head}\n${gap}${pairs(io, rows)}${actionsText(finding)}`;
   });
   const limitation =
     view.limitation === null ? [] : [`${io.style('yellow', inline(view.limitation))}\n`];
   return [...blocks, ...limitation].join('\n');
 }
 
-function rowsOf({ since, details, next }: Finding, at: number): Row[] {
+function rowsOf({ since, details, next }: Finding, at: number): Pair[] {
   return [
-    ...(since === null
-      ? []
-      : [['Since', `${timeText(since)} UTC (${roughDuration(at - since)} ago)`] as const]),
-    ...details.map((detail, index): Row => [index === 0 ? 'Details' : '', detail]),
-    ...(next === null ? [] : [['Next', next] as const]),
+    ['Since', since === null ? null : `${timeText(since)} UTC (${roughDuration(at - since)} ago)`],
+    ['Details', details],
+    ['Next', next],
   ];
 }
 

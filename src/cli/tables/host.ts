@@ -6,10 +6,10 @@ import { roundSize } from '../../model/quantities.ts';
 import { lastScrubText, scrubProblems, scrubProgressText } from '../../model/text/scrub-text.ts';
 import { hostStateText } from '../../model/text/state-words.ts';
 import type { ClusterReply, Device, HostReply } from '../../schema/cluster/cluster.ts';
-import { storageRows } from '../ceph/storage-views.ts';
+import { storagesText } from '../ceph/storage-views.ts';
 import type { Io } from '../shell/io.ts';
-import { columns, pairs } from '../shell/tables.ts';
-import { loadCells, loadRows, toleranceRows } from './capacity.ts';
+import { columns, type Pair, pairs, tableOf } from '../shell/tables.ts';
+import { loadCells, loadText, toleranceText } from './capacity.ts';
 import { migrationTable } from './migration.ts';
 import { warningsText } from './warnings.ts';
 
@@ -19,93 +19,66 @@ export function hostTable(io: Io, hosts: readonly HostReply[]): string {
   // The member of a project is not told.
   const hasDisks = hosts.some((host) => host.diskTotalBytes !== undefined);
   const hasSites = hosts.some((host) => host.site !== null);
-  return columns(
-    io,
-    [
-      'NAME',
-      ...(hasSites ? ['SITE'] : []),
-      'STATE',
-      'STORAGE',
-      'VMS',
-      'CPUS',
-      'MEMORY',
-      ...(hasLoad ? ['CPU%', 'MEM%'] : []),
-      ...(hasDisks ? ['DISK FREE', 'DISK TOTAL'] : []),
-      'VERSION',
-      'ACCEL',
-      'PROBLEM',
-    ],
-    hosts.map((host) => [
-      host.name,
-      ...(hasSites ? [host.site ?? '-'] : []),
-      stateText(io, host),
-      host.storage === 'reachable' ? host.storage : io.style('red', host.storage),
-      host.vms,
-      host.cpus,
-      roundSize(host.memoryBytes),
-      ...(hasLoad ? loadCells(host) : []),
-      ...(hasDisks
-        ? [host.diskFreeBytes, host.diskTotalBytes].map((it) => roundSize(it ?? 0))
-        : []),
-      host.version ?? '-',
-      host.capabilities?.accelerator ?? '-',
-      problemText(io, host),
-    ]),
-  );
+  return tableOf(io, hosts, (host) => ({
+    NAME: host.name,
+    ...(hasSites && { SITE: host.site ?? '-' }),
+    STATE: stateText(io, host),
+    STORAGE: storageText(io, host),
+    VMS: host.vms,
+    CPUS: host.cpus,
+    MEMORY: roundSize(host.memoryBytes),
+    ...(hasLoad && loadCells(host)),
+    ...(hasDisks && {
+      'DISK FREE': roundSize(host.diskFreeBytes ?? 0),
+      'DISK TOTAL': roundSize(host.diskTotalBytes ?? 0),
+    }),
+    VERSION: host.version ?? '-',
+    ACCEL: host.capabilities?.accelerator ?? '-',
+    PROBLEM: problemText(io, host),
+  }));
 }
 
 export function hostText(io: Io, host: HostReply): string {
   const overview = pairs(io, [
     ['Name', host.name],
-    ...(host.site === null ? [] : [['Site', host.site] as const]),
+    ['Site', host.site],
     ['State', stateText(io, host)],
-    ['Storage', host.storage === 'reachable' ? host.storage : io.style('red', host.storage)],
+    ['Storage', storageText(io, host)],
     ...linkRows(io, host),
     ['VMs', host.vms],
     ['CPUs', host.cpus],
     ['Memory', roundSize(host.memoryBytes)],
-    ...loadRows(host),
+    ['Guest load', loadText(host)],
     ['Version', host.version ?? '-'],
     ...capabilityRows(host),
   ]);
   if (host.devices === undefined) return overview;
   if (host.devices.length === 0) return `${overview}\nIts devices have not been reported yet.\n`;
-  const devices = columns(
-    io,
-    [
-      'DEVICE',
-      'CLASS',
-      'HEALTH',
-      'FREE',
-      'TOTAL',
-      'COMPONENTS',
-      'LATENCY',
-      'SCRUB',
-      'SCRUBBED',
-      'PROBLEM',
-    ],
-    host.devices.map((device) => [
-      device.name,
-      device.class,
-      healthText(io, device),
-      device.problem === null ? roundSize(device.freeBytes) : '-',
-      device.problem === null ? roundSize(device.totalBytes) : '-',
-      device.components,
-      device.latencyMs === null ? '-' : `${device.latencyMs.toFixed(1)} ms`,
-      ...scrubCells(device),
-      device.problem ?? deviceWarnings(io, device),
-    ]),
-  );
+  const devices = tableOf(io, host.devices, (device) => ({
+    DEVICE: device.name,
+    CLASS: device.class,
+    HEALTH: healthText(io, device),
+    FREE: device.problem === null ? roundSize(device.freeBytes) : '-',
+    TOTAL: device.problem === null ? roundSize(device.totalBytes) : '-',
+    COMPONENTS: device.components,
+    LATENCY: device.latencyMs === null ? '-' : `${device.latencyMs.toFixed(1)} ms`,
+    SCRUB: scrubCell(device, scrubProgressText),
+    SCRUBBED: scrubCell(device, lastScrubText),
+    PROBLEM: device.problem ?? deviceWarnings(io, device),
+  }));
   return `${overview}\n${devices}${provisionedText(io, host)}`;
 }
 
-function linkRows(io: Io, host: HostReply): [string, string][] {
+const storageText = (io: Io, { storage }: HostReply): string =>
+  storage === 'reachable' ? storage : io.style('red', storage);
+
+function linkRows(io: Io, host: HostReply): Pair[] {
   const problem = linkProblem(host);
-  if (problem === null) return [];
-  const rows: [string, string][] = [['Storage link', io.style('red', problem)]];
-  if (host.quarantine == null) return rows;
-  const minutes = Math.ceil(host.quarantine.remainingMs / 60_000);
-  return [...rows, ['Quarantine ends', `in ${minutes} min, unless the fault recurs`]];
+  const minutes = Math.ceil((host.quarantine?.remainingMs ?? 0) / 60_000);
+  return [
+    ['Storage link', problem && io.style('red', problem)],
+    ['Quarantine ends', host.quarantine && `in ${minutes} min, unless the fault recurs`],
+  ];
 }
 
 /** An older daemon sends neither field. */
@@ -121,9 +94,8 @@ function healthText(io: Io, { problem, slow, drain = null }: Device): string {
 }
 
 /** An older daemon reports no scrub. */
-function scrubCells({ scrub, components }: Device): string[] {
-  if (scrub == null || components === 0) return ['-', '-'];
-  return [scrubProgressText(scrub), lastScrubText(scrub)];
+function scrubCell({ scrub, components }: Device, text: typeof lastScrubText): string {
+  return scrub == null || components === 0 ? '-' : text(scrub);
 }
 
 function deviceWarnings(io: Io, { slow, probeMs, fill, scrub }: Device): string {
@@ -150,7 +122,7 @@ function provisionedText(io: Io, { devices = [] }: HostReply): string {
   return lines.length === 0 ? '' : `\n${lines.join('')}`;
 }
 
-function capabilityRows({ capabilities }: HostReply): [string, string][] {
+function capabilityRows({ capabilities }: HostReply): Pair[] {
   if (capabilities == null) return [];
   const { accelerator, fallbackReason, bridges, vlanBridges, machineTypes, cpu } = capabilities;
   const named = bridges.map((name) => (vlanBridges.includes(name) ? `${name} (VLANs)` : name));
@@ -172,34 +144,34 @@ function capabilityRows({ capabilities }: HostReply): [string, string][] {
 }
 
 export function clusterText(io: Io, cluster: ClusterReply): string {
-  const { vms } = cluster;
+  const { vms, clusterAddress: address } = cluster;
   const { warnings = [], migrations = [] } = cluster as Partial<ClusterReply>; // an older daemon sends neither
   const degraded = vms.degraded > 0 ? `, ${io.style('yellow', `${vms.degraded} degraded`)}` : '';
   const overview = pairs(io, [
     ['Cluster', cluster.cluster],
     ['Answered by', cluster.answeredBy],
     ['Master', cluster.master ?? io.style('red', 'none')],
-    ...(warnings.some(({ code }) => code === 'ha-disarmed')
-      ? [['HA', io.style('red', 'disarmed')] as const]
-      : []),
-    ...(cluster.timingProfile === undefined ? [] : [['Timing', cluster.timingProfile] as const]),
-    ...addressRows(cluster),
+    [
+      'HA',
+      warnings.some(({ code }) => code === 'ha-disarmed') ? io.style('red', 'disarmed') : null,
+    ],
+    ['Timing', cluster.timingProfile],
+    ['Address', address && `${address.address} on ${address.holder ?? 'no host'}`],
     ['Accelerator', cluster.accelerator],
     ['VMs', `${vms.total}: ${vms.running} running, ${vms.protected} protected${degraded}`],
-    ...storageRows(io, cluster),
-    ...toleranceRows(io, cluster),
+    ['Storages', storagesText(io, cluster)],
+    ['Tolerates', toleranceText(io, cluster)],
   ]);
-  const waiting =
-    cluster.waiting.length === 0
-      ? ''
-      : `\n${columns(
-          io,
-          ['WAITING', 'FOR', 'REASON'],
-          cluster.waiting.map((vm) => [vm.name, vm.reason, vm.text]),
-        )}`;
+  const waiting = waitingTable(io, cluster.waiting);
   const moving = migrations.length === 0 ? '' : `\n${migrationTable(io, migrations, 'MIGRATING')}`;
   const attention = warnings.length === 0 ? '' : `\n${warningsText(io, warnings)}`;
   return `${overview}\n${hostTable(io, cluster.hosts)}${waiting}${moving}${attention}`;
+}
+
+/** The VMs that wait for a restart, as a section that follows others. */
+export function waitingTable(io: Io, waiting: ClusterReply['waiting']): string {
+  const rows = waiting.map(({ name, reason, text }) => [name, reason, text]);
+  return rows.length === 0 ? '' : `\n${columns(io, ['WAITING', 'FOR', 'REASON'], rows)}`;
 }
 
 function problemText(io: Io, { devices = [], ...host }: HostReply): string {
@@ -239,9 +211,4 @@ function downtimeText({ maintenance = false, drain = null }: HostReply): string 
   if (drain === 'shutdown') return 'shutting down';
   if (drain === 'clusterShutdown' || drain === 'clusterStart') return 'cluster shutdown';
   return maintenance || drain === 'maintenance' ? 'maintenance' : null;
-}
-
-function addressRows({ clusterAddress }: ClusterReply): [string, string][] {
-  if (clusterAddress === undefined) return [];
-  return [['Address', `${clusterAddress.address} on ${clusterAddress.holder ?? 'no host'}`]];
 }

@@ -79,16 +79,6 @@ export function machineRows({ id, spec }: Pick<VmReply, 'spec'> & { readonly id?
   ];
 }
 
-/** A row for each line of the description. */
-export function labelRows({ project, tags, description }: Spec): (readonly [string, string])[] {
-  const lines = description?.trimEnd().split(/\r?\n/) ?? [];
-  return [
-    ...(project === undefined ? [] : [['Project', project] as const]),
-    ...(tags === undefined ? [] : [['Tags', tags.join(', ')] as const]),
-    ...lines.map((line, index) => [index === 0 ? 'Description' : '', line] as const),
-  ];
-}
-
 /** Null if the guest has not reported it. */
 export function guestMemoryText(
   sample: VmStatsReply['samples'][number] | undefined,

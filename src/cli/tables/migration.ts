@@ -3,7 +3,7 @@
 import { roundSize } from '../../model/quantities.ts';
 import type { MigrationReply } from '../../schema/vm/migration.ts';
 import type { Io } from '../shell/io.ts';
-import { columns } from '../shell/tables.ts';
+import { tableOf } from '../shell/tables.ts';
 import { timeText } from '../shell/texts.ts';
 
 export function migrationTable(
@@ -11,19 +11,15 @@ export function migrationTable(
   migrations: readonly MigrationReply[],
   heading = 'VM',
 ): string {
-  return columns(
-    io,
-    [heading, 'FROM', 'TO', 'REASON', 'STARTED', 'PHASE', 'DETAILS'],
-    migrations.map((one) => [
-      one.name,
-      one.from,
-      one.to,
-      one.reason,
-      timeText(one.startedAt),
-      one.phase === 'failed' || one.phase === 'lost' ? io.style('red', one.phase) : one.phase,
-      one.error ?? (one.phase === 'completed' ? timesText(one) : transferText(one)),
-    ]),
-  );
+  return tableOf(io, migrations, (one) => ({
+    [heading]: one.name,
+    FROM: one.from,
+    TO: one.to,
+    REASON: one.reason,
+    STARTED: timeText(one.startedAt),
+    PHASE: one.phase === 'failed' || one.phase === 'lost' ? io.style('red', one.phase) : one.phase,
+    DETAILS: one.error ?? (one.phase === 'completed' ? timesText(one) : transferText(one)),
+  }));
 }
 
 /** Such as `copying, 42%, 110 MiB/s`. */

@@ -1,10 +1,11 @@
 // Storage objects as text: a table of their health, and the layout of one as a tree.
 
 import { replicaCount } from '../../model/policy.ts';
+import { append } from '../../model/primitives/multimap.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { ObjectReply } from '../../schema/storage/storage.ts';
 import type { Io } from '../shell/io.ts';
-import { columns, pairs } from '../shell/tables.ts';
+import { pairs, tableOf } from '../shell/tables.ts';
 import { counted } from '../shell/texts.ts';
 import { failures } from './policy.ts';
 
@@ -14,19 +15,15 @@ export function objectTable(io: Io, objects: readonly ObjectReply[], problems: b
   if (objects.length === 0) {
     return problems ? 'All objects comply with their policies.\n' : 'There are no objects.\n';
   }
-  return columns(
-    io,
-    ['OBJECT', 'SIZE', 'TOLERATES', 'REPLICAS', 'VOTERS', 'STATE', 'PROBLEM'],
-    objects.map((object) => [
-      `${object.vmName}/${object.label}`,
-      object.kind === 'namespace' ? '-' : roundSize(object.sizeBytes),
-      failures(object.policy),
-      replicas(object),
-      `${object.votes.filter((vote) => vote.state === 'reachable').length} of ${object.votes.length}`,
-      stateText(io, object),
-      object.problems.join('; '),
-    ]),
-  );
+  return tableOf(io, objects, (object) => ({
+    OBJECT: `${object.vmName}/${object.label}`,
+    SIZE: object.kind === 'namespace' ? '-' : roundSize(object.sizeBytes),
+    TOLERATES: failures(object.policy),
+    REPLICAS: replicas(object),
+    VOTERS: `${object.votes.filter((vote) => vote.state === 'reachable').length} of ${object.votes.length}`,
+    STATE: stateText(io, object),
+    PROBLEM: object.problems.join('; '),
+  }));
 }
 
 export function objectText(io: Io, object: ObjectReply): string {
@@ -35,15 +32,15 @@ export function objectText(io: Io, object: ObjectReply): string {
     ['Object', `${object.vmName}/${object.label}`],
     ['Id', object.object],
     ['Kind', object.kind],
-    ...(object.kind === 'disk' ? [['Size', roundSize(object.sizeBytes)] as const] : []),
+    ['Size', object.kind === 'disk' ? roundSize(object.sizeBytes) : null],
     [
       'Policy',
       `tolerates ${failures(object.policy)}, ${policy.replicas === undefined ? '' : `${policy.replicas} replicas, `}${counted(policy.stripes, 'stripe')}, ${policy.thick === true ? 'thick' : 'thin'}${policy.deviceClass === undefined ? '' : `, on ${policy.deviceClass} devices`}`,
     ],
     ['Accessible', accessible.accessible ? 'yes' : io.style('red', `no: ${accessible.text}`)],
     ['In sync', object.inSync.join(' ') || '-'],
-    ...(object.resync === null ? [] : [['Resync', resyncText(object.resync)] as const]),
-    ...(object.unreadableBytes > 0 ? [['Unreadable', unreadableText(object)] as const] : []),
+    ['Resync', object.resync && resyncText(object.resync)],
+    ['Unreadable', object.unreadableBytes > 0 ? unreadableText(object) : null],
     ['Compliant', problems.length === 0 ? 'yes' : io.style('yellow', `no: ${problems.join('; ')}`)],
   ]);
   const mirrors = mirrorBranches(io, object.components);
@@ -56,7 +53,6 @@ export function objectText(io: Io, object: ObjectReply): string {
     text: `voters, ${needed} of ${object.voters.length} needed`,
     branches: votes.map((vote) => ({
       text: `${vote.host} (${vote.role}): ${colored(io, vote.state)}`,
-      branches: [],
     })),
   };
   const root: Branch = {
@@ -75,7 +71,6 @@ function mirrorBranches(io: Io, components: readonly Part[]): Branch[] {
         branches: [
           {
             text: `${part.component} on ${part.host}${deviceText(part)}: ${colored(io, part.state)}`,
-            branches: [],
           },
         ],
       })),
@@ -99,25 +94,23 @@ function resyncText(resync: NonNullable<ObjectReply['resync']>): string {
 
 interface Branch {
   readonly text: string;
-  readonly branches: readonly Branch[];
+  readonly branches?: readonly Branch[];
 }
 
-function treeText(branch: Branch, indent = ''): string {
-  const below = branch.branches.map((one, index) => {
-    const isLast = index === branch.branches.length - 1;
+function treeText({ text, branches = [] }: Branch, indent = ''): string {
+  const below = branches.map((one, index) => {
+    const isLast = index === branches.length - 1;
     const rest = treeText(one, `${indent}${isLast ? '   ' : '│  '}`);
     return `${indent}${isLast ? '└─ ' : '├─ '}${rest}`;
   });
-  return `${branch.text}\n${below.join('')}`;
+  return `${text}\n${below.join('')}`;
 }
 
 type Part = ObjectReply['components'][number];
 
 function mirrorsOf(components: readonly Part[]): [number, Part[]][] {
   const mirrors = new Map<number, Part[]>();
-  for (const part of components) {
-    mirrors.set(part.mirror, [...(mirrors.get(part.mirror) ?? []), part]);
-  }
+  for (const part of components) append(mirrors, part.mirror, part);
   return [...mirrors];
 }
 

@@ -2,6 +2,7 @@
 
 import type { VmReply } from '../../schema/vm/vm.ts';
 import type { Io } from '../shell/io.ts';
+import type { Pair } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
 import { timeText } from '../shell/texts.ts';
 
@@ -17,16 +18,15 @@ export function backupCell(io: Io, { backups, power }: VmReply): string {
   return power === 'running' ? io.style('yellow', 'none') : 'none';
 }
 
-export function backupRows(io: Io, vm: VmReply): [string, string][] {
+export function backupRows(io: Io, vm: VmReply): Pair[] {
   if (vm.backups === undefined) return [];
   const { lastGoodAt, lastTestedAt, lastTest } = vm.backups;
   if (lastGoodAt === null) return [['Backup', backupCell(io, vm)]];
   const dated = (at: number): string => `${ageText(at)} (${timeText(at)} UTC)`;
-  const rows: [string, string][] = [
+  const failure = lastTest?.error ? inline(`${lastTest.backup}: ${lastTest.error}`) : null;
+  return [
     ['Backup', dated(lastGoodAt)],
     ['Tested backup', lastTestedAt === null ? 'none' : dated(lastTestedAt)],
+    ['Failed test', failure && io.style('red', failure)],
   ];
-  if (lastTest?.error)
-    rows.push(['Failed test', io.style('red', inline(`${lastTest.backup}: ${lastTest.error}`))]);
-  return rows;
 }

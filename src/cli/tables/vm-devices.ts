@@ -4,14 +4,15 @@ import { formatSize } from '../../model/quantities.ts';
 import { hardwareKeys } from '../../model/vm/settings/values.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
 import type { Session } from '../shell/session.ts';
+import type { Pair } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
+import { counted } from '../shell/texts.ts';
 import { machineRows, machineStartSettings, settingRows } from './machine.ts';
 
 type Spec = VmReply['spec'];
 /** A daemon of release 0.1.0 sends neither of the two. */
 type AnyVm = Pick<VmReply, 'spec'> & Partial<Pick<VmReply, 'id' | 'addresses' | 'pending'>>;
 type Nic = NonNullable<Spec['nics']>[number];
-type Row = readonly [label: string, value: string];
 
 /** In the syntax of `--nic`, so that it can be copied into `vm set`. */
 export function nicText(nic: Nic): string {
@@ -38,11 +39,11 @@ function cloudInitText({
     if (config === 'dhcp') return `${nic} dhcp`;
     return `${nic} ${config.address}${config.gateway === undefined ? '' : ` via ${config.gateway}`}`;
   });
-  const keys = `${sshKeys.length} SSH ${sshKeys.length === 1 ? 'key' : 'keys'}`;
+  const keys = counted(sshKeys.length, 'SSH key');
   return [keys, ...addresses, ...(userData === undefined ? [] : ['user data'])].join(', ');
 }
 
-export function deviceRows(vm: AnyVm): Row[] {
+export function deviceRows(vm: AnyVm): Pair[] {
   const { spec, addresses = [] } = vm;
   const { hardware, bootOrder, nics = [], cloudInit } = spec;
   const drive = (name: string): string | undefined => {
@@ -51,7 +52,7 @@ export function deviceRows(vm: AnyVm): Row[] {
     const state = 'ejected' in cdrom && cdrom.ejected ? 'ejected' : 'inserted';
     return 'source' in cdrom ? `${state}, from ${String(cdrom.source)}` : state;
   };
-  const rows: (readonly [string, string | undefined])[] = [
+  return [
     ['Boot order', bootOrder?.join(', ')],
     ['CD-ROM', drive('cdrom')],
     ['CD-ROM 2', drive('cdrom2')],
@@ -60,11 +61,10 @@ export function deviceRows(vm: AnyVm): Row[] {
     ...settingRows(spec, hardwareKeys),
     ['Base CPU flags', hardware?.baseCpuFlags?.join(' ')],
     ...machineRows(vm),
-    ...nics.map((nic): Row => [nic.name, nicText(nic)]),
+    ...nics.map((nic): Pair => [nic.name, nicText(nic)]),
     ['Addresses', addresses.length === 0 ? undefined : addresses.join(', ')],
     ['cloud-init', cloudInit && cloudInitText(cloudInit)],
   ];
-  return rows.filter((row): row is Row => row[1] !== undefined);
 }
 
 /** The settings that wait for a start, each under the name that people know. */

@@ -6,6 +6,7 @@ import { serviceWord } from '../../model/vm/service-checks.ts';
 import { checkSettingsOf } from '../../model/vm/settings/values.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
 import type { Io } from '../shell/io.ts';
+import type { Pair } from '../shell/tables.ts';
 
 const colours = {
   starting: 'yellow',
@@ -18,16 +19,13 @@ export function serviceCell(io: Io, { service }: VmReply): string {
   return service === undefined ? '-' : io.style(colours[service.state], serviceWord(service));
 }
 
-export function serviceRows(io: Io, vm: VmReply): (readonly [string, string])[] {
+export function serviceRows(io: Io, vm: VmReply): Pair[] {
   const { checks, checkIntervalMs, checkGraceMs, whenFailing } = checkSettingsOf(vm.spec);
   if (checks.length === 0) return [];
   const problem = vm.service?.problem === undefined ? '' : ` (${printable(vm.service.problem)})`;
+  const timing = `every ${formatDuration(checkIntervalMs)}, grace ${formatDuration(checkGraceMs)}`;
   return [
     ['Service', `${serviceCell(io, vm)}${problem}`],
-    ...checks.map((check, index) => [index === 0 ? 'Checks' : '', printable(check)] as const),
-    [
-      '',
-      `every ${formatDuration(checkIntervalMs)}, grace ${formatDuration(checkGraceMs)}, when failing: ${whenFailing}`,
-    ],
+    ['Checks', [...checks.map(printable), `${timing}, when failing: ${whenFailing}`]],
   ];
 }

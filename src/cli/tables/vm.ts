@@ -6,10 +6,9 @@ import { unreadableFix, unreadableText } from '../../model/text/unreadable-text.
 import { type HostAffinity, separateLabels } from '../../model/vm/vm.ts';
 import type { VmDetailReply, VmReply } from '../../schema/vm/vm.ts';
 import type { Io } from '../shell/io.ts';
-import { columns, pairs } from '../shell/tables.ts';
+import { columns, type Pair, pairs, tableOf } from '../shell/tables.ts';
 import { counted, timeText } from '../shell/texts.ts';
-import { snapshotRows } from '../snapshots/snapshot-text.ts';
-import { labelRows } from './machine.ts';
+import { snapshotNames } from '../snapshots/snapshot-text.ts';
 import { phaseText } from './migration.ts';
 import { failures } from './policy.ts';
 import { backupCell, backupRows } from './vm-backups.ts';
@@ -22,42 +21,24 @@ export function vmTable(io: Io, vms: readonly VmReply[]): string {
   const hasTags = vms.some(({ spec }) => spec.tags !== undefined);
   const hasChecks = vms.some(({ spec }) => spec.checks !== undefined);
   const hasBackups = vms.some(({ backups }) => backups?.lastGoodAt);
-  const table = columns(
-    io,
-    [
-      'NAME',
-      ...(hasProjects ? ['PROJECT'] : []),
-      'POWER',
-      'HOST',
-      'READY',
-      ...(hasChecks ? ['SERVICE'] : []),
-      'PROTECTION',
-      'MEMORY',
-      'DISKS',
-      'ADDRESSES',
-      ...(hasBackups ? ['BACKUP'] : []),
-      ...(hasTags ? ['TAGS'] : []),
-      'NOTE',
-    ],
-    vms.map((vm) => [
-      vm.name,
-      ...(hasProjects ? [vm.spec.project ?? '-'] : []),
-      powerText(io, vm),
-      vm.host ?? '-',
-      vm.ready ? 'yes' : 'no',
-      ...(hasChecks ? [serviceCell(io, vm)] : []),
-      protectionText(io, vm),
-      roundSize(vm.spec.memoryBytes),
-      vm.spec.disks
-        .filter((disk) => !('media' in disk))
-        .map((disk) => ('path' in disk ? disk.path : roundSize(disk.sizeBytes)))
-        .join(' + '),
-      vm.addresses?.slice(0, 2).join(',') || '-',
-      ...(hasBackups ? [backupCell(io, vm)] : []),
-      ...(hasTags ? [vm.spec.tags?.join(',') ?? '-'] : []),
-      noteText(vm),
-    ]),
-  );
+  const table = tableOf(io, vms, (vm) => ({
+    NAME: vm.name,
+    ...(hasProjects && { PROJECT: vm.spec.project ?? '-' }),
+    POWER: powerText(io, vm),
+    HOST: vm.host ?? '-',
+    READY: vm.ready ? 'yes' : 'no',
+    ...(hasChecks && { SERVICE: serviceCell(io, vm) }),
+    PROTECTION: protectionText(io, vm),
+    MEMORY: roundSize(vm.spec.memoryBytes),
+    DISKS: vm.spec.disks
+      .filter((disk) => !('media' in disk))
+      .map((disk) => ('path' in disk ? disk.path : roundSize(disk.sizeBytes)))
+      .join(' + '),
+    ADDRESSES: vm.addresses?.slice(0, 2).join(',') || '-',
+    ...(hasBackups && { BACKUP: backupCell(io, vm) }),
+    ...(hasTags && { TAGS: vm.spec.tags?.join(',') ?? '-' }),
+    NOTE: noteText(vm),
+  }));
   if (!vms.some(isHeldUp)) return table;
   return `${table}\n\`holdfast vm why NAME\` says why a VM is not running, and what you can do.\n`;
 }
@@ -70,67 +51,46 @@ function isHeldUp({ power, protection }: VmReply): boolean {
 
 /** `memoryUse` is what the guest reports. */
 export function vmText(io: Io, vm: VmDetailReply, memoryUse: string | null = null): string {
-  const { spec } = vm;
-  const error = errorOf(vm);
+  const { spec, migration, unreadable, detached, restart } = vm;
   const overview = pairs(io, [
     ['Name', vm.name],
     ['Id', vm.id],
-    ...labelRows(spec),
+    ['Project', spec.project],
+    ['Tags', spec.tags?.join(', ')],
+    ['Description', spec.description?.trimEnd().split(/\r?\n/)],
     ['Power', powerText(io, vm)],
     ['Host', vm.host ?? '-'],
-    ...(vm.migration === undefined
-      ? []
-      : [
-          [
-            'Migration',
-            `to ${vm.migration.to} (${vm.migration.reason}): ${phaseText(vm.migration)}`,
-          ] as const,
-        ]),
+    ['Migration', migration && `to ${migration.to} (${migration.reason}): ${phaseText(migration)}`],
     ['Ready', vm.ready ? 'yes' : 'no'],
     ...serviceRows(io, vm),
     ['Protection', protectionText(io, vm)],
     ['Accessible', vm.accessible ? 'yes' : io.style('red', 'no')],
-    ...redundancyRows(vm),
-    ...(vm.unreadable === undefined
-      ? []
-      : [
-          [
-            'Lost data',
-            `${io.style('red', unreadableText(vm.unreadable))}. ${unreadableFix}`,
-          ] as const,
-        ]),
+    ['Redundancy', redundancyText(vm)],
+    ['Lost data', unreadable && `${io.style('red', unreadableText(unreadable))}. ${unreadableFix}`],
     ['Lock epoch', vm.epoch],
     ['CPUs', spec.cpus],
     ['Memory', roundSize(spec.memoryBytes)],
-    ...(memoryUse === null ? [] : [['Memory used', memoryUse] as const]),
+    ['Memory used', memoryUse],
     ['Boot', spec.boot],
     ...deviceRows(vm),
-    ...snapshotRows(spec),
+    ['Snapshots', snapshotNames(spec)],
     ...backupRows(io, vm),
-    ...pendingLines(vm).map(
-      (line, i) => [i === 0 ? 'Pending' : '', io.style('yellow', line)] as const,
-    ),
+    ['Pending', pendingLines(vm).map((line) => io.style('yellow', line))],
     ['Priority', spec.priority],
     ...rules(spec),
-    ...(vm.detached.length === 0
-      ? []
-      : [['Detached', io.style('yellow', vm.detached.join(', '))] as const]),
-    ...(error === undefined ? [] : [['Error', error] as const]),
-    ...(vm.note === null ? [] : [['Note', vm.note] as const]),
-    ...(vm.restart === null ? [] : restartRows(vm.restart)),
+    ['Detached', detached.length === 0 ? null : io.style('yellow', detached.join(', '))],
+    ['Error', errorOf(vm)],
+    ['Note', vm.note],
+    ['Restarted', restart && restartLines(restart)],
   ]);
-  const objects = columns(
-    io,
-    ['OBJECT', 'SIZE', 'TOLERATES', 'VOTERS', 'REPLICAS', 'STATE'],
-    vm.objects.map((object) => [
-      object.kind === 'namespace' ? 'namespace' : object.name,
-      object.kind === 'namespace' ? '-' : roundSize(object.sizeBytes),
-      failures(object.policy),
-      object.voters.join(' '),
-      object.components.map((part) => `${part.host}:${part.state}`).join(' ') || '-',
-      object.accessible.accessible ? 'accessible' : io.style('red', object.accessible.text),
-    ]),
-  );
+  const objects = tableOf(io, vm.objects, (object) => ({
+    OBJECT: object.kind === 'namespace' ? 'namespace' : object.name,
+    SIZE: object.kind === 'namespace' ? '-' : roundSize(object.sizeBytes),
+    TOLERATES: failures(object.policy),
+    VOTERS: object.voters.join(' '),
+    REPLICAS: object.components.map((part) => `${part.host}:${part.state}`).join(' ') || '-',
+    STATE: object.accessible.accessible ? 'accessible' : io.style('red', object.accessible.text),
+  }));
   const onPaths = spec.disks.flatMap((disk) =>
     'path' in disk ? [[disk.name, disk.path, disk.format]] : [],
   );
@@ -152,10 +112,10 @@ export function rankedHosts({ hosts, ranks = {} }: HostAffinity): string[] {
   return hosts.map((host) => (Object.hasOwn(ranks, host) ? `${host}:${ranks[host]}` : host));
 }
 
-function rules(spec: VmDetailReply['spec']): [string, string][] {
+function rules(spec: VmDetailReply['spec']): Pair[] {
   const { after = [], readyWhen, affinity, isolationResponse, whenHung } = spec;
   const required = spec.separateRequired === true ? ' (required)' : '';
-  const rows: [string, string | undefined][] = [
+  return [
     ['Starts after', after.length === 0 ? undefined : after.join(', ')],
     ['Ready when', readyWhen === 'heard' ? 'heartbeat' : readyWhen],
     ['Anti-affinity', spec.separate && `${separateLabels(spec).join(', ')}${required}`],
@@ -169,7 +129,6 @@ function rules(spec: VmDetailReply['spec']): [string, string][] {
     ['On isolation', isolationResponse],
     ['When hung', whenHung === 'leave' ? 'ignore' : whenHung],
   ];
-  return rows.flatMap(([label, value]) => (value === undefined ? [] : [[label, value]]));
 }
 
 function errorOf({ protection }: VmReply): string | undefined {
@@ -207,12 +166,11 @@ function noteText(vm: VmReply): string {
   return notes.filter((note) => note !== null).join('; ');
 }
 
-function redundancyRows(vm: VmReply): [string, string][] {
+function redundancyText(vm: VmReply): string | null {
   const word = exposure(vm);
-  if (word !== null) return [['Redundancy', `${word}: ${vm.redundancy.text}`]];
-  if (vm.redundancy?.state !== 'redundant') return [];
-  const { tolerates } = vm.redundancy;
-  return [['Redundancy', `survives ${counted(tolerates, 'host failure')}`]];
+  if (word !== null) return `${word}: ${vm.redundancy.text}`;
+  if (vm.redundancy?.state !== 'redundant') return null;
+  return `survives ${counted(vm.redundancy.tolerates, 'host failure')}`;
 }
 
 function protectionText(io: Io, vm: VmReply): string {
@@ -242,9 +200,7 @@ export const restartReasons: Readonly<Record<Restart['finding'], string>> = {
 };
 
 /** A line for the reason, and one for each piece of evidence. */
-function restartRows(restart: Restart): [string, string][] {
-  const { at, master, term, finding, evidence } = restart;
-  const time = timeText(at);
-  const found = `${time} by ${master} in term ${term}: ${restartReasons[finding] ?? finding}`;
-  return [['Restarted', found], ...evidence.map((seen): [string, string] => ['', seen])];
+function restartLines({ at, master, term, finding, evidence }: Restart): string[] {
+  const reason = restartReasons[finding] ?? finding;
+  return [`${timeText(at)} by ${master} in term ${term}: ${reason}`, ...evidence];
 }

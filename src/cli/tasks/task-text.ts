@@ -3,8 +3,7 @@
 import { roughDuration } from '../../model/text/rough-duration.ts';
 import type { TaskPageReply, TaskReply } from '../../schema/tasks.ts';
 import type { Io } from '../shell/io.ts';
-import { columns, pairs } from '../shell/tables.ts';
-import { inline } from '../shell/terminal.ts';
+import { columns, pairs, textLines } from '../shell/tables.ts';
 import { timeText } from '../shell/texts.ts';
 
 function stateText(io: Io, { state }: TaskReply): string {
@@ -35,14 +34,14 @@ export function taskTable(io: Io, { tasks, next, missing }: TaskPageReply): stri
       ? 'There are no such tasks.\n'
       : columns(io, ['ID', 'STARTED', 'TASK', 'STATE', 'DETAILS'], rows),
     next === null ? '' : 'There are older tasks; raise --limit to see them.\n',
-    ...missing.map(({ host, text }) => `${inline(`The tasks of ${host} are missing: ${text}`)}\n`),
+    textLines(missing.map(({ host, text }) => `The tasks of ${host} are missing: ${text}`)),
   ].join('');
 }
 
 export function taskDetails(io: Io, task: TaskReply): string {
   const { endedAt, result, error, cancelRole, finalStep } = task;
   const tooLate = endedAt === null && finalStep ? `no longer possible: ${finalStep}` : null;
-  const rows: (readonly [string, string | null])[] = [
+  return pairs(io, [
     ['Task', task.title],
     ['Id', task.id],
     ['Kind', task.kind],
@@ -54,10 +53,6 @@ export function taskDetails(io: Io, task: TaskReply): string {
     ['Ended', endedAt === null ? null : timeText(endedAt)],
     ['Cancel', cancelRole === null ? tooLate : `holdfast task cancel ${task.id}`],
     ['Result', result === null ? null : JSON.stringify(result)],
-    ['Error', error?.message ?? null],
-  ];
-  return pairs(
-    io,
-    rows.flatMap(([label, value]) => (value === null ? [] : [[label, value] as const])),
-  );
+    ['Error', error?.message],
+  ]);
 }
