@@ -8,6 +8,7 @@ import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
 import { tableOf } from '../shell/tables.ts';
+import { showReply } from '../shell/watch.ts';
 import { durationUpTo } from '../values/quantity-arguments.ts';
 import { isTokenText } from './login-file.ts';
 import { changeText, rolesText } from './texts.ts';
@@ -21,10 +22,7 @@ export function tokenCommands(session: Session): Command {
     .command('list')
     .description('List your tokens and logins; as an admin, those of all users')
     .examples('holdfast token list')
-    .action(async () => {
-      const tokens = await session.call('GET /v1/tokens');
-      session.print(tokens, () => tokensText(session.io, tokens));
-    });
+    .action(() => showReply(session, { text: tokensText }, 'GET /v1/tokens'));
 
   group
     .command('create')

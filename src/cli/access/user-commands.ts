@@ -9,6 +9,7 @@ import { UsageError } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { tableOf } from '../shell/tables.ts';
+import { showReply } from '../shell/watch.ts';
 import { passwordFileOption, readNewPassword, readPassword } from './prompts.ts';
 import { changeText } from './texts.ts';
 
@@ -24,10 +25,7 @@ export function userCommands(session: Session): Command {
     .command('list')
     .description('List the users')
     .examples('holdfast user list')
-    .action(async () => {
-      const users = await session.call('GET /v1/users');
-      session.print(users, () => usersText(session.io, users));
-    });
+    .action(() => showReply(session, { text: usersText }, 'GET /v1/users'));
 
   group
     .command('create')

@@ -9,7 +9,7 @@ import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
 import { showView, watchOption } from '../shell/watch.ts';
-import { pendingText } from '../tables/pending.ts';
+import { pendingText, printSaved } from '../tables/pending.ts';
 import { jobSetText, jobTable, jobText } from './job-text.ts';
 import {
   scheduleBody,
@@ -170,9 +170,6 @@ function addChanges(group: Command, session: Session): void {
     .examples('holdfast backup job remove nightly')
     .action(async (job) => {
       const removed = await session.call('DELETE /v1/backup-jobs/:job', { job });
-      session.print(
-        removed,
-        () => `Removed backup job ${job}. Its backups stay.\n${pendingText(session.io, removed)}`,
-      );
+      printSaved(session, removed, `Removed backup job ${job}. Its backups stay.`);
     });
 }

@@ -5,8 +5,8 @@ import { ApiError } from '../../api/client/client.ts';
 import { backupIdPattern } from '../../model/backup/backup.ts';
 import type { PruneTaskResult } from '../../schema/backup/results.ts';
 import { plainName, wholeNumber } from '../shell/arguments.ts';
-import { confirm, isInteractive } from '../shell/confirm.ts';
-import { Interrupted, UsageError } from '../shell/failure.ts';
+import { assertConfirmed, isInteractive } from '../shell/confirm.ts';
+import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
 import { inline } from '../shell/terminal.ts';
@@ -131,9 +131,8 @@ function addPrune(group: Command, session: Session): void {
       if (!dryRun && yes !== true && isInteractive(session.io)) {
         const { removed, kept } = await prune(true);
         const question = `Remove ${counted(removed, 'backup')} from ${at.repository}, and keep ${kept}?`;
-        if (removed > 0 && !(await confirm(session.io, question))) {
-          throw new Interrupted('The prune was not confirmed.', 'Nothing was removed.');
-        }
+        if (removed > 0)
+          await assertConfirmed(session.io, question, 'The prune', 'Nothing was removed.');
       }
       session.print(await prune(dryRun), pruneText);
     });

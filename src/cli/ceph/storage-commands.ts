@@ -8,7 +8,7 @@ import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { defined, withHome } from '../shell/settings.ts';
 import { showReply, watchOption } from '../shell/watch.ts';
-import { pendingText } from '../tables/pending.ts';
+import { printSaved } from '../tables/pending.ts';
 import { readCephConf, readCephKey } from './ceph-files.ts';
 import { savedText, storageTable, storageText } from './storage-views.ts';
 
@@ -36,8 +36,7 @@ export function storageCommands(session: Session): Command {
     .examples('holdfast storage default fast')
     .action(async (name) => {
       const write = await session.call('POST /v1/storages/:storage/default', { storage: name });
-      const text = `The default storage is ${name}.\n${pendingText(session.io, write)}`;
-      session.print({ default: name, ...write }, () => text);
+      printSaved(session, { default: name, ...write }, `The default storage is ${name}.`);
     });
 
   storage
@@ -47,8 +46,7 @@ export function storageCommands(session: Session): Command {
     .examples('holdfast storage remove fast')
     .action(async (name) => {
       const write = await session.call('DELETE /v1/storages/:storage', { storage: name });
-      const text = `Removed storage ${name}.\n${pendingText(session.io, write)}`;
-      session.print({ removed: name, ...write }, () => text);
+      printSaved(session, { removed: name, ...write }, `Removed storage ${name}.`);
     });
   return storage;
 }

@@ -10,7 +10,7 @@ import { pairs } from '../shell/tables.ts';
 import { timeText } from '../shell/texts.ts';
 import { showReply, watchOption } from '../shell/watch.ts';
 import { waitingTable } from '../tables/host.ts';
-import { pendingText } from '../tables/pending.ts';
+import { printSaved } from '../tables/pending.ts';
 import { durationUpTo } from '../values/quantity-arguments.ts';
 
 const fastText = 'VMs restart about 2 s after their host fails, and a stall of 1 s can pause them.';
@@ -34,8 +34,8 @@ export function haCommands(session: Session): Command {
     .action(async (options) => {
       const change = await session.call('POST /v1/ha/disarm', { body: { forMs: options.for } });
       const until = change.disarmedUntil === null ? '' : ` until ${utcText(change.disarmedUntil)}`;
-      const text = `HA is disarmed${until}. It does not restart VMs that fail.\n`;
-      session.print(change, () => text + pendingText(session.io, change));
+      const text = `HA is disarmed${until}. It does not restart VMs that fail.`;
+      printSaved(session, change, text);
     });
 
   ha.command('arm')
@@ -43,7 +43,7 @@ export function haCommands(session: Session): Command {
     .examples('holdfast ha arm')
     .action(async () => {
       const change = await session.call('POST /v1/ha/arm');
-      session.print(change, () => `HA is armed.\n${pendingText(session.io, change)}`);
+      printSaved(session, change, 'HA is armed.');
     });
 
   ha.command('timing')
@@ -53,8 +53,8 @@ export function haCommands(session: Session): Command {
     .examples('holdfast ha timing fast', 'holdfast ha timing default')
     .action(async (profile) => {
       const change = await session.call('PUT /v1/ha/timing', { body: { profile } });
-      const text = `The timing profile is ${profile}${profile === 'fast' ? `: ${fastText}` : '.'}\n`;
-      session.print(change, () => text + pendingText(session.io, change));
+      const text = `The timing profile is ${profile}${profile === 'fast' ? `: ${fastText}` : '.'}`;
+      printSaved(session, change, text);
     });
   return ha;
 }

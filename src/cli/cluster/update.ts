@@ -7,9 +7,9 @@ import { HoldfastError } from '../../model/errors.ts';
 import { isUpdating, rebootChoices, updateRefusal } from '../../model/ha/update.ts';
 import { printableLines } from '../../model/text/printable.ts';
 import type { UpdateReply } from '../../schema/cluster/update.ts';
-import { progressLine } from '../maintenance/drain-progress.ts';
-import { confirm, isInteractive } from '../shell/confirm.ts';
-import { AlreadyReported, Interrupted, UsageError } from '../shell/failure.ts';
+import { withProgressLine } from '../maintenance/drain-progress.ts';
+import { assertConfirmed, confirm, isInteractive } from '../shell/confirm.ts';
+import { AlreadyReported, UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { inline } from '../shell/terminal.ts';
 import { counted } from '../shell/texts.ts';
@@ -52,9 +52,8 @@ export function addUpdate(cluster: Command, session: Session): void {
       if (dryRun) return;
       const what = `${counted(plan.hosts.length, 'host')} will be updated${reboot === 'never' ? '' : ', and may reboot'}.`;
       if (!yes && !isInteractive(io)) throw new UsageError(what, 'Add --yes to confirm.');
-      if (!yes && !(await confirm(io, `${what} Go on?`)))
-        throw new Interrupted('The update was not confirmed.', 'Nothing was changed.');
-      await show(session, await session.call('POST /v1/cluster/update', { body }), wait);
+      if (!yes) await assertConfirmed(io, `${what} Go on?`, 'The update', 'Nothing was changed.');
+      await report(session, await session.call('POST /v1/cluster/update', { body }), wait);
     });
   update.hook('preAction', refuseForeignOptions);
   addControls(update, session);
@@ -82,7 +81,7 @@ function addControls(update: Command, session: Session): void {
       .note('A host whose script has begun finishes its turn.')
       .examples(`holdfast cluster update ${verb}`)
       .action(async () => {
-        await show(session, await session.call(`POST /v1/cluster/update/${verb}`), false);
+        await report(session, await session.call(`POST /v1/cluster/update/${verb}`), false);
       });
   }
   update
@@ -95,7 +94,7 @@ function addControls(update: Command, session: Session): void {
     .action(async ({ skip }) => {
       const { allowDowntime, wait } = update.opts() as { allowDowntime?: true; wait: boolean };
       const body = { skip, allowDowntime };
-      await show(session, await session.call('POST /v1/cluster/update/resume', { body }), wait);
+      await report(session, await session.call('POST /v1/cluster/update/resume', { body }), wait);
     });
 }
 
@@ -126,7 +125,7 @@ function addViews(update: Command, session: Session): void {
     });
 }
 
-async function show(session: Session, first: UpdateReply, waits: boolean): Promise<void> {
+async function report(session: Session, first: UpdateReply, waits: boolean): Promise<void> {
   const status = waits ? await follow(session, first) : first;
   session.print(status, () => statusText(session.io, status));
   if (!waits) return;
@@ -137,26 +136,23 @@ async function show(session: Session, first: UpdateReply, waits: boolean): Promi
 }
 
 async function follow(session: Session, first: UpdateReply) {
-  const line = progressLine(session);
   session.tell(
     'The update goes on if this command ends. `holdfast cluster update status` shows it.',
   );
   let status = first;
-  try {
+  await withProgressLine(session, async (show) => {
     while (isUpdating(status.state)) {
       await sleep(pollMs);
       try {
         status = await session.call('GET /v1/cluster/update');
-        if (isUpdating(status.state)) line.show(inline(currentText(status)));
+        if (isUpdating(status.state)) show(inline(currentText(status)));
       } catch (error) {
         // The host that is asked has its turn too.
         const isAway = error instanceof ApiError || error instanceof HoldfastError;
         if (!isAway || !['unreachable', 'timeout', 'stopped'].includes(error.code)) throw error;
-        line.show('waiting for the host that was asked');
+        show('waiting for the host that was asked');
       }
     }
-    return status;
-  } finally {
-    line.end();
-  }
+  });
+  return status;
 }

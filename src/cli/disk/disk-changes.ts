@@ -4,8 +4,7 @@ import type { Command } from '@commander-js/extra-typings';
 import { limits } from '../../model/limits.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { addWithImage, type DiskSource, planImport } from '../images/import.ts';
-import { confirm, isInteractive } from '../shell/confirm.ts';
-import { Interrupted } from '../shell/failure.ts';
+import { assertConfirmed, isInteractive } from '../shell/confirm.ts';
 import { interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
 import { resultOf, resultOrCancel } from '../tasks/wait-for-task.ts';
@@ -85,6 +84,5 @@ async function confirmRemoval(
   const data = spec.snapshots ? 'the data that no snapshot has' : 'all its data';
   const question =
     'media' in disk ? `Delete ${what} from all snapshots?` : `Remove ${what} and destroy ${data}?`;
-  if (await confirm(session.io, question)) return;
-  throw new Interrupted('The removal was not confirmed.', `VM ${name} is unchanged.`);
+  await assertConfirmed(session.io, question, 'The removal', `VM ${name} is unchanged.`);
 }

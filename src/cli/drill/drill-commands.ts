@@ -11,8 +11,8 @@ import {
 import { formatDuration } from '../../model/quantities.ts';
 import type { DrillPlan, DrillRequest, DrillSubject } from '../../schema/cluster/drills.ts';
 import { gapText } from '../history/event-printer.ts';
-import { confirm, isInteractive } from '../shell/confirm.ts';
-import { AlreadyReported, Interrupted, UsageError } from '../shell/failure.ts';
+import { assertConfirmed, confirm, isInteractive } from '../shell/confirm.ts';
+import { AlreadyReported, UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { inline } from '../shell/terminal.ts';
 import { resultOrCancel } from '../tasks/wait-for-task.ts';
@@ -96,9 +96,8 @@ async function drill(session: Session, subject: DrillSubject, options: Options):
   if (!options.yes && !isInteractive(io))
     throw new UsageError(planText(plan), 'Add --yes to confirm.');
   const prediction = options.rehearsal ? await rehearse(session, plan) : [];
-  if (!options.yes && !(await confirm(io, `${planText(plan)} Go on?`))) {
-    throw new Interrupted('The drill was not confirmed.', 'No guest was killed.');
-  }
+  if (!options.yes)
+    await assertConfirmed(io, `${planText(plan)} Go on?`, 'The drill', 'No guest was killed.');
   if (options.yes) session.tell(planText(plan));
   const guests = plan.guests.map(({ vm }) => vm);
   const body = { ...subject, guests, prediction, awayMs: options.for, timeoutMs: options.timeout };

@@ -6,7 +6,7 @@ import { mainDeviceName } from '../../model/device.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { afterDrainFix, unreadableText } from '../../model/text/unreadable-text.ts';
 import type { DeviceDrainReply } from '../../schema/cluster/devices.ts';
-import { progressLine } from '../maintenance/drain-progress.ts';
+import { withProgressLine } from '../maintenance/drain-progress.ts';
 import { AlreadyReported } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
@@ -87,24 +87,19 @@ function addDrain(host: Command, session: Session): void {
 /** Waits until the device is empty, or nothing more will happen without the user. */
 async function untilSettled(session: Session, begun: DeviceDrainReply): Promise<DeviceDrainReply> {
   const target = { host: begun.host, device: begun.store ?? begun.device };
-  const line = progressLine(session);
   let status = begun;
-  try {
+  await withProgressLine(session, async (show) => {
     for (let blockedPolls = 0; status.state === 'draining' && blockedPolls < maxBlockedPolls; ) {
       // A log gets no bytes, which would fill it.
       const bytes = session.io.errIsTerminal ? `, at most ${roundSize(status.bytesLeft)}` : '';
-      line.show(
-        `draining ${status.device}: ${counted(status.replicas.length, 'replica')} left${bytes}`,
-      );
+      show(`draining ${status.device}: ${counted(status.replicas.length, 'replica')} left${bytes}`);
       await sleep(pollMs);
       status = await session.call(`GET ${route}`, target);
       const isBlocked = status.replicas.every(({ state }) => state === 'blocked');
       blockedPolls = isBlocked ? blockedPolls + 1 : 0;
     }
-    return status;
-  } finally {
-    line.end();
-  }
+  });
+  return status;
 }
 
 function statusText(io: Io, status: DeviceDrainReply): string {

@@ -5,8 +5,8 @@ import { catalogue, catalogueEntry } from '../../model/images/catalogue.ts';
 import { policyText } from '../../model/policy.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { ImageDownloadBody, ImageReply } from '../../schema/storage/images.ts';
-import { confirm, isInteractive } from '../shell/confirm.ts';
-import { Interrupted, UsageError } from '../shell/failure.ts';
+import { assertConfirmed } from '../shell/confirm.ts';
+import { UsageError } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
 import { vmName } from '../shell/names.ts';
 import type { Session } from '../shell/session.ts';
@@ -35,10 +35,9 @@ export function imageCommands(session: Session): Command {
     .description('Show an image')
     .argument('<name>', 'name or id of the image')
     .examples('holdfast image show debian-13')
-    .action(async (name) => {
-      const found = await session.call('GET /v1/images/:image', { image: name });
-      session.print(found, () => imageText(session.io, found));
-    });
+    .action((name) =>
+      showReply(session, { text: imageText }, 'GET /v1/images/:image', { image: name }),
+    );
   image
     .command('remove')
     .description('Remove an image; VMs keep their copies')
@@ -47,10 +46,7 @@ export function imageCommands(session: Session): Command {
     .examples('holdfast image remove debian-13')
     .action(async (given, { yes }) => {
       const { id, name } = await session.call('GET /v1/images/:image', { image: given });
-      const mustAsk = yes !== true && isInteractive(session.io);
-      if (mustAsk && !(await confirm(session.io, `Remove image ${name}?`))) {
-        throw new Interrupted('The removal was not confirmed.');
-      }
+      if (!yes) await assertConfirmed(session.io, `Remove image ${name}?`, 'The removal');
       await session.call('DELETE /v1/images/:image', { image: id });
       session.print({ removed: name }, () => `Removed image ${name}.\n`);
     });

@@ -9,23 +9,19 @@ import { counted } from '../shell/texts.ts';
 
 export const pollMs = 250;
 
-export interface ProgressLine {
-  show(text: string): void;
-  end(): void;
-}
-
-export function progressLine({ io, json }: Session): ProgressLine {
+export async function withProgressLine<Value>(
+  { io, json }: Session,
+  work: (show: (text: string) => void) => Promise<Value>,
+): Promise<Value> {
   let shown = '';
-  return {
-    show(text) {
-      if (json || text === shown) return;
-      shown = text;
-      io.err(io.errIsTerminal ? `${lineStart}${text} ...${eraseToEnd}` : `${text} ...\n`);
-    },
-    end() {
-      if (io.errIsTerminal && shown !== '') io.err(lineStart + eraseToEnd);
-    },
+  const show = (text: string): void => {
+    if (json || text === shown) return;
+    shown = text;
+    io.err(io.errIsTerminal ? `${lineStart}${text} ...${eraseToEnd}` : `${text} ...\n`);
   };
+  return work(show).finally(() => {
+    if (io.errIsTerminal && shown !== '') io.err(lineStart + eraseToEnd);
+  });
 }
 
 /** Such as `3 VMs left, web to h2 (40%)`. A log gets no percentages, which would fill it. */

@@ -11,7 +11,7 @@ import { tableOf } from '../shell/tables.ts';
 import { counted } from '../shell/texts.ts';
 import { showReply, watchOption } from '../shell/watch.ts';
 import { durationUpTo } from '../values/quantity-arguments.ts';
-import { pollMs, progressLine, remainingText, warnOfLateShutdown } from './drain-progress.ts';
+import { pollMs, remainingText, warnOfLateShutdown, withProgressLine } from './drain-progress.ts';
 
 const maxWaitMs = 7 * 24 * 3_600_000;
 /** Both questions make the daemon go through all objects. */
@@ -96,22 +96,19 @@ async function untilSettled(
     const late = begun.estimate.durationMs > timeoutMs ? ' That is longer than --timeout.' : '';
     session.io.err(`${estimateText(begun.host, begun.estimate)}${late}\n`);
   }
-  const line = progressLine(session);
   let status = begun;
-  try {
+  await withProgressLine(session, async (show) => {
     while (status.on && !isEmpty(status) && performance.now() < deadlineMs) {
       const { host, vms, replicas, votes } = status;
       if (vms.length > 0 && vms.every(({ state }) => state === 'blocked')) break;
       if (vms.length === 0 && status.dataProblem !== null) break;
       const data = `${counted(replicas, 'replica')} and ${counted(votes, 'vote')} left`;
-      line.show(`emptying ${host}: ${vms.length > 0 ? remainingText(session, vms) : data}`);
+      show(`emptying ${host}: ${vms.length > 0 ? remainingText(session, vms) : data}`);
       await sleep(vms.length > 0 ? 2 * pollMs : slowPollMs);
       status = await session.call('GET /v1/hosts/:host/maintenance', { host });
     }
-    return status;
-  } finally {
-    line.end();
-  }
+  });
+  return status;
 }
 
 function statusText(io: Io, status: MaintenanceReply): string {
@@ -159,17 +156,14 @@ function addOkToStop(host: Command, session: Session): void {
     )
     .action(async (hosts, { wait = 0 }) => {
       const deadlineMs = performance.now() + wait;
-      const line = progressLine(session);
       let verdict = await session.call('GET /v1/cluster/ok-to-stop', { query: { hosts } });
-      try {
+      await withProgressLine(session, async (show) => {
         while (!verdict.ok && performance.now() < deadlineMs) {
-          line.show(`waiting for ${counted(verdict.blockers.length, 'object')}`);
+          show(`waiting for ${counted(verdict.blockers.length, 'object')}`);
           await sleep(slowPollMs);
           verdict = await session.call('GET /v1/cluster/ok-to-stop', { query: { hosts } });
         }
-      } finally {
-        line.end();
-      }
+      });
       session.print(verdict, verdictText);
       if (!verdict.ok) throw new AlreadyReported();
       if (verdict.vms.length === 0) return;

@@ -16,7 +16,7 @@ import type { Session } from '../shell/session.ts';
 import { columns } from '../shell/tables.ts';
 import { counted } from '../shell/texts.ts';
 import { durationUpTo } from '../values/quantity-arguments.ts';
-import { pollMs, progressLine, remainingText, warnOfLateShutdown } from './drain-progress.ts';
+import { pollMs, remainingText, warnOfLateShutdown, withProgressLine } from './drain-progress.ts';
 
 export function addHostShutdown(host: Command, session: Session): void {
   host
@@ -99,16 +99,16 @@ async function withProgress<Value>(
   work: Promise<Value>,
   describe: () => Promise<string | null>,
 ): Promise<Value> {
-  const line = progressLine(session);
   const settled = work.then(
     () => true,
     () => true,
   );
-  while (!(await Promise.race([settled, sleep(pollMs, false)]))) {
-    const text = await describe().catch(() => null); // `work` reports a daemon that is gone
-    if (text !== null) line.show(text);
-  }
-  line.end();
+  await withProgressLine(session, async (show) => {
+    while (!(await Promise.race([settled, sleep(pollMs, false)]))) {
+      const text = await describe().catch(() => null); // `work` reports a daemon that is gone
+      if (text !== null) show(text);
+    }
+  });
   return work;
 }
 

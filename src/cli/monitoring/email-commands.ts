@@ -13,7 +13,7 @@ import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
 import { tableOf } from '../shell/tables.ts';
 import { showReply, watchOption } from '../shell/watch.ts';
-import { pendingText } from '../tables/pending.ts';
+import { printSaved } from '../tables/pending.ts';
 import { accumulated } from '../values/option-rules.ts';
 
 const list = accumulated((text) => text.split(',').map((one) => one.trim()));
@@ -60,8 +60,11 @@ export function emailCommands(session: Session): Command {
       const removal = await session.call('DELETE /v1/email-notifications/:notification', {
         notification,
       });
-      const text = `Removed e-mail notification ${notification}.\n${pendingText(session.io, removal)}`;
-      session.print({ removed: notification, ...removal }, () => text);
+      printSaved(
+        session,
+        { removed: notification, ...removal },
+        `Removed e-mail notification ${notification}.`,
+      );
     });
   return email;
 }
@@ -109,8 +112,8 @@ function addCreate(email: Command, session: Session): void {
       const created = await session.call('POST /v1/email-notifications', {
         body: { name, server: address?.host ?? server, from, to, ...given },
       });
-      const text = `Created e-mail notification ${name}. Try it with \`holdfast email test ${name}\`.\n`;
-      session.print(created, () => text + pendingText(session.io, created));
+      const text = `Created e-mail notification ${name}. Try it with \`holdfast email test ${name}\`.`;
+      printSaved(session, created, text);
     });
 }
 

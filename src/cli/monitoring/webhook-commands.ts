@@ -9,7 +9,7 @@ import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { tableOf } from '../shell/tables.ts';
 import { showReply, watchOption } from '../shell/watch.ts';
-import { pendingText } from '../tables/pending.ts';
+import { printSaved } from '../tables/pending.ts';
 
 export function webhookCommands(session: Session): Command {
   const webhook = new Command('webhook')
@@ -32,8 +32,8 @@ export function webhookCommands(session: Session): Command {
       const url = options.url ?? (await readUrl(options.urlFile));
       const events = options.events.split(',').map((one) => one.trim());
       const created = await session.call('POST /v1/webhooks', { body: { name, url, events } });
-      const text = `Created webhook ${name}. Try it with \`holdfast webhook test ${name}\`.\n`;
-      session.print(created, () => text + pendingText(session.io, created));
+      const text = `Created webhook ${name}. Try it with \`holdfast webhook test ${name}\`.`;
+      printSaved(session, created, text);
     });
 
   webhook
@@ -68,8 +68,7 @@ export function webhookCommands(session: Session): Command {
     .examples('holdfast webhook remove chat')
     .action(async (name) => {
       const removal = await session.call('DELETE /v1/webhooks/:webhook', { webhook: name });
-      const text = `Removed webhook ${name}.\n${pendingText(session.io, removal)}`;
-      session.print({ removed: name, ...removal }, () => text);
+      printSaved(session, { removed: name, ...removal }, `Removed webhook ${name}.`);
     });
   return webhook;
 }

@@ -2,6 +2,7 @@
 
 import type { Command } from '@commander-js/extra-typings';
 import type { Session } from '../shell/session.ts';
+import { showReply } from '../shell/watch.ts';
 import { hostExplanationText, vmExplanationText } from '../tables/explanation.ts';
 
 export function addVmWhy(vm: Command, session: Session): void {
@@ -9,10 +10,9 @@ export function addVmWhy(vm: Command, session: Session): void {
     .description('Explain why a VM is or is not running, and what you can do')
     .argument('<name>', 'name or id of the VM')
     .examples('holdfast vm why web', 'holdfast vm why web -o json')
-    .action(async (name) => {
-      const answer = await session.call('GET /v1/vms/:vm/why', { vm: name });
-      session.print(answer, () => vmExplanationText(session.io, answer));
-    });
+    .action((name) =>
+      showReply(session, { text: vmExplanationText }, 'GET /v1/vms/:vm/why', { vm: name }),
+    );
 }
 
 export function addHostWhy(host: Command, session: Session): void {
@@ -21,8 +21,7 @@ export function addHostWhy(host: Command, session: Session): void {
     .description('Explain whether a host takes VMs and data, and what you can do')
     .argument('<host>', 'name of the host')
     .examples('holdfast host why h2')
-    .action(async (name) => {
-      const answer = await session.call('GET /v1/hosts/:host/why', { host: name });
-      session.print(answer, () => hostExplanationText(session.io, answer));
-    });
+    .action((name) =>
+      showReply(session, { text: hostExplanationText }, 'GET /v1/hosts/:host/why', { host: name }),
+    );
 }

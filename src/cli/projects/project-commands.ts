@@ -8,6 +8,7 @@ import { changeText } from '../access/texts.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
+import { showReply } from '../shell/watch.ts';
 import { excessText, projectTable, projectText } from './project-text.ts';
 
 const names = (text: string): string[] =>
@@ -69,10 +70,7 @@ export function projectCommands(session: Session): Command {
     .command('list')
     .description('List the projects, with their usage')
     .examples('holdfast project list')
-    .action(async () => {
-      const projects = await session.call('GET /v1/projects');
-      session.print(projects, () => projectTable(io, projects));
-    });
+    .action(() => showReply(session, { text: projectTable }, 'GET /v1/projects'));
 
   group
     .command('show')

@@ -1,6 +1,7 @@
 // Asks for confirmation at a terminal before data is destroyed.
 
 import { createInterface } from 'node:readline';
+import { Interrupted } from './failure.ts';
 import type { Io } from './io.ts';
 
 /** Scripts are never asked. */
@@ -18,4 +19,15 @@ export async function confirm(io: Io, question: string): Promise<boolean> {
   } finally {
     lines.close();
   }
+}
+
+/** Asks at a terminal, and throws unless the answer is yes. `what` begins the message, such as "The removal". */
+export async function assertConfirmed(
+  io: Io,
+  question: string,
+  what: string,
+  hint?: string,
+): Promise<void> {
+  if (isInteractive(io) && !(await confirm(io, question)))
+    throw new Interrupted(`${what} was not confirmed.`, hint);
 }

@@ -25,7 +25,7 @@ export interface View<Value> {
 }
 
 interface ReplyView<Value> {
-  readonly watch: true | undefined;
+  readonly watch?: true | undefined;
   readonly text: (io: Io, reply: Value) => string;
 }
 

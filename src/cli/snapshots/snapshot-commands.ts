@@ -3,8 +3,7 @@
 import { Command } from '@commander-js/extra-typings';
 import { ApiError } from '../../api/client/client.ts';
 import { maxSnapshots } from '../../model/snapshots/snapshot.ts';
-import { confirm, isInteractive } from '../shell/confirm.ts';
-import { Interrupted } from '../shell/failure.ts';
+import { assertConfirmed, isInteractive } from '../shell/confirm.ts';
 import type { Session } from '../shell/session.ts';
 import { showView, watchOption } from '../shell/watch.ts';
 import { resultOf } from '../tasks/wait-for-task.ts';
@@ -75,9 +74,8 @@ function addRevertAndRemove(group: Command, session: Session): void {
       const snapshot = wanted ?? (await newestOf(session, vm));
       if (yes !== true && isInteractive(session.io)) {
         const question = revertQuestion(await client.vm(vm), snapshot, removeLater);
-        if (question !== null && !(await confirm(session.io, question))) {
-          throw new Interrupted('The revert was not confirmed.', `VM ${vm} is unchanged.`);
-        }
+        if (question !== null)
+          await assertConfirmed(session.io, question, 'The revert', `VM ${vm} is unchanged.`);
       }
       const begun = await session.call('POST /v1/vms/:vm/snapshots/:snapshot/revert', {
         vm,

@@ -3,11 +3,10 @@
 import type { Command } from '@commander-js/extra-typings';
 import { UsageError } from '../../model/text/usage-error.ts';
 import type { StandbyTagReply } from '../../schema/standby/standbys.ts';
-import { confirm, isInteractive } from '../shell/confirm.ts';
-import { Interrupted } from '../shell/failure.ts';
+import { assertConfirmed } from '../shell/confirm.ts';
 import { vmName } from '../shell/names.ts';
 import type { Session } from '../shell/session.ts';
-import { showView, watchOption } from '../shell/watch.ts';
+import { showReply, showView, watchOption } from '../shell/watch.ts';
 import { resultOrCancel } from '../tasks/wait-for-task.ts';
 import { addedText, ageText, standbyDetail, standbyTable } from './follow-text.ts';
 import { changeOf, repositoryName, withSettingsOptions } from './settings-options.ts';
@@ -76,11 +75,7 @@ function addViews(group: Command, session: Session): void {
     .description('Show the settings and recovery points of a standby VM')
     .argument('<vm>', 'name or id of the standby VM')
     .examples('holdfast standby show db')
-    .action(async (vm) => {
-      session.print(await session.call('GET /v1/standbys/:vm', { vm }), (one) =>
-        standbyDetail(session.io, one),
-      );
-    });
+    .action((vm) => showReply(session, { text: standbyDetail }, 'GET /v1/standbys/:vm', { vm }));
 }
 
 function addSetAndUpdate(group: Command, session: Session): void {
@@ -147,9 +142,8 @@ function addRemove(group: Command, session: Session): void {
       }
       const { name } = await session.call('GET /v1/standbys/:vm', subject);
       const question = `Delete standby VM ${name} and its recovery points?`;
-      if (yes !== true && isInteractive(session.io) && !(await confirm(session.io, question))) {
-        throw new Interrupted('The removal was not confirmed.', `Standby VM ${name} is unchanged.`);
-      }
+      const hint = `Standby VM ${name} is unchanged.`;
+      if (!yes) await assertConfirmed(session.io, question, 'The removal', hint);
       await session.call('DELETE /v1/standbys/:vm', subject);
       session.print(subject, () => `Removed standby VM ${name}.\n`);
     });

@@ -12,8 +12,8 @@ import type {
 } from '../../schema/standby/promotion.ts';
 import type { TaskReply } from '../../schema/tasks.ts';
 import { pointInTime, timeText } from '../history/time-argument.ts';
-import { confirm, isInteractive } from '../shell/confirm.ts';
-import { AlreadyReported, Interrupted, UsageError } from '../shell/failure.ts';
+import { assertConfirmed, isInteractive } from '../shell/confirm.ts';
+import { AlreadyReported, UsageError } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { columns, withNotes } from '../shell/tables.ts';
@@ -162,10 +162,8 @@ function addDemote(group: Command, session: Session): void {
     });
 }
 
-async function ask(io: Io, question: string): Promise<void> {
-  if (isInteractive(io) && !(await confirm(io, question)))
-    throw new Interrupted('It was not confirmed.', 'Nothing was changed.');
-}
+const ask = (io: Io, question: string): Promise<void> =>
+  assertConfirmed(io, question, 'It', 'Nothing was changed.');
 
 const pointText = (createdAt: number | null): string =>
   createdAt === null ? '-' : timeText(createdAt).slice(0, 19);

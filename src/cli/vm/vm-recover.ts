@@ -4,8 +4,8 @@
 import { type Command, Option } from '@commander-js/extra-typings';
 import { HoldfastError } from '../../model/errors.ts';
 import { recoverFrom } from '../ceph/recover-from.ts';
-import { confirm, isInteractive } from '../shell/confirm.ts';
-import { Interrupted, UsageError } from '../shell/failure.ts';
+import { assertConfirmed, isInteractive } from '../shell/confirm.ts';
+import { UsageError } from '../shell/failure.ts';
 import { vmName } from '../shell/names.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
@@ -68,9 +68,8 @@ export function addRecover(vm: Command, session: Session): void {
           throw new UsageError(`${as} may lack writes that ${found.name} had flushed.`, hint);
         }
         io.err(text);
-        if (!(await confirm(io, `Create ${as} from this, and accept that data may be lost?`))) {
-          throw new Interrupted('The recovery was not confirmed.', 'No VM was created.');
-        }
+        const question = `Create ${as} from this, and accept that data may be lost?`;
+        await assertConfirmed(io, question, 'The recovery', 'No VM was created.');
       }
       const work = session.call('POST /v1/vms/:vm/recover', {
         vm: found.vm,

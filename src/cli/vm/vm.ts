@@ -5,8 +5,7 @@ import type { ApiClient } from '../../api/client/client.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
 import { type CommandGroup, loadParts, type Parts } from '../loading/parts.ts';
-import { confirm, isInteractive } from '../shell/confirm.ts';
-import { Interrupted } from '../shell/failure.ts';
+import { assertConfirmed, confirm } from '../shell/confirm.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { showView, watchOption } from '../shell/watch.ts';
@@ -98,7 +97,7 @@ function addRemove(vm: Command, session: Session): void {
     .action(async (name, { yes }) => {
       const client = await session.client();
       const info = await client.vm(name);
-      if (yes !== true && isInteractive(session.io)) await confirmRemoval(session.io, info);
+      if (!yes) await confirmRemoval(session.io, info);
       // The name may belong to another VM by now, and a host forwards no removal by a name that it does not know.
       await session.during(`removing ${name}`, client.call('DELETE /v1/vms/:vm', { vm: info.id }));
       const adopted = info.spec.disks.flatMap((disk) =>
@@ -127,8 +126,8 @@ async function confirmRemoval(io: Io, { name, power, spec }: VmReply): Promise<v
     'path' in disk || 'adopted' in disk ? [] : [`${disk.name} (${roundSize(disk.sizeBytes)})`],
   );
   if (disks.length === 0 || power === 'running' || power === 'paused') return;
-  if (await confirm(io, `Remove VM ${name} and destroy all data on ${disks.join(', ')}?`)) return;
-  throw new Interrupted('The removal was not confirmed.', `VM ${name} is unchanged.`);
+  const question = `Remove VM ${name} and destroy all data on ${disks.join(', ')}?`;
+  await assertConfirmed(io, question, 'The removal', `VM ${name} is unchanged.`);
 }
 
 function addRestarts(vm: Command, session: Session): void {

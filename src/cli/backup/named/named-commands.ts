@@ -8,12 +8,13 @@ import type {
   RepositorySavedReply,
 } from '../../../schema/backup/repositories.ts';
 import { plainName, wholeNumber } from '../../shell/arguments.ts';
-import { confirm, isInteractive } from '../../shell/confirm.ts';
-import { Interrupted, UsageError } from '../../shell/failure.ts';
+import { assertConfirmed } from '../../shell/confirm.ts';
+import { UsageError } from '../../shell/failure.ts';
 import { readInput } from '../../shell/input.ts';
 import type { Session } from '../../shell/session.ts';
 import { defined, withHome } from '../../shell/settings.ts';
-import { pendingText } from '../../tables/pending.ts';
+import { showReply } from '../../shell/watch.ts';
+import { pendingText, printSaved } from '../../tables/pending.ts';
 import { hostPath } from '../repository-options.ts';
 import { directAccess, withS3Options } from './access-options.ts';
 import { checkText, repositoryTable } from './named-text.ts';
@@ -87,10 +88,7 @@ function addViews(group: Command, session: Session): void {
     .command('list')
     .description('List the named repositories')
     .examples('holdfast backup repository list')
-    .action(async () => {
-      const all = await session.call('GET /v1/backup-repositories');
-      session.print(all, () => repositoryTable(session.io, all));
-    });
+    .action(() => showReply(session, { text: repositoryTable }, 'GET /v1/backup-repositories'));
   group
     .command('check')
     .description('Try to read and write a repository from every host')
@@ -166,11 +164,7 @@ function addChangeKey(group: Command, session: Session): void {
         repository,
         body,
       });
-      session.print(
-        saved,
-        () =>
-          `Changed the key of repository ${repository}. ${keepTheKey}\n${pendingText(session.io, saved)}`,
-      );
+      printSaved(session, saved, `Changed the key of repository ${repository}. ${keepTheKey}`);
     });
 }
 
@@ -183,17 +177,11 @@ function addRemove(group: Command, session: Session): void {
     .examples('holdfast backup repository remove nas')
     .action(async (repository, { yes }) => {
       const question = `Forget repository ${repository}, with its key and credentials?`;
-      if (!yes && isInteractive(session.io) && !(await confirm(session.io, question))) {
-        throw new Interrupted('The removal was not confirmed.', 'Nothing was removed.');
-      }
+      if (!yes) await assertConfirmed(session.io, question, 'The removal', 'Nothing was removed.');
       const saved = await session.call('DELETE /v1/backup-repositories/:repository', {
         repository,
       });
-      session.print(
-        saved,
-        () =>
-          `Removed repository ${repository}. Its backups stay.\n${pendingText(session.io, saved)}`,
-      );
+      printSaved(session, saved, `Removed repository ${repository}. Its backups stay.`);
     });
 }
 

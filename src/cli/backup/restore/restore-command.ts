@@ -5,7 +5,7 @@ import { ApiError } from '../../../api/client/client.ts';
 import type { ReplaceRequestBody, RestoreAllRequestBody } from '../../../schema/backup/restore.ts';
 import type { RestoreTaskResult } from '../../../schema/backup/results.ts';
 import type { TaskReply } from '../../../schema/tasks.ts';
-import { confirm, isInteractive } from '../../shell/confirm.ts';
+import { assertConfirmed, confirm, isInteractive } from '../../shell/confirm.ts';
 import { Interrupted, UsageError } from '../../shell/failure.ts';
 import { vmName } from '../../shell/names.ts';
 import type { Session } from '../../shell/session.ts';
@@ -113,9 +113,7 @@ async function beginReplacement(
       : `backup ${body.backup}`;
     const risk = body.salvage ? ', however little of the backup can be salvaged' : '';
     const question = `Replace the disks of VM ${vm} with those of ${source}? Their present content is lost${risk}.`;
-    if (!(await confirm(session.io, inline(question)))) {
-      throw new Interrupted('The restore was not confirmed.', 'Nothing was replaced.');
-    }
+    await assertConfirmed(session.io, inline(question), 'The restore', 'Nothing was replaced.');
   }
   return session.call('POST /v1/vms/:vm/restore', { vm, body });
 }
