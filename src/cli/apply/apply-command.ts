@@ -15,7 +15,7 @@ import { planText, summaryText } from './plan-text.ts';
 import { planSteps, type Step } from './steps.ts';
 
 export function applyCommand(session: Session): Command {
-  const apply = new Command('apply')
+  return new Command('apply')
     .description('Create or update VMs from VM files')
     .requiredOption(
       '-f, --file <file...>',
@@ -63,7 +63,6 @@ export function applyCommand(session: Session): Command {
         hint: 'Run the command again when the cause is fixed; it does only what is left.',
       });
     });
-  return apply;
 }
 
 /** A step that failed may have done a part of its work. A new plan then lacks that part. */

@@ -9,15 +9,12 @@ import { textLines } from '../shell/tables.ts';
 import { counted } from '../shell/texts.ts';
 import { resultOf } from '../tasks/wait-for-task.ts';
 import { backupIds } from './repository-commands.ts';
-import { fromOption, keyFileOption, repositoryKeys } from './repository-options.ts';
+import { repositoryCommand, repositoryKeys } from './repository-options.ts';
 
 export function addCopyCommand(group: Command, session: Session): void {
-  group
-    .command('copy')
+  repositoryCommand(group, 'copy')
     .description('Copy backups to another repository')
     .argument('[backups...]', 'ids of the backups (default: all)', backupIds)
-    .addOption(fromOption())
-    .addOption(keyFileOption())
     .requiredOption('--to <repository>', 'name or directory of the repository that gets the copies')
     .option('--to-key-file <file>', 'the key of that directory: a file on the hosts')
     .option('--vm <vm>', 'only the backups of this VM')

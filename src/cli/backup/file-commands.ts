@@ -16,7 +16,7 @@ import type { Session } from '../shell/session.ts';
 import { columns, tableOf } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
 import { counted, timeText } from '../shell/texts.ts';
-import { fromOption, keyFileOption, repositoryKeys } from './repository-options.ts';
+import { repositoryCommand, repositoryKeys } from './repository-options.ts';
 
 const example = '20270131-020000-5f3a9c1e';
 const backupHelp = 'id of the backup, or the name of a VM for its newest one';
@@ -31,13 +31,10 @@ export function addFileCommands(parent: Command, session: Session): void {
 }
 
 function addList(group: Command, session: Session): void {
-  group
-    .command('list')
+  repositoryCommand(group, 'list')
     .description('List the file systems of a backup, or a folder in one')
     .argument('<backup>', backupHelp)
     .argument('[guest-path]', 'a file system and a path in it, such as /disk0p1/etc')
-    .addOption(fromOption())
-    .addOption(keyFileOption())
     .examples(
       'holdfast backup files list web --from /mnt/backup',
       `holdfast backup files list ${example} /disk0p1/etc --from /mnt/backup`,
@@ -101,14 +98,11 @@ function fileTable(io: Io, entries: readonly FileEntryReply[]): string {
 }
 
 function addGet(group: Command, session: Session): void {
-  group
-    .command('get')
+  repositoryCommand(group, 'get')
     .description('Copy a file or folder from a backup to this machine')
     .argument('<backup>', backupHelp)
     .argument('<guest-path>', 'a file system and a path in it, such as /disk0p1/etc/fstab')
     .argument('[dir]', 'the folder to put it in (default: the current one)')
-    .addOption(fromOption())
-    .addOption(keyFileOption())
     .note(
       'It replaces nothing. The copies belong to you. Devices, pipes, sockets and setuid bits are left out.',
     )

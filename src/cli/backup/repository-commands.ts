@@ -12,7 +12,8 @@ import { defined } from '../shell/settings.ts';
 import { inline } from '../shell/terminal.ts';
 import { counted } from '../shell/texts.ts';
 import { resultOf } from '../tasks/wait-for-task.ts';
-import { fromOption, keyFileOption, repositoryKeys } from './repository-options.ts';
+import { each } from '../values/device-arguments.ts';
+import { repositoryCommand, repositoryKeys } from './repository-options.ts';
 import { backupTable, pruneText, verifyText } from './repository-text.ts';
 
 export function backupId(text: string): string {
@@ -22,10 +23,7 @@ export function backupId(text: string): string {
   );
 }
 
-export const backupIds = (text: string, before: string[] = []): string[] => [
-  ...before,
-  backupId(text),
-];
+export const backupIds = each(backupId);
 
 export function addRepositoryCommands(group: Command, session: Session): void {
   addList(group, session);
@@ -34,12 +32,9 @@ export function addRepositoryCommands(group: Command, session: Session): void {
 }
 
 function addList(group: Command, session: Session): void {
-  group
-    .command('list')
+  repositoryCommand(group, 'list')
     .description('List the backups in a repository, oldest first')
     .argument('[vm]', 'only those of this VM, by name or id, also from before a rename')
-    .addOption(fromOption())
-    .addOption(keyFileOption())
     .option('--cluster <name>', 'only the backups that this cluster has made', plainName)
     .examples('holdfast backup list --from /mnt/backup')
     .action(async (vm, { from, keyFile, cluster }) => {
@@ -54,12 +49,9 @@ function addList(group: Command, session: Session): void {
 }
 
 function addVerify(group: Command, session: Session): void {
-  group
-    .command('verify')
+  repositoryCommand(group, 'verify')
     .description('Read and check the data of backups')
     .argument('[backups...]', 'ids of the backups (default: all)', backupIds)
-    .addOption(fromOption())
-    .addOption(keyFileOption())
     .option('--vm <vm>', 'only the backups of this VM')
     .option('--cluster <name>', 'only the backups that this cluster has made', plainName)
     .note('It fails if it finds damage. Later backups store the damaged data again.')
@@ -81,12 +73,9 @@ function addVerify(group: Command, session: Session): void {
 
 function addPrune(group: Command, session: Session): void {
   const count = wholeNumber(1, 10_000);
-  group
-    .command('prune')
+  repositoryCommand(group, 'prune')
     .description('Remove backups, and free the data that no other backup uses')
     .argument('[backups...]', 'ids of the backups to remove, instead of --keep options', backupIds)
-    .addOption(fromOption())
-    .addOption(keyFileOption())
     .option('--vm <vm>', 'apply the --keep options only to this VM')
     .option('--cluster <name>', 'apply them to the VMs of another cluster', plainName)
     .option(

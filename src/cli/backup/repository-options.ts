@@ -2,18 +2,23 @@
 
 import { existsSync } from 'node:fs';
 import { isAbsolute, resolve } from 'node:path';
-import { Option } from '@commander-js/extra-typings';
+import { type Command, Option } from '@commander-js/extra-typings';
 import { labelRule } from '../../model/names.ts';
 import { describeError, UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 
 export const repositoryHelp = 'name of the repository, or its directory on the hosts';
 
-export const fromOption = () =>
-  new Option('--from <repository>', repositoryHelp).makeOptionMandatory();
-
 export const keyFileOption = () =>
   new Option('--key-file <file>', 'the key of an encrypted directory: a file on the hosts');
+
+/** Adds a command that works on the backups of one repository. */
+export function repositoryCommand(group: Command, name: string) {
+  return group
+    .command(name)
+    .requiredOption('--from <repository>', repositoryHelp)
+    .addOption(keyFileOption());
+}
 
 /** A relative path means something only if the daemon runs on this machine. */
 export function hostPath(path: string, isRemote: boolean): string {

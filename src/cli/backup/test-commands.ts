@@ -9,15 +9,12 @@ import { textLines } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
 import { resultOf } from '../tasks/wait-for-task.ts';
 import { durationUpTo } from '../values/quantity-arguments.ts';
-import { fromOption, keyFileOption, repositoryKeys } from './repository-options.ts';
+import { repositoryCommand, repositoryKeys } from './repository-options.ts';
 
 export function addTestCommands(group: Command, session: Session): void {
-  group
-    .command('test')
+  repositoryCommand(group, 'test')
     .description('Boot a backup in a temporary VM without network')
     .argument('<backup>', 'id of the backup, or a VM for its newest backup')
-    .addOption(fromOption())
-    .addOption(keyFileOption())
     .option(
       '--timeout <duration>',
       'how long the guest may take to answer (default: 10min)',
@@ -40,13 +37,10 @@ export function addTestCommands(group: Command, session: Session): void {
       const options = `--from ${at.repository}${at.keyFile ? ` --key-file ${at.keyFile}` : ''}`;
       session.print(await resultOf(session, begun), (result) => passedText(result, options));
     });
-  group
-    .command('screenshot')
+  repositoryCommand(group, 'screenshot')
     .description("Save the display at the end of a backup's last test as a PNG file")
     .argument('<backup>', 'id of the backup')
     .argument('[file]', 'the file (default: BACKUP.png)')
-    .addOption(fromOption())
-    .addOption(keyFileOption())
     .examples('holdfast backup screenshot 20270131-020000-5f3a9c1e --from /mnt/backup')
     .action(async (backup, given, { from, keyFile }) => {
       const query = await repositoryKeys(session, from, keyFile);

@@ -1,17 +1,23 @@
 // `holdfast cluster admission`.
 
-import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-typings';
+import { type Command, Option } from '@commander-js/extra-typings';
 import { reserveText } from '../../model/ha/capacity.ts';
 import type { AdmissionReply } from '../../schema/cluster/capacity.ts';
+import { wholeNumber } from '../shell/arguments.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
+import { defined } from '../shell/settings.ts';
 import { pairs } from '../shell/tables.ts';
 
 export function addAdmission(cluster: Command, session: Session): void {
   cluster
     .command('admission')
     .description('Show or set how much memory is kept free for failovers')
-    .option('--host-failures <count>', 'number of host failures to keep memory for', hostCount)
+    .option(
+      '--host-failures <count>',
+      'number of host failures to keep memory for',
+      wholeNumber(0, 63),
+    )
     .addOption(
       new Option('--action <action>', 'what becomes of a start that would use the reserve').choices(
         ['warn', 'refuse'] as const,
@@ -25,22 +31,13 @@ export function addAdmission(cluster: Command, session: Session): void {
       'holdfast cluster admission --off',
     )
     .action(async ({ hostFailures, action, off }) => {
-      const change = {
-        ...(off === true ? { hostFailures: 0 } : {}),
-        ...(hostFailures === undefined ? {} : { hostFailures }),
-        ...(action === undefined ? {} : { action }),
-      };
+      const change = defined({ hostFailures: off ? 0 : hostFailures, action });
       const isQuestion = Object.keys(change).length === 0;
       const status = await (isQuestion
         ? session.call('GET /v1/cluster/admission')
         : session.call('PATCH /v1/cluster/admission', { body: change }));
       session.print(status, () => admissionText(session.io, status));
     });
-}
-
-function hostCount(text: string): number {
-  if (/^\d{1,2}$/.test(text) && Number(text) <= 63) return Number(text);
-  throw new InvalidArgumentError('Expected a whole number from 0 to 63.');
 }
 
 function admissionText(io: Io, { reserve, problem }: AdmissionReply): string {

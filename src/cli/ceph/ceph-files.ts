@@ -5,13 +5,11 @@ import { type IniProblem, parseCephIni } from '../../model/storage/ceph-ini.ts';
 import { fileLabel, InvalidFile } from '../../yaml/problems.ts';
 import { readYamlText } from '../../yaml/text-file.ts';
 import { FileError, UsageError } from '../shell/failure.ts';
-import { mistakesOf } from '../shell/input.ts';
+import { throwMistakes } from '../shell/input.ts';
 
 /** A comment may be in any encoding. */
 function read(file: string, what: string): Promise<string> {
-  return readYamlText(file, { what, maxBytes: 2 ** 20 }).catch((error: unknown) => {
-    throw new FileError(mistakesOf(error), '');
-  });
+  return readYamlText(file, { what, maxBytes: 2 ** 20 }).catch(throwMistakes);
 }
 
 function assertNone(file: string, problems: readonly IniProblem[]): void {

@@ -24,10 +24,7 @@ const parts: Parts = {
   migration: async () => (await import('../migration/migration-limits.ts')).addMigrationLimits,
   balance: async () => (await import('../capacity/balance.ts')).addBalance,
   update: async () => (await import('./update.ts')).addUpdate,
-  upgrade: async () => {
-    const { upgradeCommands } = await import('./upgrade.ts');
-    return (cluster, session) => cluster.addCommand(upgradeCommands(session));
-  },
+  upgrade: async () => (await import('./upgrade.ts')).addUpgrade,
 };
 
 export function clusterCommands(word: string): Promise<CommandGroup> {

@@ -1,14 +1,15 @@
 // `holdfast cluster upgrade status|finish`.
 
-import { Command } from '@commander-js/extra-typings';
+import type { Command } from '@commander-js/extra-typings';
 import type { UpgradeReply } from '../../schema/cluster/upgrade.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { pairs, tableOf } from '../shell/tables.ts';
 import { showReply, watchOption } from '../shell/watch.ts';
 
-export function upgradeCommands(session: Session): Command {
-  const upgrade = new Command('upgrade')
+export function addUpgrade(cluster: Command, session: Session): void {
+  const upgrade = cluster
+    .command('upgrade')
     .description('Check and finish a rolling upgrade')
     .examples('holdfast cluster upgrade status');
 
@@ -31,7 +32,6 @@ export function upgradeCommands(session: Session): Command {
       const status = await session.during('finishing the upgrade', finishing);
       session.print(status, () => `The cluster is at feature level ${status.level}.\n`);
     });
-  return upgrade;
 }
 
 function statusText(io: Io, status: UpgradeReply): string {

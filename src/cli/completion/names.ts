@@ -3,11 +3,26 @@
 import { type ApiClient, ApiError, createClient } from '../../api/client/client.ts';
 import { type ContextOptions, findContext } from '../shell/context.ts';
 import type { Io } from '../shell/io.ts';
-import type { NameKind } from './value-kinds.ts';
 
 const hostTimeoutMs = 500;
 /** No further host is tried after this time. */
 const searchTimeoutMs = 900;
+
+const listRoutes = {
+  vm: 'GET /v1/vms',
+  host: 'GET /v1/hosts',
+  policy: 'GET /v1/policies',
+  image: 'GET /v1/images',
+  project: 'GET /v1/projects',
+  user: 'GET /v1/users',
+  storage: 'GET /v1/storages',
+  repository: 'GET /v1/backup-repositories',
+  webhook: 'GET /v1/webhooks',
+  email: 'GET /v1/email-notifications',
+} as const;
+
+/** Things that only the cluster knows. */
+export type NameKind = keyof typeof listRoutes | 'disk' | 'object' | 'snapshot' | 'case' | 'task';
 
 export async function clusterNames(
   kind: NameKind,
@@ -35,21 +50,10 @@ export async function clusterNames(
 }
 
 async function namesOf(kind: NameKind, client: ApiClient, vm?: string): Promise<string[]> {
-  if (kind === 'host') return (await client.hosts()).map(({ name }) => name);
-  if (kind === 'policy') return (await client.call('GET /v1/policies')).map(({ name }) => name);
-  if (kind === 'image') return (await client.call('GET /v1/images')).map(({ name }) => name);
-  if (kind === 'project') return (await client.call('GET /v1/projects')).map(({ name }) => name);
-  if (kind === 'user') return (await client.call('GET /v1/users')).map(({ name }) => name);
-  if (kind === 'storage') return (await client.call('GET /v1/storages')).map(({ name }) => name);
   if (kind === 'task')
     return (await client.call('GET /v1/tasks', { query: { limit: '50' } })).tasks.map(
       ({ id }) => id,
     );
-  if (kind === 'repository')
-    return (await client.call('GET /v1/backup-repositories')).map(({ name }) => name);
-  if (kind === 'webhook') return (await client.call('GET /v1/webhooks')).map(({ name }) => name);
-  if (kind === 'email')
-    return (await client.call('GET /v1/email-notifications')).map(({ name }) => name);
   if (kind === 'case') {
     const { chooseCases } = await import('../../simulator/rehearsal/cases.ts');
     return chooseCases(await client.call('GET /v1/cluster/model')).map(({ id }) => id);
@@ -58,9 +62,9 @@ async function namesOf(kind: NameKind, client: ApiClient, vm?: string): Promise<
     const snapshots = vm === undefined ? [] : ((await client.vm(vm)).spec.snapshots ?? []);
     return snapshots.map(({ name }) => name);
   }
-  const vms = await client.vms();
-  if (kind === 'vm') return vms.map(({ name }) => name);
-  return vms.flatMap(({ name, spec }) => {
+  if (kind !== 'disk' && kind !== 'object')
+    return (await client.call(listRoutes[kind])).map(({ name }) => name);
+  return (await client.vms()).flatMap(({ name, spec }) => {
     const disks = spec.disks.flatMap((disk) => ('path' in disk ? [] : [disk.name]));
     return [...disks, ...(kind === 'object' ? ['namespace'] : [])].map((one) => `${name}/${one}`);
   });

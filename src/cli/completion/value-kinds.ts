@@ -2,24 +2,7 @@
 // keeps to the usual placeholders is completed without more work.
 
 import type { Argument, CommandUnknownOpts, Option } from '@commander-js/extra-typings';
-
-/** Things that only the cluster knows. */
-export type NameKind =
-  | 'vm'
-  | 'host'
-  | 'disk'
-  | 'object'
-  | 'image'
-  | 'policy'
-  | 'storage'
-  | 'snapshot'
-  | 'case'
-  | 'task'
-  | 'repository'
-  | 'webhook'
-  | 'email'
-  | 'project'
-  | 'user';
+import type { NameKind } from './names.ts';
 
 export type ValueKind =
   | { readonly choices: readonly string[] }

@@ -6,7 +6,7 @@ import { AlreadyReported, UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 
 export function demoCommand(session: Session): Command {
-  const demo = new Command('demo')
+  return new Command('demo')
     .description(
       'Start a cluster on this machine, kill a host, and watch its VMs restart on the others',
     )
@@ -53,5 +53,4 @@ export function demoCommand(session: Session): Command {
       });
       if (!done) throw new AlreadyReported();
     });
-  return demo;
 }

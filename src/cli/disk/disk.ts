@@ -4,8 +4,9 @@ import { resolve } from 'node:path';
 import { Command, Option } from '@commander-js/extra-typings';
 import { ApiError } from '../../api/client/client.ts';
 import { policyText } from '../../model/policy.ts';
-import { exportFormats, formatOfName } from '../../platform/images/qemu-img.ts';
+import { formatOfName } from '../../platform/images/qemu-img.ts';
 import { exportDisk } from '../images/export.ts';
+import { formatOption } from '../images/image-file.ts';
 import { UsageError } from '../shell/failure.ts';
 import { recordText } from '../shell/formats.ts';
 import { interruption } from '../shell/process/signals.ts';
@@ -83,11 +84,7 @@ function addExport(disk: Command, session: Session): void {
     .description('Copy a disk of a powered-off VM, or of a snapshot, into an image file')
     .argument('<disk>', 'VM/DISK, such as web/disk0')
     .argument('<file>', 'the image to write')
-    .addOption(
-      new Option('--format <format>', 'image format (default: by extension, else raw)').choices(
-        exportFormats,
-      ),
-    )
+    .addOption(formatOption())
     .option('--force', 'replace the file if it exists')
     .option('--snapshot <snapshot>', 'copy the disk as this snapshot has it; the VM may run')
     .examples(

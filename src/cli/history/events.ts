@@ -7,6 +7,7 @@ import { lacksRoute } from '../../api/client/errors.ts';
 import type { FollowOptions } from '../../api/client/event-reader.ts';
 import { followHistory } from '../../api/client/history.ts';
 import { defaultPageEvents, type EventFilter } from '../../model/monitoring/history.ts';
+import { wholeNumber } from '../shell/arguments.ts';
 import { findContext } from '../shell/context.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
@@ -26,7 +27,7 @@ export function eventCommand(session: Session): Command {
     .option(
       '-n, --limit <count>',
       `only the newest events (default: ${defaultPageEvents}, or all with --since)`,
-      count,
+      wholeNumber(1, maxLimit),
     )
     .option('-f, --follow', 'go on printing new events, until Ctrl-C')
     .option('--no-follow', 'exit after the recorded events')
@@ -64,11 +65,6 @@ function list(text: string, previous: string[] | undefined): string[] {
   const items = text.split(',').map((item) => item.trim());
   if (items.includes('')) throw new InvalidArgumentError('Expected names, separated by commas.');
   return [...(previous ?? []), ...items];
-}
-
-function count(text: string): number {
-  if (/^[1-9]\d*$/.test(text) && Number(text) <= maxLimit) return Number(text);
-  throw new InvalidArgumentError(`Expected a whole number from 1 to ${maxLimit}.`);
 }
 
 function followOptions({ io }: Session): FollowOptions {

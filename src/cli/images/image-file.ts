@@ -2,7 +2,8 @@
 
 import { link, lstat, mkdtemp, open, rename, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import type { ImageFormat } from '../../platform/images/qemu-img.ts';
+import { Option } from '@commander-js/extra-typings';
+import { exportFormats, type ImageFormat } from '../../platform/images/qemu-img.ts';
 import { UsageError } from '../shell/failure.ts';
 
 export interface ImageFile {
@@ -11,6 +12,11 @@ export interface ImageFile {
   readonly format: ImageFormat;
   readonly overwrite: boolean;
 }
+
+export const formatOption = () =>
+  new Option('--format <format>', 'image format (default: by extension, else raw)').choices(
+    exportFormats,
+  );
 
 /** `write` gets an empty file, and makes its content durable. */
 export async function writeImageFile<Result>(

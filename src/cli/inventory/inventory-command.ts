@@ -6,7 +6,7 @@ import type { Session } from '../shell/session.ts';
 import { canRun, hasReservedName, inventoryOf, variablesOf } from './inventory.ts';
 
 export function inventoryCommand(session: Session): Command {
-  const inventory = new Command('inventory')
+  return new Command('inventory')
     .description('Print the VMs as an inventory for Ansible')
     .option('--list', 'print all groups and VMs (the default)')
     .addOption(new Option('--host <vm>', 'print only the variables of this VM').conflicts('list'))
@@ -26,5 +26,4 @@ export function inventoryCommand(session: Session): Command {
       const listed = vms.filter((vm) => !hasReservedName(vm));
       print(inventoryOf(listed, localHost));
     });
-  return inventory;
 }

@@ -1,8 +1,7 @@
 // `holdfast host shutdown` and `holdfast cluster shutdown`.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-typings';
-import { formatDuration } from '../../model/quantities.ts';
+import { type Command, Option } from '@commander-js/extra-typings';
 import {
   type ClusterShutdownReply,
   type HostShutdownReply,
@@ -15,7 +14,7 @@ import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { columns } from '../shell/tables.ts';
 import { counted } from '../shell/texts.ts';
-import { durationUpTo } from '../values/quantity-arguments.ts';
+import { durationBetween } from '../values/quantity-arguments.ts';
 import { pollMs, remainingText, warnOfLateShutdown, withProgressLine } from './drain-progress.ts';
 
 export function addHostShutdown(host: Command, session: Session): void {
@@ -86,11 +85,9 @@ export function addClusterShutdown(cluster: Command, session: Session): void {
 
 function timeoutOption(description: string) {
   const { minMs, maxMs } = shutdownTimeoutRange;
-  return new Option('--timeout <duration>', description).conflicts('cancel').argParser((text) => {
-    const ms = durationUpTo(maxMs)(text);
-    if (ms >= minMs) return Math.round(ms);
-    throw new InvalidArgumentError(`Expected at least ${formatDuration(minMs)}.`);
-  });
+  return new Option('--timeout <duration>', description)
+    .conflicts('cancel')
+    .argParser(durationBetween(minMs, maxMs));
 }
 
 /** Shows what `describe` returns until `work` settles. */

@@ -1,30 +1,23 @@
 // The limits of migrations as option values, and `holdfast cluster migration`, which sets their defaults.
 
-import { type Command, InvalidArgumentError } from '@commander-js/extra-typings';
+import type { Command } from '@commander-js/extra-typings';
 import {
   downtimeRange,
   maxBandwidthBytesPerSecond,
   minBandwidthBytesPerSecond,
 } from '../../model/ha/migration.ts';
-import { formatDuration, formatSize, readSize } from '../../model/quantities.ts';
-import { capitalised } from '../../model/text/state-words.ts';
+import { formatDuration, formatSize } from '../../model/quantities.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
 import { pairs } from '../shell/tables.ts';
-import { durationUpTo } from '../values/quantity-arguments.ts';
+import { durationBetween, rateIn } from '../values/quantity-arguments.ts';
 
-export function bandwidth(text: string): number {
-  const range = { minBytes: minBandwidthBytesPerSecond, maxBytes: maxBandwidthBytesPerSecond };
-  const { value, problem } = readSize(text.replace(/\/s$/, ''), range);
-  if (problem === null) return value;
-  throw new InvalidArgumentError(`${capitalised(problem)}.`);
-}
+export const bandwidth = rateIn({
+  minBytes: minBandwidthBytesPerSecond,
+  maxBytes: maxBandwidthBytesPerSecond,
+});
 
-export function downtime(text: string): number {
-  const ms = Math.round(durationUpTo(downtimeRange.maxMs)(text));
-  if (ms >= downtimeRange.minMs) return ms;
-  throw new InvalidArgumentError(`Expected at least ${formatDuration(downtimeRange.minMs)}.`);
-}
+export const downtime = durationBetween(downtimeRange.minMs, downtimeRange.maxMs);
 
 export function addMigrationLimits(cluster: Command, session: Session): void {
   cluster

@@ -14,7 +14,10 @@ export function mistakesOf(error: unknown): readonly string[] {
 
 /** Reads a short text from a file, or from standard input if `file` is `-`. `what` names it: `The token file`. */
 export function readInput(what: string, file: string): Promise<string> {
-  return readText(file, { what: what.toLowerCase(), maxBytes: 2 ** 20 }).catch((error: unknown) => {
-    throw new FileError(mistakesOf(error), '');
-  });
+  return readText(file, { what: what.toLowerCase(), maxBytes: 2 ** 20 }).catch(throwMistakes);
+}
+
+/** For `catch`: what the reader says about a file becomes wrong usage. */
+export function throwMistakes(error: unknown): never {
+  throw new FileError(mistakesOf(error), '');
 }

@@ -8,18 +8,20 @@ import { parseBridges, parsePolicies, parseVlans } from '../../model/standby/map
 import { maxRecoveryPoints, standbyDefaults } from '../../model/standby/standby.ts';
 import type { StandbyChange } from '../../schema/standby/standbys.ts';
 import { wholeNumber } from '../shell/arguments.ts';
+import { defined } from '../shell/settings.ts';
+import { each } from '../values/device-arguments.ts';
 import { durationUpTo } from '../values/quantity-arguments.ts';
 
 /** The option may be repeated. */
 function listOf(parse: (text: string) => unknown) {
-  return (text: string, earlier: readonly string[] | undefined): string[] => {
+  return each((text) => {
     try {
       parse(text);
-      return [...(earlier ?? []), text];
+      return text;
     } catch (error) {
       throw new InvalidArgumentError(`${asHoldfastError(error).message}.`);
     }
-  };
+  });
 }
 
 export function repositoryName(text: string): string {
@@ -76,12 +78,9 @@ export function changeOf({
   storage,
 }: SettingsOptions): StandbyChange {
   return {
-    ...(from !== undefined && { repository: from }),
-    ...(rpo !== undefined && { rpoMs: rpo }),
-    ...(keep !== undefined && { keep }),
+    ...defined({ repository: from, rpoMs: rpo, keep, storage }),
     ...(bridge !== undefined && { bridges: parseBridges(bridge.join()) }),
     ...(vlan !== undefined && { vlans: parseVlans(vlan.join()) }),
     ...(policy !== undefined && parsePolicies(policy.join())),
-    ...(storage !== undefined && { storage }),
   };
 }

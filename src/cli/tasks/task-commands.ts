@@ -1,8 +1,9 @@
 // `holdfast task`: the long operations of the cluster.
 
-import { Command, InvalidArgumentError } from '@commander-js/extra-typings';
+import { Command } from '@commander-js/extra-typings';
 import { ApiError } from '../../api/client/client.ts';
 import { HoldfastError } from '../../model/errors.ts';
+import { wholeNumber } from '../shell/arguments.ts';
 import type { Session } from '../shell/session.ts';
 import { inline } from '../shell/terminal.ts';
 import { showReply, watchOption } from '../shell/watch.ts';
@@ -84,7 +85,4 @@ function addWaitAndCancel(group: Command, session: Session): void {
     });
 }
 
-function limitArgument(text: string): string {
-  if (/^([1-9]\d{0,2}|1000)$/.test(text)) return text;
-  throw new InvalidArgumentError('Expected a whole number from 1 to 1000.');
-}
+const limitArgument = (text: string): string => String(wholeNumber(1, 1000)(text));

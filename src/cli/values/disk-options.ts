@@ -1,7 +1,6 @@
 // The settings of a disk as option values.
 
 import { InvalidArgumentError } from '@commander-js/extra-typings';
-import { readSize } from '../../model/quantities.ts';
 import {
   bandwidthKeys,
   bandwidthRange,
@@ -15,6 +14,7 @@ import {
 } from '../../model/vm/disk-settings.ts';
 import { wholeNumber } from '../shell/arguments.ts';
 import { oneOf, Settings } from '../shell/settings.ts';
+import { rateIn } from './quantity-arguments.ts';
 
 export function serialArgument(text: string): string {
   if (new RegExp(serialPattern).test(text)) return text;
@@ -31,12 +31,7 @@ export function limitArgument(key: LimitKey, text: string): number {
   return isBandwidth(key) ? bandwidthArgument(text) : wholeNumber(1, maxIops)(text);
 }
 
-/** A bandwidth is a size, which may end in `/s`. */
-export function bandwidthArgument(text: string): number {
-  const { value, problem } = readSize(text.replace(/\/s$/, ''), bandwidthRange);
-  if (problem === null) return value;
-  throw new InvalidArgumentError(`${problem.replace(/^e/, 'E')}.`);
-}
+export const bandwidthArgument = rateIn(bandwidthRange);
 
 /** The keys that every kind of `--disk` takes. */
 export const diskSettingNames: readonly string[] = ['bus', 'serial', ...limitKeys.map(limitName)];

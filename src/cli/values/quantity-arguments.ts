@@ -11,6 +11,7 @@ import {
   type Reading,
   readDuration,
   readSize,
+  type SizeRange,
 } from '../../model/quantities.ts';
 import { capitalised } from '../../model/text/state-words.ts';
 
@@ -46,6 +47,19 @@ export function durationUpTo(maxMs: number): (text: string) => number {
     if (durationMs <= maxMs) return durationMs;
     throw new InvalidArgumentError(`Expected at most ${formatDuration(maxMs)}.`);
   };
+}
+
+export function durationBetween(minMs: number, maxMs: number): (text: string) => number {
+  return (text) => {
+    const durationMs = durationUpTo(maxMs)(text);
+    if (durationMs >= minMs) return durationMs;
+    throw new InvalidArgumentError(`Expected at least ${formatDuration(minMs)}.`);
+  };
+}
+
+/** A rate is a size, which may end in `/s`. */
+export function rateIn(range: SizeRange): (text: string) => number {
+  return (text) => orThrow(readSize(text.replace(/\/s$/, ''), range));
 }
 
 /** For an option whose bare number has always meant milliseconds. */

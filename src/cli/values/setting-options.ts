@@ -4,7 +4,6 @@ import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-
 import { cpuModelPattern } from '../../model/cpu/cpu.ts';
 import { cpuFlagPattern } from '../../model/cpu/flags.ts';
 import { limits } from '../../model/limits.ts';
-import { formatDuration } from '../../model/quantities.ts';
 import { type Topology, tagPattern } from '../../model/vm/machine-settings.ts';
 import { parseCheck } from '../../model/vm/service-checks.ts';
 import type { AnyValue, SettingType } from '../../model/vm/settings/setting.ts';
@@ -18,7 +17,7 @@ import {
 import { wholeNumber } from '../shell/arguments.ts';
 import { Settings } from '../shell/settings.ts';
 import { each } from './device-arguments.ts';
-import { durationUpTo, memorySize, yesOrNo } from './quantity-arguments.ts';
+import { durationBetween, memorySize, yesOrNo } from './quantity-arguments.ts';
 
 type Parser = (text: string, earlier: never) => AnyValue;
 
@@ -62,12 +61,7 @@ function parserOf(type: SettingType): Parser | undefined {
   if (type.kind === 'memory') return memorySize;
   if (type.kind === 'count') return wholeNumber(type.min, type.max);
   if (type.kind === 'list') return each(String);
-  if (type.kind !== 'duration') return undefined;
-  return (text) => {
-    const ms = Math.round(durationUpTo(type.max)(text));
-    if (ms >= type.min) return ms;
-    throw new InvalidArgumentError(`Expected at least ${formatDuration(type.min)}.`);
-  };
+  return type.kind === 'duration' ? durationBetween(type.min, type.max) : undefined;
 }
 
 function cpuModelArgument(text: string): string {

@@ -3,17 +3,15 @@
 import { parseDocument } from 'yaml';
 import { isPublicKey, maxUserDataBytes } from '../../model/vm/cloud-init.ts';
 import { readText as readTextFile } from '../../yaml/text-file.ts';
-import { FileError, UsageError } from '../shell/failure.ts';
-import { mistakesOf } from '../shell/input.ts';
+import { UsageError } from '../shell/failure.ts';
+import { throwMistakes } from '../shell/input.ts';
 import { withHome } from '../shell/settings.ts';
 
 /** UTF-16 with CRLF takes up to four times the bytes. The hosts check the exact limit. */
 const maxBytes = 4 * maxUserDataBytes;
 
 function readText(what: string, file: string): Promise<string> {
-  return readTextFile(withHome(file), { what, maxBytes }).catch((error: unknown) => {
-    throw new FileError(mistakesOf(error), '');
-  });
+  return readTextFile(withHome(file), { what, maxBytes }).catch(throwMistakes);
 }
 
 /** Returns the keys in a public key file, or in a file like `authorized_keys`. */

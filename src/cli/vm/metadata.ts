@@ -1,6 +1,6 @@
 // `holdfast vm metadata get|set`: keys that other programs store in a VM's namespace object.
 
-import { Command, InvalidArgumentError } from '@commander-js/extra-typings';
+import { type Command, InvalidArgumentError } from '@commander-js/extra-typings';
 import type { JsonValue } from '../../model/json.ts';
 import { inexactNumber } from '../../model/text/exact-json.ts';
 import type { MetadataOutcomeReply, MetadataValuesReply } from '../../schema/storage/storage.ts';
@@ -10,8 +10,9 @@ import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { columns } from '../shell/tables.ts';
 
-export function metadataCommands(session: Session): Command {
-  const metadata = new Command('metadata')
+export function addMetadata(vm: Command, session: Session): void {
+  const metadata = vm
+    .command('metadata')
     .description('Read and write key-value metadata that is stored with a VM')
     .examples('holdfast vm metadata get backup last');
 
@@ -66,7 +67,6 @@ export function metadataCommands(session: Session): Command {
       // The printed outcomes say which values were not changed, and why.
       if (outcomes.some((one) => !one.done)) throw new AlreadyReported();
     });
-  return metadata;
 }
 
 /** Returns the value in an object, because null is a value, too. */

@@ -3,6 +3,7 @@
 import { type Command, Option } from '@commander-js/extra-typings';
 import { hostSourcesOf } from '../../model/images/image.ts';
 import { limits } from '../../model/limits.ts';
+import { firmwareKinds } from '../../model/vm/firmware.ts';
 import { type RestartPriority, restartPriorities } from '../../model/vm/vm.ts';
 import type { CloudInitBody } from '../../schema/vm/devices.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
@@ -23,7 +24,6 @@ import {
   nicArgument,
 } from '../values/device-arguments.ts';
 import { diskArguments } from '../values/disk-argument.ts';
-import { firmwareFields, firmwareOptions } from '../values/firmware-options.ts';
 import { accumulated } from '../values/option-rules.ts';
 import { memorySize } from '../values/quantity-arguments.ts';
 import { addSettingOptions, settingsIn } from '../values/setting-options.ts';
@@ -116,11 +116,17 @@ function createCommand(vm: Command) {
 function withFirmwareAndPlacement(command: ReturnType<typeof createCommand>) {
   return (
     command
-      .addOption(firmwareOptions.firmware)
-      .addOption(firmwareOptions.secureBoot)
-      .addOption(firmwareOptions.tpm)
-      .addOption(firmwareOptions.efivars)
-      .addOption(firmwareOptions.tpmState)
+      .addOption(
+        new Option('--firmware <firmware>', 'firmware; without it, BIOS').choices(firmwareKinds),
+      )
+      .option('--secure-boot', 'start only signed boot loaders; implies --firmware uefi')
+      .option('--tpm', 'add a TPM 2.0')
+      .option(
+        '--efivars <file>',
+        "import UEFI variables, such as libvirt's nvram file; implies --firmware uefi",
+        withHome,
+      )
+      .option('--tpm-state <file>', "import swtpm's state; implies --tpm", withHome)
       .option(
         '--storage-hosts <hosts>',
         'hosts that store its disks, replicas first and then witnesses, such as h1,h2,h3 (default: by site and free space)',
@@ -253,6 +259,7 @@ async function sourcesOf(
 
 async function sourceOf(name: string | undefined, options: CreateOptions): Promise<VmSource> {
   const { memory, disk, cpus, nic, cdrom, cdrom2, policy, boot, bootOrder, after } = options;
+  const { firmware, secureBoot, tpm, efivars, tpmState } = options;
   const priority = options.priority as RestartPriority | undefined;
   const hosts = options.storageHosts ?? options.hosts;
   if (name === undefined) throw new UsageError('The name of the VM is missing.');
@@ -266,7 +273,7 @@ async function sourceOf(name: string | undefined, options: CreateOptions): Promi
     ...defined({ hosts, priority, after, cloudInit: await cloudInitOf(options) }),
     ...settingsIn(options),
     ...ruleFields(options),
-    ...firmwareFields(options),
+    ...defined({ firmware, secureBoot, tpm, efivars, tpmState }),
     ...(options.unprotected ? { protected: false } : {}),
   };
 }

@@ -30,10 +30,7 @@ const parts: Parts = {
   'console logs screenshot vnc': async () =>
     (await import('../console/console.ts')).addConsoleCommands,
   agent: async () => (await import('./vm-agent.ts')).addAgent,
-  metadata: async () => {
-    const { metadataCommands } = await import('./metadata.ts');
-    return (vm, session) => vm.addCommand(metadataCommands(session));
-  },
+  metadata: async () => (await import('./metadata.ts')).addMetadata,
   remove: async () => addRemove,
   recover: async () => (await import('./vm-recover.ts')).addRecover,
 };

@@ -2,7 +2,7 @@
 // neither a cluster nor a daemon.
 
 import { resolve } from 'node:path';
-import { type Command, Option } from '@commander-js/extra-typings';
+import type { Command } from '@commander-js/extra-typings';
 import { createBackupRepositories } from '../../../backup/repositories.ts';
 import {
   type Backup,
@@ -14,8 +14,8 @@ import { newestBackupOf } from '../../../model/backup/lineage.ts';
 import type { Losses } from '../../../model/backup/losses.ts';
 import { HoldfastError, isError } from '../../../model/errors.ts';
 import { diskNames } from '../../../model/vm/disk-list.ts';
-import { exportFormats, formatOfName } from '../../../platform/images/qemu-img.ts';
-import { type ImageFile, writeImageFile } from '../../images/image-file.ts';
+import { formatOfName } from '../../../platform/images/qemu-img.ts';
+import { formatOption, type ImageFile, writeImageFile } from '../../images/image-file.ts';
 import { progressBar } from '../../images/progress.ts';
 import { withServedImage } from '../../images/served-image.ts';
 import { UsageError } from '../../shell/failure.ts';
@@ -39,11 +39,7 @@ export function addExportCommand(group: Command, session: Session): void {
     .requiredOption('--from <repository>', 'a directory on this machine, or s3://BUCKET/PREFIX')
     .option('--key-file <file>', 'the key of an encrypted repository: a file on this machine')
     .option('--disk <disk>', 'which disk, such as disk1 or efivars (default: the only hard disk)')
-    .addOption(
-      new Option('--format <format>', 'image format (default: by extension, else raw)').choices(
-        exportFormats,
-      ),
-    )
+    .addOption(formatOption())
     .option('--salvage', 'export around damage, and list the lost ranges')
     .option('--force', 'replace the file if it exists')
     .examples(

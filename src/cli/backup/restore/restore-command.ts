@@ -14,7 +14,7 @@ import { inline } from '../../shell/terminal.ts';
 import { counted, timeText } from '../../shell/texts.ts';
 import { resultOf } from '../../tasks/wait-for-task.ts';
 import { backupId } from '../repository-commands.ts';
-import { fromOption, keyFileOption, repositoryKeys } from '../repository-options.ts';
+import { repositoryCommand, repositoryKeys } from '../repository-options.ts';
 import { lossReport, outcomeTable } from './restore-text.ts';
 
 export function addRestoreCommand(group: Command, session: Session): void {
@@ -56,12 +56,9 @@ function restoreCommand(group: Command) {
   );
   const replace = new Option('--replace <vm>', 'replace the disks of this powered-off VM');
   const all = new Option('--all', 'restore each missing VM from its newest intact backup');
-  return group
-    .command('restore')
+  return repositoryCommand(group, 'restore')
     .description("Create VMs from backups, or replace a VM's disks")
     .argument('[backup]', 'id of the backup', backupId)
-    .addOption(fromOption())
-    .addOption(keyFileOption())
     .option('--as <name>', 'name of the new VM (default: the name that it had)', vmName)
     .option('--storage <storage>', 'builtin or a storage, for its disks (default: where they were)')
     .option('--policy <name>', 'storage policy of its disks (default: what they had)')
