@@ -1,6 +1,6 @@
 // Converts a foreign VM's disks, CD-ROMs and firmware state, and lists the files that their content comes from.
 
-import { limits } from '../model/limits.ts';
+import { diskBytesFor, limits } from '../model/limits.ts';
 import {
   bandwidthRange,
   type DiskBus,
@@ -103,12 +103,7 @@ export class Drives {
 
   #storageOf(name: string, disk: ForeignDisk, place: Place): ConvertedDisk {
     if (place.kind === 'image') return { storage: place.storage, image: place.image };
-    if (place.kind === 'empty') {
-      const blocks = Math.ceil(
-        Math.max(disk.sizeBytes ?? 0, limits.minDiskBytes) / limits.blockBytes,
-      );
-      return { sizeBytes: blocks * limits.blockBytes };
-    }
+    if (place.kind === 'empty') return { sizeBytes: diskBytesFor(disk.sizeBytes ?? 0) };
     if (this.#options.adopt !== true || place.kind === 'unmapped') {
       this.#need(name, disk, place, false);
       return {};

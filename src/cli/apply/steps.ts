@@ -4,7 +4,7 @@ import { type ApiClient, ApiError } from '../../api/client/client.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { VmPlanReply } from '../../schema/vm/plan.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
-import type { ImportPlan, VmSource } from '../images/import.ts';
+import { type ImportPlan, type VmSource, withoutImages } from '../images/import.ts';
 import { planCreation } from '../vm/vm-create.ts';
 
 /** One VM of the files. */
@@ -24,7 +24,8 @@ export async function planSteps(client: ApiClient, sources: readonly VmSource[])
     const { name } = source;
     const step: Step = {
       plan: refused(name),
-      request: withoutImages(source),
+      // An image is only the first content of a disk. For a VM that exists it is not read, and may be long gone.
+      request: { body: withoutImages(source), images: new Map() },
       errors: [],
       result: null,
     };
@@ -52,22 +53,6 @@ export async function planSteps(client: ApiClient, sources: readonly VmSource[])
     }
     return { ...step, plan, errors: plan.refusals.map((reply) => new ApiError(reply)) };
   });
-}
-
-/** An image is only the first content of a disk. For a VM that exists it is not read, and may be long gone. */
-function withoutImages({ disks, efivars, tpmState, cdrom, cdrom2, ...rest }: VmSource): ImportPlan {
-  const body = {
-    ...(efivars === undefined ? {} : { firmware: 'uefi' as const }),
-    ...(tpmState === undefined ? {} : { tpm: true }),
-    ...rest,
-    disks: disks.map((source) => {
-      const { from: _, ...disk } = source;
-      return disk;
-    }),
-    ...(cdrom === undefined ? {} : { cdrom: { sizeBytes: 1 } }), // only its presence is compared
-    ...(cdrom2 === undefined ? {} : { cdrom2: { sizeBytes: 1 } }),
-  };
-  return { body, images: new Map() };
 }
 
 function refused(name: string): VmPlanReply {

@@ -32,16 +32,16 @@ export async function writeImageFile<Result>(
     const linked = (): Promise<void> =>
       link(partial, file).catch(() => assertWritable(request).then(() => rename(partial, file)));
     await (overwrite ? rename(partial, file) : linked());
-    const folder = await open(dirname(file));
-    try {
-      await folder.sync();
-    } finally {
-      await folder.close();
-    }
+    await syncPath(dirname(file));
     return result;
   } finally {
     await rm(dirname(partial), { recursive: true, force: true });
   }
+}
+
+export async function syncPath(path: string): Promise<void> {
+  const handle = await open(path);
+  await handle.sync().finally(() => handle.close());
 }
 
 async function assertWritable({ file, overwrite }: ImageFile): Promise<void> {

@@ -5,7 +5,7 @@ import { resolve } from 'node:path';
 import { type ApiClient, ApiError } from '../../api/client/client.ts';
 import { importDisk, importVm, type WriteDisks } from '../../api/client/import.ts';
 import { defaultMaxImageBytes, isHostSource } from '../../model/images/image.ts';
-import { limits } from '../../model/limits.ts';
+import { diskBytesFor, limits } from '../../model/limits.ts';
 import { formatSize, roundSize } from '../../model/quantities.ts';
 import { efivarsName, tpmName } from '../../model/vm/firmware.ts';
 import { type CdromName, cdromNames } from '../../model/vm/vm.ts';
@@ -18,6 +18,7 @@ import type { VmRequestBody } from '../../schema/vm/vm-request.ts';
 import { defaultScratchFolder, type ScratchFolder } from '../import/scratch-folder.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
+import { defined } from '../shell/settings.ts';
 import { inspectEfivars, inspectTpmState } from './firmware-state.ts';
 import { progressBar } from './progress.ts';
 
@@ -52,6 +53,20 @@ export interface ImportPlan {
   readonly writeOthers?: WriteDisks;
   /** It holds the images that were compressed, at most until the process ends. */
   readonly scratch?: ScratchFolder;
+}
+
+/** The request with stand-ins for its images, which are not read. An imported disk without a size gets `sizeBytes`. */
+export function withoutImages(source: VmSource, sizeBytes?: number): VmRequestBody {
+  const { disks, efivars, tpmState, cdrom, cdrom2, ...rest } = source;
+  const medium = { sizeBytes: limits.minDiskBytes };
+  return {
+    ...(efivars === undefined ? {} : { firmware: 'uefi' }),
+    ...(tpmState === undefined ? {} : { tpm: true }),
+    ...rest,
+    disks: disks.map(({ from, ...disk }) => ({ ...(from && defined({ sizeBytes })), ...disk })),
+    ...(cdrom === undefined ? {} : { cdrom: medium }),
+    ...(cdrom2 === undefined ? {} : { cdrom2: medium }),
+  };
 }
 
 export async function planImport({ efivars, tpmState, ...source }: VmSource): Promise<ImportPlan> {
@@ -134,8 +149,7 @@ function diskSize(
   { path, name = path, sizeBytes }: Image,
   wantedBytes: number | undefined,
 ): number {
-  const blocks = Math.ceil(Math.max(sizeBytes, limits.minDiskBytes) / limits.blockBytes);
-  if (wantedBytes === undefined) return blocks * limits.blockBytes;
+  if (wantedBytes === undefined) return diskBytesFor(sizeBytes);
   if (wantedBytes >= sizeBytes) return wantedBytes;
   const least = formatSize(Math.ceil(sizeBytes / 2 ** 20) * 2 ** 20);
   throw new UsageError(
@@ -151,16 +165,11 @@ export async function createWithImages(
   { body, images, scratch, writeOthers }: ImportPlan,
   signal: AbortSignal,
 ): Promise<VmReply> {
+  const write = imageWriter(session, `VM ${body.name} was not created`);
   const fill: WriteDisks = async (disks, stop) => {
-    for (const { name, socket } of disks) {
-      const image = images.get(name);
-      if (image === undefined) continue;
-      await copyWithProgress(
-        session,
-        image,
-        { label: `${body.name}/${name}`, name, socket, outcome: `VM ${body.name} was not created` },
-        stop,
-      );
+    for (const disk of disks) {
+      const image = images.get(disk.name);
+      if (image !== undefined) await write(image, disk, `${body.name}/${disk.name}`, stop);
     }
     await writeOthers?.(disks, stop);
   };
@@ -178,36 +187,32 @@ export async function addWithImage(
   { vm, disk, image }: { readonly vm: string; readonly disk: DiskBody; readonly image: Image },
   signal: AbortSignal,
 ): Promise<{ readonly disk: string; readonly vm: VmReply }> {
+  const write = imageWriter(session, 'The disk was not added');
   let added = '';
   const fill: WriteDisks = async (disks, stop) => {
-    for (const { name, socket } of disks) {
-      added = name;
-      await copyWithProgress(
-        session,
-        image,
-        { label: `${vm}/${name}`, name, socket, outcome: 'The disk was not added' },
-        stop,
-      );
+    for (const served of disks) {
+      added = served.name;
+      await write(image, served, `${vm}/${added}`, stop);
     }
   };
   const reply = await importDisk(await client.answeringSocket(), { vm, disk }, fill, signal);
   return { disk: added, vm: reply };
 }
 
-export async function copyWithProgress(
-  session: Session,
+type WriteImage = (
   image: Image,
-  {
-    label,
-    name,
-    socket,
-    outcome,
-  }: Readonly<Record<'label' | 'name' | 'socket' | 'outcome', string>>,
+  disk: Parameters<typeof copyImage>[1],
+  label: string,
   stop: AbortSignal,
-): Promise<void> {
-  const bar = progressBar(session, `importing ${label}`);
-  const why = await copyImage(image, { socket, name }, bar.update, stop).finally(bar.end);
-  if (why !== null) throw copyFailed(image, outcome, why);
+) => Promise<void>;
+
+/** Copies images with a progress bar. `outcome` says what a failure means. */
+export function imageWriter(session: Session, outcome: string): WriteImage {
+  return async (image, disk, label, stop) => {
+    const bar = progressBar(session, `importing ${label}`);
+    const why = await copyImage(image, disk, bar.update, stop).finally(bar.end);
+    if (why !== null) throw copyFailed(image, outcome, why);
+  };
 }
 
 function copyFailed({ path, name = path }: Image, outcome: string, stderr: string): ApiError {

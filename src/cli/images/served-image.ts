@@ -2,12 +2,13 @@
 
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { mkdtemp, open, rm } from 'node:fs/promises';
+import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { HoldfastError } from '../../model/errors.ts';
 import { type ImageFormat, qemuImg } from '../../platform/images/qemu-img.ts';
+import { syncPath } from './image-file.ts';
 
 const pollMs = 10;
 
@@ -43,12 +44,7 @@ export async function withServedImage<Result>(
     const result = await fill(socket);
     // It closes the image and exits when its client has left.
     if ((await ended) !== 0) throw failed(output || 'qemu-nbd was killed');
-    const handle = await open(file);
-    try {
-      await handle.sync();
-    } finally {
-      await handle.close();
-    }
+    await syncPath(file);
     return result;
   } finally {
     server.kill('SIGKILL');

@@ -10,7 +10,7 @@ import { defaultScratchFolder } from '../import/scratch-folder.ts';
 import { UsageError } from '../shell/failure.ts';
 import { interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
-import { copyWithProgress } from './import.ts';
+import { imageWriter } from './import.ts';
 
 export async function uploadImage(
   session: Session,
@@ -32,8 +32,7 @@ export async function uploadImage(
     if (facts.kind !== (only ?? facts.kind))
       throw new UsageError(`${path} is not an ISO image.`, '');
     const fill: WriteDisks = async (disks, stop) => {
-      for (const disk of disks)
-        await copyWithProgress(session, image, { ...disk, label: source, outcome }, stop);
+      for (const disk of disks) await imageWriter(session, outcome)(image, disk, source, stop);
     };
     return await importImage(socket, { ...wanted, ...facts, source }, fill, signal);
   } finally {

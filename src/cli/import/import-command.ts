@@ -111,7 +111,7 @@ async function importAll(
   names: readonly string[],
   flags: ImportOptions,
 ): Promise<void> {
-  const { name, adopt, diskBus, nicModel, storage, policy, allowDegraded } = flags;
+  const { policy, allowDegraded, allowBacking: backingFolders = [] } = flags;
   const files = await inputsOf(names);
   assertFitting(files, flags);
   const [networks, disks] = [mappingOf(flags.mapNetwork), mappingOf(flags.mapDisk)];
@@ -129,19 +129,7 @@ async function importAll(
     session,
     stop,
     datastores: new Datastores(session.io, flags, stop.signal),
-    options: {
-      networks,
-      disks,
-      name,
-      vm: flags.vm,
-      adopt,
-      diskBus,
-      nicModel,
-      storage,
-      isRemote,
-      destination,
-      backingFolders: flags.allowBacking ?? [],
-    },
+    options: { ...flags, networks, disks, isRemote, destination, backingFolders },
     settings: { ...settingsIn(flags), ...defined({ policy, allowDegraded }) },
     tempDir: flags.tempDir ?? (session.io.env['TMPDIR'] || '/var/tmp'),
     isWarm: flags.warm === true,

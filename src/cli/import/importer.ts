@@ -2,7 +2,7 @@
 
 import type { Destination } from '../../import/cpu.ts';
 import { OfflineCheck } from '../../manager/vm/offline-check.ts';
-import { limits } from '../../model/limits.ts';
+import { diskBytesFor } from '../../model/limits.ts';
 import { vmRequestProblem } from '../../schema/vm/vm-request-check.ts';
 import type { ImportPlan, VmSource } from '../images/import.ts';
 import { FileError, UsageError } from '../shell/failure.ts';
@@ -87,8 +87,7 @@ async function planOf(wanted: VmSource, { ownCopy }: ForeignSource): Promise<Imp
     const bytes = ownCopy.sizes.get(`disk${index}`);
     if (bytes === undefined) return disk;
     const { from: _, ...empty } = disk;
-    const blocks = Math.ceil(Math.max(bytes, limits.minDiskBytes) / limits.blockBytes);
-    return { ...empty, sizeBytes: blocks * limits.blockBytes };
+    return { ...empty, sizeBytes: diskBytesFor(bytes) };
   });
   return { ...(await planCreation({ ...wanted, disks })), writeOthers: ownCopy.write };
 }

@@ -13,7 +13,7 @@ import {
 import { Mapper } from '../../import/mappings.ts';
 import { isVmx } from '../../import/vmware/dictionary.ts';
 import { HoldfastError } from '../../model/errors.ts';
-import { limits } from '../../model/limits.ts';
+import { diskBytesFor } from '../../model/limits.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { tpmName } from '../../model/vm/firmware.ts';
 import { assertNotInUse, virtualSize } from '../../platform/images/inspect.ts';
@@ -45,7 +45,7 @@ const uncheckedAdoption = {
 export interface SourceOptions extends ConversionOptions {
   readonly backingFolders: readonly string[];
   /** For the disks that are copied. */
-  readonly storage: string | undefined;
+  readonly storage?: string | undefined;
   /** The disks to adopt are not on this machine. */
   readonly isRemote: boolean;
 }
@@ -74,7 +74,8 @@ export async function readSource(
       "Name the file that ends in .vmx, in the VM's folder.",
     );
   const folder = descriptor === '-' ? '.' : dirname(descriptor);
-  const conversion = await withoutAbsent(file, text, options, folder);
+  const lacks = async ({ path }: NeededFile) => path === null || isAbsent(resolve(folder, path));
+  const { conversion } = await withoutAbsent(file, text, { ...options, exists: existsSync }, lacks);
   const ovf = conversion.format === 'ovf' ? await OvfPackage.open(descriptor, text, context) : null;
   const mapper = new Mapper(options.disks);
   const paths = new Map<string, string>();
@@ -165,24 +166,22 @@ export function converted(file: string, text: string, options: ConversionOptions
   }
 }
 
-/** Converts again, without the optional files that do not exist. */
-async function withoutAbsent(
+/** Converts again, without the optional files that are lacking. `absent` has their labels. */
+export async function withoutAbsent(
   file: string,
   text: string,
   options: ConversionOptions,
-  folder: string,
-): Promise<Conversion> {
+  lacks: (needed: NeededFile) => Promise<boolean>,
+): Promise<{ conversion: Conversion; absent: string[] }> {
   const absent: string[] = [];
   for (;;) {
-    const conversion = converted(file, text, { ...options, absent, exists: existsSync });
+    const conversion = converted(file, text, { ...options, absent });
     const known = absent.length;
-    for (const { optional, label, path } of conversion.files) {
-      if (optional && (path === null || (await isAbsent(resolve(folder, path)))))
-        absent.push(label);
-    }
+    for (const needed of conversion.files)
+      if (needed.optional && (await lacks(needed))) absent.push(needed.label);
     if (absent.length > known) continue;
     assertMapped(conversion);
-    return conversion;
+    return { conversion, absent };
   }
 }
 
@@ -247,9 +246,7 @@ async function largerCapacity(
 ): Promise<number | undefined> {
   if (!inPackage || sizeBytes === null || sizeBytes <= (await virtualSize(file, format)))
     return undefined;
-  return (
-    Math.ceil(Math.max(sizeBytes, limits.minDiskBytes) / limits.blockBytes) * limits.blockBytes
-  );
+  return diskBytesFor(sizeBytes);
 }
 
 /** A package's disk must not exceed its stated capacity. A volume may be rounded up, but one that is smaller was cut. */

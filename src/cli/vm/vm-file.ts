@@ -21,7 +21,7 @@ import { fileLabel, InvalidFile } from '../../yaml/problems.ts';
 import { diskSizeAt, durationAt, memorySizeAt, sizeAt } from '../../yaml/scalars.ts';
 import { readBySchema } from '../../yaml/schema.ts';
 import { readYamlText } from '../../yaml/text-file.ts';
-import type { DiskSource, VmSource } from '../images/import.ts';
+import { type DiskSource, type VmSource, withoutImages } from '../images/import.ts';
 import { FileError, UsageError } from '../shell/failure.ts';
 import { mistakesOf } from '../shell/input.ts';
 import { defined } from '../shell/settings.ts';
@@ -129,7 +129,8 @@ async function readVm(place: Place, file: string, batch: Batch): Promise<VmSourc
   else if (batch.name === undefined) {
     place.child('name').report(`duplicate VM name ${vm.name}; the first is at ${first}`);
   }
-  for (const { path, message } of await batch.check.problemsOf(withoutFiles(vm))) {
+  const request = withoutImages(vm, limits.minDiskBytes);
+  for (const { path, message } of await batch.check.problemsOf(request)) {
     // A value that was left out as invalid may cause a refusal of the values around it.
     const at = place.at(path);
     const around = place.at(path[0] === 'policy' ? ['disks'] : path.slice(0, 2));
@@ -232,26 +233,6 @@ function readLimits(place: Place, given: object): DiskLimits {
     .filter((key) => key in given)
     .map((key) => [key, sizeAt(place.child(key), bandwidthRange) ?? bandwidthRange.minBytes]);
   return { ...given, ...Object.fromEntries(sizes) };
-}
-
-/** The sizes of images are not known yet. */
-function withoutFiles({
-  disks,
-  efivars,
-  tpmState,
-  cdrom,
-  cdrom2,
-  ...rest
-}: VmSource): VmRequestBody {
-  const least = { sizeBytes: limits.minDiskBytes };
-  return {
-    ...(efivars === undefined ? {} : { firmware: 'uefi' }),
-    ...(tpmState === undefined ? {} : { tpm: true }),
-    ...rest,
-    disks: disks.map(({ from, ...disk }) => (from === undefined ? disk : { ...least, ...disk })),
-    ...(cdrom === undefined ? {} : { cdrom: least }),
-    ...(cdrom2 === undefined ? {} : { cdrom2: least }),
-  };
 }
 
 async function withFiles(

@@ -179,6 +179,5 @@ function reportOthers(keys: Dictionary, omissions: Omissions): void {
     if (/^usb[^.]*\.autoconnect\.device/.test(key)) omissions.addEssential(`USB device ${key}`);
   // Only the keys: values may be passwords.
   const others = unread.map(([key]) => key).filter((key) => !silentKey.test(key));
-  for (let at = 0; at < others.length; at += 6)
-    omissions.add(`VMware settings ${others.slice(at, at + 6).join(', ')}`);
+  omissions.addNames('VMware settings', others);
 }

@@ -9,7 +9,7 @@ import { type Layer, readChain } from '../../../import/vmware/vmdk-chain.ts';
 import { isSuspended } from '../../../import/vmware/vmx.ts';
 import { assertNotInUse } from '../../../platform/images/inspect.ts';
 import type { NeededFile } from '../../../schema/vm/conversion.ts';
-import { assertMapped, converted, type SourceOptions } from '../source.ts';
+import { type SourceOptions, withoutAbsent } from '../source.ts';
 
 export interface OldDisk {
   /** In the new VM. */
@@ -84,21 +84,14 @@ export class OldVm {
 
   /** Leaves out the ISO images that are not on this machine, in the VM's folders. */
   async #convert(text: string): Promise<Conversion> {
-    const absent: string[] = [];
-    for (;;) {
-      const conversion = converted(this.#vmx, text, { ...this.#options, absent });
-      const known = absent.length;
-      for (const file of conversion.files)
-        if (file.optional && !(await this.#isAtHand(this.pathOf(file)))) absent.push(file.label);
-      if (absent.length > known) continue;
-      assertMapped(conversion);
-      const omissions = conversion.omissions.map((one) => {
-        const label = absent.find((name) => one.item === `CD-ROM ${name}`);
-        const reason = `its image is not in the VM's folder on this machine; add \`--map-disk ${label}=FILE\` to keep it`;
-        return label === undefined ? one : { ...one, reason };
-      });
-      return { ...conversion, omissions };
-    }
+    const lacks = async (file: NeededFile) => !(await this.#isAtHand(this.pathOf(file)));
+    const { conversion, absent } = await withoutAbsent(this.#vmx, text, this.#options, lacks);
+    const omissions = conversion.omissions.map((one) => {
+      const label = absent.find((name) => one.item === `CD-ROM ${name}`);
+      const reason = `its image is not in the VM's folder on this machine; add \`--map-disk ${label}=FILE\` to keep it`;
+      return label === undefined ? one : { ...one, reason };
+    });
+    return { ...conversion, omissions };
   }
 
   async #isAtHand(path: string): Promise<boolean> {
