@@ -37,6 +37,9 @@ export interface ClusterOptions {
   readonly onDaemonExit: (host: string, why: string) => void;
 }
 
+/** What the command that makes a lab decides. */
+export type LabSetup = Omit<ClusterOptions, 'onDaemonExit'>;
+
 export class LabCluster {
   readonly lab: LabRecord;
   readonly scenario: Scenario;

@@ -4,13 +4,11 @@
 // is lost only if the host has its own device (infra/devices.ts). The host's links are taken down first, so that it
 // falls silent: otherwise the kernel would close the killed processes' connections, and the other hosts would notice.
 
-import { type ChildProcess, spawn } from 'node:child_process';
-import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parse, stringify } from 'yaml';
 import { type ApiClient, createClient } from '../api/client/client.ts';
-import { HoldfastError } from '../model/errors.ts';
 import type { Network, ScenarioDevice, ScenarioHost } from '../scenario/scenario.ts';
 import { changeConfig, type HostSettings } from './infra/config-file.ts';
 import { LabDevice } from './infra/devices.ts';
@@ -25,8 +23,8 @@ import {
   processesIn,
   setLinks,
 } from './infra/namespaces.ts';
-import { readArguments, readOrNull, signal } from './infra/processes.ts';
-import { holdfast, run } from './program.ts';
+import { killAll, lastLine, readArguments, signal } from './infra/processes.ts';
+import { holdfast, run, spawnDaemon } from './program.ts';
 
 const ports = { storage: 7440, ha: 7441 } as const;
 /** Short, because a frozen daemon does not answer. */
@@ -175,25 +173,16 @@ export class LabHost {
   /** Starts the host's daemon; `onExit` is called if it exits unexpectedly. */
   startDaemon(onExit: (why: string) => void): void {
     const { lab, host } = this.#options;
-    const log = openSync(this.log, 'a', 0o600);
-    const [program = '', ...args] = [
-      ...inHost(lab, host.name),
-      ...[process.execPath, holdfast, 'host', 'run', '--config', this.configFile],
-    ];
-    const child = spawn(program, args, {
-      cwd: this.folder,
-      // A group of its own: Ctrl-C is for the lab, which then ends everything in order.
-      detached: true,
-      stdio: ['ignore', log, log],
-    });
-    closeSync(log);
+    const daemon = [process.execPath, holdfast, 'host', 'run', '--config', this.configFile];
+    const child = spawnDaemon([...inHost(lab, host.name), ...daemon], this.log, this.folder);
     this.#daemon = child.pid ?? null;
     this.isFrozen = false;
-    watch(child, (why) => {
+    const onEnd = (why: string): void => {
       if (this.#daemon === child.pid) this.#daemon = null;
-      if (!this.#ended.has(child.pid ?? 0)) onExit(`${why}; ${this.#lastLogLine()}`);
-    });
-    child.unref();
+      if (!this.#ended.has(child.pid ?? 0)) onExit(`${why}; ${lastLine(this.log)}`);
+    };
+    child.once('error', (error) => onEnd(error.message));
+    child.once('exit', (code, name) => onEnd(name ?? `exit status ${code}`));
   }
 
   /** Kills the daemon alone, with SIGKILL. */
@@ -267,18 +256,7 @@ export class LabHost {
     if (this.#daemon !== null) this.#ended.add(this.#daemon);
     this.#daemon = null;
     this.isFrozen = false;
-    const giveUpAtMs = Date.now() + endTimeoutMs;
-    // Repeat until nothing is found any more: a process may just have been forked.
-    for (let left = this.processes(); left.length > 0; left = this.processes()) {
-      if (Date.now() > giveUpAtMs) {
-        throw new HoldfastError(
-          'timeout',
-          `Processes ${left.join(', ')} of ${this.name} do not exit`,
-        );
-      }
-      for (const pid of left) signal(pid, 'SIGKILL');
-      await delay(2);
-    }
+    await killAll(() => this.processes(), this.name, Date.now() + endTimeoutMs);
     for (const device of this.#devices.values()) await device.losePower();
   }
 
@@ -299,11 +277,6 @@ export class LabHost {
     const guests = this.processes().filter((pid) => guestIn(readArguments(pid), [vm]) !== null);
     return guests[0] ?? null;
   }
-
-  /** The last line of the log; there is none if the lab is being removed. */
-  #lastLogLine(): string {
-    return readOrNull(this.log)?.trim().split('\n').at(-1) || 'no output';
-  }
 }
 
 /** The VM whose guest has this command line, or null. A guard is not a guest. */
@@ -316,8 +289,3 @@ export function guestIn(args: readonly string[], vms: readonly string[]): string
 /** A name that no device in a scenario can have. */
 const mainDevice = '.main';
 const guestPrograms = /^(qemu-system-|process-guest(-rbd)?$)/;
-
-function watch(child: ChildProcess, onEnd: (why: string) => void): void {
-  child.once('error', (error) => onEnd(error.message));
-  child.once('exit', (code, name) => onEnd(name === null ? `exit status ${code}` : `${name}`));
-}

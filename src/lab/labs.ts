@@ -5,10 +5,9 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSyn
 import { rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { HoldfastError } from '../model/errors.ts';
 import { detachLoops } from './infra/devices.ts';
 import { inodeOf, namespacesOf, processesIn, removeNamespaces } from './infra/namespaces.ts';
-import { readStat, signal } from './infra/processes.ts';
+import { killAll, readStat } from './infra/processes.ts';
 import { run } from './program.ts';
 
 const registry = '/run/holdfast-lab';
@@ -66,15 +65,7 @@ function processesOfLab(id: string): number[] {
 /** Ends and removes all of a lab. May be called again if it was interrupted. */
 export async function remove({ id, folder }: LabRecord, timeoutMs = 10_000): Promise<void> {
   const giveUpAtMs = Date.now() + timeoutMs;
-  for (;;) {
-    const left = processesOfLab(id);
-    if (left.length === 0) break;
-    if (Date.now() > giveUpAtMs) {
-      throw new HoldfastError('timeout', `Processes ${left.join(', ')} of the lab do not exit`);
-    }
-    for (const pid of left) signal(pid, 'SIGKILL');
-    await delay(10);
-  }
+  await killAll(() => processesOfLab(id), 'the lab', giveUpAtMs);
   await removeNamespaces(id);
   const mounts = mountsBelow(folder);
   const unmount = async (those: typeof mounts): Promise<void> => {

@@ -5,22 +5,11 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { stringify } from 'yaml';
 import { HoldfastError } from '../model/errors.ts';
-import type { Scenario } from '../scenario/scenario.ts';
-import { LabCluster } from './cluster.ts';
+import { LabCluster, type LabSetup } from './cluster.ts';
 import type { LabRecord } from './labs.ts';
 import { HostLogs } from './observe/host-logs.ts';
 import { Watch } from './observe/watch.ts';
 import { makeVms, startVms, waitForVms } from './vms.ts';
-
-export interface PersistentLabOptions {
-  readonly lab: LabRecord;
-  readonly scenario: Scenario;
-  /** See `ClusterOptions`. */
-  readonly guestIntervalMs: number | null;
-  readonly ui: boolean;
-  readonly signal: AbortSignal;
-  readonly say: (text: string) => void;
-}
 
 export const contextOf = (lab: Pick<LabRecord, 'folder'>): string =>
   join(lab.folder, 'context.yaml');
@@ -28,17 +17,13 @@ export const socketOf = (lab: Pick<LabRecord, 'folder'>, host: string): string =
   join(lab.folder, host, 'run', 'api.sock');
 
 /** Brings the lab up; resolves when all its VMs run and are protected, with the hosts' URLs if `ui` is set. */
-export async function bringUp(options: PersistentLabOptions): Promise<Record<string, string>> {
-  const { lab, scenario, guestIntervalMs, signal, say } = options;
+export async function bringUp(options: LabSetup): Promise<Record<string, string>> {
+  const { lab, signal, say } = options;
   const died = new AbortController();
   const ended = AbortSignal.any([signal, died.signal]);
   const cluster = await LabCluster.start({
-    lab,
-    scenario,
-    guestIntervalMs,
-    ui: options.ui,
+    ...options,
     signal: ended,
-    say,
     onDaemonExit: (host, why) => {
       died.abort(new HoldfastError('unreachable', `The daemon of ${host} exited: ${why}`));
     },

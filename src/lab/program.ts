@@ -1,6 +1,7 @@
 // Runs the programs that a lab is built with: `ip`, `nft`, `nsenter`, and `holdfast` itself.
 
-import { spawn } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
+import { closeSync, openSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { HoldfastError } from '../model/errors.ts';
 
@@ -28,4 +29,19 @@ export function run(command: readonly string[], input = ''): Promise<string> {
   function failed(why: string, cause?: unknown): HoldfastError {
     return new HoldfastError('internal', `${command.join(' ')}: ${why}`, { cause });
   }
+}
+
+/** Starts a daemon that appends to `logFile`. It has a process group of its own: Ctrl-C is for the lab or the demo,
+ * which then ends everything in order. */
+export function spawnDaemon(
+  command: readonly string[],
+  logFile: string,
+  cwd?: string,
+): ChildProcess {
+  const [program = '', ...args] = command;
+  const log = openSync(logFile, 'a', 0o600);
+  const child = spawn(program, args, { cwd, detached: true, stdio: ['ignore', log, log] });
+  closeSync(log);
+  child.unref();
+  return child;
 }

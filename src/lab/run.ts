@@ -16,9 +16,8 @@ import {
   seenFor,
 } from '../scenario/verdicts.ts';
 import { askAll, sightOf } from './checks.ts';
-import { LabCluster } from './cluster.ts';
+import { LabCluster, type LabSetup } from './cluster.ts';
 import { healthProblems } from './health.ts';
-import type { LabRecord } from './labs.ts';
 import { type Entry, HostLogs, isTraced } from './observe/host-logs.ts';
 import { type RunEvent, recordOf } from './observe/record.ts';
 import { type Violation, Watch } from './observe/watch.ts';
@@ -29,16 +28,9 @@ import { makeVms, startVms, waitForVms } from './vms.ts';
 /** Below this rate, too much can happen between two samples of the processes. */
 const leastRateHz = 20;
 
-export interface LabOptions {
-  readonly lab: LabRecord;
-  readonly scenario: Scenario;
-  /** See `ClusterOptions`. */
-  readonly guestIntervalMs: number | null;
+export interface LabOptions extends LabSetup {
   /** The scenario heals all faults, so all must be well when it is over. */
   readonly expectHealthy: boolean;
-  readonly signal: AbortSignal;
-  /** Reports a step of the preparation. */
-  readonly say: (text: string) => void;
   /** Prints a line of the trace. */
   readonly trace: (line: string) => void;
 }
@@ -98,14 +90,11 @@ class Run {
   }
 
   async play(): Promise<LabRun> {
-    const { lab, scenario, guestIntervalMs, signal, say } = this.#options;
+    const { scenario, signal, say } = this.#options;
     const died = new AbortController();
     const cluster = await LabCluster.start({
-      lab,
-      scenario,
-      guestIntervalMs,
+      ...this.#options,
       signal: AbortSignal.any([signal, died.signal]),
-      say,
       onDaemonExit: (host, why) => {
         if (signal.aborted) return; // the lab ends
         const text = `the daemon of ${host} exited unexpectedly: ${why}`;

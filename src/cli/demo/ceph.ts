@@ -9,12 +9,7 @@ const storage = 'ceph';
 /** Its processes are the demo's, and end with it. */
 export async function addCeph(
   { client }: DemoCluster,
-  {
-    folder,
-    network,
-    reporter,
-    signal,
-  }: Pick<ClusterOptions, 'folder' | 'network' | 'reporter' | 'signal'>,
+  { folder, network, reporter, signal }: ClusterOptions,
 ): Promise<void> {
   reporter.say('starting Ceph: a monitor, a manager and three OSDs');
   const ceph = new LocalCeph({

@@ -1,15 +1,15 @@
 // The demo's cluster: one folder, one address and one real daemon per host. The first host creates the cluster and the
 // others join with tokens, using the same commands as on real machines.
 
-import { type ChildProcess, spawn } from 'node:child_process';
-import { mkdir, open, readFile, writeFile } from 'node:fs/promises';
+import type { ChildProcess } from 'node:child_process';
+import { mkdir, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { stringify } from 'yaml';
 import { type ApiClient, createClient } from '../../api/client/client.ts';
 import { readConfig } from '../../daemon/config.ts';
 import { changeConfig } from '../../lab/infra/config-file.ts';
-import { signal as sendSignal } from '../../lab/infra/processes.ts';
-import { holdfast, run } from '../../lab/program.ts';
+import { lastLine } from '../../lab/infra/processes.ts';
+import { holdfast, run, spawnDaemon } from '../../lab/program.ts';
 import { waitForCluster, waitUntil } from '../../lab/waiting.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { type DemoNetwork, hostPorts } from './network.ts';
@@ -116,30 +116,21 @@ async function startHost(
   const config = await readConfig(configFile);
   await mkdir(config.runDir, { recursive: true, mode: 0o700 });
   const logFile = join(folder, 'daemon.log');
-  const log = await open(logFile, 'a', 0o600);
   signal.throwIfAborted();
   const daemon = [process.execPath, holdfast, 'host', 'run', '--config', configFile];
-  const [program = '', ...args] = [...network.onHost(config.name), ...daemon];
-  const child = spawn(program, args, {
-    cwd: folder,
-    // A group of its own: Ctrl-C is for the demo, which then ends everything in order.
-    detached: true,
-    stdio: ['ignore', log.fd, log.fd],
-  });
-  await log.close();
+  const child = spawnDaemon([...network.onHost(config.name), ...daemon], logFile, folder);
   let ended: string | null = null;
   child.once('error', (error) => (ended = error.message));
   child.once('exit', (code, name) => {
     ended = name === null ? `exit status ${code}` : `signal ${name}`;
-    void lastLine(logFile).then((line) => onDaemonExit(config.name, `${ended}; ${line}`));
+    onDaemonExit(config.name, `${ended}; ${lastLine(logFile)}`);
   });
-  child.unref();
   const client = createClient([config.api.socket], { questionTimeoutMs: 2000 });
   await waitUntil(
     `waiting for ${config.name} to respond`,
     async () => {
       if (ended !== null) {
-        const why = `${ended}; ${await lastLine(logFile)}`;
+        const why = `${ended}; ${lastLine(logFile)}`;
         throw new HoldfastError('unreachable', `The daemon of ${config.name} exited: ${why}`);
       }
       await client.cluster();
@@ -160,14 +151,4 @@ async function startHost(
 function pidOf(child: ChildProcess): number {
   if (child.pid === undefined) throw new Error('the daemon could not be started');
   return child.pid;
-}
-
-async function lastLine(file: string): Promise<string> {
-  const text = await readFile(file, 'utf8').catch(() => '');
-  return text.trim().split('\n').at(-1) || 'no output';
-}
-
-/** Kills processes in `process.on('exit')`, where nothing can be awaited. */
-export function killAtExit(pids: readonly number[]): void {
-  for (const pid of pids) sendSignal(pid, 'SIGKILL');
 }

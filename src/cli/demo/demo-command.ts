@@ -49,7 +49,7 @@ export function demoCommand(session: Session): Command {
         ceph: options.ceph === true,
         json,
         keep: options.keep === true,
-        ...(options.dir === undefined ? {} : { dir: options.dir }),
+        dir: options.dir,
       });
       if (!done) throw new AlreadyReported();
     });

@@ -3,6 +3,7 @@
 
 import { setTimeout as delay } from 'node:timers/promises';
 import { cephPrograms } from '../../lab/ceph/local-ceph.ts';
+import { signal as sendSignal } from '../../lab/infra/processes.ts';
 import { holdfast } from '../../lab/program.ts';
 import { waitUntil } from '../../lab/waiting.ts';
 import { HoldfastError } from '../../model/errors.ts';
@@ -13,7 +14,13 @@ import { startReaper } from '../shell/process/reaper.ts';
 import { type Interruption, interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
 import { addCeph } from './ceph.ts';
-import { type DemoCluster, hostNames, killAtExit, socketsOf, startCluster } from './cluster.ts';
+import {
+  type ClusterOptions,
+  type DemoCluster,
+  hostNames,
+  socketsOf,
+  startCluster,
+} from './cluster.ts';
 import { makeFolder, removeFolder, saveLogs, writeContext } from './folder.ts';
 import { assertDebianImage, counterGuest, debianGuest } from './guests.ts';
 import { type KeptDemo, keptText, rehearsalHint } from './keep-hints.ts';
@@ -42,7 +49,7 @@ export interface DemoOptions {
   readonly ceph: boolean;
   readonly json: boolean;
   readonly keep: boolean;
-  readonly dir?: string;
+  readonly dir: string | undefined;
 }
 
 /** Runs the demo and prints its result; resolves with whether it passed. Rejects if the demo did not finish. */
@@ -58,7 +65,9 @@ export async function runDemo(session: Session, options: DemoOptions): Promise<b
   process.env[demoMarker] = folder;
   const stop = interruption('The demo');
   // The last resort, for when this process exits before the end of this function.
-  const lastResort = (): void => killAtExit(processesOfDemo(folder));
+  const lastResort = (): void => {
+    for (const pid of processesOfDemo(folder)) sendSignal(pid, 'SIGKILL');
+  };
   process.on('exit', lastResort);
 
   const running = perform({ session, folder, options, reporter, stop, killed: new Set() });
@@ -148,7 +157,7 @@ async function setUp({ session, folder, options, reporter, stop, killed }: Demo)
   const { signal } = stop;
   reporter.say(`working in ${folder}`);
   const network = await makeNetwork(folder, hostNames(options.hosts), reporter, signal);
-  const cluster = await startCluster({
+  const plan: ClusterOptions = {
     folder,
     network,
     reporter,
@@ -159,8 +168,9 @@ async function setUp({ session, folder, options, reporter, stop, killed }: Demo)
       if (killed.has(host)) return;
       stop.abort(new HoldfastError('unreachable', `The daemon of ${host} exited: ${why}`));
     },
-  });
-  if (options.ceph) await addCeph(cluster, { folder, network, reporter, signal });
+  };
+  const cluster = await startCluster(plan);
+  if (options.ceph) await addCeph(cluster, plan);
   const kind = options.debian ? await debianGuest(session, folder, signal) : counterGuest;
   const count = options.vms;
   const workload = await createWorkload({ cluster, network, kind, count, reporter, signal });

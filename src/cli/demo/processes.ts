@@ -33,19 +33,13 @@ export function processesOfDemo(folder: string): number[] {
 export function processesBelow(folder: string, root: number | null): number[] {
   const above = ownAncestors();
   const stats = listPids()
-    .map((pid) => readStat(pid))
-    .filter((stat) => stat !== null && stat.state !== 'Z' && !above.has(stat.pid));
+    .flatMap((pid) => readStat(pid) ?? [])
+    .filter(({ pid, state }) => state !== 'Z' && !above.has(pid));
   const found = new Set<number>(root === null ? [] : [root]);
-  for (const stat of stats) {
-    if (stat !== null && isOurs(stat.pid, folder)) found.add(stat.pid);
-  }
-  for (let grown = true; grown; ) {
-    grown = false;
-    for (const stat of stats) {
-      if (stat === null || found.has(stat.pid) || !found.has(stat.parent)) continue;
-      found.add(stat.pid);
-      grown = true;
-    }
+  for (const { pid } of stats) if (isOurs(pid, folder)) found.add(pid);
+  // The loop also visits what it adds.
+  for (const ancestor of found) {
+    for (const { pid, parent } of stats) if (parent === ancestor) found.add(pid);
   }
   return [...found];
 }

@@ -4,7 +4,7 @@
 import { type Command, Option } from '@commander-js/extra-typings';
 import { registerLab, remove } from '../../lab/labs.ts';
 import { holdfast } from '../../lab/program.ts';
-import { type LabRun, runLab } from '../../lab/run.ts';
+import { type LabOptions, type LabRun, runLab } from '../../lab/run.ts';
 import type { Scenario } from '../../scenario/scenario.ts';
 import { AlreadyReported } from '../shell/failure.ts';
 import { recordText } from '../shell/formats.ts';
@@ -58,11 +58,7 @@ export function addRun(lab: Command, session: Session): void {
     });
 }
 
-interface RunOptions {
-  readonly guestIntervalMs: number | null;
-  readonly expectHealthy: boolean;
-  readonly say: (text: string) => void;
-  readonly trace: (line: string) => void;
+interface RunOptions extends Omit<LabOptions, 'lab' | 'scenario' | 'signal'> {
   readonly logs: string | null;
   /** Called before the lab is removed, because the removal may fail. */
   readonly show: (run: LabRun) => void;

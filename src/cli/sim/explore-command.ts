@@ -14,7 +14,7 @@ import { AlreadyReported, UsageError } from '../shell/failure.ts';
 import { recordText } from '../shell/formats.ts';
 import type { Session } from '../shell/session.ts';
 import { eraseToEnd, lineStart } from '../shell/terminal.ts';
-import { explorePool, type PoolResult, type Progress } from './explore-pool.ts';
+import { explorePool, type PoolOptions, type PoolResult, type Progress } from './explore-pool.ts';
 import { type Finding, findingOf, runSeed } from './explore-seed.ts';
 
 const maxSeed = 2 ** 53 - 1;
@@ -106,13 +106,9 @@ async function replay({ io, format }: Session, seed: number, json: boolean): Pro
   return found === null;
 }
 
-interface RunOptions {
-  readonly from: number;
-  readonly seeds: number;
-  readonly jobs: number;
+interface RunOptions
+  extends Pick<PoolOptions, 'from' | 'seeds' | 'jobs' | 'stopAfter' | 'skipsRecovery'> {
   readonly minutes: number;
-  readonly stopAfter: number;
-  readonly skipsRecovery: boolean;
   /** Folder for the shrunk findings; null if they are not to be shrunk. */
   readonly out: string | null;
   readonly json: boolean;
@@ -135,12 +131,9 @@ async function run(session: Session, options: RunOptions): Promise<PoolResult> {
     io.err(`${isLine ? lineStart + eraseToEnd : ''}${findingText(finding)}\n`);
   };
   const result = await explorePool({
-    seeds: numbers(options.from, options.seeds),
-    jobs: options.jobs,
+    ...options,
     untilMs: startMs + options.minutes * 60_000,
-    stopAfter: options.stopAfter,
     closed: io.closed,
-    skipsRecovery: options.skipsRecovery,
     shrinkRuns: options.out === null ? 0 : shrinkRuns,
     onProgress,
     onFound,
@@ -149,10 +142,6 @@ async function run(session: Session, options: RunOptions): Promise<PoolResult> {
   const files = options.out === null ? new Map() : await writeFound(options.out, result);
   report(session, options, result, files, seconds());
   return result;
-}
-
-function* numbers(from: number, count: number): Generator<number> {
-  for (let index = 0; index < count; index += 1) yield from + index;
 }
 
 /** Writes the shrunk findings; returns the file of each by its seed. */

@@ -3,11 +3,13 @@
 
 import { setFlagsFromString } from 'node:v8';
 import { Worker } from 'node:worker_threads';
-import type { Finding } from './explore-seed.ts';
+import type { Finding, ShrunkFinding } from './explore-seed.ts';
 import type { WorkerMessage, WorkerReply, WorkerTask } from './explore-worker.ts';
 
 export interface PoolOptions {
-  readonly seeds: Iterable<number>;
+  /** The first seed, and how many to run. */
+  readonly from: number;
+  readonly seeds: number;
   readonly jobs: number;
   /** When to stop, by `performance.now()`. */
   readonly untilMs: number;
@@ -29,19 +31,18 @@ export interface Progress {
   readonly found: number;
 }
 
-export type Shrunk = Extract<WorkerReply, { readonly task: 'shrink' }>;
-
 export interface PoolResult extends Progress {
   readonly findings: readonly Finding[];
-  readonly shrunk: ReadonlyMap<number, Shrunk>;
+  readonly shrunk: ReadonlyMap<number, ShrunkFinding>;
 }
 
 export async function explorePool(options: PoolOptions): Promise<PoolResult> {
-  const seeds = options.seeds[Symbol.iterator]();
+  const { from, skipsRecovery } = options;
+  let begun = 0;
   const findings: Finding[] = [];
-  const shrunk = new Map<number, Shrunk>();
+  const shrunk = new Map<number, ShrunkFinding>();
   const sum = { seeds: 0, simulatedMs: 0, events: 0, faults: 0, found: 0 };
-  let toShrink: Finding[] = [];
+  const toShrink: Finding[] = [];
   let hasFailed = false;
 
   const isOver = () =>
@@ -51,11 +52,8 @@ export async function explorePool(options: PoolOptions): Promise<PoolResult> {
     performance.now() >= options.untilMs;
 
   function nextTask(): WorkerTask | null {
-    if (!isOver()) {
-      const { done, value } = seeds.next();
-      if (done !== true)
-        return { task: 'explore', seed: value, skipsRecovery: options.skipsRecovery };
-    }
+    if (!isOver() && begun < options.seeds)
+      return { task: 'explore', seed: from + begun++, skipsRecovery };
     const finding = toShrink.shift();
     if (finding === undefined || options.shrinkRuns === 0 || options.closed.aborted) return null;
     return { task: 'shrink', seed: finding.seed, maxRuns: options.shrinkRuns };
@@ -93,7 +91,6 @@ export async function explorePool(options: PoolOptions): Promise<PoolResult> {
     }
   } finally {
     await Promise.all(threads);
-    toShrink = [];
   }
   return { ...sum, findings, shrunk };
 }

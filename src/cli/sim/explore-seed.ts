@@ -40,6 +40,7 @@ export function findingOf(run: Exploration): Finding | null {
 }
 
 export interface ShrunkFinding {
+  /** The scenario file's text. */
   readonly text: string;
   readonly faults: number;
   /** Whether `sim run` finds it with the file, too. */

@@ -4,7 +4,13 @@
 import { parentPort } from 'node:worker_threads';
 import { inOwnTurn, settlePromises } from '../../platform/promises.ts';
 import { planOf } from '../../simulator/explore/draw/plan-of-seed.ts';
-import { type Finding, findingOf, runSeed, shrinkFound } from './explore-seed.ts';
+import {
+  type Finding,
+  findingOf,
+  runSeed,
+  type ShrunkFinding,
+  shrinkFound,
+} from './explore-seed.ts';
 
 export type WorkerTask =
   | { readonly task: 'explore'; readonly seed: number; readonly skipsRecovery: boolean }
@@ -22,14 +28,7 @@ export type WorkerReply =
       readonly faults: number;
       readonly found: Finding | null;
     }
-  | {
-      readonly task: 'shrink';
-      readonly seed: number;
-      /** The scenario file's text. */
-      readonly text: string;
-      readonly faults: number;
-      readonly replays: boolean;
-    };
+  | ({ readonly task: 'shrink'; readonly seed: number } & ShrunkFinding);
 
 const post = (message: WorkerMessage) => parentPort?.postMessage(message);
 

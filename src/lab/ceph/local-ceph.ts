@@ -3,14 +3,14 @@
 //
 // Every command names the cluster's own ceph.conf and monitor, so none can reach another Ceph.
 
-import { type ChildProcess, spawn } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
-import { closeSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ApiClient } from '../../api/client/client.ts';
 import { HoldfastError } from '../../model/errors.ts';
-import { run } from '../program.ts';
+import { run, spawnDaemon } from '../program.ts';
 import { waitUntil } from '../waiting.ts';
 import {
   type CephPlan,
@@ -231,16 +231,13 @@ export class LocalCeph {
   #startDaemon(type: 'mon' | 'mgr' | 'osd', id: string): void {
     const name = `${type}.${id}`;
     if (this.#daemons.has(name)) return;
-    const log = openSync(join(this.#options.folder, `${name}.log`), 'a', 0o600);
-    const [program = '', ...args] = this.#command(`ceph-${type}`, ['-f', '-i', id]);
-    // A group of its own: Ctrl-C is for the lab, which then ends everything in order.
-    const child = spawn(program, args, { detached: true, stdio: ['ignore', log, log] });
-    closeSync(log);
+    const log = join(this.#options.folder, `${name}.log`);
+    const child = spawnDaemon(this.#command(`ceph-${type}`, ['-f', '-i', id]), log);
     this.#daemons.set(name, child);
     const forget = (): void => {
       if (this.#daemons.get(name) === child) this.#daemons.delete(name);
     };
-    child.once('error', forget).once('exit', forget).unref();
+    child.once('error', forget).once('exit', forget);
   }
 
   async #kill(name: string): Promise<void> {

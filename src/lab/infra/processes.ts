@@ -1,6 +1,8 @@
 // The processes of this machine as `/proc` shows them.
 
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
+import { setTimeout as delay } from 'node:timers/promises';
+import { HoldfastError } from '../../model/errors.ts';
 
 export interface ProcessStat {
   readonly pid: number;
@@ -104,5 +106,25 @@ export function readOrNull(path: string): string | null {
     return readFileSync(path, 'utf8');
   } catch {
     return null; // gone, or somebody else's
+  }
+}
+
+/** There is no log if the lab is being removed. */
+export function lastLine(logFile: string): string {
+  return readOrNull(logFile)?.trim().split('\n').at(-1) || 'no output';
+}
+
+/** Repeats until nothing is found any more: a process may just have been forked. `owner` is for the error. */
+export async function killAll(
+  find: () => number[],
+  owner: string,
+  giveUpAtMs: number,
+): Promise<void> {
+  for (let left = find(); left.length > 0; left = find()) {
+    if (Date.now() > giveUpAtMs) {
+      throw new HoldfastError('timeout', `Processes ${left.join(', ')} of ${owner} do not exit`);
+    }
+    for (const pid of left) signal(pid, 'SIGKILL');
+    await delay(2);
   }
 }

@@ -35,25 +35,19 @@ export class HostLogs {
   }
 }
 
-/** Null for an empty line. A line that is not JSON, such as a crash of Node, is taken as an error. */
-function entryOf(host: string, line: string): Entry | null {
-  let fields: Record<string, unknown>;
+/** A line that is not JSON, such as a crash of Node, is taken as an error. */
+function fieldsOf(line: string): Record<string, unknown> {
   try {
-    fields = JSON.parse(line) as Record<string, unknown>;
+    return JSON.parse(line) as Record<string, unknown>;
   } catch {
-    return line === ''
-      ? null
-      : {
-          at: Date.now(),
-          host,
-          level: 'error',
-          module: 'node',
-          message: line,
-          event: null,
-          point: null,
-          vm: null,
-        };
+    return { time: new Date().toISOString(), level: 'error', room: 'node', message: line };
   }
+}
+
+/** Null for an empty line. */
+function entryOf(host: string, line: string): Entry | null {
+  if (line === '') return null;
+  const fields = fieldsOf(line);
   const text = (key: string): string => (typeof fields[key] === 'string' ? fields[key] : '');
   const event = text('event');
   const room = text('room');

@@ -37,4 +37,3 @@ for (;;) {
   const restMs = Math.max(sampleEveryMs - tookMs, restPerSample * Math.min(...recentMs));
   if (Atomics.wait(stopped, 0, 0, restMs) !== 'timed-out') break;
 }
-parentPort?.postMessage(null);

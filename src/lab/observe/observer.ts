@@ -4,13 +4,7 @@ import { once } from 'node:events';
 import { Worker } from 'node:worker_threads';
 import type { Change } from './instances.ts';
 import type { ObserverData } from './observer-worker.ts';
-import type { DoubleRun, Watched } from './sampler.ts';
-
-interface Message {
-  readonly at: number;
-  readonly changes: readonly Change[];
-  readonly doubled: readonly DoubleRun[];
-}
+import type { DoubleRun, Sample, Watched } from './sampler.ts';
 
 export class Observer {
   readonly #stop = new SharedArrayBuffer(4);
@@ -30,8 +24,7 @@ export class Observer {
     this.#worker = new Worker(new URL(`./observer-worker${ending}`, import.meta.url), {
       workerData: data,
     });
-    this.#worker.on('message', (message: Message | null) => {
-      if (message === null) return;
+    this.#worker.on('message', (message: Sample & { readonly at: number }) => {
       if (this.#samples === 0) this.#firstAt = message.at;
       else this.#longestGapMs = Math.max(this.#longestGapMs, message.at - this.#lastAt);
       this.#lastAt = message.at;
