@@ -23,6 +23,13 @@ export async function readCaKey({ dataDir, tls }: Place): Promise<string | null>
   return null;
 }
 
+/** Rejects with `unauthorized` if this host does not have the key. */
+export async function requireCaKey(config: Place & Pick<HostConfig, 'name'>): Promise<string> {
+  const key = await readCaKey(config);
+  if (key !== null) return key;
+  throw new HoldfastError('unauthorized', `${config.name} does not have the CA key`);
+}
+
 /** Rejects with `unauthorized` for a key that is not that of this cluster's CA. */
 export async function saveCaKey({ dataDir, tls }: Place, key: string): Promise<void> {
   if (!(await isCaKey(await readFile(tls.ca, 'utf8'), key))) {

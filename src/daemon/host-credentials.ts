@@ -15,7 +15,7 @@ import { smallFile, syncFolder, writeFileDurably } from '../platform/disk/durabl
 import { type HostIdentity, readIdentity, type TlsCredentials } from '../platform/net/identity.ts';
 import { installationOf, type Members } from '../platform/net/members.ts';
 import { createHostRequest, isIssuedFor, signHost } from '../platform/net/pki.ts';
-import { readCaKey } from './ca-key.ts';
+import { requireCaKey } from './ca-key.ts';
 import type { HostConfig } from './config.ts';
 
 type Config = Pick<HostConfig, 'name' | 'dataDir' | 'tls'>;
@@ -111,10 +111,7 @@ export class HostCredentials implements CertificateStore {
     if (member === undefined || member.removed) {
       throw new HoldfastError('unknown-host', `The cluster has no host ${host}`);
     }
-    const key = await readCaKey(this.#config);
-    if (key === null) {
-      throw new HoldfastError('unauthorized', `${this.#config.name} does not have the CA key`);
-    }
+    const key = await requireCaKey(this.#config);
     const authority = { certificate: this.#current.ca, key };
     return signHost(
       authority,

@@ -5,17 +5,14 @@ import { formatAddress, parseAddress } from '../model/address.ts';
 import type { ClusterSettings } from '../model/settings/settings.ts';
 import type { Members } from '../platform/net/members.ts';
 import type { HostConfig } from './config.ts';
-
-const wildcards = ['0.0.0.0', '::'];
+import { isWildcard } from './own-entry.ts';
 
 /** Null if the configuration leaves it at the default. */
 export function configuredUrl({ api, ha }: Pick<HostConfig, 'api' | 'ha'>): string | null {
   if (api.url !== undefined) return api.url;
   if (api.listen === undefined) return null;
-  const { host, port } = api.listen;
-  return wildcards.includes(host)
-    ? urlAt(ha.address, port)
-    : urlAt(formatAddress(api.listen), port);
+  const address = formatAddress(api.listen);
+  return urlAt(isWildcard(address) ? ha.address : address, api.listen.port);
 }
 
 export function hostUrls(

@@ -2,10 +2,9 @@
 
 import type { Member as HostMember, MemberList } from '../host/members.ts';
 import type { CaKeyStore } from '../host/options.ts';
-import { HoldfastError } from '../model/errors.ts';
 import { mappedList } from '../model/primitives/mapped-list.ts';
 import { type Member, type Members, readMembers } from '../platform/net/members.ts';
-import { readCaKey, saveCaKey } from './ca-key.ts';
+import { readCaKey, requireCaKey, saveCaKey } from './ca-key.ts';
 import type { HostConfig } from './config.ts';
 import { confirmCaKey, correctOwnEntry } from './own-entry.ts';
 
@@ -40,11 +39,7 @@ export async function openMemberPorts(
     },
     caKey: {
       holders,
-      async read() {
-        const key = await readCaKey(config);
-        if (key !== null) return key;
-        throw new HoldfastError('unauthorized', `${config.name} does not have the CA key`);
-      },
+      read: () => requireCaKey(config),
       async install(key) {
         await saveCaKey(config, key);
         hasCaKey = true;

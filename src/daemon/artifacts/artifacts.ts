@@ -72,6 +72,13 @@ export function locate(name: ArtifactName, root = programRoot): Artifact {
   };
 }
 
+/** Returns the path of the guard, and builds it if necessary. */
+export async function readyGuard(progress: (line: string) => void = () => {}): Promise<string> {
+  const guard = locate('guard');
+  await guard.ensure(progress);
+  return join(guard.folder, 'guard');
+}
+
 /** Whether the file belongs to the built-in guest in a cache, of this release or another. */
 export function isOfCachedGuest(file: string): boolean {
   const entry = dirname(file);

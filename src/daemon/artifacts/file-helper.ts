@@ -6,12 +6,10 @@ import { toolJailOptions } from '../../qemu/jail/jailed-command.ts';
 import { jailProblem } from '../../qemu/jail/jailer.ts';
 import type { HostConfig } from '../config.ts';
 import { jailSettings } from '../jail-settings.ts';
-import { locate } from './artifacts.ts';
+import { readyGuard } from './artifacts.ts';
 
 export async function fileHelper(config: HostConfig, accelerator: string): Promise<FileHelper> {
-  const guard = locate('guard');
-  await guard.ensure(() => undefined);
-  const guardPath = join(guard.folder, 'guard');
+  const guardPath = await readyGuard();
   const settings = jailSettings(config);
   const isJailed = (await jailProblem(guardPath, settings)) === null;
   return {
