@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { parse, stringify } from 'yaml';
 import { type ApiClient, createClient } from '../api/client/client.ts';
+import { defaultPorts } from '../model/address.ts';
 import type { Network, ScenarioDevice, ScenarioHost } from '../scenario/scenario.ts';
 import { changeConfig, type HostSettings } from './infra/config-file.ts';
 import { LabDevice } from './infra/devices.ts';
@@ -26,7 +27,6 @@ import {
 import { killAll, lastLine, readArguments, signal } from './infra/processes.ts';
 import { holdfast, run, spawnDaemon } from './program.ts';
 
-const ports = { storage: 7440, ha: 7441 } as const;
 /** Short, because a frozen daemon does not answer. */
 const questionTimeoutMs = 2000;
 const endTimeoutMs = 5000;
@@ -88,7 +88,7 @@ export class LabHost {
   async make(settings: HostSettings, token: string | null): Promise<void> {
     const { lab, host, index, networks } = this.#options;
     const network = (name: Network): string =>
-      `${addressOf(networks.includes(name) ? name : 'storage', index)}:${ports[name]}`;
+      `${addressOf(networks.includes(name) ? name : 'storage', index)}:${defaultPorts[name]}`;
     const command =
       token === null
         ? ['cluster', 'init', '--name', 'lab', '--host', host.name]

@@ -116,13 +116,12 @@ function usersText(io: Io, users: readonly UserReply[]): string {
     (name) =>
       `${io.style('yellow', `Several users are named ${name}.`)} Remove all but one by id.\n`,
   );
-  return (
-    tableOf(io, users, (user) => ({
-      NAME: user.name,
-      ROLE: user.role,
-      ID: user.id,
-      CREATED: utcText(user.createdAt),
-      LOGIN: loginMethodText(user),
-    })) + warnings.join('')
-  );
+  const table = tableOf(io, users, (user) => ({
+    NAME: user.name,
+    ROLE: user.role,
+    ID: user.id,
+    CREATED: utcText(user.createdAt),
+    LOGIN: loginMethodText(user),
+  }));
+  return table + warnings.join('');
 }

@@ -13,13 +13,11 @@ export async function carryOut(session: Session, step: Step): Promise<void> {
   const { plan, request } = step;
   if (plan.action === 'none') return;
   const body = { ...request.body, ...defined({ skipRuleCheck: plan.change.skipRuleCheck }) };
+  const client = await session.client();
   const vm =
     plan.id === null
       ? await createPlanned(session, { ...request, body })
-      : await session.during(
-          `updating ${plan.name}`,
-          updateVm(await session.client(), plan.id, plan),
-        );
+      : await session.during(`updating ${plan.name}`, updateVm(client, plan.id, plan));
   step.result = vm;
   if (!session.json) session.io.out(plan.id === null ? createdText(vm) : updatedText(vm));
   warnOfLag(session, vm);

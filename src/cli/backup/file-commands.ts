@@ -13,7 +13,7 @@ import type { FileEntryReply } from '../../schema/backup/files.ts';
 import type { Io } from '../shell/io.ts';
 import { interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
-import { columns, tableOf } from '../shell/tables.ts';
+import { tableOf } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
 import { counted, timeText } from '../shell/texts.ts';
 import { repositoryCommand, repositoryKeys } from './repository-options.ts';

@@ -56,8 +56,7 @@ function passedText(result: TestTaskResult, repositoryOptions: string): string {
   const seconds = (ms: number): string => `${Math.ceil(ms / 1000)} s`;
   return textLines([
     `Backup ${backup} of VM ${vmName} has passed: the restore took ${seconds(restoreMs)}, and the guest answered ${seconds(bootMs)} later.`,
-    ...(hasScreenshot
-      ? [`To see its display: \`holdfast backup screenshot ${backup} ${repositoryOptions}\`.`]
-      : []),
+    hasScreenshot &&
+      `To see its display: \`holdfast backup screenshot ${backup} ${repositoryOptions}\`.`,
   ]);
 }

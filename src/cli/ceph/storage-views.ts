@@ -4,8 +4,7 @@ import { roundSize } from '../../model/quantities.ts';
 import type { ClusterReply } from '../../schema/cluster/cluster.ts';
 import type { ListedStorage, StorageReply, StorageSavedReply } from '../../schema/storage/ceph.ts';
 import type { Io } from '../shell/io.ts';
-import { columns, pairs } from '../shell/tables.ts';
-import { inline } from '../shell/terminal.ts';
+import { columns, pairs, textLines } from '../shell/tables.ts';
 import { pendingText } from '../tables/pending.ts';
 
 const colours = { ok: 'green', degraded: 'yellow', unavailable: 'red' } as const;
@@ -59,14 +58,13 @@ export function storageText(io: Io, storage: StorageReply): string {
 
 export function savedText(io: Io, saved: StorageSavedReply, headline: string): string {
   const { ignoredOptions, hosts } = saved;
-  const lines = [
+  const lines = textLines([
     headline,
-    ...(ignoredOptions.length === 0
-      ? []
-      : [`Not used from ceph.conf: ${ignoredOptions.join(', ')}.`]),
-    ...hosts.flatMap(({ host, state, problem }) =>
-      state === 'ok' ? [] : [io.style('yellow', inline(`${host} failed the check: ${problem}.`))],
+    ignoredOptions.length > 0 && `Not used from ceph.conf: ${ignoredOptions.join(', ')}.`,
+    ...hosts.map(
+      ({ host, state, problem }) =>
+        state !== 'ok' && io.style('yellow', `${host} failed the check: ${problem}.`),
     ),
-  ];
-  return `${lines.join('\n')}\n${pendingText(io, saved)}`;
+  ]);
+  return lines + pendingText(io, saved);
 }

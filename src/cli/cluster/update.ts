@@ -8,7 +8,7 @@ import { isUpdating, rebootChoices, updateRefusal } from '../../model/ha/update.
 import { printableLines } from '../../model/text/printable.ts';
 import type { UpdateReply } from '../../schema/cluster/update.ts';
 import { withProgressLine } from '../maintenance/drain-progress.ts';
-import { assertConfirmed, confirm, isInteractive } from '../shell/confirm.ts';
+import { assertConfirmed, isInteractive } from '../shell/confirm.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { inline } from '../shell/terminal.ts';

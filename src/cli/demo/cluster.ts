@@ -11,8 +11,9 @@ import { changeConfig } from '../../lab/infra/config-file.ts';
 import { lastLine } from '../../lab/infra/processes.ts';
 import { holdfast, run, spawnDaemon } from '../../lab/program.ts';
 import { waitForCluster, waitUntil } from '../../lab/waiting.ts';
+import { defaultPorts } from '../../model/address.ts';
 import { HoldfastError } from '../../model/errors.ts';
-import { type DemoNetwork, hostPorts } from './network.ts';
+import type { DemoNetwork } from './network.ts';
 import type { Reporter } from './reporter.ts';
 
 const startTimeoutMs = 60_000;
@@ -96,8 +97,8 @@ async function makeHost(
   await run(
     [
       ...[...network.onHost(name), process.execPath, holdfast, ...command, '--dir', dir],
-      ...['--storage-address', `${address}:${hostPorts.storage}`],
-      ...['--ha-address', `${address}:${hostPorts.ha}`],
+      ...['--storage-address', `${address}:${defaultPorts.storage}`],
+      ...['--ha-address', `${address}:${defaultPorts.ha}`],
     ],
     token ?? '',
   );

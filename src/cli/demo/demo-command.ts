@@ -42,15 +42,8 @@ export function demoCommand(session: Session): Command {
         return;
       }
       const { runDemo } = await import('./demo.ts');
-      const done = await runDemo(session, {
-        hosts: options.hosts,
-        vms: options.vms ?? (options.debian ? 1 : 2),
-        debian: options.debian === true,
-        ceph: options.ceph === true,
-        json,
-        keep: options.keep === true,
-        dir: options.dir,
-      });
+      const { vms = options.debian ? 1 : 2 } = options;
+      const done = await runDemo(session, { ...options, vms, json });
       if (!done) throw new AlreadyReported();
     });
 }

@@ -44,12 +44,12 @@ export interface DemoOptions {
   readonly hosts: number;
   readonly vms: number;
   /** Run Debian instead of the built-in guest. */
-  readonly debian: boolean;
+  readonly debian?: true;
   /** Put the VMs' disks on a Ceph cluster. */
-  readonly ceph: boolean;
+  readonly ceph?: true;
   readonly json: boolean;
-  readonly keep: boolean;
-  readonly dir: string | undefined;
+  readonly keep?: true;
+  readonly dir?: string;
 }
 
 /** Runs the demo and prints its result; resolves with whether it passed. Rejects if the demo did not finish. */

@@ -19,11 +19,11 @@ import {
 } from '../../lab/infra/namespaces.ts';
 import { relayHttps } from '../../lab/infra/relay.ts';
 import { run } from '../../lab/program.ts';
+import { defaultPorts } from '../../model/address.ts';
 import type { IpConfig } from '../../model/vm/cloud-init.ts';
 import type { NicRequestBody } from '../../schema/vm/devices.ts';
 import type { Reporter } from './reporter.ts';
 
-export const hostPorts = { storage: 7440, ha: 7441 } as const;
 const guestPorts = { http: 80, ssh: 22 } as const;
 /** Not 8080 and 2222: a server that listens on all addresses of the machine often has those. */
 const forwardedPorts = { http: 7480, ssh: 7422 } as const;
@@ -143,7 +143,7 @@ function loopbackNetwork(prefix: string): DemoNetwork {
 /** The first three bytes of a loopback network that no other demo uses. So several demos can run at once, and no
  * outgoing connection takes one of the ports (those come from 127.0.0.1). */
 async function freeLoopbackPrefix(): Promise<string> {
-  const { storage, ha } = hostPorts;
+  const { storage, ha } = defaultPorts;
   for (let attempt = 0; attempt < 20; attempt += 1) {
     const prefix = `127.${randomInt(1, 255)}.${randomInt(0, 256)}`;
     // Of two hosts, because a kept demo lacks its first one.

@@ -2,10 +2,10 @@
 // service of the first one answers.
 
 import { waitUntil } from '../../lab/waiting.ts';
-import type { DemoCluster, DemoHost } from './cluster.ts';
+import type { ClusterOptions, DemoCluster, DemoHost } from './cluster.ts';
 import { type GuestReports, readReports } from './guest-reports.ts';
 import type { GuestKind } from './guests.ts';
-import type { DemoNetwork, GuestLink } from './network.ts';
+import type { GuestLink } from './network.ts';
 import type { Reporter } from './reporter.ts';
 import { pollServices, reportsOfAnswers, type ServiceLog } from './service.ts';
 
@@ -29,13 +29,10 @@ export interface Workload {
   reports(vm: DemoVm): Promise<GuestReports>;
 }
 
-export interface WorkloadOptions {
+export interface WorkloadOptions extends Pick<ClusterOptions, 'network' | 'reporter' | 'signal'> {
   readonly cluster: DemoCluster;
-  readonly network: DemoNetwork;
   readonly kind: GuestKind;
   readonly count: number;
-  readonly reporter: Reporter;
-  readonly signal: AbortSignal;
 }
 
 export async function createWorkload(options: WorkloadOptions): Promise<Workload> {

@@ -6,7 +6,7 @@ import { roundSize } from '../../model/quantities.ts';
 import type { DiskBalanceReply } from '../../schema/storage/disk-balance.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
-import { columns } from '../shell/tables.ts';
+import { columns, textLines } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
 
 const pollMs = 500;
@@ -20,15 +20,13 @@ export function diskPlanText(io: Io, plan: DiskBalanceReply): string {
     `${it.to} (${it.toDevices.join(', ')})`,
   ]);
   const table = rows.length === 0 ? '' : `${columns(io, ['DISK', 'SIZE', 'FROM', 'TO'], rows)}\n`;
-  const lines = [
-    ...(rows.length > 0
-      ? []
-      : [`No replica is to be moved${blocker === null ? '' : `: ${blocker}`}`]),
-    ...(isRunning ? ['These replicas are being moved'] : []),
-    ...(error === null ? [] : [`The last run ended early: ${error}`]),
-    `Automatic balancing of disks is ${isAutomatic ? 'on' : 'off'}`,
-  ];
-  return table + lines.map((line) => `${inline(line)}.\n`).join('');
+  const notes = textLines([
+    rows.length === 0 && `No replica is to be moved${blocker === null ? '' : `: ${blocker}`}.`,
+    isRunning && 'These replicas are being moved.',
+    error !== null && `The last run ended early: ${error}.`,
+    `Automatic balancing of disks is ${isAutomatic ? 'on' : 'off'}.`,
+  ]);
+  return table + notes;
 }
 
 /** Waits for the moves, which continue if the command is interrupted. Returns the plan that was carried out. */

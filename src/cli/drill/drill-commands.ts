@@ -11,7 +11,7 @@ import {
 import { formatDuration } from '../../model/quantities.ts';
 import type { DrillPlan, DrillRequest, DrillSubject } from '../../schema/cluster/drills.ts';
 import { gapText } from '../history/event-printer.ts';
-import { assertConfirmed, confirm, isInteractive } from '../shell/confirm.ts';
+import { assertConfirmed, isInteractive } from '../shell/confirm.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { inline } from '../shell/terminal.ts';

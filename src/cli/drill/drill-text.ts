@@ -4,7 +4,7 @@ import { differenceText, subjectText } from '../../model/ha/drill.ts';
 import { formatDuration } from '../../model/quantities.ts';
 import type { DrillPlan, DrillReport } from '../../schema/cluster/drills.ts';
 import type { Io } from '../shell/io.ts';
-import { columns, textLines } from '../shell/tables.ts';
+import { columns, tableOf, textLines } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
 import { counted, spanText, timeText } from '../shell/texts.ts';
 
@@ -37,19 +37,18 @@ export function reportText(io: Io, report: DrillReport): string {
 
 export function listText(io: Io, drills: readonly DrillReport[]): string {
   if (drills.length === 0) return 'The history has no drill.\n';
-  const rows = drills.map((drill) => {
+  return tableOf(io, drills, (drill) => {
     const { id, startedAt, outcome, vms, user } = drill;
     const times = vms.map((vm) => vm.servesAfterMs ?? vm.runsAfterMs ?? 0);
     const slowestMs = outcome === 'passed' && times.length > 0 ? Math.max(...times) : null;
-    return [
-      id,
-      timeText(startedAt),
-      subjectText(drill),
-      outcome,
-      vms.length,
-      span(slowestMs),
-      user ?? '-',
-    ];
+    return {
+      ID: id,
+      'STARTED (UTC)': timeText(startedAt),
+      OF: subjectText(drill),
+      RESULT: outcome,
+      VMS: vms.length,
+      SLOWEST: span(slowestMs),
+      USER: user ?? '-',
+    };
   });
-  return columns(io, ['ID', 'STARTED (UTC)', 'OF', 'RESULT', 'VMS', 'SLOWEST', 'USER'], rows);
 }

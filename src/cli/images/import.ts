@@ -5,7 +5,7 @@ import { resolve } from 'node:path';
 import { type ApiClient, ApiError } from '../../api/client/client.ts';
 import { importDisk, importVm, type WriteDisks } from '../../api/client/import.ts';
 import { defaultMaxImageBytes, isHostSource } from '../../model/images/image.ts';
-import { diskBytesFor, limits } from '../../model/limits.ts';
+import { diskBytesFor } from '../../model/limits.ts';
 import { formatSize, roundSize } from '../../model/quantities.ts';
 import { efivarsName, tpmName } from '../../model/vm/firmware.ts';
 import { type CdromName, cdromNames } from '../../model/vm/vm.ts';
@@ -55,10 +55,10 @@ export interface ImportPlan {
   readonly scratch?: ScratchFolder;
 }
 
-/** The request with stand-ins for its images, which are not read. An imported disk without a size gets `sizeBytes`. */
+/** The request with stand-ins for its images, which are not read. `sizeBytes` stands for their sizes. */
 export function withoutImages(source: VmSource, sizeBytes?: number): VmRequestBody {
   const { disks, efivars, tpmState, cdrom, cdrom2, ...rest } = source;
-  const medium = { sizeBytes: limits.minDiskBytes };
+  const medium = { sizeBytes: sizeBytes ?? 1 }; // a plan compares only its presence
   return {
     ...(efivars === undefined ? {} : { firmware: 'uefi' }),
     ...(tpmState === undefined ? {} : { tpm: true }),

@@ -7,6 +7,7 @@ import { lastServiceError, serviceState, startService } from '../../daemon/setup
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostReply } from '../../schema/cluster/cluster.ts';
 import type { Session } from '../shell/session.ts';
+import { textLines } from '../shell/tables.ts';
 
 const pollMs = 250;
 /** The first start tests KVM, and may build the guard. */
@@ -68,13 +69,10 @@ async function untilAnswering(client: ApiClient): Promise<void> {
 
 export function startedText({ installedUnit, host, isConnected }: StartedHost): string {
   const emulates = host?.capabilities?.fallbackReason;
-  const lines = [
-    ...(installedUnit === null ? [] : [`Installed ${installedUnit}.`]),
+  return textLines([
+    installedUnit !== null && `Installed ${installedUnit}.`,
     'holdfast.service is running, and starts at boot.',
-    ...(isConnected
-      ? []
-      : ['The daemon has not reached the other hosts yet. Run `holdfast doctor`.']),
-    ...(emulates === undefined ? [] : [`Guests will be emulated, and slow: ${emulates}.`]),
-  ];
-  return lines.map((line) => `${line}\n`).join('');
+    !isConnected && 'The daemon has not reached the other hosts yet. Run `holdfast doctor`.',
+    emulates !== undefined && `Guests will be emulated, and slow: ${emulates}.`,
+  ]);
 }

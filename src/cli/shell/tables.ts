@@ -51,9 +51,9 @@ export function pairs(io: Io, given: readonly Pair[]): string {
     .join('');
 }
 
-/** Each text on a line of its own. */
-export function textLines(texts: readonly string[]): string {
-  return texts.map((text) => `${inline(text)}\n`).join('');
+/** Each text on a line of its own. False stands for a line that does not apply. */
+export function textLines(texts: readonly (string | false)[]): string {
+  return texts.map((text) => (text === false ? '' : `${inline(text)}\n`)).join('');
 }
 
 /** The notes follow the table after an empty line. */

@@ -51,7 +51,7 @@ function addCreateAndList(group: Command, session: Session): void {
     .action(async (vm, { watch }) => {
       await showView(session, {
         watch,
-        load: (client) => session.call('GET /v1/vms/:vm/snapshots', { vm }),
+        load: (client) => client.call('GET /v1/vms/:vm/snapshots', { vm }),
         text: (snapshots) => snapshotTable(session.io, vm, snapshots),
       });
     });

@@ -90,9 +90,7 @@ export function addedText({ added }: StandbysAdded, tag: string | undefined): st
       `Added standby VM ${name} at backup ${backup}.`,
       ...notes.map((note) => `  ${note}.`),
     ]),
-    ...(added.length === 0 ? [none] : []),
-    ...(tag === undefined
-      ? []
-      : [`VMs that get the tag ${tag} later are added after their next backup.`]),
+    added.length === 0 && none,
+    tag !== undefined && `VMs that get the tag ${tag} later are added after their next backup.`,
   ]);
 }

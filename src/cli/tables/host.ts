@@ -146,15 +146,13 @@ function capabilityRows({ capabilities }: HostReply): Pair[] {
 export function clusterText(io: Io, cluster: ClusterReply): string {
   const { vms, clusterAddress: address } = cluster;
   const { warnings = [], migrations = [] } = cluster as Partial<ClusterReply>; // an older daemon sends neither
+  const isDisarmed = warnings.some(({ code }) => code === 'ha-disarmed');
   const degraded = vms.degraded > 0 ? `, ${io.style('yellow', `${vms.degraded} degraded`)}` : '';
   const overview = pairs(io, [
     ['Cluster', cluster.cluster],
     ['Answered by', cluster.answeredBy],
     ['Master', cluster.master ?? io.style('red', 'none')],
-    [
-      'HA',
-      warnings.some(({ code }) => code === 'ha-disarmed') ? io.style('red', 'disarmed') : null,
-    ],
+    ['HA', isDisarmed ? io.style('red', 'disarmed') : null],
     ['Timing', cluster.timingProfile],
     ['Address', address && `${address.address} on ${address.holder ?? 'no host'}`],
     ['Accelerator', cluster.accelerator],

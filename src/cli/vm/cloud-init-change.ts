@@ -1,26 +1,35 @@
-// Turns the cloud-init options of `vm set` into a request.
+// The cloud-init options of `vm set`, and the request that they become.
 
+import type { Command } from '@commander-js/extra-typings';
 import type { IpConfig } from '../../model/vm/cloud-init.ts';
 import type { VmChangeBody } from '../../schema/vm/vm-change.ts';
 import { UsageError } from '../shell/failure.ts';
 import { defined } from '../shell/settings.ts';
-import { ipArgument } from '../values/device-arguments.ts';
+import { each, ipArgument } from '../values/device-arguments.ts';
 
 /** Those that `--unset` takes. */
 export const cloudInitSettings = ['ssh-key', 'user-data'] as const;
 
 type CardAddress = readonly [nic: string | undefined, config: IpConfig | null];
 
-interface Options {
-  readonly sshKey?: readonly string[];
-  readonly addSshKey?: readonly string[];
-  readonly removeSshKey?: readonly string[];
-  readonly ip?: readonly CardAddress[];
-  readonly userData?: string;
-  readonly unset?: readonly string[];
+/** Typed apart from the others: one chain of all options is too deep for the compiler. */
+export function addCloudInitOptions(command: Command<[string]>) {
+  return command
+    .option('--ssh-key <file>', "replace cloud-init's public SSH keys (repeatable)", each(String))
+    .option('--add-ssh-key <file>', 'add public SSH keys (repeatable)', each(String))
+    .option('--remove-ssh-key <file>', 'remove public SSH keys (repeatable)', each(String))
+    .option(
+      '--ip <address>',
+      'address set by cloud-init: [nicN,] and then none, or as for `vm create` (repeatable)',
+      each(cardAddress),
+    )
+    .option('--user-data <file>', "replace cloud-init's user data; the guest runs all of it");
 }
 
-export function cardAddress(text: string): CardAddress {
+export type CloudInitOptions = ReturnType<ReturnType<typeof addCloudInitOptions>['opts']>;
+type Options = CloudInitOptions & { readonly unset?: readonly string[] };
+
+function cardAddress(text: string): CardAddress {
   const [, nic, config = ''] = /^(?:(nic\d+),)?(.*)$/s.exec(text) ?? [];
   return [nic, config === 'none' ? null : ipArgument(config)];
 }

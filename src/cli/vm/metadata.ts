@@ -8,7 +8,7 @@ import { wholeNumber } from '../shell/arguments.ts';
 import { AlreadyReported } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
-import { columns } from '../shell/tables.ts';
+import { columns, tableOf } from '../shell/tables.ts';
 
 export function addMetadata(vm: Command, session: Session): void {
   const metadata = vm
@@ -94,9 +94,8 @@ function valuesText(io: Io, { values, without, inaccessible }: MetadataValuesRep
 }
 
 function outcomesText(io: Io, outcomes: readonly MetadataOutcomeReply[]): string {
-  return columns(
-    io,
-    ['VM', 'RESULT'],
-    outcomes.map(({ vm, done, message }) => [vm, done ? 'set' : io.style('red', message ?? '')]),
-  );
+  return tableOf(io, outcomes, ({ vm, done, message }) => ({
+    VM: vm,
+    RESULT: done ? 'set' : io.style('red', message ?? ''),
+  }));
 }

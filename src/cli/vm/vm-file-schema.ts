@@ -25,6 +25,8 @@ const api = VmRequestSchema.properties;
 const Size = Type.Union([Type.String(), Type.Integer()], { description: sizeSyntax });
 const File = Type.String({ minLength: 1, description: 'the path of a file' });
 
+const Format = Type.Enum([...imageFormats], { description: `one of ${imageFormats.join(', ')}` });
+
 const withDefault = (key: 'failuresToTolerate' | 'stripes') =>
   optional(policyKeys[key], notesOf(policyKeys[key]).meaning ?? '', `\`${defaultPolicy[key]}\``);
 
@@ -73,9 +75,7 @@ const DiskKeys = closed({
     'an image with a backing file is refused',
   ),
   backingFormats: optional(
-    Type.Array(Type.Enum([...imageFormats], { description: `one of ${imageFormats.join(', ')}` }), {
-      description: 'a list of formats',
-    }),
+    Type.Array(Format, { description: 'a list of formats' }),
     'The formats of `backingFiles`.',
     'as the images record them',
   ),
@@ -83,7 +83,7 @@ const DiskKeys = closed({
   storage: diskKeys.storage,
   image: diskKeys.image,
   format: optional(
-    Type.Enum([...imageFormats], { description: `one of ${imageFormats.join(', ')}` }),
+    Format,
     'Format of `from`, or of `path` (raw or qcow2 only). Give `raw` for a raw image that an untrusted guest has written.',
     '`from`: by content. `path`: `qcow2` for `*.qcow2`, else `raw`',
   ),

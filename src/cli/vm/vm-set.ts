@@ -16,7 +16,12 @@ import { bootArgument, bootOrderArgument, each, nicArgument } from '../values/de
 import { accumulated } from '../values/option-rules.ts';
 import { memorySize, yesOrNo } from '../values/quantity-arguments.ts';
 import { addSettingOptions, tagsArgument } from '../values/setting-options.ts';
-import { cardAddress, cloudInitSettings, withCloudInitChange } from './cloud-init-change.ts';
+import {
+  addCloudInitOptions,
+  type CloudInitOptions,
+  cloudInitSettings,
+  withCloudInitChange,
+} from './cloud-init-change.ts';
 import { warnIfOneHost } from './failover-warning.ts';
 import { readyWhenValue, ruleFields, ruleOptions, whenHungValue } from './restart-rules.ts';
 
@@ -100,22 +105,6 @@ function setCommand(vm: Command) {
     .option('--remove-tags <tags>', 'remove tags', tagsArgument);
 }
 
-type GuestOptions = ReturnType<ReturnType<typeof addGuestOptions>['opts']>;
-
-/** Typed apart from the others: one chain of all options is too deep for the compiler. */
-function addGuestOptions(command: Command<[string]>) {
-  return command
-    .option('--ssh-key <file>', "replace cloud-init's public SSH keys (repeatable)", each(String))
-    .option('--add-ssh-key <file>', 'add public SSH keys (repeatable)', each(String))
-    .option('--remove-ssh-key <file>', 'remove public SSH keys (repeatable)', each(String))
-    .option(
-      '--ip <address>',
-      'address set by cloud-init: [nicN,] and then none, or as for `vm create` (repeatable)',
-      each(cardAddress),
-    )
-    .option('--user-data <file>', "replace cloud-init's user data; the guest runs all of it");
-}
-
 function withHaOptions(command: ReturnType<typeof setCommand>) {
   return command
     .option('--protected <yes|no>', 'whether HA restarts it after a failure', yesOrNo)
@@ -154,7 +143,7 @@ function withHaOptions(command: ReturnType<typeof setCommand>) {
 export function addSet(vm: Command, session: Session): void {
   const command = setCommand(vm);
   addSettingOptions(command, 'change');
-  addGuestOptions(command);
+  addCloudInitOptions(command);
   withHaOptions(command)
     .option(
       '--unset <option>',
@@ -187,7 +176,7 @@ export function addSet(vm: Command, session: Session): void {
         required,
         unset = [],
         ...given
-      } = await withCloudInitChange<typeof options & GuestOptions>(options);
+      } = await withCloudInitChange<typeof options & CloudInitOptions>(options);
       const { memory, nic = [], addNic, removeNic = [], ...rest } = given;
       const { antiAffinity, separate, affinity, ...plain } = rest;
       const change: VmChangeBody = {

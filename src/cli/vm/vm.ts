@@ -5,7 +5,7 @@ import type { ApiClient } from '../../api/client/client.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
 import { type CommandGroup, loadParts, type Parts } from '../loading/parts.ts';
-import { assertConfirmed, confirm } from '../shell/confirm.ts';
+import { assertConfirmed } from '../shell/confirm.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { showView, watchOption } from '../shell/watch.ts';

@@ -11,16 +11,7 @@ import { defined, withHome } from '../../shell/settings.ts';
 import { bandwidthArgument } from '../../values/disk-options.ts';
 import { readCredentials, readKeyFile } from './secret-files.ts';
 
-interface AccessOptions {
-  readonly keyFile?: string | undefined;
-  readonly endpoint?: string | undefined;
-  readonly region?: string | undefined;
-  readonly virtualHost?: boolean | undefined;
-  readonly credentialsFile?: string | undefined;
-  readonly caFile?: string | undefined;
-  /** 0: no limit. */
-  readonly bandwidth?: number | undefined;
-}
+type AccessOptions = ReturnType<ReturnType<typeof withS3Options>['opts']> & { keyFile?: string };
 
 export function withS3Options(command: Command) {
   return command
