@@ -9,40 +9,57 @@ import { writePaced } from './output.ts';
 import { PlainText } from './plain-text.ts';
 
 export async function printLog(session: Session, vm: string, request: LogRequest): Promise<void> {
-  const { io } = session;
+  const { io, json, format } = session;
   const consoles = new ConsoleClient(await session.client(), io.closed);
-  const printer = new LogPrinter(session);
+  const plain = new PlainText();
+
+  async function print({ host }: LogReply, bytes: Buffer): Promise<void> {
+    const text = plain.push(bytes);
+    if (text === '') return;
+    await writePaced(io, json ? recordText(format, { host, text }) : text, io.closed);
+  }
+
+  function endLine(): void {
+    const text = plain.endLine();
+    if (!json) io.out(text);
+  }
+
+  /** Stops at the end that the log had at the first request, because a guest may write faster than this reads. */
+  async function printOnce(): Promise<void> {
+    let page = await consoles.readLog(vm, request);
+    if (page.skippedHosts.length > 0) {
+      const skipped = page.skippedHosts.join(', ');
+      io.err(`This is the log on ${page.host}; ${skipped} could not be asked for a newer one.\n`);
+    }
+    if (page.data === '' && request.lines !== 0) io.err(emptyLogText(page, request));
+    await print(page, Buffer.from(page.data, 'base64'));
+    for (let left = page.remainingBytes; left > 0 && page.remainingBytes > 0; ) {
+      const rest = { ...request, cursor: page.cursor, host: page.host ?? undefined };
+      page = await consoles.readLog(page.vm, rest);
+      const bytes = Buffer.from(page.data, 'base64');
+      await print(page, bytes);
+      left -= bytes.length;
+    }
+  }
+
+  async function printFollowing(): Promise<void> {
+    let isFirst = true;
+    for await (const update of followLog(consoles, vm, request, io.closed)) {
+      if ('page' in update) await print(update.page, update.bytes);
+      else if (!isFirst || !update.status.isRunning) {
+        endLine();
+        io.err(`[${update.status.text}]\n`);
+      }
+      isFirst = false;
+    }
+  }
+
   try {
-    if (request.follow === true) await printFollowing(session, consoles, printer, vm, request);
-    else await printOnce(session, consoles, printer, vm, request);
+    await (request.follow === true ? printFollowing() : printOnce());
   } catch (error) {
     if (!io.closed.aborted) throw error;
   } finally {
-    printer.endLine();
-  }
-}
-
-/** Stops at the end that the log had at the first request, because a guest may write faster than this reads. */
-async function printOnce(
-  { io }: Session,
-  consoles: ConsoleClient,
-  printer: LogPrinter,
-  vm: string,
-  request: LogRequest,
-): Promise<void> {
-  let page = await consoles.readLog(vm, request);
-  if (page.skippedHosts.length > 0) {
-    const skipped = page.skippedHosts.join(', ');
-    io.err(`This is the log on ${page.host}; ${skipped} could not be asked for a newer one.\n`);
-  }
-  if (page.data === '' && request.lines !== 0) io.err(emptyLogText(page, request));
-  await printer.print(page, Buffer.from(page.data, 'base64'));
-  for (let left = page.remainingBytes; left > 0 && page.remainingBytes > 0; ) {
-    const rest = { ...request, cursor: page.cursor, host: page.host ?? undefined };
-    page = await consoles.readLog(page.vm, rest);
-    const bytes = Buffer.from(page.data, 'base64');
-    await printer.print(page, bytes);
-    left -= bytes.length;
+    endLine();
   }
 }
 
@@ -53,43 +70,4 @@ function emptyLogText({ name, host, power }: LogReply, { source }: LogRequest): 
       ? `\`holdfast vm screenshot ${name}\` shows its display`
       : `\`holdfast vm logs ${name} --qemu\` shows QEMU's messages`;
   return `VM ${name} has written nothing to its serial port on ${host}; ${next}.\n`;
-}
-
-async function printFollowing(
-  { io }: Session,
-  consoles: ConsoleClient,
-  printer: LogPrinter,
-  vm: string,
-  request: LogRequest,
-): Promise<void> {
-  let isFirst = true;
-  for await (const update of followLog(consoles, vm, request, io.closed)) {
-    if ('page' in update) await printer.print(update.page, update.bytes);
-    else if (!isFirst || !update.status.isRunning) {
-      printer.endLine();
-      io.err(`[${update.status.text}]\n`);
-    }
-    isFirst = false;
-  }
-}
-
-class LogPrinter {
-  readonly #session: Session;
-  readonly #plain = new PlainText();
-
-  constructor(session: Session) {
-    this.#session = session;
-  }
-
-  async print({ host }: LogReply, bytes: Buffer): Promise<void> {
-    const { io, json, format } = this.#session;
-    const text = this.#plain.push(bytes);
-    if (text === '') return;
-    await writePaced(io, json ? recordText(format, { host, text }) : text, io.closed);
-  }
-
-  endLine(): void {
-    const text = this.#plain.endLine();
-    if (!this.#session.json) this.#session.io.out(text);
-  }
 }

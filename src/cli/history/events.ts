@@ -2,7 +2,7 @@
 // is closed.
 
 import { Command, InvalidArgumentError } from '@commander-js/extra-typings';
-import { ApiError, createClient } from '../../api/client/client.ts';
+import { ApiError } from '../../api/client/client.ts';
 import { lacksRoute } from '../../api/client/errors.ts';
 import type { FollowOptions } from '../../api/client/event-reader.ts';
 import { followHistory } from '../../api/client/history.ts';
@@ -95,9 +95,8 @@ async function followCluster(
 
 async function followOneHost(session: Session): Promise<void> {
   const { io } = session;
-  const { sockets } = await findContext(session.options, io.env);
   session.tell('The daemon is of an older release, and shows only its own events.');
-  for await (const event of createClient(sockets).events(followOptions(session))) {
+  for await (const event of (await session.client()).events(followOptions(session))) {
     io.out(eventText(session, event));
   }
 }

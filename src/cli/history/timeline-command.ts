@@ -1,13 +1,13 @@
 // `holdfast vm timeline`: the outages and migrations of a VM, each with its parts drawn to scale.
 
 import type { Command } from '@commander-js/extra-typings';
+import { restartReasons } from '../../model/ha/restart.ts';
 import type { TimelineEntryReply, VmTimelineReply } from '../../schema/monitoring/history.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { inline } from '../shell/terminal.ts';
 import { spanText } from '../shell/texts.ts';
 import { showView, watchOption } from '../shell/watch.ts';
-import { restartReasons } from '../tables/vm.ts';
 import { gapText } from './event-printer.ts';
 import { timeText } from './time-argument.ts';
 

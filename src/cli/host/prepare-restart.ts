@@ -4,10 +4,9 @@ import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-
 import { limits } from '../../model/limits.ts';
 import { formatDuration, parseDuration } from '../../model/quantities.ts';
 import type { RestartPreparationReply } from '../../schema/cluster/restart.ts';
-import { findContext } from '../shell/context.ts';
-import { AlreadyReported, UsageError } from '../shell/failure.ts';
+import { AlreadyReported } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
-import type { Session } from '../shell/session.ts';
+import { onlyHostClient, type Session } from '../shell/session.ts';
 import { columns } from '../shell/tables.ts';
 import { counted } from '../shell/texts.ts';
 
@@ -25,14 +24,8 @@ export function addPrepareRestart(host: Command, session: Session): void {
     )
     .examples('holdfast host prepare-restart && systemctl restart holdfast')
     .action(async (options) => {
-      const client = await session.hostClient('host prepare-restart');
-      const { sockets } = await findContext(session.options, session.io.env);
-      if (sockets.length > 1) {
-        throw new UsageError(
-          `The context names ${sockets.length} hosts, and any of them may answer.`,
-          'Name the daemon that you will restart with --socket.',
-        );
-      }
+      const hint = 'Name the daemon that you will restart with --socket.';
+      const client = await onlyHostClient(session, 'host prepare-restart', hint);
       const work = client.call('POST /v1/host/prepare-restart', { body: { forMs: options.for } });
       const prepared = await session.during('extending the leases', work);
       session.print(prepared, () => preparationText(session.io, prepared));

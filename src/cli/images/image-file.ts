@@ -41,7 +41,11 @@ export async function writeImageFile<Result>(
 
 export async function syncPath(path: string): Promise<void> {
   const handle = await open(path);
-  await handle.sync().finally(() => handle.close());
+  try {
+    await handle.sync();
+  } finally {
+    await handle.close();
+  }
 }
 
 async function assertWritable({ file, overwrite }: ImageFile): Promise<void> {

@@ -8,10 +8,9 @@ import {
   shutdownTimeoutRange,
 } from '../../schema/cluster/maintenance.ts';
 import { confirm, isInteractive } from '../shell/confirm.ts';
-import { findContext } from '../shell/context.ts';
-import { AlreadyReported, Interrupted, UsageError } from '../shell/failure.ts';
+import { AlreadyReported, Interrupted } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
-import type { Session } from '../shell/session.ts';
+import { onlyHostClient, type Session } from '../shell/session.ts';
 import { columns } from '../shell/tables.ts';
 import { counted } from '../shell/texts.ts';
 import { durationBetween } from '../values/quantity-arguments.ts';
@@ -28,14 +27,8 @@ export function addHostShutdown(host: Command, session: Session): void {
     )
     .examples('holdfast host shutdown && poweroff')
     .action(async ({ timeout, cancel }) => {
-      const client = await session.hostClient('host shutdown');
-      const { sockets } = await findContext(session.options, session.io.env);
-      if (sockets.length > 1) {
-        throw new UsageError(
-          `The context names ${sockets.length} hosts, and any of them may answer.`,
-          'Name the daemon of the host with --socket.',
-        );
-      }
+      const hint = 'Name the daemon of the host with --socket.';
+      const client = await onlyHostClient(session, 'host shutdown', hint);
       if (cancel) {
         const status = await client.call('DELETE /v1/host/shutdown');
         return session.print(status, (it) => `${it.host} is not shutting down.\n`);

@@ -100,3 +100,15 @@ export function createSession(io: Io, globalOptions: () => GlobalOptions): Sessi
   };
   return session;
 }
+
+/** For a command that acts on whichever host answers, so the context must name only one. */
+export async function onlyHostClient(
+  session: Session,
+  command: string,
+  hint: string,
+): Promise<ApiClient> {
+  const client = await session.hostClient(command);
+  const { length } = (await findContext(session.options, session.io.env)).sockets;
+  if (length <= 1) return client;
+  throw new UsageError(`The context names ${length} hosts, and any of them may answer.`, hint);
+}

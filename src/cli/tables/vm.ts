@@ -1,5 +1,6 @@
 // VMs as text, for `vm list` and `vm show`.
 
+import { restartReasons } from '../../model/ha/restart.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { protectionWithReason } from '../../model/text/state-words.ts';
 import { unreadableFix, unreadableText } from '../../model/text/unreadable-text.ts';
@@ -187,17 +188,6 @@ function protectionText(io: Io, vm: VmReply): string {
 }
 
 type Restart = NonNullable<VmDetailReply['restart']>;
-
-export const restartReasons: Readonly<Record<Restart['finding'], string>> = {
-  guestEnded: 'the guest exited',
-  guestHung: 'the guest hung',
-  serviceFailed: 'its service check kept failing',
-  cutOff: 'its host lost access to its storage',
-  partitioned: 'its host was unreachable on the HA network',
-  daemonEnded: 'the daemon of its host exited',
-  hostSilent: 'its host was unreachable on both networks',
-  unknown: 'its previous host is unknown',
-};
 
 /** A line for the reason, and one for each piece of evidence. */
 function restartLines({ at, master, term, finding, evidence }: Restart): string[] {

@@ -91,3 +91,14 @@ export function readAttempts(value: JsonValue | undefined): Attempts {
     ...(typeof epoch === 'number' && typeof text === 'string' ? { error: { epoch, text } } : {}),
   };
 }
+
+export const restartReasons: Readonly<Record<RestartCause, string>> = {
+  guestEnded: 'the guest exited',
+  guestHung: 'the guest hung',
+  serviceFailed: 'its service check kept failing',
+  cutOff: 'its host lost access to its storage',
+  partitioned: 'its host was unreachable on the HA network',
+  daemonEnded: 'the daemon of its host exited',
+  hostSilent: 'its host was unreachable on both networks',
+  unknown: 'its previous host is unknown',
+};

@@ -1,6 +1,7 @@
 // One outage or migration: its parts drawn to scale, and the evidence on which HA restarted the VM.
 
 import { useEffect, useMemo, useState } from 'preact/hooks';
+import { restartReasons } from '../../../src/model/ha/restart.ts';
 import type { TimelineEntryReply } from '../../../src/schema/monitoring/history.ts';
 import { path } from '../api/client.ts';
 import { lostAt } from '../api/live.ts';
@@ -11,7 +12,6 @@ import { type Scale, type ScaledPart, scaleOf } from './scale.ts';
 import './timeline.css';
 
 type Entry = TimelineEntryReply;
-type Restart = NonNullable<Entry['restart']>;
 
 const redrawMs = 200;
 
@@ -47,17 +47,6 @@ const outcomes: Readonly<Record<Entry['outcome'], readonly [string, Tone]>> = {
   cancelled: ['Cancelled', 'neutral'],
   lost: ['Guest lost', 'danger'],
   unknown: ['End unknown', 'neutral'],
-};
-
-const findings: Readonly<Record<Restart['finding'], string>> = {
-  guestEnded: 'the guest exited',
-  guestHung: 'the guest hung',
-  serviceFailed: 'its service check kept failing',
-  cutOff: 'its host lost access to its storage',
-  partitioned: 'its host was unreachable on the HA network',
-  daemonEnded: 'the daemon of its host exited',
-  hostSilent: 'its host was unreachable on both networks',
-  unknown: 'its previous host is unknown',
 };
 
 /** The time since an ongoing entry was received. Without a connection nothing is known to go on, so it stops. */
@@ -168,7 +157,7 @@ export function TimelineEntry({ entry, vm }: { entry: Entry; vm?: string }) {
           <details open={vm === undefined}>
             <summary>
               Evidence of master {restart.master} (term {restart.term}):{' '}
-              {findings[restart.finding] ?? restart.finding}
+              {restartReasons[restart.finding] ?? restart.finding}
             </summary>
             <ul>
               {restart.evidence.map((seen) => (
