@@ -5,6 +5,7 @@ import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import type { Timings } from '../../model/limits.ts';
+import { getOrInsert } from '../../model/primitives/multimap.ts';
 import {
   type ClusterSettings,
   type SettingKind,
@@ -60,8 +61,7 @@ export class GossipedSettings implements ClusterSettings {
   }
 
   all<Kind extends SettingKind>(kind: Kind): ReadonlyMap<string, SettingValues[Kind]> {
-    let values = this.#byKind.get(kind);
-    if (values === undefined) {
+    const values = getOrInsert(this.#byKind, kind, () => {
       const entries = [...this.#copy.entries.values()].filter(
         (entry) =>
           entry.kind === kind &&
@@ -70,9 +70,8 @@ export class GossipedSettings implements ClusterSettings {
             entry.installation === this.#copy.installationOf(entry.key)),
       );
       entries.sort((a, b) => (a.key < b.key ? -1 : 1));
-      values = new Map(entries.map(({ key, value }) => [key, value]));
-      this.#byKind.set(kind, values);
-    }
+      return new Map(entries.map(({ key, value }) => [key, value]));
+    });
     return values as ReadonlyMap<string, SettingValues[Kind]>;
   }
 

@@ -1,4 +1,15 @@
-// A map with a list of values for each key.
+// Maps whose values are made on first use, such as a list for each key.
+
+/** As `Map.prototype.getOrInsertComputed`, which Node 24 lacks. */
+export function getOrInsert<Key, Value>(
+  map: { get(key: Key): Value | undefined; set(key: Key, value: Value): unknown },
+  key: Key,
+  make: () => NoInfer<Value>,
+): Value {
+  let value = map.get(key);
+  if (value === undefined) map.set(key, (value = make()));
+  return value;
+}
 
 export function append<Key, Value>(lists: Map<Key, Value[]>, key: Key, value: Value): void {
   const list = lists.get(key);
