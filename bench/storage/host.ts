@@ -55,10 +55,9 @@ const commands = {
     const network = { self: name, network: 'storage', address: addresses.get(name) ?? '' } as const;
     const tls = createTlsTransport({ ...network, credentials, clock, random, log });
     await tls.listen();
-    const transport: Transport = {
-      ...tls,
-      start: (events) => tls.start({ ...events, frame: timed(events.frame) }),
-    };
+    const start = tls.start.bind(tls);
+    const transport: Transport = tls;
+    transport.start = (events) => start({ ...events, frame: timed(events.frame) });
     const peer = createPeer({ self: name, network: 'storage', transport, clock, log });
     store = await createStore({
       peer,

@@ -6,16 +6,13 @@ import { clientOptions } from '../../model/storage/client-options.ts';
 import type { CephAccess } from '../../model/storage/storage.ts';
 import type {
   CephPort,
-  FenceRequest,
-  ImageDescription,
   ImageProvider,
   OpenImage,
   OpenImageOptions,
-  PoolUsage,
   ProbeResult,
-  StorageCheck,
 } from '../../ports/disk-provider.ts';
 import type { Log } from '../../ports/log.ts';
+import type { CallName, Calls } from './calls.ts';
 import { WorkerClient } from './worker-client.ts';
 
 export interface CephOptions {
@@ -58,30 +55,34 @@ export class Ceph implements CephPort {
 }
 
 class RbdProvider implements ImageProvider {
+  readonly create = this.#ordinary('create');
+  readonly describe = this.#ordinary('describe');
+  readonly fence = this.#ordinary('fence');
+  readonly clients = this.#ordinary('clients');
+  readonly getMetadata = this.#ordinary('getMetadata');
+  readonly setMetadata = this.#ordinary('setMetadata');
+  readonly removeSnapshot = this.#ordinary('removeSnapshot');
+  readonly list = this.#ordinary('list');
+  readonly check = this.#ordinary('check');
+  readonly usage = this.#ordinary('usage');
   readonly #access: CephAccess;
-  readonly #log: Log;
-  readonly #timeoutMs: number;
-  readonly #prefix: readonly string[];
+  readonly #options: Required<CephOptions>;
   readonly #onClose: () => void;
   readonly #worker: WorkerClient;
   readonly #imageWorkers = new Set<WorkerClient>();
   #isClosed = false;
 
-  constructor(
-    access: CephAccess,
-    { log, timeoutMs, prefix }: Required<CephOptions>,
-    onClose: () => void,
-  ) {
+  constructor(access: CephAccess, options: Required<CephOptions>, onClose: () => void) {
     this.#access = access;
-    this.#log = log;
-    this.#prefix = prefix;
-    this.#timeoutMs = timeoutMs;
+    this.#options = options;
     this.#onClose = onClose;
-    this.#worker = this.#newWorker(timeoutMs, true);
+    this.#worker = this.#newWorker(options.timeoutMs, true);
   }
 
-  create(image: string, sizeBytes: number): Promise<void> {
-    return this.#worker.call('create', [image, sizeBytes], this.#timeoutMs);
+  /** A call that the worker gets as it is, with the ordinary timeout. */
+  #ordinary<Name extends CallName>(name: Name) {
+    return (...args: Parameters<Calls[Name]>): ReturnType<Calls[Name]> =>
+      this.#worker.call(name, args, this.#options.timeoutMs);
   }
 
   async remove(image: string): Promise<void> {
@@ -95,11 +96,7 @@ class RbdProvider implements ImageProvider {
       const text = `Storage ${this.#access.name}: image ${image} is in use by ${clients.join(', ')}`;
       throw new HoldfastError('conflict', text, { hint: '' });
     }
-    await this.#worker.call('remove', [image], removalTimeouts * this.#timeoutMs);
-  }
-
-  describe(image: string): Promise<ImageDescription> {
-    return this.#worker.call('describe', [image], this.#timeoutMs);
+    await this.#worker.call('remove', [image], removalTimeouts * this.#options.timeoutMs);
   }
 
   /** No image is reported as unaffected: one of 1 GiB already has objects in most placement groups. */
@@ -117,40 +114,8 @@ class RbdProvider implements ImageProvider {
     }
   }
 
-  fence(request: FenceRequest): Promise<void> {
-    return this.#worker.call('fence', [request], this.#timeoutMs);
-  }
-
-  clients(image: string): Promise<string[]> {
-    return this.#worker.call('clients', [image], this.#timeoutMs);
-  }
-
-  getMetadata(image: string, prefix: string): Promise<Record<string, string>> {
-    return this.#worker.call('getMetadata', [image, prefix], this.#timeoutMs);
-  }
-
-  setMetadata(image: string, values: Readonly<Record<string, string | null>>): Promise<void> {
-    return this.#worker.call('setMetadata', [image, values], this.#timeoutMs);
-  }
-
-  removeSnapshot(image: string, name: string): Promise<void> {
-    return this.#worker.call('removeSnapshot', [image, name], this.#timeoutMs);
-  }
-
-  list(): Promise<string[]> {
-    return this.#worker.call('list', [], this.#timeoutMs);
-  }
-
-  check(): Promise<StorageCheck> {
-    return this.#worker.call('check', [], this.#timeoutMs);
-  }
-
-  usage(): Promise<PoolUsage> {
-    return this.#worker.call('usage', [], this.#timeoutMs);
-  }
-
   async open(image: string, { readOnly, snapshot }: OpenImageOptions): Promise<OpenImage> {
-    const timeoutMs = ioTimeouts * this.#timeoutMs;
+    const timeoutMs = ioTimeouts * this.#options.timeoutMs;
     const worker = this.#newWorker(timeoutMs, false);
     if (this.#isClosed) worker.close();
     this.#imageWorkers.add(worker);
@@ -159,7 +124,7 @@ class RbdProvider implements ImageProvider {
       this.#imageWorkers.delete(worker);
     };
     const opened = await worker
-      .call('open', [image, readOnly, snapshot ?? null], this.#timeoutMs)
+      .call('open', [image, readOnly, snapshot ?? null], this.#options.timeoutMs)
       .catch((error: unknown) => {
         end();
         throw error;
@@ -173,8 +138,9 @@ class RbdProvider implements ImageProvider {
       flush: () => worker.call('flush', [], timeoutMs),
       grow: (sizeBytes) => worker.call('grow', [sizeBytes], timeoutMs),
       allocated: (offset, length) => worker.call('allocated', [offset, length], timeoutMs),
-      createSnapshot: (name) => worker.call('createSnapshot', [name], this.#timeoutMs),
-      rollBack: (name) => worker.call('rollBack', [name], rollBackTimeouts * this.#timeoutMs),
+      createSnapshot: (name) => worker.call('createSnapshot', [name], this.#options.timeoutMs),
+      rollBack: (name) =>
+        worker.call('rollBack', [name], rollBackTimeouts * this.#options.timeoutMs),
       close: () => (closed ??= worker.call('close', [], timeoutMs).finally(end)),
     };
   }
@@ -197,6 +163,6 @@ class RbdProvider implements ImageProvider {
       options: clientOptions(access),
       requestTimeoutMs: 0.75 * timeoutMs,
     });
-    return new WorkerClient({ storage, setup, restarts, log: this.#log, prefix: this.#prefix });
+    return new WorkerClient({ ...this.#options, storage, setup, restarts });
   }
 }

@@ -14,7 +14,7 @@ import { DiskError, type DiskFile, type Done, type FileRange } from '../../ports
 import { DeviceLimiters } from '../linux/call-limiter.ts';
 import { dropCached } from '../linux/fadvise.ts';
 import { allocateExactly, punchHole } from '../linux/fallocate.ts';
-import { isHole, nextData } from '../linux/seek-data.ts';
+import { nextData } from '../linux/seek-data.ts';
 import { PolledWait } from '../polling.ts';
 import { atEndOfTurn } from '../turn.ts';
 import { CallBatcher } from './batcher.ts';
@@ -67,8 +67,7 @@ class NodeDiskFile implements DiskFile {
   readonly #handle: FileHandle;
   readonly #name: string;
   readonly #limiters: DeviceLimiters;
-  readonly #isSeekCheap: boolean;
-  readonly #reservesAround: boolean;
+  readonly #traits: FileSystemTraits;
   /** Lone ranges that are being allocated. */
   #allocating = 0;
   readonly #reads: CallBatcher;
@@ -89,8 +88,7 @@ class NodeDiskFile implements DiskFile {
     limiters: DeviceLimiters,
     traits: FileSystemTraits,
   ) {
-    this.#isSeekCheap = traits.isSeekCheap;
-    this.#reservesAround = traits.reservesAround;
+    this.#traits = traits;
     this.#handle = handle;
     this.#name = name;
     this.#limiters = limiters;
@@ -121,7 +119,7 @@ class NodeDiskFile implements DiskFile {
 
   #read(offset: number, target: Uint8Array, done: Done): void {
     if (target.length === 0) return void setImmediate(done, null);
-    if (target.length >= maybeHoleBytes && this.#isSeekCheap) {
+    if (target.length >= maybeHoleBytes && this.#traits.isSeekCheap) {
       const landed: Done = (error) => {
         this.#isAmidData = error === null && target.subarray(0, 64).some((byte) => byte !== 0);
         done(error);
@@ -150,9 +148,9 @@ class NodeDiskFile implements DiskFile {
 
   #readUnlessHole(offset: number, target: Uint8Array, done: Done): void {
     this.#limiters.calls.run((ended) =>
-      isHole(this.#handle.fd, offset, target.length, (isEmpty) => {
+      nextData(this.#handle.fd, offset, (next) => {
         ended();
-        if (!isEmpty) return this.#readSingly(offset, target, done);
+        if (next < offset + target.length) return this.#readSingly(offset, target, done);
         target.fill(0);
         done(null);
       }),
@@ -178,9 +176,10 @@ class NodeDiskFile implements DiskFile {
     let found = offset;
     const ended = this.#asked('seeking in', () => done(found), this.#underWay.reads);
     if (ended === null) return;
-    const limiter = this.#isSeekCheap ? this.#limiters.calls : this.#limiters.slowSeeks;
+    const { isSeekCheap } = this.#traits;
+    const limiter = isSeekCheap ? this.#limiters.calls : this.#limiters.slowSeeks;
     // "Cannot tell" is a valid answer, and better than waiting for one sync after another.
-    if (!this.#isSeekCheap && limiter.isBusy) return void setImmediate(ended, null);
+    if (!isSeekCheap && limiter.isBusy) return void setImmediate(ended, null);
     limiter.run((over) =>
       nextData(this.#handle.fd, offset, (next) => {
         over();
@@ -227,7 +226,8 @@ class NodeDiskFile implements DiskFile {
   }
 
   wroteAlone({ offset, length }: FileRange): void {
-    if (!this.#reservesAround || this.#closed !== null || this.#allocating >= maxAllocating) return;
+    const { reservesAround } = this.#traits;
+    if (!reservesAround || this.#closed !== null || this.#allocating >= maxAllocating) return;
     const { changes } = this.#underWay;
     changes.began();
     this.#allocating += 1;
@@ -315,32 +315,26 @@ class NodeDiskFile implements DiskFile {
     return this.#failure !== null;
   }
 
-  async dropCached(range?: FileRange): Promise<void> {
-    try {
-      await this.#limiters.calls.runAsync(() =>
-        dropCached(this.#handle.fd, range?.offset, range?.length),
-      );
-    } catch (error) {
-      throw toDiskError(error, `dropping the cached pages of ${this.#name}`);
-    }
+  dropCached(range?: FileRange): Promise<void> {
+    const drop = () => dropCached(this.#handle.fd, range?.offset, range?.length);
+    return this.#explained('dropping the cached pages of', this.#limiters.calls.runAsync(drop));
   }
 
   async resize(sizeBytes: number): Promise<void> {
     if (this.#failure !== null) throw this.#failure;
-    try {
-      await this.#limiters.calls.runAsync(() => this.#handle.truncate(sizeBytes));
-    } catch (error) {
-      throw toDiskError(error, `resizing ${this.#name}`);
-    }
+    const truncate = () => this.#handle.truncate(sizeBytes);
+    await this.#explained('resizing', this.#limiters.calls.runAsync(truncate));
     this.sizeBytes = sizeBytes;
   }
 
   async modifiedAt(): Promise<number> {
-    try {
-      return Math.floor((await this.#handle.stat()).mtimeMs);
-    } catch (error) {
-      throw toDiskError(error, `examining ${this.#name}`);
-    }
+    return Math.floor((await this.#explained('examining', this.#handle.stat())).mtimeMs);
+  }
+
+  #explained<Result>(what: string, call: Promise<Result>): Promise<Result> {
+    return call.catch((error: unknown) => {
+      throw toDiskError(error, `${what} ${this.#name}`);
+    });
   }
 
   close(): Promise<void> {
@@ -353,11 +347,7 @@ class NodeDiskFile implements DiskFile {
     await idle(changes);
     const closed = idle(reads).then(() => this.#handle.close());
     if (!reads.isIdle) return void closed.catch(() => undefined);
-    try {
-      await closed;
-    } catch (error) {
-      throw toDiskError(error, `closing ${this.#name}`);
-    }
+    await this.#explained('closing', closed);
   }
 }
 

@@ -5,15 +5,11 @@ import { open, readFile, rename, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { HoldfastError } from '../../model/errors.ts';
 import type { SmallFile } from '../../ports/small-file.ts';
+import { withFile } from './open-file.ts';
 
 /** Makes the names in a folder durable. */
-export async function syncFolder(path: string): Promise<void> {
-  const folder = await open(path, 'r');
-  try {
-    await folder.sync();
-  } finally {
-    await folder.close();
-  }
+export function syncFolder(path: string): Promise<void> {
+  return withFile(open(path, 'r'), (folder) => folder.sync());
 }
 
 /** Replaces the file's content atomically and durably. One writer per file at a time. Rejects with
@@ -26,13 +22,10 @@ export async function writeFileDurably(
   const draft = join(dirname(path), `.${basename(path)}.new`);
   await rm(draft, { force: true }); // left by a writer that was killed; its mode may differ
   try {
-    const file = await open(draft, 'wx', mode);
-    try {
+    await withFile(open(draft, 'wx', mode), async (file) => {
       await file.writeFile(content);
       await file.sync();
-    } finally {
-      await file.close();
-    }
+    });
     await rename(draft, path);
   } catch (error) {
     await rm(draft, { force: true });

@@ -6,6 +6,7 @@ import { closeSync, constants, statfsSync } from 'node:fs';
 import { open, readdir, rename, stat, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { ifMissing } from '../../model/errors.ts';
+import { getOrInsert } from '../../model/primitives/multimap.ts';
 import { identityFile } from '../../ports/device.ts';
 import { DiskError, type LocalDisk } from '../../ports/disk.ts';
 import { DeviceLimiters } from '../linux/call-limiter.ts';
@@ -146,9 +147,7 @@ export class FolderFiles {
 
   #limitersOf(name: string): DeviceLimiters {
     const of = dirname(name);
-    const known = this.#limiters.get(of) ?? new DeviceLimiters(() => this.#marks.syncBegan());
-    this.#limiters.set(of, known);
-    return known;
+    return getOrInsert(this.#limiters, of, () => new DeviceLimiters(() => this.#marks.syncBegan()));
   }
 
   async #attempt<T>(what: string, name: string, action: () => Promise<T>): Promise<T> {
@@ -168,16 +167,14 @@ export class FolderFiles {
 /** The full names of the files below a folder, without those that begin with a dot, which are internal. */
 async function namesBelow(root: string, folder: string): Promise<string[]> {
   const names: string[] = [];
-  try {
-    for (const entry of await readdir(join(root, folder), { withFileTypes: true })) {
-      if (entry.name.startsWith('.') || entry.name === 'lost+found') continue;
-      const name = folder === '' ? entry.name : `${folder}/${entry.name}`;
-      if (entry.isDirectory()) names.push(...(await namesBelow(root, name)));
-      else if (entry.isFile()) names.push(name);
-    }
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
+  const entries = await readdir(join(root, folder), { withFileTypes: true }).catch(ifMissing([]));
+  for (const entry of entries) {
+    if (entry.name.startsWith('.') || entry.name === 'lost+found') continue;
+    const name = folder === '' ? entry.name : `${folder}/${entry.name}`;
+    if (entry.isDirectory()) names.push(...(await namesBelow(root, name)));
+    else if (entry.isFile()) names.push(name);
   }
+
   return names;
 }
 

@@ -6,6 +6,7 @@ import { ifMissing } from '../../model/errors.ts';
 import type { HistoryFiles } from '../../ports/history-files.ts';
 import { CallLimiter } from '../linux/call-limiter.ts';
 import { syncFolder } from './durable-file.ts';
+import { withFile } from './open-file.ts';
 
 export function historyFiles(folder: string): HistoryFiles {
   const limiter = new CallLimiter(2);
@@ -16,15 +17,12 @@ export function historyFiles(folder: string): HistoryFiles {
     await mkdir(folder, { mode: 0o700 }).catch((error: NodeJS.ErrnoException) => {
       if (error.code !== 'EEXIST') throw error;
     });
-    const file = await open(join(folder, name), 'a', 0o600);
-    try {
+    await withFile(open(join(folder, name), 'a', 0o600), async (file) => {
       const isNew = (await file.stat()).size === 0;
       await file.appendFile(text);
       await file.datasync();
       if (isNew) await syncFolder(folder);
-    } finally {
-      await file.close();
-    }
+    });
   }
 
   return {

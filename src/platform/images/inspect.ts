@@ -12,6 +12,7 @@ import {
   isIso,
   volumeOffset,
 } from '../../model/vm/image-signature.ts';
+import { withFile } from '../disk/open-file.ts';
 import { namedFiles } from './named-files.ts';
 import { compressedEnd } from './qcow2-end.ts';
 import { formatOfName, type ImageFormat, imageFormats, qemuImg } from './qemu-img.ts';
@@ -187,12 +188,8 @@ export async function readHead(path: string): Promise<Buffer> {
   try {
     const kind = await stat(path);
     if (!kind.isFile() && !kind.isBlockDevice()) throw new Error('it is not a file or a disk');
-    const file = await open(path);
-    try {
-      if ((await file.read(head, 0, headBytes, 0)).bytesRead === 0) throw new Error('it is empty');
-    } finally {
-      await file.close();
-    }
+    const { bytesRead } = await withFile(open(path), (file) => file.read(head, 0, headBytes, 0));
+    if (bytesRead === 0) throw new Error('it is empty');
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     const why = { ENOENT: 'there is no such file', EACCES: 'permission denied' }[code ?? ''];

@@ -2,6 +2,7 @@
 // may be any path of this machine, or the address of a server.
 
 import { open } from 'node:fs/promises';
+import { withFile } from '../disk/open-file.ts';
 import type { ImageFormat } from './qemu-img.ts';
 
 /** QEMU reads no more of a VMDK descriptor. */
@@ -52,10 +53,7 @@ function extentsOf(descriptor: Buffer): string[] {
 }
 
 async function read(path: string, offset: number): Promise<Buffer> {
-  const file = await open(path);
-  try {
-    return (await file.read(Buffer.alloc(maxHeaderBytes), 0, maxHeaderBytes, offset)).buffer;
-  } finally {
-    await file.close();
-  }
+  const bytes = Buffer.alloc(maxHeaderBytes);
+  await withFile(open(path), (file) => file.read(bytes, 0, maxHeaderBytes, offset));
+  return bytes;
 }

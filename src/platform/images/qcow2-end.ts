@@ -2,6 +2,7 @@
 // compressed cluster, and reads garbage from it. The format: https://www.qemu.org/docs/master/interop/qcow2.html
 
 import { open } from 'node:fs/promises';
+import { withFile } from '../disk/open-file.ts';
 
 const sectorBytes = 512;
 const offsetMask = 0x00ff_ffff_ffff_fe00n;
@@ -13,15 +14,12 @@ const [minClusterBits, maxClusterBits, maxL1Bytes] = [9, 21, 32 * 2 ** 20];
 type Read = (offset: number, length: number) => Promise<Buffer>;
 
 /** Returns the least size that the file must have, or null if its tables are damaged. The last sector may be stored in part. */
-export async function compressedEnd(path: string): Promise<number | null> {
-  const file = await open(path);
-  const read: Read = async (offset, length) =>
-    (await file.read(Buffer.alloc(length), 0, length, offset)).buffer;
-  try {
-    return await compressedEndIn(read, (await file.stat()).size);
-  } finally {
-    await file.close();
-  }
+export function compressedEnd(path: string): Promise<number | null> {
+  return withFile(open(path), async (file) => {
+    const read: Read = async (offset, length) =>
+      (await file.read(Buffer.alloc(length), 0, length, offset)).buffer;
+    return compressedEndIn(read, (await file.stat()).size);
+  });
 }
 
 export async function compressedEndIn(read: Read, fileBytes: number): Promise<number | null> {

@@ -5,6 +5,7 @@ import { dirname } from 'node:path';
 import { HoldfastError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
 import { roundSize } from '../../model/quantities.ts';
+import { withFile } from '../disk/open-file.ts';
 
 const zeros = Buffer.alloc(2 ** 20);
 /** Flushing as it goes keeps a large file from delaying the flushes of replicas on the same device. */
@@ -30,8 +31,7 @@ export async function writeSparse(
   chunks: AsyncIterable<Buffer>,
   limit: SizeLimit,
 ): Promise<void> {
-  const file = await open(path, 'wx', 0o600);
-  try {
+  await withFile(open(path, 'wx', 0o600), async (file) => {
     let sizeBytes = 0;
     let uncheckedBytes = checkEveryBytes;
     for await (const chunk of chunks) {
@@ -50,9 +50,7 @@ export async function writeSparse(
       }
     }
     await file.truncate(sizeBytes);
-  } finally {
-    await file.close();
-  }
+  });
 }
 
 async function assertSpace(folder: string, name: string): Promise<void> {

@@ -3,6 +3,7 @@
 
 import { open } from 'node:fs/promises';
 import { hasMagic } from '../../model/vm/image-signature.ts';
+import { withFile } from '../disk/open-file.ts';
 
 const footerBytes = 512;
 const types: Readonly<Record<number, VhdFooter['type']>> = { 2: 'fixed', 3: 'dynamic' };
@@ -15,16 +16,13 @@ export interface VhdFooter {
 }
 
 /** Null if the file has none. */
-export async function readVhdFooter(path: string): Promise<VhdFooter | null> {
-  const file = await open(path);
-  try {
+export function readVhdFooter(path: string): Promise<VhdFooter | null> {
+  return withFile(open(path), async (file) => {
     const offset = (await file.stat()).size - footerBytes;
     if (offset < 0) return null;
     const { buffer } = await file.read(Buffer.alloc(footerBytes), 0, footerBytes, offset);
     if (!hasMagic(buffer, 0, 'conectix')) return null;
     const type = types[buffer.readUInt32BE(60)] ?? 'differencing';
     return { type, sizeBytes: Number(buffer.readBigUInt64BE(48)), offset };
-  } finally {
-    await file.close();
-  }
+  });
 }

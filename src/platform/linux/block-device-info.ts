@@ -88,8 +88,8 @@ async function mountSource(folder: string): Promise<string> {
   const handle = await open(folder);
   const about = await textIn(`/proc/self/fdinfo/${handle.fd}`);
   await handle.close();
-  const id = /^mnt_id:\s*(\d+)$/m.exec(about ?? '')?.[1];
-  const mounts = (await textIn('/proc/self/mountinfo'))?.split('\n') ?? [];
+  const id = /^mnt_id:\s*(\d+)$/m.exec(about)?.[1];
+  const mounts = (await textIn('/proc/self/mountinfo')).split('\n');
   const [, source = ''] = mounts.find((line) => line.split(' ', 1)[0] === id)?.split(' - ') ?? [];
   const [, path = ''] = source.split(' ');
   return path;
@@ -109,8 +109,4 @@ function numbersOf(dev: number): string {
   return `${(dev >>> 8) & 0xfff}:${(dev & 0xff) | ((dev >>> 12) & 0xfff00)}`;
 }
 
-const textIn = (path: string): Promise<string | null> =>
-  readFile(path, 'utf8').then(
-    (text) => text.trim(),
-    () => null,
-  );
+const textIn = (path: string): Promise<string> => readFile(path, 'utf8').catch(() => '');

@@ -23,13 +23,3 @@ export function nextData(fd: number, offset: number, done: (next: number) => voi
     }),
   );
 }
-
-/** Also false if the file system cannot tell. */
-export function isHole(
-  fd: number,
-  offset: number,
-  length: number,
-  done: (isHole: boolean) => void,
-): void {
-  nextData(fd, offset, (next) => done(next >= offset + length));
-}

@@ -5,7 +5,7 @@ import type { TcpNetConnectOpts } from 'node:net';
 import { connect, type SecureContext, type TLSSocket } from 'node:tls';
 import { parseAddress } from '../../model/address.ts';
 import type { HostId } from '../../model/ids.ts';
-import { backoffMs } from '../../model/primitives/backoff.ts';
+import { backoffMs, withJitter } from '../../model/primitives/backoff.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Random } from '../../ports/random.ts';
@@ -248,6 +248,6 @@ export class TlsDialer {
 
   #dialLater(route: Route, withinMs: number): void {
     const { clock, random } = this.#options;
-    route.redial = clock.after(withinMs * (0.5 + random.next() / 2), () => this.#dial(route));
+    route.redial = clock.after(withJitter(withinMs, random), () => this.#dial(route));
   }
 }

@@ -106,20 +106,8 @@ interface Refusal {
 
 type Addresses = ReadonlyMap<HostId, string>;
 
-/** The result is a plain object, so a caller may spread it to override a method. */
 export function createTlsTransport(options: TlsTransportOptions): TlsTransport {
-  const transport = new MutualTlsTransport(options);
-  return {
-    listen: (how) => transport.listen(how),
-    setCredentials: (credentials) => transport.setCredentials(credentials),
-    closeRevoked: () => transport.closeRevoked(),
-    start: (events) => transport.start(events),
-    setPeers: (peers, former) => transport.setPeers(peers, former),
-    admit: (isAdmitted) => transport.admit(isAdmitted),
-    send: (to, chunks, sent) => transport.send(to, chunks, sent),
-    setOffline: (isOffline) => transport.setOffline(isOffline),
-    stop: () => transport.stop(),
-  };
+  return new MutualTlsTransport(options);
 }
 
 export function contextOptions({ ca, certificate, key }: TlsCredentials): SecureContextOptions {

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { expect, it, vi } from 'vitest';
 import { openDiskFile } from '../../../src/platform/disk/disk-file.ts';
 import { poolOf } from '../../../src/platform/linux/block-device-info.ts';
-import { isHole } from '../../../src/platform/linux/seek-data.ts';
+import { nextData } from '../../../src/platform/linux/seek-data.ts';
 import { poolMembers } from '../../../src/platform/linux/zfs.ts';
 import { readFrom } from '../../../src/ports/disk-calls.ts';
 import { temporaryFolder } from './fixture.ts';
@@ -33,11 +33,11 @@ it.each([
   [true, 1],
   [false, 0],
 ])('looks for a hole before a large read only if that is cheap: %s', async (isCheap, seeks) => {
-  vi.mocked(isHole).mockClear();
+  vi.mocked(nextData).mockClear();
   const handle = await open(join(await temporaryFolder(), 'data'), 'w+');
   const traits = { isSeekCheap: isCheap, reservesAround: false };
   const file = await openDiskFile(handle, 'data', undefined, traits);
   await readFrom(file, 0, new Uint8Array(2 ** 20));
   await file.close();
-  expect(isHole).toHaveBeenCalledTimes(seeks);
+  expect(nextData).toHaveBeenCalledTimes(seeks);
 });
