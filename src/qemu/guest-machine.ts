@@ -47,10 +47,5 @@ export interface GuestMachine {
     kinds: ReadonlyMap<string, PathKind>,
   ): string[] | Promise<string[]>;
   /** Takes the place of `commandLine`, unless it resolves with null because this host does not jail its guests. */
-  jailedCommand?(
-    launch: MachineLaunch,
-    files: RunFiles,
-    image: BootImage | null,
-    kinds: ReadonlyMap<string, PathKind>,
-  ): Promise<GuestCommand | null>;
+  jailedCommand?(...start: Parameters<GuestMachine['commandLine']>): Promise<GuestCommand | null>;
 }

@@ -1,8 +1,7 @@
 // `pathKind` with a timeout. If an NFS server is down a probe may never finish, and it holds a process until it does.
 // So there is at most one probe per path, and the caller always gets a result in time.
 
-import type { Clock } from '../ports/clock.ts';
-import { settlesWithin } from '../ports/clock.ts';
+import { type Clock, within } from '../ports/clock.ts';
 import { notResponding, type PathKind, pathKind } from './path-kind.ts';
 
 /** A working file system answers within milliseconds. */
@@ -22,9 +21,7 @@ export class PathProbes {
 
   async probe(path: string): Promise<Answer> {
     const probe = this.#probes.get(path) ?? this.#begin(path);
-    return (await settlesWithin(this.#clock, timeoutMs, probe))
-      ? probe
-      : { problem: notResponding };
+    return (await within(this.#clock, timeoutMs, probe)) ?? { problem: notResponding };
   }
 
   #begin(path: string): Promise<Answer> {

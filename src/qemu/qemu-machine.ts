@@ -75,12 +75,9 @@ export class QemuMachine implements GuestMachine {
     this.#jailer = new Jailer(options.guardPath, options.jail ?? {}, options.log);
     this.program = options.qemuPath ?? 'qemu-system-x86_64';
     this.#accelerator = options.accelerator ?? 'tcg';
-    const { runDir, guardPath, clock, log, jail = {} } = options;
+    const { jail = {} } = options;
     this.layerFormat = createLayerFormat({
-      runDir,
-      guardPath,
-      clock,
-      log,
+      ...options,
       program: this.program,
       jail: async () => ((await this.#jailer.isUsed()) ? jail : null),
     });
@@ -151,14 +148,8 @@ export class QemuMachine implements GuestMachine {
     kinds: ReadonlyMap<string, PathKind>,
   ): Promise<GuestCommand | null> {
     if (!(await this.#jailer.isUsed())) return null;
-    const { host, clock, jail: settings = {} } = this.#options;
-    const machine = {
-      host,
-      clock,
-      settings,
-      program: this.program,
-      accelerator: this.#accelerator,
-    };
+    const { program, accelerator } = this;
+    const machine = { ...this.#options, settings: this.#options.jail ?? {}, program, accelerator };
     return jailedCommand(machine, await this.#withVhost(launch), files, image, kinds);
   }
 

@@ -27,7 +27,7 @@ export async function withReservedSpace<T>(runDir: string, work: () => Promise<T
 
 /** Releases only one piece, because guests that wait for space take whatever is free. */
 async function givePiece(runDir: string): Promise<boolean> {
-  const bytes = await spareBytes(runDir);
+  const bytes = await sizeOf(spareIn(runDir));
   if (bytes === 0) return false;
   await truncate(spareIn(runDir), Math.max(0, bytes - pieceBytes));
   return true;
@@ -35,10 +35,11 @@ async function givePiece(runDir: string): Promise<boolean> {
 
 /** Refills the reserve, as far as the device has space. */
 export async function refillReservedSpace(runDir: string): Promise<void> {
-  const missing = wholeBytes - (await spareBytes(runDir));
+  const missing = wholeBytes - (await sizeOf(spareIn(runDir)));
   if (missing > 0) await appendFile(spareIn(runDir), Buffer.alloc(missing), { mode: 0o600 });
 }
 
-async function spareBytes(runDir: string): Promise<number> {
-  return (await stat(spareIn(runDir)).catch(() => null))?.size ?? 0;
+/** 0 if there is no such file. */
+export async function sizeOf(path: string): Promise<number> {
+  return (await stat(path).catch(() => null))?.size ?? 0;
 }

@@ -1,13 +1,12 @@
 // The files of one guest in the run directory. The sockets and `launch.json` live as long as the guest's guard. The two
 // logs are kept, for diagnosis after the guest has exited.
 
-import { mkdir, open, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { mkdir, open, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { aboutVm, HoldfastError, type Statement } from '../model/errors.ts';
 import type { Epoch, VmId } from '../model/ids.ts';
 import { bootId } from '../platform/linux/boot-id.ts';
-import type { Clock } from '../ports/clock.ts';
-import { settlesWithin } from '../ports/clock.ts';
+import { type Clock, inTime } from '../ports/clock.ts';
 import type { GuestLaunch } from '../ports/guests.ts';
 import { writeSecureBootTemplate } from './firmware/secure-boot.ts';
 import {
@@ -16,69 +15,50 @@ import {
   type StartedMachine,
   waitsAtStart,
 } from './machine-launch.ts';
-import { withReservedSpace } from './reserved-space.ts';
+import { sizeOf, withReservedSpace } from './reserved-space.ts';
 
-export interface RunFiles {
-  readonly dir: string;
-  readonly guardSocket: string;
-  readonly qmpSocket: string;
-  readonly heartbeatSocket: string;
+const fileNames = {
+  guardSocket: 'guard.sock',
+  qmpSocket: 'qmp.sock',
+  heartbeatSocket: 'heartbeat.sock',
   /** Socket of the QEMU guest agent's port. */
-  readonly agentSocket: string;
+  agentSocket: 'agent.sock',
   /** Sockets of the serial console, of the display, and of a second monitor that takes screenshots. */
-  readonly serialSocket: string;
-  readonly vncSocket: string;
-  readonly screenSocket: string;
+  serialSocket: 'serial.sock',
+  vncSocket: 'vnc.sock',
+  screenSocket: 'screen.sock',
   /** For migrations: the daemon listens at the first on the source, and QEMU at the second on the target. */
-  readonly sendSocket: string;
-  readonly receiveSocket: string;
+  sendSocket: 'send.sock',
+  receiveSocket: 'receive.sock',
   /** The TLS credentials of a migration, under the names that QEMU expects. */
-  readonly migrationKey: string;
-  readonly dhParameters: string;
+  migrationKey: 'keys.psk',
+  dhParameters: 'dh-params.pem',
   /** Output of the guest's serial console, from all its starts on this host. */
-  readonly serialLog: string;
+  serialLog: 'serial.log',
   /** Output of QEMU and the guard. */
-  readonly guestLog: string;
+  guestLog: 'guest.log',
   /** The cloud-init seed, and the folder from which it is made. */
-  readonly seedImage: string;
-  readonly seedFolder: string;
+  seedImage: 'seed.iso',
+  seedFolder: 'seed',
   /** The ceph.conf and the key of each RBD image, until the guest has opened it. */
-  readonly cephFolder: string;
+  cephFolder: 'ceph',
   /** What the guard fills blank UEFI variables with, for secure boot. */
-  readonly efivarsTemplate: string;
+  efivarsTemplate: 'efivars-template',
   /** swtpm's copy of its state. A jailed guest has it in `jail`. */
-  readonly tpmFolder: string;
+  tpmFolder: 'tpm',
   /** The only directory that a jailed guest can write. It sees it at `dir`. */
-  readonly jail: string;
+  jail: 'jail',
   /** The launch record, for a restarted daemon. */
-  readonly launch: string;
-}
+  launch: 'launch.json',
+};
+
+/** The guest's folder, and the path of each file in it. */
+export type RunFiles = Readonly<typeof fileNames & { dir: string }>;
 
 export function runFiles(runDir: string, vm: VmId): RunFiles {
   const dir = join(runDir, vm);
-  return {
-    dir,
-    guardSocket: join(dir, 'guard.sock'),
-    qmpSocket: join(dir, 'qmp.sock'),
-    heartbeatSocket: join(dir, 'heartbeat.sock'),
-    agentSocket: join(dir, 'agent.sock'),
-    serialSocket: join(dir, 'serial.sock'),
-    vncSocket: join(dir, 'vnc.sock'),
-    screenSocket: join(dir, 'screen.sock'),
-    sendSocket: join(dir, 'send.sock'),
-    receiveSocket: join(dir, 'receive.sock'),
-    migrationKey: join(dir, 'keys.psk'),
-    dhParameters: join(dir, 'dh-params.pem'),
-    serialLog: join(dir, 'serial.log'),
-    guestLog: join(dir, 'guest.log'),
-    seedImage: join(dir, 'seed.iso'),
-    seedFolder: join(dir, 'seed'),
-    cephFolder: join(dir, 'ceph'),
-    efivarsTemplate: join(dir, 'efivars-template'),
-    tpmFolder: join(dir, 'tpm'),
-    jail: join(dir, 'jail'),
-    launch: join(dir, 'launch.json'),
-  };
+  const paths = Object.entries(fileNames).map(([file, name]) => [file, join(dir, name)]);
+  return { dir, ...Object.fromEntries(paths) };
 }
 
 /** `sun_path` has 108 bytes, the last of which is zero (unix(7)). */
@@ -270,20 +250,15 @@ export function deviceTimeout(name: string, files: RunFiles): HoldfastError {
   return guestFailed(aboutVm(name, `the device that holds ${files.dir} is not responding`));
 }
 
-async function sizeOf(path: string): Promise<number> {
-  return (await stat(path).catch(() => null))?.size ?? 0;
-}
-
 /** A working device answers within milliseconds. */
 const readMs = 3000;
 const tailBytes = 2048;
 
 /** The last bytes of the file, as text, but nothing from before `offset`; empty if there is no file. Rejects if the
  * device does not answer. */
-export async function tailOf(path: string, clock: Clock, offset = 0): Promise<string> {
-  const tail = readTail(path, offset);
-  if (await settlesWithin(clock, readMs, tail)) return tail;
-  throw new Error(`${path}: its device is not responding`);
+export function tailOf(path: string, clock: Clock, offset = 0): Promise<string> {
+  const late = () => new Error(`${path}: its device is not responding`);
+  return inTime(clock, readMs, readTail(path, offset), late);
 }
 
 async function readTail(path: string, offset: number): Promise<string> {

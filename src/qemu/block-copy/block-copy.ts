@@ -8,7 +8,6 @@ import type {
   BlockCopyProgress,
   BlockCopyTarget,
 } from '../../ports/hypervisor/block-copy.ts';
-import { deviceId } from '../devices/disk-buses.ts';
 import { nbdNode, pathNode } from '../devices/disks.ts';
 import type { GuestAccess } from '../guest/access.ts';
 import { importDisk } from '../jail/sockets.ts';
@@ -20,14 +19,10 @@ import {
   healthyJob,
   stepTimeoutMs,
 } from '../qmp/block-job.ts';
-import { ifRefused, type QmpObject, textOf } from '../qmp/qmp.ts';
+import { ifRefused } from '../qmp/qmp.ts';
+import { insertedDisk } from '../qmp/queries.ts';
 import { guestFailed } from '../run-files.ts';
 import { runTool } from '../tool.ts';
-
-type QemuBlockCopyOptions = Pick<
-  GuestAccess,
-  'files' | 'guardPath' | 'clock' | 'qmp' | 'record' | 'save'
->;
 
 const jobId = 'disk-move';
 const what = 'the copy';
@@ -37,9 +32,9 @@ const fdSet = 10_000;
 const nodeOf = ({ disk, id }: { disk: string; id: string }): string => `${disk}-m${id}`;
 
 export class QemuBlockCopy implements BlockCopy {
-  readonly #options: QemuBlockCopyOptions;
+  readonly #options: GuestAccess;
 
-  constructor(options: QemuBlockCopyOptions) {
+  constructor(options: GuestAccess) {
     this.#options = options;
   }
 
@@ -48,13 +43,13 @@ export class QemuBlockCopy implements BlockCopy {
   }
 
   async sizeOf(disk: string): Promise<number> {
-    return Number(((await this.#inserted(disk))['image'] as QmpObject)['virtual-size']);
+    return (await insertedDisk(this.#options.qmp(), disk)).sizeBytes;
   }
 
   async start(disk: string, id: string, target: BlockCopyTarget): Promise<void> {
     const { qmp, record, save } = this.#options;
     if (record() === null) throw guestFailed('its launch record is lost; reboot it first');
-    const source = await this.#nodeInUse(disk);
+    const { node: source } = await insertedDisk(qmp(), disk);
     await save({ mirror: { disk, id, source, isSettled: false } });
     const node = nodeOf({ disk, id });
     if ('path' in target) await this.#addFile(node, target.path);
@@ -95,7 +90,7 @@ export class QemuBlockCopy implements BlockCopy {
     const target = nodeOf(last);
     await awaitStep(clock, what, () => this.#endJob(side, target));
     const [kept, dropped] = side === 'target' ? [target, last.source] : [last.source, target];
-    if ((await this.#nodeInUse(last.disk)) !== kept) {
+    if ((await insertedDisk(qmp(), last.disk)).node !== kept) {
       throw new HoldfastError('conflict', `QEMU does not use the ${side} of the move`);
     }
     await continueGuest(qmp());
@@ -132,16 +127,5 @@ export class QemuBlockCopy implements BlockCopy {
     const node = pathNode({ name, path: `/dev/fdset/${fdSet}`, format: 'raw' }, 'file');
     await qmp().execute('blockdev-add', { ...node }, stepTimeoutMs);
     await removeSet(); // the node has a duplicate
-  }
-
-  async #inserted(disk: string): Promise<QmpObject> {
-    const devices = (await this.#options.qmp().execute('query-block')) as readonly QmpObject[];
-    const device = devices.find(({ qdev }) => textOf(qdev, '').split('/').includes(deviceId(disk)));
-    if (device?.['inserted'] === undefined) throw guestFailed(`the guest does not have ${disk}`);
-    return device['inserted'] as QmpObject;
-  }
-
-  async #nodeInUse(disk: string): Promise<string> {
-    return textOf((await this.#inserted(disk))['node-name'], '');
   }
 }

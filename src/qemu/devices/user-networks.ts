@@ -5,10 +5,9 @@
 // sent, which is 0 everywhere. The other cards reach theirs through a hub, which lets the source unplug them for the
 // switchover without the guest's notice. No connection of a user-mode card survives a migration anyway.
 
-import { isError } from '../../model/errors.ts';
 import { isBridged, type Nic, type PortForward, type UserNic } from '../../model/vm/nic.ts';
 import type { NicLayout } from '../machine-launch.ts';
-import { type QmpClient, textOf } from '../qmp/qmp.ts';
+import { ifRefused, type QmpClient, textOf } from '../qmp/qmp.ts';
 import { escaped, optionValue } from './options.ts';
 
 export interface UserNetwork {
@@ -82,9 +81,7 @@ async function plugBackend(qmp: QmpClient, network: UserNetwork): Promise<void> 
 /** Does nothing if the card has no back end behind a hub. */
 export async function unplugBackend(qmp: QmpClient, nic: string): Promise<void> {
   for (const id of [uplinkId(nic), backendId(nic)]) {
-    await qmp.execute('netdev_del', { id }).catch((error: unknown) => {
-      if (!isError(error, 'guest-failed')) throw error;
-    });
+    await qmp.execute('netdev_del', { id }).catch(ifRefused);
   }
 }
 

@@ -46,11 +46,8 @@ export class GuestTable {
     launch: LaunchRecord | null,
   ): QemuGuest {
     return new QemuGuest(identity, {
-      host: this.options.host,
+      ...this.options,
       files,
-      guardPath: this.options.guardPath,
-      clock: this.options.clock,
-      log: this.options.log,
       launch,
       machine: this.machine,
       streams: this.options.streams,

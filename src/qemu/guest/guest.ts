@@ -8,7 +8,7 @@ import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import { Deferred } from '../../model/primitives/deferred.ts';
 import type { MachineSettings } from '../../model/vm/settings/values.ts';
 import type { CdromName } from '../../model/vm/vm.ts';
-import { settlesWithin } from '../../ports/clock.ts';
+import { inTime, settlesWithin } from '../../ports/clock.ts';
 import type {
   DiskActivity,
   Guest,
@@ -141,7 +141,6 @@ export class QemuGuest implements Guest {
     const isMigrating = () => this.#migration.isActive && !this.#migration.isSaving;
     this.layers = machine.layerFormat && new LiveLayers({ ...access, isMigrating });
     this.copyBeforeWrite = this.layers && new LiveFilters({ ...access, isMigrating });
-    this.#up.promise.catch(() => {});
   }
 
   get epoch(): Epoch {
@@ -332,7 +331,7 @@ export class QemuGuest implements Guest {
   }
 
   async powerOff(): Promise<void> {
-    const { clock, log } = this.#context;
+    const { clock } = this.#context;
     this.#release();
     this.#os.stopListening();
     try {
@@ -340,10 +339,7 @@ export class QemuGuest implements Guest {
       this.#process.markKilled();
       await this.#saveOrThrow({ off: true });
     } catch (error) {
-      log.warn('cannot record the power-off for a later daemon', {
-        vm: this.name,
-        error: String(error),
-      });
+      this.#logError('warn', 'cannot record the power-off for a later daemon', error);
       try {
         await this.kill();
       } catch (problem) {
@@ -371,7 +367,7 @@ export class QemuGuest implements Guest {
   }
 
   async #kill(): Promise<void> {
-    const { files, clock, log } = this.#context;
+    const { files, clock } = this.#context;
     this.#release();
     // Fail a waiting start at once: nobody connects to QEMU any more, and the kill may fail or take long.
     this.#up.reject(guestFailed(`VM ${this.name} was killed`));
@@ -380,10 +376,7 @@ export class QemuGuest implements Guest {
       await guard.kill();
       await guard.release();
     } catch (error) {
-      log.info("killing the guest's processes without its guard", {
-        vm: this.name,
-        error: String(error),
-      });
+      this.#logError('info', "killing the guest's processes without its guard", error);
       if (!(await this.#process.killDirectly())) {
         throw new HoldfastError('timeout', `the processes of VM ${this.name} do not exit`);
       }
@@ -392,10 +385,7 @@ export class QemuGuest implements Guest {
     this.#disconnect();
     // Leftover files do no harm: a daemon that finds them will see that the guest is gone.
     const warn = (error: unknown) =>
-      log.warn('cannot remove the run files of a stopped guest', {
-        vm: this.name,
-        error: String(error),
-      });
+      this.#logError('warn', 'cannot remove the run files of a stopped guest', error);
     const cleanup = this.#launch
       .idle()
       .then(() => removeRunFiles(files))
@@ -403,6 +393,10 @@ export class QemuGuest implements Guest {
     const isClean = await settlesWithin(clock, filesTimeoutMs, cleanup);
     if (!isClean) warn(deviceTimeout(this.name, files));
     this.#context.gone(this, isClean ? null : cleanup);
+  }
+
+  #logError(level: 'info' | 'warn', message: string, error: unknown): void {
+    this.#context.log[level](message, { vm: this.name, error: String(error) });
   }
 
   async #setDeadline(deadlineMs: number): Promise<void> {
@@ -452,11 +446,10 @@ export class QemuGuest implements Guest {
   }
 
   /** Updates the launch record; rejects if the write fails or hangs. */
-  async #saveOrThrow(change: LaunchChange): Promise<void> {
+  #saveOrThrow(change: LaunchChange): Promise<void> {
     const { files, clock } = this.#context;
-    const saved = this.#launch.update(change);
-    if (!(await settlesWithin(clock, filesTimeoutMs, saved))) throw deviceTimeout(this.name, files);
-    await saved;
+    const late = () => deviceTimeout(this.name, files);
+    return inTime(clock, filesTimeoutMs, this.#launch.update(change), late);
   }
 
   /** Updates the launch record in the background; a failure is only logged. */

@@ -3,9 +3,8 @@
 import { HoldfastError, isError } from '../../model/errors.ts';
 import { type Clock, pause } from '../../ports/clock.ts';
 import type { GuestDiskSizes } from '../../ports/guests.ts';
-import { deviceId } from '../devices/disk-buses.ts';
-import { guestFailed } from '../run-files.ts';
-import { type QmpClient, type QmpObject, textOf } from './qmp.ts';
+import type { QmpClient } from './qmp.ts';
+import { insertedDisk } from './queries.ts';
 
 /** `block_resize` waits for the disk's requests. */
 const resizeTimeoutMs = 20_000;
@@ -13,22 +12,10 @@ const reconnectMs = 5000;
 const pollMs = 50;
 
 export function createDiskSizes(qmp: () => QmpClient, clock: Clock): GuestDiskSizes {
-  async function find(disk: string): Promise<{ qdev: string; node: string; sizeBytes: number }> {
-    const devices = (await qmp().execute('query-block')) as readonly QmpObject[];
-    const device = devices.find(({ qdev }) => textOf(qdev, '').split('/').includes(deviceId(disk)));
-    const inserted = device?.['inserted'] as QmpObject | undefined;
-    if (inserted === undefined) throw guestFailed(`the guest does not have ${disk}`);
-    return {
-      qdev: textOf(device?.['qdev'], ''),
-      node: textOf(inserted['node-name'], ''),
-      sizeBytes: Number((inserted['image'] as QmpObject)['virtual-size']),
-    };
-  }
-
   return {
-    sizeOf: async (disk) => (await find(disk)).sizeBytes,
+    sizeOf: async (disk) => (await insertedDisk(qmp(), disk)).sizeBytes,
     async grow(disk, size, isServed) {
-      const { qdev, node, sizeBytes } = await find(disk);
+      const { qdev, node, sizeBytes } = await insertedDisk(qmp(), disk);
       if (size <= sizeBytes) return; // `block_resize` would cut the disk
       const resize = () =>
         qmp().execute('block_resize', { 'node-name': node, size }, resizeTimeoutMs);

@@ -1,5 +1,7 @@
 // QMP queries for a running QEMU's block nodes and devices.
 
+import { deviceId } from '../devices/disk-buses.ts';
+import { guestFailed } from '../run-files.ts';
 import { type QmpClient, type QmpObject, textOf } from './qmp.ts';
 
 /** The names of the block nodes. The statistics are the only list for which QEMU does no I/O. For the others it reads
@@ -18,6 +20,22 @@ export async function nodeSizes(qmp: QmpClient): Promise<ReadonlyMap<string, num
       return [textOf(node['node-name'], ''), Number(image?.['virtual-size'] ?? 0)];
     }),
   );
+}
+
+/** The device of a disk, and the node that it is attached to. */
+export async function insertedDisk(
+  qmp: QmpClient,
+  disk: string,
+): Promise<{ qdev: string; node: string; sizeBytes: number }> {
+  const devices = (await qmp.execute('query-block')) as readonly QmpObject[];
+  const device = devices.find(({ qdev }) => textOf(qdev, '').split('/').includes(deviceId(disk)));
+  const inserted = device?.['inserted'] as QmpObject | undefined;
+  if (inserted === undefined) throw guestFailed(`the guest does not have ${disk}`);
+  return {
+    qdev: textOf(device?.['qdev'], ''),
+    node: textOf(inserted['node-name'], ''),
+    sizeBytes: Number((inserted['image'] as QmpObject)['virtual-size']),
+  };
 }
 
 export async function deviceIds(qmp: QmpClient): Promise<string[]> {
