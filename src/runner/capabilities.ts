@@ -1,21 +1,11 @@
 // The capabilities that this host advertises to the others. A fallback from KVM to emulation is reported once.
 
-import type { Emit } from '../model/events.ts';
 import { knownNeeds } from '../model/feature-level.ts';
-import type { HostKind } from '../model/host.ts';
-import type { HostId } from '../model/ids.ts';
 import type { HostCapabilities, Offer } from '../model/vm/capabilities.ts';
-import type { GuestDriver } from '../ports/guests.ts';
-import type { CephPools } from './ceph/ceph-pools.ts';
+import type { RunnerContext } from './context.ts';
 
-export function createOffer(options: {
-  readonly self: HostId;
-  readonly kind: HostKind;
-  readonly guests: GuestDriver;
-  readonly cephPools: Pick<CephPools, 'states'>;
-  readonly emit: Emit;
-}): () => Offer | undefined {
-  const { self, kind, guests, cephPools, emit } = options;
+export function createOffer(context: RunnerContext): () => Offer | undefined {
+  const { self, kind, guests, cephPools, emit } = context;
   let known: HostCapabilities | undefined;
   let offer: Offer | undefined;
   return () => {

@@ -20,11 +20,16 @@ const dumpQuietMs = 10 * 60_000;
 /** Heartbeats from before a panic may be read this much later than its report. */
 const lateHeartbeatMs = 5000;
 
+interface HangWatchOptions {
+  readonly clock: Clock;
+  readonly hungAfterMs: number;
+  /** The guest's disk activity; null if that is unknown now. */
+  readonly activity: () => Promise<DiskActivity | null>;
+  readonly changed: (hangs: boolean) => void;
+}
+
 export class HangWatch {
-  readonly #clock: Clock;
-  readonly #hungAfterMs: number;
-  readonly #activity: () => Promise<DiskActivity | null>;
-  readonly #changed: (hangs: boolean) => void;
+  readonly #options: HangWatchOptions;
   #timer: Timer | null = null;
   /** Grows with each `begin` and `stop`, so that the result of an older poll is ignored. */
   #round = 0;
@@ -35,17 +40,8 @@ export class HangWatch {
   #isExpired = false;
   #panickedAtMs: number | null = null;
 
-  constructor(options: {
-    readonly clock: Clock;
-    readonly hungAfterMs: number;
-    /** The guest's disk activity; null if that is unknown now. */
-    readonly activity: () => Promise<DiskActivity | null>;
-    readonly changed: (hangs: boolean) => void;
-  }) {
-    this.#clock = options.clock;
-    this.#hungAfterMs = options.hungAfterMs;
-    this.#activity = options.activity;
-    this.#changed = options.changed;
+  constructor(options: HangWatchOptions) {
+    this.#options = options;
   }
 
   get isHung(): boolean {
@@ -68,12 +64,13 @@ export class HangWatch {
   /** The guest has panicked. It is watched until it is reset or heard again. */
   expectDump(): void {
     if (this.isDumpExpected) return;
-    this.#panickedAtMs = this.#clock.now();
+    this.#panickedAtMs = this.#options.clock.now();
     this.begin();
   }
 
   heard(): void {
-    if (this.#clock.now() > (this.#panickedAtMs ?? Infinity) + lateHeartbeatMs) this.reset();
+    if (this.#options.clock.now() > (this.#panickedAtMs ?? Infinity) + lateHeartbeatMs)
+      this.reset();
   }
 
   /** The guest has booted again. */
@@ -88,7 +85,7 @@ export class HangWatch {
     this.stop();
     this.#set(false);
     this.#requests = null;
-    this.#polledAtMs = this.#clock.now();
+    this.#polledAtMs = this.#options.clock.now();
     void this.#pollRepeatedly();
   }
 
@@ -108,7 +105,7 @@ export class HangWatch {
   /** Polls once more; resolves to whether the guest is still hung. */
   async isStillHung(): Promise<boolean> {
     const round = this.#round;
-    await pause(this.#clock, lastChanceMs);
+    await pause(this.#options.clock, lastChanceMs);
     if (round === this.#round) await this.#poll();
     return this.#isHung;
   }
@@ -117,22 +114,23 @@ export class HangWatch {
     const round = this.#round;
     await this.#poll();
     if (round !== this.#round) return;
-    const again = () => void this.#pollRepeatedly();
-    this.#timer = this.#clock.after(this.#hungAfterMs / polls, again);
+    const { clock, hungAfterMs } = this.#options;
+    this.#timer = clock.after(hungAfterMs / polls, () => void this.#pollRepeatedly());
   }
 
   async #poll(): Promise<void> {
     const round = this.#round;
-    const activity = await this.#activity().catch(() => null);
+    const activity = await this.#options.activity().catch(() => null);
     if (round !== this.#round) return;
-    const nowMs = this.#clock.now();
+    const { clock, hungAfterMs } = this.#options;
+    const nowMs = clock.now();
     // A daemon that has stalled itself cannot tell whether the guest was idle.
-    const isLate = nowMs - this.#polledAtMs > (2 * this.#hungAfterMs) / polls;
+    const isLate = nowMs - this.#polledAtMs > (2 * hungAfterMs) / polls;
     const isQuiet = activity?.inFlight === 0 && activity.requests === this.#requests;
     this.#polledAtMs = nowMs;
     this.#requests = activity?.requests ?? null;
     if (isLate || !isQuiet) this.#quietSinceMs = nowMs;
-    const timeoutMs = Math.max(this.#hungAfterMs, this.isDumpExpected ? dumpQuietMs : 0);
+    const timeoutMs = Math.max(hungAfterMs, this.isDumpExpected ? dumpQuietMs : 0);
     this.#set(nowMs - this.#quietSinceMs >= timeoutMs);
   }
 
@@ -140,6 +138,6 @@ export class HangWatch {
     const hangs = isQuiet || (this.#isExpired && !this.isDumpExpected);
     if (hangs === this.#isHung) return;
     this.#isHung = hangs;
-    this.#changed(hangs);
+    this.#options.changed(hangs);
   }
 }

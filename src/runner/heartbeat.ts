@@ -3,17 +3,19 @@
 
 import type { Clock, Timer } from '../ports/clock.ts';
 
-export interface GuestHeartbeatEvents {
-  /** The first heartbeat, or the first after a silence. */
-  responding(afterSilence: boolean): void;
-  silent(forMs: number): void;
+interface HeartbeatOptions {
+  readonly clock: Clock;
+  readonly silentAfterMs: number;
+  readonly isRunning: () => boolean;
+  readonly events: {
+    /** The first heartbeat, or the first after a silence. */
+    responding(afterSilence: boolean): void;
+    silent(forMs: number): void;
+  };
 }
 
 export class GuestHeartbeat {
-  readonly #clock: Clock;
-  readonly #silentAfterMs: number;
-  readonly #events: GuestHeartbeatEvents;
-  readonly #isRunning: () => boolean;
+  readonly #options: HeartbeatOptions;
   /** The guest's silence counts from this time; null: it may never send a heartbeat. */
   #sinceMs: number | null = null;
   #isHeard = false;
@@ -22,16 +24,8 @@ export class GuestHeartbeat {
   #timer: Timer | null = null;
   #ended = false;
 
-  constructor(options: {
-    readonly clock: Clock;
-    readonly silentAfterMs: number;
-    readonly isRunning: () => boolean;
-    readonly events: GuestHeartbeatEvents;
-  }) {
-    this.#clock = options.clock;
-    this.#silentAfterMs = options.silentAfterMs;
-    this.#isRunning = options.isRunning;
-    this.#events = options.events;
+  constructor(options: HeartbeatOptions) {
+    this.#options = options;
   }
 
   /** The guest has sent a heartbeat recently. */
@@ -48,20 +42,20 @@ export class GuestHeartbeat {
     if (this.#ended) return;
     const wasReady = this.isReady;
     const afterSilence = this.#isSilent;
-    this.#sinceMs = this.#clock.now();
+    this.#sinceMs = this.#options.clock.now();
     this.#isHeard = true;
     this.#wasHeard = true;
     this.#isSilent = false;
-    if (!wasReady) this.#events.responding(afterSilence);
-    this.#watch(this.#silentAfterMs);
+    if (!wasReady) this.#options.events.responding(afterSilence);
+    this.#watch();
   }
 
   /** An earlier daemon or another host has received heartbeats, so silence counts from now. */
   expect(isReady = false): void {
     this.#isHeard ||= isReady;
     this.#wasHeard = true;
-    this.#sinceMs = this.#clock.now();
-    this.#watch(this.#silentAfterMs);
+    this.#sinceMs = this.#options.clock.now();
+    this.#watch();
   }
 
   /** The guest was reset. Its agent may take any time to come up, if it ever does. */
@@ -81,7 +75,7 @@ export class GuestHeartbeat {
 
   /** The guest was resumed: silence counts from now. */
   resumed(): void {
-    if (this.#sinceMs !== null) this.#sinceMs = this.#clock.now();
+    if (this.#sinceMs !== null) this.#sinceMs = this.#options.clock.now();
   }
 
   end(): void {
@@ -89,15 +83,16 @@ export class GuestHeartbeat {
     this.#timer?.cancel();
   }
 
-  #watch(delayMs: number): void {
-    this.#timer ??= this.#clock.after(delayMs, () => {
+  #watch(delayMs = this.#options.silentAfterMs): void {
+    const { clock, silentAfterMs, isRunning, events } = this.#options;
+    this.#timer ??= clock.after(delayMs, () => {
       this.#timer = null;
       if (this.#ended || this.#isSilent || this.#sinceMs === null) return;
-      if (!this.#isRunning()) return this.#watch(this.#silentAfterMs);
-      const silentMs = this.#clock.now() - this.#sinceMs;
-      if (silentMs < this.#silentAfterMs) return this.#watch(this.#silentAfterMs - silentMs + 1);
+      if (!isRunning()) return this.#watch();
+      const silentMs = clock.now() - this.#sinceMs;
+      if (silentMs < silentAfterMs) return this.#watch(silentAfterMs - silentMs + 1);
       this.#isSilent = true;
-      this.#events.silent(silentMs);
+      events.silent(silentMs);
     });
   }
 }

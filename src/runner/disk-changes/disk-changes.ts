@@ -32,7 +32,7 @@ import type { Operations } from '../operations/operations.ts';
 import { closeRelays } from '../teardown.ts';
 import { type DiskSets, isNewImage } from './disk-set.ts';
 import { fillTarget } from './fill.ts';
-import { IsoChanges } from './iso-changes.ts';
+import { IsoChanges, needsStop } from './iso-changes.ts';
 
 const pollMs = 100;
 /** A guest that is booting misses the request to release a disk. */
@@ -254,9 +254,4 @@ export class DiskChanges implements DiskChanger {
     if (running !== null) await closeRelays(running.entry, (_id, disk) => disk === name);
     await diskSets.collect(held);
   }
-}
-
-function needsStop(vm: string, why: string): HoldfastError {
-  const hint = advise`Stop the VM first: ${action('POST /v1/vms/:vm/stop', { vm })}.`;
-  return new HoldfastError('conflict', why, { hint });
 }

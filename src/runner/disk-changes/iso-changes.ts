@@ -52,13 +52,8 @@ export class IsoChanges {
       edit: (spec) => withIso(spec, iso),
       placement: { isCopy: true },
       prepare: async (target) => {
-        await fillTarget(
-          this.#context,
-          { backendOf, disks: running?.disks ?? null },
-          held,
-          target,
-          fill,
-        );
+        const parts = { backendOf, disks: running?.disks ?? null };
+        await fillTarget(this.#context, parts, held, target, fill);
         held.commit();
       },
     });
@@ -82,10 +77,7 @@ export class IsoChanges {
 
   async #takeFromGuest({ entry, guest }: RunningGuest, drive: CdromName): Promise<void> {
     const object = this.#context.storage.objects(entry.vm).find(({ name }) => name === drive);
-    const refuse = (why: string) =>
-      new HoldfastError('conflict', why, {
-        hint: advise`Stop the VM first: ${action('POST /v1/vms/:vm/stop', { vm: entry.name })}.`,
-      });
+    const refuse = (why: string) => needsStop(entry.name, why);
     if (guest.closeIso === undefined) throw refuse('its guest has no drives');
     // QEMU would stall until the guest's requests to it are answered.
     if (object?.accessible.accessible === false && guest.disks?.includes(drive) !== false) {
@@ -93,4 +85,9 @@ export class IsoChanges {
     }
     await changeHardware(entry, guest.closeIso(drive));
   }
+}
+
+export function needsStop(vm: string, why: string): HoldfastError {
+  const hint = advise`Stop the VM first: ${action('POST /v1/vms/:vm/stop', { vm })}.`;
+  return new HoldfastError('conflict', why, { hint });
 }
