@@ -13,6 +13,7 @@ import {
   readSync,
   writeSync,
 } from 'node:fs';
+import { isError } from '../../model/errors.ts';
 
 /** A file of the repository is not what it should be. `file` is relative to the repository. */
 export class Damage extends Error {
@@ -156,6 +157,12 @@ export function readWhole(root: string, file: string, maxBytes: number): Buffer 
   } finally {
     input.close();
   }
+}
+
+/** For `catch`, where a backup may be damaged, or a prune may have removed it. */
+export function nullIfLost(error: unknown): null {
+  if (error instanceof Damage || isError(error, 'unknown-backup')) return null;
+  throw error;
 }
 
 /** Returns null if `read` finds damage. */

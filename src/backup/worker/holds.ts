@@ -2,7 +2,7 @@
 
 import { HoldfastError, isError } from '../../model/errors.ts';
 import { type Holds, holding } from '../holding.ts';
-import { Damage } from './files.ts';
+import { nullIfLost } from './files.ts';
 import type { Job } from './job.ts';
 import { packsOf, StoredBackup, sealJson } from './manifest.ts';
 import type { Repository } from './repository.ts';
@@ -34,8 +34,7 @@ async function filesOf(repository: Repository, id: string): Promise<HeldFiles | 
     ]);
     return packs && { manifest: sealJson(repository, id, 'manifest', manifest), packs };
   } catch (error) {
-    if (error instanceof Damage || isError(error, 'unknown-backup')) return null;
-    throw error;
+    return nullIfLost(error);
   }
 }
 

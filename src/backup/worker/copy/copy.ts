@@ -4,7 +4,7 @@
 
 import { type Backup, type BackupHeader, chunkBytes } from '../../../model/backup/backup.ts';
 import { originOf } from '../../../model/backup/copy.ts';
-import { HoldfastError, isError } from '../../../model/errors.ts';
+import { HoldfastError } from '../../../model/errors.ts';
 import type { VmSpec } from '../../../model/vm/vm.ts';
 import { baseAllocation, dirtyFlag } from '../../../ports/nbd/wire.ts';
 import type { Calls } from '../../calls.ts';
@@ -14,7 +14,7 @@ import { explained } from '../diagnosis/errors.ts';
 import type { Connect } from '../disk-backup.ts';
 import { chunksIn, MapReader, segmentBytes } from '../disk-map.ts';
 import { DiskReader } from '../disk-reader.ts';
-import { Damage, Unreadable, unlessDamaged } from '../files.ts';
+import { Damage, nullIfLost, Unreadable, unlessDamaged } from '../files.ts';
 import { holdsIn } from '../holds.ts';
 import type { Job } from '../job.ts';
 import { assertBackupExists, StoredBackup } from '../manifest.ts';
@@ -76,12 +76,7 @@ async function openIfIntact(
   repository: Repository,
   id: string | null,
 ): Promise<StoredBackup | null> {
-  try {
-    return id === null ? null : await StoredBackup.open(repository, id);
-  } catch (error) {
-    if (error instanceof Damage || isError(error, 'unknown-backup')) return null;
-    throw error;
-  }
+  return id === null ? null : StoredBackup.open(repository, id).catch(nullIfLost);
 }
 
 function disksOf(

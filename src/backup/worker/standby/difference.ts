@@ -2,10 +2,9 @@
 // reading the disk.
 
 import { chunkBytes } from '../../../model/backup/backup.ts';
-import { isError } from '../../../model/errors.ts';
 import type { NbdClient } from '../../../ports/nbd/client.ts';
 import { chunksIn, type Entries, MapReader, segmentBytes } from '../disk-map.ts';
-import { Damage } from '../files.ts';
+import { nullIfLost } from '../files.ts';
 import { StoredBackup } from '../manifest.ts';
 import type { Repository } from '../repository.ts';
 import { RunWindow, runsOf } from '../runs.ts';
@@ -19,12 +18,6 @@ export interface SegmentChange {
   readonly cleared?: readonly boolean[];
 }
 
-/** A prune may remove the base at any time. */
-function unlessLost(error: unknown): null {
-  if (error instanceof Damage || isError(error, 'unknown-backup')) return null;
-  throw error;
-}
-
 export async function* differences(
   repository: Repository,
   map: MapReader,
@@ -32,7 +25,7 @@ export async function* differences(
   client: NbdClient,
 ): AsyncGenerator<SegmentChange> {
   const { name, sizeBytes } = map.disk;
-  const stored = base === null ? null : await StoredBackup.open(repository, base).catch(unlessLost);
+  const stored = base === null ? null : await StoredBackup.open(repository, base).catch(nullIfLost);
   let baseMap = stored && MapReader.of(stored, name);
   const window = new RunWindow();
 
@@ -58,7 +51,7 @@ export async function* differences(
 
   for (let index = 0; index * segmentBytes < sizeBytes; index++) {
     const wanted = await map.entriesOf(index);
-    const known = await baseMap?.entriesOf(index).catch(unlessLost);
+    const known = await baseMap?.entriesOf(index).catch(nullIfLost);
     if (!known) baseMap = null;
     const ids = known?.map((entry) => entry?.id) ?? (await readIds(index));
     yield {

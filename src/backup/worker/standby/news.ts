@@ -2,8 +2,7 @@
 
 import type { BackupNews, LabelledBackup } from '../../../model/backup/backup.ts';
 import { lineageIdOf } from '../../../model/backup/lineage.ts';
-import { isError } from '../../../model/errors.ts';
-import { Damage } from '../files.ts';
+import { nullIfLost } from '../files.ts';
 import type { Job } from '../job.ts';
 import { StoredBackup } from '../manifest.ts';
 import type { Repository } from '../repository.ts';
@@ -18,11 +17,8 @@ export async function listNews(
   const removed = known.filter((id) => !unknown.delete(id));
   const added: LabelledBackup[] = [];
   await forEachAtOnce([...unknown], job, async (id) => {
-    try {
-      added.push(await labelled(await StoredBackup.open(repository, id)));
-    } catch (error) {
-      if (!(error instanceof Damage) && !isError(error, 'unknown-backup')) throw error;
-    }
+    const backup = await StoredBackup.open(repository, id).then(labelled).catch(nullIfLost);
+    if (backup !== null) added.push(backup);
   });
   return { added, removed };
 }
