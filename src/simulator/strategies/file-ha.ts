@@ -17,7 +17,7 @@ import {
   type States,
   storeInFile,
 } from './protection-file.ts';
-import { type CreateHa, changed, type HaOptions, type RunningHa, type Shared } from './shared.ts';
+import { type CreateHa, type HaOptions, type RunningHa, type Shared } from './shared.ts';
 
 /** Interval at which a new master's first read is checked for completion, besides at each change. */
 const pollMs = 100;
@@ -48,21 +48,12 @@ export function createHaOnFile(
     shared,
   });
   const noted = () => powerOffs.noted();
-  const watched: ProtectionFile = {
-    read: () => file.read(),
-    write: (vm, state, condition) => file.write(vm, state, condition),
-    switchedOff: (vm, state) => file.switchedOff(vm, state),
-    watch: (listener) => void watchers.push(listener),
-    guardsStarts: file.guardsStarts,
-    get vm() {
-      return file.vm;
-    },
-  };
+  const watch = (listener: (vms: readonly VmId[]) => void) => void watchers.push(listener);
   const firstRead = new FirstReadTimer(clock, shared, () => file.read() !== null);
   runner.onPoweredOn((vm, epoch) => powerOffs.poweredOn(vm, epoch));
   const ha: RunningHa = create({
     ...options,
-    storage: storeInFile({ self, storage, file: watched, noted, shared }),
+    storage: storeInFile({ self, storage, file, watch, noted, shared }),
     runner: file.guardsStarts ? runner : withoutGuard(runner, () => file.read(), noted),
     emit(event) {
       if (event.type === 'master.elected') lead();
@@ -95,9 +86,10 @@ export function createHaOnFile(
     firstRead.abdicated();
   }
 
-  return changed(ha, {
+  const start = ha.start.bind(ha);
+  return Object.assign(ha, {
     start() {
-      ha.start();
+      start();
       if (everyoneLeads) lead();
     },
   });
@@ -111,21 +103,14 @@ function withoutGuard(runner: VmRunner, read: () => States | null, noted: () => 
     if (known === undefined || known.protected) return; // the master decided by what it could read
     throw new HoldfastError('not-protected', `VM ${vm} is not protected any more`);
   }
+  // The conventional designs neither prestart guests nor check arrivals.
+  const { prestartedGuests: _prestarted, checkIncoming: _check, ...plain } = runner;
   return {
+    ...plain,
     async start(vm, { byHa }) {
       if (byHa) assertProtected(vm);
       return runner.start(vm, { byHa: false });
     },
-    drain: () => runner.drain(),
-    killHung: (vm, epoch) => runner.killHung(vm, epoch),
-    running: () => runner.running(),
-    incoming: () => runner.incoming(),
-    migrations: runner.migrations,
-    offer: () => runner.offer(),
-    capacity: () => runner.capacity(),
-    onChange: (listener) => runner.onChange(listener),
-    onPoweredOn: (listener) => runner.onPoweredOn(listener),
-    onPoweredOff: (listener) => runner.onPoweredOff(listener),
   };
 }
 

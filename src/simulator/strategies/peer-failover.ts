@@ -14,7 +14,7 @@ import type { EventType } from '../../model/events.ts';
 import type { WaitReason } from '../../model/ha/recovery.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { backoffMs, withJitter } from '../../model/primitives/backoff.ts';
-import type { RestartPriority } from '../../model/vm/vm.ts';
+import { restartPriorities } from '../../model/vm/vm.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Probe } from '../../ports/probe.ts';
 import type { Random } from '../../ports/random.ts';
@@ -257,10 +257,9 @@ export class PeerFailover {
   }
 }
 
-const byPriority: readonly RestartPriority[] = ['highest', 'high', 'medium', 'low', 'lowest'];
-
 function compareCases({ candidate: a }: Case, { candidate: b }: Case): number {
-  return byPriority.indexOf(a.priority) - byPriority.indexOf(b.priority) || (a.vm < b.vm ? -1 : 1);
+  const order = restartPriorities.indexOf(a.priority) - restartPriorities.indexOf(b.priority);
+  return order || (a.vm < b.vm ? -1 : 1);
 }
 
 function newCase(candidate: Candidate, nowMs: number): Case {

@@ -4,6 +4,7 @@
 // changes only on its next scan. An agent needs only the files of the VMs on its own host, which are open there.
 
 import type { HaStorage } from '../../ha/api.ts';
+import type { HaOptions } from '../../ha/ha.ts';
 import { isError } from '../../model/errors.ts';
 import {
   haService,
@@ -39,16 +40,11 @@ export class PerVmFiles implements ProtectionFile {
   #walk = 0;
   #timer: Timer | null = null;
 
-  constructor(options: {
-    readonly self: HostId;
-    readonly storage: HaStorage;
-    readonly clock: Clock;
-    readonly shared: Shared;
-  }) {
-    this.#self = options.self;
-    this.#storage = options.storage;
-    this.#clock = options.clock;
-    this.#shared = options.shared;
+  constructor({ self, storage, clock }: HaOptions, shared: Shared) {
+    this.#self = self;
+    this.#storage = storage;
+    this.#clock = clock;
+    this.#shared = shared;
   }
 
   /** Null on a master that has not been through all files yet: that it knows no state of a VM means nothing until

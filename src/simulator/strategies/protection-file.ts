@@ -82,7 +82,9 @@ export class Differences {
 export function storeInFile(options: {
   readonly self: HostId;
   readonly storage: HaStorage;
-  readonly file: ProtectionFile;
+  readonly file: Omit<ProtectionFile, 'watch'>;
+  /** The listeners also learn of changes of `noted`. */
+  readonly watch: ProtectionFile['watch'];
   readonly noted: () => States;
   readonly shared: Shared;
 }): HaStorage {
@@ -113,7 +115,7 @@ export function storeInFile(options: {
     // The voters of the VM's own object do not know its protection state, so it counts as protected.
     lockStatus: async (vm) => ({ ...(await storage.lockStatus(vm)), isProtected: true }),
     watchMetadata(service, listener) {
-      if (service === haService) file.watch(listener);
+      if (service === haService) options.watch(listener);
       else storage.watchMetadata(service, listener);
     },
     watchAccessibility(listener) {

@@ -6,13 +6,12 @@
 // Each entry carries a version vector of what its author had seen of the other segments. An entry that another author
 // has seen and replaced is obsolete. Of two concurrent entries, the later one wins.
 
-import type { HaStorage } from '../../ha/api.ts';
+import type { HaOptions } from '../../ha/ha.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { type ProtectionState, readProtection } from '../../model/ha/protection.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
-import { append } from '../../model/primitives/multimap.ts';
-import type { Clock } from '../../ports/clock.ts';
+import { append, getOrInsert } from '../../model/primitives/multimap.ts';
 import { fileService, HiddenVm, segmentName } from './hidden-vms.ts';
 import {
   assertNewer,
@@ -37,26 +36,14 @@ interface Entry {
 export class SegmentedFile implements ProtectionFile {
   readonly guardsStarts = false;
   readonly vm = null;
-  readonly #self: HostId;
-  readonly #storage: HaStorage;
-  readonly #clock: Clock;
-  readonly #members: () => readonly HostId[];
+  readonly #host: HaOptions;
   readonly #shared: Shared;
   readonly #segments = new Map<HostId, HiddenVm>();
   readonly #numbers = new Map<VmId, number>();
 
-  constructor(options: {
-    readonly self: HostId;
-    readonly storage: HaStorage;
-    readonly clock: Clock;
-    readonly members: () => readonly HostId[];
-    readonly shared: Shared;
-  }) {
-    this.#self = options.self;
-    this.#storage = options.storage;
-    this.#clock = options.clock;
-    this.#members = options.members;
-    this.#shared = options.shared;
+  constructor(host: HaOptions, shared: Shared) {
+    this.#host = host;
+    this.#shared = shared;
   }
 
   read(): States {
@@ -69,18 +56,18 @@ export class SegmentedFile implements ProtectionFile {
   }
 
   async write(vm: VmId, state: ProtectionState): Promise<void> {
-    const segment = this.#segment(this.#self).vm;
+    const segment = this.#segment(this.#host.self).vm;
     if (segment === null) {
-      throw new HoldfastError('inaccessible', `the segment of ${this.#self} is not known yet`);
+      throw new HoldfastError('inaccessible', `the segment of ${this.#host.self} is not known yet`);
     }
     const entries = this.#all().get(vm) ?? [];
     assertNewer(vm, latest(unseen(entries))?.state, state);
-    const written = entries.find((entry) => entry.host === this.#self)?.number ?? 0;
+    const written = entries.find((entry) => entry.host === this.#host.self)?.number ?? 0;
     const number = Math.max(written, this.#numbers.get(vm) ?? 0) + 1;
     this.#numbers.set(vm, number);
     const saw = Object.fromEntries(entries.map((entry) => [entry.host, entry.number]));
-    const value = { state: { ...state }, atMs: this.#clock.wallTime(), number, saw };
-    await this.#storage.setMetadata(segment, fileService, vm, value);
+    const value = { state: { ...state }, atMs: this.#host.clock.wallTime(), number, saw };
+    await this.#host.storage.setMetadata(segment, fileService, vm, value);
   }
 
   switchedOff(vm: VmId, state: ProtectionState): Promise<void> {
@@ -89,7 +76,7 @@ export class SegmentedFile implements ProtectionFile {
 
   watch(listener: (vms: readonly VmId[]) => void): void {
     const differences = new Differences();
-    this.#storage.watchMetadata(fileService, () => {
+    this.#host.storage.watchMetadata(fileService, () => {
       for (const [vm, entries] of this.#all()) this.#countConflicts(vm, entries);
       const changed = differences.since(this.read());
       if (changed.length > 0) listener(changed);
@@ -114,7 +101,7 @@ export class SegmentedFile implements ProtectionFile {
 
   #all(): Map<VmId, Entry[]> {
     const all = new Map<VmId, Entry[]>();
-    for (const host of this.#members()) {
+    for (const host of this.#host.members()) {
       for (const [vm, value] of Object.entries(this.#segment(host).content())) {
         const entry = readEntry(host, value);
         if (entry === null) continue;
@@ -125,11 +112,8 @@ export class SegmentedFile implements ProtectionFile {
   }
 
   #segment(host: HostId): HiddenVm {
-    const known = this.#segments.get(host);
-    if (known !== undefined) return known;
-    const segment = new HiddenVm(this.#storage, segmentName(host));
-    this.#segments.set(host, segment);
-    return segment;
+    const { storage } = this.#host;
+    return getOrInsert(this.#segments, host, () => new HiddenVm(storage, segmentName(host)));
   }
 }
 

@@ -51,31 +51,3 @@ export function createShared(): Shared {
     },
   };
 }
-
-/** Returns the module with some of its methods replaced. */
-export function changed(ha: RunningHa, changes: Partial<Omit<RunningHa, 'state'>>): RunningHa {
-  return {
-    get state() {
-      return ha.state;
-    },
-    migrations: ha.migrations,
-    master: () => ha.master(),
-    term: () => ha.term(),
-    hosts: () => ha.hosts(),
-    protectionStatus: (vm) => ha.protectionStatus(vm),
-    place: (vm, except) => ha.place(vm, except),
-    measured: (measurement) => ha.measured(measurement),
-    unplace: (vm) => ha.unplace(vm),
-    dryRun: (vm, query) => ha.dryRun(vm, query),
-    failoverOf: (vm) => ha.failoverOf(vm),
-    targets: () => ha.targets(),
-    ruleObstacle: (vm) => ha.ruleObstacle(vm),
-    ruleRefusal: (vm) => ha.ruleRefusal(vm),
-    hasStalledSince: (atMs) => ha.hasStalledSince(atMs),
-    waiting: () => ha.waiting(),
-    recoveries: () => ha.recoveries(),
-    start: () => ha.start(),
-    stop: () => ha.stop(),
-    ...changes,
-  };
-}

@@ -6,6 +6,7 @@
 
 import type { HaStorage } from '../../ha/api.ts';
 import { createHa } from '../../ha/ha.ts';
+import type { HostParts } from '../../host/options.ts';
 import { productStrategies, type Strategies } from '../../scenario/scenario.ts';
 import { alwaysYes, answering, published } from './access.ts';
 import { withoutAsking } from './conventional.ts';
@@ -17,12 +18,10 @@ import { PerVmFiles } from './per-vm-file.ts';
 import { PeriodicTasks } from './periodic-tasks.ts';
 import type { ProtectionFile } from './protection-file.ts';
 import { SegmentedFile } from './segmented-file.ts';
-import { type CreateHa, changed, type HaOptions, type RunningHa, type Shared } from './shared.ts';
+import { type HaOptions, type RunningHa, type Shared } from './shared.ts';
 import { CentralFile, WitnessFile } from './single-file.ts';
 
-export interface StrategyParts {
-  readonly createHa?: CreateHa;
-}
+type StrategyParts = Pick<HostParts, 'createHa'>;
 
 /** The parts to pass to `createHost`; none for the product's own strategies. `shared` is one per cluster, see
  * `createShared`. */
@@ -55,14 +54,15 @@ function build(strategies: Strategies, shared: Shared, options: HaOptions): Runn
     file === null
       ? create(inner)
       : createHaOnFile(create, inner, { file, tasks, shared, everyoneLeads });
-  return changed(ha, {
+  const [start, stop] = [ha.start.bind(ha), ha.stop.bind(ha)];
+  return Object.assign(ha, {
     start() {
       tasks.begin();
-      ha.start();
+      start();
     },
     stop() {
       tasks.end();
-      ha.stop();
+      stop();
     },
   });
 }
@@ -111,7 +111,7 @@ function fileFor(
   shared: Shared,
   everyoneLeads: boolean,
 ): ProtectionFile | null {
-  const { self, storage, clock, members } = options;
+  const { storage } = options;
   switch (protection) {
     case 'namespace-metadata':
       return null;
@@ -120,8 +120,8 @@ function fileFor(
     case 'witness-file':
       return new WitnessFile(storage, everyoneLeads);
     case 'segmented-file':
-      return new SegmentedFile({ self, storage, clock, members, shared });
+      return new SegmentedFile(options, shared);
     case 'per-vm-file':
-      return new PerVmFiles({ self, storage, clock, shared });
+      return new PerVmFiles(options, shared);
   }
 }
