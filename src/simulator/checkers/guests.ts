@@ -2,6 +2,7 @@
 // of a VM never run at the same instant, and no instance starts without the VM's lock.
 
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
+import { getOrInsert } from '../../model/primitives/multimap.ts';
 import { diskName } from '../../model/vm/vm.ts';
 import type { Guest } from '../../ports/guests.ts';
 import type { Ledger } from './ledger.ts';
@@ -135,11 +136,6 @@ export class Guests {
   }
 
   #instances(vm: VmId): Instances {
-    let instances = this.#vms.get(vm);
-    if (instances === undefined) {
-      instances = { alive: new Map(), readEpoch: 0 };
-      this.#vms.set(vm, instances);
-    }
-    return instances;
+    return getOrInsert(this.#vms, vm, () => ({ alive: new Map(), readEpoch: 0 }));
   }
 }

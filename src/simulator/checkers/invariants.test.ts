@@ -128,19 +128,24 @@ it('passes on what a world shows, with its time, and at once', async () => {
     const seen: string[] = [];
     invariants.onViolation = ({ invariant }) => seen.push(invariant);
 
-    world.misread(machine, guest, 'disk0 block 0: nonsense');
+    world.notify('misread', machine, guest, 'disk0 block 0: nonsense');
     // A guest that nobody has started, beside the one that runs.
     const twin = { vm: guest.vm, name: 'web', epoch: guest.epoch, state: 'running', hasRead: true };
-    world.guestChanged(world.machine('h2'), twin as unknown as VirtualGuest);
+    world.notify('guestChanged', world.machine('h2'), twin as unknown as VirtualGuest);
     // A write that no copy was given.
     const stamp = { vm: 1, disk: 0, block: 0, serial: 10_000, epoch: guest.epoch };
-    world.acknowledged(machine, guest, stamp, false);
+    world.notify('acknowledged', machine, guest, stamp, false);
     const record = invariants.ledger.namespace(guest.vm);
     if (record === null) throw new Error('web has no record');
     const ballot = { counter: 10_000, host: hostId('h9'), incarnation: 1 as never };
     const forged = { ...record, metadata: {} };
-    world.reached(machine, { at: 'register.committed', object: record.id, ballot, record: forged });
-    world.daemonFailed(machine, new Error('thrown'));
+    world.notify('reached', machine, {
+      at: 'register.committed',
+      object: record.id,
+      ballot,
+      record: forged,
+    });
+    world.notify('daemonFailed', machine, new Error('thrown'));
     expect(new Set(seen)).toEqual(
       new Set([
         'no-lost-write',

@@ -79,7 +79,8 @@ function ownState({ machine, host }: Working): string | null {
   return host.manager.hosts().find((one) => one.name === machine.name)?.state ?? null;
 }
 
-function guestsOf(world: LiveWorld, name: string): { on: HostId; guest: VirtualGuest }[] {
+/** The guests of the VM that have not exited. */
+export function guestsOf(world: LiveWorld, name: string): { on: HostId; guest: VirtualGuest }[] {
   return world.machines.flatMap((machine) => {
     const guest = machine.guest(name);
     return guest === null || guest.state === 'exited' ? [] : [{ on: machine.name, guest }];

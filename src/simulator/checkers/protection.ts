@@ -2,7 +2,7 @@
 // acknowledgement, and must carry that state or a later one. Protection may end only as in a power-off: in the change
 // that releases the lock, after the guest is gone.
 
-import { haService, protectionKey, readProtection } from '../../model/ha/protection.ts';
+import { protectionOf } from '../../model/ha/protection.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
 import { isSuspendedByUser } from '../../model/snapshots/saved-memory.ts';
@@ -44,7 +44,7 @@ export class Protection {
     if (isNews) this.#acknowledged.set(vm, { epoch, protected: isProtected });
     const record = this.#record(vm);
     if (record !== null) this.#check(record, null);
-    else if (isNews) this.#say(vm, vm, `epoch ${epoch} was acknowledged and nothing is committed`);
+    else if (isNews) this.#say(vm, `epoch ${epoch} was acknowledged and nothing is committed`);
   }
 
   /** The record has become the newest; `before` was the newest until then. */
@@ -56,7 +56,7 @@ export class Protection {
    * change that. */
   takenByHa(vm: VmId, epoch: Epoch): void {
     const record = this.#record(vm);
-    if (record === null || record.lock.epoch !== epoch || stateOf(record)?.protected === true)
+    if (record === null || record.lock.epoch !== epoch || protectionOf(record)?.protected === true)
       return;
     this.#report(
       'ha-starts-protected',
@@ -71,28 +71,27 @@ export class Protection {
 
   #check(record: NamespaceRecord, before: NamespaceRecord | null): void {
     const { vm, name, lock } = record;
-    const state = stateOf(record);
+    const state = protectionOf(record);
     if (state !== null && state.epoch > lock.epoch) {
-      this.#say(vm, name, `its state is of epoch ${state.epoch}, and its lock of ${lock.epoch}`);
+      this.#say(name, `its state is of epoch ${state.epoch}, and its lock of ${lock.epoch}`);
     }
     const known = this.#acknowledged.get(vm);
     if (known === undefined) return;
     if (specOf(record).protected === false) {
       // Its user has turned protection off, which is the one way to end it while the guest runs.
       this.#acknowledged.delete(vm);
-      if (state?.protected === true) this.#say(vm, name, 'it is protected against its definition');
+      if (state?.protected === true) this.#say(name, 'it is protected against its definition');
       return;
     }
     if (isSuspendedByUser(specOf(record))) {
       // The commit of the saved memory ends it, while the guest is still there with its processors stopped.
       this.#acknowledged.delete(vm);
-      if (state?.protected === true) this.#say(vm, name, 'it is protected while it is suspended');
+      if (state?.protected === true) this.#say(name, 'it is protected while it is suspended');
       return;
     }
     if (state === null || state.epoch < known.epoch) {
       const what = state === null ? 'no state' : `the state of epoch ${state.epoch}`;
       this.#say(
-        vm,
         name,
         `epoch ${known.epoch} was acknowledged; revision ${record.revision} has ${what}`,
       );
@@ -104,41 +103,29 @@ export class Protection {
     }
     if (state.protected) {
       this.#say(
-        vm,
         name,
         `it was powered off at epoch ${state.epoch}, but is protected again at that epoch`,
       );
     } else if (lock.epoch === state.epoch && lock.holder !== null) {
       // If a later epoch has the lock, the change that ended this state was not reported.
-      this.#say(
-        vm,
-        name,
-        `its state ended at epoch ${state.epoch} while ${lock.holder} has its lock`,
-      );
-    } else {
-      if (before !== null) this.#checkEnd(record, before);
-    }
+      this.#say(name, `its state ended at epoch ${state.epoch} while ${lock.holder} has its lock`);
+    } else if (before !== null) this.#checkEnd(record, before);
   }
 
   /** The user powered the VM off, so its guest must be gone. */
   #checkEnd(record: NamespaceRecord, before: NamespaceRecord): void {
-    const state = stateOf(record);
+    const state = protectionOf(record);
     if (state === null || state.protected) return;
-    if (stateOf(before)?.protected !== true) return;
+    if (protectionOf(before)?.protected !== true) return;
     const host = this.#aliveAt(record.vm, state.epoch);
     if (host === null) return;
     this.#say(
-      record.vm,
       record.name,
       `its state ended at epoch ${state.epoch}, and its guest of that epoch is there on ${host}`,
     );
   }
 
-  #say(vm: VmId, name: string, text: string): void {
-    this.#report('protection-kept', `VM ${name === vm ? vm : name}: ${text}`);
+  #say(name: string, text: string): void {
+    this.#report('protection-kept', `VM ${name}: ${text}`);
   }
-}
-
-function stateOf(record: NamespaceRecord): Acknowledged | null {
-  return readProtection(record.metadata[haService]?.[protectionKey]);
 }

@@ -20,6 +20,7 @@
 import type { Ballot } from '../../model/ballot.ts';
 import { compareBallots, formatBallot } from '../../model/ballot.ts';
 import type { HostId, ObjectId } from '../../model/ids.ts';
+import { getOrInsert } from '../../model/primitives/multimap.ts';
 import type { ObjectRecord } from '../../model/record.ts';
 import type { Point } from '../../ports/probe.ts';
 import { contentHash } from './content-hash.ts';
@@ -79,8 +80,7 @@ export class Registers {
     // never end.
     if (number <= (this.#lastCalls.get(host) ?? 0)) this.#open.delete(host);
     this.#lastCalls.set(host, number);
-    let calls = this.#open.get(host);
-    if (calls === undefined) this.#open.set(host, (calls = new Map()));
+    const calls = getOrInsert(this.#open, host, () => new Map());
     const floor = this.#register(object).seen;
     calls.set(object, { name: `call ${number} of ${host}`, number, floor, proposed: new Set() });
   }
@@ -115,9 +115,8 @@ export class Registers {
 
   returned(host: HostId, { object, call: number, outcome, record, read }: Returned): void {
     const register = this.#register(object);
-    const open = this.#open.get(host)?.get(object);
-    const call = open?.number === number ? open : null;
-    if (call === null) {
+    const call = this.#open.get(host)?.get(object);
+    if (call?.number !== number) {
       this.#say(object, `call ${number} of ${host} ended without having begun`);
       return;
     }
@@ -234,8 +233,7 @@ export class Registers {
 
   #content(register: Register, record: ObjectRecord): Content {
     const { revision } = record;
-    let contents = register.contents.get(revision);
-    if (contents === undefined) register.contents.set(revision, (contents = []));
+    const contents = getOrInsert(register.contents, revision, () => []);
     const hash = contentHash(record);
     let content = contents.find((one) => one.hash === hash);
     if (content === undefined) {
@@ -246,18 +244,13 @@ export class Registers {
   }
 
   #register(object: ObjectId): Register {
-    let register = this.#registers.get(object);
-    if (register === undefined) {
-      register = {
-        seen: nothing,
-        first: null,
-        newest: null,
-        chain: new Map(),
-        contents: new Map(),
-      };
-      this.#registers.set(object, register);
-    }
-    return register;
+    return getOrInsert(this.#registers, object, () => ({
+      seen: nothing,
+      first: null,
+      newest: null,
+      chain: new Map(),
+      contents: new Map(),
+    }));
   }
 
   #say(object: ObjectId, text: string): void {

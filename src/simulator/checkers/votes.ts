@@ -4,6 +4,7 @@
 
 import { type Ballot, compareBallots, formatBallot } from '../../model/ballot.ts';
 import type { HostId, ObjectId } from '../../model/ids.ts';
+import { getOrInsert } from '../../model/primitives/multimap.ts';
 import {
   groupsOf,
   majority,
@@ -109,12 +110,13 @@ export class Votes {
   }
 
   #ballots(object: ObjectId): Ballots {
-    let ballots = this.#objects.get(object);
-    if (ballots === undefined) {
-      ballots = { highest: new Map(), open: new Map(), newest: null, former: new Set() };
-      this.#objects.set(object, ballots);
-    }
-    return ballots;
+    const empty = (): Ballots => ({
+      highest: new Map(),
+      open: new Map(),
+      newest: null,
+      former: new Set(),
+    });
+    return getOrInsert(this.#objects, object, empty);
   }
 
   #say(object: ObjectId, text: string): void {

@@ -2,6 +2,7 @@
 // applied, fault points become steps at the times when they fired, and the final healing is written out.
 
 import type { Scenario, ScenarioVm, Step, StepKind } from '../../scenario/scenario.ts';
+import { devicesOf } from './draw/choices.ts';
 import { cephEnds } from './ending/ceph.ts';
 import type { Exploration } from './explore-run.ts';
 import type { Plan } from './plan.ts';
@@ -84,11 +85,11 @@ function recovery(plan: Plan, { done }: Exploration): StepKind[] {
   }
   return [
     { kind: 'heal', network: 'both' },
-    ...scenario.cluster.hosts.flatMap(({ name: host, devices = [] }): StepKind[] => {
+    ...scenario.cluster.hosts.flatMap((one): StepKind[] => {
+      const { name: host, devices = [] } = one;
       if (abandoned.includes(host)) return [{ kind: 'crash', host }];
-      const disks = [{ host }, ...devices.map(({ name }) => ({ host, device: name }))];
       return [
-        ...disks.flatMap((on: { host: string; device?: string }): StepKind[] => [
+        ...devicesOf(one).flatMap((on): StepKind[] => [
           { kind: failed.has(nameOfDisk(host, on.device)) ? 'repairDisk' : 'freeDisk', ...on },
           { kind: 'slowDisk', ...on, byMs: 0 },
           { kind: 'flakyDisk', ...on, errorShare: 0 },

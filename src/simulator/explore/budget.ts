@@ -10,6 +10,7 @@ import { haLimits } from '../../ha/limits.ts';
 import { type Ballot, compareBallots } from '../../model/ballot.ts';
 import type { HostId, ObjectId } from '../../model/ids.ts';
 import { hostsNeeded, replicaCount } from '../../model/policy.ts';
+import { getOrInsert } from '../../model/primitives/multimap.ts';
 import {
   type Component,
   components,
@@ -21,8 +22,8 @@ import {
 import type { Point } from '../../ports/probe.ts';
 import type { StepKind } from '../../scenario/scenario.ts';
 import type { VirtualDisk } from '../world/disk/disk.ts';
-import type { Machine } from '../world/machine.ts';
-import type { Observer, World } from '../world/world.ts';
+import { type Machine, type Observer } from '../world/machine.ts';
+import type { World } from '../world/world.ts';
 
 /** `policy`: no more hosts lose power at a time than each object tolerates; `data`: only the loss of disks is bounded;
  * `none`: nothing is bounded, and data may be lost. */
@@ -72,11 +73,7 @@ export class Budget implements Observer {
   reached(_machine: Machine, point: Point): void {
     if (point.at !== 'register.accepting' && point.at !== 'register.committed') return;
     const { object, ballot, record } = point;
-    let known = this.#objects.get(object);
-    if (known === undefined) {
-      known = { committed: null, proposed: null };
-      this.#objects.set(object, known);
-    }
+    const known = getOrInsert(this.#objects, object, () => ({ committed: null, proposed: null }));
     if (isNewer(ballot, known.proposed)) known.proposed = { ballot, record };
     if (point.at === 'register.committed' && isNewer(ballot, known.committed)) {
       known.committed = { ballot, record };
@@ -97,8 +94,7 @@ export class Budget implements Observer {
     if (isDisturbance(admitted))
       this.#disturbedMs = Math.max(this.#disturbedMs, now + (goesOnMs[admitted.kind] ?? 0));
     if (admitted.kind === 'failDisk' || admitted.kind === 'restoreDisk') {
-      const { host, device } = admitted;
-      this.#lost.add(device === undefined ? host : this.#world.machine(host).device(device).store);
+      this.#lost.add(this.#storeOf(admitted.host, admitted.device));
       this.#quietUntilMs = now + quietMs;
     }
     return admitted;
@@ -106,16 +102,14 @@ export class Budget implements Observer {
 
   #admitted(step: StepKind): StepKind | null {
     if (isDisturbance(step) && this.#world.nowMs() < this.#quietUntilMs) return null;
-    // A corrupt replica is a failure until it is repaired, and the cluster need not survive a second one. (A guest's
-    // exit fails no replica: the next guest reads everything.)
+    // A guest's exit fails no replica: the next guest reads everything.
     const isSecond = isDisturbance(step) && step.kind !== 'killGuest';
-    if (isSecond && this.#disks().some((disk) => disk.isRotten)) return null;
+    if (isSecond && hasRot(this.#world)) return null;
     switch (step.kind) {
       case 'crash':
-        if (this.#faultBound === 'data' || this.#standsPowerLoss(step.host)) return step;
-        return { kind: 'stopDaemon', host: step.host };
+        return this.#standsPowerLoss(step.host) ? step : { kind: 'stopDaemon', host: step.host };
       case 'shutdown':
-        return this.#faultBound === 'data' || this.#standsPowerLoss(step.host) ? step : null;
+        return this.#standsPowerLoss(step.host) ? step : null;
       case 'boot':
         // The end of a loss of power that was made milder.
         return this.#faultBound === 'policy' && this.#world.machine(step.host).isPowered
@@ -128,7 +122,7 @@ export class Budget implements Observer {
       case 'pullDisk':
       case 'flakyDisk':
         // Writes that were not synced may be lost there, as if the host had lost its power.
-        return this.#faultBound === 'data' || this.#standsPowerLoss(step.host) ? step : null;
+        return this.#standsPowerLoss(step.host) ? step : null;
       case 'corruptDisk':
         return this.#standsRot(step.host) ? step : null;
       case 'repairDisk':
@@ -159,13 +153,19 @@ export class Budget implements Observer {
     return often <= haLimits.hungRestarts;
   }
 
-  /** Whether all has been well for a while, and other hosts hold everything that this host holds, too. */
-  #standsRot(host: string): boolean {
+  /** Whether all has been well for a while, no record is about to change, and each one `stands` the fault. */
+  #isCalmAndAll(stands: (record: ObjectRecord) => boolean): boolean {
     if (this.#disturbedMs > 0 && this.#world.nowMs() < this.#disturbedMs + quietMs) return false;
     if (!this.#isWell()) return false;
     return [...this.#objects.values()].every(({ committed, proposed }) => {
       if (committed === null || isNewer(proposed?.ballot ?? null, committed)) return false;
-      const { record } = committed;
+      return stands(committed.record);
+    });
+  }
+
+  /** Whether other hosts hold everything that this host holds, too. */
+  #standsRot(host: string): boolean {
+    return this.#isCalmAndAll((record) => {
       if (record.kind !== 'disk') return true;
       if (isChanging(record)) return false;
       const copies = components(record.blueprint);
@@ -195,6 +195,7 @@ export class Budget implements Observer {
 
   /** Whether no object has more failed hosts than it tolerates if this one fails, too. */
   #standsPowerLoss(host: string): boolean {
+    if (this.#faultBound === 'data') return true;
     return [...this.#objects.values()].every(({ committed }) => {
       if (committed === null) return false;
       const { record } = committed;
@@ -223,17 +224,10 @@ export class Budget implements Observer {
     return [...down, ...stale.map((one) => one.host as string)];
   }
 
-  /** Whether all has been well for a while, and each object can do without this host, or this device of it, for
-   * ever. */
+  /** Whether each object can do without this host, or this device of it, for ever. */
   #standsDiskLoss(host: string, device: string | undefined): boolean {
-    const world = this.#world;
-    if (this.#disturbedMs > 0 && world.nowMs() < this.#disturbedMs + quietMs) return false;
-    if (!this.#isWell()) return false;
-    const store = device === undefined ? host : world.machine(host).device(device).store;
-    return [...this.#objects.values()].every(({ committed, proposed }) => {
-      if (committed === null || isNewer(proposed?.ballot ?? null, committed)) return false;
-      const { record } = committed;
-      if (device !== undefined) return this.#standsLossOf(record, store);
+    return this.#isCalmAndAll((record) => {
+      if (device !== undefined) return this.#standsLossOf(record, this.#storeOf(host, device));
       const voters = votersOf(record).map((voter) => voter.host as string);
       if (!voters.includes(host)) return this.#standsLossOf(record, host);
       const gone = voters.filter((voter) => voter === host || this.#lost.has(voter)).length;
@@ -260,18 +254,24 @@ export class Budget implements Observer {
     return this.#lost.has(host) || this.#lost.has(store);
   }
 
+  /** The host stands for its main device. */
+  #storeOf(host: string, device: string | undefined): string {
+    return device === undefined ? host : this.#world.machine(host).device(device).store;
+  }
+
   #disk(host: string, device: string | undefined): VirtualDisk {
     const machine = this.#world.machine(host);
     return device === undefined ? machine.disk : machine.device(device).disk;
   }
+}
 
-  #disks(): VirtualDisk[] {
-    return this.#world.machines.flatMap((machine) => machine.disks);
-  }
+/** A corrupt replica is a failure until it is repaired, and the cluster need not survive a second one. */
+export function hasRot({ machines }: World): boolean {
+  return machines.some(({ disks }) => disks.some((disk) => disk.isRotten));
 }
 
 /** The replicas of each stripe. */
-function stripesOf({ blueprint: { mirrors } }: DiskRecord): Component[][] {
+export function stripesOf({ blueprint: { mirrors } }: DiskRecord): Component[][] {
   const stripes = mirrors[0]?.stripes ?? [];
   return stripes.map((_, index) => mirrors.flatMap((mirror) => mirror.stripes[index] ?? []));
 }

@@ -13,8 +13,8 @@ import { play } from '../run/script.ts';
 import { createWorld, setUp } from '../run/set-up.ts';
 import { applyUnannounced } from '../run/steps.ts';
 import type { Machine } from '../world/machine.ts';
-import type { World } from '../world/world.ts';
-import { hasLostData } from './budget.ts';
+import { type World, type WorldOptions } from '../world/world.ts';
+import { hasLostData, hasRot } from './budget.ts';
 import { cephEnds } from './ending/ceph.ts';
 import {
   diskChangeProblems,
@@ -31,12 +31,9 @@ import { UpdateAudit } from './ending/update-audit.ts';
 import { type Done, Faults } from './faults.ts';
 import type { Plan } from './plan.ts';
 
-export interface ExploreOptions {
+export interface ExploreOptions extends Pick<WorldOptions, 'settle' | 'crc32' | 'log'> {
   /** Runs only the fault phase, and does not check that the cluster recovers. */
   readonly skipsRecovery?: boolean;
-  readonly settle: () => void;
-  readonly crc32?: (bytes: Uint8Array) => number;
-  readonly log: ((line: string) => void) | null;
 }
 
 export interface Exploration {
@@ -145,9 +142,7 @@ function recover(
 ): string[] {
   if (isBroken() || plan.faultBound === 'none') return [];
   world.tell('the faults stop');
-  // A corrupt replica is a failure until it is repaired, and the cluster need not survive a second one.
-  const isRotten = world.machines.some((one) => one.disks.some((disk) => disk.isRotten));
-  const abandoned = isRotten ? [] : plan.abandoned;
+  const abandoned = hasRot(world) ? [] : plan.abandoned;
   invariants.stepApplied(null);
   healAll(world, plan, abandoned);
   let cut = plan.cutFromCeph;

@@ -6,8 +6,8 @@ import type { Point } from '../../ports/probe.ts';
 import type { ScenarioVm, StepKind } from '../../scenario/scenario.ts';
 import { apply } from '../run/steps.ts';
 import type { VirtualGuest } from '../world/guest/guest.ts';
-import type { Machine } from '../world/machine.ts';
-import type { Observer, World } from '../world/world.ts';
+import { type Machine, type Observer } from '../world/machine.ts';
+import type { World } from '../world/world.ts';
 import { Budget } from './budget.ts';
 import { type FaultPoint, stepsOf } from './fault-points/actions.ts';
 import { isMigrationPoint, type Migrating } from './fault-points/migration.ts';
@@ -98,12 +98,8 @@ export class Faults implements Observer {
     const victim = (faultPoint.victim && ends[faultPoint.victim]) ?? machine.name;
     const others = world.machines.filter((one) => one.name !== victim && !one.isFrozen);
     const names = others.map((one) => one.name);
-    const {
-      begin,
-      end,
-      endAfterMs,
-      afterwards = [],
-    } = stepsOf(faultPoint, victim, names, migrating);
+    const steps = stepsOf(faultPoint, victim, names, migrating);
+    const { begin, end = [], endAfterMs = faultPoint.lastsMs, afterwards = [] } = steps;
     for (const step of begin) this.apply(step, at);
     this.#later(endAfterMs, end, at);
     this.#later(endAfterMs + afterwardsMs, afterwards, at);

@@ -1,5 +1,6 @@
 // A plan says what a run attempts. `Budget` decides at run time what the cluster must survive.
 
+import type { ScenarioCluster } from '../../scenario/cluster.ts';
 import type { Scenario, Step } from '../../scenario/scenario.ts';
 import type { Workload } from '../world/guest/program.ts';
 import type { FaultBound } from './budget.ts';
@@ -18,12 +19,20 @@ export interface Plan {
   readonly cutFromCeph?: string;
 }
 
+export function withScenario(plan: Plan, change: Partial<Scenario>): Plan {
+  return { ...plan, scenario: { ...plan.scenario, ...change } };
+}
+
+export function withCluster(plan: Plan, change: Partial<ScenarioCluster>): Plan {
+  return withScenario(plan, { cluster: { ...plan.scenario.cluster, ...change } });
+}
+
 /** Adds steps, except those after the plan's end, and fault points. */
-export function extended(plan: Plan, more: readonly Step[], points: readonly FaultPoint[]): Plan {
+export function extended(plan: Plan, more: readonly Step[], points: FaultPoint[] = []): Plan {
   const { scenario, faultPoints } = plan;
   const steps = [...scenario.steps, ...more.filter(({ atMs }) => atMs < scenario.durationMs)];
   steps.sort((a, b) => a.atMs - b.atMs);
-  return { ...plan, scenario: { ...scenario, steps }, faultPoints: [...faultPoints, ...points] };
+  return { ...withScenario(plan, { steps }), faultPoints: [...faultPoints, ...points] };
 }
 
 /** Drops all that happens in this first share of the plan's time. */
@@ -31,5 +40,5 @@ export function calmed(plan: Plan, share: number): Plan {
   const untilMs = share * plan.scenario.durationMs;
   const steps = plan.scenario.steps.filter(({ atMs }) => atMs >= untilMs);
   const faultPoints = plan.faultPoints.filter(({ fromMs }) => fromMs >= untilMs);
-  return { ...plan, scenario: { ...plan.scenario, steps }, faultPoints };
+  return { ...withScenario(plan, { steps }), faultPoints };
 }

@@ -3,10 +3,10 @@
 //
 // Each smaller plan has different random delays, so every candidate is run and nothing is inferred.
 
-import type { Scenario, ScenarioHost, ScenarioVm, Step } from '../../scenario/scenario.ts';
+import type { ScenarioVm, Step } from '../../scenario/scenario.ts';
 import { defaultWorkload } from '../run/set-up.ts';
 import type { FaultPoint } from './fault-points/actions.ts';
-import type { Plan } from './plan.ts';
+import { type Plan, withCluster, withScenario } from './plan.ts';
 
 /** Runs a plan. Returns when, from time 0, it failed in the wanted way; null: it did not. */
 export type Fails = (plan: Plan) => { readonly atMs: number } | null;
@@ -78,14 +78,9 @@ function faultsOf({ scenario, faultPoints }: Plan): Fault[] {
 }
 
 function withFaults(plan: Plan, faults: readonly Fault[]): Plan {
-  return {
-    ...plan,
-    faultPoints: faults.flatMap((fault) => ('faultPoint' in fault ? [fault.faultPoint] : [])),
-    scenario: {
-      ...plan.scenario,
-      steps: faults.flatMap((fault) => ('step' in fault ? [fault.step] : [])),
-    },
-  };
+  const steps = faults.flatMap((fault) => ('step' in fault ? [fault.step] : []));
+  const faultPoints = faults.flatMap((fault) => ('faultPoint' in fault ? [fault.faultPoint] : []));
+  return { ...withScenario(plan, { steps }), faultPoints };
 }
 
 function size({ scenario, faultPoints, abandoned, workload, turnMs }: Plan): number {
@@ -111,30 +106,20 @@ function until(plan: Plan, atMs: number): Plan {
   const { scenario } = plan;
   const durationMs = Math.min(scenario.durationMs, Math.ceil(Math.max(atMs, 0)) + 1);
   const steps = scenario.steps.filter((step) => step.atMs < durationMs);
-  return { ...plan, scenario: { ...scenario, steps, durationMs } };
-}
-
-type Cluster = Scenario['cluster'];
-
-function changed(plan: Plan, cluster: Partial<Cluster>): Plan {
-  const { scenario } = plan;
-  return { ...plan, scenario: { ...scenario, cluster: { ...scenario.cluster, ...cluster } } };
+  return withScenario(plan, { steps, durationMs });
 }
 
 /** Null if no host has more than its main device. */
 function withoutDevices(plan: Plan): Plan | null {
   const { scenario } = plan;
   if (scenario.cluster.hosts.every(({ devices }) => devices === undefined)) return null;
-  const hosts = scenario.cluster.hosts.map((host): ScenarioHost => {
-    const { devices: _, ...plain } = host;
-    return plain;
-  });
+  const hosts = scenario.cluster.hosts.map(({ devices: _, ...plain }) => plain);
   const vms = scenario.vms.map((vm) => {
     const { deviceClass: _, ...policy } = vm.policy;
     return { ...vm, policy };
   });
   const steps = scenario.steps.filter((step) => !('device' in step));
-  return changed({ ...plan, scenario: { ...scenario, vms, steps } }, { hosts });
+  return withCluster(withScenario(plan, { vms, steps }), { hosts });
 }
 
 /** Each returns a simpler plan, or null if the plan is as simple as that already. */
@@ -145,12 +130,14 @@ const simplifications: readonly ((plan: Plan) => Plan | null)[] = [
   (plan) => (plan.abandoned.length === 0 ? null : { ...plan, abandoned: [] }),
   (plan) => {
     const { loss } = plan.scenario.cluster;
-    return loss.storage + loss.ha === 0 ? null : changed(plan, { loss: { storage: 0, ha: 0 } });
+    return loss.storage + loss.ha === 0 ? null : withCluster(plan, { loss: { storage: 0, ha: 0 } });
   },
   (plan) =>
-    Object.keys(plan.scenario.cluster.drift).length === 0 ? null : changed(plan, { drift: {} }),
+    Object.keys(plan.scenario.cluster.drift).length === 0 ? null : withCluster(plan, { drift: {} }),
   (plan) =>
-    Object.keys(plan.scenario.cluster.options).length === 0 ? null : changed(plan, { options: {} }),
+    Object.keys(plan.scenario.cluster.options).length === 0
+      ? null
+      : withCluster(plan, { options: {} }),
 ];
 
 function withoutVm(plan: Plan, vm: ScenarioVm): Plan {
@@ -159,7 +146,7 @@ function withoutVm(plan: Plan, vm: ScenarioVm): Plan {
     .filter((one) => one.name !== vm.name)
     .map((one) => ({ ...one, after: one.after.filter((name) => name !== vm.name) }));
   const steps = scenario.steps.filter((step) => !('vm' in step) || step.vm !== vm.name);
-  return { ...plan, scenario: { ...scenario, vms, steps } };
+  return withScenario(plan, { vms, steps });
 }
 
 /** Null if a VM is on that host, names it in its affinity, or may have components there. */
@@ -174,16 +161,9 @@ function withoutHost(plan: Plan, host: string): Plan | null {
   const hosts = scenario.cluster.hosts.filter((one) => one.name !== host);
   if (isNeeded || hosts.length <= (scenario.cluster.admission?.hostFailures ?? 0)) return null;
   const { [host]: _, ...drift } = scenario.cluster.drift;
-  return {
-    ...changed(
-      { ...plan, scenario: { ...scenario, steps: stepsWithout(scenario.steps, host) } },
-      {
-        hosts,
-        drift,
-      },
-    ),
-    abandoned: plan.abandoned.filter((one) => one !== host),
-  };
+  const rest = withScenario(plan, { steps: stepsWithout(scenario.steps, host) });
+  const abandoned = plan.abandoned.filter((one) => one !== host);
+  return { ...withCluster(rest, { hosts, drift }), abandoned };
 }
 
 function stepsWithout(steps: readonly Step[], host: string): Step[] {

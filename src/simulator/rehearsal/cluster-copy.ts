@@ -11,8 +11,8 @@ import { advance, advanceUntil, fulfilled, type Script } from '../run/script.ts'
 import { createWorld, type SetUpOptions, setUp } from '../run/set-up.ts';
 import { apply } from '../run/steps.ts';
 import type { VirtualGuest } from '../world/guest/guest.ts';
-import type { Machine } from '../world/machine.ts';
-import type { Observer, World } from '../world/world.ts';
+import { type Machine, type Observer } from '../world/machine.ts';
+import type { World } from '../world/world.ts';
 import { scenarioOf } from './model-scenario.ts';
 
 export type Engine = Pick<SetUpOptions, 'settle' | 'crc32'>;

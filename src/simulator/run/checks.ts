@@ -13,9 +13,10 @@ import {
   type Sight,
   seenFor,
 } from '../../scenario/verdicts.ts';
+import { guestsOf } from '../checkers/liveness.ts';
 import type { VirtualGuest } from '../world/guest/guest.ts';
-import type { Machine } from '../world/machine.ts';
-import type { Observer, World } from '../world/world.ts';
+import { type Machine, type Observer } from '../world/machine.ts';
+import type { World } from '../world/world.ts';
 import type { RunRecord } from './record.ts';
 import type { Request } from './steps.ts';
 
@@ -135,10 +136,7 @@ export class Checks implements Observer, Sight {
   }
 
   stateOf(vm: string, allWaiting = () => this.#waiting()): Seen {
-    const guests = this.#world.machines.flatMap((machine) => {
-      const guest = machine.guest(vm);
-      return guest === null || guest.state === 'exited' ? [] : [{ on: machine.name, guest }];
-    });
+    const guests = guestsOf(this.#world, vm);
     const running = guests.filter(({ guest }) => guest.state === 'running');
     if (running.length > 0) {
       return { state: 'running', detail: running.map(({ on }) => on).join(' and ') };

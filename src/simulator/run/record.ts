@@ -5,8 +5,8 @@ import type { HostId } from '../../model/ids.ts';
 import type { Point } from '../../ports/probe.ts';
 import { RunCounts } from '../../scenario/run-counts.ts';
 import type { VirtualGuest } from '../world/guest/guest.ts';
-import type { Machine } from '../world/machine.ts';
-import type { Observer, World } from '../world/world.ts';
+import { type Machine, type Observer } from '../world/machine.ts';
+import type { World } from '../world/world.ts';
 
 interface Instance {
   readonly machine: HostId;

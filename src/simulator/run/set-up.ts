@@ -1,7 +1,6 @@
 // Sets a scenario's world up for time 0: all hosts are up, all VMs are created, and the powered-on ones run on their
 // hosts and are protected.
 
-import type { HostParts } from '../../host/options.ts';
 import type { VmRequest } from '../../manager/api.ts';
 import { type HostId, hostId } from '../../model/ids.ts';
 import { type Timings, timings } from '../../model/limits.ts';
@@ -11,21 +10,15 @@ import { applySettings } from '../../scenario/steps/capacity.ts';
 import { hiddenVms } from '../strategies/hidden-vms.ts';
 import { cephDefinition } from '../world/ceph/ceph.ts';
 import type { Workload } from '../world/guest/program.ts';
-import type { Machine } from '../world/machine.ts';
-import type { Process } from '../world/process.ts';
+import { type Machine, type MachineOptions } from '../world/machine.ts';
 import { virtualSoftware } from '../world/software.ts';
 import { World } from '../world/world.ts';
 import { advance, advanceUntil, fulfilled, type Script } from './script.ts';
 
-export interface SetUpOptions {
+export interface SetUpOptions extends Omit<MachineOptions, 'seed' | 'timings' | 'workload'> {
   /** Used in place of the scenario's seed. */
   readonly seed?: number;
-  readonly settle: () => void;
-  readonly crc32?: (bytes: Uint8Array) => number;
-  readonly log: ((line: string) => void) | null;
   readonly workload?: Workload;
-  readonly turnMs?: number;
-  readonly parts?: (machine: Machine, process: Process) => HostParts;
 }
 
 /** Like the guest of the demo: one write a second, to a few blocks. */
@@ -46,6 +39,7 @@ function timingsOf(scenario: Scenario): Timings {
 export function createWorld(scenario: Scenario, options: SetUpOptions): World {
   const { cluster } = scenario;
   const world = new World({
+    ...options,
     seed: options.seed ?? scenario.seed,
     hosts: cluster.hosts.map((host) => ({ ...host, drift: cluster.drift[host.name] ?? 0 })),
     networks: cluster.networks,
@@ -53,11 +47,6 @@ export function createWorld(scenario: Scenario, options: SetUpOptions): World {
     ...(cluster.backend === 'ceph' ? { ceph: scenarioCeph } : {}),
     timings: timingsOf(scenario),
     workload: options.workload ?? defaultWorkload,
-    turnMs: options.turnMs ?? 0,
-    settle: options.settle,
-    log: options.log,
-    ...(options.crc32 === undefined ? {} : { crc32: options.crc32 }),
-    ...(options.parts === undefined ? {} : { parts: options.parts }),
   });
   for (const { name, accelerator = 'none' } of cluster.hosts) {
     const machine = world.machine(name);

@@ -13,7 +13,7 @@ export type Request = Promise<Reply> | null;
 /** Applies the step and writes it to the trace, with any error that its user gets. `vms`: the VMs of the scenario. */
 export function apply(world: World, step: StepKind, vms: readonly ScenarioVm[]): Request {
   world.tell(stepText(step));
-  world.stepApplied(step);
+  world.notify('stepApplied', step);
   return applyUnannounced(world, step, vms);
 }
 

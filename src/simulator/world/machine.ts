@@ -19,6 +19,7 @@ import type { HostSoftware } from '../../ports/host-software.ts';
 import type { LoadPort } from '../../ports/hypervisor/load.ts';
 import type { MailSender, WebhookSender } from '../../ports/notifications.ts';
 import type { Point } from '../../ports/probe.ts';
+import type { StepKind } from '../../scenario/steps/steps.ts';
 import type { VirtualCeph } from './ceph/ceph.ts';
 import { VirtualProvider } from './ceph/provider.ts';
 import type { Copies } from './copies/copies.ts';
@@ -44,6 +45,46 @@ import { LocalStreams } from './streams.ts';
 import type { VirtualTime } from './time.ts';
 import { VirtualThreads } from './workers/threads.ts';
 
+export interface MachineOptions {
+  readonly seed: number;
+  readonly timings: Timings;
+  readonly workload: Workload;
+  /** Turn of the daemons' event loops, see `Process`. */
+  readonly turnMs?: number;
+  /** Runs all promise reactions that are due. */
+  readonly settle: () => void;
+  /** The fast CRC-32 of the machine that this runs on; absent: the model's, which takes longer. */
+  readonly crc32?: (bytes: Uint8Array) => number;
+  /** Receives each line of the trace; null: no trace is produced. */
+  readonly log: ((line: string) => void) | null;
+  readonly parts?: (machine: Machine, process: Process) => HostParts;
+}
+
+/** Told of everything in the world, as it happens. */
+export interface Observer {
+  reached?(machine: Machine, point: Point): void;
+  stepApplied?(step: StepKind): void;
+  guestChanged?(machine: Machine, guest: VirtualGuest): void;
+  misread?(machine: Machine, reader: DiskWriter, problem: string): void;
+  /** After a migration, the guest has continued from an older state than another instance had reached. */
+  resumedStale?(machine: Machine, guest: DiskWriter, problem: string): void;
+  /** The write has been acknowledged to its writer; `isDurable`: it was a write-through (FUA). */
+  acknowledged?(machine: Machine, writer: DiskWriter, stamp: Stamp, isDurable: boolean): void;
+  /** A write came too late on storage that all hosts see: a newer guest had already used the disk. */
+  staleWrite?(path: string, problem: string): void;
+  /** A backup or a clone is no instant of its source. */
+  badCopy?(problem: string): void;
+  emitted?(machine: Machine, event: ClusterEvent): void;
+  /** A user has asked for the VM to be removed; `isUnderWay` says whether that user still waits for the answer. */
+  removing?(vm: VmId, isUnderWay: () => boolean): void;
+  hostRemoved?(host: HostId): void;
+  /** The daemon has thrown an error of its own code, and ends if nobody caught that; else it has logged it. */
+  daemonFailed?(machine: Machine, error: unknown): void;
+  wrote?(machine: Machine, file: string, offset: number, bytes: Uint8Array): void;
+}
+
+export type News<Event extends keyof Observer> = Parameters<Required<Observer>[Event]>;
+
 /** What a machine needs of the world around it. */
 export interface Surroundings {
   readonly time: VirtualTime;
@@ -57,15 +98,7 @@ export interface Surroundings {
   areLinked(choice: 'storage', a: HostId, b: HostId): boolean;
   /** All hosts that have ever joined. */
   readonly members: readonly Member[];
-  readonly options: {
-    readonly seed: number;
-    readonly timings: Timings;
-    readonly workload: Workload;
-    readonly turnMs?: number;
-    readonly log: ((line: string) => void) | null;
-    readonly crc32?: (bytes: Uint8Array) => number;
-    readonly parts?: (machine: Machine, process: Process) => HostParts;
-  };
+  readonly options: MachineOptions;
   /** What belongs to a VM wherever its guest runs. */
   vm(of: DisksOfVm): {
     readonly truth: DiskTruth;
@@ -75,15 +108,7 @@ export interface Surroundings {
   load(name: string): GuestLoad;
   /** The shared disk at this path, for a guest of the VM; created when it is first asked for. */
   sharedDisk(path: string, vm: VmId): SharedDisk;
-  reached(machine: Machine, point: Point): void;
-  guestChanged(machine: Machine, guest: VirtualGuest): void;
-  misread(machine: Machine, reader: DiskWriter, problem: string): void;
-  resumedStale(machine: Machine, guest: DiskWriter, problem: string): void;
-  acknowledged(machine: Machine, writer: DiskWriter, stamp: Stamp, isDurable: boolean): void;
-  emitted(machine: Machine, event: ClusterEvent): void;
-  removing(vm: VmId, isUnderWay: () => boolean): void;
-  hostRemoved(host: HostId): void;
-  daemonFailed(machine: Machine, error: unknown): void;
+  notify<Event extends keyof Observer>(event: Event, ...news: News<Event>): void;
   logged(machine: Machine, room: string, message: string): void;
   tell(message: string): void;
 }
@@ -310,16 +335,17 @@ export class Machine {
     const process = new Process(time, this.#clock, this.#world.options.turnMs, phase);
     this.#process = process;
     process.onError = (error) => {
-      this.#world.daemonFailed(this, error);
+      this.#world.notify('daemonFailed', this, error);
       if (process.isAlive) this.#failed(`ends: ${String(error)}`);
     };
     this.#start(process).then(
       (host) => {
         if (!process.isAlive) return;
-        const removing = this.#world.removing.bind(this.#world);
-        const manager = overheardManager(host.manager, process, removing);
+        const manager = overheardManager(host.manager, process, (...removal) =>
+          this.#world.notify('removing', ...removal),
+        );
         this.host = Object.assign(host, { manager });
-        host.manager.onEvent((event) => this.#world.emitted(this, event));
+        host.manager.onEvent((event) => this.#world.notify('emitted', this, event));
       },
       (error: unknown) => {
         if (!process.isAlive) return;
@@ -547,10 +573,12 @@ export class Machine {
     return {
       log: overheardLog(thread, {
         traced: (room, text) => world.options.log !== null && world.logged(this, room, text),
-        unexpected: (error) => world.daemonFailed(this, error),
+        unexpected: (error) => world.notify('daemonFailed', this, error),
       }),
       // What a dead daemon still does has no effect, so observers are not notified.
-      probe: { reached: (point: Point) => void (thread.isAlive && world.reached(this, point)) },
+      probe: {
+        reached: (point: Point) => void (thread.isAlive && world.notify('reached', this, point)),
+      },
       streams: this.streams.attach(thread),
     };
   }
@@ -577,10 +605,9 @@ export class Machine {
       diskBytes,
       sharedDisk: (path) => world.sharedDisk(path, of.vm),
       workload: world.options.workload,
-      misread: (reader, problem) => world.misread(this, reader, problem),
-      resumedStale: (guest, problem) => world.resumedStale(this, guest, problem),
-      acknowledged: (writer, stamp, isDurable) =>
-        world.acknowledged(this, writer, stamp, isDurable),
+      misread: (reader, problem) => world.notify('misread', this, reader, problem),
+      resumedStale: (guest, problem) => world.notify('resumedStale', this, guest, problem),
+      acknowledged: (...write) => world.notify('acknowledged', this, ...write),
     };
   }
 
@@ -591,6 +618,6 @@ export class Machine {
     }
     if (this.incoming.delete(guest)) this.guests.set(guest.vm, guest);
     if (guest.isClearedAway) this.guests.delete(guest.vm);
-    this.#world.guestChanged(this, guest);
+    this.#world.notify('guestChanged', this, guest);
   }
 }

@@ -95,16 +95,16 @@ interface Direction {
   lastArrivalMs: number;
   /** Frames that ran into a cut link and are sent again when it is healed. */
   stuck: Uint8Array[];
+  /** The receiving process has been notified of the session. */
+  isTold: boolean;
 }
 
 class Session {
   readonly a: Endpoint;
   readonly b: Endpoint;
-  readonly toA: Direction = { lastArrivalMs: 0, stuck: [] };
-  readonly toB: Direction = { lastArrivalMs: 0, stuck: [] };
+  readonly toA: Direction = { lastArrivalMs: 0, stuck: [], isTold: false };
+  readonly toB: Direction = { lastArrivalMs: 0, stuck: [], isTold: false };
   isBroken = false;
-  toldA = false;
-  toldB = false;
 
   constructor(a: Endpoint, b: Endpoint) {
     this.a = a;
@@ -190,7 +190,7 @@ export class VirtualNetwork {
       },
       send: (to, chunks, sent) => {
         const session = endpoint.sessions.get(to);
-        if (session === undefined || !isTold(session, endpoint)) return false;
+        if (session === undefined || !session.to(host).isTold) return false;
         let isSent = true;
         // A daemon that is frozen while it sends does so when it resumes, on the same session.
         receiver.receive(() => {
@@ -216,8 +216,8 @@ export class VirtualNetwork {
     if (!this.#isOpen(a.host, b.host) || b.receiver.isFrozen) return null;
     if (this.refusesLanes.has(a.host) || this.refusesLanes.has(b.host)) return null;
     const session = new Session(a, b);
-    session.toldA = true;
-    session.toldB = true;
+    session.toA.isTold = true;
+    session.toB.isTold = true;
     this.#lanes.add(session);
     return [this.#laneEnd(session, a, b.host), this.#laneEnd(session, b, a.host)];
   }
@@ -374,24 +374,17 @@ export class VirtualNetwork {
     const session = new Session(a, b);
     a.sessions.set(hostB, session);
     b.sessions.set(hostA, session);
-    this.#tellUp(a, session, () => {
-      session.toldA = true;
-      a.events?.up(hostB);
-    });
-    this.#tellUp(b, session, () => {
-      session.toldB = true;
-      b.events?.up(hostA);
-    });
+    this.#tellUp(a, hostB, session);
+    this.#tellUp(b, hostA, session);
   }
 
-  #tellUp(endpoint: Endpoint, session: Session, tell: () => void): void {
-    this.#time.after(
-      0,
-      () => {
-        if (!session.isBroken) tell();
-      },
-      endpoint.receiver,
-    );
+  #tellUp(endpoint: Endpoint, other: HostId, session: Session): void {
+    const tell = () => {
+      if (session.isBroken) return;
+      session.to(endpoint.host).isTold = true;
+      endpoint.events?.up(other);
+    };
+    this.#time.after(0, tell, endpoint.receiver);
   }
 
   #breakSession(session: Session, end: SessionEnd = 'silent'): void {
@@ -400,8 +393,8 @@ export class VirtualNetwork {
     const { a, b } = session;
     if (a.sessions.get(b.host) === session) a.sessions.delete(b.host);
     if (b.sessions.get(a.host) === session) b.sessions.delete(a.host);
-    this.#time.after(0, () => session.toldA && a.events?.down(b.host, end), a.receiver);
-    this.#time.after(0, () => session.toldB && b.events?.down(a.host, end), b.receiver);
+    this.#time.after(0, () => session.toA.isTold && a.events?.down(b.host, end), a.receiver);
+    this.#time.after(0, () => session.toB.isTold && b.events?.down(a.host, end), b.receiver);
     if (!this.#lanes.delete(session)) this.#connectSoon(a.host, b.host);
   }
 
@@ -504,11 +497,6 @@ export class VirtualNetwork {
       for (const frame of frames) this.#arrival(session, from, to, frame)();
     });
   }
-}
-
-/** Whether the endpoint's process has been notified of the session. */
-function isTold(session: Session, endpoint: Endpoint): boolean {
-  return endpoint === session.a ? session.toldA : session.toldB;
 }
 
 function concatenate(chunks: readonly Uint8Array[]): Uint8Array {

@@ -1,6 +1,7 @@
 // Seeded randomness: the same seed gives the same run. Each named stream has its own sequence, so a new draw in one
 // place leaves the others unchanged.
 
+import { getOrInsert } from '../../model/primitives/multimap.ts';
 import type { Random } from '../../ports/random.ts';
 
 export class SeededRandom implements Random {
@@ -32,12 +33,7 @@ export class SeededRandom implements Random {
   }
 
   stream(name: string): SeededRandom {
-    let stream = this.#streams.get(name);
-    if (stream === undefined) {
-      stream = new SeededRandom(`${this.#seed}/${name}`);
-      this.#streams.set(name, stream);
-    }
-    return stream;
+    return getOrInsert(this.#streams, name, () => new SeededRandom(`${this.#seed}/${name}`));
   }
 
   /** Uniform integer in [0, bound). */

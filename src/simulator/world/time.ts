@@ -152,6 +152,11 @@ export class VirtualTime {
     return scheduled;
   }
 
+  /** Resolves after this much true time, but not while the receiver is frozen, and never if it has died. */
+  pause(ms: number, receiver: Receiver): Promise<void> {
+    return new Promise((resolve) => void this.after(ms, resolve, receiver));
+  }
+
   /** Runs the next event if it is due by `untilMs`; false if there is none. */
   step(untilMs = Number.POSITIVE_INFINITY): boolean {
     const next = this.#calendar.first();
@@ -196,23 +201,12 @@ export class VirtualTime {
   /** Runs until the promise has settled, and returns its value or throws its error. Throws if that takes more than
    * `limitMs`. */
   await<T>(promise: Promise<T>, limitMs = 60_000): T {
-    const outcome: { value?: T; error?: unknown; state: 'open' | 'kept' | 'broken' } = {
-      state: 'open',
-    };
-    promise.then(
-      (value) => {
-        outcome.value = value;
-        outcome.state = 'kept';
-      },
-      (error: unknown) => {
-        outcome.error = error;
-        outcome.state = 'broken';
-      },
-    );
-    this.runWhile(() => outcome.state === 'open', this.#nowMs + limitMs);
-    if (outcome.state === 'kept') return outcome.value as T;
-    if (outcome.state === 'broken') throw outcome.error;
-    throw new Error(`no answer after ${limitMs} ms of virtual time`);
+    let outcome = null as PromiseSettledResult<T> | null;
+    void Promise.allSettled([promise]).then(([settled]) => (outcome = settled));
+    this.runWhile(() => outcome === null, this.#nowMs + limitMs);
+    if (outcome === null) throw new Error(`no answer after ${limitMs} ms of virtual time`);
+    if (outcome.status === 'rejected') throw outcome.reason;
+    return outcome.value;
   }
 }
 

@@ -3,32 +3,36 @@
 // of them.
 
 import type { Member } from '../../host/members.ts';
-import type { HostParts } from '../../host/options.ts';
 import type { Manager } from '../../manager/api.ts';
 import { type Ballot, compareBallots } from '../../model/ballot.ts';
-import type { ClusterEvent } from '../../model/events.ts';
 import type { HostKind } from '../../model/host.ts';
 import { type HostId, hostId, type VmId } from '../../model/ids.ts';
-import type { Timings } from '../../model/limits.ts';
+import { getOrInsert } from '../../model/primitives/multimap.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
 import { isPathDisk, specOf } from '../../model/vm/vm.ts';
 import { poisonFreeBuffers } from '../../ports/buffers.ts';
 import type { Point } from '../../ports/probe.ts';
-import type { StepKind } from '../../scenario/scenario.ts';
+import type { NetworkChoice } from '../../scenario/cluster.ts';
 import { VirtualCeph } from './ceph/ceph.ts';
 import type { PoolShape } from './ceph/rados.ts';
 import { Copies } from './copies/copies.ts';
+import type { DiskWatcher } from './disk/disk.ts';
 import { diskRenewals } from './disk/disk-renewals.ts';
 import { SharedDisk } from './disk/shared-disk.ts';
-import { blockBytes, DiskTruth, type Stamp } from './guest/disk-truth.ts';
-import type { VirtualGuest } from './guest/guest.ts';
+import { blockBytes, DiskTruth } from './guest/disk-truth.ts';
 import { GuestLoad } from './guest/load.ts';
-import type { DisksOfVm, DiskWriter, Workload } from './guest/program.ts';
+import type { DisksOfVm } from './guest/program.ts';
 import { numberOf } from './guest/program.ts';
 import { followSnapshots } from './layers/snapshot-truth.ts';
-import { Machine, type MachineSize, type Surroundings } from './machine.ts';
+import {
+  Machine,
+  type MachineOptions,
+  type MachineSize,
+  type News,
+  type Observer,
+  type Surroundings,
+} from './machine.ts';
 import { VirtualNetwork } from './network.ts';
-import type { Process } from './process.ts';
 import { SeededRandom } from './random.ts';
 import { VirtualTime } from './time.ts';
 import { Names } from './trace.ts';
@@ -41,48 +45,13 @@ export interface WorldHost extends MachineSize {
   readonly drift: number;
 }
 
-export interface WorldOptions {
-  readonly seed: number;
+export interface WorldOptions extends MachineOptions {
   readonly hosts: readonly WorldHost[];
   /** `shared`: a fault of one network also affects the other. */
   readonly networks: 'separate' | 'shared';
   readonly loss: { readonly storage: number; readonly ha: number };
   /** Absent: Ceph has the shape that scenarios use, and the hosts' guests cannot open images. */
   readonly ceph?: PoolShape;
-  readonly timings: Timings;
-  readonly workload: Workload;
-  /** Turn of the daemons' event loops, see `Process`. */
-  readonly turnMs?: number;
-  /** Runs all promise reactions that are due. */
-  readonly settle: () => void;
-  /** The fast CRC-32 of the machine that this runs on; absent: the model's, which takes longer. */
-  readonly crc32?: (bytes: Uint8Array) => number;
-  /** Receives each line of the trace; null: no trace is produced. */
-  readonly log: ((line: string) => void) | null;
-  readonly parts?: (machine: Machine, process: Process) => HostParts;
-}
-
-/** Told of everything in the world, as it happens. */
-export interface Observer {
-  reached?(machine: Machine, point: Point): void;
-  stepApplied?(step: StepKind): void;
-  guestChanged?(machine: Machine, guest: VirtualGuest): void;
-  misread?(machine: Machine, reader: DiskWriter, problem: string): void;
-  /** After a migration, the guest has continued from an older state than another instance had reached. */
-  resumedStale?(machine: Machine, guest: DiskWriter, problem: string): void;
-  /** The write has been acknowledged to its writer; `isDurable`: it was a write-through (FUA). */
-  acknowledged?(machine: Machine, writer: DiskWriter, stamp: Stamp, isDurable: boolean): void;
-  /** A write came too late on storage that all hosts see: a newer guest had already used the disk. */
-  staleWrite?(path: string, problem: string): void;
-  /** A backup or a clone is no instant of its source. */
-  badCopy?(problem: string): void;
-  emitted?(machine: Machine, event: ClusterEvent): void;
-  /** A user has asked for the VM to be removed; `isUnderWay` says whether that user still waits for the answer. */
-  removing?(vm: VmId, isUnderWay: () => boolean): void;
-  hostRemoved?(host: HostId): void;
-  /** The daemon has thrown an error of its own code, and ends if nobody caught that; else it has logged it. */
-  daemonFailed?(machine: Machine, error: unknown): void;
-  wrote?(machine: Machine, file: string, offset: number, bytes: Uint8Array): void;
 }
 
 interface WorldVm {
@@ -103,7 +72,12 @@ export class World implements Surroundings {
   readonly machines: readonly Machine[];
   /** The true time of time 0; null until then. */
   #zeroMs: number | null = null;
-  readonly #observers: Observer[] = [];
+  readonly #observers: Observer[] = [
+    {
+      reached: (_, point) => this.#renewDisks(point),
+      emitted: (_, event) => this.copies.emitted(event),
+    },
+  ];
   readonly #vms = new Map<string, WorldVm>();
   /** By VM id, because a later VM of the same name has other disks; by name for disks at a path. */
   readonly #truths = new Map<string, DiskTruth>();
@@ -135,11 +109,7 @@ export class World implements Surroundings {
       if (options.ceph !== undefined) {
         machine.capabilities = { ...machine.capabilities, hasRbdDriver: true };
       }
-      const watcher = {
-        wrote: (file: string, offset: number, bytes: Uint8Array) => {
-          for (const one of this.#observers) one.wrote?.(machine, file, offset, bytes);
-        },
-      };
+      const watcher: DiskWatcher = { wrote: (...write) => this.notify('wrote', machine, ...write) };
       for (const disk of machine.disks) disk.watcher = watcher;
       return machine;
     });
@@ -147,6 +117,11 @@ export class World implements Surroundings {
 
   observe(observer: Observer): void {
     this.#observers.push(observer);
+  }
+
+  notify<Event extends keyof Observer>(event: Event, ...news: News<Event>): void {
+    for (const one of this.#observers)
+      (one[event] as ((...news: News<Event>) => void) | undefined)?.(...news);
   }
 
   machine(name: string): Machine {
@@ -175,26 +150,23 @@ export class World implements Surroundings {
   }
 
   load(name: string): GuestLoad {
+    return this.#vmNamed(name).load;
+  }
+
+  #vmNamed(name: string): WorldVm {
     const found = this.#vms.get(name);
     if (found === undefined) throw new Error(`there is no VM ${name}`);
-    return found.load;
+    return found;
   }
 
   vm({ vm, name, disks }: DisksOfVm): WorldVm & { readonly truth: DiskTruth } {
-    const found = this.#vms.get(name);
-    if (found === undefined) throw new Error(`there is no VM ${name}`);
     // The content of a disk at a path outlives its VM.
     const key = disks.some((disk) => 'path' in disk) ? name : vm;
-    return { ...found, truth: this.#truth(key) };
+    return { ...this.#vmNamed(name), truth: this.#truth(key) };
   }
 
   #truth(key: string): DiskTruth {
-    let truth = this.#truths.get(key);
-    if (truth === undefined) {
-      truth = new DiskTruth(this.#truths.size + 1);
-      this.#truths.set(key, truth);
-    }
-    return truth;
+    return getOrInsert(this.#truths, key, () => new DiskTruth(this.#truths.size + 1));
   }
 
   /** The blocks that any VM has used of its disk of this number. */
@@ -203,7 +175,9 @@ export class World implements Surroundings {
   }
 
   /** A new disk reads as zeros, whatever its name has held. `Removals` checks that the former one was not wanted. */
-  #renewDisks(ballot: Ballot, record: NamespaceRecord): void {
+  #renewDisks(point: Point): void {
+    if (point.at !== 'register.committed' || point.record.kind !== 'namespace') return;
+    const { ballot, record } = point;
     const known = this.#records.get(record.vm);
     if (known !== undefined && compareBallots(ballot, known.ballot) <= 0) return;
     this.#records.set(record.vm, { ballot, record });
@@ -217,19 +191,12 @@ export class World implements Surroundings {
   }
 
   sharedDisk(path: string, vm: VmId): SharedDisk {
-    let disk = this.#sharedDisks.get(path);
-    if (disk === undefined) {
-      disk = new SharedDisk(this.time, this.random.stream(`shared disk ${path}`), (problem) => {
-        for (const one of this.#observers) one.staleWrite?.(path, problem);
-      });
-      this.#sharedDisks.set(path, disk);
-    }
+    const disk = getOrInsert(this.#sharedDisks, path, () => {
+      const random = this.random.stream(`shared disk ${path}`);
+      return new SharedDisk(this.time, random, (text) => this.notify('staleWrite', path, text));
+    });
     disk.passTo(vm);
     return disk;
-  }
-
-  stepApplied(step: StepKind): void {
-    for (const one of this.#observers) one.stepApplied?.(step);
   }
 
   /** Marks time 0: the set-up is complete. */
@@ -249,14 +216,14 @@ export class World implements Surroundings {
 
   // ---- the networks -------------------------------------------------------------------------------
 
-  networks(choice: 'storage' | 'ha' | 'both'): readonly VirtualNetwork[] {
+  networks(choice: NetworkChoice): readonly VirtualNetwork[] {
     const all = [this.storageNetwork, this.haNetwork];
     if (choice === 'both' || this.options.networks === 'shared') return all;
     return choice === 'storage' ? [this.storageNetwork] : [this.haNetwork];
   }
 
   /** Cuts all links between hosts of different groups, and heals all others. */
-  partition(choice: 'storage' | 'ha' | 'both', groups: readonly (readonly string[])[]): void {
+  partition(choice: NetworkChoice, groups: readonly (readonly string[])[]): void {
     const groupOf = new Map(groups.flatMap((group, index) => group.map((name) => [name, index])));
     for (const network of this.networks(choice)) {
       for (const { name: a } of this.machines) {
@@ -269,7 +236,7 @@ export class World implements Surroundings {
     }
   }
 
-  isolate(choice: 'storage' | 'ha' | 'both', host: string): void {
+  isolate(choice: NetworkChoice, host: string): void {
     for (const { name } of this.machines) {
       if (name === host) continue;
       this.block(choice, host, name);
@@ -278,16 +245,16 @@ export class World implements Surroundings {
   }
 
   /** Cuts one direction only. */
-  block(choice: 'storage' | 'ha' | 'both', from: string, to: string): void {
+  block(choice: NetworkChoice, from: string, to: string): void {
     for (const network of this.networks(choice)) network.cut(hostId(from), hostId(to));
   }
 
   /** Makes the host's port an MTU black hole. */
-  dropLargeFrames(choice: 'storage' | 'ha' | 'both', host: string): void {
+  dropLargeFrames(choice: NetworkChoice, host: string): void {
     for (const network of this.networks(choice)) network.dropLargeFrames(hostId(host));
   }
 
-  heal(choice: 'storage' | 'ha' | 'both'): void {
+  heal(choice: NetworkChoice): void {
     for (const network of this.networks(choice)) network.healAll();
   }
 
@@ -297,51 +264,7 @@ export class World implements Surroundings {
     return a === b || (network?.isCut(a, b) === false && network.isCut(b, a) === false);
   }
 
-  // ---- what the machines say ----------------------------------------------------------------------
-
-  reached(machine: Machine, point: Point): void {
-    if (point.at === 'register.committed' && point.record.kind === 'namespace') {
-      this.#renewDisks(point.ballot, point.record);
-    }
-    for (const one of this.#observers) one.reached?.(machine, point);
-  }
-
-  guestChanged(machine: Machine, guest: VirtualGuest): void {
-    for (const one of this.#observers) one.guestChanged?.(machine, guest);
-  }
-
-  misread(machine: Machine, reader: DiskWriter, problem: string): void {
-    for (const one of this.#observers) one.misread?.(machine, reader, problem);
-  }
-
-  resumedStale(machine: Machine, guest: DiskWriter, problem: string): void {
-    for (const one of this.#observers) one.resumedStale?.(machine, guest, problem);
-  }
-
-  acknowledged(machine: Machine, writer: DiskWriter, stamp: Stamp, isDurable: boolean): void {
-    for (const one of this.#observers) one.acknowledged?.(machine, writer, stamp, isDurable);
-  }
-
-  badCopy(problem: string): void {
-    for (const one of this.#observers) one.badCopy?.(problem);
-  }
-
-  emitted(machine: Machine, event: ClusterEvent): void {
-    this.copies.emitted(event);
-    for (const one of this.#observers) one.emitted?.(machine, event);
-  }
-
-  removing(vm: VmId, isUnderWay: () => boolean): void {
-    for (const one of this.#observers) one.removing?.(vm, isUnderWay);
-  }
-
-  hostRemoved(host: HostId): void {
-    for (const one of this.#observers) one.hostRemoved?.(host);
-  }
-
-  daemonFailed(machine: Machine, error: unknown): void {
-    for (const one of this.#observers) one.daemonFailed?.(machine, error);
-  }
+  // ---- the trace ----------------------------------------------------------------------------------
 
   logged(machine: Machine, room: string, message: string): void {
     this.#line(room === '' ? machine.name : `${machine.name}/${room}`, message);

@@ -5,7 +5,7 @@ import { mebibyte } from '../../../scenario/defaults.ts';
 import type { Scenario, Step, StepKind } from '../../../scenario/scenario.ts';
 import type { SeededRandom } from '../../world/random.ts';
 import { calmed, extended, type Plan } from '../plan.ts';
-import { type Act, drawTime, drawVia, some, timed } from './choices.ts';
+import { type Act, devicesOf, drawTime, drawVia, lasting, some, timed } from './choices.ts';
 
 type DrawSteps = (random: SeededRandom, scenario: Scenario) => Step[];
 
@@ -35,7 +35,7 @@ export function withAdministration(random: SeededRandom, plan: Plan): Plan {
       return timed(nearMs, drawCompany(one, calm.scenario, index));
     },
   );
-  return extended(calm, [...own, ...company], []);
+  return extended(calm, [...own, ...company]);
 }
 
 function drawCompany(random: SeededRandom, { cluster, vms }: Scenario, index: number): Act[] {
@@ -43,12 +43,9 @@ function drawCompany(random: SeededRandom, { cluster, vms }: Scenario, index: nu
   const via = drawVia(random, cluster.hosts);
   if (index % 3 === 0) return [[0, { kind: 'backup', vm, via }]];
   if (index % 3 === 1) return [[0, { kind: 'createSnapshot', vm, snapshot: `a${index}`, via }]];
-  const { name: host, devices = [] } = random.pick(cluster.hosts);
-  const on = random.pick([{ host }, ...devices.map(({ name: device }) => ({ host, device }))]);
-  return [
-    [0, { kind: 'fillDisk', ...on }],
-    [100 + random.below(random.pick([2000, 10_000])), { kind: 'freeDisk', ...on }],
-  ];
+  const on = random.pick(devicesOf(random.pick(cluster.hosts)));
+  const fullMs = 100 + random.below(random.pick([2000, 10_000]));
+  return lasting(fullMs, { kind: 'fillDisk', ...on }, { kind: 'freeDisk', ...on });
 }
 
 /** All VMs join a project with little room. In bursts, several hosts are asked for that room at once. */

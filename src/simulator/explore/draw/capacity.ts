@@ -2,9 +2,9 @@
 // limits and automatic balancing.
 
 import { mebibyte } from '../../../scenario/defaults.ts';
-import type { ScenarioCluster, Step } from '../../../scenario/scenario.ts';
+import type { Step } from '../../../scenario/scenario.ts';
 import type { SeededRandom } from '../../world/random.ts';
-import { extended, type Plan } from '../plan.ts';
+import { extended, type Plan, withCluster, withScenario } from '../plan.ts';
 import { drawTime, drawVia } from './choices.ts';
 import { delayed } from './long-times.ts';
 
@@ -15,11 +15,6 @@ export function withCapacityLimits(random: SeededRandom, roomy: Plan): Plan {
   if (random.chance(isShort ? 0.5 : 0.05)) plan = withAdmission(random.stream('admission'), plan);
   if (random.chance(0.15)) plan = withRestartLimits(random.stream('restart limits'), plan);
   return random.chance(0.08) ? withBalancing(random.stream('balancing'), plan) : plan;
-}
-
-function withCluster(plan: Plan, change: Partial<ScenarioCluster>): Plan {
-  const { scenario } = plan;
-  return { ...plan, scenario: { ...scenario, cluster: { ...scenario.cluster, ...change } } };
 }
 
 /** Each host has memory for its VMs at time 0, and for at most two more. */
@@ -52,7 +47,7 @@ function withAdmission(random: SeededRandom, plan: Plan): Plan {
   });
   const action = random.pick(['warn', 'refuse'] as const);
   const admission = { hostFailures: random.pick([1, 1, 2]), action };
-  return extended(withCluster(plan, { admission }), steps.flat(), []);
+  return extended(withCluster(plan, { admission }), steps.flat());
 }
 
 /** Adds guests that crash, and starts that fail, to use the limits up. */
@@ -72,7 +67,7 @@ function withRestartLimits(random: SeededRandom, plan: Plan): Plan {
     const on = random.chance(0.3) ? null : [home ?? random.pick(full)];
     return [{ atMs, kind: 'failStart', vm, on, forMs: 1000 + random.below(30_000) }, ...kills];
   });
-  return extended({ ...plan, scenario: { ...scenario, vms } }, steps, []);
+  return extended(withScenario(plan, { vms }), steps);
 }
 
 /** Balancing acts only after minutes with the same hosts, so the faults begin at about the time of its first move. */
@@ -94,5 +89,5 @@ function withBalancing(random: SeededRandom, plan: Plan): Plan {
   }
   const hosts = cluster.hosts.map((host) => ({ ...host, cpus: random.pick([1, 1, 4]) }));
   const slow = { ...delayed(plan, 0, calmMs), workload: { ...plan.workload, intervalMs: 1000 } };
-  return extended(withCluster(slow, { hosts, balance: true }), steps, []);
+  return extended(withCluster(slow, { hosts, balance: true }), steps);
 }

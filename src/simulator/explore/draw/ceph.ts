@@ -4,7 +4,7 @@ import { scenarioCeph } from '../../../scenario/cluster.ts';
 import type { Scenario, ScenarioVm, Step, StepKind } from '../../../scenario/scenario.ts';
 import type { SeededRandom } from '../../world/random.ts';
 import { type Plan } from '../plan.ts';
-import { type Act, type Draw } from './choices.ts';
+import { type Act, type Draw, drawSpan, lasting, some, timed } from './choices.ts';
 import { drawCephFaultPoints, drawMigrationFaultPoints } from './fault-points.ts';
 
 /** With the share of plans that have it. */
@@ -75,18 +75,15 @@ function drawSteps(random: SeededRandom, scenario: Scenario, kinds: Kinds): Step
   const removals = others.filter(({ kind }) => kind === 'removeVm' || kind === 'createVm');
   const steps = Object.entries(kinds).flatMap(([name, [draw, share]]) => {
     const swarm = random.stream(name);
-    const length = swarm.chance(share) ? swarm.pick([1, 1, 2, 4]) : 0;
-    return Array.from({ length }, (_, index) => {
-      const own = swarm.stream(String(index));
+    if (!swarm.chance(share)) return [];
+    return some(swarm, [1, 1, 2, 4], (own) => {
       // Some begin just before an image is created or removed, whose outcome is then unknown.
       const atMs =
         removals.length > 0 && own.chance(0.3)
           ? Math.max(0, own.pick(removals).atMs - own.below(50))
           : own.below(durationMs);
-      return draw(own, scenario).map(
-        ([afterMs, step]): Step => ({ atMs: atMs + afterMs, ...step }),
-      );
-    }).flat();
+      return timed(atMs, draw(own, scenario));
+    });
   });
   return steps.filter(({ atMs }) => atMs < durationMs);
 }
@@ -139,10 +136,7 @@ function drawMigration(random: SeededRandom, scenario: Scenario): Act[] {
 }
 
 function during(random: SeededRandom, begin: StepKind, end: StepKind): Act[] {
-  return [
-    [0, begin],
-    [100 + random.below(random.pick([2000, 10_000, 40_000])), end],
-  ];
+  return lasting(drawSpan(random, 40_000), begin, end);
 }
 
 function drawVm(random: SeededRandom, { vms }: Scenario): ScenarioVm {

@@ -7,6 +7,7 @@ import type {
   Step,
   StepKind,
 } from '../../../scenario/scenario.ts';
+import type { OnDevice } from '../../../scenario/steps/stage.ts';
 import type { SeededRandom } from '../../world/random.ts';
 
 /** What faults may hit, and until when. */
@@ -52,4 +53,31 @@ export function some(
 
 export function timed(beginMs: number, acts: readonly Act[]): Step[] {
   return acts.map(([afterMs, step]) => ({ atMs: beginMs + afterMs, ...step }));
+}
+
+/** How long a fault lasts: mostly much less than `longestMs`. */
+export function drawSpan(random: SeededRandom, longestMs = 30_000): number {
+  return 100 + random.below(random.pick([2000, 10_000, longestMs]));
+}
+
+/** The main device first. */
+export function devicesOf({ name: host, devices = [] }: ScenarioHost): OnDevice[] {
+  return [{ host }, ...devices.map(({ name: device }) => ({ host, device }))];
+}
+
+/** The operations of which one may race with a request about the VM. */
+export function drawRivals(random: SeededRandom, vm: string, via: string | null): Act[][] {
+  const offMs = random.below(random.pick([500, 5000]));
+  return [
+    [[0, { kind: 'migrate', vm, to: null, via }]],
+    [[0, { kind: 'killGuest', vm }]],
+    lasting(offMs, { kind: 'powerOff', vm, via }, { kind: 'powerOn', vm, via }),
+  ];
+}
+
+export function lasting(forMs: number, begin: StepKind, end: StepKind): Act[] {
+  return [
+    [0, begin],
+    [forMs, end],
+  ];
 }

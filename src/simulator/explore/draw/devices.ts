@@ -1,7 +1,7 @@
 import { gibibyte } from '../../../scenario/defaults.ts';
 import type { ScenarioDevice, ScenarioHost, ScenarioVm, Step } from '../../../scenario/scenario.ts';
 import type { SeededRandom } from '../../world/random.ts';
-import { type Scope } from './choices.ts';
+import { lasting, type Scope, some, timed } from './choices.ts';
 
 /** In a quarter of the seeds, gives seven tenths of the full hosts one or two fast devices. */
 export function drawDevices(random: SeededRandom, hosts: readonly ScenarioHost[]): ScenarioHost[] {
@@ -37,37 +37,21 @@ export function drawDeviceFaults(random: SeededRandom, { hosts, durationMs }: Sc
     devices.map(({ name: device }) => ({ host, device })),
   );
   if (devices.length === 0) return [];
-  const steps: Step[] = [];
-  const count = random.pick([1, 1, 2, 3, 5, 8]);
-  for (let fault = 0; fault < count; fault += 1) {
-    const own = random.stream(`fault ${fault}`);
+  const draw = (own: SeededRandom): Step[] => {
     const on = own.pick(devices);
     // The failure of a device is admitted only while the cluster is healthy, which is early in the run.
     const kind = own.pick(['fail', 'pull', 'pull', 'pull', 'full', 'slow'] as const);
     const atMs = 300 + own.below(kind === 'fail' ? durationMs / 3 : durationMs);
-    const endMs = atMs + 100 + own.below(own.pick([800, 3000, 9000, 30_000]));
+    const forMs = 100 + own.below(own.pick([800, 3000, 9000, 30_000]));
     const byMs = own.pick([20, 200, 1000, 3000]);
-    const pairs: Record<typeof kind, readonly [Step, Step]> = {
-      fail: [
-        { atMs, kind: 'failDisk', ...on },
-        { atMs: endMs, kind: 'repairDisk', ...on },
-      ],
-      pull: [
-        { atMs, kind: 'pullDisk', ...on },
-        { atMs: endMs, kind: 'plugDisk', ...on },
-      ],
-      full: [
-        { atMs, kind: 'fillDisk', ...on },
-        { atMs: endMs, kind: 'freeDisk', ...on },
-      ],
-      slow: [
-        { atMs, kind: 'slowDisk', ...on, byMs },
-        { atMs: endMs, kind: 'slowDisk', ...on, byMs: 0 },
-      ],
-    };
+    const acts = {
+      fail: lasting(forMs, { kind: 'failDisk', ...on }, { kind: 'repairDisk', ...on }),
+      pull: lasting(forMs, { kind: 'pullDisk', ...on }, { kind: 'plugDisk', ...on }),
+      full: lasting(forMs, { kind: 'fillDisk', ...on }, { kind: 'freeDisk', ...on }),
+      slow: lasting(forMs, { kind: 'slowDisk', ...on, byMs }, { kind: 'slowDisk', ...on, byMs: 0 }),
+    }[kind];
     const staysDead = kind === 'fail' && own.stream('stays dead').chance(0.4);
-    const drawn = staysDead ? pairs[kind].slice(0, 1) : pairs[kind];
-    steps.push(...drawn.filter((step) => step.atMs < durationMs));
-  }
-  return steps;
+    return timed(atMs, staysDead ? acts.slice(0, 1) : acts);
+  };
+  return some(random, [1, 1, 2, 3, 5, 8], draw, 'fault ').filter(({ atMs }) => atMs < durationMs);
 }

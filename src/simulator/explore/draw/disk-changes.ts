@@ -2,10 +2,10 @@
 // a fault point, or race with another operation on their VM.
 
 import { mebibyte } from '../../../scenario/defaults.ts';
-import type { Scenario, Step, StepKind } from '../../../scenario/scenario.ts';
+import type { Scenario, StepKind } from '../../../scenario/scenario.ts';
 import type { SeededRandom } from '../../world/random.ts';
 import { calmed, extended, type Plan } from '../plan.ts';
-import { drawTime, drawVia } from './choices.ts';
+import { drawRivals, drawTime, drawVia, some, timed } from './choices.ts';
 import { drawFaultPointsAtDiskChanges } from './fault-points.ts';
 
 /** These plans keep only their later faults, because changes are refused while much is broken. */
@@ -14,15 +14,16 @@ export function withDiskChanges(random: SeededRandom, plan: Plan): Plan {
   const vms = scenario.vms.filter(({ storage }) => storage === 'object');
   if (!random.chance(0.3) || vms.length === 0) return plan;
   const calm = calmed(plan, random.pick([0.1, 0.5, 0.7, 0.9]));
-  const own = Array.from({ length: random.pick([6, 12, 20, 30]) }, (_, index): Step[] => {
-    const one = random.stream(String(index));
+  const own = some(random, [6, 12, 20, 30], (one) => {
     const atMs = drawTime(one, calm.scenario, [30, 1000]);
     const vm = one.pick(vms).name;
     const change = { atMs, ...drawChange(one, scenario, vm) };
     if (!one.chance(0.3)) return [change];
     const nearMs = Math.max(0, atMs + one.pick([-1, 1]) * one.below(one.pick([20, 1000])));
-    return [change, ...drawRace(one, scenario, vm, nearMs)];
-  }).flat();
+    const rivals = drawRivals(one, vm, drawVia(one, scenario.cluster.hosts));
+    rivals.splice(2, 0, [[0, drawChange(one, scenario, vm)]]);
+    return [change, ...timed(nearMs, one.pick(rivals))];
+  });
   return extended(calm, own, drawFaultPointsAtDiskChanges(random.stream('fault points'), own));
 }
 
@@ -36,18 +37,4 @@ function drawChange(random: SeededRandom, { cluster }: Scenario, vm: string): St
   const isOnCeph = cluster.backend === 'ceph' && random.chance(0.6);
   const storage = isOnCeph ? 'ceph' : random.pick(['object', 'scratch'] as const);
   return { kind: 'addDisk', vm, sizeBytes: bytes, storage, via };
-}
-
-function drawRace(random: SeededRandom, scenario: Scenario, vm: string, atMs: number): Step[] {
-  const via = drawVia(random, scenario.cluster.hosts);
-  const laterMs = atMs + random.below(random.pick([500, 5000]));
-  return random.pick<Step[]>([
-    [{ atMs, kind: 'migrate', vm, to: null, via }],
-    [{ atMs, kind: 'killGuest', vm }],
-    [{ atMs, ...drawChange(random, scenario, vm) }],
-    [
-      { atMs, kind: 'powerOff', vm, via },
-      { atMs: laterMs, kind: 'powerOn', vm, via },
-    ],
-  ]);
 }

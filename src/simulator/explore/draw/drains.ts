@@ -4,7 +4,7 @@
 import type { Step } from '../../../scenario/scenario.ts';
 import type { SeededRandom } from '../../world/random.ts';
 import { extended, type Plan } from '../plan.ts';
-import { drawTime, drawVia } from './choices.ts';
+import { devicesOf, drawTime, drawVia } from './choices.ts';
 
 /** Adds these to half of the plans that have data devices, and to a few others. */
 export function withDrains(random: SeededRandom, plan: Plan): Plan {
@@ -16,17 +16,17 @@ export function withDrains(random: SeededRandom, plan: Plan): Plan {
   const steps: Step[] = [];
   for (let index = random.pick([1, 2, 4]); index > 0; index--) {
     const own = random.stream(String(index));
-    const { name: host, devices = [] } = own.pick(full);
-    const on = own.pick([{ host }, ...devices.map(({ name: device }) => ({ host, device }))]);
+    const devices = devicesOf(own.pick(full));
+    const on = own.pick(devices);
     // Early, the cluster is still healthy.
     const atMs = own.chance(0.5) ? own.below(3000) : drawTime(own, scenario, [300, 2000]);
     const force = own.chance(0.5) ? ({ force: true } as const) : {};
     steps.push({ atMs, kind: 'drainDevice', ...on, ...force, via: drawVia(own, hosts) });
     const then = { atMs: atMs + own.below(own.pick([2000, 20_000])), via: drawVia(own, hosts) };
     // The host keeps a device of the class, so that every policy can be met at the end.
-    if ('device' in on && on.device !== devices[0]?.name) {
-      steps.push({ ...then, kind: 'removeDevice', ...on });
+    if (on.device !== undefined && on !== devices[1]) {
+      steps.push({ ...then, kind: 'removeDevice', host: on.host, device: on.device });
     } else if (own.chance(0.6)) steps.push({ ...then, kind: 'drainDevice', ...on, cancel: true });
   }
-  return extended(plan, steps, []);
+  return extended(plan, steps);
 }

@@ -11,7 +11,9 @@ import {
 import { spans } from './choices.ts';
 
 /** Each point with the highest occurrence that is drawn: a frequent one should not always fire at its first. */
-const points: readonly (readonly [Point['at'], number])[] = [
+type Points = readonly (readonly [Point['at'], number])[];
+
+const points: Points = [
   ['register.accepting', 12],
   ['register.accepting', 30],
   ['register.acceptedOne', 12],
@@ -39,7 +41,7 @@ const points: readonly (readonly [Point['at'], number])[] = [
 ];
 
 /** The points of a policy change; used only in plans that have one. */
-const layoutPoints: readonly (readonly [Point['at'], number])[] = [
+const layoutPoints: Points = [
   ['mirror.added', 2],
   ['mirror.removed', 2],
   ['next.begun', 2],
@@ -52,7 +54,7 @@ const layoutPoints: readonly (readonly [Point['at'], number])[] = [
 ];
 
 /** The points of a VM that is made or removed, all of which it passes within some milliseconds. */
-const lifecyclePoints: readonly (readonly [Point['at'], number])[] = [
+const lifecyclePoints: Points = [
   ['register.accepting', 12],
   ['register.acceptedOne', 20],
   ['register.committed', 8],
@@ -62,7 +64,7 @@ const lifecyclePoints: readonly (readonly [Point['at'], number])[] = [
 ];
 
 /** The points of a disk that is served while its VM is off. */
-const servicePoints: readonly (readonly [Point['at'], number])[] = [
+const servicePoints: Points = [
   ['register.acceptedOne', 12],
   ['register.committed', 4],
   ['lock.taken', 1],
@@ -96,36 +98,16 @@ export function drawFaultPoints(random: SeededRandom, durationMs: number): Fault
   );
 }
 
-/** Fault points at the points at which these changes of policy are made. */
-export function drawFaultPointsAtPolicies(
-  random: SeededRandom,
-  changes: readonly Step[],
-): FaultPoint[] {
-  const [first] = changes;
-  if (first === undefined) return [];
-  const count = random.pick([0, 1, 1, 2, 3]);
-  return Array.from({ length: count }, (_, index) => ({
-    ...drawFaultPoint(random.stream(`strike ${index}`), layoutPoints, 1),
-    fromMs: 0,
-  }));
-}
-
-/** Fault points while one of these VMs is made or removed. */
-export function drawFaultPointsAtRemovals(
-  random: SeededRandom,
-  removals: readonly Step[],
-): FaultPoint[] {
-  const steps = removals.filter(({ kind }) => kind === 'removeVm' || kind === 'createVm');
-  return drawFaultPointsFrom(random, steps, lifecyclePoints);
-}
-
-/** Fault points when one of these disks is about to be served, or has just been. */
-export function drawFaultPointsAtExports(
-  random: SeededRandom,
-  services: readonly Step[],
-): FaultPoint[] {
-  const steps = services.filter(({ kind }) => kind === 'serveDisk');
-  return drawFaultPointsFrom(random, steps, servicePoints);
+/** Fault points while one of these steps changes a policy, makes or removes a VM, or serves a disk. */
+export function drawFaultPointsAtRequests(random: SeededRandom, steps: Step[]): FaultPoint[] {
+  const of = (...kinds: Step['kind'][]) => steps.filter(({ kind }) => kinds.includes(kind));
+  const fromStart = of('setPolicy').map((step) => ({ ...step, atMs: 0 }));
+  const removals = of('removeVm', 'createVm');
+  return [
+    ...drawFaultPointsFrom(random.stream('policy strikes'), fromStart, layoutPoints),
+    ...drawFaultPointsFrom(random.stream('removal strikes'), removals, lifecyclePoints),
+    ...drawFaultPointsFrom(random.stream('service strikes'), of('serveDisk'), servicePoints),
+  ];
 }
 
 /** Fault points in the migrations that these steps cause. Some hit the rollback that another has caused. */
@@ -182,7 +164,7 @@ export function drawCephFaultPoints(
 function drawFaultPointsFrom(
   random: SeededRandom,
   steps: readonly Step[],
-  from: typeof points,
+  from: Points,
 ): FaultPoint[] {
   if (steps.length === 0) return [];
   const count = random.pick([0, 1, 1, 2, 3]);
@@ -226,7 +208,7 @@ export function drawFaultPointsAtMixed(random: SeededRandom, steps: readonly Ste
   ];
 }
 
-function drawFaultPoint(random: SeededRandom, from: typeof points, durationMs: number): FaultPoint {
+function drawFaultPoint(random: SeededRandom, from: Points, durationMs: number): FaultPoint {
   const [point, often] = random.pick(from);
   const [least, most] = random.pick(spans);
   const occurrence = 1 + random.below(often);

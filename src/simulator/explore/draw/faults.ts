@@ -3,7 +3,16 @@
 
 import type { NetworkChoice, ScenarioHost, Step, StepKind } from '../../../scenario/scenario.ts';
 import type { SeededRandom } from '../../world/random.ts';
-import { type Act, type Scope, type StepsWithOptions, spans } from './choices.ts';
+import {
+  type Act,
+  devicesOf,
+  lasting,
+  type Scope,
+  type StepsWithOptions,
+  some,
+  spans,
+  timed,
+} from './choices.ts';
 
 /** The relative frequency of each kind in the seeds that have it; more than half of the seeds leave a given kind
  * out. */
@@ -59,12 +68,11 @@ export function drawFaults(random: SeededRandom, scope: Scope): Step[] {
  * single hang takes half of the fault phase. */
 export function drawHangs(random: SeededRandom, { vms, durationMs }: Scope): StepsWithOptions {
   if (!random.chance(0.25)) return { steps: [], options: {} };
-  const steps = Array.from({ length: random.pick([1, 2, 4, 8]) }, (_, hang): Step => {
-    const own = random.stream(`hang ${hang}`);
-    return { atMs: 300 + own.below(durationMs - 300), kind: 'hangGuest', vm: own.pick(vms).name };
-  });
+  const draw = (own: SeededRandom): Step[] => [
+    { atMs: 300 + own.below(durationMs - 300), kind: 'hangGuest', vm: own.pick(vms).name },
+  ];
   return {
-    steps,
+    steps: some(random, [1, 2, 4, 8], draw, 'hang '),
     options: {
       guestSilentAfter: random.pick([1500, 3000, 10_000]),
       guestHungAfter: random.pick([1200, 3000, 9000]),
@@ -95,9 +103,8 @@ export function drawRot(random: SeededRandom, { vms, durationMs }: Scope): Step[
  * at `drawRot`. */
 export function drawImages(random: SeededRandom, { hosts, durationMs }: Scope): StepsWithOptions {
   if (!random.chance(0.2)) return { steps: [], options: {} };
-  const { name: host, devices = [] } = random.pick(hosts);
-  const device = random.pick([undefined, ...devices.map(({ name }) => name)]);
-  const on = { host, ...(device === undefined ? {} : { device }) };
+  const on = random.pick(devicesOf(random.pick(hosts)));
+  const { host, device } = on;
   const others = hosts.filter((one) => device === undefined || hasDevice(one, device));
   const of = random.chance(0.75) ? host : random.pick(others).name;
   const imageMs = 300 + random.below(3000);
@@ -121,22 +128,14 @@ function hasDevice({ devices = [] }: ScenarioHost, device: string): boolean {
 export function drawErrors(random: SeededRandom, { hosts, vms, durationMs }: Scope): Step[] {
   const used = hosts.filter(({ name }) => vms.some((vm) => vm.components?.includes(name)));
   if (used.length === 0 || !random.chance(0.2)) return [];
-  const count = random.pick([1, 2, 4, 8]);
-  return Array.from({ length: count }, (_, fault) => random.stream(`errors ${fault}`)).flatMap(
-    (own): Step[] => {
-      const { name: host, devices = [] } = own.pick(used);
-      const device = own.pick([undefined, ...devices.map(({ name }) => name)]);
-      const on = { host, ...(device === undefined ? {} : { device }) };
-      const atMs = 300 + own.below(durationMs);
-      const endMs = atMs + 50 + own.below(own.pick([500, 3000, 10_000]));
-      const errorShare = own.pick([0.01, 0.05, 0.3]);
-      const steps: Step[] = [
-        { atMs, kind: 'flakyDisk', ...on, errorShare },
-        { atMs: endMs, kind: 'flakyDisk', ...on, errorShare: 0 },
-      ];
-      return steps.filter((step) => step.atMs < durationMs);
-    },
-  );
+  const draw = (own: SeededRandom): Step[] => {
+    const flaky = { kind: 'flakyDisk', ...own.pick(devicesOf(own.pick(used))) } as const;
+    const atMs = 300 + own.below(durationMs);
+    const forMs = 50 + own.below(own.pick([500, 3000, 10_000]));
+    const errorShare = own.pick([0.01, 0.05, 0.3]);
+    return timed(atMs, lasting(forMs, { ...flaky, errorShare }, { ...flaky, errorShare: 0 }));
+  };
+  return some(random, [1, 2, 4, 8], draw, 'errors ').filter(({ atMs }) => atMs < durationMs);
 }
 
 function drawSwarm(random: SeededRandom, scope: Scope): Swarm {
@@ -164,10 +163,7 @@ function drawFault(random: SeededRandom, swarm: Swarm, scope: Scope): Act[] {
   const network = random.pick(swarm.networks);
   const [least, most] = random.pick(swarm.spans);
   const lastsMs = Math.ceil(least + random.next() * (most - least));
-  const until = (begin: StepKind, end: StepKind): Act[] => [
-    [0, begin],
-    [lastsMs, end],
-  ];
+  const until = (begin: StepKind, end: StepKind): Act[] => lasting(lastsMs, begin, end);
   const heal: StepKind = { kind: 'heal', network };
   switch (kind) {
     case 'crash':

@@ -6,7 +6,7 @@ import { timings } from '../../../model/limits.ts';
 import type { Step } from '../../../scenario/scenario.ts';
 import type { SeededRandom } from '../../world/random.ts';
 import { quietMs } from '../budget.ts';
-import { type Plan } from '../plan.ts';
+import { type Plan, withCluster, withScenario } from '../plan.ts';
 
 type Options = Readonly<Record<string, number>>;
 
@@ -43,9 +43,7 @@ function drawTombstoneTimers(random: SeededRandom, options: Options) {
 
 /** Options that the plan has already stay: its faults depend on them. */
 function withOptions(plan: Plan, more: Options): Plan {
-  const { scenario } = plan;
-  const cluster = { ...scenario.cluster, options: { ...more, ...scenario.cluster.options } };
-  return { ...plan, scenario: { ...scenario, cluster } };
+  return withCluster(plan, { options: { ...more, ...plan.scenario.cluster.options } });
 }
 
 /** Most fixed timers are at most ten minutes long, and a few one hour. A lull costs as much as several other runs. */
@@ -60,13 +58,9 @@ function withLull(random: SeededRandom, plan: Plan): Plan {
 export function delayed(plan: Plan, fromMs: number, byMs: number): Plan {
   const { scenario, faultPoints } = plan;
   const later = (atMs: number) => (atMs < fromMs ? atMs : atMs + byMs);
+  const steps = scenario.steps.map((step) => ({ ...step, atMs: later(step.atMs) }));
   return {
-    ...plan,
-    scenario: {
-      ...scenario,
-      durationMs: scenario.durationMs + byMs,
-      steps: scenario.steps.map((step) => ({ ...step, atMs: later(step.atMs) })),
-    },
+    ...withScenario(plan, { steps, durationMs: scenario.durationMs + byMs }),
     faultPoints: faultPoints.map((point) => ({ ...point, fromMs: later(point.fromMs) })),
   };
 }
@@ -101,5 +95,5 @@ function withPrologue(random: SeededRandom, plan: Plan): Plan {
     ...users('powerOn', repairMs + 5000),
   ];
   const rest = withOptions(delayed(plan, 0, restoreMs + quietMs + 4000), timers);
-  return { ...rest, scenario: { ...rest.scenario, steps: [...steps, ...rest.scenario.steps] } };
+  return withScenario(rest, { steps: [...steps, ...rest.scenario.steps] });
 }

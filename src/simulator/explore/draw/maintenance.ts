@@ -5,7 +5,16 @@ import { mebibyte } from '../../../scenario/defaults.ts';
 import type { Scenario, Step, StepKind } from '../../../scenario/scenario.ts';
 import type { SeededRandom } from '../../world/random.ts';
 import { calmed, extended, type Plan } from '../plan.ts';
-import { type Act, type Draw, drawTime, drawVia } from './choices.ts';
+import {
+  type Act,
+  type Draw,
+  drawSpan,
+  drawTime,
+  drawVia,
+  lasting,
+  some,
+  timed,
+} from './choices.ts';
 import { drawMigrationFaultPoints } from './fault-points.ts';
 import { drawPlacementRules } from './placement-rules.ts';
 
@@ -36,19 +45,14 @@ export function withMaintenance(random: SeededRandom, plan: Plan): Plan {
 }
 
 function drawSteps(random: SeededRandom, scenario: Scenario): Step[] {
-  const { durationMs } = scenario;
-  const steps: Step[] = [];
-  for (const [name, [draw, share, counts]] of Object.entries(kinds)) {
+  const steps = Object.entries(kinds).flatMap(([name, [draw, share, counts]]) => {
     const swarm = random.stream(name);
-    const count = swarm.chance(share) ? swarm.pick(counts) : 0;
-    for (let index = 0; index < count; index += 1) {
-      const own = swarm.stream(String(index));
-      const atMs = drawTime(own, scenario, [300, 2000]);
-      for (const [afterMs, step] of draw(own, scenario))
-        steps.push({ atMs: atMs + afterMs, ...step });
-    }
-  }
-  return steps.filter(({ atMs }) => atMs < durationMs);
+    if (!swarm.chance(share)) return [];
+    return some(swarm, counts, (own) =>
+      timed(drawTime(own, scenario, [300, 2000]), draw(own, scenario)),
+    );
+  });
+  return steps.filter(({ atMs }) => atMs < scenario.durationMs);
 }
 
 function drawMigration(random: SeededRandom, scenario: Scenario): Act[] {
@@ -82,10 +86,7 @@ function drawMaintenance(random: SeededRandom, scenario: Scenario): Act[] {
 
 function drawShutdown(random: SeededRandom, scenario: Scenario): Act[] {
   const host = drawBusyHost(random, scenario);
-  return [
-    [0, { kind: 'shutdown', host }],
-    [drawSpan(random), { kind: 'boot', host }],
-  ];
+  return lasting(drawSpan(random), { kind: 'shutdown', host }, { kind: 'boot', host });
 }
 
 function drawDisarm(random: SeededRandom, { cluster, vms }: Scenario): Act[] {
@@ -129,14 +130,8 @@ function drawFailedStart(random: SeededRandom, scenario: Scenario): Act[] {
 function drawProtection(random: SeededRandom, { cluster, vms }: Scenario): Act[] {
   const vm = random.pick(vms).name;
   const via = drawVia(random, cluster.hosts);
-  return [
-    [0, { kind: 'protect', vm, on: false, via }],
-    [drawSpan(random), { kind: 'protect', vm, on: true, via }],
-  ];
-}
-
-function drawSpan(random: SeededRandom): number {
-  return 100 + random.below(random.pick([2000, 10_000, 30_000]));
+  const protect = (on: boolean): StepKind => ({ kind: 'protect', vm, on, via });
+  return lasting(drawSpan(random), protect(false), protect(true));
 }
 
 function drawFullHost(random: SeededRandom, { cluster }: Scenario): string {

@@ -24,12 +24,7 @@ import { drawClasses, drawDeviceFaults, drawDevices } from './devices.ts';
 import { withDiskChanges } from './disk-changes.ts';
 import { withDrains } from './drains.ts';
 import { drawExports } from './exports.ts';
-import {
-  drawFaultPoints,
-  drawFaultPointsAtExports,
-  drawFaultPointsAtPolicies,
-  drawFaultPointsAtRemovals,
-} from './fault-points.ts';
+import { drawFaultPoints, drawFaultPointsAtRequests } from './fault-points.ts';
 import { drawErrors, drawFaults, drawHangs, drawImages, drawRot } from './faults.ts';
 import { withLinkFaults } from './links.ts';
 import { withLongTimes } from './long-times.ts';
@@ -83,18 +78,18 @@ function drawBasicPlan(random: SeededRandom, seed: number): Plan {
   const images = drawImages(random.stream('images'), scope);
   const options = { ...cluster.options, ...hangs.options, ...images.options, ...slow.options };
   const rot = drawRot(random.stream('rot'), onObjects);
-  const policies = drawPolicyChanges(random.stream('policies'), onObjects);
-  const removals = drawRemovals(random.stream('removals'), onObjects);
-  const services = drawExports(random.stream('services'), onObjects);
+  const requests = [
+    ...drawPolicyChanges(random.stream('policies'), onObjects),
+    ...drawRemovals(random.stream('removals'), onObjects),
+    ...drawExports(random.stream('services'), onObjects),
+  ];
   const faults = [
     ...withLinkFaults(random.stream('links'), scope, drawFaults(random.stream('faults'), scope)),
     ...rot,
     ...hangs.steps,
     ...images.steps,
     ...slow.steps,
-    ...policies,
-    ...removals,
-    ...services,
+    ...requests,
     ...drawHostRemovals(random.stream('host removals'), scope),
     ...drawDeviceFaults(random.stream('device faults'), scope),
     ...drawErrors(random.stream('errors'), onObjects),
@@ -117,9 +112,7 @@ function drawBasicPlan(random: SeededRandom, seed: number): Plan {
     },
     faultPoints: [
       ...drawFaultPoints(random.stream('strikes'), durationMs),
-      ...drawFaultPointsAtPolicies(random.stream('policy strikes'), policies),
-      ...drawFaultPointsAtRemovals(random.stream('removal strikes'), removals),
-      ...drawFaultPointsAtExports(random.stream('service strikes'), services),
+      ...drawFaultPointsAtRequests(random, requests),
     ],
     faultBound: drawFaultBound(random.stream('mercy')),
     workload: drawWorkload(random.stream('workload')),
@@ -275,10 +268,7 @@ function drawWorkload(random: SeededRandom): Workload {
 /** Usually all hosts come back; otherwise some do not, but always fewer than half. */
 function drawAbandoned(random: SeededRandom, hosts: readonly ScenarioHost[]): string[] {
   if (random.chance(0.8)) return [];
-  const names = shuffled(
-    random,
-    hosts.map((host) => host.name),
-  );
+  const names = shuffled(random, hosts).map((host) => host.name);
   return names.slice(0, 1 + random.below(Math.floor((hosts.length - 1) / 2)));
 }
 

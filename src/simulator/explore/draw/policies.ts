@@ -1,7 +1,7 @@
 import { hostsNeeded, type StoragePolicy } from '../../../model/policy.ts';
 import type { ScenarioHost, Step } from '../../../scenario/scenario.ts';
 import type { SeededRandom } from '../../world/random.ts';
-import type { Plan } from '../plan.ts';
+import { type Plan, withScenario } from '../plan.ts';
 import { drawVia, type Scope } from './choices.ts';
 
 /** Returns those of the wanted numbers of failures that a cluster of these hosts can tolerate. */
@@ -61,5 +61,5 @@ export function withExtraReplicas(random: SeededRandom, plan: Plan): Plan {
   const steps = scenario.steps.map((step) =>
     step.kind === 'setPolicy' ? { ...step, policy: raised(step.policy, hosts) } : step,
   );
-  return { ...plan, scenario: { ...scenario, vms, steps } };
+  return withScenario(plan, { vms, steps });
 }

@@ -5,14 +5,13 @@
 import type { Scenario, Step, StepKind } from '../../../scenario/scenario.ts';
 import type { SeededRandom } from '../../world/random.ts';
 import { extended, type Plan } from '../plan.ts';
+import { some } from './choices.ts';
 
 /** Returns the plan with planned restarts added, in a quarter of the seeds. */
 export function withPlannedRestarts(random: SeededRandom, plan: Plan): Plan {
   if (!random.chance(0.25)) return plan;
-  const added = Array.from({ length: random.pick([1, 2, 4]) }, (_, index) =>
-    drawRestart(random.stream(`restart ${index}`), plan.scenario),
-  );
-  return extended(plan, added.flat(), []);
+  const draw = (own: SeededRandom) => drawRestart(own, plan.scenario);
+  return extended(plan, some(random, [1, 2, 4], draw, 'restart '));
 }
 
 function drawRestart(random: SeededRandom, { cluster, vms, steps, durationMs }: Scenario): Step[] {

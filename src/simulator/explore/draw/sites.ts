@@ -2,7 +2,7 @@
 
 import type { Step } from '../../../scenario/scenario.ts';
 import type { SeededRandom } from '../../world/random.ts';
-import { extended, type Plan } from '../plan.ts';
+import { extended, type Plan, withCluster, withScenario } from '../plan.ts';
 import { spans } from './choices.ts';
 
 export function withSites(random: SeededRandom, plan: Plan): Plan {
@@ -33,6 +33,5 @@ export function withSites(random: SeededRandom, plan: Plan): Plan {
       { atMs: endMs, kind: 'boot', host },
     ]);
   });
-  const cluster = { ...scenario.cluster, hosts };
-  return extended({ ...plan, scenario: { ...scenario, cluster, vms } }, outages.flat(), []);
+  return extended(withScenario(withCluster(plan, { hosts }), { vms }), outages.flat());
 }

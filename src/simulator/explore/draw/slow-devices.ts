@@ -3,17 +3,14 @@
 
 import type { Step } from '../../../scenario/scenario.ts';
 import type { SeededRandom } from '../../world/random.ts';
-import { type Scope, type StepsWithOptions } from './choices.ts';
+import { devicesOf, type Scope, type StepsWithOptions } from './choices.ts';
 
 export function drawSlowDevices(
   random: SeededRandom,
   { hosts, durationMs }: Scope,
 ): StepsWithOptions {
   if (!random.chance(0.15)) return { steps: [], options: {} };
-  const devices = hosts.flatMap(({ name: host, devices = [] }) => [
-    { host },
-    ...devices.map(({ name: device }) => ({ host, device })),
-  ]);
+  const devices = hosts.flatMap(devicesOf);
   const slow = random.chance(0.15)
     ? devices
     : Array.from({ length: random.pick([1, 1, 2]) }, () => random.pick(devices));

@@ -4,7 +4,7 @@
 import type { Scenario, Step, StepKind } from '../../../scenario/scenario.ts';
 import type { SeededRandom } from '../../world/random.ts';
 import { extended, type Plan } from '../plan.ts';
-import { drawTime, drawVia } from './choices.ts';
+import { drawRivals, drawTime, drawVia, timed } from './choices.ts';
 import { drawFaultPointsAtSnapshots } from './fault-points.ts';
 
 /** It only adds to a plan, and begins before the plan's first fault if it can: a snapshot needs a healthy cluster. */
@@ -43,13 +43,5 @@ function drawChain(random: SeededRandom, scenario: Scenario, vm: string): Step[]
 function drawRace(random: SeededRandom, scenario: Scenario, vm: string, nearMs: number): Step[] {
   const via = drawVia(random, scenario.cluster.hosts);
   const atMs = Math.max(0, nearMs + random.pick([-1, 1]) * random.below(random.pick([50, 1500])));
-  const laterMs = atMs + random.below(random.pick([500, 5000]));
-  return random.pick<Step[]>([
-    [{ atMs, kind: 'migrate', vm, to: null, via }],
-    [{ atMs, kind: 'killGuest', vm }],
-    [
-      { atMs, kind: 'powerOff', vm, via },
-      { atMs: laterMs, kind: 'powerOn', vm, via },
-    ],
-  ]);
+  return timed(atMs, random.pick(drawRivals(random, vm, via)));
 }

@@ -4,12 +4,7 @@
 
 import { protectionOf } from '../../../model/ha/protection.ts';
 import type { VmId } from '../../../model/ids.ts';
-import {
-  components,
-  isQuorum,
-  type NamespaceRecord,
-  type ObjectRecord,
-} from '../../../model/record.ts';
+import { isQuorum, type NamespaceRecord, type ObjectRecord } from '../../../model/record.ts';
 import { layersOf } from '../../../model/snapshots/chain.ts';
 import { diskMovesKey, readMoveState } from '../../../model/storage/disk-move.ts';
 import { hardDisks, objectDisks, runnerService, specOf } from '../../../model/vm/vm.ts';
@@ -17,6 +12,7 @@ import type { Ledger } from '../../checkers/ledger.ts';
 import type { Expected } from '../../checkers/liveness.ts';
 import { isGivenUp } from '../../checkers/restart-limits.ts';
 import type { World } from '../../world/world.ts';
+import { stripesOf } from '../budget.ts';
 
 /** Returns a function that says whether the hosts that answer can decide about an object, and have its data. `lost`:
  * hosts whose main disk is not the one with which the objects were made, and further devices that are gone. */
@@ -32,13 +28,8 @@ export function reachable(
     const joint = ledger.joint(record.id);
     if (joint !== null && !isQuorum(joint, holds)) return false;
     if (record.kind !== 'disk') return true;
-    const { mirrors } = record.blueprint;
-    const stripes = mirrors[0]?.stripes ?? [];
-    const isThere = components(record.blueprint).filter(
-      (one) => record.inSync.includes(one.id) && holds(one),
-    );
-    return stripes.every((_, index) =>
-      mirrors.some(({ stripes: own }) => isThere.some((one) => one.id === own[index]?.id)),
+    return stripesOf(record).every((copies) =>
+      copies.some((one) => record.inSync.includes(one.id) && holds(one)),
     );
   };
 }

@@ -2,8 +2,7 @@
 
 import { freeBytesOf } from '../../checkers/memory.ts';
 import type { VirtualGuest } from '../../world/guest/guest.ts';
-import type { Machine } from '../../world/machine.ts';
-import type { Observer } from '../../world/world.ts';
+import { type Machine, type Observer } from '../../world/machine.ts';
 
 export class MemoryAudit implements Observer {
   readonly problems = new Set<string>();

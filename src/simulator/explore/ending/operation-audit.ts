@@ -8,8 +8,8 @@ import { specOf } from '../../../model/vm/vm.ts';
 import type { Point } from '../../../ports/probe.ts';
 import type { Ledger } from '../../checkers/ledger.ts';
 import { ask } from '../../run/steps.ts';
-import type { Machine } from '../../world/machine.ts';
-import type { Observer, World } from '../../world/world.ts';
+import { type Machine, type Observer } from '../../world/machine.ts';
+import type { World } from '../../world/world.ts';
 
 export class OperationAudit implements Observer {
   readonly #world: World;

@@ -5,8 +5,8 @@ import type { ClusterEvent } from '../../../model/events.ts';
 import { isUpdating, type UpdateState, updateLimits } from '../../../model/ha/update.ts';
 import type { StepKind } from '../../../scenario/scenario.ts';
 import { apply } from '../../run/steps.ts';
-import type { Machine } from '../../world/machine.ts';
-import type { Observer, World } from '../../world/world.ts';
+import { type Machine, type Observer } from '../../world/machine.ts';
+import type { World } from '../../world/world.ts';
 
 export class UpdateAudit implements Observer {
   readonly #world: World;

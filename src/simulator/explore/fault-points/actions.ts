@@ -51,36 +51,28 @@ export function stepsOf(
   migrating: Migrating | null,
 ): FaultPointSteps {
   const { action, network, lastsMs } = faultPoint;
-  const endAfterMs = lastsMs;
   switch (action) {
     case 'crash':
-      return { begin: [{ kind: 'crash', host }], end: [{ kind: 'boot', host }], endAfterMs };
+      return { begin: [{ kind: 'crash', host }], end: [{ kind: 'boot', host }] };
     case 'blackout': {
       // The host that was hit comes last, because it is stopped in the middle of its line.
       const hosts = [...others, host];
       return {
         begin: hosts.map((one) => ({ kind: 'crash', host: one })),
         end: hosts.map((one) => ({ kind: 'boot', host: one })),
-        endAfterMs,
       };
     }
-    case 'stopDaemon': {
-      const end: StepKind = { kind: 'startDaemon', host };
-      return { begin: [{ kind: 'stopDaemon', host }], end: [end], endAfterMs };
-    }
+    case 'stopDaemon':
+      return { begin: [{ kind: action, host }], end: [{ kind: 'startDaemon', host }] };
     case 'restartDaemon':
-      return { begin: [{ kind: 'restartDaemon', host }], end: [], endAfterMs };
+      return { begin: [{ kind: 'restartDaemon', host }] };
     case 'freeze':
     case 'freezeHost':
-      return { begin: [{ kind: action, host, forMs: lastsMs }], end: [], endAfterMs };
+      return { begin: [{ kind: action, host, forMs: lastsMs }] };
     case 'cutFromCeph':
-      return {
-        begin: [{ kind: action, host }],
-        end: [{ kind: 'reconnectToCeph', host }],
-        endAfterMs,
-      };
+      return { begin: [{ kind: action, host }], end: [{ kind: 'reconnectToCeph', host }] };
     case 'reconnectToCeph':
-      return { begin: others.map((one) => ({ kind: action, host: one })), end: [], endAfterMs };
+      return { begin: others.map((one) => ({ kind: action, host: one })) };
     case 'isolateThenFreeze':
       return {
         begin: [{ kind: 'isolate', host, network: 'storage' }],
@@ -90,12 +82,10 @@ export function stepsOf(
       };
     case 'freezeOsd': {
       const osds = [0];
-      return { begin: [{ kind: action, osds }], end: [{ kind: 'thawOsd', osds }], endAfterMs };
+      return { begin: [{ kind: action, osds }], end: [{ kind: 'thawOsd', osds }] };
     }
-    case 'isolate': {
-      const end: StepKind = { kind: 'heal', network };
-      return { begin: [{ kind: 'isolate', host, network }], end: [end], endAfterMs };
-    }
+    case 'isolate':
+      return { begin: [{ kind: action, host, network }], end: [{ kind: 'heal', network }] };
     case 'overtaken':
       return {
         begin: [

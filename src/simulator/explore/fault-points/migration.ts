@@ -54,21 +54,19 @@ export function migrationActionSteps(
   { network, lastsMs }: { readonly network: NetworkChoice; readonly lastsMs: number },
   { vm, from, to }: Migrating,
 ): FaultPointSteps {
-  const endAfterMs = lastsMs;
   const powerOff: StepKind = { kind: 'powerOff', vm, via: from };
   const powerOn: StepKind = { kind: 'powerOn', vm, via: null };
   switch (action) {
     case 'cancel':
-      return { begin: [{ kind: 'cancelMigration', vm, via: from }], end: [], endAfterMs };
+      return { begin: [{ kind: 'cancelMigration', vm, via: from }] };
     case 'powerOff':
-      return { begin: [powerOff], end: [powerOn], endAfterMs };
+      return { begin: [powerOff], end: [powerOn] };
     case 'killGuest':
-      return { begin: [{ kind: 'killGuest', vm }], end: [], endAfterMs };
+      return { begin: [{ kind: 'killGuest', vm }] };
     case 'stallInTurn':
       return {
         begin: [{ kind: 'freeze', host: to, forMs: lastsMs + stallMs }],
         end: [{ kind: 'freeze', host: from, forMs: 2 * stallMs }],
-        endAfterMs,
       };
     case 'stopMeanwhile':
       return {
@@ -85,7 +83,6 @@ export function migrationActionSteps(
           { kind: 'block', network, from: to, to: from },
         ],
         end: [{ kind: 'heal', network }],
-        endAfterMs,
       };
   }
 }

@@ -65,7 +65,7 @@ it.each([
     if (isFenced) time.await(two.provider.fence({ disks: ['a'], clients, forMs: 60_000 }));
     rados.reconnect('h1');
     time.advance(100);
-    expect(image.read(0, 1)[0]).toBe(expected);
+    expect(image.data.bytesAt(0, 1)[0]).toBe(expected);
   }),
 );
 
@@ -77,9 +77,9 @@ it('passes the exclusive lock on if its owner runs, and else only after the time
     one.process.kill();
     expect(outcome(second.write(0, bytes(2)))).toBe('outcome-unknown');
     time.advance(20_000);
-    expect(image.read(0, 1)[0]).toBe(1);
+    expect(image.data.bytesAt(0, 1)[0]).toBe(1);
     time.advance(6000);
-    expect(image.read(0, 1)[0]).toBe(2);
+    expect(image.data.bytesAt(0, 1)[0]).toBe(2);
     expect(rados.isBlocklisted(first.client)).toBe(true);
   }));
 

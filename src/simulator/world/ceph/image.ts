@@ -1,7 +1,7 @@
 // A simulated RBD image as the OSDs store it: data, snapshots, metadata, watchers and the owner of the exclusive lock.
 
 import type { Epoch, VmId } from '../../../model/ids.ts';
-import { Pages } from '../disk/pages.ts';
+import { Pages, pageBytes } from '../disk/pages.ts';
 import type { Process } from '../process.ts';
 import { SeededRandom } from '../random.ts';
 import { groupCount, type Sender } from './rados.ts';
@@ -28,7 +28,6 @@ export interface Watch {
 
 /** Smaller than RBD's 4 MiB, so that small disks span several placement groups too. */
 const objectBytes = 2 ** 19;
-export const pageBytes = 4096;
 const watchTimeoutMs = 30_000;
 
 export class Image {
@@ -61,12 +60,6 @@ export class Image {
       { length: count },
       (_, index) => (this.headerGroup + first + index) % groupCount,
     );
-  }
-
-  read(offset: number, length: number, from = this.data): Uint8Array {
-    const bytes = new Uint8Array(length);
-    from.read(offset, bytes);
-    return bytes;
   }
 
   /** Rolls back the objects of one placement group. */

@@ -14,10 +14,10 @@ import type {
   ProbeResult,
   StorageCheck,
 } from '../../../ports/disk-provider.ts';
-import type { Pages } from '../disk/pages.ts';
+import { type Pages, pageBytes } from '../disk/pages.ts';
 import type { Process } from '../process.ts';
 import { cephDefinition, type VirtualCeph } from './ceph.ts';
-import { type CephClient, headerGroupOf, type Image, pageBytes } from './image.ts';
+import { type CephClient, headerGroupOf, type Image } from './image.ts';
 import type { RadosRequest } from './rados.ts';
 import { ImageSession } from './session.ts';
 

@@ -65,7 +65,7 @@ export class ImageSession {
     const { image } = this;
     let data: Uint8Array | null = null;
     const read = () => {
-      data = image.read(offset, length, from);
+      data = (from ?? image.data).bytesAt(offset, length);
     };
     this.#request({ groups: image.groups(offset, length), kind: 'read' }, read, () => done(data));
   }

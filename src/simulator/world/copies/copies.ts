@@ -20,7 +20,7 @@ interface Surroundings {
   readonly time: VirtualTime;
   readonly machines: readonly Machine[];
   usedBlocks(disk: number): number[];
-  badCopy(problem: string): void;
+  notify(event: 'badCopy', problem: string): void;
   tell(message: string): void;
 }
 
@@ -67,7 +67,7 @@ export class Copies {
   #check(name: string, blocks: readonly CopiedBlock[]): void {
     const problem = this.#judges.get(name)?.(blocks);
     if (problem === null) this.#world.tell(`the copy ${name} is one instant of its source`);
-    else if (problem !== undefined) this.#world.badCopy(`${name}: ${problem}`);
+    else if (problem !== undefined) this.#world.notify('badCopy', `${name}: ${problem}`);
   }
 
   /** Reads the blocks that can hold data. `pace` is awaited before each. */

@@ -8,7 +8,8 @@ import { pause } from '../../../ports/clock.ts';
 import type { ServedObject } from '../../../ports/hypervisor/disk-layers.ts';
 import { Pages } from '../disk/pages.ts';
 import { blockBytes } from '../guest/disk-truth.ts';
-import { numberOf, type Program, type ProgramSurroundings } from '../guest/program.ts';
+import { assertRunning, type GuestInside } from '../guest/inside.ts';
+import { numberOf } from '../guest/program.ts';
 import type { Process } from '../process.ts';
 import { type Connection, connectOnce, deliveredTo, readBlock } from './connection.ts';
 
@@ -21,23 +22,19 @@ interface Filter {
 const commandMs = 2;
 
 export class VirtualFilters {
-  readonly #with: ProgramSurroundings;
-  readonly #process: Process;
-  readonly #program: Program;
+  readonly #with: GuestInside;
   /** By the number of the disk; null when all is settled. */
   #filters: Map<number, Filter> | null = null;
 
-  constructor(surroundings: ProgramSurroundings, process: Process, program: Program) {
-    this.#with = surroundings;
-    this.#process = process;
-    this.#program = program;
+  constructor(inside: GuestInside) {
+    this.#with = inside;
   }
 
-  seenBy(daemon: Process, isRunning: () => boolean): CopyBeforeWrite {
-    const { time, streams, truth } = this.#with;
+  seenBy(daemon: Process): CopyBeforeWrite {
+    const { time, streams, truth, process, guest } = this.#with;
     const call = async (work: () => void | Promise<void>): Promise<void> => {
       await pause(daemon, commandMs);
-      if (!isRunning()) throw new HoldfastError('not-running', 'the guest is not running');
+      assertRunning(guest);
       await deliveredTo(daemon, Promise.resolve(work()));
     };
     const connect = ({ socket, name }: ServedObject) => connectOnce(streams, socket, name);
@@ -57,8 +54,8 @@ export class VirtualFilters {
       insert: () =>
         call(() => {
           truth.noteInstant(true);
-          this.#program.beforeWrite = (disk, block, write) =>
-            void this.#preserve(disk, block).then(() => time.after(0, write, this.#process));
+          this.#with.program.beforeWrite = (disk, block, write) =>
+            void this.#preserve(disk, block).then(() => time.after(0, write, process));
         }),
       sendChanges: (disk, consumer, to) =>
         call(async () => {
@@ -77,13 +74,13 @@ export class VirtualFilters {
   end(): void {
     for (const { target } of this.#filters?.values() ?? []) target.close();
     this.#filters = null;
-    this.#program.beforeWrite = null;
+    this.#with.program.beforeWrite = null;
   }
 
   /** After a failure the target is closed, and the guest's writes pass. */
   async #preserve(disk: number, block: number): Promise<void> {
     const filter = this.#filters?.get(disk);
-    const client = this.#program.clientOf(disk);
+    const client = this.#with.program.clientOf(disk);
     const offset = block * blockBytes - ((block * blockBytes) % clusterBytes);
     if (filter === undefined || client === undefined || filter.dirty.has(offset)) return;
     try {

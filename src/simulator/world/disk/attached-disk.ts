@@ -10,7 +10,7 @@ import {
 } from '../../../ports/disk.ts';
 import { isAllZero } from '../../../storage/block/zero-runs.ts';
 import type { Receiver } from '../time.ts';
-import { apply, type Change, emptyFile, type StoredFile, supersede } from './stored-file.ts';
+import { addChange, apply, type Change, emptyFile, type StoredFile } from './stored-file.ts';
 
 type OperationKind =
   | 'read'
@@ -49,7 +49,6 @@ export interface Device {
     operation: DiskOperation,
     done: (error: DiskError | null) => void,
   ): void;
-  nextData(file: StoredFile, offset: number): number;
   admitWrite(file: StoredFile, name: string, offset: number, bytes: Uint8Array): Uint8Array;
   admitResize(file: StoredFile, sizeBytes: number): boolean;
   discarded(file: StoredFile, offset: number, length: number): void;
@@ -173,7 +172,7 @@ class AttachedFile implements DiskFile {
   nextData(offset: number, done: (next: number) => void): void {
     if (!this.#device.reportsHoles) return done(offset);
     this.#perform('seek', offset, 0, (error) =>
-      done(error === null ? this.#device.nextData(this.#file, offset) : offset),
+      done(error === null ? this.#file.content.nextData(offset) : offset),
     );
   }
 
@@ -188,8 +187,7 @@ class AttachedFile implements DiskFile {
     const file = this.#file;
     const admitted = this.#device.admitWrite(file, this.#name, offset, bytes);
     const change: Change = { kind: 'write', offset, bytes: admitted, state: 'flying' };
-    supersede(file, change);
-    file.changes.push(change);
+    addChange(file, change);
     this.#perform('write', offset, bytes.length, (error) => {
       change.state = 'written';
       done(
@@ -207,8 +205,7 @@ class AttachedFile implements DiskFile {
     }
     this.#device.discarded(file, offset, length);
     const change: Change = { kind: 'discard', offset, length, state: 'flying' };
-    supersede(file, change);
-    file.changes.push(change);
+    addChange(file, change);
     this.#perform('discard', offset, length, (error) => {
       change.state = 'written';
       done(error);
@@ -241,10 +238,7 @@ class AttachedFile implements DiskFile {
     return new Promise((resolve, reject) => {
       const change: Change = { kind: 'resize', sizeBytes, state: 'flying' };
       const isAdmitted = !this.hasSyncFailed && this.#device.admitResize(this.#file, sizeBytes);
-      if (isAdmitted) {
-        supersede(this.#file, change);
-        this.#file.changes.push(change);
-      }
+      if (isAdmitted) addChange(this.#file, change);
       this.#perform('resize', 0, sizeBytes, (error) => {
         change.state = 'written';
         if (error !== null) reject(error);

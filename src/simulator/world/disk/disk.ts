@@ -9,7 +9,7 @@ import { DiskError, type LocalDisk } from '../../../ports/disk.ts';
 import type { SeededRandom } from '../random.ts';
 import type { Receiver, VirtualTime } from '../time.ts';
 import { AttachedDisk, type Device, type DiskOperation } from './attached-disk.ts';
-import type { Pages } from './pages.ts';
+import { type Pages, pageBytes } from './pages.ts';
 import { apply, type Change, emptyFile, type StoredFile } from './stored-file.ts';
 
 /** A page in which bits were flipped. */
@@ -229,9 +229,8 @@ export class VirtualDisk implements Device {
       const [block] = atRest.splice(this.#random.below(atRest.length), 1);
       if (block === undefined) break;
       const { name, file, page } = block;
-      const bytes = new Uint8Array(pageBytes);
       const offset = page * pageBytes;
-      file.content.read(offset, bytes);
+      const bytes = file.content.bytesAt(offset, pageBytes);
       const before = bytes.slice();
       // Each piece of 16 bytes gets a flipped bit, so that a reader of only a part of the block finds one, too.
       for (let from = 0; from < pageBytes; from += 16) {
@@ -298,18 +297,17 @@ export class VirtualDisk implements Device {
     const { content, durable } = this.#existing(name);
     for (const image of [content, durable]) {
       if (offset >= image.sizeBytes) continue;
-      const byte = new Uint8Array(1);
-      image.read(offset, byte);
-      image.write(offset, Uint8Array.of((byte[0] as number) ^ mask));
+      image.write(
+        offset,
+        image.bytesAt(offset, 1).map((byte) => byte ^ mask),
+      );
     }
   }
 
   /** A copy of what reads of the file return. */
   bytesOf(name: string): Uint8Array {
     const { content } = this.#existing(name);
-    const bytes = new Uint8Array(content.sizeBytes);
-    content.read(0, bytes);
-    return bytes;
+    return content.bytesAt(0, content.sizeBytes);
   }
 
   #existing(name: string): StoredFile {
@@ -370,19 +368,13 @@ export class VirtualDisk implements Device {
     return run === this.#run && !this.isOff;
   }
 
-  nextData(file: StoredFile, offset: number): number {
-    return file.content.nextData(offset);
-  }
-
-  /** How many bytes of a write there is space for. */
-  fitting(file: StoredFile, offset: number, length: number): number {
-    const room = this.isFull ? 0 : Math.max(0, this.capacityBytes - this.#usedBytes);
-    return file.content.fitting(offset, length, room);
-  }
-
   /** Writes as many of the bytes as fit, and returns those. The bytes must not change afterwards. */
   admitWrite(file: StoredFile, name: string, offset: number, bytes: Uint8Array): Uint8Array {
-    const admitted = Math.min(this.fitting(file, offset, bytes.length), this.#bytesToPowerCut);
+    const room = this.isFull ? 0 : Math.max(0, this.capacityBytes - this.#usedBytes);
+    const admitted = Math.min(
+      file.content.fitting(offset, bytes.length, room),
+      this.#bytesToPowerCut,
+    );
     this.#bytesToPowerCut -= admitted;
     this.writtenBytes += admitted;
     const before = file.content.heldBytes;
@@ -467,7 +459,6 @@ function gone(file: string): DiskError {
 }
 
 const sectorBytes = 512;
-const pageBytes = 4096;
 
 /** Number of pages in a component's file that hold data. Their table of checksums follows them, with one page for
  * 1024. */

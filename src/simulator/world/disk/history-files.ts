@@ -1,6 +1,7 @@
 // The history files of a simulated machine, with their faults. A machine has them only if a test asks for them: copying
 // events adds messages, which would change the schedule of every seed.
 
+import { pause } from '../../../ports/clock.ts';
 import type { HistoryFiles } from '../../../ports/history-files.ts';
 import type { Process } from '../process.ts';
 
@@ -13,10 +14,8 @@ export class VirtualHistoryFiles {
 
   attach(process: Process): HistoryFiles {
     const call = async <Result>(work: () => Result): Promise<Result> => {
-      do {
-        const delayMs = this.fault === 'hung' ? 1000 : callMs;
-        await new Promise<void>((resolve) => process.after(delayMs, resolve));
-      } while (this.fault === 'hung');
+      do await pause(process, this.fault === 'hung' ? 1000 : callMs);
+      while (this.fault === 'hung');
       return work();
     };
     return {

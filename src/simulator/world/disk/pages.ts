@@ -1,7 +1,7 @@
 // The pages of a sparse file, copy-on-write. Two images of a file share their equal pages, so a sync costs only what
 // changed. A write of a whole page copies nothing: the page stays part of the caller's buffer.
 
-const pageBytes = 4096;
+export const pageBytes = 4096;
 
 const zeros = new Uint8Array(pageBytes);
 
@@ -45,6 +45,13 @@ export class Pages {
     }
     const beyond = Math.max(0, this.sizeBytes - offset);
     if (beyond < target.length) target.fill(0, beyond);
+  }
+
+  /** Like `read`, into a new buffer. */
+  bytesAt(offset: number, length: number): Uint8Array {
+    const bytes = new Uint8Array(length);
+    this.read(offset, bytes);
+    return bytes;
   }
 
   /** Writes the bytes, and adds the pages that changed to `touched`. The bytes are kept, and must not change any

@@ -4,9 +4,9 @@
 
 import type { Epoch, VmId } from '../../../model/ids.ts';
 import type { DiskActivity } from '../../../ports/guests.ts';
-import { blockBytes } from '../guest/disk-truth.ts';
 import type { SeededRandom } from '../random.ts';
 import type { Receiver, VirtualTime } from '../time.ts';
+import { Pages } from './pages.ts';
 
 /** What a guest does with a disk, whatever it is stored on. */
 export interface DiskClient {
@@ -25,7 +25,7 @@ export class SharedDisk {
   readonly #time: VirtualTime;
   readonly #random: SeededRandom;
   readonly #onStaleWrite: (text: string) => void;
-  readonly #blocks = new Map<number, Uint8Array>();
+  readonly #content = new Pages();
   /** The newest epoch whose guest has used the disk. */
   #epoch: Epoch | null = null;
   /** The VM that these epochs belong to. */
@@ -50,19 +50,21 @@ export class SharedDisk {
     const send = (arrived: () => void) => {
       activity.requests += 1;
       activity.inFlight += 1;
-      this.#send(arrived);
+      this.#time.after(this.#way(), arrived);
     };
-    const answer = (answered: () => void) =>
-      this.#answer(guest, () => {
+    const answer = (answered: () => void) => {
+      const arrived = () => {
         activity.inFlight -= 1;
         answered();
-      });
+      };
+      this.#time.after(this.#way(), arrived, guest);
+    };
     return {
       activity,
       read: (offset, length, done) =>
         send(() => {
           this.#heard(epoch);
-          const data = this.#read(offset, length);
+          const data = this.#content.bytesAt(offset, length);
           answer(() => done(data, 0));
         }),
       write: (offset, data, _fua, done) => {
@@ -74,7 +76,7 @@ export class SharedDisk {
             );
           }
           this.#heard(epoch);
-          this.#write(offset, sent);
+          this.#content.write(offset, sent);
           answer(() => done(0));
         });
       },
@@ -90,28 +92,5 @@ export class SharedDisk {
 
   #way(): number {
     return wayMs.least + this.#random.next() * (wayMs.most - wayMs.least);
-  }
-
-  #send(arrived: () => void): void {
-    this.#time.after(this.#way(), arrived);
-  }
-
-  #answer(guest: Receiver, answered: () => void): void {
-    this.#time.after(this.#way(), answered, guest);
-  }
-
-  #read(offset: number, length: number): Uint8Array {
-    const data = new Uint8Array(length);
-    for (let at = 0; at < length; at += blockBytes) {
-      const block = this.#blocks.get((offset + at) / blockBytes);
-      if (block !== undefined) data.set(block, at);
-    }
-    return data;
-  }
-
-  #write(offset: number, data: Uint8Array): void {
-    for (let at = 0; at < data.length; at += blockBytes) {
-      this.#blocks.set((offset + at) / blockBytes, data.subarray(at, at + blockBytes));
-    }
   }
 }

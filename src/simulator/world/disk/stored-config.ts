@@ -12,7 +12,7 @@ import type { VirtualTime } from '../time.ts';
 interface Surroundings {
   readonly time: VirtualTime;
   readonly members: readonly Member[];
-  hostRemoved(host: HostId): void;
+  notify(event: 'hostRemoved', host: HostId): void;
 }
 
 export class StoredConfig {
@@ -67,9 +67,9 @@ export class StoredConfig {
       isRemoved: (host) => this.removed.has(host),
       isLastIssuer: () => false,
       remove: async (host) => {
-        if (this.memberWriteMs > 0) await this.#pause(this.memberWriteMs, process);
+        if (this.memberWriteMs > 0) await this.#world.time.pause(this.memberWriteMs, process);
         this.removed.add(host);
-        world.hostRemoved(host);
+        world.notify('hostRemoved', host);
       },
       merge: (told) => this.#mergeMembers(told as Record<'removed' | 'unheardOf', HostId[]>),
     };
@@ -90,14 +90,10 @@ export class StoredConfig {
     return {
       read: async () => (isKnown ? this.levelFile : null),
       write: async (content) => {
-        if (this.levelWriteMs > 0) await this.#pause(this.levelWriteMs, process);
+        if (this.levelWriteMs > 0) await this.#world.time.pause(this.levelWriteMs, process);
         if (this.levelWriteFailure !== null) throw this.levelWriteFailure;
         if (process.isAlive) this.levelFile = content;
       },
     };
-  }
-
-  #pause(ms: number, process: Process): Promise<void> {
-    return new Promise((resolve) => void this.#world.time.after(ms, resolve, process));
   }
 }

@@ -37,9 +37,14 @@ export function apply(image: Pages, change: Change, dirty: Set<number>): void {
   else image.write(change.offset, change.bytes, dirty);
 }
 
+export function addChange(file: StoredFile, change: Change): void {
+  supersede(file, change);
+  file.changes.push(change);
+}
+
 /** Fits the changes that a sync failed on to a newer change. They stay in the cache and can be read, but must not come
  * back over what was written there since. */
-export function supersede(file: StoredFile, newer: Change): void {
+function supersede(file: StoredFile, newer: Change): void {
   if (!file.changes.some((change) => change.state === 'doomed')) return;
   if (newer.kind === 'resize') return cutOff(file, newer.sizeBytes);
   const start = newer.offset;

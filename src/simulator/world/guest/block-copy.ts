@@ -5,8 +5,9 @@ import { HoldfastError } from '../../../model/errors.ts';
 import type { BlockCopy } from '../../../ports/hypervisor/block-copy.ts';
 import type { DiskClient } from '../disk/shared-disk.ts';
 import type { Process } from '../process.ts';
+import { assertRunning, type GuestInside } from './inside.ts';
 import { NbdClient } from './nbd-client.ts';
-import { numberOf, type Program, type ProgramSurroundings } from './program.ts';
+import { numberOf } from './program.ts';
 
 const copyMs = 1000;
 
@@ -20,23 +21,14 @@ interface Job {
 }
 
 export class VirtualBlockCopy {
-  readonly #with: ProgramSurroundings;
-  readonly #process: Process;
-  readonly #program: Program;
+  readonly #with: GuestInside;
   readonly #onSwitched: (disk: string) => void;
   readonly #isRelayed = new Map<number, boolean>();
   #job: Job | null = null;
   #failHold: (() => void) | null = null;
 
-  constructor(
-    surroundings: ProgramSurroundings,
-    process: Process,
-    program: Program,
-    onSwitched: (disk: string) => void,
-  ) {
-    this.#with = surroundings;
-    this.#process = process;
-    this.#program = program;
+  constructor(inside: GuestInside, onSwitched: (disk: string) => void) {
+    this.#with = inside;
     this.#onSwitched = onSwitched;
   }
 
@@ -64,11 +56,11 @@ export class VirtualBlockCopy {
     this.#failHold?.();
   }
 
-  seenBy(daemon: Process, isRunning: () => boolean, sizeOf: (disk: string) => number): BlockCopy {
-    const { time, streams } = this.#with;
+  seenBy(daemon: Process, sizeOf: (disk: string) => number): BlockCopy {
+    const { time, streams, process, guest } = this.#with;
     const call = async <Result>(work: () => Result | Promise<Result>): Promise<Result> => {
       if (!daemon.isAlive) return new Promise(() => {});
-      if (!isRunning()) throw new HoldfastError('not-running', 'the guest is not running');
+      assertRunning(guest);
       return work();
     };
     const last = () => this.#job && { ...this.#job, isSettled: !this.isActive };
@@ -80,7 +72,7 @@ export class VirtualBlockCopy {
       start: (disk, id, to) =>
         call(() => {
           if ('path' in to) throw new HoldfastError('guest-failed', 'files are not modelled');
-          const target = new NbdClient(time, streams, to.socket, this.#process);
+          const target = new NbdClient(time, streams, to.socket, process);
           const isRelay = to.name !== disk;
           this.#job = { disk, id, target, isRelay, startedAtMs: time.now(), state: 'copying' };
         }),
@@ -102,8 +94,8 @@ export class VirtualBlockCopy {
       const tell = (what: () => void) => void this.#with.time.after(0.1, what, daemon);
       const fail = () => tell(() => reject(new HoldfastError('guest-failed', 'the copy failed')));
       this.#failHold = fail;
-      this.#program.stop(() =>
-        this.#program.copyDisk(numberOf(job.disk), job.target, (error) => {
+      this.#with.program.stop(() =>
+        this.#with.program.copyDisk(numberOf(job.disk), job.target, (error) => {
           if (error !== 0 || job.state !== 'copying') return fail();
           job.state = 'held';
           tell(resolve);
@@ -118,11 +110,13 @@ export class VirtualBlockCopy {
     if (side === 'source') job.target.close();
     else {
       if (job.state !== 'held') throw new HoldfastError('conflict', 'the target is incomplete');
-      this.#program.replaceDisk(numberOf(job.disk), job.target);
+      const former = this.#with.program.clientOf(numberOf(job.disk));
+      this.#with.program.useClient(numberOf(job.disk), job.target);
+      former?.close();
       this.#isRelayed.set(numberOf(job.disk), job.isRelay);
       this.#onSwitched(job.disk);
     }
     job.state = 'settled';
-    this.#program.continue();
+    this.#with.program.continue();
   }
 }

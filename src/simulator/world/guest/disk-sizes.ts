@@ -3,23 +3,23 @@
 import { HoldfastError } from '../../../model/errors.ts';
 import type { GuestDiskSizes } from '../../../ports/guests.ts';
 import type { Process } from '../process.ts';
+import { commandsTo, type GuestInside } from './inside.ts';
 import { NbdClient } from './nbd-client.ts';
-import { numberOf, type Program, type ProgramSurroundings } from './program.ts';
+import { numberOf } from './program.ts';
 
 const reconnectMs = 300;
 
 export class VirtualDiskSizes {
-  readonly #with: ProgramSurroundings;
-  readonly #program: Program;
+  readonly #with: GuestInside;
   readonly #grown = new Map<string, number>();
 
-  constructor(surroundings: ProgramSurroundings, program: Program) {
-    this.#with = surroundings;
-    this.#program = program;
+  constructor(inside: GuestInside) {
+    this.#with = inside;
   }
 
   sizeOf(disk: string): number {
-    const atStart = this.#nbd(disk)?.firstSizeBytes ?? this.#program.firstSizeOf(numberOf(disk));
+    const atStart =
+      this.#nbd(disk)?.firstSizeBytes ?? this.#with.program.firstSizeOf(numberOf(disk));
     return this.#grown.get(disk) ?? atStart ?? 0;
   }
 
@@ -28,12 +28,8 @@ export class VirtualDiskSizes {
     this.#grown.delete(disk);
   }
 
-  seenBy(daemon: Process, isRunning: () => boolean): GuestDiskSizes {
-    const after = async <Result>(ms: number, work: () => Result): Promise<Result> => {
-      await new Promise<void>((resolve) => this.#with.time.after(ms, resolve, daemon));
-      if (!isRunning()) throw new HoldfastError('not-running', 'the guest is not running');
-      return work();
-    };
+  seenBy(daemon: Process): GuestDiskSizes {
+    const after = commandsTo(this.#with, daemon);
     return {
       sizeOf: (disk) => after(0.1, () => this.sizeOf(disk)),
       grow: (disk, sizeBytes, isServed) =>
@@ -47,7 +43,7 @@ export class VirtualDiskSizes {
   }
 
   #nbd(disk: string): NbdClient | null {
-    const client = this.#program.clientOf(numberOf(disk));
+    const client = this.#with.program.clientOf(numberOf(disk));
     return client instanceof NbdClient ? client : null;
   }
 }

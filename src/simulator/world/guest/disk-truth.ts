@@ -4,6 +4,7 @@
 //
 // Each sector carries the serial number of its write, which tells whose data a read returned.
 
+import { getOrInsert } from '../../../model/primitives/multimap.ts';
 import { allocateFromSlab } from '../slab.ts';
 
 export const blockBytes = 4096;
@@ -284,13 +285,9 @@ export class DiskTruth {
   }
 
   #block(disk: number, block: number): Block {
-    const key = `${disk}/${block}`;
-    let entry = this.#blocks.get(key);
-    if (entry === undefined) {
-      entry = { versions: [{ serial: 0, boot: 0, isAcknowledged: true, isFlushed: true }] };
-      this.#blocks.set(key, entry);
-    }
-    return entry;
+    return getOrInsert(this.#blocks, `${disk}/${block}`, () => ({
+      versions: [{ serial: 0, boot: 0, isAcknowledged: true, isFlushed: true }],
+    }));
   }
 }
 

@@ -146,12 +146,12 @@ export class GuestHandle implements Guest {
   }
 
   get diskSizes(): GuestDiskSizes {
-    return this.#guest.diskSizes.seenBy(this.#daemon, () => this.state === 'running');
+    return this.#guest.diskSizes.seenBy(this.#daemon);
   }
 
   get blockCopy(): BlockCopy {
     const sizeOf = (disk: string) => this.#guest.diskSizes.sizeOf(disk);
-    return this.#guest.blockCopy.seenBy(this.#daemon, () => this.state === 'running', sizeOf);
+    return this.#guest.blockCopy.seenBy(this.#daemon, sizeOf);
   }
 
   get layers(): GuestLayers {
@@ -159,7 +159,7 @@ export class GuestHandle implements Guest {
   }
 
   get copyBeforeWrite(): CopyBeforeWrite {
-    return this.#guest.filters.seenBy(this.#daemon, () => this.state === 'running');
+    return this.#guest.filters.seenBy(this.#daemon);
   }
 
   get hotplug(): DiskHotplug {

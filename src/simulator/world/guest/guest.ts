@@ -123,26 +123,13 @@ export class VirtualGuest implements DiskWriter {
       );
     }
     this.#program = this.#newProgram();
-    this.layers = new VirtualLayers(surroundings, this.#process, this.#program, this, (layer) =>
-      surroundings.misread(this, `${layer} has no valid header`),
-    );
+    const inside = { ...surroundings, guest: this, process: this.#process, program: this.#program };
+    this.layers = new VirtualLayers(inside);
     this.layers.open(launch.layers);
-    this.filters = new VirtualFilters(surroundings, this.#process, this.#program);
-    this.diskSizes = new VirtualDiskSizes(surroundings, this.#program);
-    this.blockCopy = new VirtualBlockCopy(surroundings, this.#process, this.#program, (name) => {
-      this.#images.get(name)?.session.close();
-      this.#images.delete(name);
-    });
-    this.hotplug = new VirtualHotplug(
-      surroundings.time,
-      {
-        isRunning: () => this.#state === 'running',
-        has: (name) => this.diskNames.includes(name),
-        attach: (disk, layers) => this.attachDisk(disk, layers),
-        release: (name, done) => this.#release(name, done),
-      },
-      launch.absentDisks,
-    );
+    this.filters = new VirtualFilters(inside);
+    this.diskSizes = new VirtualDiskSizes(inside);
+    this.blockCopy = new VirtualBlockCopy(inside, (name) => this.#closeImage(name));
+    this.hotplug = new VirtualHotplug(inside, launch.absentDisks);
     this.#isHeld = !isIncoming && (this.#images.size > 0 || launch.isPrestarted === true);
     if (!isIncoming && !this.#isHeld) this.#program.boot();
   }
@@ -347,20 +334,24 @@ export class VirtualGuest implements DiskWriter {
     this.#with.changed(this);
   }
 
-  #release(name: string, done: () => void): void {
+  releaseDisk(name: string, done: () => void): void {
     const number = numberOf(name);
     this.#program.release(number, () => {
       this.#disks.splice(
         this.#disks.findIndex((one) => one.number === number),
         1,
       );
-      this.#images.get(name)?.session.close();
-      this.#images.delete(name);
+      this.#closeImage(name);
       this.blockCopy.forget(number);
       this.diskSizes.forget(name);
       this.layers.forget(name);
       done();
     });
+  }
+
+  #closeImage(name: string): void {
+    this.#images.get(name)?.session.close();
+    this.#images.delete(name);
   }
 
   /** It shuts down to be started again. */

@@ -1,34 +1,22 @@
 // The disks that a simulated guest gets and releases while it runs. A guest that hangs releases none.
 
-import { HoldfastError } from '../../../model/errors.ts';
 import { isRbdDisk } from '../../../model/vm/vm.ts';
-import type { ServedDisk } from '../../../ports/guests.ts';
 import type { DiskHotplug } from '../../../ports/hypervisor/disk-hotplug.ts';
 import type { Process } from '../process.ts';
-import type { VirtualTime } from '../time.ts';
-
-interface Devices {
-  isRunning(): boolean;
-  has(name: string): boolean;
-  attach(disk: ServedDisk, layers: readonly ServedDisk[]): Promise<void>;
-  /** Calls back when the guest has flushed and closed the disk. */
-  release(name: string, done: () => void): void;
-}
+import { commandsTo, type GuestInside } from './inside.ts';
 
 /** For one command to the monitor. */
 const commandMs = 5;
 
 export class VirtualHotplug {
-  readonly #time: VirtualTime;
-  readonly #devices: Devices;
+  readonly #with: GuestInside;
   readonly #changes = new Map<string, 'served' | 'relayed' | 'other'>();
   readonly #leaving = new Set<string>();
   /** The disks that the guest was started without. */
   readonly #expected: readonly string[];
 
-  constructor(time: VirtualTime, devices: Devices, expected: readonly string[]) {
-    this.#time = time;
-    this.#devices = devices;
+  constructor(inside: GuestInside, expected: readonly string[]) {
+    this.#with = inside;
     this.#expected = expected;
   }
 
@@ -38,12 +26,8 @@ export class VirtualHotplug {
 
   seenBy(daemon: Process): DiskHotplug {
     const changes = this.#changes;
-    const devices = this.#devices;
-    const command = async <Result>(work: () => Result | Promise<Result>): Promise<Result> => {
-      await new Promise<void>((resolve) => this.#time.after(commandMs, resolve, daemon));
-      if (!devices.isRunning()) throw new HoldfastError('not-running', 'the guest is not running');
-      return work();
-    };
+    const { guest } = this.#with;
+    const command = commandsTo(this.#with, daemon);
     return {
       get changed() {
         return [...changes.keys()];
@@ -55,18 +39,18 @@ export class VirtualHotplug {
       plug: (disk, socket, layers = []) => {
         const served = { name: disk.name, socket: socket ?? '' };
         if (this.#expected.includes(disk.name) && !changes.has(disk.name) && daemon.isAlive) {
-          return devices.attach(served, layers);
+          return guest.attachDisk(served, layers);
         }
-        return command(() => {
-          if (devices.has(disk.name)) return;
+        return command(commandMs, () => {
+          if (guest.diskNames.includes(disk.name)) return;
           changes.set(disk.name, isRbdDisk(disk) ? 'relayed' : 'served');
-          return devices.attach(served, layers);
+          return guest.attachDisk(served, layers);
         });
       },
-      unplug: (name) => command(() => this.#unplug(name)),
+      unplug: (name) => command(commandMs, () => this.#unplug(name)),
       presence: (name) =>
-        command(() => {
-          if (!devices.has(name)) return 'absent';
+        command(commandMs, () => {
+          if (!guest.diskNames.includes(name)) return 'absent';
           return this.#leaving.has(name) ? 'leaving' : 'attached';
         }),
     };
@@ -74,9 +58,9 @@ export class VirtualHotplug {
 
   #unplug(name: string): void {
     if (!this.#changes.has(name)) this.#changes.set(name, 'other');
-    if (!this.#devices.has(name) || this.#leaving.has(name)) return;
+    if (!this.#with.guest.diskNames.includes(name) || this.#leaving.has(name)) return;
     this.#leaving.add(name);
-    this.#devices.release(name, () => {
+    this.#with.guest.releaseDisk(name, () => {
       this.#leaving.delete(name);
       this.#changes.set(name, 'other');
     });

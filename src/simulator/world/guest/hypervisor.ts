@@ -56,8 +56,7 @@ export class Hypervisor {
 
   driver(daemon: Process): GuestDriver {
     const host = this.#host;
-    const pause = (ms: number) =>
-      new Promise<void>((resolve) => void this.#world.time.after(ms, resolve, daemon));
+    const pause = (ms: number) => this.#world.time.pause(ms, daemon);
     return {
       accelerator: 'none',
       layerFormat: virtualLayerFormat(this.#world, daemon),

@@ -267,11 +267,6 @@ export class Program {
     else then();
   }
 
-  replaceDisk(number: number, client: DiskClient): void {
-    const [former] = this.#clients.splice(this.#numbers.indexOf(number), 1, client);
-    former?.close();
-  }
-
   #open(disk: GuestDisk): DiskClient {
     const { time, streams } = this.#with;
     if ('socket' in disk) return new NbdClient(time, streams, disk.socket, this.#process);

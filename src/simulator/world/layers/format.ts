@@ -51,7 +51,7 @@ async function merge(
     .filter((block) => block * blockBytes < sizeBytes);
   const job: { error: number | null } = { error: null };
   chain.copyDown(links.at(-1)?.name ?? '', blocks, (error) => (job.error = error));
-  do await new Promise<void>((resolve) => time.after(pollMs, resolve, daemon));
+  do await time.pause(pollMs, daemon);
   while (job.error === null && !isCancelled());
   chain.close();
   if (job.error === null) throw new HoldfastError('stopped', 'the merge was cancelled');

@@ -9,16 +9,11 @@ import type {
   ServedObject,
 } from '../../../ports/hypervisor/disk-layers.ts';
 import type { DiskClient } from '../disk/shared-disk.ts';
+import { commandsTo, type GuestInside } from '../guest/inside.ts';
 import { NbdClient } from '../guest/nbd-client.ts';
-import { numberOf, type Program, type ProgramSurroundings } from '../guest/program.ts';
+import { numberOf } from '../guest/program.ts';
 import type { Process } from '../process.ts';
 import { Chain, type Link } from './chain.ts';
-
-interface LayeredGuest {
-  readonly epoch: number;
-  readonly state: 'running' | 'paused' | 'exited';
-  readonly diskNames: readonly string[];
-}
 
 /** I/O of the guest's process; `error` is null until it has ended. */
 interface Pass {
@@ -30,11 +25,7 @@ const pollMs = 10;
 const copyMs = 500;
 
 export class VirtualLayers {
-  readonly #with: ProgramSurroundings;
-  readonly #process: Process;
-  readonly #program: Program;
-  readonly #guest: LayeredGuest;
-  readonly #onBadHeader: (layer: string) => void;
+  readonly #with: GuestInside;
   readonly #chains = new Map<string, Chain>();
   #prepared = new Map<string, Link>();
   #work: LayerWork | null = null;
@@ -43,18 +34,8 @@ export class VirtualLayers {
   #isHeld = false;
   #startedAtMs = 0;
 
-  constructor(
-    surroundings: ProgramSurroundings,
-    process: Process,
-    program: Program,
-    guest: LayeredGuest,
-    onBadHeader: (layer: string) => void,
-  ) {
-    this.#with = surroundings;
-    this.#process = process;
-    this.#program = program;
-    this.#guest = guest;
-    this.#onBadHeader = onBadHeader;
+  constructor(inside: GuestInside) {
+    this.#with = inside;
   }
 
   open(layers: GuestLaunch['layers'] = {}): void {
@@ -84,16 +65,12 @@ export class VirtualLayers {
   }
 
   seenBy(daemon: Process): GuestLayers {
-    const wait = (ms: number) =>
-      new Promise<void>((resolve) => this.#with.time.after(ms, resolve, daemon));
-    const call = async <Result>(work: () => Result): Promise<Result> => {
-      await wait(commandMs);
-      if (this.#guest.state === 'running') return work();
-      throw new HoldfastError('not-running', 'the guest is not running');
-    };
+    const { time, guest } = this.#with;
+    const wait = (ms: number) => time.pause(ms, daemon);
+    const call = <Result>(work: () => Result) => commandsTo(this.#with, daemon)(commandMs, work);
     /** Resolves with the error of the present pass. */
     const passed = async (): Promise<number> => {
-      while (this.#pass.error === null && this.#guest.state !== 'exited') await wait(pollMs);
+      while (this.#pass.error === null && guest.state !== 'exited') await wait(pollMs);
       return call(() => this.#pass.error ?? 0);
     };
     const held = async (begin: () => void): Promise<void> => {
@@ -126,7 +103,7 @@ export class VirtualLayers {
         await passed();
         const closing = this.#settleMerge(outcome);
         // As QEMU does, it drains the requests that may still read the layer.
-        while (closing?.error === null && this.#guest.state !== 'exited') await wait(pollMs);
+        while (closing?.error === null && guest.state !== 'exited') await wait(pollMs);
       },
     };
   }
@@ -153,17 +130,17 @@ export class VirtualLayers {
     if (this.#work?.kind !== 'hold') throw failed();
     const flush = ([disk, ...rest]: readonly string[], done: (error: number) => void): void => {
       if (disk === undefined) return done(0);
-      const client = this.#program.clientOf(numberOf(disk));
+      const client = this.#with.program.clientOf(numberOf(disk));
       client?.flush((error) => (error === 0 ? flush(rest, done) : done(error)));
     };
-    this.#run((done) => this.#program.stop(() => flush(this.#guest.diskNames, done)));
+    this.#run((done) => this.#with.program.stop(() => flush(this.#with.guest.diskNames, done)));
   }
 
   #switchOver(): void {
     if (!this.#isHeld) throw new HoldfastError('conflict', 'the guest is not held');
     for (const [disk, link] of this.#prepared) this.#push(disk, link);
     this.#prepared.clear();
-    this.#with.truth.snapshotTaken(this.#guest.epoch);
+    this.#with.truth.snapshotTaken(this.#with.guest.epoch);
   }
 
   #release(): void {
@@ -196,7 +173,7 @@ export class VirtualLayers {
     const work = this.#work;
     if (work?.kind !== 'merge' || this.#pass.error !== 0) throw failed();
     if (this.names[work.disk]?.at(-1) !== work.layer) return;
-    this.#run((done) => this.#program.stop(() => this.#copyDown(work.disk, work.layer, done)));
+    this.#run((done) => this.#with.program.stop(() => this.#copyDown(work.disk, work.layer, done)));
   }
 
   #settleMerge(outcome: 'merged' | 'kept'): Pass | null {
@@ -215,7 +192,7 @@ export class VirtualLayers {
     const gone = chain.links.find(({ name }) => name === work.layer);
     this.#use(work.disk, links);
     this.#run((done) =>
-      this.#program.afterRound(() => {
+      this.#with.program.afterRound(() => {
         gone?.client.close();
         this.#finish();
         done(0);
@@ -227,25 +204,27 @@ export class VirtualLayers {
   #finish(): void {
     this.#work = null;
     this.#isHeld = false;
-    this.#program.continue();
+    this.#with.program.continue();
   }
 
   #link({ name, socket }: ServedObject): Link {
-    const { time, streams } = this.#with;
-    return { name, client: new NbdClient(time, streams, socket, this.#process) };
+    const { time, streams, process } = this.#with;
+    return { name, client: new NbdClient(time, streams, socket, process) };
   }
 
   #push(disk: string, link: Link): void {
-    const base = { name: disk, client: this.#program.clientOf(numberOf(disk)) as DiskClient };
+    const base = { name: disk, client: this.#with.program.clientOf(numberOf(disk)) as DiskClient };
     this.#use(disk, [...(this.#chains.get(disk)?.links ?? [base]), link]);
   }
 
   #use(disk: string, links: readonly Link[]): void {
     const [base] = links;
-    const chain = links.length > 1 ? new Chain(links, this.#onBadHeader) : null;
+    const misread = (layer: string) =>
+      this.#with.misread(this.#with.guest, `${layer} has no valid header`);
+    const chain = links.length > 1 ? new Chain(links, misread) : null;
     if (chain === null) this.#chains.delete(disk);
     else this.#chains.set(disk, chain);
-    this.#program.useClient(numberOf(disk), chain ?? (base as Link).client);
+    this.#with.program.useClient(numberOf(disk), chain ?? (base as Link).client);
   }
 }
 

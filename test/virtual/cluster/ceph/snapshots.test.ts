@@ -30,7 +30,7 @@ function helpersOf(web: WebOnCeph) {
     states: () => manager.vm('web').spec.snapshots?.map(({ state }) => state) ?? [],
     /** Where the guest does not write. */
     mark: (value: number) => image().data.write(15 * MiB, Uint8Array.of(value)),
-    marked: () => image().read(15 * MiB, 1)[0],
+    marked: () => image().data.bytesAt(15 * MiB, 1)[0],
   };
 }
 
@@ -59,7 +59,12 @@ it('reverts images that were added, grown and removed, and deletes those that no
   await done(manager.snapshots.create('web', { name: 'a' }, null));
   await done(manager.resizeDisk('web', 'disk0', { addBytes: MiB }, null));
   await done(manager.addDisk('web', onCeph, null));
-  web.cluster.world.stepApplied({ kind: 'removeDisk', vm: 'web', disk: 'disk1', via: null });
+  web.cluster.world.notify('stepApplied', {
+    kind: 'removeDisk',
+    vm: 'web',
+    disk: 'disk1',
+    via: null,
+  });
   await done(manager.removeDisk('web', 'disk1', null));
   await done(manager.snapshots.create('web', { name: 'b' }, null));
   expect([...ceph.images.values()].map(({ snapshots }) => snapshots.size)).toEqual([2, 1, 1]);

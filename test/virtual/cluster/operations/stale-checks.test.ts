@@ -29,7 +29,7 @@ async function queueing() {
 it('leaves a disk in its snapshots if it was removed during the wait', async () => {
   const { cluster, manager, queued, add } = await queueing();
   await queued(add({ sizeBytes: MiB }), () => manager.snapshots.create('web', {}, null));
-  cluster.world.stepApplied({ kind: 'removeDisk', vm: 'web', disk: 'disk1', via: null });
+  cluster.world.notify('stepApplied', { kind: 'removeDisk', vm: 'web', disk: 'disk1', via: null });
   const remove = () => manager.removeDisk('web', 'disk1', null);
   const resize = () => manager.resizeDisk('web', 'disk1', { addBytes: MiB }, null);
   const kept = () => manager.vm('web').spec.snapshots?.[0]?.disks?.['disk1'];
@@ -43,7 +43,7 @@ it('leaves a disk in its snapshots if it was removed during the wait', async () 
 it('removes no disk that has got the name during the wait', async () => {
   const { cluster, manager, queued, add } = await queueing();
   await queued(add({ sizeBytes: MiB }));
-  cluster.world.stepApplied({ kind: 'removeDisk', vm: 'web', disk: 'disk1', via: null });
+  cluster.world.notify('stepApplied', { kind: 'removeDisk', vm: 'web', disk: 'disk1', via: null });
   const remove = () => manager.removeDisk('web', 'disk1', null);
   const errors = await queued(remove, add({ sizeBytes: 2 * MiB }), remove);
   expect(errors).toEqual([null, null, expect.stringContaining('replaced or moved meanwhile')]);

@@ -61,7 +61,7 @@ export async function webWithSnapshots(
     stop,
     done,
     removeDisk(disk: string): Promise<void> {
-      cluster.world.stepApplied({ kind: 'removeDisk', vm: 'web', disk, via: null });
+      cluster.world.notify('stepApplied', { kind: 'removeDisk', vm: 'web', disk, via: null });
       return done(owner.manager.removeDisk('web', disk, null));
     },
     /** The size of each hard disk, in MiB. */

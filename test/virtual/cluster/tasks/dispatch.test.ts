@@ -96,7 +96,7 @@ it('forwards every operation across a split storage network', async () => {
     expect((await ended(cluster, manager, task)).error).toBeNull();
   await done(manager.addDisk('web', { sizeBytes: MiB }, null));
   await done(manager.resizeDisk('web', 'disk1', { addBytes: MiB }, null));
-  cluster.world.stepApplied({ kind: 'removeDisk', vm: 'web', disk: 'disk1', via: null });
+  cluster.world.notify('stepApplied', { kind: 'removeDisk', vm: 'web', disk: 'disk1', via: null });
   await done(manager.removeDisk('web', 'disk1', null));
   await done(manager.cloneVm('web', { name: 'clone' }, null));
   await done(manager.createBackup('web', { repository }, null));

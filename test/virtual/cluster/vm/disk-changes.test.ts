@@ -18,7 +18,7 @@ async function running(disks: DiskRequest[] = [inStore]) {
     }
   }
   const beginRemoval = (disk: string) => {
-    cluster.world.stepApplied({ kind: 'removeDisk', vm: 'web', disk, via: null });
+    cluster.world.notify('stepApplied', { kind: 'removeDisk', vm: 'web', disk, via: null });
     return manager.removeDisk('web', disk, null);
   };
   const guest = () => cluster.machine(cluster.running('web')[0] as string).guest('web');
