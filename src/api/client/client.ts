@@ -24,7 +24,7 @@ import { exchange, NoAnswer, type Precondition } from './exchange.ts';
 import { isRemote } from './remote/transport.ts';
 import { type DiskPlace, followService, type ServeOptions } from './serve-client.ts';
 
-export { ApiError };
+export { ApiError, type CallArguments, type ReplyOf, type RouteKey };
 
 export interface ClientOptions {
   /** Timeout of a read-only request. */

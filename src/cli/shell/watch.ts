@@ -3,9 +3,13 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Option } from '@commander-js/extra-typings';
-import { type ApiClient, ApiError } from '../../api/client/client.ts';
-import type { CallArguments, ReplyOf } from '../../api/routes/call.ts';
-import type { RouteKey } from '../../api/routes/table.ts';
+import {
+  type ApiClient,
+  ApiError,
+  type CallArguments,
+  type ReplyOf,
+  type RouteKey,
+} from '../../api/client/client.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { printFailure } from './failure.ts';
 import { recordText } from './formats.ts';
