@@ -21,6 +21,8 @@ export function formatTime(atMs: number): string {
   return (isToday ? timeFormat : dateFormat).format(atMs);
 }
 
+export const timeOrDash = (atMs: number | null): string => (atMs === null ? '–' : formatTime(atMs));
+
 /** `1 host`, `3 hosts`. */
 export function plural(count: number, noun: string, nouns = `${noun}s`): string {
   return `${count.toLocaleString('en')} ${count === 1 ? noun : nouns}`;

@@ -5,7 +5,7 @@ import { useEffect } from 'preact/hooks';
 import { ErrorBoundary, LocationProvider, Route, Router } from 'preact-iso';
 import { startLive } from '../api/live.ts';
 import { session } from '../api/session.ts';
-import { Confirmations } from '../components/dialog.tsx';
+import { Dialogs } from '../components/dialog.tsx';
 import { Page } from '../components/page.tsx';
 import { ActionButtons, EmptyState } from '../components/states.tsx';
 import { Toasts } from '../components/toast.tsx';
@@ -55,7 +55,7 @@ function Pages() {
           </Router>
         </ErrorBoundary>
       </Layout>
-      <Confirmations />
+      <Dialogs />
     </LocationProvider>
   );
 }

@@ -1,19 +1,18 @@
-// A button that opens a dialog.
+// A button that opens a dialog. The dialog follows its props, and ends with the button.
 
-import type { ComponentChildren, ComponentProps } from 'preact';
+import type { ComponentProps, VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { Button } from './button.tsx';
+import { CloseDialog } from './dialog.tsx';
 
-type Props = Omit<ComponentProps<typeof Button>, 'onClick'> & {
-  readonly dialog: (onClose: () => void) => ComponentChildren;
-};
+type Props = Omit<ComponentProps<typeof Button>, 'onClick'> & { readonly dialog: VNode };
 
 export function DialogButton({ dialog, ...button }: Props) {
   const [isOpen, setOpen] = useState(false);
   return (
     <>
       <Button {...button} onClick={() => setOpen(true)} />
-      {isOpen && dialog(() => setOpen(false))}
+      {isOpen && <CloseDialog.Provider value={() => setOpen(false)}>{dialog}</CloseDialog.Provider>}
     </>
   );
 }

@@ -1,8 +1,9 @@
 // Modal dialogs, on the browser's own element, which traps and restores the focus and closes on Escape.
 
 import { signal } from '@preact/signals';
-import type { ComponentChildren } from 'preact';
-import { useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { type ComponentChildren, createContext, type VNode } from 'preact';
+import { useContext, useEffect, useId, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { useLocation } from 'preact-iso';
 import { type ApiError, asApiError } from '../api/client.ts';
 import { Button } from './button.tsx';
 import { TextField } from './fields.tsx';
@@ -12,7 +13,8 @@ import { toastError } from './toast.tsx';
 interface DialogProps {
   readonly title: string;
   readonly children: ComponentChildren;
-  readonly onClose: () => void;
+  /** Only for a dialog that neither `DialogButton` nor `openDialog` has opened. */
+  readonly onClose?: () => void;
   /** The dialog is busy until this ends. It then closes, or shows the failure. Without it there is only "Close". */
   readonly onSubmit?: () => unknown;
   readonly submitLabel?: string;
@@ -20,9 +22,13 @@ interface DialogProps {
   readonly disabledReason?: string | null | undefined;
 }
 
+/** Tells whatever has opened a dialog to stop rendering it. */
+export const CloseDialog = createContext(() => {});
+
 /** Open for as long as it is rendered. */
 export function Dialog(props: DialogProps) {
-  const { title, onClose, onSubmit } = props;
+  const tellOpener = useContext(CloseDialog);
+  const { title, onClose = tellOpener, onSubmit } = props;
   const element = useRef<HTMLDialogElement>(null);
   const titleId = useId();
   const [isBusy, setBusy] = useState(false);
@@ -74,6 +80,17 @@ export function Dialog(props: DialogProps) {
   );
 }
 
+const opened = signal<VNode | null>(null);
+
+/** For a dialog that outlives its button, such as that of a table's row. Its props stay as they are now. */
+export function openDialog(dialog: VNode): void {
+  opened.value = dialog;
+}
+
+function closeOpened(): void {
+  opened.value = null;
+}
+
 interface Question {
   readonly title: string;
   readonly body: ComponentChildren;
@@ -115,6 +132,15 @@ function Confirmation({ asked }: { asked: Question }) {
   );
 }
 
-export function Confirmations() {
-  return question.value && <Confirmation key={question.value} asked={question.value} />;
+/** What `openDialog` and `confirm` show. An opened dialog ends with its page. */
+export function Dialogs() {
+  useEffect(() => closeOpened, [useLocation().path]);
+  return (
+    <>
+      <CloseDialog.Provider key={opened.value} value={closeOpened}>
+        {opened.value}
+      </CloseDialog.Provider>
+      {question.value && <Confirmation key={question.value} asked={question.value} />}
+    </>
+  );
 }

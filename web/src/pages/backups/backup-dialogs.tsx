@@ -16,26 +16,16 @@ import { keepFormOf, keepKeys, type RepositoryForm, repositoryKeys } from './bac
 import { chooseRepository } from './chosen-repository.ts';
 import { useNewRepository } from './new-repository.tsx';
 
-interface Props {
-  readonly at: RepositoryForm;
-  readonly onClose: () => void;
-}
-
-export function OpenDialog({ at, onClose }: Props) {
+export function OpenDialog({ at }: { at: RepositoryForm }) {
   const [form, setForm] = useState(at);
   return (
-    <Dialog
-      title="Open a repository"
-      submitLabel="Open"
-      onSubmit={() => chooseRepository(form)}
-      onClose={onClose}
-    >
+    <Dialog title="Open a repository" submitLabel="Open" onSubmit={() => chooseRepository(form)}>
       <RepositoryFields value={form} onChange={setForm} />
     </Dialog>
   );
 }
 
-export function BackUpDialog({ vm, at, onClose }: Props & { vm: VmReply }) {
+export function BackUpDialog({ vm, at }: { at: RepositoryForm; vm: VmReply }) {
   const [form, setForm] = useState(at);
   const fresh = useNewRepository();
   async function backUp(): Promise<void> {
@@ -50,7 +40,7 @@ export function BackUpDialog({ vm, at, onClose }: Props & { vm: VmReply }) {
     );
   }
   return (
-    <Dialog title={`Back up ${vm.name}`} submitLabel="Back up" onSubmit={backUp} onClose={onClose}>
+    <Dialog title={`Back up ${vm.name}`} submitLabel="Back up" onSubmit={backUp}>
       <RepositoryFields isTarget value={form} onChange={setForm} />
       {fresh.field}
     </Dialog>
@@ -76,7 +66,7 @@ export function askToRemoveBackup(at: RepositoryForm, backup: BackupReply): void
 }
 
 /** It removes exactly the backups that a dry run has found, and that the user has then agreed to. */
-export function PruneDialog({ vm, at, onClose }: Props & { vm: VmReply | undefined }) {
+export function PruneDialog({ vm, at }: { at: RepositoryForm; vm: VmReply | undefined }) {
   const [keep, setKeep] = useState(keepFormOf(undefined));
   const rules = keepKeys(keep);
   async function plan(): Promise<void> {
@@ -99,7 +89,6 @@ export function PruneDialog({ vm, at, onClose }: Props & { vm: VmReply | undefin
       submitLabel="Continue"
       disabledReason={rules.keep ? null : 'Give at least one count.'}
       onSubmit={plan}
-      onClose={onClose}
     >
       <KeepFields value={keep} onChange={setKeep} />
       <p class="muted">

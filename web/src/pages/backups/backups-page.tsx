@@ -2,11 +2,10 @@
 
 import './backups.css';
 import { Archive } from 'lucide-preact';
-import { useState } from 'preact/hooks';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { useResource } from '../../api/resource.ts';
-import { Button } from '../../components/button.tsx';
 import { Card } from '../../components/card.tsx';
+import { DialogButton } from '../../components/dialog-button.tsx';
 import { Page } from '../../components/page.tsx';
 import { Loaded } from '../../components/states.tsx';
 import { CancelTask, TaskState } from '../../components/task-state.tsx';
@@ -65,19 +64,8 @@ export function BackupsPage() {
 }
 
 export function BackupsTab({ vm }: { vm: VmReply }) {
-  const [isBackingUp, setBackingUp] = useState(false);
   const jobs = useJobs(vm.id).data ?? [];
   useNamedRepositories(); // for `shownRepository`
-  const backUp = (
-    <Button
-      variant="primary"
-      icon={Archive}
-      needs="POST /v1/vms/:vm/backups"
-      onClick={() => setBackingUp(true)}
-    >
-      Back up now
-    </Button>
-  );
   return (
     <>
       <BackupTasks vm={vm} />
@@ -86,11 +74,20 @@ export function BackupsTab({ vm }: { vm: VmReply }) {
       <Loaded resource={useSchedules(vm.id)}>
         {(schedules) => {
           const at = shownRepository([...schedules, ...jobs]);
+          const backUp = (
+            <DialogButton
+              variant="primary"
+              icon={Archive}
+              needs="POST /v1/vms/:vm/backups"
+              dialog={<BackUpDialog vm={vm} at={at} />}
+            >
+              Back up now
+            </DialogButton>
+          );
           return (
             <>
               <Schedules vm={vm} schedules={schedules} hasJob={jobs.length > 0} />
               <Repository vm={vm} at={at} more={backUp} />
-              {isBackingUp && <BackUpDialog vm={vm} at={at} onClose={() => setBackingUp(false)} />}
             </>
           );
         }}

@@ -99,11 +99,7 @@ function columnsOf(
   ];
 }
 
-export function FilesDialog(props: {
-  backup: BackupReply;
-  at: RepositoryForm;
-  onClose: () => void;
-}) {
+export function FilesDialog(props: { backup: BackupReply; at: RepositoryForm }) {
   const { id: backup, vmName, createdAt } = props.backup;
   const at = repositoryKeys(props.at);
   // `pages` has the last name of each page before this one.
@@ -121,7 +117,7 @@ export function FilesDialog(props: {
   const next = resource.data?.next;
   const emptyTitle = path === '/' ? 'No readable file system' : 'The folder is empty';
   return (
-    <Dialog title={`Files of ${vmName}, ${formatTime(createdAt)}`} onClose={props.onClose}>
+    <Dialog title={`Files of ${vmName}, ${formatTime(createdAt)}`}>
       <Breadcrumbs path={path} onOpen={open} />
       {path === '/' && !resource.data && !resource.error && (
         <Notice>Opening a backup can take a minute.</Notice>

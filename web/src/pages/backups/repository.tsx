@@ -3,9 +3,11 @@
 import {
   Archive,
   ArchiveRestore,
+  Copy,
   FolderOpen,
   FolderSearch,
   Lock,
+  MonitorCheck,
   Scissors,
   ShieldCheck,
   Trash2,
@@ -22,17 +24,19 @@ import { resultOf } from '../../api/task.ts';
 import { Badge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
 import { Card } from '../../components/card.tsx';
+import { openDialog } from '../../components/dialog.tsx';
+import { DialogButton } from '../../components/dialog-button.tsx';
 import { EmptyState, Loaded, Notice } from '../../components/states.tsx';
 import { type Column, Table } from '../../components/table.tsx';
 import { toast, toastError } from '../../components/toast.tsx';
 import { formatTime, plural } from '../../format.ts';
 import { askToRemoveBackup, OpenDialog, PruneDialog } from './backup-dialogs.tsx';
 import { type RepositoryForm, repositoryKeys } from './backup-values.ts';
-import { CopyButton } from './copy/copy-button.tsx';
+import { CopyDialog } from './copy/copy-dialog.tsx';
 import { FilesDialog } from './files-dialog.tsx';
-import { RestoreAllButton } from './restore/restore-all.tsx';
+import { RestoreAllDialog } from './restore/restore-all.tsx';
 import { RestoreDialog } from './restore/restore-dialog.tsx';
-import { TestButton } from './test-dialog.tsx';
+import { TestDialog } from './test-dialog.tsx';
 
 const firstRows = 100;
 
@@ -87,22 +91,24 @@ const factColumns: readonly Column<BackupReply>[] = [
 
 function Backups(props: { at: RepositoryForm; list: BackupListReply; showsVm: boolean }) {
   const { at, list } = props;
-  const [restored, setRestored] = useState<BackupReply | null>(null);
-  const [browsed, setBrowsed] = useState<BackupReply | null>(null);
   const [showsAll, setShowsAll] = useState(false);
   function actions(backup: BackupReply) {
     const common = (verb: string) => ({ variant: 'quiet', label: `${verb} ${backup.id}` }) as const;
     const check = () => verify(at, { backups: [backup.id] });
+    const name = props.showsVm ? backup.vmName : `${backup.vmName}-restored`;
+    const restore = () => openDialog(<RestoreDialog backup={backup} name={name} at={at} />);
+    const browse = () => openDialog(<FilesDialog backup={backup} at={at} />);
+    const test = () => openDialog(<TestDialog backup={backup} at={at} />);
     return (
       <div class="row backup-actions">
-        <Button {...common('Restore')} icon={ArchiveRestore} onClick={() => setRestored(backup)}>
+        <Button {...common('Restore')} icon={ArchiveRestore} onClick={restore}>
           Restore
         </Button>
-        <Button {...common('Files of')} icon={FolderSearch} onClick={() => setBrowsed(backup)} />
+        <Button {...common('Files of')} icon={FolderSearch} onClick={browse} />
         {refusal('POST /v1/backups/verify') === null && (
           <>
             <Button {...common('Verify')} icon={ShieldCheck} onClick={check} />
-            <TestButton at={at} backup={backup} />
+            <Button {...common('Test')} icon={MonitorCheck} onClick={test} />
             <Button
               {...common('Remove')}
               icon={Trash2}
@@ -137,15 +143,6 @@ function Backups(props: { at: RepositoryForm; list: BackupListReply; showsVm: bo
           <Button onClick={() => setShowsAll(true)}>Show all {list.backups.length}</Button>
         </div>
       )}
-      {browsed && <FilesDialog backup={browsed} at={at} onClose={() => setBrowsed(null)} />}
-      {restored && (
-        <RestoreDialog
-          backup={restored}
-          name={props.showsVm ? restored.vmName : `${restored.vmName}-restored`}
-          at={at}
-          onClose={() => setRestored(null)}
-        />
-      )}
     </>
   );
 }
@@ -153,8 +150,6 @@ function Backups(props: { at: RepositoryForm; list: BackupListReply; showsVm: bo
 /** With `vm`, only its backups. */
 export function Repository(props: { at: RepositoryForm; vm?: VmReply; more?: ComponentChildren }) {
   const { at, vm } = props;
-  const [dialog, setDialog] = useState<'open' | 'prune' | null>(null);
-  const close = () => setDialog(null);
   const refused = refusal('GET /v1/backups');
   const isOpen = refused === null && at.repository !== '';
   const which = vm ? { vm: vm.id } : {};
@@ -166,21 +161,31 @@ export function Repository(props: { at: RepositoryForm; vm?: VmReply; more?: Com
     everyMs: Infinity,
     when: ({ type }) => type.startsWith('backup.'),
   });
+  const backups = resource.data?.backups ?? [];
   const actions = (
     <>
-      <Button icon={FolderOpen} needs="GET /v1/backups" onClick={() => setDialog('open')}>
+      <DialogButton icon={FolderOpen} needs="GET /v1/backups" dialog={<OpenDialog at={at} />}>
         Open repository
-      </Button>
-      {refusal('POST /v1/backups/verify') === null && (resource.data?.backups.length ?? 0) > 0 && (
+      </DialogButton>
+      {refusal('POST /v1/backups/verify') === null && backups.length > 0 && (
         <>
           <Button icon={ShieldCheck} onClick={() => verify(at, which)}>
             Verify all
           </Button>
-          <CopyButton at={at} vm={vm} />
-          {!vm && <RestoreAllButton at={at} backups={resource.data?.backups ?? []} />}
-          <Button icon={Scissors} onClick={() => setDialog('prune')}>
+          <DialogButton icon={Copy} dialog={<CopyDialog at={at} vm={vm} />}>
+            Copy
+          </DialogButton>
+          {!vm && (
+            <DialogButton
+              icon={ArchiveRestore}
+              dialog={<RestoreAllDialog at={at} backups={backups} />}
+            >
+              Restore all
+            </DialogButton>
+          )}
+          <DialogButton icon={Scissors} dialog={<PruneDialog vm={vm} at={at} />}>
             Prune
-          </Button>
+          </DialogButton>
         </>
       )}
       {props.more}
@@ -201,8 +206,6 @@ export function Repository(props: { at: RepositoryForm; vm?: VmReply; more?: Com
             {refused ?? 'A repository is a share that the hosts mount, or an S3 bucket.'}
           </EmptyState>
         )}
-        {dialog === 'open' && <OpenDialog at={at} onClose={close} />}
-        {dialog === 'prune' && <PruneDialog vm={vm} at={at} onClose={close} />}
       </Card>
     </div>
   );

@@ -1,23 +1,16 @@
-// The button and dialog that test a backup, with the screenshot of its last test.
+// The dialog that tests a backup, with the screenshot of its last test.
 
-import { MonitorCheck } from 'lucide-preact';
 import { useState } from 'preact/hooks';
 import type { BackupReply } from '../../../../src/schema/backup/backups.ts';
 import { call } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
-import { Button } from '../../components/button.tsx';
 import { Dialog } from '../../components/dialog.tsx';
 import { TextField } from '../../components/fields.tsx';
 import { formatDuration, formatTime } from '../../format.ts';
 import { reportTask } from '../vms/change-report.ts';
 import { type RepositoryForm, repositoryKeys } from './backup-values.ts';
 
-interface Props {
-  readonly at: RepositoryForm;
-  readonly backup: BackupReply;
-}
-
-function TestDialog({ at, backup, onClose }: Props & { onClose: () => void }) {
+export function TestDialog({ at, backup }: { at: RepositoryForm; backup: BackupReply }) {
   const [minutes, setMinutes] = useState('10');
   const keys = repositoryKeys(at);
   const screenshot = useResource('GET /v1/backups/:backup/screenshot', {
@@ -37,7 +30,6 @@ function TestDialog({ at, backup, onClose }: Props & { onClose: () => void }) {
       title={`Test the backup of ${backup.vmName} from ${formatTime(backup.createdAt)}`}
       submitLabel="Test"
       onSubmit={test}
-      onClose={onClose}
     >
       <p>
         It is booted in a temporary VM without network, and passes when the guest agent answers.
@@ -62,20 +54,5 @@ function TestDialog({ at, backup, onClose }: Props & { onClose: () => void }) {
         </>
       )}
     </Dialog>
-  );
-}
-
-export function TestButton(props: Props) {
-  const [isOpen, setOpen] = useState(false);
-  return (
-    <>
-      <Button
-        variant="quiet"
-        label={`Test ${props.backup.id}`}
-        icon={MonitorCheck}
-        onClick={() => setOpen(true)}
-      />
-      {isOpen && <TestDialog {...props} onClose={() => setOpen(false)} />}
-    </>
   );
 }

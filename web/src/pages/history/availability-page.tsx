@@ -116,11 +116,7 @@ export function AvailabilityPage() {
     { label: 'Drills', href: '/availability/drills', isCurrent: showsDrills },
   ];
   const drill = (
-    <DialogButton
-      icon={Zap}
-      needs="POST /v1/drills"
-      dialog={(onClose) => <DrillDialog onClose={onClose} />}
-    >
+    <DialogButton icon={Zap} needs="POST /v1/drills" dialog={<DrillDialog />}>
       Run a drill
     </DialogButton>
   );

@@ -61,7 +61,7 @@ function Plan({ plan: { kind, host, guests, awayMs, refusals } }: { plan: Prepar
   );
 }
 
-export function DrillDialog({ onClose }: { onClose: () => void }) {
+export function DrillDialog() {
   const { route } = useLocation();
   const vms = useResource('GET /v1/vms', {}).data ?? [];
   const [chosen, setChosen] = useState('');
@@ -104,7 +104,6 @@ export function DrillDialog({ onClose }: { onClose: () => void }) {
       isDestructive
       disabledReason={plan === undefined ? 'There is no plan yet.' : plan.refusals[0]}
       onSubmit={() => plan && start(plan)}
-      onClose={onClose}
     >
       <SelectField label="What fails" value={chosen} options={options} onChange={setChosen} />
       <CheckField

@@ -5,7 +5,7 @@ import { useState } from 'preact/hooks';
 import { call } from '../../api/client.ts';
 import { cluster } from '../../api/live.ts';
 import { Button } from '../../components/button.tsx';
-import { Dialog } from '../../components/dialog.tsx';
+import { Dialog, openDialog } from '../../components/dialog.tsx';
 import { binder, CheckField, Field, TextField } from '../../components/fields.tsx';
 import { Notice } from '../../components/states.tsx';
 import { toast } from '../../components/toast.tsx';
@@ -19,7 +19,7 @@ function option(flag: string, text: string): string {
   return ` ${flag} ${/^[\w.-]+$/.test(value) ? value : `'${value.replaceAll("'", `'\\''`)}'`}`;
 }
 
-function JoinDialog({ token, onClose }: { token: string; onClose: () => void }) {
+function JoinDialog({ token }: { token: string }) {
   const [form, setForm] = useState({ name: '', site: '', isWitness: false });
   const bind = binder(form, setForm);
   const [before] = useState(hostNames);
@@ -33,7 +33,7 @@ function JoinDialog({ token, onClose }: { token: string; onClose: () => void }) 
   ].join('');
   const copy = () => navigator.clipboard.writeText(command).then(() => toast('Copied the command'));
   return (
-    <Dialog title="Add a host" onClose={onClose}>
+    <Dialog title="Add a host">
       <TextField label="Name" placeholder="The machine's short name" {...bind('name')} />
       <TextField
         label="Site"
@@ -70,14 +70,11 @@ function JoinDialog({ token, onClose }: { token: string; onClose: () => void }) 
 }
 
 export function AddHostButton() {
-  const [token, setToken] = useState<string | null>(null);
-  const begin = async () => setToken((await call('POST /v1/hosts/tokens')).token);
+  const begin = async () =>
+    openDialog(<JoinDialog token={(await call('POST /v1/hosts/tokens')).token} />);
   return (
-    <>
-      <Button variant="primary" icon={Plus} needs="POST /v1/hosts/tokens" onClick={begin}>
-        Add host
-      </Button>
-      {token !== null && <JoinDialog token={token} onClose={() => setToken(null)} />}
-    </>
+    <Button variant="primary" icon={Plus} needs="POST /v1/hosts/tokens" onClick={begin}>
+      Add host
+    </Button>
   );
 }

@@ -28,7 +28,6 @@ interface Props {
   readonly device: NonNullable<HostReply['devices']>[number];
 }
 
-type DialogProps = Props & { readonly onClose: () => void };
 type Replica = DeviceDrainReply['replicas'][number];
 
 /** By its id, so that a page that is out of date cannot act on a new drive at the same path. */
@@ -36,7 +35,7 @@ function targetOf({ host, device }: Props) {
   return { host, device: device.store ?? device.name };
 }
 
-function DrainDialog(props: DialogProps) {
+function DrainDialog(props: Props) {
   const target = targetOf(props);
   const status = useResource(`GET ${route}`, target);
   const [force, setForce] = useState(false);
@@ -46,7 +45,6 @@ function DrainDialog(props: DialogProps) {
       title={`Drain ${props.device.name} of ${props.host}?`}
       submitLabel="Drain"
       disabledReason={blocked.length > 0 && !force ? 'Some replicas cannot move now.' : null}
-      onClose={props.onClose}
       onSubmit={() => call(`PUT ${route}`, { ...target, body: { force } })}
     >
       <Loaded resource={status}>
@@ -80,15 +78,14 @@ function DrainDialog(props: DialogProps) {
   );
 }
 
-function RemoveDialog(props: DialogProps) {
-  const { host, device, onClose } = props;
+function RemoveDialog(props: Props) {
+  const { host, device } = props;
   const [force, setForce] = useState(false);
   return (
     <Dialog
       title={`Remove ${device.name} of ${host}?`}
       submitLabel="Remove"
       isDestructive
-      onClose={onClose}
       onSubmit={() =>
         call('DELETE /v1/hosts/:host/devices/:device', { ...targetOf(props), query: { force } })
       }
@@ -125,7 +122,7 @@ export function DeviceButtons(props: Props) {
         <DialogButton
           variant="quiet"
           needs="PUT /v1/hosts/:host/devices/:device/drain"
-          dialog={(onClose) => <DrainDialog {...props} onClose={onClose} />}
+          dialog={<DrainDialog {...props} />}
         >
           Drain
         </DialogButton>
@@ -135,7 +132,7 @@ export function DeviceButtons(props: Props) {
           variant="quiet"
           needs="DELETE /v1/hosts/:host/devices/:device"
           disabledReason={isInUse ? 'It holds replicas. Drain it first.' : null}
-          dialog={(onClose) => <RemoveDialog {...props} onClose={onClose} />}
+          dialog={<RemoveDialog {...props} />}
         >
           Remove
         </DialogButton>

@@ -13,7 +13,7 @@ import { useResource } from '../../api/resource.ts';
 import { Badge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
 import { Card, Facts } from '../../components/card.tsx';
-import { confirm, Dialog } from '../../components/dialog.tsx';
+import { confirm, Dialog, openDialog } from '../../components/dialog.tsx';
 import { CheckField } from '../../components/fields.tsx';
 import { Progress } from '../../components/progress.tsx';
 import { Loaded, Notice, Sentence } from '../../components/states.tsx';
@@ -57,7 +57,7 @@ function Estimate({ status: { host, estimate } }: { status: MaintenanceReply }) 
   );
 }
 
-function EnterDialog({ host, onClose }: { host: string; onClose: () => void }) {
+function EnterDialog({ host }: { host: string }) {
   const verdict = useStopVerdict(host);
   const status = useResource('GET /v1/hosts/:host/maintenance', { host }).data;
   const [evacuateData, setEvacuateData] = useState(false);
@@ -67,7 +67,6 @@ function EnterDialog({ host, onClose }: { host: string; onClose: () => void }) {
       title={`Put ${host} in maintenance?`}
       submitLabel="Enter maintenance"
       isDestructive={force}
-      onClose={onClose}
       onSubmit={() =>
         call('PUT /v1/hosts/:host/maintenance', { host, body: { on: true, evacuateData, force } })
       }
@@ -104,7 +103,6 @@ function EnterDialog({ host, onClose }: { host: string; onClose: () => void }) {
 }
 
 export function MaintenanceButton({ host: { name, maintenance } }: { host: HostReply }) {
-  const [isAsking, setAsking] = useState(false);
   const leave = () =>
     confirm({
       title: `End the maintenance of ${name}?`,
@@ -114,16 +112,13 @@ export function MaintenanceButton({ host: { name, maintenance } }: { host: HostR
       run: () => call('PUT /v1/hosts/:host/maintenance', { host: name, body: { on: false } }),
     });
   return (
-    <>
-      <Button
-        icon={Wrench}
-        needs="PUT /v1/hosts/:host/maintenance"
-        onClick={maintenance ? leave : () => setAsking(true)}
-      >
-        {maintenance ? 'Leave' : 'Enter'} maintenance
-      </Button>
-      {isAsking && <EnterDialog host={name} onClose={() => setAsking(false)} />}
-    </>
+    <Button
+      icon={Wrench}
+      needs="PUT /v1/hosts/:host/maintenance"
+      onClick={maintenance ? leave : () => openDialog(<EnterDialog host={name} />)}
+    >
+      {maintenance ? 'Leave' : 'Enter'} maintenance
+    </Button>
   );
 }
 

@@ -44,7 +44,7 @@ function Turn({ host }: { host: UpdatePlan['hosts'][number] }) {
   );
 }
 
-export function UpdateDialog({ onClose }: { onClose: () => void }) {
+export function UpdateDialog() {
   const [reboot, setReboot] = useState<RebootChoice>('auto');
   const [allowDowntime, setAllowDowntime] = useState(false);
   const [{ plan, error }, setState] = useState<{ plan?: UpdatePlan; error?: ApiError }>({});
@@ -67,7 +67,6 @@ export function UpdateDialog({ onClose }: { onClose: () => void }) {
       isDestructive={allowDowntime}
       disabledReason={plan === undefined ? 'There is no plan yet.' : plan.refusals[0]}
       onSubmit={() => call('POST /v1/cluster/update', { body })}
-      onClose={onClose}
     >
       <p>One host at a time is emptied, runs its update script, and gets its VMs back.</p>
       <SelectField label="Reboot" value={reboot} options={rebootOptions} onChange={setReboot} />

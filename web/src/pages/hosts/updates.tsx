@@ -20,7 +20,7 @@ import { DowntimeField, UpdateDialog } from './update-dialog.tsx';
 
 const progressPollMs = 2000;
 
-function ResumeDialog({ status, onClose }: { status: UpdateReply; onClose: () => void }) {
+function ResumeDialog({ status }: { status: UpdateReply }) {
   const [skip, setSkip] = useState<readonly string[]>([]);
   const [allows, setAllows] = useState(false);
   const body = { ...(skip.length > 0 && { skip }), ...(allows && { allowDowntime: true }) };
@@ -30,7 +30,6 @@ function ResumeDialog({ status, onClose }: { status: UpdateReply; onClose: () =>
       title="Resume the update"
       submitLabel="Resume"
       onSubmit={() => call('POST /v1/cluster/update/resume', { body })}
-      onClose={onClose}
     >
       {left.map(({ name }) => (
         <CheckField
@@ -45,10 +44,10 @@ function ResumeDialog({ status, onClose }: { status: UpdateReply; onClose: () =>
   );
 }
 
-function LogDialog({ host, onClose }: { host: string; onClose: () => void }) {
+function LogDialog({ host }: { host: string }) {
   const log = useResource('GET /v1/hosts/:host/update-log', { host, everyMs: progressPollMs });
   return (
-    <Dialog title={`Last update script of ${host}`} onClose={onClose}>
+    <Dialog title={`Last update script of ${host}`}>
       <Loaded resource={log}>
         {({ output }) => (
           <pre class="update-log" tabIndex={0}>
@@ -80,10 +79,7 @@ function Controls({ status }: { status: UpdateReply }) {
   );
   if (state === 'none' || state === 'done' || state === 'cancelled') {
     return (
-      <DialogButton
-        needs="POST /v1/cluster/update"
-        dialog={(onClose) => <UpdateDialog onClose={onClose} />}
-      >
+      <DialogButton needs="POST /v1/cluster/update" dialog={<UpdateDialog />}>
         Update the cluster
       </DialogButton>
     );
@@ -95,7 +91,7 @@ function Controls({ status }: { status: UpdateReply }) {
       ) : (
         <DialogButton
           needs="POST /v1/cluster/update/resume"
-          dialog={(onClose) => <ResumeDialog status={status} onClose={onClose} />}
+          dialog={<ResumeDialog status={status} />}
         >
           Resume
         </DialogButton>
@@ -156,10 +152,7 @@ function columnsOf(status: UpdateReply): Column<HostSoftwareReply>[] {
       header: 'Script',
       align: 'end',
       cell: ({ name }) => (
-        <DialogButton
-          needs="GET /v1/hosts/:host/update-log"
-          dialog={(onClose) => <LogDialog host={name} onClose={onClose} />}
-        >
+        <DialogButton needs="GET /v1/hosts/:host/update-log" dialog={<LogDialog host={name} />}>
           Output
         </DialogButton>
       ),

@@ -18,7 +18,7 @@ const downloads = [
   ...catalogue.map(({ name, title }) => ({ value: name, label: `${title} cloud image` })),
 ];
 
-export function AddImageDialog({ onClose }: { onClose: () => void }) {
+export function AddImageDialog() {
   const disabled = refusal('POST /v1/images') !== null;
   const [form, setForm] = useState({
     source: disabled ? 'file' : 'url',
@@ -49,7 +49,6 @@ export function AddImageDialog({ onClose }: { onClose: () => void }) {
       submitLabel="Add"
       disabledReason={form.source === 'file' && image === null ? 'Choose a file.' : null}
       onSubmit={add}
-      onClose={onClose}
     >
       {progress}
       <SelectField

@@ -1,14 +1,14 @@
 // The library of disk images and ISO images.
 
 import { Disc3, Plus, Trash2 } from 'lucide-preact';
-import { useState } from 'preact/hooks';
 import { roundSize } from '../../../../src/model/quantities.ts';
 import type { ImageReply } from '../../../../src/schema/storage/images.ts';
 import { call } from '../../api/client.ts';
 import { Badge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
 import { Card } from '../../components/card.tsx';
-import { confirm } from '../../components/dialog.tsx';
+import { confirm, openDialog } from '../../components/dialog.tsx';
+import { DialogButton } from '../../components/dialog-button.tsx';
 import { Page } from '../../components/page.tsx';
 import { EmptyState, Loaded } from '../../components/states.tsx';
 import { type Column, Table } from '../../components/table.tsx';
@@ -75,13 +75,7 @@ const columns: readonly Column<ImageReply>[] = [
     cell: ({ addedAt }) => formatTime(addedAt),
     sortBy: ({ addedAt }) => addedAt,
   },
-];
-
-export function ImagesPage() {
-  const images = useImages();
-  const [isAdding, setAdding] = useState(false);
-  const [chosen, setChosen] = useState<ImageReply | null>(null);
-  const actions: Column<ImageReply> = {
+  {
     header: 'Actions',
     align: 'end',
     cell: (image) => (
@@ -91,7 +85,7 @@ export function ImagesPage() {
           needs="POST /v1/vms"
           icon={Plus}
           label={`Create VM from ${image.name}`}
-          onClick={() => setChosen(image)}
+          onClick={() => openDialog(<CreateDialog image={image} />)}
         >
           Create VM
         </Button>
@@ -104,16 +98,21 @@ export function ImagesPage() {
         />
       </span>
     ),
-  };
+  },
+];
+
+export function ImagesPage() {
+  const images = useImages();
+
   const add = (
-    <Button
+    <DialogButton
       variant="primary"
       icon={Plus}
       needs="POST /v1/image-imports"
-      onClick={() => setAdding(true)}
+      dialog={<AddImageDialog />}
     >
       Add image
-    </Button>
+    </DialogButton>
   );
   return (
     <Page title="Images" actions={add}>
@@ -123,7 +122,7 @@ export function ImagesPage() {
           {(rows) => (
             <Table
               label="Images"
-              columns={[...columns, actions]}
+              columns={columns}
               rows={rows}
               rowKey={({ id }) => id}
               empty={<EmptyState icon={Disc3} title="No images yet" />}
@@ -131,8 +130,6 @@ export function ImagesPage() {
           )}
         </Loaded>
       </Card>
-      {isAdding && <AddImageDialog onClose={() => setAdding(false)} />}
-      {chosen && <CreateDialog image={chosen} onClose={() => setChosen(null)} />}
     </Page>
   );
 }

@@ -17,7 +17,7 @@ import { useUpload } from './use-upload.tsx';
 
 const drives = optionsFrom({ cdrom: 'First drive', cdrom2: 'Second drive' });
 
-export function InsertDialog({ vm, onClose }: { vm: VmReply; onClose: () => void }) {
+export function InsertDialog({ vm }: { vm: VmReply }) {
   const [source, setSource] = useState<Source>(null);
   const [drive, setDrive] = useState<CdromName>('cdrom');
   const { upload, progress } = useUpload();
@@ -51,7 +51,6 @@ export function InsertDialog({ vm, onClose }: { vm: VmReply; onClose: () => void
       submitLabel="Insert"
       disabledReason={content === null ? 'Choose an ISO image.' : null}
       onSubmit={insert}
-      onClose={onClose}
     >
       {progress}
       <SourceField

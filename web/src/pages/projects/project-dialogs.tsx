@@ -50,13 +50,7 @@ function changeOf(form: Form) {
   return { ...Object.fromEntries(lists), quota: Object.fromEntries(quota) };
 }
 
-export function ProjectDialog({
-  project,
-  onClose,
-}: {
-  project?: ProjectReply;
-  onClose: () => void;
-}) {
+export function ProjectDialog({ project }: { project?: ProjectReply }) {
   const [form, setForm] = useState(formOf(project));
   const bind = (key: keyof Form) => ({
     value: form[key] ?? '',
@@ -70,11 +64,7 @@ export function ProjectDialog({
     toastSaved(`Saved project ${name}`, saved);
   }
   return (
-    <Dialog
-      title={project ? `Edit ${project.name}` : 'Create a project'}
-      onClose={onClose}
-      onSubmit={save}
-    >
+    <Dialog title={project ? `Edit ${project.name}` : 'Create a project'} onSubmit={save}>
       {!project && <TextField label="Name" required {...bind('name')} />}
       <p>Quotas count all its VMs, running or not. Leave one empty for no limit.</p>
       {quotaKinds.map((kind) => (
@@ -95,7 +85,7 @@ export function ProjectDialog({
   );
 }
 
-export function GrantDialog({ project, onClose }: { project: string; onClose: () => void }) {
+export function GrantDialog({ project }: { project: string }) {
   const [kind, setKind] = useState('user');
   const [name, setName] = useState('');
   const [role, setRole] = useState<ProjectRole>('operator');
@@ -109,12 +99,7 @@ export function GrantDialog({ project, onClose }: { project: string; onClose: ()
       await call('POST /v1/projects/:project/grant', { project, body: { [kind]: name, role } }),
     );
   return (
-    <Dialog
-      title={`Grant a role in ${project}`}
-      submitLabel="Grant"
-      onClose={onClose}
-      onSubmit={save}
-    >
+    <Dialog title={`Grant a role in ${project}`} submitLabel="Grant" onSubmit={save}>
       <SelectField label="Kind" options={kinds} value={kind} onChange={setKind} />
       <TextField label="Name" required value={name} onChange={setName} />
       <SelectField

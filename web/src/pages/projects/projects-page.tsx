@@ -57,16 +57,10 @@ function ProjectCard({ project }: { project: ProjectReply }) {
     });
   const actions = refusal('PATCH /v1/projects/:project') === null && (
     <>
-      <DialogButton
-        icon={UserPlus}
-        dialog={(onClose) => <GrantDialog project={name} onClose={onClose} />}
-      >
+      <DialogButton icon={UserPlus} dialog={<GrantDialog project={name} />}>
         Grant a role
       </DialogButton>
-      <DialogButton
-        icon={Pencil}
-        dialog={(onClose) => <ProjectDialog project={project} onClose={onClose} />}
-      >
+      <DialogButton icon={Pencil} dialog={<ProjectDialog project={project} />}>
         Edit
       </DialogButton>
       <Button
@@ -103,7 +97,7 @@ export function ProjectsPage() {
       variant="primary"
       icon={Plus}
       needs="POST /v1/projects"
-      dialog={(onClose) => <ProjectDialog onClose={onClose} />}
+      dialog={<ProjectDialog />}
     >
       Create project
     </DialogButton>

@@ -14,10 +14,7 @@ import { plural } from '../../format.ts';
 const actions = { warn: 'Gets a warning', refuse: 'Is refused' };
 const actionLabel = 'A start that would use the reserve';
 
-function ReserveDialog({
-  reserve,
-  onClose,
-}: Pick<AdmissionReply, 'reserve'> & { onClose: () => void }) {
+function ReserveDialog({ reserve }: Pick<AdmissionReply, 'reserve'>) {
   const [failures, setFailures] = useState(`${reserve?.hostFailures ?? 1}`);
   const [action, setAction] = useState(reserve?.action ?? 'warn');
   const hostFailures = Number(failures);
@@ -26,7 +23,7 @@ function ReserveDialog({
       body: { hostFailures, ...(hostFailures > 0 && { action }) },
     });
   return (
-    <Dialog title="Admission control" onSubmit={save} onClose={onClose}>
+    <Dialog title="Admission control" onSubmit={save}>
       <TextField
         label="Host failures to keep memory for"
         hint="0 turns admission control off."
@@ -54,7 +51,7 @@ export function Admission() {
   const edit = data && (
     <DialogButton
       needs="PATCH /v1/cluster/admission"
-      dialog={(close) => <ReserveDialog reserve={data.reserve} onClose={close} />}
+      dialog={<ReserveDialog reserve={data.reserve} />}
     >
       Set reserve
     </DialogButton>

@@ -10,7 +10,7 @@ import { DialogButton } from '../../components/dialog-button.tsx';
 import { TextField } from '../../components/fields.tsx';
 import { Loaded, Notice } from '../../components/states.tsx';
 
-function AddressDialog({ now, onClose }: { now: ClusterAddressReply; onClose: () => void }) {
+function AddressDialog({ now }: { now: ClusterAddressReply }) {
   const [text, setText] = useState(now.address ?? '');
   const address = text.trim();
   const removes = address === '' && now.address !== null;
@@ -19,12 +19,7 @@ function AddressDialog({ now, onClose }: { now: ClusterAddressReply; onClose: ()
       ? call('DELETE /v1/cluster/address')
       : call('PUT /v1/cluster/address', { body: { address } });
   return (
-    <Dialog
-      title="Cluster address"
-      submitLabel={removes ? 'Remove' : 'Save'}
-      onSubmit={save}
-      onClose={onClose}
-    >
+    <Dialog title="Cluster address" submitLabel={removes ? 'Remove' : 'Save'} onSubmit={save}>
       <TextField
         label="Address"
         hint="A free address in the hosts' subnet, such as 192.0.2.10/24. Clear it to remove the address."
@@ -60,10 +55,7 @@ export function ClusterAddress() {
   const address = useResource('GET /v1/cluster/address', {});
   const { data } = address;
   const edit = data && (
-    <DialogButton
-      needs="PUT /v1/cluster/address"
-      dialog={(close) => <AddressDialog now={data} onClose={close} />}
-    >
+    <DialogButton needs="PUT /v1/cluster/address" dialog={<AddressDialog now={data} />}>
       Set address
     </DialogButton>
   );

@@ -61,7 +61,7 @@ function requestOf(form: typeof blank): EmailRequestBody {
   };
 }
 
-function CreateDialog({ onClose }: { onClose: () => void }) {
+function CreateDialog() {
   const [form, setForm] = useState(blank);
   const bind = binder(form, setForm);
   const create = async () =>
@@ -70,12 +70,7 @@ function CreateDialog({ onClose }: { onClose: () => void }) {
       await call('POST /v1/email-notifications', { body: requestOf(form) }),
     );
   return (
-    <Dialog
-      title="Add an e-mail notification"
-      submitLabel="Add"
-      onClose={onClose}
-      onSubmit={create}
-    >
+    <Dialog title="Add an e-mail notification" submitLabel="Add" onSubmit={create}>
       <TextField
         label="Name"
         hint="Lower-case letters, digits and hyphens."
@@ -186,7 +181,7 @@ export function EmailNotifications() {
       flush
       title="E-mail notifications"
       actions={
-        <DialogButton icon={Plus} dialog={(close) => <CreateDialog onClose={close} />}>
+        <DialogButton icon={Plus} dialog={<CreateDialog />}>
           Add notification
         </DialogButton>
       }

@@ -21,18 +21,12 @@ const expiries = [0.25, 1, 4, 12, 24, 168].map((hours) => ({
   label: `After ${formatDuration(hours * hourMs)}`,
 }));
 
-function DisarmDialog({ onClose }: { onClose: () => void }) {
+function DisarmDialog() {
   const [hours, setHours] = useState('1');
   const body = hours === '' ? {} : { forMs: Number(hours) * hourMs };
   const disarm = async () => toastSaved('Disarmed HA', await call('POST /v1/ha/disarm', { body }));
   return (
-    <Dialog
-      title="Disarm HA?"
-      submitLabel="Disarm"
-      isDestructive
-      onSubmit={disarm}
-      onClose={onClose}
-    >
+    <Dialog title="Disarm HA?" submitLabel="Disarm" isDestructive onSubmit={disarm}>
       <p>
         HA then neither restarts nor moves VMs by itself. A host that loses its storage network
         still pauses its guests.
@@ -60,7 +54,7 @@ function askToArm(): void {
 export function HighAvailability() {
   const ha = useResource('GET /v1/ha', {});
   const action = ha.data?.armed ? (
-    <DialogButton needs="POST /v1/ha/disarm" dialog={(close) => <DisarmDialog onClose={close} />}>
+    <DialogButton needs="POST /v1/ha/disarm" dialog={<DisarmDialog />}>
       Disarm
     </DialogButton>
   ) : (

@@ -11,7 +11,7 @@ import { DialogButton } from '../../components/dialog-button.tsx';
 import { Loaded } from '../../components/states.tsx';
 import { limitsRequest, MigrationFields } from '../vms/migration-fields.tsx';
 
-function LimitsDialog({ limits, onClose }: { limits: MigrationDefaults; onClose: () => void }) {
+function LimitsDialog({ limits }: { limits: MigrationDefaults }) {
   const { maxDowntimeMs, bandwidthBytesPerSecond: bytes } = limits;
   const [texts, setTexts] = useState({
     downtime: String(maxDowntimeMs),
@@ -22,7 +22,7 @@ function LimitsDialog({ limits, onClose }: { limits: MigrationDefaults; onClose:
       body: { bandwidthBytesPerSecond: null, ...limitsRequest(texts) },
     });
   return (
-    <Dialog title="Limits of migrations" submitLabel="Save" onSubmit={save} onClose={onClose}>
+    <Dialog title="Limits of migrations" submitLabel="Save" onSubmit={save}>
       <p>They apply to each migration that has none of its own, also when a host is emptied.</p>
       <MigrationFields value={texts} onChange={setTexts} isForCluster />
     </Dialog>
@@ -33,10 +33,7 @@ export function MigrationLimits() {
   const limits = useResource('GET /v1/cluster/migration', {});
   const { data } = limits;
   const edit = data && (
-    <DialogButton
-      needs="PATCH /v1/cluster/migration"
-      dialog={(close) => <LimitsDialog limits={data} onClose={close} />}
-    >
+    <DialogButton needs="PATCH /v1/cluster/migration" dialog={<LimitsDialog limits={data} />}>
       Set limits
     </DialogButton>
   );

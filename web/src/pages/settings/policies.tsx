@@ -29,7 +29,7 @@ const classes = { '': 'Any', fast: 'Fast', large: 'Large' };
 const needsText = (hosts: number) =>
   `It needs ${plural(hosts, 'host')}; the cluster has ${cluster.value?.hosts.length}.`;
 
-function PolicyDialog({ onClose }: { onClose: () => void }) {
+function PolicyDialog() {
   const [form, setForm] = useState({
     name: '',
     failures: '1',
@@ -53,7 +53,6 @@ function PolicyDialog({ onClose }: { onClose: () => void }) {
       title="Create a storage policy"
       submitLabel="Create"
       onSubmit={() => call('POST /v1/policies', { body })}
-      onClose={onClose}
     >
       <TextField label="Name" required {...bind('name')} />
       <TextField
@@ -146,11 +145,7 @@ const columns: readonly Column<PolicyReply>[] = [
 export function Policies() {
   const policies = useResource('GET /v1/policies', {});
   const create = (
-    <DialogButton
-      icon={Plus}
-      needs="POST /v1/policies"
-      dialog={(close) => <PolicyDialog onClose={close} />}
-    >
+    <DialogButton icon={Plus} needs="POST /v1/policies" dialog={<PolicyDialog />}>
       Create policy
     </DialogButton>
   );

@@ -16,10 +16,7 @@ import { Loaded, Notice } from '../../components/states.tsx';
 
 const linesOf = (text: string): string[] => text.split('\n').flatMap((line) => line.trim() || []);
 
-function ProviderDialog({
-  provider,
-  onClose,
-}: Pick<SsoReply, 'provider'> & { onClose: () => void }) {
+function ProviderDialog({ provider }: Pick<SsoReply, 'provider'>) {
   const shown = provider ?? ssoDefaults;
   const [form, setForm] = useState({
     issuer: provider?.issuer ?? '',
@@ -50,7 +47,7 @@ function ProviderDialog({
     provider.issuer === form.issuer &&
     provider.clientId === form.clientId;
   return (
-    <Dialog title="Configure single sign-on" onClose={onClose} onSubmit={save}>
+    <Dialog title="Configure single sign-on" onSubmit={save}>
       <TextField label="Issuer" placeholder="https://id.example.com" required {...bind('issuer')} />
       <TextField label="Client id" required {...bind('clientId')} />
       <TextField
@@ -89,9 +86,7 @@ function SingleSignOn({ provider, redirectUris }: SsoReply) {
   const actions = (
     <>
       {provider && <Button onClick={askToTurnOff}>Turn off</Button>}
-      <DialogButton dialog={(close) => <ProviderDialog provider={provider} onClose={close} />}>
-        Configure
-      </DialogButton>
+      <DialogButton dialog={<ProviderDialog provider={provider} />}>Configure</DialogButton>
     </>
   );
   return (

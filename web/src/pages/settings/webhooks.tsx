@@ -17,7 +17,7 @@ import { toast } from '../../components/toast.tsx';
 import { Deliveries } from './deliveries.tsx';
 import { EventsField, selectorsIn } from './events-field.tsx';
 
-function WebhookDialog({ onClose }: { onClose: () => void }) {
+function WebhookDialog() {
   const [form, setForm] = useState({ name: '', url: '', events: 'host.failed, failover.*' });
   const bind = binder(form, setForm);
   async function create(): Promise<void> {
@@ -25,7 +25,7 @@ function WebhookDialog({ onClose }: { onClose: () => void }) {
     toastSaved(`Added webhook ${body.name}`, await call('POST /v1/webhooks', { body }));
   }
   return (
-    <Dialog title="Add a webhook" submitLabel="Add" onSubmit={create} onClose={onClose}>
+    <Dialog title="Add a webhook" submitLabel="Add" onSubmit={create}>
       <TextField label="Name" required {...bind('name')} />
       <TextField
         label="URL"
@@ -79,7 +79,7 @@ const columns: readonly Column<WebhookReply>[] = [
 export function Webhooks() {
   const webhooks = useResource('GET /v1/webhooks', {});
   const add = (
-    <DialogButton icon={Plus} dialog={(close) => <WebhookDialog onClose={close} />}>
+    <DialogButton icon={Plus} dialog={<WebhookDialog />}>
       Add webhook
     </DialogButton>
   );

@@ -23,7 +23,6 @@ import { formatDuration, formatTime, plural } from '../../format.ts';
 
 interface Props {
   readonly standbys: readonly StandbyReply[];
-  readonly onClose: () => void;
 }
 
 /** `vms` is `all`, `tag TAG` or `vm ID`. */
@@ -71,7 +70,7 @@ function ChoiceFields({
   standbys,
   value,
   onChange,
-}: Pick<Props, 'standbys'> & { value: Choice; onChange: (value: Choice) => void }) {
+}: Props & { value: Choice; onChange: (value: Choice) => void }) {
   const points = standbys.find(({ vm }) => value.vms === `vm ${vm}`)?.points ?? [];
   const earlier = points.map(({ backup, createdAt }) => ({
     value: backup,
@@ -95,14 +94,14 @@ function ChoiceFields({
   );
 }
 
-function TestDialog({ standbys, onClose }: Props) {
+function TestDialog({ standbys }: Props) {
   const [choice, setChoice] = useState(everything);
   const [bridge, setBridge] = useState('');
   const body = { ...requestOf(choice), ...(bridge && { bridge }) };
   const test = async (): Promise<void> =>
     report(await call('POST /v1/standbys/test', { body }), 'passed');
   return (
-    <Dialog title="Test the failover" submitLabel="Test" onSubmit={test} onClose={onClose}>
+    <Dialog title="Test the failover" submitLabel="Test" onSubmit={test}>
       <p>Temporary copies boot in their start order, and are removed again.</p>
       <ChoiceFields standbys={standbys} value={choice} onChange={setChoice} />
       <TextField
@@ -153,7 +152,7 @@ async function askToPromote(body: PlanRequest, start: boolean): Promise<void> {
   });
 }
 
-function PromoteDialog({ standbys, onClose }: Props) {
+function PromoteDialog({ standbys }: Props) {
   const [choice, setChoice] = useState(everything);
   const [start, setStart] = useState(true);
   return (
@@ -161,7 +160,6 @@ function PromoteDialog({ standbys, onClose }: Props) {
       title="Promote standby VMs"
       submitLabel="Continue"
       onSubmit={() => askToPromote(requestOf(choice), start)}
-      onClose={onClose}
     >
       <p>They become ordinary VMs of this cluster. The next step says what would be lost.</p>
       <ChoiceFields standbys={standbys} value={choice} onChange={setChoice} />
@@ -170,7 +168,7 @@ function PromoteDialog({ standbys, onClose }: Props) {
   );
 }
 
-function DemoteDialog({ onClose }: Pick<Props, 'onClose'>) {
+function DemoteDialog() {
   const [form, setForm] = useState({ vms: '', repository: '' });
   const bind = binder(form, setForm);
   const { vms, repository } = form;
@@ -187,7 +185,6 @@ function DemoteDialog({ onClose }: Pick<Props, 'onClose'>) {
       isDestructive
       disabledReason={vms === '' ? 'Choose the VMs first.' : null}
       onSubmit={async () => report(await call('POST /v1/standbys/demote', { body }), 'demoted')}
-      onClose={onClose}
     >
       <p>
         They are shut down, get a last backup, and become standby VMs. Then promote them in the
@@ -206,7 +203,7 @@ function DemoteDialog({ onClose }: Pick<Props, 'onClose'>) {
   );
 }
 
-export function PromotionButtons({ standbys }: Pick<Props, 'standbys'>) {
+export function PromotionButtons({ standbys }: Props) {
   const disabledReason = standbys.length === 0 ? 'There are no standby VMs.' : null;
   return (
     <>
@@ -214,7 +211,7 @@ export function PromotionButtons({ standbys }: Pick<Props, 'standbys'>) {
         needs="POST /v1/standbys/test"
         icon={MonitorCheck}
         disabledReason={disabledReason}
-        dialog={(close) => <TestDialog standbys={standbys} onClose={close} />}
+        dialog={<TestDialog standbys={standbys} />}
       >
         Test
       </DialogButton>
@@ -222,14 +219,14 @@ export function PromotionButtons({ standbys }: Pick<Props, 'standbys'>) {
         needs="POST /v1/standbys/promote"
         icon={ArrowUpFromLine}
         disabledReason={disabledReason}
-        dialog={(close) => <PromoteDialog standbys={standbys} onClose={close} />}
+        dialog={<PromoteDialog standbys={standbys} />}
       >
         Promote
       </DialogButton>
       <DialogButton
         needs="POST /v1/standbys/demote"
         icon={ArrowDownToLine}
-        dialog={(close) => <DemoteDialog onClose={close} />}
+        dialog={<DemoteDialog />}
       >
         Demote
       </DialogButton>

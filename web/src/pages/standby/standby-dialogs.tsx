@@ -96,7 +96,7 @@ function useSettings(initial: StandbySettings) {
 
 const kinds = { vm: 'One VM', tag: 'All VMs with a tag, now or later' };
 
-export function AddDialog({ onClose }: { onClose: () => void }) {
+export function AddDialog() {
   const [form, setForm] = useState({
     kind: 'vm' as keyof typeof kinds,
     subject: '',
@@ -121,7 +121,6 @@ export function AddDialog({ onClose }: { onClose: () => void }) {
         hasRepository ? null : "Add the other cluster's repository under Backups first."
       }
       onSubmit={add}
-      onClose={onClose}
     >
       <SelectField label="Follow" options={optionsFrom(kinds)} {...bind('kind')} />
       <TextField
@@ -138,7 +137,7 @@ export function AddDialog({ onClose }: { onClose: () => void }) {
   );
 }
 
-export function SettingsDialog({ subject, onClose }: { subject: Subject; onClose: () => void }) {
+export function SettingsDialog({ subject }: { subject: Subject }) {
   const { fields, read } = useSettings(subject);
   const title =
     'tag' in subject
@@ -149,7 +148,7 @@ export function SettingsDialog({ subject, onClose }: { subject: Subject; onClose
       ? call('PATCH /v1/standby-tags/:tag', { tag: subject.tag, body: read() })
       : call('PATCH /v1/standbys/:vm', { vm: subject.vm, body: read() });
   return (
-    <Dialog title={title} submitLabel="Save" onSubmit={save} onClose={onClose}>
+    <Dialog title={title} submitLabel="Save" onSubmit={save}>
       <p>Mappings apply from the next recovery point on.</p>
       {fields}
     </Dialog>

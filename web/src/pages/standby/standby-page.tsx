@@ -1,13 +1,13 @@
 // The standby VMs, with the age of each against its recovery point objective.
 
 import { DatabaseBackup, Pencil, Plus, RefreshCw, Trash2 } from 'lucide-preact';
-import { useState } from 'preact/hooks';
 import type { StandbyReply, StandbyTagReply } from '../../../../src/schema/standby/standbys.ts';
 import { call } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { Badge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
 import { Card } from '../../components/card.tsx';
+import { openDialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
 import { Page } from '../../components/page.tsx';
 import { EmptyState, Loaded } from '../../components/states.tsx';
@@ -93,7 +93,7 @@ async function update({ vm, name }: StandbyReply): Promise<void> {
   );
 }
 
-function Actions({ subject, onEdit }: { subject: Subject; onEdit: () => void }) {
+function Actions({ subject }: { subject: Subject }) {
   const name = 'tag' in subject ? `the tag ${subject.tag}` : subject.name;
   return (
     <span style={{ display: 'inline-flex' }}>
@@ -111,7 +111,7 @@ function Actions({ subject, onEdit }: { subject: Subject; onEdit: () => void }) 
         needs="PATCH /v1/standbys/:vm"
         icon={Pencil}
         label={`Edit ${name}`}
-        onClick={onEdit}
+        onClick={() => openDialog(<SettingsDialog subject={subject} />)}
       />
       <Button
         variant="quiet"
@@ -124,22 +124,17 @@ function Actions({ subject, onEdit }: { subject: Subject; onEdit: () => void }) 
   );
 }
 
+const actions: Column<Subject> = {
+  header: 'Actions',
+  align: 'end',
+  cell: (subject) => <Actions subject={subject} />,
+};
+
 export function StandbyPage() {
   const standbys = useResource('GET /v1/standbys', { everyMs: 5000 });
   const tags = useResource('GET /v1/standby-tags', { everyMs: 5000 }).data ?? [];
-  const [edited, setEdited] = useState<Subject | null>(null);
-  const actions: Column<Subject> = {
-    header: 'Actions',
-    align: 'end',
-    cell: (subject) => <Actions subject={subject} onEdit={() => setEdited(subject)} />,
-  };
   const add = (
-    <DialogButton
-      variant="primary"
-      icon={Plus}
-      needs="POST /v1/standbys"
-      dialog={(onClose) => <AddDialog onClose={onClose} />}
-    >
+    <DialogButton variant="primary" icon={Plus} needs="POST /v1/standbys" dialog={<AddDialog />}>
       Add standby VMs
     </DialogButton>
   );
@@ -185,7 +180,6 @@ export function StandbyPage() {
           />
         </Card>
       )}
-      {edited && <SettingsDialog subject={edited} onClose={() => setEdited(null)} />}
     </Page>
   );
 }

@@ -23,7 +23,7 @@ const states = {
   unavailable: ['Unavailable', 'danger'],
 } as const;
 
-export function AddStorageDialog({ onClose }: { onClose: () => void }) {
+export function AddStorageDialog() {
   const [body, setBody] = useState({
     name: '',
     pool: '',
@@ -43,7 +43,7 @@ export function AddStorageDialog({ onClose }: { onClose: () => void }) {
       toast(`Ignored in ceph.conf: ${saved.ignoredOptions.join(', ')}`, 'info');
   }
   return (
-    <Dialog title="Add a Ceph storage" submitLabel="Check and add" onClose={onClose} onSubmit={add}>
+    <Dialog title="Add a Ceph storage" submitLabel="Check and add" onSubmit={add}>
       <div class="grid" style={{ '--column': '150px' }}>
         <TextField label="Name" required {...bind('name')} />
         <TextField label="Pool" required {...bind('pool')} />

@@ -1,6 +1,5 @@
 // The second factor of the user who is logged in.
 
-import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import type { OwnSecondFactorReply } from '../../../../src/schema/access/sign-in.ts';
 import { call } from '../../api/client.ts';
@@ -13,13 +12,12 @@ import {
 } from '../../app/second-factor.tsx';
 import { Button } from '../../components/button.tsx';
 import { Card } from '../../components/card.tsx';
-import { Dialog } from '../../components/dialog.tsx';
+import { Dialog, openDialog } from '../../components/dialog.tsx';
 import { binder, TextField } from '../../components/fields.tsx';
 import { toastSaved } from '../../components/saved.ts';
 
 /** Without `enrolment`, it removes the factor. */
-function FactorDialog(props: { enrolment?: Enrolment; hasOne: boolean; onClose: () => void }) {
-  const { enrolment, hasOne, onClose } = props;
+function FactorDialog({ enrolment, hasOne }: { enrolment?: Enrolment; hasOne: boolean }) {
   const [form, setForm] = useState({ password: '', code: '', newCode: '' });
   const bind = binder(form, setForm);
   async function save(): Promise<void> {
@@ -38,7 +36,6 @@ function FactorDialog(props: { enrolment?: Enrolment; hasOne: boolean; onClose: 
     <Dialog
       title={enrolment ? 'Set up a second factor' : 'Remove your second factor'}
       submitLabel="Confirm"
-      onClose={onClose}
       onSubmit={save}
     >
       {enrolment && <EnrolmentFields enrolment={enrolment} {...bind('newCode')} />}
@@ -56,14 +53,17 @@ function FactorDialog(props: { enrolment?: Enrolment; hasOne: boolean; onClose: 
 }
 
 export function OwnSecondFactor({ enrolled, required, recoveryCodesLeft }: OwnSecondFactorReply) {
-  const [dialog, open] = useState<ComponentChildren>(null);
-  const common = { hasOne: enrolled, onClose: () => open(null) };
   const setUp = async () =>
-    open(<FactorDialog {...common} enrolment={await beginEnrolment(session.value?.user ?? '')} />);
+    openDialog(
+      <FactorDialog
+        hasOne={enrolled}
+        enrolment={await beginEnrolment(session.value?.user ?? '')}
+      />,
+    );
   const actions = (
     <>
       {enrolled && !required && (
-        <Button onClick={() => open(<FactorDialog {...common} />)}>Turn off</Button>
+        <Button onClick={() => openDialog(<FactorDialog hasOne={enrolled} />)}>Turn off</Button>
       )}
       <Button onClick={setUp}>{enrolled ? 'Replace' : 'Set up'}</Button>
     </>
@@ -75,7 +75,6 @@ export function OwnSecondFactor({ enrolled, required, recoveryCodesLeft }: OwnSe
           ? `Your logins need a code. Recovery codes left: ${recoveryCodesLeft}.`
           : 'You have none. With one, a login also needs a code from an authenticator app.'}
       </p>
-      {dialog}
     </Card>
   );
 }

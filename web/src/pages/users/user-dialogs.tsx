@@ -57,7 +57,7 @@ function useNewPassword() {
   return { fields, checked };
 }
 
-export function CreateUserDialog({ onClose }: { onClose: () => void }) {
+export function CreateUserDialog() {
   const [name, setName] = useState('');
   const [role, setRole] = useState<Role>('viewer');
   const { fields, checked } = useNewPassword();
@@ -67,7 +67,7 @@ export function CreateUserDialog({ onClose }: { onClose: () => void }) {
       await call('POST /v1/users', { body: { name, role, password: checked() } }),
     );
   return (
-    <Dialog title="Create a user" submitLabel="Create" onClose={onClose} onSubmit={create}>
+    <Dialog title="Create a user" submitLabel="Create" onSubmit={create}>
       <TextField label="Name" required value={name} onChange={setName} />
       <RoleField value={role} onChange={setRole} />
       {fields}
@@ -75,7 +75,7 @@ export function CreateUserDialog({ onClose }: { onClose: () => void }) {
   );
 }
 
-export function RoleDialog({ user, onClose }: { user: UserReply; onClose: () => void }) {
+export function RoleDialog({ user }: { user: UserReply }) {
   const [role, setRole] = useState(user.role);
   const save = async () =>
     toastSaved(
@@ -83,14 +83,14 @@ export function RoleDialog({ user, onClose }: { user: UserReply; onClose: () => 
       await call('PUT /v1/users/:user/role', { user: user.id, body: { role } }),
     );
   return (
-    <Dialog title={`Change the role of ${user.name}`} onClose={onClose} onSubmit={save}>
+    <Dialog title={`Change the role of ${user.name}`} onSubmit={save}>
       <RoleField value={role} onChange={setRole} />
     </Dialog>
   );
 }
 
 /** Without `user` it is the caller's own, which needs the present password. */
-export function PasswordDialog({ user, onClose }: { user?: UserReply; onClose: () => void }) {
+export function PasswordDialog({ user }: { user?: UserReply }) {
   const [currentPassword, setCurrentPassword] = useState('');
   const { fields, checked } = useNewPassword();
   async function save(): Promise<void> {
@@ -103,7 +103,6 @@ export function PasswordDialog({ user, onClose }: { user?: UserReply; onClose: (
   return (
     <Dialog
       title={user ? `Set the password of ${user.name}` : 'Change your password'}
-      onClose={onClose}
       onSubmit={save}
     >
       <p>This ends all logins that used the old password. API tokens stay valid.</p>

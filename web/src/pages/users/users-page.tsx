@@ -1,8 +1,6 @@
 // Users and their tokens. Others than admins see only their own tokens.
 
 import { KeyRound, Plus, Shield, ShieldOff, Trash2 } from 'lucide-preact';
-import type { ComponentChildren } from 'preact';
-import { useState } from 'preact/hooks';
 import { loginMethodText } from '../../../../src/model/settings/sign-in.ts';
 import type { UserReply } from '../../../../src/schema/access/access.ts';
 import { call } from '../../api/client.ts';
@@ -11,7 +9,7 @@ import { session } from '../../api/session.ts';
 import { Badge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
 import { Card } from '../../components/card.tsx';
-import { confirm } from '../../components/dialog.tsx';
+import { confirm, openDialog } from '../../components/dialog.tsx';
 import { Page } from '../../components/page.tsx';
 import { toastSaved } from '../../components/saved.ts';
 import { Loaded, Notice } from '../../components/states.tsx';
@@ -46,14 +44,7 @@ function askToReset({ id, name }: UserReply): void {
   });
 }
 
-function UserActions({
-  user,
-  open,
-}: {
-  user: UserReply;
-  open: (dialog: ComponentChildren) => void;
-}) {
-  const close = () => open(null);
+function UserActions({ user }: { user: UserReply }) {
   return (
     <span style={{ display: 'inline-flex' }}>
       {user.secondFactor && (
@@ -70,13 +61,13 @@ function UserActions({
             variant="quiet"
             icon={Shield}
             label={`Change the role of ${user.name}`}
-            onClick={() => open(<RoleDialog user={user} onClose={close} />)}
+            onClick={() => openDialog(<RoleDialog user={user} />)}
           />
           <Button
             variant="quiet"
             icon={KeyRound}
             label={`Set the password of ${user.name}`}
-            onClick={() => open(<PasswordDialog user={user} onClose={close} />)}
+            onClick={() => openDialog(<PasswordDialog user={user} />)}
           />
         </>
       )}
@@ -97,8 +88,6 @@ export function UsersPage() {
     when: ({ type }) => type === 'audit.change' || type === 'audit.login',
   });
   const own = useResource('GET /v1/session/second-factor', {}).data;
-  const [dialog, open] = useState<ComponentChildren>(null);
-  const close = () => open(null);
   const columns: Column<UserReply>[] = [
     {
       header: 'Name',
@@ -118,19 +107,19 @@ export function UsersPage() {
       header: 'Actions',
       align: 'end',
       width: '168px',
-      cell: (user) => <UserActions user={user} open={open} />,
+      cell: (user) => <UserActions user={user} />,
     },
   ];
   const actions = (
     <>
       {own?.local && (
-        <Button onClick={() => open(<PasswordDialog onClose={close} />)}>Change my password</Button>
+        <Button onClick={() => openDialog(<PasswordDialog />)}>Change my password</Button>
       )}
       <Button
         variant="primary"
         icon={Plus}
         needs="POST /v1/users"
-        onClick={() => open(<CreateUserDialog onClose={close} />)}
+        onClick={() => openDialog(<CreateUserDialog />)}
       >
         Create user
       </Button>
@@ -151,7 +140,6 @@ export function UsersPage() {
       )}
       {own?.local && <OwnSecondFactor {...own} />}
       <Tokens users={users.data ?? []} />
-      {dialog}
     </Page>
   );
 }

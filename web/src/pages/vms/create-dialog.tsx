@@ -112,12 +112,7 @@ function planCreation(form: typeof emptyForm) {
   return { body, images };
 }
 
-interface CreateDialogProps {
-  readonly image?: Source;
-  readonly onClose: () => void;
-}
-
-export function CreateDialog({ image: chosen = null, onClose }: CreateDialogProps) {
+export function CreateDialog({ image: chosen = null }: { image?: Source }) {
   const { route } = useLocation();
   const [form, setForm] = useState({ ...emptyForm, chosen });
   const bind = binder(form, setForm);
@@ -156,7 +151,6 @@ export function CreateDialog({ image: chosen = null, onClose }: CreateDialogProp
       submitLabel="Create"
       disabledReason={hasBadImage ? 'Choose another image.' : null}
       onSubmit={create}
-      onClose={onClose}
     >
       {contentOf(form.chosen)?.upload === null && (
         <ActiveTasks kind="vm.create" vmName={form.settings.name} />

@@ -12,13 +12,13 @@ import {
   Unplug,
   Zap,
 } from 'lucide-preact';
-import { useState } from 'preact/hooks';
 import { useLocation } from 'preact-iso';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { call } from '../../api/client.ts';
 import { resultOf } from '../../api/task.ts';
 import { Button } from '../../components/button.tsx';
 import { confirm } from '../../components/dialog.tsx';
+import { DialogButton } from '../../components/dialog-button.tsx';
 import { toast, toastError } from '../../components/toast.tsx';
 import { reportTask } from './change-report.ts';
 import { CloneDialog } from './clone/clone-dialog.tsx';
@@ -107,7 +107,6 @@ function StandbyLink() {
 
 export function VmActions({ vm }: { vm: VmReply }) {
   const { route } = useLocation();
-  const [dialog, setDialog] = useState<'edit' | 'migrate' | 'clone' | null>(null);
   if (vm.spec.standby) return <StandbyLink />;
   const isOff = vm.power === 'off';
   const isTemplate = vm.spec.template === true;
@@ -169,25 +168,25 @@ export function VmActions({ vm }: { vm: VmReply }) {
           Suspend
         </Button>
       )}
-      <Button
+      <DialogButton
         icon={ArrowRightLeft}
         needs="POST /v1/vms/:vm/migrate"
         disabledReason={notRunning}
-        onClick={() => setDialog('migrate')}
+        dialog={<MigrateDialog vm={vm} />}
       >
         Migrate
-      </Button>
-      <Button
+      </DialogButton>
+      <DialogButton
         variant={isTemplate ? 'primary' : 'default'}
         icon={Copy}
         needs="POST /v1/vms/:vm/clone"
-        onClick={() => setDialog('clone')}
+        dialog={<CloneDialog vm={vm} />}
       >
         Clone
-      </Button>
-      <Button icon={Pencil} needs="PATCH /v1/vms/:vm" onClick={() => setDialog('edit')}>
+      </DialogButton>
+      <DialogButton icon={Pencil} needs="PATCH /v1/vms/:vm" dialog={<EditDialog vm={vm} />}>
         Edit
-      </Button>
+      </DialogButton>
       <Button
         icon={Trash2}
         needs="DELETE /v1/vms/:vm"
@@ -196,9 +195,6 @@ export function VmActions({ vm }: { vm: VmReply }) {
       >
         Remove
       </Button>
-      {dialog === 'edit' && <EditDialog vm={vm} onClose={() => setDialog(null)} />}
-      {dialog === 'clone' && <CloneDialog vm={vm} onClose={() => setDialog(null)} />}
-      {dialog === 'migrate' && <MigrateDialog vm={vm} onClose={() => setDialog(null)} />}
     </>
   );
 }

@@ -1,11 +1,11 @@
 // The dialogs that edit and migrate a VM.
 
-import { useEffect, useState } from 'preact/hooks';
+import { useContext, useEffect, useState } from 'preact/hooks';
 import { useLocation } from 'preact-iso';
 import { requestOf } from '../../../../src/api/routes/call.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { ApiError, call, path, send } from '../../api/client.ts';
-import { Dialog } from '../../components/dialog.tsx';
+import { CloseDialog, Dialog } from '../../components/dialog.tsx';
 import { binder, CheckField } from '../../components/fields.tsx';
 import { toastError } from '../../components/toast.tsx';
 import { reportChange } from './change-report.ts';
@@ -22,11 +22,6 @@ import {
   settingsRequest,
   withMachine,
 } from './settings-fields.tsx';
-
-interface Props {
-  readonly vm: VmReply;
-  readonly onClose: () => void;
-}
 
 function formOf(spec: VmReply['spec']) {
   const settings: Settings = {
@@ -56,11 +51,8 @@ function changesOf(spec: VmReply['spec'], form: ReturnType<typeof formOf>) {
 }
 
 /** The form starts from a fresh reply, and its ETag keeps it from overwriting another user's change. */
-export function EditDialog({
-  vm,
-  onClose,
-  showsMachine = false,
-}: Props & { showsMachine?: boolean }) {
+export function EditDialog({ vm, showsMachine = false }: { vm: VmReply; showsMachine?: boolean }) {
+  const onClose = useContext(CloseDialog);
   const { route } = useLocation();
   const [base, setBase] = useState<{ spec: VmReply['spec']; etag: string | null } | null>(null);
   const [form, setForm] = useState(() => formOf(vm.spec));
@@ -110,7 +102,6 @@ export function EditDialog({
         needsReset && !mayReset ? 'Changing secure boot needs new UEFI variables.' : null
       }
       onSubmit={save}
-      onClose={onClose}
     >
       <SettingsFields {...bind('settings')} />
       {vm.power === 'off' && (
@@ -147,7 +138,7 @@ export function EditDialog({
   );
 }
 
-export function MigrateDialog({ vm, onClose }: Props) {
+export function MigrateDialog({ vm }: { vm: VmReply }) {
   const [to, setTo] = useState('');
   const [moveReplicas, setMoveReplicas] = useState(false);
   const [limits, setLimits] = useState({ downtime: '', bandwidth: '' });
@@ -157,7 +148,7 @@ export function MigrateDialog({ vm, onClose }: Props) {
       body: { moveReplicas, ...limitsRequest(limits), ...(to === '' ? {} : { to }) },
     });
   return (
-    <Dialog title={`Migrate ${vm.name}`} submitLabel="Migrate" onSubmit={migrate} onClose={onClose}>
+    <Dialog title={`Migrate ${vm.name}`} submitLabel="Migrate" onSubmit={migrate}>
       <p>The guest keeps running while its memory is copied from {vm.host}.</p>
       <TargetField from={vm.host} value={to} onChange={setTo} />
       <MigrationFields value={limits} onChange={setLimits} />

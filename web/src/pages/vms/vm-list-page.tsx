@@ -8,6 +8,7 @@ import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { useResource } from '../../api/resource.ts';
 import { Button } from '../../components/button.tsx';
 import { Card } from '../../components/card.tsx';
+import { DialogButton } from '../../components/dialog-button.tsx';
 import { Page } from '../../components/page.tsx';
 import { EmptyState, Loaded } from '../../components/states.tsx';
 import { WindowedTable } from '../../components/windowed-table.tsx';
@@ -85,7 +86,6 @@ function VmList({ all }: { all: readonly VmReply[] }) {
 export function VmListPage() {
   const vms = useResource('GET /v1/vms', { when: (event) => event.audit === undefined });
   const { route } = useLocation();
-  const [isCreating, setCreating] = useState(false);
   return (
     <Page
       title="VMs"
@@ -94,21 +94,22 @@ export function VmListPage() {
           <Button icon={Import} needs="POST /v1/imports" onClick={() => route('/import')}>
             Import VM
           </Button>
-          <Button
+          <DialogButton
             variant="primary"
             icon={Plus}
             needs="POST /v1/vms"
-            onClick={() => setCreating(true)}
+            dialog={
+              <ErrorBoundary>
+                <CreateDialog />
+              </ErrorBoundary>
+            }
           >
             Create VM
-          </Button>
+          </DialogButton>
         </>
       }
     >
       <Loaded resource={vms}>{(all) => <VmList all={all} />}</Loaded>
-      <ErrorBoundary>
-        {isCreating && <CreateDialog onClose={() => setCreating(false)} />}
-      </ErrorBoundary>
     </Page>
   );
 }

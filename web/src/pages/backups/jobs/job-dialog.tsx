@@ -25,9 +25,9 @@ type JobForm = ScheduleForm & {
   readonly retries: string;
 };
 
-function formOf(job: BackupJobReply | null, all: readonly BackupJobReply[]): JobForm {
+function formOf(job: BackupJobReply | undefined, others: readonly BackupJobReply[]): JobForm {
   return {
-    ...scheduleFormOf(job ?? defaultSchedule(all.length === 0 ? 'nightly' : '', all)),
+    ...scheduleFormOf(job ?? defaultSchedule(others.length === 0 ? 'nightly' : '', others)),
     tag: job?.tag ?? '',
     project: job?.project ?? '',
     exclude: job?.exclude ?? [],
@@ -73,15 +73,15 @@ function Exclusions(props: {
   );
 }
 
-/** Without `job`, it adds one. */
-export function JobDialog(props: {
-  job: BackupJobReply | null;
-  all: readonly BackupJobReply[];
-  onClose: () => void;
-}) {
-  const { job, all, onClose } = props;
-  const [form, setForm] = useState(formOf(job, all));
-  const [taken] = useState(job === null ? all.map(({ name }) => name) : []);
+interface Props {
+  /** Without it, the dialog adds a job beside `others`. */
+  readonly job?: BackupJobReply;
+  readonly others?: readonly BackupJobReply[];
+}
+
+export function JobDialog({ job, others = [] }: Props) {
+  const [form, setForm] = useState(formOf(job, others));
+  const [taken] = useState(others.map(({ name }) => name));
   const bind = binder(form, setForm);
   const fresh = useNewRepository();
   const projects = useResource('GET /v1/projects', {}).data?.map(({ name }) => name) ?? [];
@@ -105,9 +105,8 @@ export function JobDialog(props: {
       title={job ? `Edit backup job ${job.name}` : 'Add a backup job'}
       disabledReason={taken.includes(form.name) ? 'There is a job of this name.' : null}
       onSubmit={save}
-      onClose={onClose}
     >
-      {job === null && <TextField label="Name" required {...bind('name')} />}
+      {!job && <TextField label="Name" required {...bind('name')} />}
       <div class="grid backup-placement">
         <TextField label="Only VMs with the tag" placeholder="Any" {...bind('tag')} />
         {choices.length > 1 && (

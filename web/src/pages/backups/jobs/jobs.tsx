@@ -1,20 +1,26 @@
 // Backup jobs: all of them with their VMs, or those that cover one VM.
 
-import { CalendarClock, Pause, Pencil, Play, Plus, Trash2 } from 'lucide-preact';
+import { CalendarClock, Play, Plus } from 'lucide-preact';
 import { useState } from 'preact/hooks';
 import { selectionText, summaryText } from '../../../../../src/model/backup/job-run.ts';
 import type { BackupJobReply as Job, JobVmReply } from '../../../../../src/schema/backup/jobs.ts';
-import { call, path } from '../../../api/client.ts';
+import { call } from '../../../api/client.ts';
 import { useResource } from '../../../api/resource.ts';
 import { Button } from '../../../components/button.tsx';
 import { Card } from '../../../components/card.tsx';
 import { confirm } from '../../../components/dialog.tsx';
+import { DialogButton } from '../../../components/dialog-button.tsx';
 import { EmptyState } from '../../../components/states.tsx';
 import { type Column, Table } from '../../../components/table.tsx';
 import { toast } from '../../../components/toast.tsx';
-import { formatTime } from '../../../format.ts';
-import { keepText } from '../backup-values.ts';
-import { RepositoryLink, StateBadge } from '../schedules.tsx';
+import { timeOrDash } from '../../../format.ts';
+import {
+  lastBackupColumn,
+  PlanActions,
+  PlanState,
+  targetColumns,
+  vmColumn,
+} from '../plan-parts.tsx';
 import { JobDialog } from './job-dialog.tsx';
 
 export const useJobs = (vm?: string) =>
@@ -23,18 +29,9 @@ export const useJobs = (vm?: string) =>
 type Member = JobVmReply & { readonly job: Job };
 
 const membersOf = (job: Job): Member[] => job.vms.map((one) => ({ ...one, job }));
-const time = (atMs: number | null) => (atMs === null ? '–' : formatTime(atMs));
 
-function Actions({ job, onEdit }: { job: Job; onEdit: () => void }) {
+function Actions({ job }: { job: Job }) {
   const { name } = job;
-  const common = (verb: string) =>
-    ({
-      variant: 'quiet',
-      needs: 'PUT /v1/backup-jobs/:job',
-      label: `${verb} job ${name}`,
-    }) as const;
-  const post = (verb: 'run' | 'pause' | 'resume') => () =>
-    call(`POST /v1/backup-jobs/:job/${verb}`, { job: name });
   const remove = () =>
     confirm({
       title: `Remove backup job ${name}?`,
@@ -43,20 +40,14 @@ function Actions({ job, onEdit }: { job: Job; onEdit: () => void }) {
       run: () => call('DELETE /v1/backup-jobs/:job', { job: name }),
     });
   return (
-    <div class="row backup-actions">
-      {job.state === 'paused' ? (
-        <Button {...common('Resume')} icon={Play} onClick={post('resume')}>
-          Resume
-        </Button>
-      ) : (
-        <>
-          <Button {...common('Run')} icon={Play} onClick={post('run')} />
-          <Button {...common('Pause')} icon={Pause} onClick={post('pause')} />
-        </>
-      )}
-      <Button {...common('Edit')} icon={Pencil} onClick={onEdit} />
-      <Button {...common('Remove')} icon={Trash2} onClick={remove} />
-    </div>
+    <PlanActions
+      subject={`job ${name}`}
+      needs="PUT /v1/backup-jobs/:job"
+      isPaused={job.state === 'paused'}
+      post={(verb) => call(`POST /v1/backup-jobs/:job/${verb}`, { job: name })}
+      editor={<JobDialog job={job} />}
+      onRemove={remove}
+    />
   );
 }
 
@@ -73,12 +64,7 @@ function JobState({ job: { state, vms, lastRun } }: { job: Job }) {
   const left = vms.filter((one) => one.state === 'waiting' || one.state === 'running').length;
   const note =
     state === 'running' ? `${left} of ${vms.length} to go` : lastRun && summaryText(lastRun);
-  return (
-    <>
-      <StateBadge state={state} />
-      {note && <p class="muted">{note}</p>}
-    </>
-  );
+  return <PlanState state={state} note={note} />;
 }
 
 function RunOne({ member: { vm, vmName, job } }: { member: Member }) {
@@ -104,32 +90,16 @@ const memberColumns: readonly Column<Member>[] = [
   {
     header: 'State',
     sortBy: ({ state }) => state,
-    cell: ({ state, error }) => (
-      <>
-        <StateBadge state={state} />
-        {error && <p class="muted">{error}</p>}
-      </>
-    ),
+    cell: ({ state, error }) => <PlanState state={state} note={error} />,
   },
-  {
-    header: 'Last backup',
-    secondary: true,
-    sortBy: ({ lastSuccessAt }) => lastSuccessAt ?? 0,
-    cell: ({ lastSuccessAt }) => time(lastSuccessAt),
-  },
+  lastBackupColumn,
   {
     header: 'Next backup',
     secondary: true,
-    cell: ({ state, nextAt }) => time(state === 'paused' ? null : nextAt),
+    cell: ({ state, nextAt }) => timeOrDash(state === 'paused' ? null : nextAt),
   },
   { header: 'Actions', align: 'end', cell: (member) => <RunOne member={member} /> },
 ];
-
-const vmColumn: Column<Member> = {
-  header: 'VM',
-  sortBy: ({ vmName }) => vmName,
-  cell: ({ vmName }) => <a href={path`/vms/${vmName}/backups`}>{vmName}</a>,
-};
 
 /** Those in trouble come first. */
 function JobVms({ job, onClose }: { job: Job; onClose: () => void }) {
@@ -148,7 +118,6 @@ function JobVms({ job, onClose }: { job: Job; onClose: () => void }) {
 }
 
 export function Jobs({ jobs }: { jobs: readonly Job[] }) {
-  const [edit, setEdit] = useState<{ readonly job: Job | null } | null>(null);
   const [shownName, show] = useState<string | null>(null);
   const shown = jobs.find(({ name }) => name === shownName);
   const columns: readonly Column<Job>[] = [
@@ -171,20 +140,15 @@ export function Jobs({ jobs }: { jobs: readonly Job[] }) {
     {
       header: 'Next run',
       secondary: true,
-      cell: ({ state, nextAt }) => time(state === 'paused' ? null : nextAt),
+      cell: ({ state, nextAt }) => timeOrDash(state === 'paused' ? null : nextAt),
     },
-    { header: 'Keeps', secondary: true, cell: ({ keep }) => keepText(keep) },
-    { header: 'Repository', secondary: true, cell: (job) => <RepositoryLink at={job} /> },
-    {
-      header: 'Actions',
-      align: 'end',
-      cell: (job) => <Actions job={job} onEdit={() => setEdit({ job })} />,
-    },
+    ...targetColumns,
+    { header: 'Actions', align: 'end', cell: (job) => <Actions job={job} /> },
   ];
   const add = (
-    <Button icon={Plus} needs="PUT /v1/backup-jobs/:job" onClick={() => setEdit({ job: null })}>
+    <DialogButton icon={Plus} needs="PUT /v1/backup-jobs/:job" dialog={<JobDialog others={jobs} />}>
       Add job
-    </Button>
+    </DialogButton>
   );
   return (
     <>
@@ -200,7 +164,6 @@ export function Jobs({ jobs }: { jobs: readonly Job[] }) {
             </EmptyState>
           }
         />
-        {edit && <JobDialog job={edit.job} all={jobs} onClose={() => setEdit(null)} />}
       </Card>
       {shown && <JobVms job={shown} onClose={() => show(null)} />}
     </>

@@ -110,7 +110,6 @@ function BucketFields(props: {
 export function SettingsDialog(props: {
   current: RepositoryReply | undefined;
   onSaved: (name: string) => void;
-  onClose: () => void;
 }) {
   const { current } = props;
   const [form, setForm] = useState(namedFormOf(current));
@@ -126,7 +125,6 @@ export function SettingsDialog(props: {
     <Dialog
       title={current ? `Edit repository ${current.name}` : 'Add a repository'}
       onSubmit={save}
-      onClose={props.onClose}
     >
       {!current && (
         <TextField
@@ -168,7 +166,7 @@ export function SettingsDialog(props: {
   );
 }
 
-export function KeyDialog({ name, onClose }: { name: string; onClose: () => void }) {
+export function KeyDialog({ name }: { name: string }) {
   const [key, setKey] = useState('');
   async function change(): Promise<void> {
     await call('PUT /v1/backup-repositories/:repository/key', { repository: name, body: { key } });
@@ -180,7 +178,6 @@ export function KeyDialog({ name, onClose }: { name: string; onClose: () => void
       submitLabel="Change key"
       disabledReason={key === '' ? 'Choose a key file.' : null}
       onSubmit={change}
-      onClose={onClose}
     >
       <KeyField label="New key file" hint={keepTheKey} onChange={setKey} />
       <p class="muted">

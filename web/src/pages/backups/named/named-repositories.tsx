@@ -8,7 +8,7 @@ import type { RepositoryReply } from '../../../../../src/schema/backup/repositor
 import { call } from '../../../api/client.ts';
 import { Button } from '../../../components/button.tsx';
 import { Card } from '../../../components/card.tsx';
-import { confirm } from '../../../components/dialog.tsx';
+import { confirm, openDialog } from '../../../components/dialog.tsx';
 import { EmptyState } from '../../../components/states.tsx';
 import { type Column, Table } from '../../../components/table.tsx';
 import { toast, toastError } from '../../../components/toast.tsx';
@@ -65,9 +65,7 @@ function askToRemove(repository: string): void {
 }
 
 export function NamedRepositories({ named }: { named: readonly RepositoryReply[] }) {
-  const [dialog, setDialog] = useState<ComponentChildren>(null);
   const [report, setReport] = useState<ComponentChildren>(null);
-  const close = () => setDialog(null);
   async function check(repository: string): Promise<void> {
     const result = await call('POST /v1/backup-repositories/:repository/check', { repository });
     setReport(<CheckDialog name={repository} result={result} onClose={() => setReport(null)} />);
@@ -78,7 +76,7 @@ export function NamedRepositories({ named }: { named: readonly RepositoryReply[]
     check(name).catch(toastError);
   }
   const edit = (current?: RepositoryReply) =>
-    setDialog(<SettingsDialog current={current} onSaved={onSaved} onClose={close} />);
+    openDialog(<SettingsDialog current={current} onSaved={onSaved} />);
   function actions(one: RepositoryReply) {
     const { name } = one;
     const common = (verb: string) =>
@@ -87,7 +85,7 @@ export function NamedRepositories({ named }: { named: readonly RepositoryReply[]
         needs: 'PATCH /v1/backup-repositories/:repository',
         label: `${verb} repository ${name}`,
       }) as const;
-    const changeKey = () => setDialog(<KeyDialog name={name} onClose={close} />);
+    const changeKey = () => openDialog(<KeyDialog name={name} />);
     return (
       <div class="row backup-actions">
         {one.encrypted && (
@@ -117,7 +115,6 @@ export function NamedRepositories({ named }: { named: readonly RepositoryReply[]
           </EmptyState>
         }
       />
-      {dialog}
       {report}
     </Card>
   );

@@ -1,6 +1,5 @@
 // Restores the VMs of a lost cluster: a dry run, a question, and then the task.
 
-import { ArchiveRestore } from 'lucide-preact';
 import { useState } from 'preact/hooks';
 import type { BackupReply } from '../../../../../src/schema/backup/backups.ts';
 import type {
@@ -9,7 +8,6 @@ import type {
 } from '../../../../../src/schema/backup/restore.ts';
 import { call } from '../../../api/client.ts';
 import { resultOf } from '../../../api/task.ts';
-import { Button } from '../../../components/button.tsx';
 import { confirm, Dialog } from '../../../components/dialog.tsx';
 import {
   binder,
@@ -81,7 +79,7 @@ function clustersOf(backups: readonly BackupReply[]): Record<string, string> {
   );
 }
 
-function RestoreAllDialog({ at, backups, onClose }: Props & { onClose: () => void }) {
+export function RestoreAllDialog({ at, backups }: Props) {
   const clusters = clustersOf(backups);
   const [isRehearsal, setIsRehearsal] = useState(false);
   const [form, setForm] = useState({ cluster: Object.keys(clusters)[0] ?? '', bridge: '' });
@@ -97,7 +95,6 @@ function RestoreAllDialog({ at, backups, onClose }: Props & { onClose: () => voi
       title="Restore the missing VMs of a cluster"
       submitLabel="Continue"
       onSubmit={() => askToRestore(body)}
-      onClose={onClose}
     >
       <SelectField label="Cluster" options={optionsFrom(clusters)} {...bind('cluster')} />
       <div class="grid backup-placement">
@@ -113,17 +110,5 @@ function RestoreAllDialog({ at, backups, onClose }: Props & { onClose: () => voi
         Each VM comes from its newest intact backup, powered off. The next step lists them.
       </p>
     </Dialog>
-  );
-}
-
-export function RestoreAllButton(props: Props) {
-  const [isOpen, setIsOpen] = useState(false);
-  return (
-    <>
-      <Button icon={ArchiveRestore} onClick={() => setIsOpen(true)}>
-        Restore all
-      </Button>
-      {isOpen && <RestoreAllDialog {...props} onClose={() => setIsOpen(false)} />}
-    </>
   );
 }

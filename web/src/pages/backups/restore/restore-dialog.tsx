@@ -26,7 +26,6 @@ interface Props {
   readonly backup: BackupReply;
   readonly name: string;
   readonly at: RepositoryForm;
-  readonly onClose: () => void;
 }
 
 const targets = { new: 'A new VM', replace: 'The disks of an existing VM' };
@@ -64,7 +63,7 @@ async function askToReplace(
   });
 }
 
-export function RestoreDialog({ backup, name, at, onClose }: Props) {
+export function RestoreDialog({ backup, name, at }: Props) {
   const [form, setForm] = useState({
     target: 'new' as keyof typeof targets,
     vm: backup.vmName,
@@ -89,7 +88,6 @@ export function RestoreDialog({ backup, name, at, onClose }: Props) {
       title={`Restore ${backup.vmName} from ${formatTime(backup.createdAt)}`}
       submitLabel="Restore"
       onSubmit={restore}
-      onClose={onClose}
     >
       <SelectField label="Target" options={optionsFrom(targets)} {...bind('target')} />
       {target === 'replace' ? (

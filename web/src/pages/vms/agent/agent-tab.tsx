@@ -8,6 +8,7 @@ import { call } from '../../../api/client.ts';
 import { Button } from '../../../components/button.tsx';
 import { Card } from '../../../components/card.tsx';
 import { Dialog } from '../../../components/dialog.tsx';
+import { DialogButton } from '../../../components/dialog-button.tsx';
 import { binder, TextAreaField, TextField } from '../../../components/fields.tsx';
 import { toast } from '../../../components/toast.tsx';
 
@@ -19,11 +20,9 @@ const blank = {
 };
 
 export function AgentTab({ vm }: { vm: string }) {
-  const [dialog, setDialog] = useState<'exec' | 'password' | null>(null);
   const [values, setValues] = useState(blank);
   const [end, setEnd] = useState<ExecReply | null>(null);
   const bind = binder(values, setValues);
-  const close = () => setDialog(null);
 
   async function ping(): Promise<void> {
     const { version } = await call('POST /v1/vms/:vm/agent/ping', { vm, body: {} });
@@ -38,6 +37,22 @@ export function AgentTab({ vm }: { vm: string }) {
     setEnd(await call('POST /v1/vms/:vm/agent/exec', { vm, body }));
   }
 
+  const execDialog = (
+    <Dialog title="Run a program" submitLabel="Run" onSubmit={exec}>
+      <TextField label="Program" required {...bind('program')} />
+      <TextAreaField label="Arguments" hint="One on each line." {...bind('args')} />
+      <TextAreaField label="Input" {...bind('input')} />
+      <TextField
+        label="Seconds to wait"
+        hint="The program goes on after that, and if you cancel."
+        type="number"
+        required
+        min={1}
+        max={agentLimits.maxTimeoutMs / 1000}
+        {...bind('seconds')}
+      />
+    </Dialog>
+  );
   return (
     <div class="stack">
       <Card title="Guest agent">
@@ -47,36 +62,19 @@ export function AgentTab({ vm }: { vm: string }) {
             <Button needs="POST /v1/vms/:vm/agent/ping" onClick={ping}>
               Ping
             </Button>
-            <Button needs="POST /v1/vms/:vm/agent/exec" onClick={() => setDialog('exec')}>
+            <DialogButton needs="POST /v1/vms/:vm/agent/exec" dialog={execDialog}>
               Run a program
-            </Button>
-            <Button
+            </DialogButton>
+            <DialogButton
               needs="POST /v1/vms/:vm/agent/set-password"
-              onClick={() => setDialog('password')}
+              dialog={<PasswordDialog vm={vm} />}
             >
               Set a password
-            </Button>
+            </DialogButton>
           </div>
         </div>
       </Card>
       {end && <Result end={end} />}
-      {dialog === 'password' && <PasswordDialog vm={vm} onClose={close} />}
-      {dialog === 'exec' && (
-        <Dialog title="Run a program" submitLabel="Run" onClose={close} onSubmit={exec}>
-          <TextField label="Program" required {...bind('program')} />
-          <TextAreaField label="Arguments" hint="One on each line." {...bind('args')} />
-          <TextAreaField label="Input" {...bind('input')} />
-          <TextField
-            label="Seconds to wait"
-            hint="The program goes on after that, and if you cancel."
-            type="number"
-            required
-            min={1}
-            max={agentLimits.maxTimeoutMs / 1000}
-            {...bind('seconds')}
-          />
-        </Dialog>
-      )}
     </div>
   );
 }
@@ -103,7 +101,7 @@ function Output({ name, text, isTruncated }: { name: string; text: string; isTru
   );
 }
 
-function PasswordDialog({ vm, onClose }: { vm: string; onClose: () => void }) {
+function PasswordDialog({ vm }: { vm: string }) {
   const [values, setValues] = useState({ user: '', password: '', again: '' });
   const bind = binder(values, setValues);
   const secret = { type: 'password', autocomplete: 'new-password', required: true } as const;
@@ -114,7 +112,7 @@ function PasswordDialog({ vm, onClose }: { vm: string; onClose: () => void }) {
     toast(`Set the password of ${user}`);
   }
   return (
-    <Dialog title="Set a password in the guest" onClose={onClose} onSubmit={save}>
+    <Dialog title="Set a password in the guest" onSubmit={save}>
       <TextField label="User" required {...bind('user')} />
       <TextField label="New password" {...secret} {...bind('password')} />
       <TextField label="Repeat the password" {...secret} {...bind('again')} />

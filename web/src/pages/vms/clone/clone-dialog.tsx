@@ -28,10 +28,9 @@ interface Props {
   readonly vm: VmReply;
   /** The snapshot that is chosen at first. */
   readonly snapshot?: string;
-  readonly onClose: () => void;
 }
 
-export function CloneDialog({ vm, snapshot = '', onClose }: Props) {
+export function CloneDialog({ vm, snapshot = '' }: Props) {
   const [form, setForm] = useState({ ...emptyCloneForm, snapshot });
   const bind = binder(form, setForm);
   const snapshots = (vm.spec.snapshots ?? [])
@@ -48,7 +47,7 @@ export function CloneDialog({ vm, snapshot = '', onClose }: Props) {
     resultOf(task).then(report, toastError);
   }
   return (
-    <Dialog title={`Clone ${vm.name}`} submitLabel="Clone" onSubmit={clone} onClose={onClose}>
+    <Dialog title={`Clone ${vm.name}`} submitLabel="Clone" onSubmit={clone}>
       <p>The clone is a full copy, with new MAC addresses, UUID and cloud-init identity.</p>
       <TextField label="Name of the clone" required {...bind('name')} />
       {snapshots.length > 0 && (

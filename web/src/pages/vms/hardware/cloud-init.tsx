@@ -5,9 +5,9 @@ import { useState } from 'preact/hooks';
 import { ipText } from '../../../../../src/model/vm/cloud-init.ts';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import { call } from '../../../api/client.ts';
-import { Button } from '../../../components/button.tsx';
 import { Card, Facts } from '../../../components/card.tsx';
 import { Dialog } from '../../../components/dialog.tsx';
+import { DialogButton } from '../../../components/dialog-button.tsx';
 import { binder, TextAreaField, TextField } from '../../../components/fields.tsx';
 import { reportChange } from '../change-report.ts';
 import { type AddressForm, seedChanges, seedFormOf } from './cloud-init-values.ts';
@@ -39,7 +39,7 @@ function AddressFields({ nic, isFirst, value, onChange }: AddressProps) {
   );
 }
 
-function CloudInitDialog({ vm, onClose }: { vm: VmReply; onClose: () => void }) {
+function CloudInitDialog({ vm }: { vm: VmReply }) {
   const [before] = useState(() => seedFormOf(vm.spec));
   const [form, setForm] = useState(before);
   const bind = binder(form, setForm);
@@ -50,7 +50,7 @@ function CloudInitDialog({ vm, onClose }: { vm: VmReply; onClose: () => void }) 
     reportChange(`Changed VM ${vm.name}`, changed);
   }
   return (
-    <Dialog title={`cloud-init of ${vm.name}`} onSubmit={save} onClose={onClose}>
+    <Dialog title={`cloud-init of ${vm.name}`} onSubmit={save}>
       <TextAreaField label="SSH public keys" hint="One on each line." {...bind('keys')} />
       {Object.entries(form.cards).map(([nic, card], index) => (
         <AddressFields
@@ -72,12 +72,11 @@ function CloudInitDialog({ vm, onClose }: { vm: VmReply; onClose: () => void }) 
 }
 
 export function CloudInitCard({ vm }: { vm: VmReply }) {
-  const [isEditing, setEditing] = useState(false);
   const { sshKeys = [], ip = {}, userData } = vm.spec.cloudInit ?? {};
   const edit = (
-    <Button icon={Pencil} needs="PATCH /v1/vms/:vm" onClick={() => setEditing(true)}>
+    <DialogButton icon={Pencil} needs="PATCH /v1/vms/:vm" dialog={<CloudInitDialog vm={vm} />}>
       Edit cloud-init
-    </Button>
+    </DialogButton>
   );
   return (
     <Card title="cloud-init" actions={edit}>
@@ -94,7 +93,6 @@ export function CloudInitCard({ vm }: { vm: VmReply }) {
           ]}
         />
       )}
-      {isEditing && <CloudInitDialog vm={vm} onClose={() => setEditing(false)} />}
     </Card>
   );
 }

@@ -30,14 +30,13 @@ import {
 export interface DiskDialogProps {
   readonly vm: VmReply;
   readonly disk: Disk;
-  readonly onClose: () => void;
 }
 
 const gibibyte = 2 ** 30;
 const sizeInput = { type: 'number', min: 0.001, step: 'any', required: true } as const;
 const placeOf = (vm: VmReply, disk: Disk) => ({ vm: vm.id, disk: disk.name });
 
-export function AddDiskDialog({ vm, onClose }: Omit<DiskDialogProps, 'disk'>) {
+export function AddDiskDialog({ vm }: { vm: VmReply }) {
   const [form, setForm] = useState({ sizeGiB: '', bus: 'virtio' as Bus, scratch: false });
   const [placement, setPlacement] = useState(defaultPlacement);
   const bind = binder(form, setForm);
@@ -58,7 +57,7 @@ export function AddDiskDialog({ vm, onClose }: Omit<DiskDialogProps, 'disk'>) {
     });
   }
   return (
-    <Dialog title={`Add a disk to ${vm.name}`} submitLabel="Add" onSubmit={add} onClose={onClose}>
+    <Dialog title={`Add a disk to ${vm.name}`} submitLabel="Add" onSubmit={add}>
       <div class="grid vm-fields">
         <TextField label="Size (GiB)" {...sizeInput} {...bind('sizeGiB')} />
         <SelectField label="Bus" options={optionsFrom(busNames)} {...bind('bus')} />
@@ -81,7 +80,7 @@ export function AddDiskDialog({ vm, onClose }: Omit<DiskDialogProps, 'disk'>) {
   );
 }
 
-export function ResizeDiskDialog({ vm, disk, onClose }: DiskDialogProps) {
+export function ResizeDiskDialog({ vm, disk }: DiskDialogProps) {
   const [sizeGiB, setSizeGiB] = useState('');
   const name = `${vm.name}/${disk.name}`;
   async function resize(): Promise<void> {
@@ -93,7 +92,7 @@ export function ResizeDiskDialog({ vm, disk, onClose }: DiskDialogProps) {
     });
   }
   return (
-    <Dialog title={`Resize ${name}`} submitLabel="Resize" onSubmit={resize} onClose={onClose}>
+    <Dialog title={`Resize ${name}`} submitLabel="Resize" onSubmit={resize}>
       <TextField
         label="New size (GiB)"
         hint={'sizeBytes' in disk && `It has ${roundSize(disk.sizeBytes)} now.`}
@@ -111,7 +110,7 @@ export function ResizeDiskDialog({ vm, disk, onClose }: DiskDialogProps) {
 /** No storage can have this name. */
 const toFile = '(file)';
 
-export function MoveDiskDialog({ vm, disk, onClose }: DiskDialogProps) {
+export function MoveDiskDialog({ vm, disk }: DiskDialogProps) {
   const [form, setForm] = useState({ storage: '', file: '', policy: '' });
   const bind = binder(form, setForm);
   const name = `${vm.name}/${disk.name}`;
@@ -143,7 +142,6 @@ export function MoveDiskDialog({ vm, disk, onClose }: DiskDialogProps) {
       submitLabel="Move"
       disabledReason={form.storage === '' ? 'Choose where to move it.' : null}
       onSubmit={move}
-      onClose={onClose}
     >
       <p>The guest keeps running while the disk is copied.</p>
       <SelectField label="Target storage" options={options} {...bind('storage')} />
@@ -162,7 +160,7 @@ export function MoveDiskDialog({ vm, disk, onClose }: DiskDialogProps) {
   );
 }
 
-export function DiskSettingsDialog({ vm, disk, onClose }: DiskDialogProps) {
+export function DiskSettingsDialog({ vm, disk }: DiskDialogProps) {
   const [old] = useState(diskFormOf(disk));
   const [form, setForm] = useState(old);
   const bind = binder(form, setForm);
@@ -174,7 +172,7 @@ export function DiskSettingsDialog({ vm, disk, onClose }: DiskDialogProps) {
     reportChange(`Changed ${name}`, await call('PATCH /v1/vms/:vm', { vm: vm.id, body }));
   }
   return (
-    <Dialog title={`Edit ${name}`} onSubmit={save} onClose={onClose}>
+    <Dialog title={`Edit ${name}`} onSubmit={save}>
       <p>I/O limits apply at once. Limit either the total, or reads and writes.</p>
       <div class="grid vm-fields">
         {limitKeys.map((key) => (

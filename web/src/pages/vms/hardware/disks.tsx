@@ -2,12 +2,13 @@
 
 import { ArrowRightLeft, Disc3, Maximize2, Pencil, Plus, Trash2 } from 'lucide-preact';
 import type { ComponentType } from 'preact';
-import { useState } from 'preact/hooks';
 import { roundSize } from '../../../../../src/model/quantities.ts';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { Button } from '../../../components/button.tsx';
 import { Card } from '../../../components/card.tsx';
+import { openDialog } from '../../../components/dialog.tsx';
+import { DialogButton } from '../../../components/dialog-button.tsx';
 import { type Column, Table } from '../../../components/table.tsx';
 import { DriveButton, InsertDialog } from '../../images/insert-dialog.tsx';
 import {
@@ -20,11 +21,10 @@ import {
 } from './disk-dialogs.tsx';
 import { busNames, type Disk, isDrive, limitsText, mediaOf, storageText } from './disk-values.ts';
 
-type DiskDialog = ComponentType<DiskDialogProps>;
-
-function Actions(props: { vm: VmReply; disk: Disk; open: (dialog: DiskDialog) => void }) {
-  const { vm, disk, open } = props;
+function Actions({ vm, disk }: DiskDialogProps) {
   if (mediaOf(disk) === 'cdrom') return <DriveButton vm={vm} disk={disk} />;
+  const open = (Dialog: ComponentType<DiskDialogProps>) =>
+    openDialog(<Dialog vm={vm} disk={disk} />);
   const common = (verb: string) =>
     ({ variant: 'quiet', needs: 'POST /v1/vms/:vm/disks', label: `${verb} ${disk.name}` }) as const;
   return (
@@ -46,9 +46,6 @@ function Actions(props: { vm: VmReply; disk: Disk; open: (dialog: DiskDialog) =>
 }
 
 export function Disks({ vm }: { vm: VmReply }) {
-  const [isAdding, setAdding] = useState(false);
-  const [isInserting, setInserting] = useState(false);
-  const [opened, setOpened] = useState<{ Dialog: DiskDialog; disk: Disk } | null>(null);
   const columns: readonly Column<Disk>[] = [
     {
       header: 'Disk',
@@ -74,31 +71,26 @@ export function Disks({ vm }: { vm: VmReply }) {
     },
     { header: 'Storage', secondary: true, cell: storageText },
     { header: 'I/O limits', secondary: true, cell: (disk) => limitsText(disk) || '–' },
-    {
-      header: 'Actions',
-      align: 'end',
-      cell: (disk) => (
-        <Actions vm={vm} disk={disk} open={(Dialog) => setOpened({ Dialog, disk })} />
-      ),
-    },
+    { header: 'Actions', align: 'end', cell: (disk) => <Actions vm={vm} disk={disk} /> },
   ];
   const add = (
     <div class="row">
-      <Button icon={Disc3} needs="PUT /v1/vms/:vm/drives/:drive" onClick={() => setInserting(true)}>
+      <DialogButton
+        icon={Disc3}
+        needs="PUT /v1/vms/:vm/drives/:drive"
+        dialog={<InsertDialog vm={vm} />}
+      >
         Insert ISO
-      </Button>
-      <Button icon={Plus} needs="POST /v1/vms/:vm/disks" onClick={() => setAdding(true)}>
+      </DialogButton>
+      <DialogButton icon={Plus} needs="POST /v1/vms/:vm/disks" dialog={<AddDiskDialog vm={vm} />}>
         Add disk
-      </Button>
+      </DialogButton>
     </div>
   );
   const rows = vm.spec.disks.filter(isDrive);
   return (
     <Card flush title="Disks" actions={add}>
       <Table label="Disks" columns={columns} rows={rows} rowKey={({ name }) => name} />
-      {isInserting && <InsertDialog vm={vm} onClose={() => setInserting(false)} />}
-      {isAdding && <AddDiskDialog vm={vm} onClose={() => setAdding(false)} />}
-      {opened && <opened.Dialog vm={vm} disk={opened.disk} onClose={() => setOpened(null)} />}
     </Card>
   );
 }

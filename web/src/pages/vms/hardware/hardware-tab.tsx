@@ -1,13 +1,12 @@
 // A VM's virtual hardware: its disks, its network cards and its machine.
 
 import { Pencil } from 'lucide-preact';
-import { useState } from 'preact/hooks';
 import { roundSize } from '../../../../../src/model/quantities.ts';
 import { vmSettings } from '../../../../../src/model/vm/settings/table.ts';
 import { settingValue } from '../../../../../src/model/vm/settings/values.ts';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
-import { Button } from '../../../components/button.tsx';
 import { Card, Facts } from '../../../components/card.tsx';
+import { DialogButton } from '../../../components/dialog-button.tsx';
 import { Notice } from '../../../components/states.tsx';
 import { plural } from '../../../format.ts';
 import { pendingText } from '../change-report.ts';
@@ -39,12 +38,15 @@ function deviceFacts(spec: VmReply['spec'], type: 'number' | 'boolean'): [string
 }
 
 function Machine({ vm }: { vm: VmReply }) {
-  const [isEditing, setEditing] = useState(false);
   const { spec } = vm;
   const edit = (
-    <Button icon={Pencil} needs="PATCH /v1/vms/:vm" onClick={() => setEditing(true)}>
+    <DialogButton
+      icon={Pencil}
+      needs="PATCH /v1/vms/:vm"
+      dialog={<EditDialog vm={vm} showsMachine />}
+    >
       Edit machine
-    </Button>
+    </DialogButton>
   );
   return (
     <Card title="Machine" actions={edit}>
@@ -77,7 +79,6 @@ function Machine({ vm }: { vm: VmReply }) {
           ]}
         />
       </div>
-      {isEditing && <EditDialog vm={vm} showsMachine onClose={() => setEditing(false)} />}
     </Card>
   );
 }

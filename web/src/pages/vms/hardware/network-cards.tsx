@@ -8,6 +8,7 @@ import { refusal } from '../../../api/session.ts';
 import { Button } from '../../../components/button.tsx';
 import { Card } from '../../../components/card.tsx';
 import { confirm, Dialog } from '../../../components/dialog.tsx';
+import { DialogButton } from '../../../components/dialog-button.tsx';
 import { binder, optionsFrom, SelectField, TextField } from '../../../components/fields.tsx';
 import { EmptyState } from '../../../components/states.tsx';
 import { type Column, Table } from '../../../components/table.tsx';
@@ -17,7 +18,7 @@ import { knownBridges } from '../settings-fields.tsx';
 
 type Nic = NonNullable<VmReply['spec']['nics']>[number];
 
-function AddCardDialog({ vm, onClose }: { vm: VmReply; onClose: () => void }) {
+function AddCardDialog({ vm }: { vm: VmReply }) {
   const bridges = knownBridges();
   const [form, setForm] = useState({
     network: bridges[0] ?? userNetwork,
@@ -39,7 +40,6 @@ function AddCardDialog({ vm, onClose }: { vm: VmReply; onClose: () => void }) {
       submitLabel="Add"
       disabledReason={isUser ? refusal({ role: 'admin' }) : null}
       onSubmit={add}
-      onClose={onClose}
     >
       <div class="grid vm-fields">
         <SelectField
@@ -89,7 +89,6 @@ function askToRemove(vm: VmReply, { name, mac }: Nic): void {
 }
 
 export function NetworkCards({ vm }: { vm: VmReply }) {
-  const [isAdding, setAdding] = useState(false);
   const columns: readonly Column<Nic>[] = [
     { header: 'Card', cell: ({ name }) => name },
     {
@@ -115,9 +114,9 @@ export function NetworkCards({ vm }: { vm: VmReply }) {
     },
   ];
   const add = (
-    <Button icon={Plus} needs="PATCH /v1/vms/:vm" onClick={() => setAdding(true)}>
+    <DialogButton icon={Plus} needs="PATCH /v1/vms/:vm" dialog={<AddCardDialog vm={vm} />}>
       Add card
-    </Button>
+    </DialogButton>
   );
   return (
     <Card flush title="Network cards" actions={add}>
@@ -128,7 +127,6 @@ export function NetworkCards({ vm }: { vm: VmReply }) {
         rowKey={({ name }) => name}
         empty={<EmptyState title="No network cards" />}
       />
-      {isAdding && <AddCardDialog vm={vm} onClose={() => setAdding(false)} />}
     </Card>
   );
 }

@@ -3,7 +3,7 @@
 import { useState } from 'preact/hooks';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import { Button } from '../../../components/button.tsx';
-import { Dialog } from '../../../components/dialog.tsx';
+import { Dialog, openDialog } from '../../../components/dialog.tsx';
 import { TextField } from '../../../components/fields.tsx';
 import { plural } from '../../../format.ts';
 import { shownRepository } from '../../backups/chosen-repository.ts';
@@ -16,7 +16,7 @@ interface Question {
   readonly vms: readonly VmReply[];
 }
 
-function BatchDialog({ action, vms, onClose }: Question & { onClose: () => void }) {
+function BatchDialog({ action, vms }: Question) {
   const [form, setForm] = useState<BatchForm>({
     ...shownRepository([]),
     to: '',
@@ -37,7 +37,6 @@ function BatchDialog({ action, vms, onClose }: Question & { onClose: () => void 
       isDestructive={action.harm !== undefined}
       disabledReason={names.length === 0 ? 'All selected VMs would be skipped.' : unconfirmed}
       onSubmit={() => startBatch(action.name, vms, skipReason, (vm) => action.run(vm, form))}
-      onClose={onClose}
     >
       <p>{action.effect}</p>
       {action.fields?.(form, setForm)}
@@ -63,24 +62,19 @@ function BatchDialog({ action, vms, onClose }: Question & { onClose: () => void 
 }
 
 export function SelectionBar({ vms }: { vms: readonly VmReply[] }) {
-  const [question, setQuestion] = useState<Question | null>(null);
+  if (vms.length === 0) return null;
   return (
-    <>
-      {vms.length > 0 && (
-        <div class="row vm-selection" role="group" aria-label="Actions on the selected VMs">
-          {batchActions.map((action) => (
-            <Button
-              key={action.name}
-              icon={action.icon}
-              needs={action.needs ?? 'PATCH /v1/vms/:vm'}
-              onClick={() => setQuestion({ action, vms })}
-            >
-              {action.name}
-            </Button>
-          ))}
-        </div>
-      )}
-      {question && <BatchDialog {...question} onClose={() => setQuestion(null)} />}
-    </>
+    <div class="row vm-selection" role="group" aria-label="Actions on the selected VMs">
+      {batchActions.map((action) => (
+        <Button
+          key={action.name}
+          icon={action.icon}
+          needs={action.needs ?? 'PATCH /v1/vms/:vm'}
+          onClick={() => openDialog(<BatchDialog action={action} vms={vms} />)}
+        >
+          {action.name}
+        </Button>
+      ))}
+    </div>
   );
 }

@@ -11,7 +11,7 @@ import { binder, CheckField, TextField } from '../../../components/fields.tsx';
 import { formatTime } from '../../../format.ts';
 import { reportTask } from '../change-report.ts';
 
-export function TakeSnapshotDialog({ vm, onClose }: { vm: VmReply; onClose: () => void }) {
+export function TakeSnapshotDialog({ vm }: { vm: VmReply }) {
   const [form, setForm] = useState({ name: '', description: '', memory: false });
   const bind = binder(form, setForm);
   const isRunning = vm.power === 'running';
@@ -28,12 +28,7 @@ export function TakeSnapshotDialog({ vm, onClose }: { vm: VmReply; onClose: () =
     reportTask(task, (it) => `Created snapshot ${it.snapshot} of ${vm.name}`);
   }
   return (
-    <Dialog
-      title={`Snapshot ${vm.name}`}
-      submitLabel="Take snapshot"
-      onSubmit={take}
-      onClose={onClose}
-    >
+    <Dialog title={`Snapshot ${vm.name}`} submitLabel="Take snapshot" onSubmit={take}>
       <p>A snapshot is on the same storage as the VM's disks, so it is not a backup.</p>
       <TextField label="Name" placeholder="Automatic" {...bind('name')} />
       <TextField label="Description" {...bind('description')} />

@@ -1,12 +1,13 @@
 // A VM's snapshots, the oldest first, and the tasks that change or clone them.
 
 import { Camera, Copy, History, Trash2 } from 'lucide-preact';
-import { useState } from 'preact/hooks';
 import type { SnapshotReply } from '../../../../../src/schema/vm/snapshots.ts';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { Button } from '../../../components/button.tsx';
 import { Card } from '../../../components/card.tsx';
+import { openDialog } from '../../../components/dialog.tsx';
+import { DialogButton } from '../../../components/dialog-button.tsx';
 import { EmptyState } from '../../../components/states.tsx';
 import { type Column, Table } from '../../../components/table.tsx';
 import { formatTime } from '../../../format.ts';
@@ -21,9 +22,9 @@ const guests: Readonly<Record<SnapshotReply['guest'], string>> = {
   frozen: 'File systems frozen',
 };
 
-function Actions(props: { vm: VmReply; snapshot: SnapshotReply; onClone: () => void }) {
-  const { vm, snapshot, onClone } = props;
+function Actions({ vm, snapshot }: { vm: VmReply; snapshot: SnapshotReply }) {
   const { name, state } = snapshot;
+  const clone = () => openDialog(<CloneDialog vm={vm} snapshot={name} />);
   const common = (label: string) =>
     ({
       variant: 'quiet',
@@ -36,7 +37,7 @@ function Actions(props: { vm: VmReply; snapshot: SnapshotReply; onClone: () => v
       <Button {...common('Revert to')} icon={History} onClick={() => askToRevert(vm, snapshot)}>
         Revert
       </Button>
-      <Button {...common('Clone')} icon={Copy} onClick={onClone}>
+      <Button {...common('Clone')} icon={Copy} onClick={clone}>
         Clone
       </Button>
       <Button
@@ -52,8 +53,6 @@ function Actions(props: { vm: VmReply; snapshot: SnapshotReply; onClone: () => v
 }
 
 export function SnapshotsTab({ vm }: { vm: VmReply }) {
-  const [isTaking, setTaking] = useState(false);
-  const [cloned, setCloned] = useState<string | null>(null);
   const { snapshots = [] } = vm.spec;
   const columns: readonly Column<SnapshotReply>[] = [
     {
@@ -82,16 +81,16 @@ export function SnapshotsTab({ vm }: { vm: VmReply }) {
         </span>
       ),
     },
-    {
-      header: 'Actions',
-      align: 'end',
-      cell: (one) => <Actions vm={vm} snapshot={one} onClone={() => setCloned(one.name)} />,
-    },
+    { header: 'Actions', align: 'end', cell: (one) => <Actions vm={vm} snapshot={one} /> },
   ];
   const take = (
-    <Button icon={Camera} needs="POST /v1/vms/:vm/snapshots" onClick={() => setTaking(true)}>
+    <DialogButton
+      icon={Camera}
+      needs="POST /v1/vms/:vm/snapshots"
+      dialog={<TakeSnapshotDialog vm={vm} />}
+    >
       Take snapshot
-    </Button>
+    </DialogButton>
   );
   return (
     <>
@@ -110,8 +109,6 @@ export function SnapshotsTab({ vm }: { vm: VmReply }) {
           </EmptyState>
         )}
       </Card>
-      {isTaking && <TakeSnapshotDialog vm={vm} onClose={() => setTaking(false)} />}
-      {cloned !== null && <CloneDialog vm={vm} snapshot={cloned} onClose={() => setCloned(null)} />}
     </>
   );
 }

@@ -6,7 +6,6 @@ import { roundSize } from '../../../../../src/model/quantities.ts';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import { call } from '../../../api/client.ts';
 import { resultOf } from '../../../api/task.ts';
-import { Button } from '../../../components/button.tsx';
 import { Dialog } from '../../../components/dialog.tsx';
 import { toast, toastError } from '../../../components/toast.tsx';
 import { plural } from '../../../format.ts';
@@ -14,12 +13,7 @@ import { RepositoryFields } from '../backup-fields.tsx';
 import { type RepositoryForm, repositoryKeys } from '../backup-values.ts';
 import { useNamedRepositories } from '../chosen-repository.ts';
 
-interface Props {
-  readonly at: RepositoryForm;
-  readonly vm: VmReply | undefined;
-}
-
-function CopyDialog({ at, vm, onClose }: Props & { onClose: () => void }) {
+export function CopyDialog({ at, vm }: { at: RepositoryForm; vm: VmReply | undefined }) {
   const other = useNamedRepositories().data?.find(({ name }) => name !== at.repository);
   const [form, setForm] = useState({ repository: other?.name ?? '', keyFile: '' });
   async function copy(): Promise<void> {
@@ -39,22 +33,9 @@ function CopyDialog({ at, vm, onClose }: Props & { onClose: () => void }) {
       title={`Copy ${vm ? `the backups of ${vm.name}` : 'all backups'} to another repository`}
       submitLabel="Copy"
       onSubmit={copy}
-      onClose={onClose}
     >
       <RepositoryFields isTarget value={form} onChange={setForm} />
       <p class="muted">Only what is missing there is transferred.</p>
     </Dialog>
-  );
-}
-
-export function CopyButton(props: Props) {
-  const [isOpen, setOpen] = useState(false);
-  return (
-    <>
-      <Button icon={Copy} onClick={() => setOpen(true)}>
-        Copy
-      </Button>
-      {isOpen && <CopyDialog {...props} onClose={() => setOpen(false)} />}
-    </>
   );
 }
