@@ -4,15 +4,14 @@ import { useEffect, useState } from 'preact/hooks';
 import { asApiError, call } from '../api/client.ts';
 import { goToProvider, logIn, loginProblem, showLoginProblem } from '../api/session.ts';
 import { Button } from '../components/button.tsx';
-import { binder, TextField } from '../components/fields.tsx';
+import { PasswordField, TextField, useForm } from '../components/fields.tsx';
 import { Notice, Sentence } from '../components/states.tsx';
 import { beginEnrolment, CodeField, type Enrolment, EnrolmentFields } from './second-factor.tsx';
 
 function PasswordForm() {
-  const [form, setForm] = useState({ user: '', password: '', code: '' });
+  const [form, bind] = useForm({ user: '', password: '', code: '' });
   const [step, setStep] = useState<'password' | 'code' | Enrolment>('password');
   const [isBusy, setBusy] = useState(false);
-  const bind = binder(form, setForm);
   useEffect(() => document.querySelector('input')?.focus(), [step]);
 
   async function advance(thrown: unknown): Promise<void> {
@@ -39,13 +38,7 @@ function PasswordForm() {
       {step === 'password' && (
         <>
           <TextField label="User" autocomplete="username" required {...bind('user')} />
-          <TextField
-            label="Password"
-            type="password"
-            autocomplete="current-password"
-            required
-            {...bind('password')}
-          />
+          <PasswordField isCurrent label="Password" required {...bind('password')} />
         </>
       )}
       {step === 'code' && <CodeField label="Code" {...bind('code')} />}

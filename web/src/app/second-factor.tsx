@@ -4,14 +4,9 @@ import type { TotpSecretReply } from '../../../src/schema/access/sign-in.ts';
 import { call } from '../api/client.ts';
 import { recoveryCodes } from '../api/session.ts';
 import { Dialog } from '../components/dialog.tsx';
-import { TextField } from '../components/fields.tsx';
+import { type Bound, TextField } from '../components/fields.tsx';
 
 export type Enrolment = TotpSecretReply & { readonly image: string };
-
-interface CodeProps {
-  readonly value: string;
-  readonly onChange: (code: string) => void;
-}
 
 export async function beginEnrolment(user: string): Promise<Enrolment> {
   const body = { account: `${user}@${location.hostname}` };
@@ -20,7 +15,7 @@ export async function beginEnrolment(user: string): Promise<Enrolment> {
   return { ...reply, image: `data:image/svg+xml,${encodeURIComponent(svg)}` };
 }
 
-export function CodeField(props: CodeProps & { label: string }) {
+export function CodeField(props: Bound<string> & { label: string }) {
   return (
     <TextField
       hint="From your authenticator app, or a recovery code."
@@ -31,7 +26,7 @@ export function CodeField(props: CodeProps & { label: string }) {
   );
 }
 
-export function EnrolmentFields({ enrolment, ...code }: CodeProps & { enrolment: Enrolment }) {
+export function EnrolmentFields({ enrolment, ...code }: Bound<string> & { enrolment: Enrolment }) {
   return (
     <>
       <p>Scan this with an authenticator app, or type the key into it.</p>

@@ -1,12 +1,16 @@
 // Form fields, each with its label and hint.
 
-import type { ComponentChildren, InputHTMLAttributes } from 'preact';
-import { useId } from 'preact/hooks';
+import type { ComponentChildren, InputHTMLAttributes, TextareaHTMLAttributes } from 'preact';
+import { useId, useState } from 'preact/hooks';
 
-interface FieldProps<Value> {
-  readonly label: string;
+/** A value, and the way to change it. */
+export interface Bound<Value> {
   readonly value: Value;
   readonly onChange: (value: Value) => void;
+}
+
+interface FieldProps<Value> extends Bound<Value> {
+  readonly label: string;
   readonly hint?: ComponentChildren;
 }
 
@@ -16,6 +20,16 @@ export function binder<Value>(value: Value, onChange: (value: Value) => void) {
     value: value[key],
     onChange: (changed: Value[Key]) => onChange({ ...value, [key]: changed }),
   });
+}
+
+/** The state of a form, with a binder that keeps what has changed since its field was rendered. */
+export function useForm<Form>(initial: Form) {
+  const [form, setForm] = useState(initial);
+  const bind = <Key extends keyof Form>(key: Key): Bound<Form[Key]> => ({
+    value: form[key],
+    onChange: (value) => setForm((last) => ({ ...last, [key]: value })),
+  });
+  return [form, bind, setForm] as const;
 }
 
 export function Field(props: {
@@ -61,13 +75,51 @@ export function TextField(props: FieldProps<string> & InputOptions) {
   );
 }
 
-export function TextAreaField({ label, hint, value, onChange }: FieldProps<string>) {
+export function NumberField(props: FieldProps<string> & InputOptions) {
+  return <TextField {...props} type="number" />;
+}
+
+/** The browser fills it in only if it asks for the user's current password. */
+export function PasswordField(props: FieldProps<string> & InputOptions & { isCurrent?: boolean }) {
+  const { isCurrent, ...field } = props;
+  const autocomplete = isCurrent ? 'current-password' : 'new-password';
+  return <TextField {...field} type="password" autocomplete={autocomplete} />;
+}
+
+export function FileField(props: {
+  label: string;
+  hint: string;
+  disabled?: boolean;
+  onChoose: (file: File | undefined, input: HTMLInputElement) => Promise<void>;
+}) {
+  return (
+    <Field label={props.label} hint={props.hint}>
+      {(control) => (
+        <input
+          {...control}
+          type="file"
+          disabled={props.disabled}
+          onChange={({ currentTarget: input }) => void props.onChoose(input.files?.[0], input)}
+        />
+      )}
+    </Field>
+  );
+}
+
+type AreaOptions = Pick<
+  TextareaHTMLAttributes,
+  'class' | 'rows' | 'wrap' | 'required' | 'spellcheck'
+>;
+
+export function TextAreaField(props: FieldProps<string> & AreaOptions) {
+  const { label, hint, value, onChange, ...area } = props;
   return (
     <Field label={label} hint={hint}>
       {(control) => (
         <textarea
           {...control}
           rows={3}
+          {...area}
           value={value}
           onInput={(event) => onChange(event.currentTarget.value)}
         />
@@ -82,16 +134,23 @@ export interface Option<Value> {
   readonly disabled?: boolean;
 }
 
-/** The options of a select field, from their labels by value. */
-export function optionsFrom<Value extends string>(
-  labels: Readonly<Record<Value, string>>,
+/** Options that show their values. The empty value needs a label. */
+export function namedOptions<Value extends string>(
+  names: readonly Value[],
+  emptyLabel = '',
 ): Option<Value>[] {
-  return (Object.keys(labels) as Value[]).map((value) => ({ value, label: labels[value] }));
+  return [...new Set(names)].map((value) => ({ value, label: value || emptyLabel }));
 }
 
+/** A list, or the labels by value. */
+type Options<Value extends string> = readonly Option<Value>[] | Readonly<Record<Value, string>>;
+
 export function SelectField<Value extends string>(
-  props: FieldProps<Value> & { options: readonly Option<Value>[] },
+  props: FieldProps<Value> & { options: Options<NoInfer<Value>> },
 ) {
+  const options: readonly Option<string>[] = Array.isArray(props.options)
+    ? props.options
+    : Object.entries(props.options).map(([value, label]) => ({ value, label }));
   return (
     <Field label={props.label} hint={props.hint}>
       {(control) => (
@@ -100,7 +159,7 @@ export function SelectField<Value extends string>(
           value={props.value}
           onChange={(event) => props.onChange(event.currentTarget.value as Value)}
         >
-          {props.options.map(({ value, label, disabled }) => (
+          {options.map(({ value, label, disabled }) => (
             <option key={value} value={value} disabled={disabled}>
               {label}
             </option>
@@ -124,5 +183,19 @@ export function CheckField({ label, hint, value, onChange }: FieldProps<boolean>
         {hint && <small class="muted">{hint}</small>}
       </span>
     </label>
+  );
+}
+
+/** A part of a form that opens on demand. */
+export function Folded(props: {
+  summary: string;
+  isOpen?: boolean | undefined;
+  children: ComponentChildren;
+}) {
+  return (
+    <details class="folded" open={props.isOpen}>
+      <summary>{props.summary}</summary>
+      <div class="stack">{props.children}</div>
+    </details>
   );
 }

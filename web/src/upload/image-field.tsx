@@ -3,7 +3,7 @@
 import { useRef } from 'preact/hooks';
 import { roundSize } from '../../../src/model/quantities.ts';
 import { asApiError } from '../api/client.ts';
-import { Field } from '../components/fields.tsx';
+import { type Bound, FileField } from '../components/fields.tsx';
 import { Notice, Sentence } from '../components/states.tsx';
 import type { Image } from './image.ts';
 
@@ -13,13 +13,11 @@ export type ChosenImage = Image | Error | null;
 export const usable = (chosen: ChosenImage | undefined): Image | null =>
   chosen instanceof Error ? null : (chosen ?? null);
 
-interface Props {
+interface Props extends Bound<ChosenImage> {
   readonly label: string;
   /** Shown until there is an image. */
   readonly hint: string;
   readonly open: (file: File) => Promise<Image>;
-  readonly value: ChosenImage;
-  readonly onChange: (value: ChosenImage) => void;
 }
 
 export function ImageField({ label, hint, open, value, onChange }: Props) {
@@ -32,15 +30,11 @@ export function ImageField({ label, hint, open, value, onChange }: Props) {
   }
   return (
     <>
-      <Field label={label} hint={image ? `${image.format}, ${roundSize(image.sizeBytes)}` : hint}>
-        {(control) => (
-          <input
-            {...control}
-            type="file"
-            onChange={(event) => void choose(event.currentTarget.files?.[0])}
-          />
-        )}
-      </Field>
+      <FileField
+        label={label}
+        hint={image ? `${image.format}, ${roundSize(image.sizeBytes)}` : hint}
+        onChoose={choose}
+      />
       {value instanceof Error && (
         <div role="alert">
           <Notice tone="danger">

@@ -1,16 +1,23 @@
 // The fields that name a repository, and those of a retention.
 
-import { binder, SelectField, TextField } from '../../components/fields.tsx';
+import {
+  type Bound,
+  binder,
+  NumberField,
+  namedOptions,
+  SelectField,
+  TextField,
+} from '../../components/fields.tsx';
 import { type KeepForm, keepLabels, keepRules, type RepositoryForm } from './backup-values.ts';
 import { useNamedRepositories } from './chosen-repository.ts';
 
-/** A choice among the named repositories, if there are any, or else a directory and its key file. */
-export function RepositoryFields<Form extends RepositoryForm>(props: {
-  value: Form;
-  onChange: (value: Form) => void;
+interface Props<Form> extends Bound<Form> {
   /** The directory may become a repository. */
-  isTarget?: boolean;
-}) {
+  readonly isTarget?: boolean;
+}
+
+/** A choice among the named repositories, if there are any, or else a directory and its key file. */
+export function RepositoryFields<Form extends RepositoryForm>(props: Props<Form>) {
   const change = (changed: RepositoryForm) => props.onChange({ ...props.value, ...changed });
   const bind = binder<RepositoryForm>(props.value, change);
   const named = useNamedRepositories().data ?? [];
@@ -22,10 +29,7 @@ export function RepositoryFields<Form extends RepositoryForm>(props: {
         <SelectField
           label="Repository"
           hint={chosen?.location}
-          options={[
-            ...named.map(({ name }) => ({ value: name, label: name })),
-            { value: '', label: 'A directory…' },
-          ]}
+          options={namedOptions([...named.map(({ name }) => name), ''], 'A directory…')}
           value={chosen?.name ?? ''}
           onChange={(repository) => change({ repository, keyFile: '' })}
         />
@@ -50,21 +54,16 @@ export function RepositoryFields<Form extends RepositoryForm>(props: {
   );
 }
 
-export function KeepFields(props: {
-  value: KeepForm;
-  onChange: (value: KeepForm) => void;
-  ofCopies?: boolean;
-}) {
+export function KeepFields(props: Bound<KeepForm> & { ofCopies?: boolean }) {
   const bind = binder(props.value, props.onChange);
   return (
     <div class="grid backup-keep">
       {keepRules.map((rule) => (
-        <TextField
+        <NumberField
           key={rule}
           label={
             props.ofCopies ? `${keepLabels[rule]} copies` : `Keep ${keepLabels[rule].toLowerCase()}`
           }
-          type="number"
           min={1}
           max={10_000}
           {...bind(rule)}

@@ -4,6 +4,7 @@ import type {
   BackupScheduleBody,
   BackupScheduleReply,
 } from '../../../../src/schema/backup/schedules.ts';
+import { given } from '../../given.ts';
 
 /** An empty key file: not encrypted. */
 export interface RepositoryForm {
@@ -38,22 +39,21 @@ export const repositoryFormOf = (at?: {
 });
 
 export function repositoryKeys(form: RepositoryForm): { repository: string; keyFile?: string } {
-  const keyFile = form.keyFile.trim();
-  return { repository: form.repository.trim(), ...(keyFile === '' ? {} : { keyFile }) };
+  return { repository: form.repository.trim(), ...given({ keyFile: form.keyFile.trim() }) };
 }
 
 export const keepFormOf = (keep: Keep): KeepForm =>
   Object.fromEntries(keepRules.map((rule) => [rule, `${keep?.[rule] ?? ''}`])) as KeepForm;
 
 export function keepKeys(form: KeepForm): { keep?: NonNullable<Keep> } {
-  const given = keepRules.filter((rule) => Number(form[rule]) > 0);
-  if (given.length === 0) return {};
-  return { keep: Object.fromEntries(given.map((rule) => [rule, Number(form[rule])])) };
+  const set = keepRules.filter((rule) => Number(form[rule]) > 0);
+  if (set.length === 0) return {};
+  return { keep: Object.fromEntries(set.map((rule) => [rule, Number(form[rule])])) };
 }
 
 export function keepText(keep: Keep): string {
-  const given = keepRules.filter((rule) => keep?.[rule] !== undefined);
-  const parts = given.map((rule) => `${keep?.[rule]} ${keepLabels[rule].toLowerCase()}`);
+  const set = keepRules.filter((rule) => keep?.[rule] !== undefined);
+  const parts = set.map((rule) => `${keep?.[rule]} ${keepLabels[rule].toLowerCase()}`);
   return parts.join(', ') || 'All';
 }
 
@@ -75,13 +75,11 @@ export function scheduleFormOf(
 
 export function scheduleRequest(form: ScheduleForm): BackupScheduleBody {
   const { keep: copyKeep } = keepKeys(form.copyKeep);
-  const [verify, test] = [form.verify.trim(), form.test.trim()];
   return {
     calendar: form.calendar.trim(),
     ...repositoryKeys(form),
     ...keepKeys(form.keep),
     ...(form.copyTo && { copyTo: form.copyTo, ...(copyKeep && { copyKeep }) }),
-    ...(verify && { verify }),
-    ...(test && { test }),
+    ...given({ verify: form.verify.trim(), test: form.test.trim() }),
   };
 }

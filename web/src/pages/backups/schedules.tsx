@@ -1,14 +1,13 @@
 // Backup schedules with their last results, and the dialog that adds or changes one.
 
 import { CalendarClock, Plus } from 'lucide-preact';
-import { useState } from 'preact/hooks';
 import type { BackupScheduleReply as Schedule } from '../../../../src/schema/backup/schedules.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { call } from '../../api/client.ts';
 import { Button } from '../../components/button.tsx';
 import { Card } from '../../components/card.tsx';
 import { confirm, Dialog, openDialog } from '../../components/dialog.tsx';
-import { binder, TextField } from '../../components/fields.tsx';
+import { TextField, useForm } from '../../components/fields.tsx';
 import { EmptyState, Notice } from '../../components/states.tsx';
 import { type Column, Table } from '../../components/table.tsx';
 import { toast } from '../../components/toast.tsx';
@@ -36,8 +35,7 @@ interface Edit {
 
 function ScheduleDialog(edit: Edit) {
   const { vm, vmName, taken } = edit;
-  const [form, setForm] = useState(edit.form);
-  const bind = binder(form, setForm);
+  const [form, bind, setForm] = useForm(edit.form);
   const fresh = useNewRepository();
   async function save(): Promise<void> {
     const { nextAt, paused } = await call('PUT /v1/vms/:vm/backup-schedules/:schedule', {

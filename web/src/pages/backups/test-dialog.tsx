@@ -5,7 +5,7 @@ import type { BackupReply } from '../../../../src/schema/backup/backups.ts';
 import { call } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { Dialog } from '../../components/dialog.tsx';
-import { TextField } from '../../components/fields.tsx';
+import { NumberField } from '../../components/fields.tsx';
 import { formatDuration, formatTime } from '../../format.ts';
 import { reportTask } from '../vms/change-report.ts';
 import { type RepositoryForm, repositoryKeys } from './backup-values.ts';
@@ -34,9 +34,8 @@ export function TestDialog({ at, backup }: { at: RepositoryForm; backup: BackupR
       <p>
         It is booted in a temporary VM without network, and passes when the guest agent answers.
       </p>
-      <TextField
+      <NumberField
         label="Minutes to wait for the agent"
-        type="number"
         min={1}
         max={1440}
         required

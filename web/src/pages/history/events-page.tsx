@@ -8,7 +8,7 @@ import { cluster } from '../../api/live.ts';
 import { Badge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
 import { Card } from '../../components/card.tsx';
-import { Field, SelectField, TextField } from '../../components/fields.tsx';
+import { Field, namedOptions, SelectField, TextField } from '../../components/fields.tsx';
 import { Gaps } from '../../components/gaps.tsx';
 import { Page } from '../../components/page.tsx';
 import { EmptyState, ErrorState, Loading } from '../../components/states.tsx';
@@ -22,7 +22,7 @@ const groups = [...new Set(types.map((type) => type.split('.')[0] ?? type))];
 const typeOptions = [
   { value: '', label: 'All types' },
   ...groups.map((value) => ({ value, label: `${value}.*` })),
-  ...types.toSorted().map((value) => ({ value, label: value })),
+  ...namedOptions(types.toSorted()),
 ];
 
 /** The value of a `datetime-local` input. */
@@ -48,7 +48,7 @@ function Filters({
     );
     return () => clearTimeout(timer);
   });
-  const hosts = new Set(['', ...(cluster.value?.hosts.map(({ name }) => name) ?? []), filter.host]);
+  const hosts = ['', ...(cluster.value?.hosts.map(({ name }) => name) ?? []), filter.host];
   return (
     <div class="grid" style={{ '--column': '210px' }}>
       <SelectField
@@ -60,7 +60,7 @@ function Filters({
       <SelectField
         label="Seen by"
         value={filter.host}
-        options={[...hosts].map((value) => ({ value, label: value || 'All hosts' }))}
+        options={namedOptions(hosts, 'All hosts')}
         onChange={(host) => onChange({ host })}
       />
       <TextField label="VM" type="search" placeholder="All VMs" value={vm} onChange={setVm} />

@@ -6,7 +6,7 @@ import { call } from '../../api/client.ts';
 import { cluster } from '../../api/live.ts';
 import { Button } from '../../components/button.tsx';
 import { Dialog, openDialog } from '../../components/dialog.tsx';
-import { binder, CheckField, Field, TextField } from '../../components/fields.tsx';
+import { CheckField, Field, TextField, useForm } from '../../components/fields.tsx';
 import { Notice } from '../../components/states.tsx';
 import { toast } from '../../components/toast.tsx';
 
@@ -20,8 +20,7 @@ function option(flag: string, text: string): string {
 }
 
 function JoinDialog({ token }: { token: string }) {
-  const [form, setForm] = useState({ name: '', site: '', isWitness: false });
-  const bind = binder(form, setForm);
+  const [form, bind] = useForm({ name: '', site: '', isWitness: false });
   const [before] = useState(hostNames);
   const joined = hostNames().filter((name) => !before.includes(name));
   const command = [

@@ -1,7 +1,6 @@
 // Entering and leaving maintenance, and the progress of emptying a host.
 
 import { Wrench } from 'lucide-preact';
-import { useState } from 'preact/hooks';
 import { estimateText, lateShutdownText } from '../../../../src/model/ha/evacuation.ts';
 import type { HostReply } from '../../../../src/schema/cluster/cluster.ts';
 import type {
@@ -14,7 +13,7 @@ import { Badge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
 import { Card, Facts } from '../../components/card.tsx';
 import { confirm, Dialog, openDialog } from '../../components/dialog.tsx';
-import { CheckField } from '../../components/fields.tsx';
+import { CheckField, useForm } from '../../components/fields.tsx';
 import { Progress } from '../../components/progress.tsx';
 import { Loaded, Notice, Sentence } from '../../components/states.tsx';
 import { formatTime, plural } from '../../format.ts';
@@ -60,15 +59,14 @@ function Estimate({ status: { host, estimate } }: { status: MaintenanceReply }) 
 function EnterDialog({ host }: { host: string }) {
   const verdict = useStopVerdict(host);
   const status = useResource('GET /v1/hosts/:host/maintenance', { host }).data;
-  const [evacuateData, setEvacuateData] = useState(false);
-  const [force, setForce] = useState(false);
+  const [form, bind] = useForm({ evacuateData: false, force: false });
   return (
     <Dialog
       title={`Put ${host} in maintenance?`}
       submitLabel="Enter maintenance"
-      isDestructive={force}
+      isDestructive={form.force}
       onSubmit={() =>
-        call('PUT /v1/hosts/:host/maintenance', { host, body: { on: true, evacuateData, force } })
+        call('PUT /v1/hosts/:host/maintenance', { host, body: { on: true, ...form } })
       }
     >
       <Loaded resource={verdict}>
@@ -84,15 +82,13 @@ function EnterDialog({ host }: { host: string }) {
             <CheckField
               label="Also move its data"
               hint="Moves its replicas and votes to other hosts. For a long absence, or before you remove it."
-              value={evacuateData}
-              onChange={setEvacuateData}
+              {...bind('evacuateData')}
             />
             {!found.ok && (
               <CheckField
                 label="Enter anyway"
                 hint="These objects stay accessible only while the host is up."
-                value={force}
-                onChange={setForce}
+                {...bind('force')}
               />
             )}
           </>

@@ -7,17 +7,13 @@ import type { UpdatePlan } from '../../../../src/schema/cluster/update.ts';
 import { type ApiError, asApiError, call } from '../../api/client.ts';
 import { Facts } from '../../components/card.tsx';
 import { Dialog } from '../../components/dialog.tsx';
-import { CheckField, SelectField } from '../../components/fields.tsx';
+import { type Bound, CheckField, SelectField, useForm } from '../../components/fields.tsx';
 import { ErrorState, Loading, Notice, Sentence } from '../../components/states.tsx';
 import { plural } from '../../format.ts';
 
-const rebootOptions = [
-  { value: 'auto', label: 'If a host needs it' },
-  { value: 'always', label: 'Always' },
-  { value: 'never', label: 'Never' },
-] as const;
+const reboots = { auto: 'If a host needs it', always: 'Always', never: 'Never' };
 
-export function DowntimeField(props: { value: boolean; onChange: (value: boolean) => void }) {
+export function DowntimeField(props: Bound<boolean>) {
   return (
     <CheckField
       label="Allow downtime"
@@ -45,10 +41,8 @@ function Turn({ host }: { host: UpdatePlan['hosts'][number] }) {
 }
 
 export function UpdateDialog() {
-  const [reboot, setReboot] = useState<RebootChoice>('auto');
-  const [allowDowntime, setAllowDowntime] = useState(false);
+  const [body, bind] = useForm({ reboot: 'auto' as RebootChoice, allowDowntime: false });
   const [{ plan, error }, setState] = useState<{ plan?: UpdatePlan; error?: ApiError }>({});
-  const body = { reboot, allowDowntime };
   useEffect(() => {
     setState({});
     const abort = new AbortController();
@@ -59,18 +53,18 @@ export function UpdateDialog() {
       )
       .then((state) => abort.signal.aborted || setState(state));
     return () => abort.abort();
-  }, [reboot, allowDowntime]);
+  }, [body]);
   return (
     <Dialog
       title="Update the cluster"
       submitLabel="Begin the update"
-      isDestructive={allowDowntime}
+      isDestructive={body.allowDowntime}
       disabledReason={plan === undefined ? 'There is no plan yet.' : plan.refusals[0]}
       onSubmit={() => call('POST /v1/cluster/update', { body })}
     >
       <p>One host at a time is emptied, runs its update script, and gets its VMs back.</p>
-      <SelectField label="Reboot" value={reboot} options={rebootOptions} onChange={setReboot} />
-      <DowntimeField value={allowDowntime} onChange={setAllowDowntime} />
+      <SelectField label="Reboot" options={reboots} {...bind('reboot')} />
+      <DowntimeField {...bind('allowDowntime')} />
       {error && <ErrorState error={error} />}
       {!plan && !error && <Loading />}
       {plan && <Facts items={plan.hosts.map((host) => [host.name, <Turn host={host} />])} />}

@@ -103,8 +103,14 @@ function Outcomes({ request }: { request: WhatIfBody }) {
   );
 }
 
+const modes = {
+  each: 'Each host alone',
+  pairs: 'Each pair of hosts',
+  chosen: 'Hosts that I choose',
+};
+
 export function WhatIf({ status: { hosts, tolerance } }: { status: ClusterReply }) {
-  const [mode, setMode] = useState<'each' | 'pairs' | 'chosen'>('each');
+  const [mode, setMode] = useState<keyof typeof modes>('each');
   const [chosen, setChosen] = useState<readonly string[]>([]);
   const request = { each: {}, pairs: { pairs: true }, chosen: { hosts: chosen } }[mode];
   return (
@@ -122,16 +128,7 @@ export function WhatIf({ status: { hosts, tolerance } }: { status: ClusterReply 
         </Notice>
       )}
       <div class="what-if-choice">
-        <SelectField
-          label="What fails"
-          value={mode}
-          onChange={setMode}
-          options={[
-            { value: 'each', label: 'Each host alone' },
-            { value: 'pairs', label: 'Each pair of hosts' },
-            { value: 'chosen', label: 'Hosts that I choose' },
-          ]}
-        />
+        <SelectField label="What fails" value={mode} onChange={setMode} options={modes} />
         {mode === 'chosen' && (
           <fieldset>
             <legend class="visually-hidden">Hosts that fail at once</legend>

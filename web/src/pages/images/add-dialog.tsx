@@ -1,11 +1,10 @@
 // The dialog that adds an image to the library. For a download it closes once the task has begun.
 
-import { useState } from 'preact/hooks';
 import { catalogue, catalogueEntry } from '../../../../src/model/images/catalogue.ts';
 import { call } from '../../api/client.ts';
 import { refusal } from '../../api/session.ts';
 import { Dialog } from '../../components/dialog.tsx';
-import { binder, SelectField, TextField } from '../../components/fields.tsx';
+import { SelectField, TextField, useForm } from '../../components/fields.tsx';
 import { toast } from '../../components/toast.tsx';
 import { openImage } from '../../upload/image.ts';
 import { type ChosenImage, ImageField, usable } from '../../upload/image-field.tsx';
@@ -20,18 +19,17 @@ const downloads = [
 
 export function AddImageDialog() {
   const disabled = refusal('POST /v1/images') !== null;
-  const [form, setForm] = useState({
+  const [form, bind] = useForm({
     source: disabled ? 'file' : 'url',
     name: '',
     url: '',
     checksum: '',
     policy: '',
+    file: null as ChosenImage,
   });
-  const [file, setFile] = useState<ChosenImage>(null);
   const { upload, progress } = useUpload();
-  const bind = binder(form, setForm);
   const entry = catalogueEntry(form.source);
-  const image = form.source === 'file' ? usable(file) : null;
+  const image = form.source === 'file' ? usable(form.file) : null;
 
   async function add(): Promise<void> {
     const wanted = { name: form.name || form.source, policy: form.policy || undefined };
@@ -83,8 +81,7 @@ export function AddImageDialog() {
           label="File"
           hint="An ISO, or a raw or qcow2 disk image."
           open={openImage}
-          value={file}
-          onChange={setFile}
+          {...bind('file')}
         />
       )}
       <PolicyField {...bind('policy')} />

@@ -1,6 +1,5 @@
 // Inserts an ISO image into a VM, and ejects one.
 
-import { useState } from 'preact/hooks';
 import { imagePrefix, uploadName } from '../../../../src/model/images/image.ts';
 import type { CdromName } from '../../../../src/model/vm/vm.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
@@ -8,18 +7,20 @@ import { call } from '../../api/client.ts';
 import { resultOf } from '../../api/task.ts';
 import { Button } from '../../components/button.tsx';
 import { confirm, Dialog } from '../../components/dialog.tsx';
-import { optionsFrom, SelectField } from '../../components/fields.tsx';
+import { SelectField, useForm } from '../../components/fields.tsx';
 import { toast, toastError } from '../../components/toast.tsx';
 import { reportTask } from '../vms/change-report.ts';
 import type { Disk } from '../vms/hardware/disk-values.ts';
 import { contentOf, type Source, SourceField } from './source-field.tsx';
 import { useUpload } from './use-upload.tsx';
 
-const drives = optionsFrom({ cdrom: 'First drive', cdrom2: 'Second drive' });
+const drives = { cdrom: 'First drive', cdrom2: 'Second drive' };
 
 export function InsertDialog({ vm }: { vm: VmReply }) {
-  const [source, setSource] = useState<Source>(null);
-  const [drive, setDrive] = useState<CdromName>('cdrom');
+  const [{ source, drive }, bind] = useForm({
+    source: null as Source,
+    drive: 'cdrom' as CdromName,
+  });
   const { upload, progress } = useUpload();
   const content = contentOf(source);
 
@@ -58,15 +59,13 @@ export function InsertDialog({ vm }: { vm: VmReply }) {
         label="File"
         hint="An ISO image for this VM alone."
         onlyIso
-        value={source}
-        onChange={setSource}
+        {...bind('source')}
       />
       <SelectField
         label="Drive"
         hint={isLoaded && 'The image that is in this drive is deleted.'}
         options={drives}
-        value={drive}
-        onChange={setDrive}
+        {...bind('drive')}
       />
     </Dialog>
   );

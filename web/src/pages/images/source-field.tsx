@@ -4,7 +4,7 @@ import { imagePrefix } from '../../../../src/model/images/image.ts';
 import { roundSize } from '../../../../src/model/quantities.ts';
 import type { ImageReply } from '../../../../src/schema/storage/images.ts';
 import { useResource } from '../../api/resource.ts';
-import { SelectField } from '../../components/fields.tsx';
+import { type Bound, SelectField } from '../../components/fields.tsx';
 import { openImage, openIso } from '../../upload/image.ts';
 import { type ChosenImage, ImageField } from '../../upload/image-field.tsx';
 
@@ -31,14 +31,12 @@ export function contentOf(source: Source) {
       };
 }
 
-interface Props {
+interface Props extends Bound<Source> {
   readonly libraryLabel: string;
   /** Of the field for a file. */
   readonly label: string;
   readonly hint: string;
   readonly onlyIso?: boolean;
-  readonly value: Source;
-  readonly onChange: (value: Source) => void;
 }
 
 export function SourceField({ libraryLabel, onlyIso, value, ...field }: Props) {

@@ -3,7 +3,13 @@
 import type { ConversionReply } from '../../../../src/schema/vm/conversion.ts';
 import { Badge } from '../../components/badge.tsx';
 import { Card } from '../../components/card.tsx';
-import { binder, CheckField, SelectField, TextField } from '../../components/fields.tsx';
+import {
+  type Bound,
+  binder,
+  CheckField,
+  NumberField,
+  SelectField,
+} from '../../components/fields.tsx';
 import { EmptyState } from '../../components/states.tsx';
 import { type Column, Table } from '../../components/table.tsx';
 import { type ChosenImage, ImageField } from '../../upload/image-field.tsx';
@@ -37,7 +43,7 @@ export function networkMapping(cards: readonly CardChoice[], first: readonly Car
   return Object.fromEntries(entries);
 }
 
-export function CardMapping(props: { value: CardChoice; onChange: (value: CardChoice) => void }) {
+export function CardMapping(props: Bound<CardChoice>) {
   const { label, network, to } = props.value;
   const bind = binder(props.value, props.onChange);
   const known = knownBridges();
@@ -58,7 +64,7 @@ export function CardMapping(props: { value: CardChoice; onChange: (value: CardCh
         {...bind('to')}
       />
       {isBridge(to) && (
-        <TextField label={`VLAN of ${label}`} type="number" min={1} max={4094} {...bind('vlan')} />
+        <NumberField label={`VLAN of ${label}`} min={1} max={4094} {...bind('vlan')} />
       )}
     </div>
   );

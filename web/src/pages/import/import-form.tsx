@@ -9,7 +9,7 @@ import type { ConversionReply } from '../../../../src/schema/vm/conversion.ts';
 import { type ApiError, asApiError, call, path } from '../../api/client.ts';
 import { Button } from '../../components/button.tsx';
 import { Card, Facts } from '../../components/card.tsx';
-import { optionsFrom, SelectField, TextField } from '../../components/fields.tsx';
+import { SelectField, TextField, useForm } from '../../components/fields.tsx';
 import { ErrorState } from '../../components/states.tsx';
 import { toast } from '../../components/toast.tsx';
 import { usable } from '../../upload/image-field.tsx';
@@ -30,7 +30,7 @@ import {
 import { type NeededFile, planImport } from './import-plan.ts';
 
 const formatNames = { libvirt: 'libvirt', proxmox: 'Proxmox VE', ovf: 'OVF', vmx: 'VMware' };
-const buses = optionsFrom({ '': 'Nearest to the old one', ...busNames });
+const buses = { '': 'Nearest to the old one', ...busNames };
 
 export const convert = (body: PartOf<'POST /v1/conversions', 'body'>) =>
   call('POST /v1/conversions', { body });
@@ -135,9 +135,8 @@ export function ImportForm(props: {
 }) {
   const { definition, first } = props;
   const { route } = useLocation();
-  const [name, setName] = useState(first.vm.name);
-  const [project, setProject] = useState('');
-  const [placement, setPlacement] = useState(defaultPlacement);
+  const [form, bind] = useForm({ name: first.vm.name, project: '', placement: defaultPlacement });
+  const { name, project, placement } = form;
   const [error, setError] = useState<ApiError | null>(null);
   const mapped = useMappings(definition, first, setError);
   const { diskBus, setDiskBus, cards, files, conversion, mappings } = mapped;
@@ -191,7 +190,7 @@ export function ImportForm(props: {
         <Card title="VM">
           <div class="grid">
             <div class="stack">
-              <TextField label="Name" required value={name} onChange={setName} />
+              <TextField label="Name" required {...bind('name')} />
               <div class="grid vm-fields">
                 <SelectField
                   label="Disk bus"
@@ -199,8 +198,8 @@ export function ImportForm(props: {
                   value={diskBus}
                   onChange={setDiskBus}
                 />
-                <PlacementFields value={placement} onChange={setPlacement} />
-                <ProjectField value={project} onChange={setProject} />
+                <PlacementFields {...bind('placement')} />
+                <ProjectField {...bind('project')} />
               </div>
             </div>
             <Converted conversion={conversion} />

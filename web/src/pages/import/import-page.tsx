@@ -7,7 +7,7 @@ import type { ConversionReply } from '../../../../src/schema/vm/conversion.ts';
 import { type ApiError, asApiError } from '../../api/client.ts';
 import { refusal } from '../../api/session.ts';
 import { Card } from '../../components/card.tsx';
-import { Field } from '../../components/fields.tsx';
+import { FileField } from '../../components/fields.tsx';
 import { Page } from '../../components/page.tsx';
 import { EmptyState, ErrorState, Notice } from '../../components/states.tsx';
 import { convert, ImportForm } from './import-form.tsx';
@@ -54,19 +54,12 @@ function Import() {
       <Card>
         <div class="grid">
           <div class="stack">
-            <Field
+            <FileField
               label="Definition"
               hint="libvirt's domain XML (virsh dumpxml), a Proxmox configuration (100.conf), a VMware .vmx, or an OVF descriptor."
-            >
-              {(control) => (
-                <input
-                  {...control}
-                  type="file"
-                  disabled={isBusy}
-                  onChange={(event) => void choose(event.currentTarget.files?.[0])}
-                />
-              )}
-            </Field>
+              disabled={isBusy}
+              onChoose={choose}
+            />
             <p>
               Shut the old VM down before you copy its disks, and turn off its autostart. Both VMs
               will have the same MAC addresses.

@@ -10,7 +10,7 @@ import {
 import type { ProjectReply } from '../../../../src/schema/access/projects.ts';
 import { call } from '../../api/client.ts';
 import { Dialog } from '../../components/dialog.tsx';
-import { SelectField, TextField } from '../../components/fields.tsx';
+import { namedOptions, SelectField, TextField, useForm } from '../../components/fields.tsx';
 import { toastSaved } from '../../components/saved.ts';
 
 export const labels = {
@@ -86,13 +86,9 @@ export function ProjectDialog({ project }: { project?: ProjectReply }) {
 }
 
 export function GrantDialog({ project }: { project: string }) {
-  const [kind, setKind] = useState('user');
-  const [name, setName] = useState('');
-  const [role, setRole] = useState<ProjectRole>('operator');
-  const kinds = [
-    { value: 'user', label: 'User' },
-    { value: 'group', label: 'Group of the identity provider' },
-  ];
+  const [form, bind] = useForm({ kind: 'user', name: '', role: 'operator' as ProjectRole });
+  const { kind, name, role } = form;
+  const kinds = { user: 'User', group: 'Group of the identity provider' };
   const save = async () =>
     toastSaved(
       `${name} is ${role} in ${project}`,
@@ -100,14 +96,13 @@ export function GrantDialog({ project }: { project: string }) {
     );
   return (
     <Dialog title={`Grant a role in ${project}`} submitLabel="Grant" onSubmit={save}>
-      <SelectField label="Kind" options={kinds} value={kind} onChange={setKind} />
-      <TextField label="Name" required value={name} onChange={setName} />
+      <SelectField label="Kind" options={kinds} {...bind('kind')} />
+      <TextField label="Name" required {...bind('name')} />
       <SelectField
         label="Role"
         hint="A viewer reads. An operator also manages, backs up and restores the project's VMs."
-        options={projectRoles.map((value) => ({ value, label: value }))}
-        value={role}
-        onChange={setRole}
+        options={namedOptions(projectRoles)}
+        {...bind('role')}
       />
     </Dialog>
   );

@@ -2,15 +2,12 @@
 
 import { useResource } from '../../api/resource.ts';
 import { operatedProjects, refusal, shownVm } from '../../api/session.ts';
-import { SelectField } from '../../components/fields.tsx';
+import { type Bound, namedOptions, SelectField } from '../../components/fields.tsx';
 
-interface Props {
-  readonly value: string;
-  readonly onChange: (project: string) => void;
-  readonly emptyLabel?: string;
-}
-
-export function ProjectField({ emptyLabel = 'None', ...props }: Props) {
+export function ProjectField({
+  emptyLabel = 'None',
+  ...props
+}: Bound<string> & { emptyLabel?: string }) {
   const mayMove = refusal({ role: 'operator' }) === null;
   const all = useResource('GET /v1/projects', {
     isEnabled: mayMove,
@@ -19,9 +16,6 @@ export function ProjectField({ emptyLabel = 'None', ...props }: Props) {
   });
   const names = mayMove ? (all.data ?? []).map(({ name }) => name) : operatedProjects();
   if (mayMove ? names.length === 0 : names.length < 2 || shownVm.value !== null) return null;
-  const options = [
-    { value: '', label: mayMove ? emptyLabel : 'Choose one' },
-    ...names.map((value) => ({ value, label: value })),
-  ];
+  const options = namedOptions(['', ...names], mayMove ? emptyLabel : 'Choose one');
   return <SelectField label="Project" options={options} {...props} />;
 }

@@ -1,13 +1,12 @@
 // Admission control: the memory that is kept free for failovers.
 
-import { useState } from 'preact/hooks';
 import type { AdmissionReply } from '../../../../src/schema/cluster/capacity.ts';
 import { call } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { Card, Facts } from '../../components/card.tsx';
 import { Dialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
-import { optionsFrom, SelectField, TextField } from '../../components/fields.tsx';
+import { NumberField, SelectField, useForm } from '../../components/fields.tsx';
 import { Loaded, Notice } from '../../components/states.tsx';
 import { plural } from '../../format.ts';
 
@@ -15,8 +14,10 @@ const actions = { warn: 'Gets a warning', refuse: 'Is refused' };
 const actionLabel = 'A start that would use the reserve';
 
 function ReserveDialog({ reserve }: Pick<AdmissionReply, 'reserve'>) {
-  const [failures, setFailures] = useState(`${reserve?.hostFailures ?? 1}`);
-  const [action, setAction] = useState(reserve?.action ?? 'warn');
+  const [{ failures, action }, bind] = useForm({
+    failures: `${reserve?.hostFailures ?? 1}`,
+    action: reserve?.action ?? 'warn',
+  });
   const hostFailures = Number(failures);
   const save = () =>
     call('PATCH /v1/cluster/admission', {
@@ -24,22 +25,15 @@ function ReserveDialog({ reserve }: Pick<AdmissionReply, 'reserve'>) {
     });
   return (
     <Dialog title="Admission control" onSubmit={save}>
-      <TextField
+      <NumberField
         label="Host failures to keep memory for"
         hint="0 turns admission control off."
-        type="number"
         min={0}
         required
-        value={failures}
-        onChange={setFailures}
+        {...bind('failures')}
       />
       {hostFailures > 0 && (
-        <SelectField
-          label={actionLabel}
-          options={optionsFrom(actions)}
-          value={action}
-          onChange={setAction}
-        />
+        <SelectField label={actionLabel} options={actions} {...bind('action')} />
       )}
     </Dialog>
   );

@@ -1,7 +1,6 @@
 // E-mail notifications: their list, and the form for a new one. Only an admin may read them.
 
 import { Mail, Plus, Trash2 } from 'lucide-preact';
-import { useState } from 'preact/hooks';
 import { formatAddress } from '../../../../src/model/address.ts';
 import {
   defaultEmailEvents,
@@ -17,11 +16,12 @@ import { Card } from '../../components/card.tsx';
 import { confirm, Dialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
 import {
-  binder,
-  optionsFrom,
+  NumberField,
+  PasswordField,
   SelectField,
   TextAreaField,
   TextField,
+  useForm,
 } from '../../components/fields.tsx';
 import { toastSaved } from '../../components/saved.ts';
 import { EmptyState, Loaded } from '../../components/states.tsx';
@@ -30,7 +30,7 @@ import { toast } from '../../components/toast.tsx';
 import { Deliveries } from './deliveries.tsx';
 import { EventsField, selectorsIn } from './events-field.tsx';
 
-const securities = optionsFrom<SmtpSecurity>({ starttls: 'STARTTLS', tls: 'TLS', none: 'None' });
+const securities = { starttls: 'STARTTLS', tls: 'TLS', none: 'None' };
 
 const blank = {
   name: '',
@@ -62,8 +62,7 @@ function requestOf(form: typeof blank): EmailRequestBody {
 }
 
 function CreateDialog() {
-  const [form, setForm] = useState(blank);
-  const bind = binder(form, setForm);
+  const [form, bind] = useForm(blank);
   const create = async () =>
     toastSaved(
       `Added e-mail notification ${form.name}`,
@@ -88,9 +87,8 @@ function CreateDialog() {
       <EventsField {...bind('events')} />
       <TextField label="SMTP server" placeholder="smtp.example.com" required {...bind('server')} />
       <SelectField label="Encryption" options={securities} {...bind('security')} />
-      <TextField
+      <NumberField
         label="Port"
-        type="number"
         min={1}
         max={65_535}
         placeholder={String(defaultSmtpPorts[form.security])}
@@ -103,13 +101,7 @@ function CreateDialog() {
             hint="Only if the server needs a login."
             {...bind('username')}
           />
-          <TextField
-            label="Password"
-            hint="It is never shown again."
-            type="password"
-            autocomplete="new-password"
-            {...bind('password')}
-          />
+          <PasswordField label="Password" hint="It is never shown again." {...bind('password')} />
           <TextAreaField
             label="CA certificate"
             hint="In PEM format. Only for a server with a private CA."

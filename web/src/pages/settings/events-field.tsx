@@ -1,18 +1,16 @@
 // The choice of the events that a receiver gets.
 
 import { eventTypes } from '../../../../src/model/events.ts';
-import { SelectField, TextField } from '../../components/fields.tsx';
+import { type Bound, namedOptions, SelectField, TextField } from '../../components/fields.tsx';
 
-const known = new Set(
-  Object.keys(eventTypes)
-    .sort()
-    .flatMap((type) => [type.replace(/\..*/, '.*'), type]),
-);
-const options = ['', ...known].map((value) => ({ value, label: value || 'Choose…' }));
+const known = Object.keys(eventTypes)
+  .sort()
+  .flatMap((type) => [type.replace(/\..*/, '.*'), type]);
+const options = namedOptions(['', ...known], 'Choose…');
 
 export const selectorsIn = (text: string): string[] => [...new Set(text.match(/[^\s,]+/g))];
 
-export function EventsField(props: { value: string; onChange: (value: string) => void }) {
+export function EventsField(props: Bound<string>) {
   const add = (selector: string) =>
     props.onChange(selectorsIn(`${props.value} ${selector}`).join(', '));
   return (

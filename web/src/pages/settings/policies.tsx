@@ -1,7 +1,6 @@
 // The named storage policies.
 
 import { Plus, Trash2 } from 'lucide-preact';
-import { useState } from 'preact/hooks';
 import { limits } from '../../../../src/model/limits.ts';
 import { hostsNeeded } from '../../../../src/model/policy.ts';
 import type { PolicyReply } from '../../../../src/schema/storage/storage.ts';
@@ -14,15 +13,16 @@ import { Card } from '../../components/card.tsx';
 import { confirm, Dialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
 import {
-  binder,
   CheckField,
-  optionsFrom,
+  NumberField,
   SelectField,
   TextField,
+  useForm,
 } from '../../components/fields.tsx';
 import { Loaded } from '../../components/states.tsx';
 import { type Column, Table } from '../../components/table.tsx';
 import { plural } from '../../format.ts';
+import { given } from '../../given.ts';
 
 const classes = { '': 'Any', fast: 'Fast', large: 'Large' };
 
@@ -30,7 +30,7 @@ const needsText = (hosts: number) =>
   `It needs ${plural(hosts, 'host')}; the cluster has ${cluster.value?.hosts.length}.`;
 
 function PolicyDialog() {
-  const [form, setForm] = useState({
+  const [form, bind] = useForm({
     name: '',
     failures: '1',
     replicas: '',
@@ -38,14 +38,13 @@ function PolicyDialog() {
     deviceClass: '' as keyof typeof classes,
     thick: false,
   });
-  const bind = binder(form, setForm);
   const body = {
     name: form.name.trim(),
     failuresToTolerate: Number(form.failures),
     stripes: Number(form.stripes),
     ...(form.thick && { thick: true }),
     ...(form.replicas !== '' && { replicas: Number(form.replicas) }),
-    ...(form.deviceClass !== '' && { deviceClass: form.deviceClass }),
+    ...given({ deviceClass: form.deviceClass }),
   };
   const [fewest, hosts] = [body.failuresToTolerate + 1, hostsNeeded(body)];
   return (
@@ -55,33 +54,24 @@ function PolicyDialog() {
       onSubmit={() => call('POST /v1/policies', { body })}
     >
       <TextField label="Name" required {...bind('name')} />
-      <TextField
+      <NumberField
         label="Host failures to tolerate"
         hint={needsText(hosts)}
-        type="number"
         min={0}
         max={limits.maxFailuresToTolerate}
         required
         {...bind('failures')}
       />
-      <TextField
+      <NumberField
         label="Replicas"
         hint={`With more replicas the data survives more lost devices. A VM still needs ${fewest} of its ${plural(hosts, 'host')} to run.`}
-        type="number"
         min={fewest}
         max={hosts}
         placeholder={`${fewest}`}
         {...bind('replicas')}
       />
-      <TextField
-        label="Stripes"
-        type="number"
-        min={1}
-        max={limits.maxStripes}
-        required
-        {...bind('stripes')}
-      />
-      <SelectField label="Device class" options={optionsFrom(classes)} {...bind('deviceClass')} />
+      <NumberField label="Stripes" min={1} max={limits.maxStripes} required {...bind('stripes')} />
+      <SelectField label="Device class" options={classes} {...bind('deviceClass')} />
       <CheckField
         label="Thick"
         hint="Allocates all space when a disk is created."

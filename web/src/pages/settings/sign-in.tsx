@@ -1,6 +1,5 @@
 // How users log in: the identity provider, and whether local users need a second factor. Only an admin may read this.
 
-import { useState } from 'preact/hooks';
 import { ssoDefaults } from '../../../../src/model/settings/sign-in.ts';
 import type { SsoReply } from '../../../../src/schema/access/sign-in.ts';
 import { call } from '../../api/client.ts';
@@ -10,7 +9,7 @@ import { Button } from '../../components/button.tsx';
 import { Card, Facts } from '../../components/card.tsx';
 import { confirm, Dialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
-import { binder, TextAreaField, TextField } from '../../components/fields.tsx';
+import { PasswordField, TextAreaField, TextField, useForm } from '../../components/fields.tsx';
 import { toastSaved } from '../../components/saved.ts';
 import { Loaded, Notice } from '../../components/states.tsx';
 
@@ -18,7 +17,7 @@ const linesOf = (text: string): string[] => text.split('\n').flatMap((line) => l
 
 function ProviderDialog({ provider }: Pick<SsoReply, 'provider'>) {
   const shown = provider ?? ssoDefaults;
-  const [form, setForm] = useState({
+  const [form, bind] = useForm({
     issuer: provider?.issuer ?? '',
     clientId: provider?.clientId ?? '',
     clientSecret: '',
@@ -30,7 +29,6 @@ function ProviderDialog({ provider }: Pick<SsoReply, 'provider'>) {
     operator: provider?.groups.operator.join('\n') ?? '',
     viewer: provider?.groups.viewer.join('\n') ?? '',
   });
-  const bind = binder(form, setForm);
   async function save(): Promise<void> {
     const { admin, operator, viewer, clientSecret, ...rest } = form;
     const body = {
@@ -50,11 +48,9 @@ function ProviderDialog({ provider }: Pick<SsoReply, 'provider'>) {
     <Dialog title="Configure single sign-on" onSubmit={save}>
       <TextField label="Issuer" placeholder="https://id.example.com" required {...bind('issuer')} />
       <TextField label="Client id" required {...bind('clientId')} />
-      <TextField
+      <PasswordField
         label="Client secret"
         hint={`Leave it empty ${keepsSecret ? 'to keep the present one' : 'for a public client'}.`}
-        type="password"
-        autocomplete="new-password"
         {...bind('clientSecret')}
       />
       <TextAreaField label="Groups of admins" hint="One on each line." {...bind('admin')} />

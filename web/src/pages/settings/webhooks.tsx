@@ -1,7 +1,6 @@
 // The webhooks, with what the page's host has delivered to each.
 
 import { Plus, Trash2, Webhook } from 'lucide-preact';
-import { useState } from 'preact/hooks';
 import type { WebhookReply } from '../../../../src/schema/monitoring/webhooks.ts';
 import { call } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
@@ -9,7 +8,7 @@ import { Button } from '../../components/button.tsx';
 import { Card } from '../../components/card.tsx';
 import { confirm, Dialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
-import { binder, TextField } from '../../components/fields.tsx';
+import { TextField, useForm } from '../../components/fields.tsx';
 import { toastSaved } from '../../components/saved.ts';
 import { EmptyState, Loaded } from '../../components/states.tsx';
 import { type Column, Table } from '../../components/table.tsx';
@@ -18,8 +17,7 @@ import { Deliveries } from './deliveries.tsx';
 import { EventsField, selectorsIn } from './events-field.tsx';
 
 function WebhookDialog() {
-  const [form, setForm] = useState({ name: '', url: '', events: 'host.failed, failover.*' });
-  const bind = binder(form, setForm);
+  const [form, bind] = useForm({ name: '', url: '', events: 'host.failed, failover.*' });
   async function create(): Promise<void> {
     const body = { name: form.name.trim(), url: form.url.trim(), events: selectorsIn(form.events) };
     toastSaved(`Added webhook ${body.name}`, await call('POST /v1/webhooks', { body }));

@@ -5,7 +5,7 @@ import { useEffect, useState } from 'preact/hooks';
 import { useLocation } from 'preact-iso';
 import { path } from '../../api/client.ts';
 import { Button } from '../../components/button.tsx';
-import { Field, SelectField } from '../../components/fields.tsx';
+import { SelectField, TextAreaField } from '../../components/fields.tsx';
 import { Page } from '../../components/page.tsx';
 import { Sentence } from '../../components/states.tsx';
 import { Run } from './run.tsx';
@@ -42,24 +42,18 @@ function Scenario({
       </div>
       {isEditing ? (
         <>
-          <Field
+          <TextAreaField
             label="Scenario file"
             hint={
               <Sentence text="The format is that of `holdfast sim run`. Changes are not saved." />
             }
-          >
-            {(control) => (
-              <textarea
-                {...control}
-                class="mono"
-                rows={16}
-                wrap="off"
-                spellcheck={false}
-                value={draft}
-                onInput={(event) => setDraft(event.currentTarget.value)}
-              />
-            )}
-          </Field>
+            class="mono"
+            rows={16}
+            wrap="off"
+            spellcheck={false}
+            value={draft}
+            onChange={setDraft}
+          />
           <div class="row">
             <Button
               variant="primary"

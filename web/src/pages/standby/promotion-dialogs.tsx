@@ -1,7 +1,6 @@
 // The buttons and dialogs that test and promote standby VMs, and demote others.
 
 import { ArrowDownToLine, ArrowUpFromLine, MonitorCheck } from 'lucide-preact';
-import { useState } from 'preact/hooks';
 import { forcedWarning, lossText, missingText } from '../../../../src/model/standby/loss-text.ts';
 import type { Outcomes, PlanRequest } from '../../../../src/schema/standby/promotion.ts';
 import type { StandbyReply } from '../../../../src/schema/standby/standbys.ts';
@@ -12,11 +11,13 @@ import { resultOf } from '../../api/task.ts';
 import { confirm, Dialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
 import {
+  type Bound,
   binder,
   CheckField,
   type Option,
   SelectField,
   TextField,
+  useForm,
 } from '../../components/fields.tsx';
 import { toast, toastError } from '../../components/toast.tsx';
 import { formatDuration, formatTime, plural } from '../../format.ts';
@@ -66,11 +67,7 @@ function report(begun: TaskReply<Outcomes>, success: string): void {
   }, toastError);
 }
 
-function ChoiceFields({
-  standbys,
-  value,
-  onChange,
-}: Props & { value: Choice; onChange: (value: Choice) => void }) {
+function ChoiceFields({ standbys, value, onChange }: Props & Bound<Choice>) {
   const points = standbys.find(({ vm }) => value.vms === `vm ${vm}`)?.points ?? [];
   const earlier = points.map(({ backup, createdAt }) => ({
     value: backup,
@@ -95,21 +92,19 @@ function ChoiceFields({
 }
 
 function TestDialog({ standbys }: Props) {
-  const [choice, setChoice] = useState(everything);
-  const [bridge, setBridge] = useState('');
+  const [{ choice, bridge }, bind] = useForm({ choice: everything, bridge: '' });
   const body = { ...requestOf(choice), ...(bridge && { bridge }) };
   const test = async (): Promise<void> =>
     report(await call('POST /v1/standbys/test', { body }), 'passed');
   return (
     <Dialog title="Test the failover" submitLabel="Test" onSubmit={test}>
       <p>Temporary copies boot in their start order, and are removed again.</p>
-      <ChoiceFields standbys={standbys} value={choice} onChange={setChoice} />
+      <ChoiceFields standbys={standbys} {...bind('choice')} />
       <TextField
         label="Isolated bridge"
         placeholder="No network"
         hint="The copies reach each other on it. It must not lead to production."
-        value={bridge}
-        onChange={setBridge}
+        {...bind('bridge')}
       />
     </Dialog>
   );
@@ -153,8 +148,7 @@ async function askToPromote(body: PlanRequest, start: boolean): Promise<void> {
 }
 
 function PromoteDialog({ standbys }: Props) {
-  const [choice, setChoice] = useState(everything);
-  const [start, setStart] = useState(true);
+  const [{ choice, start }, bind] = useForm({ choice: everything, start: true });
   return (
     <Dialog
       title="Promote standby VMs"
@@ -162,16 +156,14 @@ function PromoteDialog({ standbys }: Props) {
       onSubmit={() => askToPromote(requestOf(choice), start)}
     >
       <p>They become ordinary VMs of this cluster. The next step says what would be lost.</p>
-      <ChoiceFields standbys={standbys} value={choice} onChange={setChoice} />
-      <CheckField label="Start them in order" value={start} onChange={setStart} />
+      <ChoiceFields standbys={standbys} {...bind('choice')} />
+      <CheckField label="Start them in order" {...bind('start')} />
     </Dialog>
   );
 }
 
 function DemoteDialog() {
-  const [form, setForm] = useState({ vms: '', repository: '' });
-  const bind = binder(form, setForm);
-  const { vms, repository } = form;
+  const [{ vms, repository }, bind] = useForm({ vms: '', repository: '' });
   const all = (useResource('GET /v1/vms', {}).data ?? []).map(({ id, name, spec }) => ({
     vm: id,
     name,

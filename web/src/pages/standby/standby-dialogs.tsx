@@ -1,6 +1,5 @@
 // The dialogs that add, change and remove standby VMs.
 
-import { useState } from 'preact/hooks';
 import { formatDuration, parseDuration } from '../../../../src/model/quantities.ts';
 import {
   mappingText,
@@ -17,7 +16,13 @@ import type { StandbyReply, StandbyTagReply } from '../../../../src/schema/stand
 import { call } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { confirm, Dialog } from '../../components/dialog.tsx';
-import { binder, optionsFrom, SelectField, TextField } from '../../components/fields.tsx';
+import {
+  NumberField,
+  namedOptions,
+  SelectField,
+  TextField,
+  useForm,
+} from '../../components/fields.tsx';
 import { toast } from '../../components/toast.tsx';
 import { plural } from '../../format.ts';
 import { reportTask } from '../vms/change-report.ts';
@@ -27,7 +32,7 @@ export type Subject = StandbyReply | StandbyTagReply;
 /** The fields, and a function that reads them or throws. */
 function useSettings(initial: StandbySettings) {
   const names = useResource('GET /v1/backup-repositories', {}).data?.map(({ name }) => name) ?? [];
-  const [form, setForm] = useState({
+  const [form, bind] = useForm({
     repository: initial.repository,
     rpo: formatDuration(initial.rpoMs),
     keep: String(initial.keep),
@@ -36,7 +41,6 @@ function useSettings(initial: StandbySettings) {
     policies: mappingText(initial.policies, initial.policy),
     storage: initial.storage ?? '',
   });
-  const bind = binder(form, setForm);
   const repository = form.repository || (names[0] ?? '');
   function read(): StandbySettings {
     const [rpoMs, storage] = [parseDuration(form.rpo.trim()), form.storage.trim()];
@@ -52,7 +56,7 @@ function useSettings(initial: StandbySettings) {
     <>
       <SelectField
         label="Repository"
-        options={names.map((value) => ({ value, label: value }))}
+        options={namedOptions(names)}
         {...bind('repository')}
         value={repository}
       />
@@ -62,9 +66,8 @@ function useSettings(initial: StandbySettings) {
         hint="A copy that is older than this raises a warning."
         {...bind('rpo')}
       />
-      <TextField
+      <NumberField
         label="Recovery points"
-        type="number"
         required
         min={1}
         max={maxRecoveryPoints}
@@ -97,13 +100,12 @@ function useSettings(initial: StandbySettings) {
 const kinds = { vm: 'One VM', tag: 'All VMs with a tag, now or later' };
 
 export function AddDialog() {
-  const [form, setForm] = useState({
+  const [form, bind] = useForm({
     kind: 'vm' as keyof typeof kinds,
     subject: '',
     cluster: '',
     name: '',
   });
-  const bind = binder(form, setForm);
   const { fields, read, hasRepository } = useSettings({ ...standbyDefaults, repository: '' });
   async function add(): Promise<void> {
     const [subject, cluster, name] = [form.subject.trim(), form.cluster.trim(), form.name.trim()];
@@ -122,7 +124,7 @@ export function AddDialog() {
       }
       onSubmit={add}
     >
-      <SelectField label="Follow" options={optionsFrom(kinds)} {...bind('kind')} />
+      <SelectField label="Follow" options={kinds} {...bind('kind')} />
       <TextField
         label={form.kind === 'tag' ? 'Tag' : 'VM in the other cluster'}
         required

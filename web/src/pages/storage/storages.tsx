@@ -1,6 +1,5 @@
 // The places where disks can be: the built-in store and Ceph pools.
 
-import { useState } from 'preact/hooks';
 import { roundSize } from '../../../../src/model/quantities.ts';
 import type { StorageReply } from '../../../../src/schema/storage/ceph.ts';
 import { call } from '../../api/client.ts';
@@ -9,7 +8,13 @@ import { Badge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
 import { Card, Facts } from '../../components/card.tsx';
 import { confirm, Dialog } from '../../components/dialog.tsx';
-import { CheckField, Field, TextField } from '../../components/fields.tsx';
+import {
+  CheckField,
+  PasswordField,
+  TextAreaField,
+  TextField,
+  useForm,
+} from '../../components/fields.tsx';
 import { toastSaved } from '../../components/saved.ts';
 import { Loaded, Sentence } from '../../components/states.tsx';
 import { toast } from '../../components/toast.tsx';
@@ -24,17 +29,13 @@ const states = {
 } as const;
 
 export function AddStorageDialog() {
-  const [body, setBody] = useState({
+  const [body, bind] = useForm({
     name: '',
     pool: '',
     user: '',
     key: '',
     conf: '',
     force: false,
-  });
-  const bind = <Key extends keyof typeof body>(key: Key) => ({
-    value: body[key],
-    onChange: (value: (typeof body)[Key]) => setBody((last) => ({ ...last, [key]: value })),
   });
   async function add(): Promise<void> {
     const saved = await call('POST /v1/storages', { body: { ...body, key: body.key.trim() } });
@@ -49,32 +50,23 @@ export function AddStorageDialog() {
         <TextField label="Pool" required {...bind('pool')} />
         <TextField label="Ceph user" required placeholder="client.holdfast" {...bind('user')} />
       </div>
-      <TextField
+      <PasswordField
         label="Key"
-        type="password"
-        autocomplete="new-password"
         required
         hint={<Sentence text="From `ceph auth get-key`. It is never shown again." />}
         {...bind('key')}
       />
-      <Field
+      <TextAreaField
         label="ceph.conf"
         hint={
           <Sentence text="From `ceph config generate-minimal-conf`. It must have `mon_host`." />
         }
-      >
-        {(control) => (
-          <textarea
-            {...control}
-            class="mono"
-            rows={5}
-            required
-            spellcheck={false}
-            value={body.conf}
-            onInput={(event) => bind('conf').onChange(event.currentTarget.value)}
-          />
-        )}
-      </Field>
+        class="mono"
+        rows={5}
+        required
+        spellcheck={false}
+        {...bind('conf')}
+      />
       <CheckField label="Add it even if some hosts cannot use it" {...bind('force')} />
     </Dialog>
   );

@@ -1,6 +1,5 @@
 // The second factor of the user who is logged in.
 
-import { useState } from 'preact/hooks';
 import type { OwnSecondFactorReply } from '../../../../src/schema/access/sign-in.ts';
 import { call } from '../../api/client.ts';
 import { logIn, session } from '../../api/session.ts';
@@ -13,13 +12,12 @@ import {
 import { Button } from '../../components/button.tsx';
 import { Card } from '../../components/card.tsx';
 import { Dialog, openDialog } from '../../components/dialog.tsx';
-import { binder, TextField } from '../../components/fields.tsx';
+import { PasswordField, useForm } from '../../components/fields.tsx';
 import { toastSaved } from '../../components/saved.ts';
 
 /** Without `enrolment`, it removes the factor. */
 function FactorDialog({ enrolment, hasOne }: { enrolment?: Enrolment; hasOne: boolean }) {
-  const [form, setForm] = useState({ password: '', code: '', newCode: '' });
-  const bind = binder(form, setForm);
+  const [form, bind] = useForm({ password: '', code: '', newCode: '' });
   async function save(): Promise<void> {
     const { newCode, ...body } = form;
     if (enrolment === undefined) {
@@ -39,13 +37,7 @@ function FactorDialog({ enrolment, hasOne }: { enrolment?: Enrolment; hasOne: bo
       onSubmit={save}
     >
       {enrolment && <EnrolmentFields enrolment={enrolment} {...bind('newCode')} />}
-      <TextField
-        label="Password"
-        type="password"
-        autocomplete="current-password"
-        required
-        {...bind('password')}
-      />
+      <PasswordField isCurrent label="Password" required {...bind('password')} />
       {hasOne && <CodeField label="Code of the present factor" {...bind('code')} />}
       <p class="muted">This ends {enrolment ? 'your other' : 'all your'} logins.</p>
     </Dialog>

@@ -14,7 +14,7 @@ import { Badge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
 import { Card } from '../../components/card.tsx';
 import { confirm, Dialog } from '../../components/dialog.tsx';
-import { SelectField, TextField } from '../../components/fields.tsx';
+import { SelectField, TextField, useForm } from '../../components/fields.tsx';
 import { toastSaved } from '../../components/saved.ts';
 import { EmptyState, Loaded, Notice, Sentence } from '../../components/states.tsx';
 import { type Column, Table } from '../../components/table.tsx';
@@ -34,12 +34,14 @@ function CreateDialog(props: {
   onClose: () => void;
 }) {
   const { users } = props;
-  const [name, setName] = useState('');
-  const [user, setUser] = useState(session.value?.userId ?? '');
-  const [role, setRole] = useState<Role>('viewer');
-  const [project, setProject] = useState('');
+  const [{ name, user, role, project, days }, bind, setForm] = useForm({
+    name: '',
+    user: session.value?.userId ?? '',
+    role: 'viewer' as Role,
+    project: '',
+    days: '30',
+  });
   const held = users.find(({ id }) => id === user)?.role ?? session.value?.role ?? 'viewer';
-  const [days, setDays] = useState('30');
   const create = async () =>
     props.onCreated(
       await call('POST /v1/tokens', {
@@ -52,10 +54,7 @@ function CreateDialog(props: {
         },
       }),
     );
-  const choose = (id: string) => {
-    setUser(id);
-    setRole('viewer');
-  };
+  const choose = (id: string) => setForm((last) => ({ ...last, user: id, role: 'viewer' }));
   return (
     <Dialog
       title="Create an API token"
@@ -67,8 +66,7 @@ function CreateDialog(props: {
         label="Name"
         hint="What it is for, such as prometheus."
         required
-        value={name}
-        onChange={setName}
+        {...bind('name')}
       />
       {users.length > 1 && (
         <SelectField
@@ -81,15 +79,10 @@ function CreateDialog(props: {
       <TextField
         label="Project"
         hint="Optional. The token works only there."
-        value={project}
-        onChange={setProject}
+        {...bind('project')}
       />
-      <RoleField
-        value={role}
-        onChange={setRole}
-        upTo={project || held === 'none' ? 'operator' : held}
-      />
-      <SelectField label="Expires after" value={days} onChange={setDays} options={lifetimes} />
+      <RoleField {...bind('role')} upTo={project || held === 'none' ? 'operator' : held} />
+      <SelectField label="Expires after" {...bind('days')} options={lifetimes} />
     </Dialog>
   );
 }

@@ -6,7 +6,14 @@ import type { UserReply } from '../../../../src/schema/access/access.ts';
 import { call } from '../../api/client.ts';
 import type { Role } from '../../api/session.ts';
 import { Dialog } from '../../components/dialog.tsx';
-import { SelectField, TextField } from '../../components/fields.tsx';
+import {
+  type Bound,
+  namedOptions,
+  PasswordField,
+  SelectField,
+  TextField,
+  useForm,
+} from '../../components/fields.tsx';
 import { toastSaved } from '../../components/saved.ts';
 
 const roleHints: Readonly<Record<Role, string>> = {
@@ -16,38 +23,32 @@ const roleHints: Readonly<Record<Role, string>> = {
   admin: 'Also manages hosts, storage and users. This equals root on the hosts.',
 };
 
-export function RoleField(props: { value: Role; onChange: (role: Role) => void; upTo?: Role }) {
+export function RoleField({ upTo, ...field }: Bound<Role> & { upTo?: Role }) {
   const roles = ['none', 'viewer', 'operator', 'admin'] as const;
-  const options = roles
-    .slice(props.upTo === undefined ? 0 : 1, roles.indexOf(props.upTo ?? 'admin') + 1)
-    .map((value) => ({ value, label: value }));
+  const offered = upTo === undefined ? roles : roles.slice(1, roles.indexOf(upTo) + 1);
   return (
     <SelectField
       label="Role"
-      hint={roleHints[props.value]}
-      options={options}
-      value={props.value}
-      onChange={props.onChange}
+      hint={roleHints[field.value]}
+      options={namedOptions(offered)}
+      {...field}
     />
   );
 }
 
 function useNewPassword() {
-  const [password, setPassword] = useState('');
-  const [again, setAgain] = useState('');
+  const [{ password, again }, bind] = useForm({ password: '', again: '' });
   const { minPasswordLength } = accessLimits;
-  const common = { type: 'password', autocomplete: 'new-password', required: true } as const;
   const fields = (
     <>
-      <TextField
-        {...common}
+      <PasswordField
+        required
         label="New password"
         hint={`At least ${minPasswordLength} characters.`}
         minLength={minPasswordLength}
-        value={password}
-        onChange={setPassword}
+        {...bind('password')}
       />
-      <TextField {...common} label="Repeat the password" value={again} onChange={setAgain} />
+      <PasswordField required label="Repeat the password" {...bind('again')} />
     </>
   );
   const checked = (): string => {
@@ -58,8 +59,7 @@ function useNewPassword() {
 }
 
 export function CreateUserDialog() {
-  const [name, setName] = useState('');
-  const [role, setRole] = useState<Role>('viewer');
+  const [{ name, role }, bind] = useForm({ name: '', role: 'viewer' as Role });
   const { fields, checked } = useNewPassword();
   const create = async () =>
     toastSaved(
@@ -68,8 +68,8 @@ export function CreateUserDialog() {
     );
   return (
     <Dialog title="Create a user" submitLabel="Create" onSubmit={create}>
-      <TextField label="Name" required value={name} onChange={setName} />
-      <RoleField value={role} onChange={setRole} />
+      <TextField label="Name" required {...bind('name')} />
+      <RoleField {...bind('role')} />
       {fields}
     </Dialog>
   );
@@ -107,10 +107,9 @@ export function PasswordDialog({ user }: { user?: UserReply }) {
     >
       <p>This ends all logins that used the old password. API tokens stay valid.</p>
       {user === undefined && (
-        <TextField
+        <PasswordField
+          isCurrent
           label="Present password"
-          type="password"
-          autocomplete="current-password"
           required
           value={currentPassword}
           onChange={setCurrentPassword}

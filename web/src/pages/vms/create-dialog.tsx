@@ -7,13 +7,14 @@ import type { VmRequestBody } from '../../../../src/schema/vm/vm-request.ts';
 import { call, path } from '../../api/client.ts';
 import { Dialog } from '../../components/dialog.tsx';
 import {
-  binder,
   CheckField,
-  optionsFrom,
+  NumberField,
   SelectField,
   TextField,
+  useForm,
 } from '../../components/fields.tsx';
 import { toast, toastError } from '../../components/toast.tsx';
+import { given } from '../../given.ts';
 import { type Image } from '../../upload/image.ts';
 import { importVm, type Uploaded } from '../../upload/import.ts';
 import { UploadProgress } from '../../upload/upload-progress.tsx';
@@ -49,10 +50,7 @@ const defaults: Settings = {
   priority: 'medium',
   protected: true,
 };
-const boots = [
-  { value: 'disk', label: 'Disk or CD-ROM' },
-  { value: 'counter', label: 'Built-in test guest' },
-];
+const boots = { disk: 'Disk or CD-ROM', counter: 'Built-in test guest' };
 
 const emptyForm = {
   settings: defaults,
@@ -90,7 +88,7 @@ function planCreation(form: typeof emptyForm) {
     ...[wantedBytes, ...sizesOf(form.moreGiB)].map((bytes, index) => ({
       ...(index === 0 && image?.kind === 'disk' && image.request),
       ...sized(bytes),
-      ...(storage === '' ? {} : { storage }),
+      ...given({ storage }),
     })),
     ...sizesOf(form.scratchGiB).map((bytes) => ({ ...sized(bytes), scratch: true })),
   ];
@@ -102,7 +100,7 @@ function planCreation(form: typeof emptyForm) {
     ...machineRequest(form.machine),
     boot,
     disks,
-    ...(policy === '' ? {} : { policy }),
+    ...given({ policy }),
     ...cardRequests(form.cards),
     ...cloudInitRequest(form.cloudInit),
     ...ruleRequests(form.rules),
@@ -114,13 +112,7 @@ function planCreation(form: typeof emptyForm) {
 
 export function CreateDialog({ image: chosen = null }: { image?: Source }) {
   const { route } = useLocation();
-  const [form, setForm] = useState({ ...emptyForm, chosen });
-  const bind = binder(form, setForm);
-  // An image takes time to examine, and other fields may change meanwhile.
-  const bindImage = (key: 'chosen' | 'chosenDrivers') => ({
-    value: form[key],
-    onChange: (image: Source) => setForm((last) => ({ ...last, [key]: image })),
-  });
+  const [form, bind, setForm] = useForm({ ...emptyForm, chosen });
   const [uploaded, setUploaded] = useState<Uploaded | null>(null);
   const closed = useMemo(() => new AbortController(), []);
   useEffect(() => () => closed.abort(), [closed]);
@@ -162,12 +154,11 @@ export function CreateDialog({ image: chosen = null }: { image?: Source }) {
           label="Image"
           hint="A raw or qcow2 disk image, or an ISO installer. Without one, the disk is empty."
           libraryLabel="From the library"
-          {...bindImage('chosen')}
+          {...bind('chosen')}
         />
         <div class="grid vm-fields">
-          <TextField
+          <NumberField
             label="Disk size (GiB)"
-            type="number"
             min={0.001}
             step="any"
             required={leastBytes === 0}
@@ -186,7 +177,7 @@ export function CreateDialog({ image: chosen = null }: { image?: Source }) {
           onChange={(machine) => setForm(withMachine(form, machine))}
         >
           <div class="grid vm-fields">
-            <SelectField label="Disk bus" options={optionsFrom(busNames)} {...bind('bus')} />
+            <SelectField label="Disk bus" options={busNames} {...bind('bus')} />
             <TextField
               label="Scratch disks (GiB)"
               hint="Not replicated, and empty at each start."
@@ -199,7 +190,7 @@ export function CreateDialog({ image: chosen = null }: { image?: Source }) {
             hint="An ISO image, such as one with drivers."
             libraryLabel="Second drive from the library"
             onlyIso
-            {...bindImage('chosenDrivers')}
+            {...bind('chosenDrivers')}
           />
         </MachineFields>
         <ServiceFields {...bind('machine')} />

@@ -3,6 +3,7 @@
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import type { VmChangeBody } from '../../../../src/schema/vm/vm-change.ts';
 import type { VmRequestBody } from '../../../../src/schema/vm/vm-request.ts';
+import { given } from '../../given.ts';
 
 type Spec = VmReply['spec'];
 type Nic = NonNullable<Spec['nics']>[number];
@@ -43,8 +44,7 @@ export function attachment({ network, vlan }: Card) {
 }
 
 export function cardRequests(cards: readonly Card[]): Pick<VmRequestBody, 'nics'> {
-  const nics = cards.filter(({ network }) => network !== '').map(attachment);
-  return nics.length === 0 ? {} : { nics };
+  return given({ nics: cards.filter(({ network }) => network !== '').map(attachment) });
 }
 
 /** The first of `cards` are those of `present`, in their order. */
@@ -54,17 +54,14 @@ export function cardChanges(present: readonly Nic[], cards: readonly Card[]): Vm
     const card = cards[at] ?? old;
     if (card.network === old.network && card.vlan === old.vlan) return [];
     if (card.network === userNetwork && old.network === userNetwork) return [];
-    const kept = {
-      model: nic.model,
-      ...(nic.mtu === undefined ? {} : { mtu: nic.mtu }),
-      ...(nic.queues === undefined || card.network === userNetwork ? {} : { queues: nic.queues }),
-    };
+    const queues = card.network === userNetwork ? undefined : nic.queues;
+    const kept = { model: nic.model, ...given({ mtu: nic.mtu, queues }) };
     return [[nic.name, card.network === '' ? null : { ...attachment(card), ...kept }] as const];
   });
   const { nics: addNics } = cardRequests(cards.slice(present.length));
   return {
     ...(changed.length === 0 ? {} : { nics: Object.fromEntries(changed) }),
-    ...(addNics === undefined ? {} : { addNics }),
+    ...given({ addNics }),
   };
 }
 
@@ -74,12 +71,7 @@ export type CloudInitForm = Readonly<typeof noCloudInit>;
 export function cloudInitRequest(form: CloudInitForm): Pick<VmRequestBody, 'cloudInit'> {
   const [sshKey, address, gateway] = [form.sshKey.trim(), form.address.trim(), form.gateway.trim()];
   if (sshKey === '' && address === '') return {};
-  const dns = listOf(form.dns);
-  const nic0 = {
-    address,
-    ...(gateway === '' ? {} : { gateway }),
-    ...(dns.length === 0 ? {} : { dns }),
-  };
+  const nic0 = { address, ...given({ gateway, dns: listOf(form.dns) }) };
   return {
     cloudInit: {
       ...(sshKey === '' ? {} : { sshKeys: [sshKey] }),
@@ -107,16 +99,10 @@ export function rulesOf({ after = [], separate = [], together = '', affinity }: 
 }
 
 export function ruleRequests(rules: Rules): RuleSpec {
-  const [after, separate, hosts] = [
-    listOf(rules.after),
-    listOf(rules.separate),
-    listOf(rules.hosts),
-  ];
-  const together = rules.together.trim();
+  const { after, separate, together } = rules;
+  const hosts = listOf(rules.hosts);
   return {
-    ...(after.length === 0 ? {} : { after }),
-    ...(separate.length === 0 ? {} : { separate }),
-    ...(together === '' ? {} : { together }),
+    ...given({ after: listOf(after), separate: listOf(separate), together: together.trim() }),
     ...(hosts.length === 0 ? {} : { affinity: { hosts, required: rules.hostsRequired } }),
   };
 }

@@ -6,7 +6,7 @@ import {
   maxBandwidthBytesPerSecond,
 } from '../../../../src/model/ha/migration.ts';
 import { cluster } from '../../api/live.ts';
-import { binder, SelectField, TextField } from '../../components/fields.tsx';
+import { type Bound, binder, NumberField, SelectField } from '../../components/fields.tsx';
 
 /** In ms and MiB/s; empty if not set. */
 interface LimitTexts {
@@ -21,29 +21,23 @@ export function limitsRequest({ downtime, bandwidth }: LimitTexts): MigrationLim
   };
 }
 
-export function MigrationFields(props: {
-  value: LimitTexts;
-  onChange: (value: LimitTexts) => void;
-  isForCluster?: boolean;
-}) {
+export function MigrationFields(props: Bound<LimitTexts> & { isForCluster?: boolean }) {
   const { value, onChange, isForCluster = false } = props;
   const bind = binder(value, onChange);
   const inherited = "The cluster's limit";
   return (
     <>
-      <TextField
+      <NumberField
         label="Maximum downtime (ms)"
         hint="How long a busy guest may be paused for the rest of its memory."
-        type="number"
         min={downtimeRange.minMs}
         max={downtimeRange.maxMs}
         required={isForCluster}
         placeholder={isForCluster ? '' : inherited}
         {...bind('downtime')}
       />
-      <TextField
+      <NumberField
         label="Bandwidth (MiB/s)"
-        type="number"
         min={1}
         max={maxBandwidthBytesPerSecond / 2 ** 20}
         step="any"
@@ -54,14 +48,7 @@ export function MigrationFields(props: {
   );
 }
 
-export function TargetField({
-  from,
-  ...field
-}: {
-  from: string | null;
-  value: string;
-  onChange: (host: string) => void;
-}) {
+export function TargetField({ from, ...field }: Bound<string> & { from: string | null }) {
   const targets = (cluster.value?.hosts ?? [])
     .filter(({ name, memoryBytes }) => name !== from && memoryBytes > 0)
     .map(({ name, state, maintenance }) => {

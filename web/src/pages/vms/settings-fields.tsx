@@ -2,7 +2,17 @@
 
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { cluster } from '../../api/live.ts';
-import { binder, CheckField, SelectField, TextField } from '../../components/fields.tsx';
+import {
+  type Bound,
+  binder,
+  CheckField,
+  Folded,
+  NumberField,
+  namedOptions,
+  type Option,
+  SelectField,
+  TextField,
+} from '../../components/fields.tsx';
 import { type Card, type CloudInitForm, type Rules, userNetwork } from './form-values.ts';
 import { cpusOf, type Machine } from './hardware/machine-values.ts';
 
@@ -21,29 +31,17 @@ export function settingsRequest({ cpus, memoryMiB, ...rest }: Settings) {
   return { ...rest, cpus: Number(cpus), memoryBytes: Math.round(Number(memoryMiB) * mebibyte) };
 }
 
-interface Props<Value> {
-  readonly value: Value;
-  readonly onChange: (value: Value) => void;
-}
-
-export function SettingsFields({ value, onChange }: Props<Settings>) {
+export function SettingsFields({ value, onChange }: Bound<Settings>) {
   const bind = binder(value, onChange);
   return (
     <>
       <TextField label="Name" required {...bind('name')} />
       <div class="grid vm-fields">
-        <TextField label="vCPUs" type="number" min={1} required {...bind('cpus')} />
-        <TextField
-          label="Memory (MiB)"
-          type="number"
-          min={16}
-          step="any"
-          required
-          {...bind('memoryMiB')}
-        />
+        <NumberField label="vCPUs" min={1} required {...bind('cpus')} />
+        <NumberField label="Memory (MiB)" min={16} step="any" required {...bind('memoryMiB')} />
         <SelectField
           label="Restart priority"
-          options={priorities.map((priority) => ({ value: priority, label: priority }))}
+          options={namedOptions(priorities)}
           {...bind('priority')}
         />
       </div>
@@ -60,18 +58,23 @@ export const knownBridges = (): string[] => [
   ...new Set(cluster.value?.hosts.flatMap((host) => host.capabilities?.bridges ?? [])),
 ];
 
+const isBridge = (network: string): boolean => network !== '' && network !== userNetwork;
+
+export const networkOptions = (bridges: readonly string[]): Option<string>[] => [
+  ...bridges.map((name) => ({ value: name, label: `Bridge ${name}` })),
+  { value: userNetwork, label: 'User-mode network (NAT)' },
+];
+
+export function VlanField(props: Bound<string> & { label: string }) {
+  return <NumberField min={1} max={4094} placeholder="None" {...props} />;
+}
+
 /** A row for each card, and an empty one that adds a card. */
-export function CardFields({ value, onChange }: Props<readonly Card[]>) {
+export function CardFields({ value, onChange }: Bound<readonly Card[]>) {
   const canAdd = value.at(-1)?.network !== '';
   const rows = canAdd ? [...value, { network: '', vlan: '' }] : value;
-  const bridges = new Set([...knownBridges(), ...value.map(({ network }) => network)]);
-  const options = [
-    { value: '', label: 'None' },
-    ...[...bridges]
-      .filter((name) => name !== '' && name !== userNetwork)
-      .map((name) => ({ value: name, label: `Bridge ${name}` })),
-    { value: userNetwork, label: 'User-mode network (NAT)' },
-  ];
+  const bridges = [...new Set([...knownBridges(), ...value.map(({ network }) => network)])];
+  const options = [{ value: '', label: 'None' }, ...networkOptions(bridges.filter(isBridge))];
   return (
     <>
       {rows.map((card, at) => {
@@ -79,15 +82,8 @@ export function CardFields({ value, onChange }: Props<readonly Card[]>) {
         return (
           <div key={at} class="grid vm-fields">
             <SelectField label={`Network card ${at + 1}`} options={options} {...bind('network')} />
-            {card.network !== '' && card.network !== userNetwork && (
-              <TextField
-                label={`VLAN of card ${at + 1}`}
-                type="number"
-                min={1}
-                max={4094}
-                placeholder="None"
-                {...bind('vlan')}
-              />
+            {isBridge(card.network) && (
+              <VlanField label={`VLAN of card ${at + 1}`} {...bind('vlan')} />
             )}
           </div>
         );
@@ -96,57 +92,49 @@ export function CardFields({ value, onChange }: Props<readonly Card[]>) {
   );
 }
 
-export function CloudInitFields({ value, onChange }: Props<CloudInitForm>) {
+export function CloudInitFields({ value, onChange }: Bound<CloudInitForm>) {
   const bind = binder(value, onChange);
   return (
-    <details class="vm-more">
-      <summary>SSH key and address, for images with cloud-init</summary>
-      <div class="stack">
-        <TextField label="SSH public key" {...bind('sshKey')} />
-        <TextField
-          label="Address of the first card"
-          placeholder="DHCP"
-          hint="With its prefix length, such as 192.0.2.50/24."
-          {...bind('address')}
-        />
-        {value.address !== '' && (
-          <div class="grid vm-fields">
-            <TextField label="Gateway" {...bind('gateway')} />
-            <TextField label="Name servers" {...bind('dns')} />
-          </div>
-        )}
-      </div>
-    </details>
+    <Folded summary="SSH key and address, for images with cloud-init">
+      <TextField label="SSH public key" {...bind('sshKey')} />
+      <TextField
+        label="Address of the first card"
+        placeholder="DHCP"
+        hint="With its prefix length, such as 192.0.2.50/24."
+        {...bind('address')}
+      />
+      {value.address !== '' && (
+        <div class="grid vm-fields">
+          <TextField label="Gateway" {...bind('gateway')} />
+          <TextField label="Name servers" {...bind('dns')} />
+        </div>
+      )}
+    </Folded>
   );
 }
 
-export function RuleFields({ value, onChange }: Props<Rules>) {
+export function RuleFields({ value, onChange }: Bound<Rules>) {
   const bind = binder(value, onChange);
   return (
-    <details class="vm-more">
-      <summary>Placement and restart rules</summary>
-      <div class="stack">
-        <TextField
-          label="Restart after"
-          hint="VMs that must run before HA restarts this one, such as db, dns."
-          {...bind('after')}
-        />
-        <TextField
-          label="Anti-affinity groups"
-          hint="VMs of one group run on different hosts where possible."
-          {...bind('separate')}
-        />
-        <TextField
-          label="Together group"
-          hint="VMs of this group run on one host."
-          {...bind('together')}
-        />
-        <TextField label="Preferred hosts" hint="Such as h1, h2." {...bind('hosts')} />
-        {value.hosts !== '' && (
-          <CheckField label="Run on no other host" {...bind('hostsRequired')} />
-        )}
-      </div>
-    </details>
+    <Folded summary="Placement and restart rules">
+      <TextField
+        label="Restart after"
+        hint="VMs that must run before HA restarts this one, such as db, dns."
+        {...bind('after')}
+      />
+      <TextField
+        label="Anti-affinity groups"
+        hint="VMs of one group run on different hosts where possible."
+        {...bind('separate')}
+      />
+      <TextField
+        label="Together group"
+        hint="VMs of this group run on one host."
+        {...bind('together')}
+      />
+      <TextField label="Preferred hosts" hint="Such as h1, h2." {...bind('hosts')} />
+      {value.hosts !== '' && <CheckField label="Run on no other host" {...bind('hostsRequired')} />}
+    </Folded>
   );
 }
 

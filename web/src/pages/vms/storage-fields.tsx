@@ -1,7 +1,7 @@
 // The choice of where new disks are created.
 
 import { useResource } from '../../api/resource.ts';
-import { SelectField } from '../../components/fields.tsx';
+import { type Bound, binder, namedOptions, SelectField } from '../../components/fields.tsx';
 
 /** Empty: the default. */
 export interface Placement {
@@ -15,14 +15,10 @@ const once = { everyMs: Infinity, when: () => false };
 
 export const useStorages = () => useResource('GET /v1/storages', once).data ?? [];
 
-const optionsOf = (items: readonly { name: string }[], defaultLabel = 'Default') => [
-  { value: '', label: defaultLabel },
-  ...items.map(({ name }) => ({ value: name, label: name })),
-];
+const optionsOf = (items: readonly { name: string }[], defaultLabel = 'Default') =>
+  namedOptions(['', ...items.map(({ name }) => name)], defaultLabel);
 
-interface Props<Value> {
-  readonly value: Value;
-  readonly onChange: (value: Value) => void;
+interface Props<Value> extends Bound<Value> {
   /** What the empty choice means, if not the cluster's default. */
   readonly defaultLabel?: string | undefined;
 }
@@ -55,11 +51,7 @@ export function PlacementFields({
         />
       )}
       {!isCeph(value.storage) && (
-        <PolicyField
-          defaultLabel={defaultPolicyLabel}
-          value={value.policy}
-          onChange={(policy) => onChange({ ...value, policy })}
-        />
+        <PolicyField defaultLabel={defaultPolicyLabel} {...binder(value, onChange)('policy')} />
       )}
     </>
   );

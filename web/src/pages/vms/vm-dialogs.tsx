@@ -6,8 +6,9 @@ import { requestOf } from '../../../../src/api/routes/call.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { ApiError, call, path, send } from '../../api/client.ts';
 import { CloseDialog, Dialog } from '../../components/dialog.tsx';
-import { binder, CheckField } from '../../components/fields.tsx';
+import { CheckField, useForm } from '../../components/fields.tsx';
 import { toastError } from '../../components/toast.tsx';
+import { given } from '../../given.ts';
 import { reportChange } from './change-report.ts';
 import { type Card, cardChanges, cardsOf, ruleChanges, rulesOf } from './form-values.ts';
 import { LabelFields, MachineFields, ServiceFields } from './hardware/machine-fields.tsx';
@@ -55,8 +56,7 @@ export function EditDialog({ vm, showsMachine = false }: { vm: VmReply; showsMac
   const onClose = useContext(CloseDialog);
   const { route } = useLocation();
   const [base, setBase] = useState<{ spec: VmReply['spec']; etag: string | null } | null>(null);
-  const [form, setForm] = useState(() => formOf(vm.spec));
-  const bind = binder(form, setForm);
+  const [form, bind, setForm] = useForm(formOf(vm.spec));
   const [mayReset, setMayReset] = useState(false);
   const needsReset = base !== null && replacesVariables(base.spec, form.machine);
 
@@ -139,24 +139,22 @@ export function EditDialog({ vm, showsMachine = false }: { vm: VmReply; showsMac
 }
 
 export function MigrateDialog({ vm }: { vm: VmReply }) {
-  const [to, setTo] = useState('');
-  const [moveReplicas, setMoveReplicas] = useState(false);
-  const [limits, setLimits] = useState({ downtime: '', bandwidth: '' });
+  const [{ to, moveReplicas, limits }, bind] = useForm({
+    to: '',
+    moveReplicas: false,
+    limits: { downtime: '', bandwidth: '' },
+  });
   const migrate = () =>
     call('POST /v1/vms/:vm/migrate', {
       vm: vm.id,
-      body: { moveReplicas, ...limitsRequest(limits), ...(to === '' ? {} : { to }) },
+      body: { moveReplicas, ...limitsRequest(limits), ...given({ to }) },
     });
   return (
     <Dialog title={`Migrate ${vm.name}`} submitLabel="Migrate" onSubmit={migrate}>
       <p>The guest keeps running while its memory is copied from {vm.host}.</p>
-      <TargetField from={vm.host} value={to} onChange={setTo} />
-      <MigrationFields value={limits} onChange={setLimits} />
-      <CheckField
-        label="Move a replica of each disk to the target"
-        value={moveReplicas}
-        onChange={setMoveReplicas}
-      />
+      <TargetField from={vm.host} {...bind('to')} />
+      <MigrationFields {...bind('limits')} />
+      <CheckField label="Move a replica of each disk to the target" {...bind('moveReplicas')} />
     </Dialog>
   );
 }

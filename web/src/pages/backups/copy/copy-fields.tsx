@@ -1,25 +1,16 @@
 // Where a schedule copies its backups, and which copies it keeps.
 
-import { binder, SelectField } from '../../../components/fields.tsx';
+import { type Bound, binder, namedOptions, SelectField } from '../../../components/fields.tsx';
 import { KeepFields } from '../backup-fields.tsx';
 import type { ScheduleForm } from '../backup-values.ts';
 import { useNamedRepositories } from '../chosen-repository.ts';
 
-export function CopyFields({
-  value,
-  onChange,
-}: {
-  value: ScheduleForm;
-  onChange: (value: ScheduleForm) => void;
-}) {
+export function CopyFields({ value, onChange }: Bound<ScheduleForm>) {
   const bind = binder(value, onChange);
   const others = (useNamedRepositories().data ?? [])
     .map(({ name }) => name)
     .filter((name) => name !== value.repository);
-  const options = [...new Set(['', ...others, value.copyTo])].map((name) => ({
-    value: name,
-    label: name || 'No copy',
-  }));
+  const options = namedOptions(['', ...others, value.copyTo], 'No copy');
   if (options.length === 1) return null;
   return (
     <>

@@ -8,9 +8,17 @@ import { call } from '../../../api/client.ts';
 import { useResource } from '../../../api/resource.ts';
 import { Button } from '../../../components/button.tsx';
 import { Dialog } from '../../../components/dialog.tsx';
-import { binder, SelectField, TextField } from '../../../components/fields.tsx';
+import {
+  type Bound,
+  NumberField,
+  namedOptions,
+  SelectField,
+  TextField,
+  useForm,
+} from '../../../components/fields.tsx';
 import { toast } from '../../../components/toast.tsx';
 import { formatTime } from '../../../format.ts';
+import { given } from '../../../given.ts';
 import { type ScheduleForm, scheduleFormOf, scheduleRequest } from '../backup-values.ts';
 import { chooseRepository } from '../chosen-repository.ts';
 import { useNewRepository } from '../new-repository.tsx';
@@ -36,11 +44,7 @@ function formOf(job: BackupJobReply | undefined, others: readonly BackupJobReply
   };
 }
 
-function Exclusions(props: {
-  value: readonly string[];
-  onChange: (value: readonly string[]) => void;
-}) {
-  const { value, onChange } = props;
+function Exclusions({ value, onChange }: Bound<readonly string[]>) {
   const vms = useResource('GET /v1/vms', {}).data;
   const others = (vms ?? []).filter(({ id }) => !value.includes(id));
   const nameOf = (vm: string): string => vms?.find(({ id }) => id === vm)?.name ?? 'A removed VM';
@@ -80,17 +84,15 @@ interface Props {
 }
 
 export function JobDialog({ job, others = [] }: Props) {
-  const [form, setForm] = useState(formOf(job, others));
+  const [form, bind, setForm] = useForm(formOf(job, others));
   const [taken] = useState(others.map(({ name }) => name));
-  const bind = binder(form, setForm);
   const fresh = useNewRepository();
   const projects = useResource('GET /v1/projects', {}).data?.map(({ name }) => name) ?? [];
-  const choices = [...new Set(['', ...projects, form.project])];
+  const choices = namedOptions(['', ...projects, form.project], 'Any');
   async function save(): Promise<void> {
     const { name, project, exclude } = form;
-    const tag = form.tag.trim();
     const limits = { parallel: Number(form.parallel), retries: Number(form.retries) };
-    const selection = { ...(tag && { tag }), ...(project && { project }), exclude };
+    const selection = { ...given({ tag: form.tag.trim(), project }), exclude };
     const { vms, state, nextAt } = await call('PUT /v1/backup-jobs/:job', {
       job: name,
       body: { ...scheduleRequest(form), ...selection, ...limits, ...fresh.keys },
@@ -99,7 +101,6 @@ export function JobDialog({ job, others = [] }: Props) {
     const next = state === 'paused' ? 'It is paused' : `Next run: ${formatTime(nextAt)}`;
     toast(`Saved job ${name}, which covers ${vms.length} of the VMs. ${next}`);
   }
-  const count = { type: 'number', required: true } as const;
   return (
     <Dialog
       title={job ? `Edit backup job ${job.name}` : 'Add a backup job'}
@@ -110,26 +111,22 @@ export function JobDialog({ job, others = [] }: Props) {
       <div class="grid backup-placement">
         <TextField label="Only VMs with the tag" placeholder="Any" {...bind('tag')} />
         {choices.length > 1 && (
-          <SelectField
-            label="Only VMs of the project"
-            options={choices.map((value) => ({ value, label: value || 'Any' }))}
-            {...bind('project')}
-          />
+          <SelectField label="Only VMs of the project" options={choices} {...bind('project')} />
         )}
       </div>
       <Exclusions {...bind('exclude')} />
       <ScheduleFields noun="job" value={form} onChange={setForm} afterRepository={fresh.field} />
       <div class="grid backup-placement">
-        <TextField
+        <NumberField
           label="Backups at a time"
-          {...count}
+          required
           min={1}
           max={jobLimits.maxParallel}
           {...bind('parallel')}
         />
-        <TextField
+        <NumberField
           label="Retries"
-          {...count}
+          required
           min={0}
           max={jobLimits.maxRetries}
           {...bind('retries')}

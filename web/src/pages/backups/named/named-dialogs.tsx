@@ -16,11 +16,15 @@ import { call } from '../../../api/client.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { Dialog } from '../../../components/dialog.tsx';
 import {
+  type Bound,
   binder,
   CheckField,
-  Field,
+  FileField,
+  NumberField,
+  PasswordField,
   TextAreaField,
   TextField,
+  useForm,
 } from '../../../components/fields.tsx';
 import { Sentence } from '../../../components/states.tsx';
 import { toast } from '../../../components/toast.tsx';
@@ -31,9 +35,8 @@ const keepTheKey = 'Keep a copy outside the cluster: without the key, the backup
 
 /** It reports the file's content in base64, and blocks the form until then: a repository must not lose its key silently. */
 function KeyField(props: { label: string; hint: string; onChange: (key: string) => void }) {
-  async function read(input: HTMLInputElement): Promise<void> {
+  async function read(file: File | undefined, input: HTMLInputElement): Promise<void> {
     const { min, max } = keyBytes;
-    const file = input.files?.[0];
     input.setCustomValidity(`Choose a readable file of ${min} to ${max} bytes.`);
     if (file && (file.size < min || file.size > max)) return;
     props.onChange(
@@ -41,20 +44,10 @@ function KeyField(props: { label: string; hint: string; onChange: (key: string) 
     );
     input.setCustomValidity('');
   }
-  return (
-    <Field label={props.label} hint={props.hint}>
-      {(control) => (
-        <input {...control} type="file" onChange={(event) => void read(event.currentTarget)} />
-      )}
-    </Field>
-  );
+  return <FileField label={props.label} hint={props.hint} onChoose={read} />;
 }
 
-function BucketFields(props: {
-  value: NamedForm;
-  onChange: (value: NamedForm) => void;
-  isNew: boolean;
-}) {
+function BucketFields(props: Bound<NamedForm> & { isNew: boolean }) {
   const bind = binder(props.value, props.onChange);
   const secret = { required: props.isNew, placeholder: props.isNew ? '' : 'Unchanged' };
   return (
@@ -72,26 +65,17 @@ function BucketFields(props: {
       />
       <div class="grid backup-placement">
         <TextField label="Access key id" {...secret} {...bind('accessKeyId')} />
-        <TextField
-          label="Secret key"
-          type="password"
-          autocomplete="new-password"
-          {...secret}
-          {...bind('secretAccessKey')}
-        />
+        <PasswordField label="Secret key" {...secret} {...bind('secretAccessKey')} />
       </div>
-      <TextField
+      <PasswordField
         label="Session token"
         hint="Only for temporary credentials. Give it with each new access key."
-        type="password"
-        autocomplete="new-password"
         {...bind('sessionToken')}
       />
       <div class="grid backup-placement">
         <TextField label="Region" placeholder={defaultRegion} {...bind('region')} />
-        <TextField
+        <NumberField
           label="Object Lock (days)"
-          type="number"
           placeholder="No lock"
           min={1}
           max={maxLockDays}
@@ -112,8 +96,7 @@ export function SettingsDialog(props: {
   onSaved: (name: string) => void;
 }) {
   const { current } = props;
-  const [form, setForm] = useState(namedFormOf(current));
-  const bind = binder(form, setForm);
+  const [form, bind, setForm] = useForm(namedFormOf(current));
   async function save(): Promise<void> {
     const body = settingsOf(form);
     const { name } = current
@@ -143,9 +126,8 @@ export function SettingsDialog(props: {
       {isBucket(form.location.trim()) && (
         <BucketFields value={form} onChange={setForm} isNew={!current?.endpoint} />
       )}
-      <TextField
+      <NumberField
         label="Bandwidth of each task (MiB/s)"
-        type="number"
         placeholder="No limit"
         min={0.25}
         step="any"
@@ -159,7 +141,7 @@ export function SettingsDialog(props: {
               ? 'Only if another cluster has changed the key.'
               : `It encrypts the repository. ${keepTheKey}`
           }
-          onChange={(key) => setForm((latest) => ({ ...latest, key }))}
+          onChange={bind('key').onChange}
         />
       )}
     </Dialog>

@@ -5,6 +5,7 @@ import type {
   RepositoryChangeBody,
   RepositoryReply,
 } from '../../../../../src/schema/backup/repositories.ts';
+import { given } from '../../../given.ts';
 
 const mebibyte = 2 ** 20;
 
@@ -30,15 +31,13 @@ export function namedFormOf(current: RepositoryReply | undefined) {
 /** An empty text is left out, so a secret stays as it is. An empty number removes its limit. */
 export function settingsOf(form: NamedForm): RepositoryChangeBody & { location: string } {
   const { name: _, location, key, lockDays, bandwidth, virtualHost, ...texts } = form;
-  const given = Object.entries(texts)
-    .map(([name, text]) => [name, text.trim()] as const)
-    .filter(([, text]) => text !== '');
+  const trimmed = Object.entries(texts).map(([name, text]) => [name, text.trim()] as const);
   return {
     location: location.trim(),
     maxBytesPerSecond: Math.round(Number(bandwidth) * mebibyte) || null,
-    ...(key !== '' && { key }),
+    ...given({ key }),
     ...(isBucket(location.trim()) && {
-      ...Object.fromEntries(given),
+      ...given(Object.fromEntries(trimmed)),
       virtualHost,
       lockDays: Number(lockDays) || null,
     }),

@@ -1,6 +1,5 @@
 // Restores the VMs of a lost cluster: a dry run, a question, and then the task.
 
-import { useState } from 'preact/hooks';
 import type { BackupReply } from '../../../../../src/schema/backup/backups.ts';
 import type {
   RestoreAllRequestBody,
@@ -9,18 +8,12 @@ import type {
 import { call } from '../../../api/client.ts';
 import { resultOf } from '../../../api/task.ts';
 import { confirm, Dialog } from '../../../components/dialog.tsx';
-import {
-  binder,
-  CheckField,
-  optionsFrom,
-  SelectField,
-  TextField,
-} from '../../../components/fields.tsx';
+import { CheckField, SelectField, TextField, useForm } from '../../../components/fields.tsx';
 import { toast, toastError } from '../../../components/toast.tsx';
 import { formatTime, plural } from '../../../format.ts';
+import { given } from '../../../given.ts';
 import { defaultPlacement, PlacementFields } from '../../vms/storage-fields.tsx';
 import { type RepositoryForm, repositoryKeys } from '../backup-values.ts';
-import { givenFields } from './restore-dialog.tsx';
 
 interface Props {
   readonly at: RepositoryForm;
@@ -81,13 +74,15 @@ function clustersOf(backups: readonly BackupReply[]): Record<string, string> {
 
 export function RestoreAllDialog({ at, backups }: Props) {
   const clusters = clustersOf(backups);
-  const [isRehearsal, setIsRehearsal] = useState(false);
-  const [form, setForm] = useState({ cluster: Object.keys(clusters)[0] ?? '', bridge: '' });
-  const [placement, setPlacement] = useState(defaultPlacement);
-  const bind = binder(form, setForm);
+  const [{ isRehearsal, placement, ...form }, bind] = useForm({
+    cluster: Object.keys(clusters)[0] ?? '',
+    bridge: '',
+    placement: defaultPlacement,
+    isRehearsal: false,
+  });
   const body = {
     ...repositoryKeys(at),
-    ...givenFields({ ...form, ...placement }),
+    ...given({ ...form, ...placement }),
     ...(isRehearsal && { identity: 'new' as const }),
   };
   return (
@@ -96,15 +91,14 @@ export function RestoreAllDialog({ at, backups }: Props) {
       submitLabel="Continue"
       onSubmit={() => askToRestore(body)}
     >
-      <SelectField label="Cluster" options={optionsFrom(clusters)} {...bind('cluster')} />
+      <SelectField label="Cluster" options={clusters} {...bind('cluster')} />
       <div class="grid backup-placement">
-        <PlacementFields value={placement} onChange={setPlacement} />
+        <PlacementFields {...bind('placement')} />
         <TextField label="Bridge" placeholder="Default" {...bind('bridge')} />
       </div>
       <CheckField
         label="Rehearsal: give them new MAC addresses and UUIDs"
-        value={isRehearsal}
-        onChange={setIsRehearsal}
+        {...bind('isRehearsal')}
       />
       <p class="muted">
         Each VM comes from its newest intact backup, powered off. The next step lists them.

@@ -1,6 +1,5 @@
 // Restores one backup, as a new VM or over the disks of an existing one. It closes once the task has begun.
 
-import { useState } from 'preact/hooks';
 import { lossLines, lossText } from '../../../../../src/model/backup/losses.ts';
 import type { BackupReply } from '../../../../../src/schema/backup/backups.ts';
 import type { ReplaceRequestBody } from '../../../../../src/schema/backup/restore.ts';
@@ -9,15 +8,10 @@ import { call } from '../../../api/client.ts';
 import { refusal } from '../../../api/session.ts';
 import { resultOf } from '../../../api/task.ts';
 import { confirm, Dialog } from '../../../components/dialog.tsx';
-import {
-  binder,
-  CheckField,
-  optionsFrom,
-  SelectField,
-  TextField,
-} from '../../../components/fields.tsx';
+import { CheckField, SelectField, TextField, useForm } from '../../../components/fields.tsx';
 import { toast, toastError } from '../../../components/toast.tsx';
 import { formatTime, plural } from '../../../format.ts';
+import { given } from '../../../given.ts';
 import { ProjectField } from '../../projects/project-field.tsx';
 import { defaultPlacement, PlacementFields } from '../../vms/storage-fields.tsx';
 import { type RepositoryForm, repositoryKeys } from '../backup-values.ts';
@@ -31,11 +25,6 @@ interface Props {
 const targets = { new: 'A new VM', replace: 'The disks of an existing VM' };
 const identities = { '': 'Keep, unless another VM has them', keep: 'Keep', new: 'New' };
 const maxShownRanges = 10;
-
-/** An empty field means the default. */
-export function givenFields(fields: object): object {
-  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== ''));
-}
 
 function report({ name, notes, lost }: RestoreTaskResult): void {
   const hint = `${['It is powered off', ...notes].join('. ')}.`;
@@ -64,7 +53,7 @@ async function askToReplace(
 }
 
 export function RestoreDialog({ backup, name, at }: Props) {
-  const [form, setForm] = useState({
+  const [form, bind] = useForm({
     target: 'new' as keyof typeof targets,
     vm: backup.vmName,
     salvage: false,
@@ -72,14 +61,13 @@ export function RestoreDialog({ backup, name, at }: Props) {
     identity: '' as keyof typeof identities,
     bridge: '',
     project: '',
+    placement: defaultPlacement,
   });
-  const [placement, setPlacement] = useState(defaultPlacement);
-  const bind = binder(form, setForm);
-  const { target, vm, salvage, ...ofNewVm } = form;
+  const { target, vm, salvage, placement, ...ofNewVm } = form;
   async function restore(): Promise<void> {
-    const common = { ...repositoryKeys(at), ...givenFields(placement), salvage };
+    const common = { ...repositoryKeys(at), ...given(placement), salvage };
     if (target === 'replace') return askToReplace(vm, backup, { ...common, backup: backup.id });
-    const body = { ...common, ...givenFields(ofNewVm) };
+    const body = { ...common, ...given(ofNewVm) };
     const task = await call('POST /v1/backups/:backup/restore', { backup: backup.id, body });
     resultOf(task).then(report, toastError);
   }
@@ -89,7 +77,7 @@ export function RestoreDialog({ backup, name, at }: Props) {
       submitLabel="Restore"
       onSubmit={restore}
     >
-      <SelectField label="Target" options={optionsFrom(targets)} {...bind('target')} />
+      <SelectField label="Target" options={targets} {...bind('target')} />
       {target === 'replace' ? (
         <TextField label="VM" hint="It must be powered off." required {...bind('vm')} />
       ) : (
@@ -98,15 +86,11 @@ export function RestoreDialog({ backup, name, at }: Props) {
           {refusal({ role: 'admin' }) === null && (
             <ProjectField emptyLabel="That of the original" {...bind('project')} />
           )}
-          <SelectField
-            label="MAC addresses and UUID"
-            options={optionsFrom(identities)}
-            {...bind('identity')}
-          />
+          <SelectField label="MAC addresses and UUID" options={identities} {...bind('identity')} />
         </>
       )}
       <div class="grid backup-placement">
-        <PlacementFields value={placement} onChange={setPlacement} />
+        <PlacementFields {...bind('placement')} />
         {target === 'new' && <TextField label="Bridge" placeholder="Default" {...bind('bridge')} />}
       </div>
       <p class="muted">By default, disks and network cards are where they were.</p>

@@ -9,7 +9,13 @@ import { Button } from '../../../components/button.tsx';
 import { Card } from '../../../components/card.tsx';
 import { Dialog } from '../../../components/dialog.tsx';
 import { DialogButton } from '../../../components/dialog-button.tsx';
-import { binder, TextAreaField, TextField } from '../../../components/fields.tsx';
+import {
+  NumberField,
+  PasswordField,
+  TextAreaField,
+  TextField,
+  useForm,
+} from '../../../components/fields.tsx';
 import { toast } from '../../../components/toast.tsx';
 
 const blank = {
@@ -20,9 +26,8 @@ const blank = {
 };
 
 export function AgentTab({ vm }: { vm: string }) {
-  const [values, setValues] = useState(blank);
+  const [values, bind] = useForm(blank);
   const [end, setEnd] = useState<ExecReply | null>(null);
-  const bind = binder(values, setValues);
 
   async function ping(): Promise<void> {
     const { version } = await call('POST /v1/vms/:vm/agent/ping', { vm, body: {} });
@@ -42,10 +47,9 @@ export function AgentTab({ vm }: { vm: string }) {
       <TextField label="Program" required {...bind('program')} />
       <TextAreaField label="Arguments" hint="One on each line." {...bind('args')} />
       <TextAreaField label="Input" {...bind('input')} />
-      <TextField
+      <NumberField
         label="Seconds to wait"
         hint="The program goes on after that, and if you cancel."
-        type="number"
         required
         min={1}
         max={agentLimits.maxTimeoutMs / 1000}
@@ -102,9 +106,7 @@ function Output({ name, text, isTruncated }: { name: string; text: string; isTru
 }
 
 function PasswordDialog({ vm }: { vm: string }) {
-  const [values, setValues] = useState({ user: '', password: '', again: '' });
-  const bind = binder(values, setValues);
-  const secret = { type: 'password', autocomplete: 'new-password', required: true } as const;
+  const [values, bind] = useForm({ user: '', password: '', again: '' });
   async function save(): Promise<void> {
     const { user, password, again } = values;
     if (password !== again) throw new Error('The two passwords differ.');
@@ -114,8 +116,8 @@ function PasswordDialog({ vm }: { vm: string }) {
   return (
     <Dialog title="Set a password in the guest" onSubmit={save}>
       <TextField label="User" required {...bind('user')} />
-      <TextField label="New password" {...secret} {...bind('password')} />
-      <TextField label="Repeat the password" {...secret} {...bind('again')} />
+      <PasswordField label="New password" required {...bind('password')} />
+      <PasswordField label="Repeat the password" required {...bind('again')} />
     </Dialog>
   );
 }

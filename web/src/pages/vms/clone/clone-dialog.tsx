@@ -1,18 +1,11 @@
 // The dialog that clones a VM, a template or a snapshot. It closes once the task has begun.
 
-import { useState } from 'preact/hooks';
 import type { CloneResult } from '../../../../../src/schema/vm/clone.ts';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import { call } from '../../../api/client.ts';
 import { resultOf } from '../../../api/task.ts';
 import { Dialog } from '../../../components/dialog.tsx';
-import {
-  binder,
-  CheckField,
-  optionsFrom,
-  SelectField,
-  TextField,
-} from '../../../components/fields.tsx';
+import { CheckField, SelectField, TextField, useForm } from '../../../components/fields.tsx';
 import { toast, toastError } from '../../../components/toast.tsx';
 import { CloudInitFields } from '../settings-fields.tsx';
 import { PlacementFields } from '../storage-fields.tsx';
@@ -31,8 +24,7 @@ interface Props {
 }
 
 export function CloneDialog({ vm, snapshot = '' }: Props) {
-  const [form, setForm] = useState({ ...emptyCloneForm, snapshot });
-  const bind = binder(form, setForm);
+  const [form, bind] = useForm({ ...emptyCloneForm, snapshot });
   const snapshots = (vm.spec.snapshots ?? [])
     .filter(({ state }) => state === 'ready')
     .map(({ name }) => ({ value: name, label: `Snapshot ${name}` }));
@@ -58,11 +50,7 @@ export function CloneDialog({ vm, snapshot = '' }: Props) {
         />
       )}
       <PlacementFields defaultLabel="The source's" {...bind('placement')} />
-      <SelectField
-        label="When it is complete"
-        options={optionsFrom(outcomes)}
-        {...bind('outcome')}
-      />
+      <SelectField label="When it is complete" options={outcomes} {...bind('outcome')} />
       {vm.spec.tpm && (
         <CheckField
           label="Copy the TPM's state"

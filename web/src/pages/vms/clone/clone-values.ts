@@ -1,6 +1,7 @@
 // The form that clones a VM, and its request.
 
 import type { CloneRequestBody } from '../../../../../src/schema/vm/clone.ts';
+import { given } from '../../../given.ts';
 import { type CloudInitForm, cloudInitRequest, noCloudInit } from '../form-values.ts';
 
 export interface CloneForm {
@@ -26,14 +27,11 @@ export const emptyCloneForm: CloneForm = {
 /** `firstCard` gets the address; it is not `nic0` if that card was removed. */
 export function cloneRequest(form: CloneForm, firstCard = 'nic0'): CloneRequestBody {
   const { snapshot, keepTpm, outcome } = form;
-  const { storage, policy } = form.placement;
   const { cloudInit } = cloudInitRequest(form.cloudInit);
   const address = cloudInit?.ip?.['nic0'];
   return {
     name: form.name.trim(),
-    ...(snapshot === '' ? {} : { snapshot }),
-    ...(storage === '' ? {} : { storage }),
-    ...(policy === '' ? {} : { policy }),
+    ...given({ snapshot, ...form.placement }),
     ...(cloudInit && {
       cloudInit: { ...cloudInit, ...(address && { ip: { [firstCard]: address } }) },
     }),

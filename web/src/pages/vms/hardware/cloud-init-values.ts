@@ -2,6 +2,7 @@
 
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import type { VmChangeBody } from '../../../../../src/schema/vm/vm-change.ts';
+import { given } from '../../../given.ts';
 import { cloudInitRequest } from '../form-values.ts';
 
 export interface AddressForm {
@@ -45,8 +46,7 @@ export function seedChanges(
   const removeSshKeys = keysOf(before).filter((key) => !keysOf(form).includes(key));
   const cards = Object.entries(form.cards).filter(([nic, card]) => card !== before.cards[nic]);
   return {
-    ...(addSshKeys.length > 0 && { addSshKeys }),
-    ...(removeSshKeys.length > 0 && { removeSshKeys }),
+    ...given({ addSshKeys, removeSshKeys }),
     ...(cards.length > 0 && {
       ip: Object.fromEntries(cards.map(([nic, card]) => [nic, configOf(card)])),
     }),

@@ -8,15 +8,19 @@ import { call } from '../../../api/client.ts';
 import { Card, Facts } from '../../../components/card.tsx';
 import { Dialog } from '../../../components/dialog.tsx';
 import { DialogButton } from '../../../components/dialog-button.tsx';
-import { binder, TextAreaField, TextField } from '../../../components/fields.tsx';
+import {
+  type Bound,
+  binder,
+  TextAreaField,
+  TextField,
+  useForm,
+} from '../../../components/fields.tsx';
 import { reportChange } from '../change-report.ts';
 import { type AddressForm, seedChanges, seedFormOf } from './cloud-init-values.ts';
 
-interface AddressProps {
+interface AddressProps extends Bound<AddressForm> {
   readonly nic: string;
   readonly isFirst: boolean;
-  readonly value: AddressForm;
-  readonly onChange: (value: AddressForm) => void;
 }
 
 function AddressFields({ nic, isFirst, value, onChange }: AddressProps) {
@@ -41,8 +45,7 @@ function AddressFields({ nic, isFirst, value, onChange }: AddressProps) {
 
 function CloudInitDialog({ vm }: { vm: VmReply }) {
   const [before] = useState(() => seedFormOf(vm.spec));
-  const [form, setForm] = useState(before);
-  const bind = binder(form, setForm);
+  const [form, bind, setForm] = useForm(before);
   async function save(): Promise<void> {
     const cloudInit = seedChanges(before, form);
     if (Object.keys(cloudInit).length === 0) return;

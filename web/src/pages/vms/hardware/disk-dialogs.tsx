@@ -7,12 +7,13 @@ import { call } from '../../../api/client.ts';
 import { refusal } from '../../../api/session.ts';
 import { confirm, Dialog } from '../../../components/dialog.tsx';
 import {
-  binder,
   CheckField,
-  optionsFrom,
+  NumberField,
   SelectField,
   TextField,
+  useForm,
 } from '../../../components/fields.tsx';
+import { given } from '../../../given.ts';
 import { reportChange, reportTask } from '../change-report.ts';
 import { defaultPlacement, PlacementFields, PolicyField, useStorages } from '../storage-fields.tsx';
 import {
@@ -33,22 +34,20 @@ export interface DiskDialogProps {
 }
 
 const gibibyte = 2 ** 30;
-const sizeInput = { type: 'number', min: 0.001, step: 'any', required: true } as const;
+const sizeInput = { min: 0.001, step: 'any', required: true } as const;
 const placeOf = (vm: VmReply, disk: Disk) => ({ vm: vm.id, disk: disk.name });
 
 export function AddDiskDialog({ vm }: { vm: VmReply }) {
-  const [form, setForm] = useState({ sizeGiB: '', bus: 'virtio' as Bus, scratch: false });
+  const [form, bind] = useForm({ sizeGiB: '', bus: 'virtio' as Bus, scratch: false });
   const [placement, setPlacement] = useState(defaultPlacement);
-  const bind = binder(form, setForm);
   async function add(): Promise<void> {
     const { sizeGiB, bus, scratch } = form;
-    const where = Object.fromEntries(Object.entries(placement).filter(([, name]) => name !== ''));
     const task = await call('POST /v1/vms/:vm/disks', {
       vm: vm.id,
       body: {
         sizeBytes: diskBytes(Number(sizeGiB) * gibibyte),
         bus,
-        ...(scratch ? { scratch } : where),
+        ...(scratch ? { scratch } : given(placement)),
       },
     });
     reportTask(task, ({ disk, isAttached }) => {
@@ -59,8 +58,8 @@ export function AddDiskDialog({ vm }: { vm: VmReply }) {
   return (
     <Dialog title={`Add a disk to ${vm.name}`} submitLabel="Add" onSubmit={add}>
       <div class="grid vm-fields">
-        <TextField label="Size (GiB)" {...sizeInput} {...bind('sizeGiB')} />
-        <SelectField label="Bus" options={optionsFrom(busNames)} {...bind('bus')} />
+        <NumberField label="Size (GiB)" {...sizeInput} {...bind('sizeGiB')} />
+        <SelectField label="Bus" options={busNames} {...bind('bus')} />
       </div>
       <CheckField
         label="Scratch disk"
@@ -93,7 +92,7 @@ export function ResizeDiskDialog({ vm, disk }: DiskDialogProps) {
   }
   return (
     <Dialog title={`Resize ${name}`} submitLabel="Resize" onSubmit={resize}>
-      <TextField
+      <NumberField
         label="New size (GiB)"
         hint={'sizeBytes' in disk && `It has ${roundSize(disk.sizeBytes)} now.`}
         {...sizeInput}
@@ -111,8 +110,7 @@ export function ResizeDiskDialog({ vm, disk }: DiskDialogProps) {
 const toFile = '(file)';
 
 export function MoveDiskDialog({ vm, disk }: DiskDialogProps) {
-  const [form, setForm] = useState({ storage: '', file: '', policy: '' });
-  const bind = binder(form, setForm);
+  const [form, bind] = useForm({ storage: '', file: '', policy: '' });
   const name = `${vm.name}/${disk.name}`;
   const present = 'path' in disk ? null : 'storage' in disk ? disk.storage : 'builtin';
   const notAdmin = refusal({ role: 'admin' }) !== null;
@@ -162,8 +160,7 @@ export function MoveDiskDialog({ vm, disk }: DiskDialogProps) {
 
 export function DiskSettingsDialog({ vm, disk }: DiskDialogProps) {
   const [old] = useState(diskFormOf(disk));
-  const [form, setForm] = useState(old);
-  const bind = binder(form, setForm);
+  const [form, bind] = useForm(old);
   const name = `${vm.name}/${disk.name}`;
   async function save(): Promise<void> {
     const change = diskChange(old, form);
@@ -176,10 +173,9 @@ export function DiskSettingsDialog({ vm, disk }: DiskDialogProps) {
       <p>I/O limits apply at once. Limit either the total, or reads and writes.</p>
       <div class="grid vm-fields">
         {limitKeys.map((key) => (
-          <TextField
+          <NumberField
             key={key}
             label={limitLabels[key]}
-            type="number"
             placeholder="No limit"
             {...(isIops(key) ? { min: 1 } : { min: 0.25, step: 'any' })}
             {...bind(key)}
@@ -187,7 +183,7 @@ export function DiskSettingsDialog({ vm, disk }: DiskDialogProps) {
         ))}
       </div>
       <div class="grid vm-fields">
-        <SelectField label="Bus" options={optionsFrom(busNames)} {...bind('bus')} />
+        <SelectField label="Bus" options={busNames} {...bind('bus')} />
         <TextField label="Serial number" placeholder={disk.name} {...bind('serial')} />
       </div>
       <p class="muted">The bus and the serial number change at the next start or reboot.</p>

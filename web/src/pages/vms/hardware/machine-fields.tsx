@@ -4,9 +4,9 @@ import type { ComponentChildren } from 'preact';
 import {
   binder,
   CheckField,
-  optionsFrom,
+  Folded,
+  NumberField,
   SelectField,
-  TextField,
 } from '../../../components/fields.tsx';
 import { ProjectField } from '../../projects/project-field.tsx';
 import { CpuFields } from './cpu-fields.tsx';
@@ -22,60 +22,50 @@ interface Props extends MachineProps {
 
 export function MachineFields({ value, onChange, isOpen, isRunning, children }: Props) {
   const bind = binder(value, onChange);
-  const count = {
-    type: 'number',
-    min: 1,
-    placeholder: cpusOf(value) === null ? 'Automatic' : '1',
-  } as const;
+  const count = { min: 1, placeholder: cpusOf(value) === null ? 'Automatic' : '1' };
   return (
-    <details class="vm-more" open={isOpen}>
-      <summary>Firmware and devices</summary>
-      <div class="stack">
-        <SettingField
-          name="os"
-          hint={
-            value.os === 'windows' &&
-            'Windows 11 needs UEFI, secure boot and a TPM. Its installer needs SATA disks, or the virtio drivers in the second CD-ROM.'
-          }
-          {...{ value, onChange }}
+    <Folded summary="Firmware and devices" isOpen={isOpen}>
+      <SettingField
+        name="os"
+        hint={
+          value.os === 'windows' &&
+          'Windows 11 needs UEFI, secure boot and a TPM. Its installer needs SATA disks, or the virtio drivers in the second CD-ROM.'
+        }
+        {...{ value, onChange }}
+      />
+      <fieldset class="stack vm-group" disabled={isRunning}>
+        <SelectField
+          label="Firmware"
+          hint={isRunning && 'Shut the VM down to change its firmware or TPM.'}
+          options={{ bios: 'BIOS', uefi: 'UEFI' }}
+          {...bind('firmware')}
         />
-        <fieldset class="stack vm-group" disabled={isRunning}>
-          <SelectField
-            label="Firmware"
-            hint={isRunning && 'Shut the VM down to change its firmware or TPM.'}
-            options={optionsFrom({ bios: 'BIOS', uefi: 'UEFI' })}
-            {...bind('firmware')}
+        {value.firmware === 'uefi' && (
+          <CheckField
+            label="Secure boot"
+            hint="Start only signed boot loaders."
+            {...bind('secureBoot')}
           />
-          {value.firmware === 'uefi' && (
-            <CheckField
-              label="Secure boot"
-              hint="Start only signed boot loaders."
-              {...bind('secureBoot')}
-            />
-          )}
-          <CheckField label="TPM 2.0" {...bind('tpm')} />
-        </fieldset>
-        <CpuFields value={value} onChange={onChange} />
-        <div class="grid vm-fields">
-          <TextField label="Sockets" {...count} {...bind('sockets')} />
-          <TextField label="Cores per socket" {...count} {...bind('cores')} />
-          <TextField label="Threads per core" {...count} {...bind('threads')} />
-        </div>
-        <SettingFields part="devices" value={value} onChange={onChange} />
-        {children}
+        )}
+        <CheckField label="TPM 2.0" {...bind('tpm')} />
+      </fieldset>
+      <CpuFields value={value} onChange={onChange} />
+      <div class="grid vm-fields">
+        <NumberField label="Sockets" {...count} {...bind('sockets')} />
+        <NumberField label="Cores per socket" {...count} {...bind('cores')} />
+        <NumberField label="Threads per core" {...count} {...bind('threads')} />
       </div>
-    </details>
+      <SettingFields part="devices" value={value} onChange={onChange} />
+      {children}
+    </Folded>
   );
 }
 
 export function ServiceFields({ value, onChange }: MachineProps) {
   return (
-    <details class="vm-more">
-      <summary>Service checks</summary>
-      <div class="stack">
-        <SettingFields part="checks" value={value} onChange={onChange} />
-      </div>
-    </details>
+    <Folded summary="Service checks">
+      <SettingFields part="checks" value={value} onChange={onChange} />
+    </Folded>
   );
 }
 
@@ -84,12 +74,9 @@ export function LabelFields({ value, onChange }: MachineProps) {
   return (
     <>
       <ProjectField {...bind('project')} />
-      <details class="vm-more">
-        <summary>Tags and description</summary>
-        <div class="stack">
-          <SettingFields part="labels" value={value} onChange={onChange} />
-        </div>
-      </details>
+      <Folded summary="Tags and description">
+        <SettingFields part="labels" value={value} onChange={onChange} />
+      </Folded>
     </>
   );
 }

@@ -1,7 +1,6 @@
 // A VM's network cards. They are added and removed while the guest runs.
 
 import { Plus, Trash2 } from 'lucide-preact';
-import { useState } from 'preact/hooks';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import { call } from '../../../api/client.ts';
 import { refusal } from '../../../api/session.ts';
@@ -9,28 +8,27 @@ import { Button } from '../../../components/button.tsx';
 import { Card } from '../../../components/card.tsx';
 import { confirm, Dialog } from '../../../components/dialog.tsx';
 import { DialogButton } from '../../../components/dialog-button.tsx';
-import { binder, optionsFrom, SelectField, TextField } from '../../../components/fields.tsx';
+import { SelectField, TextField, useForm } from '../../../components/fields.tsx';
 import { EmptyState } from '../../../components/states.tsx';
 import { type Column, Table } from '../../../components/table.tsx';
+import { given } from '../../../given.ts';
 import { reportChange } from '../change-report.ts';
 import { attachment, userNetwork } from '../form-values.ts';
-import { knownBridges } from '../settings-fields.tsx';
+import { knownBridges, networkOptions, VlanField } from '../settings-fields.tsx';
 
 type Nic = NonNullable<VmReply['spec']['nics']>[number];
 
 function AddCardDialog({ vm }: { vm: VmReply }) {
   const bridges = knownBridges();
-  const [form, setForm] = useState({
+  const [form, bind] = useForm({
     network: bridges[0] ?? userNetwork,
     vlan: '',
     mac: '',
     model: 'virtio' as Nic['model'],
   });
-  const bind = binder(form, setForm);
   const isUser = form.network === userNetwork;
   async function add(): Promise<void> {
-    const mac = form.mac.trim();
-    const nic = { ...attachment(form), model: form.model, ...(mac === '' ? {} : { mac }) };
+    const nic = { ...attachment(form), model: form.model, ...given({ mac: form.mac.trim() }) };
     const changed = await call('PATCH /v1/vms/:vm', { vm: vm.id, body: { addNics: [nic] } });
     reportChange(`Added a network card to ${vm.name}`, changed);
   }
@@ -42,29 +40,13 @@ function AddCardDialog({ vm }: { vm: VmReply }) {
       onSubmit={add}
     >
       <div class="grid vm-fields">
-        <SelectField
-          label="Network"
-          options={[
-            ...bridges.map((name) => ({ value: name, label: `Bridge ${name}` })),
-            { value: userNetwork, label: 'User-mode network (NAT)' },
-          ]}
-          {...bind('network')}
-        />
-        {!isUser && (
-          <TextField
-            label="VLAN"
-            type="number"
-            min={1}
-            max={4094}
-            placeholder="None"
-            {...bind('vlan')}
-          />
-        )}
+        <SelectField label="Network" options={networkOptions(bridges)} {...bind('network')} />
+        {!isUser && <VlanField label="VLAN" {...bind('vlan')} />}
       </div>
       <div class="grid vm-fields">
         <SelectField
           label="Model"
-          options={optionsFrom({ virtio: 'virtio', e1000e: 'e1000e' })}
+          options={{ virtio: 'virtio', e1000e: 'e1000e' }}
           {...bind('model')}
         />
         <TextField label="MAC address" placeholder="Automatic" {...bind('mac')} />

@@ -4,18 +4,16 @@ import type { ComponentChildren } from 'preact';
 import type { Setting } from '../../../../../src/model/vm/settings/setting.ts';
 import { vmSettings } from '../../../../../src/model/vm/settings/table.ts';
 import {
+  type Bound,
   CheckField,
-  optionsFrom,
+  NumberField,
   SelectField,
   TextAreaField,
   TextField,
 } from '../../../components/fields.tsx';
 import { type FormKey, formKeys, type Machine, units } from './machine-values.ts';
 
-export interface MachineProps {
-  readonly value: Machine;
-  readonly onChange: (value: Machine) => void;
-}
+export type MachineProps = Bound<Machine>;
 
 type Form = NonNullable<Setting['form']>;
 
@@ -26,13 +24,13 @@ export function SettingField(props: MachineProps & { name: FormKey; hint?: Compo
   const value = props.value[props.name];
   if (typeof value === 'boolean') return <CheckField {...{ label, hint, value, onChange }} />;
   const field = { label, hint, value, onChange };
-  if (choices !== undefined) return <SelectField {...field} options={optionsFrom(choices)} />;
+  if (choices !== undefined) return <SelectField {...field} options={choices} />;
   if (hasLines) return <TextAreaField {...field} />;
   const unit = units[type.kind];
   if (unit === undefined) return <TextField {...field} />;
-  const number = { type: 'number', min: 1, label: label + unit.suffix, placeholder } as const;
+  const number = { min: 1, label: label + unit.suffix, placeholder } as const;
   const range = type.kind === 'duration' && { max: type.max / unit.size, step: 'any' };
-  return <TextField {...field} {...number} {...range} />;
+  return <NumberField {...field} {...number} {...range} />;
 }
 
 /** The fields of one part of the form. Its numbers stand side by side, at the place of the first. */

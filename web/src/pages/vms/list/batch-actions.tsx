@@ -19,6 +19,7 @@ import { call } from '../../../api/client.ts';
 import type { Need } from '../../../api/session.ts';
 import { callAsTask, resultOf } from '../../../api/task.ts';
 import { binder, TextField } from '../../../components/fields.tsx';
+import { given } from '../../../given.ts';
 import { RepositoryFields } from '../../backups/backup-fields.tsx';
 import { type RepositoryForm, repositoryKeys } from '../../backups/backup-values.ts';
 import { TargetField } from '../migration-fields.tsx';
@@ -59,7 +60,7 @@ async function migrate({ id: vm, host }: VmReply, { to }: BatchForm): Promise<st
   if ((await current()).host === host) {
     const [migration] = await call('POST /v1/vms/:vm/migrate', {
       vm,
-      body: to === '' ? {} : { to },
+      body: given({ to }),
     }).catch(async (error: unknown) => {
       const begun = (await current()).migration;
       if (begun === undefined || (to !== '' && begun.to !== to)) throw error;
@@ -125,11 +126,8 @@ export const batchActions: readonly BatchAction[] = [
       <TextField label="Name" placeholder="Automatic" {...binder(form, onChange)('snapshot')} />
     ),
     async run({ id }, form) {
-      const name = form.snapshot.trim();
-      const task = await call('POST /v1/vms/:vm/snapshots', {
-        vm: id,
-        body: name === '' ? {} : { name },
-      });
+      const body = given({ name: form.snapshot.trim() });
+      const task = await call('POST /v1/vms/:vm/snapshots', { vm: id, body });
       return `Created ${(await resultOf(task)).snapshot}`;
     },
   },

@@ -1,27 +1,25 @@
 // The dialogs that take, revert to and remove a snapshot. Each closes once its task has begun.
 
-import { useState } from 'preact/hooks';
 import { roundSize } from '../../../../../src/model/quantities.ts';
 import { disksAddedSince } from '../../../../../src/model/snapshots/snapshot.ts';
 import type { SnapshotReply } from '../../../../../src/schema/vm/snapshots.ts';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import { call } from '../../../api/client.ts';
 import { confirm, Dialog } from '../../../components/dialog.tsx';
-import { binder, CheckField, TextField } from '../../../components/fields.tsx';
+import { CheckField, TextField, useForm } from '../../../components/fields.tsx';
 import { formatTime } from '../../../format.ts';
+import { given } from '../../../given.ts';
 import { reportTask } from '../change-report.ts';
 
 export function TakeSnapshotDialog({ vm }: { vm: VmReply }) {
-  const [form, setForm] = useState({ name: '', description: '', memory: false });
-  const bind = binder(form, setForm);
+  const [form, bind] = useForm({ name: '', description: '', memory: false });
   const isRunning = vm.power === 'running';
   async function take(): Promise<void> {
     const [name, description] = [form.name.trim(), form.description.trim()];
     const task = await call('POST /v1/vms/:vm/snapshots', {
       vm: vm.id,
       body: {
-        ...(name === '' ? {} : { name }),
-        ...(description === '' ? {} : { description }),
+        ...given({ name, description }),
         ...(isRunning && form.memory ? { memory: true } : {}),
       },
     });
