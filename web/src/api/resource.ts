@@ -6,15 +6,14 @@ import type { RouteKey } from '../../../src/api/routes/table.ts';
 import type { HistoryEventReply } from '../../../src/schema/monitoring/history.ts';
 import { type ApiError, asApiError, replyTo } from './client.ts';
 import { onEvent } from './live.ts';
-import { type Refresher, startRefresher } from './refresher.ts';
+import { startRefresher } from './refresher.ts';
 
 const defaultPollMs = 10_000;
 
 export interface Resource<Reply> {
   /** The last reply. It stays when a later load fails, unless the thing is gone. */
-  readonly data: Reply | undefined;
-  readonly error: ApiError | undefined;
-  reload(): void;
+  readonly data?: Reply | undefined;
+  readonly error?: ApiError | undefined;
 }
 
 export interface ResourceOptions {
@@ -35,8 +34,7 @@ export function useResource<Key extends Extract<RouteKey, `GET ${string}`>>(
   const { everyMs = defaultPollMs, when, isEnabled = true } = input;
   const request = requestOf(route, input);
   const url = isEnabled ? request.path : null;
-  const [state, setState] = useState<{ url?: string; data?: Reply; error?: ApiError }>({});
-  const refresher = useRef<Refresher | null>(null);
+  const [state, setState] = useState<Resource<Reply> & { url?: string }>({});
   const filter = useRef(when);
   filter.current = when;
 
@@ -55,7 +53,6 @@ export function useResource<Key extends Extract<RouteKey, `GET ${string}`>>(
         }));
       }
     }, everyMs);
-    refresher.current = own;
     const unsubscribe = onEvent((event) => {
       if (event === null || (filter.current?.(event) ?? true)) own.request();
     });
@@ -65,6 +62,25 @@ export function useResource<Key extends Extract<RouteKey, `GET ${string}`>>(
     };
   }, [url, everyMs]);
 
-  const { data, error } = state.url === url ? state : { data: undefined, error: undefined };
-  return { data, error, reload: () => refresher.current?.request() };
+  return state.url === url ? state : {};
+}
+
+/** The answer to one question, which events do not refresh. Another `question` discards it, and other `facts` renew it. */
+export function useAnswer<Reply>(
+  question: string,
+  ask: (signal: AbortSignal) => Promise<Reply>,
+  facts = '',
+): Resource<Reply> {
+  const [state, setState] = useState<Resource<Reply> & { question?: string }>({});
+  useEffect(() => {
+    const stopped = new AbortController();
+    const { signal } = stopped;
+    setState((last) => (last.question === question ? last : {}));
+    ask(signal).then(
+      (data) => signal.aborted || setState({ question, data }),
+      (thrown: unknown) => signal.aborted || setState({ question, error: asApiError(thrown) }),
+    );
+    return () => stopped.abort();
+  }, [question, facts]);
+  return state.question === question ? state : {};
 }

@@ -5,7 +5,7 @@ import { asApiError, call } from '../api/client.ts';
 import { goToProvider, logIn, loginProblem, showLoginProblem } from '../api/session.ts';
 import { Button } from '../components/button.tsx';
 import { PasswordField, TextField, useForm } from '../components/fields.tsx';
-import { Notice, Sentence } from '../components/states.tsx';
+import { Alert, Notice, Sentence } from '../components/states.tsx';
 import { beginEnrolment, CodeField, type Enrolment, EnrolmentFields } from './second-factor.tsx';
 
 function PasswordForm() {
@@ -68,11 +68,7 @@ export function LoginPage() {
       <h1>Log in to Holdfast</h1>
       <div class="card card-body stack">
         {problem && (
-          <div role="alert">
-            <Notice tone="danger" title={problem.message}>
-              {problem.hint && <Sentence text={problem.hint} />}
-            </Notice>
-          </div>
+          <Alert title={problem.message}>{problem.hint && <Sentence text={problem.hint} />}</Alert>
         )}
         <PasswordForm />
         {hasSso && (

@@ -13,3 +13,7 @@ export function Badge({
 }) {
   return <span class={`badge tone-${tone}`}>{children}</span>;
 }
+
+export type Word = readonly [text: string, tone: Tone];
+
+export const badge = ([text, tone]: Word) => <Badge tone={tone}>{text}</Badge>;

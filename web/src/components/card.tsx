@@ -3,7 +3,7 @@
 import type { ComponentChildren } from 'preact';
 
 interface CardProps {
-  readonly title?: string;
+  readonly title?: string | undefined;
   readonly actions?: ComponentChildren;
   /** No padding, for a table. */
   readonly flush?: boolean;

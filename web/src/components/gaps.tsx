@@ -1,7 +1,7 @@
 // Names the hosts that a list could not ask.
 
 import { plural } from '../format.ts';
-import { Notice, Sentence } from './states.tsx';
+import { Notice, Paragraphs } from './states.tsx';
 
 const maxShown = 4;
 
@@ -19,11 +19,7 @@ export function Gaps({
       tone="warning"
       title={`${what} of ${gaps.length === 1 ? gaps[0]?.host : plural(gaps.length, 'host')} may be missing`}
     >
-      {gaps.slice(0, maxShown).map(({ host, text }) => (
-        <p key={host}>
-          <Sentence text={text} />
-        </p>
-      ))}
+      <Paragraphs texts={gaps.slice(0, maxShown).map(({ text }) => text)} />
       {rest.length > 0 && <p>Also: {rest.join(', ')}.</p>}
     </Notice>
   );

@@ -8,6 +8,7 @@ import { type Advice as AdviceReply } from '../../../src/schema/monitoring/why.t
 import type { ApiError } from '../api/client.ts';
 import type { Resource } from '../api/resource.ts';
 import type { Tone } from './badge.tsx';
+import { Card } from './card.tsx';
 
 const icons: Readonly<Record<Tone, LucideIcon>> = {
   neutral: Info,
@@ -31,11 +32,37 @@ export function Notice(props: { tone?: Tone; title?: string; children?: Componen
   );
 }
 
+/** A failure, which screen readers announce. */
+export function Alert(props: { title?: string; children: ComponentChildren }) {
+  return (
+    <div role="alert">
+      <Notice tone="danger" {...props} />
+    </div>
+  );
+}
+
 const quoted = /`([^`]+)`/;
 
 /** A sentence of the API, whose commands are between backticks. It stays text. */
 export function Sentence({ text }: { text: string }) {
   return text.split(quoted).map((part, index) => (index % 2 ? <code>{part}</code> : part));
+}
+
+export function Paragraph({ text, isMuted }: { text: string; isMuted?: boolean }) {
+  return (
+    <p class={isMuted ? 'muted' : undefined}>
+      <Sentence text={text} />
+    </p>
+  );
+}
+
+/** A paragraph for each of the first `most` texts, and the number of the others. */
+export function Paragraphs(props: { texts: readonly string[]; most?: number; isMuted?: boolean }) {
+  const { texts, most = Infinity, isMuted = false } = props;
+  const rest = texts.length > most ? [`and ${texts.length - most} more`] : [];
+  return [...texts.slice(0, most), ...rest].map((text) => (
+    <Paragraph text={text} isMuted={isMuted} />
+  ));
 }
 
 /** The application provides the button, which is itself made of these components. */
@@ -65,26 +92,33 @@ export function FindingAdvice({ advice: { text, command, action } }: { advice: A
 
 export function ErrorState({ error }: { error: ApiError }) {
   return (
-    <div role="alert">
-      <Notice tone="danger" title={error.message}>
-        {error.hint !== '' && <Advice text={error.hint} actions={error.actions} />}
-      </Notice>
-    </div>
+    <Alert title={error.message}>
+      {error.hint !== '' && <Advice text={error.hint} actions={error.actions} />}
+    </Alert>
   );
 }
 
-export function EmptyState(props: {
-  icon?: LucideIcon;
-  title: string;
-  children?: ComponentChildren;
-}) {
-  const { icon: Icon, title, children } = props;
+interface EmptyProps {
+  readonly icon?: LucideIcon;
+  readonly title: string;
+  readonly children?: ComponentChildren;
+}
+
+export function EmptyState({ icon: Icon, title, children }: EmptyProps) {
   return (
     <div class="empty">
       {Icon && <Icon size={28} aria-hidden="true" />}
       <strong>{title}</strong>
       {children}
     </div>
+  );
+}
+
+export function EmptyCard(props: EmptyProps) {
+  return (
+    <Card flush>
+      <EmptyState {...props} />
+    </Card>
   );
 }
 

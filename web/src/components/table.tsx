@@ -3,6 +3,9 @@
 import { ArrowDown, ArrowUp } from 'lucide-preact';
 import type { ComponentChildren } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
+import type { Resource } from '../api/resource.ts';
+import { Card } from './card.tsx';
+import { Loaded } from './states.tsx';
 
 export interface Column<Row> {
   readonly header: string;
@@ -119,5 +122,24 @@ export function Table<Row>({ label, columns, rows, rowKey, empty }: TableProps<R
         </tbody>
       </table>
     </div>
+  );
+}
+
+interface TableCardProps<Row> extends Omit<TableProps<Row>, 'label' | 'rows'> {
+  readonly title?: string;
+  /** By default, the title. */
+  readonly label?: string;
+  readonly actions?: ComponentChildren;
+  readonly rows: readonly Row[] | Resource<readonly Row[]>;
+}
+
+/** A card that holds only a table, whose rows may still have to load. */
+export function TableCard<Row>({ title, actions, rows, ...table }: TableCardProps<Row>) {
+  return (
+    <Card flush title={title} actions={actions}>
+      <Loaded resource={'length' in rows ? { data: rows } : rows}>
+        {(loaded) => <Table label={title ?? ''} {...table} rows={loaded} />}
+      </Loaded>
+    </Card>
   );
 }

@@ -1,14 +1,16 @@
-// A task's state or progress, and the button that cancels it.
+// A task's state or progress, the button that cancels it, and the cards of the active tasks.
 
 import { mayMemberCancel } from '../../../src/model/operations/task.ts';
 import type { TaskReply } from '../../../src/schema/tasks.ts';
 import { call } from '../api/client.ts';
-import { Badge, type Tone } from './badge.tsx';
+import { useResource } from '../api/resource.ts';
+import { Badge, badge, type Word } from './badge.tsx';
 import { Button } from './button.tsx';
+import { Card } from './card.tsx';
 import { confirm } from './dialog.tsx';
 import { Progress } from './progress.tsx';
 
-const states: Readonly<Record<TaskReply['state'], readonly [string, Tone]>> = {
+const states: Readonly<Record<TaskReply['state'], Word>> = {
   queued: ['Queued', 'neutral'],
   running: ['Running', 'info'],
   succeeded: ['Succeeded', 'good'],
@@ -36,8 +38,7 @@ export function TaskState({ task }: { task: TaskReply }) {
       </>
     );
   }
-  if (task.state !== 'running')
-    return <Badge tone={states[task.state][1]}>{states[task.state][0]}</Badge>;
+  if (task.state !== 'running') return badge(states[task.state]);
   const note = [percent === null ? '' : `${percent}%`, text].filter(Boolean).join(' · ');
   return (
     <Progress
@@ -62,4 +63,14 @@ export function CancelTask({ task }: { task: TaskReply }) {
       </Button>
     )
   );
+}
+
+/** With `vm`, only the tasks of that VM are asked for. */
+export function ActiveTasks({ vm, shows }: { vm?: string; shows: (task: TaskReply) => boolean }) {
+  const page = useResource('GET /v1/tasks', { query: { active: true, vm }, everyMs: 1500 });
+  return page.data?.tasks.filter(shows).map((task) => (
+    <Card key={task.id} title={task.title} actions={<CancelTask task={task} />}>
+      <TaskState task={task} />
+    </Card>
+  ));
 }

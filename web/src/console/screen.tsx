@@ -10,7 +10,7 @@ import { reconnections } from '../api/live.ts';
 import { Button } from '../components/button.tsx';
 import { Card } from '../components/card.tsx';
 import { confirm } from '../components/dialog.tsx';
-import { EmptyState } from '../components/states.tsx';
+import { EmptyCard } from '../components/states.tsx';
 
 const reconnectMs = 3000;
 
@@ -76,9 +76,5 @@ function Display({ vm }: { vm: string }) {
 
 export function Screen({ vm }: { vm: VmReply }) {
   if (vm.power !== 'off') return <Display key={vm.host} vm={vm.id} />;
-  return (
-    <Card flush>
-      <EmptyState icon={MonitorOff} title={`${vm.name} is not running`} />
-    </Card>
-  );
+  return <EmptyCard icon={MonitorOff} title={`${vm.name} is not running`} />;
 }

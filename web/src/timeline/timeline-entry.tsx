@@ -5,8 +5,8 @@ import { restartReasons } from '../../../src/model/ha/restart.ts';
 import type { TimelineEntryReply } from '../../../src/schema/monitoring/history.ts';
 import { path } from '../api/client.ts';
 import { lostAt } from '../api/live.ts';
-import { Badge, type Tone } from '../components/badge.tsx';
-import { Sentence } from '../components/states.tsx';
+import { badge, type Word } from '../components/badge.tsx';
+import { Paragraph, Sentence } from '../components/states.tsx';
 import { formatDuration, formatTime } from '../format.ts';
 import { type Scale, type ScaledPart, scaleOf } from './scale.ts';
 import './timeline.css';
@@ -36,7 +36,7 @@ const partLooks: Readonly<Record<ScaledPart['name'], readonly [string, string]>>
   switchover: ['Switch-over', 'series-2'],
 };
 
-const outcomes: Readonly<Record<Entry['outcome'], readonly [string, Tone]>> = {
+const outcomes: Readonly<Record<Entry['outcome'], Word>> = {
   ongoing: ['Ongoing', 'warning'],
   restarted: ['Restarted', 'good'],
   resumed: ['Resumed', 'good'],
@@ -116,7 +116,6 @@ function Parts({ scale }: { scale: Scale }) {
 /** `vm` is for a list of several VMs, where the evidence starts folded. */
 export function TimelineEntry({ entry, vm }: { entry: Entry; vm?: string }) {
   const scale = scaleOf(entry, useAge(entry));
-  const [outcome, tone] = outcomes[entry.outcome];
   const { restart, downtimeMs, durationMs } = entry;
   const isOngoing = entry.outcome === 'ongoing';
   return (
@@ -132,7 +131,7 @@ export function TimelineEntry({ entry, vm }: { entry: Entry; vm?: string }) {
             )}
             {titleOf(entry)}
           </h2>
-          <Badge tone={tone}>{outcome}</Badge>
+          {badge(outcomes[entry.outcome])}
         </div>
         <p class="timeline-figures muted">
           {downtimeMs !== null && (
@@ -149,9 +148,7 @@ export function TimelineEntry({ entry, vm }: { entry: Entry; vm?: string }) {
         </p>
       </header>
       <div class="card-body">
-        <p class="muted">
-          <Sentence text={entry.text} />
-        </p>
+        <Paragraph text={entry.text} isMuted />
         {scale.parts.length > 0 && <Parts scale={scale} />}
         {restart && (
           <details open={vm === undefined}>

@@ -6,9 +6,8 @@ import type { VmTimelineReply } from '../../../src/schema/monitoring/history.ts'
 import { path } from '../api/client.ts';
 import { type Resource, useResource } from '../api/resource.ts';
 import { Button } from '../components/button.tsx';
-import { Card } from '../components/card.tsx';
 import { Gaps } from '../components/gaps.tsx';
-import { EmptyState, Loaded } from '../components/states.tsx';
+import { EmptyCard, Loaded } from '../components/states.tsx';
 import { TimelineEntry } from './timeline-entry.tsx';
 
 const pageEntries = 20;
@@ -28,11 +27,9 @@ export function VmTimeline({ vm }: { vm: string }) {
       {({ name, entries, truncated, gaps }) => (
         <div class="stack">
           {entries.length === 0 && (
-            <Card flush>
-              <EmptyState icon={History} title="No outages or migrations">
-                Each failover and migration of {name} appears here, with where its time went.
-              </EmptyState>
-            </Card>
+            <EmptyCard icon={History} title="No outages or migrations">
+              Each failover and migration of {name} appears here, with where its time went.
+            </EmptyCard>
           )}
           {entries
             .map((entry, index) => <TimelineEntry key={index} entry={entry} />)

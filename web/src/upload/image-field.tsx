@@ -4,7 +4,7 @@ import { useRef } from 'preact/hooks';
 import { roundSize } from '../../../src/model/quantities.ts';
 import { asApiError } from '../api/client.ts';
 import { type Bound, FileField } from '../components/fields.tsx';
-import { Notice, Sentence } from '../components/states.tsx';
+import { Alert, Sentence } from '../components/states.tsx';
 import type { Image } from './image.ts';
 
 /** An error if the file cannot be used; null without a file. */
@@ -36,11 +36,9 @@ export function ImageField({ label, hint, open, value, onChange }: Props) {
         onChoose={choose}
       />
       {value instanceof Error && (
-        <div role="alert">
-          <Notice tone="danger">
-            <Sentence text={value.message} />
-          </Notice>
-        </div>
+        <Alert>
+          <Sentence text={value.message} />
+        </Alert>
       )}
     </>
   );

@@ -2,13 +2,13 @@
 
 import './backups.css';
 import { Archive } from 'lucide-preact';
+import type { TaskReply } from '../../../../src/schema/tasks.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { useResource } from '../../api/resource.ts';
-import { Card } from '../../components/card.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
 import { Page } from '../../components/page.tsx';
 import { Loaded } from '../../components/states.tsx';
-import { CancelTask, TaskState } from '../../components/task-state.tsx';
+import { ActiveTasks } from '../../components/task-state.tsx';
 import { BackUpDialog } from './backup-dialogs.tsx';
 import { shownRepository, useNamedRepositories } from './chosen-repository.ts';
 import { Coverage, VmCoverage } from './coverage.tsx';
@@ -19,15 +19,9 @@ import { Schedules } from './schedules.tsx';
 
 /** A VM's tab also has the tasks that belong to no VM, and restores, whose VM is a new one. */
 function BackupTasks({ vm }: { vm?: VmReply }) {
-  const page = useResource('GET /v1/tasks', { query: { active: true }, everyMs: 1500 });
-  return (page.data?.tasks ?? [])
-    .filter(({ kind }) => kind.startsWith('backup.'))
-    .filter((task) => !vm || task.kind !== 'backup.create' || task.vm === vm.id)
-    .map((task) => (
-      <Card key={task.id} title={task.title} actions={<CancelTask task={task} />}>
-        <TaskState task={task} />
-      </Card>
-    ));
+  const shows = (task: TaskReply) =>
+    task.kind.startsWith('backup.') && (!vm || task.kind !== 'backup.create' || task.vm === vm.id);
+  return <ActiveTasks shows={shows} />;
 }
 
 const useSchedules = (vm?: string) =>

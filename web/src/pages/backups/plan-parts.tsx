@@ -5,7 +5,7 @@ import type { VNode } from 'preact';
 import type { BackupScheduleReply as Schedule } from '../../../../src/schema/backup/schedules.ts';
 import { path } from '../../api/client.ts';
 import type { Need } from '../../api/session.ts';
-import { Badge, type Tone } from '../../components/badge.tsx';
+import { badge, type Word } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
 import { openDialog } from '../../components/dialog.tsx';
 import type { Column } from '../../components/table.tsx';
@@ -13,7 +13,7 @@ import { timeOrDash } from '../../format.ts';
 import { keepText, repositoryFormOf } from './backup-values.ts';
 import { chooseRepository } from './chosen-repository.ts';
 
-const states: Readonly<Record<Schedule['state'] | 'waiting', readonly [string, Tone]>> = {
+const states: Readonly<Record<Schedule['state'] | 'waiting', Word>> = {
   new: ['Not run yet', 'neutral'],
   ok: ['OK', 'good'],
   waiting: ['Waiting', 'neutral'],
@@ -32,7 +32,7 @@ export function PlanState({
 }) {
   return (
     <>
-      <Badge tone={states[state][1]}>{states[state][0]}</Badge>
+      {badge(states[state])}
       {note && <p class="muted">{note}</p>}
     </>
   );

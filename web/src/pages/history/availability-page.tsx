@@ -16,13 +16,12 @@ import { path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { isMember } from '../../api/session.ts';
 import { Button } from '../../components/button.tsx';
-import { Card } from '../../components/card.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
 import { SelectField } from '../../components/fields.tsx';
 import { Gaps } from '../../components/gaps.tsx';
 import { Page, Tabs } from '../../components/page.tsx';
 import { EmptyState, Loaded } from '../../components/states.tsx';
-import { type Column, Table } from '../../components/table.tsx';
+import { type Column, TableCard } from '../../components/table.tsx';
 import { formatDuration, plural } from '../../format.ts';
 import { DrillDialog } from './drill-dialog.tsx';
 import { Drills } from './drills.tsx';
@@ -89,15 +88,13 @@ function Report() {
         {({ vms, gaps }) => (
           <>
             <Gaps what="Events" gaps={gaps} />
-            <Card flush>
-              <Table
-                label="Availability of the VMs"
-                columns={columns}
-                rows={vms}
-                rowKey={({ vm }) => vm}
-                empty={<EmptyState icon={Activity} title="There was no VM in this period" />}
-              />
-            </Card>
+            <TableCard
+              label="Availability of the VMs"
+              columns={columns}
+              rows={vms}
+              rowKey={({ vm }) => vm}
+              empty={<EmptyState icon={Activity} title="There was no VM in this period" />}
+            />
             <p class="muted">
               Uptime leaves out the time in which a VM was off on purpose, and the unknown time,
               which no host observed.

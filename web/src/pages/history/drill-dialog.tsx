@@ -1,6 +1,5 @@
 // The dialog that starts a drill. It names the guests, and rehearses the failure first.
 
-import { useEffect, useState } from 'preact/hooks';
 import { useLocation } from 'preact-iso';
 import { type DrillKind, predictionOf, rehearsedRefusals } from '../../../../src/model/ha/drill.ts';
 import type {
@@ -8,12 +7,12 @@ import type {
   DrillRequest,
   DrillSubject,
 } from '../../../../src/schema/cluster/drills.ts';
-import { type ApiError, asApiError, call } from '../../api/client.ts';
+import { call } from '../../api/client.ts';
 import { cluster } from '../../api/live.ts';
-import { useResource } from '../../api/resource.ts';
+import { useAnswer, useResource } from '../../api/resource.ts';
 import { Dialog } from '../../components/dialog.tsx';
-import { CheckField, SelectField } from '../../components/fields.tsx';
-import { ErrorState, Notice, Sentence } from '../../components/states.tsx';
+import { CheckField, SelectField, useForm } from '../../components/fields.tsx';
+import { ErrorState, Notice, Paragraphs } from '../../components/states.tsx';
 import { formatDuration, plural } from '../../format.ts';
 
 type Prepared = DrillPlan & Pick<DrillRequest, 'prediction'>;
@@ -38,11 +37,7 @@ function Plan({ plan: { kind, host, guests, awayMs, refusals } }: { plan: Prepar
   if (refusals.length > 0) {
     return (
       <Notice tone="danger" title="This drill is refused">
-        {refusals.map((text) => (
-          <p key={text}>
-            <Sentence text={`${text}.`} />
-          </p>
-        ))}
+        <Paragraphs texts={refusals.map((text) => `${text}.`)} />
       </Notice>
     );
   }
@@ -64,23 +59,12 @@ function Plan({ plan: { kind, host, guests, awayMs, refusals } }: { plan: Prepar
 export function DrillDialog() {
   const { route } = useLocation();
   const vms = useResource('GET /v1/vms', {}).data ?? [];
-  const [chosen, setChosen] = useState('');
-  const [rehearses, setRehearses] = useState(true);
+  const [{ chosen, rehearses }, bind] = useForm({ chosen: '', rehearses: true });
   // The plan is not refreshed: what the user has read is what is confirmed.
-  const [{ plan, error }, setState] = useState<{ plan?: Prepared; error?: ApiError }>({});
-  useEffect(() => {
-    setState({});
+  const { data: plan, error } = useAnswer(`${chosen} ${rehearses}`, async (signal) => {
     const [kind, name] = chosen.split(':') as [DrillKind, string?];
-    if (name === undefined) return undefined;
-    const abort = new AbortController();
-    void prepare({ kind, name }, rehearses, abort.signal)
-      .then(
-        (plan) => ({ plan }),
-        (thrown: unknown) => ({ error: asApiError(thrown) }),
-      )
-      .then((state) => abort.signal.aborted || setState(state));
-    return () => abort.abort();
-  }, [chosen, rehearses]);
+    return name === undefined ? undefined : prepare({ kind, name }, rehearses, signal);
+  });
   const options = [
     { value: '', label: 'Choose a host or a VM' },
     ...(cluster.value?.hosts ?? []).map(({ name }) => ({
@@ -105,12 +89,8 @@ export function DrillDialog() {
       disabledReason={plan === undefined ? 'There is no plan yet.' : plan.refusals[0]}
       onSubmit={() => plan && start(plan)}
     >
-      <SelectField label="What fails" value={chosen} options={options} onChange={setChosen} />
-      <CheckField
-        label="Rehearse it in the simulator first"
-        value={rehearses}
-        onChange={setRehearses}
-      />
+      <SelectField label="What fails" options={options} {...bind('chosen')} />
+      <CheckField label="Rehearse it in the simulator first" {...bind('rehearses')} />
       {error && <ErrorState error={error} />}
       {plan && <Plan plan={plan} />}
       {chosen !== '' && !plan && !error && (

@@ -7,7 +7,7 @@ import { useResource } from '../../api/resource.ts';
 import { Badge, type Tone } from '../../components/badge.tsx';
 import { Card } from '../../components/card.tsx';
 import { Gaps } from '../../components/gaps.tsx';
-import { EmptyState, Loaded, Notice } from '../../components/states.tsx';
+import { EmptyCard, Loaded, Notice } from '../../components/states.tsx';
 import { type Column, Table } from '../../components/table.tsx';
 import { CancelTask, TaskState } from '../../components/task-state.tsx';
 import { formatDuration, formatTime } from '../../format.ts';
@@ -77,11 +77,9 @@ export function Drills() {
         <>
           <Gaps what="Events" gaps={gaps} />
           {drills.length === 0 && (
-            <Card flush>
-              <EmptyState icon={Zap} title="There has been no drill">
-                A drill kills a guest or cuts off a host, and measures until the services are back.
-              </EmptyState>
-            </Card>
+            <EmptyCard icon={Zap} title="There has been no drill">
+              A drill kills a guest or cuts off a host, and measures until the services are back.
+            </EmptyCard>
           )}
           {drills.map((report) => (
             <Drill key={report.id} report={report} />

@@ -7,14 +7,14 @@ import type {
   HistoryGapReply,
   TimelineEntryReply,
 } from '../../../../src/schema/monitoring/history.ts';
-import { type ApiError, asApiError, call } from '../../api/client.ts';
+import { asApiError, call } from '../../api/client.ts';
 import { onEvent } from '../../api/live.ts';
 import { startRefresher } from '../../api/refresher.ts';
+import type { Resource } from '../../api/resource.ts';
 import { Button } from '../../components/button.tsx';
-import { Card } from '../../components/card.tsx';
 import { Gaps } from '../../components/gaps.tsx';
 import { Page, Tabs } from '../../components/page.tsx';
-import { EmptyState, Loaded } from '../../components/states.tsx';
+import { EmptyCard, Loaded } from '../../components/states.tsx';
 import { TimelineEntry } from '../../timeline/timeline-entry.tsx';
 
 type Kind = TimelineEntryReply['kind'];
@@ -56,7 +56,7 @@ async function loadLatest(kind: Kind, count: number, signal: AbortSignal): Promi
 
 function Entries({ kind }: { kind: Kind }) {
   const [count, setCount] = useState(pageEntries);
-  const [{ data, error }, setState] = useState<{ data?: Latest; error?: ApiError }>({});
+  const [latest, setState] = useState<Resource<Latest>>({});
   useEffect(() => {
     const refresher = startRefresher(async (signal) => {
       const result = await loadLatest(kind, count, signal).then(
@@ -75,19 +75,17 @@ function Entries({ kind }: { kind: Kind }) {
   }, [kind, count]);
 
   return (
-    <Loaded resource={{ data, error, reload: () => {} }}>
+    <Loaded resource={latest}>
       {({ entries, hasOlder, gaps }) => (
         <>
           <Gaps what="Events" gaps={gaps} />
           {entries.length === 0 && (
-            <Card flush>
-              <EmptyState
-                icon={LifeBuoy}
-                title={kind === 'outage' ? 'No VM has had an outage' : 'No VM has migrated'}
-              >
-                Each one appears here as it happens, with where its time goes.
-              </EmptyState>
-            </Card>
+            <EmptyCard
+              icon={LifeBuoy}
+              title={kind === 'outage' ? 'No VM has had an outage' : 'No VM has migrated'}
+            >
+              Each one appears here as it happens, with where its time goes.
+            </EmptyCard>
           )}
           {entries.map(({ key, vm, entry }) => (
             <TimelineEntry key={key} vm={vm} entry={entry} />

@@ -6,12 +6,11 @@ import type { TaskReply } from '../../../../src/schema/tasks.ts';
 import { path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { Button } from '../../components/button.tsx';
-import { Card } from '../../components/card.tsx';
 import { CheckField } from '../../components/fields.tsx';
 import { Gaps } from '../../components/gaps.tsx';
 import { Page } from '../../components/page.tsx';
-import { EmptyState, Loaded, Sentence } from '../../components/states.tsx';
-import { type Column, Table } from '../../components/table.tsx';
+import { EmptyState, Loaded, Paragraph } from '../../components/states.tsx';
+import { type Column, TableCard } from '../../components/table.tsx';
 import { CancelTask, TaskState } from '../../components/task-state.tsx';
 import { formatDuration, formatTime } from '../../format.ts';
 
@@ -25,11 +24,7 @@ const columns: readonly Column<TaskReply>[] = [
     cell: ({ title, error, vm, vmName }) => (
       <>
         {vm === null || vmName === null ? title : <a href={path`/vms/${vmName}`}>{title}</a>}
-        {error && (
-          <p class="muted">
-            <Sentence text={error.message} />
-          </p>
-        )}
+        {error && <Paragraph text={error.message} isMuted />}
       </>
     ),
   },
@@ -72,22 +67,20 @@ export function TasksPage() {
         {({ tasks, next, missing }) => (
           <>
             <Gaps what="Tasks" gaps={missing} />
-            <Card flush>
-              <Table
-                label="Tasks"
-                columns={columns}
-                rows={tasks}
-                rowKey={({ id }) => id}
-                empty={
-                  <EmptyState
-                    icon={ListChecks}
-                    title={isActiveOnly ? 'No active tasks' : 'No recent tasks'}
-                  >
-                    Long operations, such as migrations and imports, appear here.
-                  </EmptyState>
-                }
-              />
-            </Card>
+            <TableCard
+              label="Tasks"
+              columns={columns}
+              rows={tasks}
+              rowKey={({ id }) => id}
+              empty={
+                <EmptyState
+                  icon={ListChecks}
+                  title={isActiveOnly ? 'No active tasks' : 'No recent tasks'}
+                >
+                  Long operations, such as migrations and imports, appear here.
+                </EmptyState>
+              }
+            />
             {next !== null && limit < maxTasks && (
               <Button onClick={() => setLimit(maxTasks)}>Show older</Button>
             )}

@@ -16,7 +16,7 @@ import { Dialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
 import { CheckField } from '../../components/fields.tsx';
 import { Progress } from '../../components/progress.tsx';
-import { Loaded, Notice, Sentence } from '../../components/states.tsx';
+import { Loaded, Notice, Paragraph } from '../../components/states.tsx';
 import { formatTime, plural } from '../../format.ts';
 
 const route = '/v1/hosts/:host/devices/:device/drain';
@@ -150,9 +150,7 @@ function Leaving({ disk, state, sizeBytes, bytesLeft, to, problem }: Replica) {
   return (
     <>
       <Badge tone="danger">Blocked</Badge>
-      <p class="muted">
-        <Sentence text={problem} />
-      </p>
+      <Paragraph text={problem} isMuted />
     </>
   );
 }

@@ -1,7 +1,7 @@
 // The answer of `host why`: each finding with its evidence, what happens next, and what a person can do.
 
 import type { HostExplanationReply } from '../../../../src/schema/monitoring/why.ts';
-import { FindingAdvice, Notice, Sentence } from '../../components/states.tsx';
+import { FindingAdvice, Notice, Paragraph, Paragraphs } from '../../components/states.tsx';
 import { formatTime } from '../../format.ts';
 
 export function Findings({ explanation }: { explanation: HostExplanationReply }) {
@@ -12,17 +12,9 @@ export function Findings({ explanation }: { explanation: HostExplanationReply })
     const tone = reason === 'healthy' ? 'good' : isPlanned ? 'info' : 'warning';
     return (
       <Notice key={text} tone={tone} title={text}>
-        {details.map((detail) => (
-          <p key={detail}>
-            <Sentence text={detail} />
-          </p>
-        ))}
+        <Paragraphs texts={details} />
         {since !== null && <p>Since {formatTime(since)}.</p>}
-        {next !== null && (
-          <p>
-            <Sentence text={next} />
-          </p>
-        )}
+        {next !== null && <Paragraph text={next} />}
         {actions.length > 0 && (
           <ul>
             {actions.map((action) => (

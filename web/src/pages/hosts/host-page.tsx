@@ -9,7 +9,7 @@ import { path } from '../../api/client.ts';
 import { cluster } from '../../api/live.ts';
 import { useResource } from '../../api/resource.ts';
 import { HostCharts } from '../../charts/load-charts.tsx';
-import { Badge } from '../../components/badge.tsx';
+import { Badge, badge } from '../../components/badge.tsx';
 import { Card, Facts } from '../../components/card.tsx';
 import { Page } from '../../components/page.tsx';
 import { EmptyState, Loaded, Loading } from '../../components/states.tsx';
@@ -45,12 +45,11 @@ function Contacts({ seenBy, notSeenBy }: HostExplanationReply['haNetwork']) {
   );
 }
 
-function Intake({ value }: { value: HostExplanationReply['takesVms'] }) {
-  const [text, tone] = (
-    { yes: ['Yes', 'good'], limited: ['Limited', 'warning'], no: ['No', 'neutral'] } as const
-  )[value];
-  return <Badge tone={tone}>{text}</Badge>;
-}
+const intakes = {
+  yes: ['Yes', 'good'],
+  limited: ['Limited', 'warning'],
+  no: ['No', 'neutral'],
+} as const;
 
 function Details({ host }: { host: HostReply }) {
   const { name, capabilities } = host;
@@ -75,8 +74,8 @@ function Details({ host }: { host: HostReply }) {
             items={[
               ['HA network', answer && <Contacts {...answer.haNetwork} />],
               ['Storage network', answer && <Contacts {...answer.storageNetwork} />],
-              ['Takes VMs', answer && <Intake value={answer.takesVms} />],
-              ['Takes data', answer && <Intake value={answer.takesData} />],
+              ['Takes VMs', answer && badge(intakes[answer.takesVms])],
+              ['Takes data', answer && badge(intakes[answer.takesData])],
               host.state !== 'hostDown' && [
                 'If it fails now',
                 whatIf.error?.message ??

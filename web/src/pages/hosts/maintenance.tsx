@@ -15,7 +15,7 @@ import { Card, Facts } from '../../components/card.tsx';
 import { confirm, Dialog, openDialog } from '../../components/dialog.tsx';
 import { CheckField, useForm } from '../../components/fields.tsx';
 import { Progress } from '../../components/progress.tsx';
-import { Loaded, Notice, Sentence } from '../../components/states.tsx';
+import { Loaded, Notice, Paragraph, Paragraphs } from '../../components/states.tsx';
 import { formatTime, plural } from '../../format.ts';
 import { fewNames } from '../../picture/scene-text.ts';
 
@@ -32,12 +32,7 @@ function Blockers({ host, verdict: { blockers } }: { host: string; verdict: Stop
       tone="danger"
       title={`${plural(blockers.length, 'object')} would be inaccessible without ${host}`}
     >
-      {blockers.slice(0, maxListed).map(({ object, text }) => (
-        <p key={object}>
-          <Sentence text={text} />
-        </p>
-      ))}
-      {blockers.length > maxListed && <p>and {blockers.length - maxListed} more</p>}
+      <Paragraphs texts={blockers.map(({ text }) => text)} most={maxListed} />
     </Notice>
   );
 }
@@ -137,11 +132,7 @@ function Leaving({
       <Badge tone={state === 'blocked' ? 'danger' : 'neutral'}>
         {{ pending: 'Pending', blocked: 'Blocked', stopping: 'Stopping' }[state]}
       </Badge>
-      {problem !== null && (
-        <p class="muted">
-          <Sentence text={problem} />
-        </p>
-      )}
+      {problem !== null && <Paragraph text={problem} isMuted />}
     </>
   );
 }
@@ -180,11 +171,7 @@ function Drain({ status }: { status: MaintenanceReply }) {
             <>
               {plural(replicas, 'replica')} and {plural(votes, 'vote')}{' '}
               {evacuateData ? 'left to move' : 'stay on it'}
-              {dataProblem !== null && (
-                <p class="muted">
-                  <Sentence text={dataProblem} />
-                </p>
-              )}
+              {dataProblem !== null && <Paragraph text={dataProblem} isMuted />}
             </>,
           ],
           status.since !== null && ['In maintenance since', formatTime(status.since)],

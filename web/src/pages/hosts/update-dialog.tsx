@@ -1,14 +1,14 @@
 // The dialog that begins a cluster update, with its plan.
 
-import { useEffect, useState } from 'preact/hooks';
 import type { RebootChoice } from '../../../../src/model/ha/update.ts';
 import { roughDuration } from '../../../../src/model/text/rough-duration.ts';
 import type { UpdatePlan } from '../../../../src/schema/cluster/update.ts';
-import { type ApiError, asApiError, call } from '../../api/client.ts';
+import { call } from '../../api/client.ts';
+import { useAnswer } from '../../api/resource.ts';
 import { Facts } from '../../components/card.tsx';
 import { Dialog } from '../../components/dialog.tsx';
 import { type Bound, CheckField, SelectField, useForm } from '../../components/fields.tsx';
-import { ErrorState, Loading, Notice, Sentence } from '../../components/states.tsx';
+import { ErrorState, Loading, Notice, Paragraphs } from '../../components/states.tsx';
 import { plural } from '../../format.ts';
 
 const reboots = { auto: 'If a host needs it', always: 'Always', never: 'Never' };
@@ -25,35 +25,21 @@ export function DowntimeField(props: Bound<boolean>) {
 
 function Turn({ host }: { host: UpdatePlan['hosts'][number] }) {
   const { vms, migrationMs, script, stuck, blockers } = host;
+  const stays = stuck.map(({ name, reason }) => `VM ${name} stays. ${reason}`);
   return (
     <>
       <code>{script ?? 'apt-get upgrade'}</code>
       {vms > 0 && `, after about ${roughDuration(migrationMs)} for ${plural(vms, 'VM')}`}
-      {[...stuck.map(({ name, reason }) => `VM ${name} stays. ${reason}`), ...blockers].map(
-        (text) => (
-          <p key={text} class="muted">
-            <Sentence text={text} />
-          </p>
-        ),
-      )}
+      <Paragraphs texts={[...stays, ...blockers]} isMuted />
     </>
   );
 }
 
 export function UpdateDialog() {
   const [body, bind] = useForm({ reboot: 'auto' as RebootChoice, allowDowntime: false });
-  const [{ plan, error }, setState] = useState<{ plan?: UpdatePlan; error?: ApiError }>({});
-  useEffect(() => {
-    setState({});
-    const abort = new AbortController();
-    void call('POST /v1/cluster/update/plan', { body }, { signal: abort.signal })
-      .then(
-        (plan) => ({ plan }),
-        (thrown: unknown) => ({ error: asApiError(thrown) }),
-      )
-      .then((state) => abort.signal.aborted || setState(state));
-    return () => abort.abort();
-  }, [body]);
+  const { data: plan, error } = useAnswer(JSON.stringify(body), (signal) =>
+    call('POST /v1/cluster/update/plan', { body }, { signal }),
+  );
   return (
     <Dialog
       title="Update the cluster"

@@ -14,7 +14,7 @@ import { DialogButton } from '../../components/dialog-button.tsx';
 import { CheckField } from '../../components/fields.tsx';
 import { Progress } from '../../components/progress.tsx';
 import { Loaded, Notice, Sentence } from '../../components/states.tsx';
-import { type Column, Table } from '../../components/table.tsx';
+import { type Column, TableCard } from '../../components/table.tsx';
 import { formatTime, plural } from '../../format.ts';
 import { DowntimeField, UpdateDialog } from './update-dialog.tsx';
 
@@ -172,18 +172,12 @@ export function Updates() {
           <Card title="Cluster update" actions={<Controls status={status} />}>
             <Summary status={status} />
           </Card>
-          <Card flush>
-            <Loaded resource={software}>
-              {(rows) => (
-                <Table
-                  label="Software of the hosts"
-                  columns={columnsOf(status)}
-                  rows={rows}
-                  rowKey={({ name }) => name}
-                />
-              )}
-            </Loaded>
-          </Card>
+          <TableCard
+            label="Software of the hosts"
+            columns={columnsOf(status)}
+            rows={software}
+            rowKey={({ name }) => name}
+          />
         </>
       )}
     </Loaded>

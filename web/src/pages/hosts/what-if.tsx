@@ -1,15 +1,15 @@
 // What would become of the VMs if hosts failed now. It only asks, and changes nothing.
 
-import { useEffect, useState } from 'preact/hooks';
+import { useState } from 'preact/hooks';
 import type { WhatIfBody, WhatIfReply } from '../../../../src/schema/cluster/capacity.ts';
 import type { ClusterReply } from '../../../../src/schema/cluster/cluster.ts';
-import { type ApiError, asApiError, call, path } from '../../api/client.ts';
+import { call, path } from '../../api/client.ts';
 import { cluster } from '../../api/live.ts';
+import { useAnswer } from '../../api/resource.ts';
 import { Badge } from '../../components/badge.tsx';
-import { Card } from '../../components/card.tsx';
 import { CheckField, SelectField } from '../../components/fields.tsx';
 import { EmptyState, Loaded, Notice, Sentence } from '../../components/states.tsx';
-import { type Column, Table } from '../../components/table.tsx';
+import { type Column, TableCard } from '../../components/table.tsx';
 import { plural } from '../../format.ts';
 import './hosts.css';
 
@@ -20,24 +20,14 @@ const maxLost = 20;
 
 /** Asks again whenever the hosts or the numbers of VMs change. */
 export function useWhatIf(request: WhatIfBody) {
-  const key = JSON.stringify(request);
   const status = cluster.value;
   const facts = JSON.stringify([
     status?.vms,
     status?.hosts.map((it) => [it.state, it.storage, it.vms, it.maintenance]),
   ]);
-  const [state, setState] = useState<{ key?: string; data?: WhatIfReply; error?: ApiError }>({});
-  useEffect(() => {
-    const stopped = new AbortController();
-    const { signal } = stopped;
-    call('POST /v1/cluster/what-if', { body: request }, { signal }).then(
-      (data) => signal.aborted || setState({ key, data }),
-      (thrown: unknown) => signal.aborted || setState({ key, error: asApiError(thrown) }),
-    );
-    return () => stopped.abort();
-  }, [key, facts]);
-  const { data, error } = state.key === key ? state : { data: undefined, error: undefined };
-  return { data, error, reload: () => {} };
+  const ask = (signal: AbortSignal) =>
+    call('POST /v1/cluster/what-if', { body: request }, { signal });
+  return useAnswer(JSON.stringify(request), ask, facts);
 }
 
 export function Outcome({ failure: { lost, lostCount, restarted } }: { failure: Failure }) {
@@ -83,15 +73,13 @@ function Outcomes({ request }: { request: WhatIfBody }) {
               These outcomes assume that it is armed.
             </Notice>
           )}
-          <Card flush>
-            <Table
-              label="Outcomes"
-              columns={columns}
-              rows={failures.toSorted((a, b) => b.lostCount - a.lostCount).slice(0, maxFailures)}
-              rowKey={({ hosts, site }) => `${site} ${hosts.join()}`}
-              empty={<EmptyState title="No such failure is possible now" />}
-            />
-          </Card>
+          <TableCard
+            label="Outcomes"
+            columns={columns}
+            rows={failures.toSorted((a, b) => b.lostCount - a.lostCount).slice(0, maxFailures)}
+            rowKey={({ hosts, site }) => `${site} ${hosts.join()}`}
+            empty={<EmptyState title="No such failure is possible now" />}
+          />
           {failures.length > maxFailures && (
             <p class="muted">
               These are the worst {maxFailures} of {failures.length}.

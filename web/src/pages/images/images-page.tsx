@@ -6,16 +6,15 @@ import type { ImageReply } from '../../../../src/schema/storage/images.ts';
 import { call } from '../../api/client.ts';
 import { Badge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
-import { Card } from '../../components/card.tsx';
 import { confirm, openDialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
 import { Page } from '../../components/page.tsx';
-import { EmptyState, Loaded } from '../../components/states.tsx';
-import { type Column, Table } from '../../components/table.tsx';
+import { EmptyState } from '../../components/states.tsx';
+import { type Column, TableCard } from '../../components/table.tsx';
+import { ActiveTasks } from '../../components/task-state.tsx';
 import { toast } from '../../components/toast.tsx';
 import { formatTime } from '../../format.ts';
 import { CreateDialog } from '../vms/create-dialog.tsx';
-import { ActiveTasks } from './active-tasks.tsx';
 import { AddImageDialog } from './add-dialog.tsx';
 import { kindNames, useImages } from './source-field.tsx';
 
@@ -116,20 +115,14 @@ export function ImagesPage() {
   );
   return (
     <Page title="Images" actions={add}>
-      <ActiveTasks kind="image.add" />
-      <Card flush>
-        <Loaded resource={images}>
-          {(rows) => (
-            <Table
-              label="Images"
-              columns={columns}
-              rows={rows}
-              rowKey={({ id }) => id}
-              empty={<EmptyState icon={Disc3} title="No images yet" />}
-            />
-          )}
-        </Loaded>
-      </Card>
+      <ActiveTasks shows={({ kind }) => kind === 'image.add'} />
+      <TableCard
+        label="Images"
+        columns={columns}
+        rows={images}
+        rowKey={({ id }) => id}
+        empty={<EmptyState icon={Disc3} title="No images yet" />}
+      />
     </Page>
   );
 }

@@ -2,7 +2,6 @@
 
 import type { ConversionReply } from '../../../../src/schema/vm/conversion.ts';
 import { Badge } from '../../components/badge.tsx';
-import { Card } from '../../components/card.tsx';
 import {
   type Bound,
   binder,
@@ -11,7 +10,7 @@ import {
   SelectField,
 } from '../../components/fields.tsx';
 import { EmptyState } from '../../components/states.tsx';
-import { type Column, Table } from '../../components/table.tsx';
+import { type Column, TableCard } from '../../components/table.tsx';
 import { type ChosenImage, ImageField } from '../../upload/image-field.tsx';
 import { knownBridges } from '../vms/settings-fields.tsx';
 import { isHardDisk, type NeededFile, openNeeded } from './import-plan.ts';
@@ -125,14 +124,12 @@ const omissionColumns: readonly Column<Omission>[] = [
 
 export function Omissions({ omissions }: Pick<ConversionReply, 'omissions'>) {
   return (
-    <Card flush title="Left out or replaced">
-      <Table
-        label="Left out or replaced"
-        columns={omissionColumns}
-        rows={omissions}
-        rowKey={({ item, reason }) => `${item}: ${reason}`}
-        empty={<EmptyState title="Nothing is left out" />}
-      />
-    </Card>
+    <TableCard
+      title="Left out or replaced"
+      columns={omissionColumns}
+      rows={omissions}
+      rowKey={({ item, reason }) => `${item}: ${reason}`}
+      empty={<EmptyState title="Nothing is left out" />}
+    />
   );
 }

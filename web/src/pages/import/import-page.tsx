@@ -9,7 +9,7 @@ import { refusal } from '../../api/session.ts';
 import { Card } from '../../components/card.tsx';
 import { FileField } from '../../components/fields.tsx';
 import { Page } from '../../components/page.tsx';
-import { EmptyState, ErrorState, Notice } from '../../components/states.tsx';
+import { EmptyCard, ErrorState, Notice } from '../../components/states.tsx';
 import { convert, ImportForm } from './import-form.tsx';
 import { readDefinition } from './import-plan.ts';
 
@@ -81,11 +81,9 @@ export function ImportPage() {
       {reason === null ? (
         <Import />
       ) : (
-        <Card flush>
-          <EmptyState icon={Lock} title="You cannot import VMs">
-            {reason}
-          </EmptyState>
-        </Card>
+        <EmptyCard icon={Lock} title="You cannot import VMs">
+          {reason}
+        </EmptyCard>
       )}
     </Page>
   );

@@ -15,7 +15,7 @@ import type { ClusterReply, WarningReply } from '../../../../src/schema/cluster/
 import type { Tone } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
 import { Card } from '../../components/card.tsx';
-import { Advice, Sentence } from '../../components/states.tsx';
+import { Advice, Paragraph } from '../../components/states.tsx';
 import { plural } from '../../format.ts';
 import { isConnected } from '../hosts/host-state.tsx';
 import { withOtherPartitions } from './other-partitions.ts';
@@ -134,9 +134,7 @@ export function Warnings({ status }: { status: ClusterReply }) {
                 aria-label={isCritical(warning) ? 'Critical' : 'Warning'}
               />
               <div>
-                <p>
-                  <Sentence text={warning.text} />
-                </p>
+                <Paragraph text={warning.text} />
                 <small class="muted">
                   <Advice text={warning.fix} actions={warning.actions} />
                 </small>

@@ -9,7 +9,7 @@ import { Badge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
 import { Card } from '../../components/card.tsx';
 import { Progress } from '../../components/progress.tsx';
-import { Loaded, Notice, Sentence } from '../../components/states.tsx';
+import { Loaded, Notice, Paragraphs } from '../../components/states.tsx';
 import { type Column, Table } from '../../components/table.tsx';
 import { toast } from '../../components/toast.tsx';
 import { plural } from '../../format.ts';
@@ -105,11 +105,7 @@ export function VmBalancing() {
               rowKey={({ vm }) => vm}
               empty={<p class="muted">{nothingToMove}</p>}
             />
-            {notes.map((note) => (
-              <p key={note} class="muted">
-                <Sentence text={note} />
-              </p>
-            ))}
+            <Paragraphs texts={notes} isMuted />
           </div>
         )}
       </Loaded>

@@ -12,7 +12,6 @@ import type { EmailReply, EmailRequestBody } from '../../../../src/schema/monito
 import { call } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { Button } from '../../components/button.tsx';
-import { Card } from '../../components/card.tsx';
 import { confirm, Dialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
 import {
@@ -24,8 +23,8 @@ import {
   useForm,
 } from '../../components/fields.tsx';
 import { toastSaved } from '../../components/saved.ts';
-import { EmptyState, Loaded } from '../../components/states.tsx';
-import { type Column, Table } from '../../components/table.tsx';
+import { EmptyState } from '../../components/states.tsx';
+import { type Column, TableCard } from '../../components/table.tsx';
 import { toast } from '../../components/toast.tsx';
 import { Deliveries } from './deliveries.tsx';
 import { EventsField, selectorsIn } from './events-field.tsx';
@@ -169,26 +168,17 @@ const columns: readonly Column<EmailReply>[] = [
 export function EmailNotifications() {
   const notifications = useResource('GET /v1/email-notifications', {});
   return (
-    <Card
-      flush
+    <TableCard
       title="E-mail notifications"
       actions={
         <DialogButton icon={Plus} dialog={<CreateDialog />}>
           Add notification
         </DialogButton>
       }
-    >
-      <Loaded resource={notifications}>
-        {(rows) => (
-          <Table
-            label="E-mail notifications"
-            columns={columns}
-            rows={rows}
-            rowKey={({ name }) => name}
-            empty={<EmptyState icon={Mail} title="No e-mail notifications" />}
-          />
-        )}
-      </Loaded>
-    </Card>
+      columns={columns}
+      rows={notifications}
+      rowKey={({ name }) => name}
+      empty={<EmptyState icon={Mail} title="No e-mail notifications" />}
+    />
   );
 }

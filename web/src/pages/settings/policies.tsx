@@ -9,7 +9,6 @@ import { cluster } from '../../api/live.ts';
 import { useResource } from '../../api/resource.ts';
 import { Badge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
-import { Card } from '../../components/card.tsx';
 import { confirm, Dialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
 import {
@@ -19,8 +18,7 @@ import {
   TextField,
   useForm,
 } from '../../components/fields.tsx';
-import { Loaded } from '../../components/states.tsx';
-import { type Column, Table } from '../../components/table.tsx';
+import { type Column, TableCard } from '../../components/table.tsx';
 import { plural } from '../../format.ts';
 import { given } from '../../given.ts';
 
@@ -140,12 +138,13 @@ export function Policies() {
     </DialogButton>
   );
   return (
-    <Card flush title="Storage policies" actions={create}>
-      <Loaded resource={policies}>
-        {(rows) => (
-          <Table label="Policies" columns={columns} rows={rows} rowKey={({ name }) => name} />
-        )}
-      </Loaded>
-    </Card>
+    <TableCard
+      title="Storage policies"
+      actions={create}
+      label="Policies"
+      columns={columns}
+      rows={policies}
+      rowKey={({ name }) => name}
+    />
   );
 }

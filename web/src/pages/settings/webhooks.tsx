@@ -5,13 +5,12 @@ import type { WebhookReply } from '../../../../src/schema/monitoring/webhooks.ts
 import { call } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { Button } from '../../components/button.tsx';
-import { Card } from '../../components/card.tsx';
 import { confirm, Dialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
 import { TextField, useForm } from '../../components/fields.tsx';
 import { toastSaved } from '../../components/saved.ts';
-import { EmptyState, Loaded } from '../../components/states.tsx';
-import { type Column, Table } from '../../components/table.tsx';
+import { EmptyState } from '../../components/states.tsx';
+import { type Column, TableCard } from '../../components/table.tsx';
 import { toast } from '../../components/toast.tsx';
 import { Deliveries } from './deliveries.tsx';
 import { EventsField, selectorsIn } from './events-field.tsx';
@@ -87,18 +86,13 @@ export function Webhooks() {
     </EmptyState>
   );
   return (
-    <Card flush title="Webhooks" actions={add}>
-      <Loaded resource={webhooks}>
-        {(rows) => (
-          <Table
-            label="Webhooks"
-            columns={columns}
-            rows={rows}
-            rowKey={({ name }) => name}
-            empty={empty}
-          />
-        )}
-      </Loaded>
-    </Card>
+    <TableCard
+      title="Webhooks"
+      actions={add}
+      columns={columns}
+      rows={webhooks}
+      rowKey={({ name }) => name}
+      empty={empty}
+    />
   );
 }

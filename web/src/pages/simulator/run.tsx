@@ -4,7 +4,7 @@ import { useEffect, useState } from 'preact/hooks';
 import { Button } from '../../components/button.tsx';
 import { Card } from '../../components/card.tsx';
 import { Progress } from '../../components/progress.tsx';
-import { Notice } from '../../components/states.tsx';
+import { Alert, Notice } from '../../components/states.tsx';
 import { ClusterPicture } from '../../picture/cluster-picture.tsx';
 import { Player } from './player.tsx';
 import type { WorkerReply } from './recording.ts';
@@ -20,11 +20,9 @@ export function Run({ text }: { text: string }) {
   if (isStopped) return <Notice title="The simulation was stopped" />;
   if (reply?.kind === 'failed') {
     return (
-      <div role="alert">
-        <Notice tone="danger" title="The scenario cannot run">
-          <pre class="sim-problems">{reply.message}</pre>
-        </Notice>
-      </div>
+      <Alert title="The scenario cannot run">
+        <pre class="sim-problems">{reply.message}</pre>
+      </Alert>
     );
   }
   const progress = reply?.kind === 'progress' ? reply : null;

@@ -7,7 +7,7 @@ import { path } from '../../api/client.ts';
 import { Button } from '../../components/button.tsx';
 import { SelectField, TextAreaField } from '../../components/fields.tsx';
 import { Page } from '../../components/page.tsx';
-import { Sentence } from '../../components/states.tsx';
+import { Paragraphs, Sentence } from '../../components/states.tsx';
 import { Run } from './run.tsx';
 import { descriptionOf, scenarios } from './scenarios.ts';
 import './simulator.css';
@@ -66,11 +66,7 @@ function Scenario({
         </>
       ) : (
         <div class="sim-description muted">
-          {descriptionOf(run.text).map((paragraph) => (
-            <p key={paragraph}>
-              <Sentence text={paragraph} />
-            </p>
-          ))}
+          <Paragraphs texts={descriptionOf(run.text)} />
         </div>
       )}
       <Run key={run.count} text={run.text} />

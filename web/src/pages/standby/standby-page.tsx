@@ -6,14 +6,13 @@ import { call } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { Badge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
-import { Card } from '../../components/card.tsx';
 import { openDialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
 import { Page } from '../../components/page.tsx';
-import { EmptyState, Loaded } from '../../components/states.tsx';
-import { type Column, Table } from '../../components/table.tsx';
+import { EmptyState } from '../../components/states.tsx';
+import { type Column, TableCard } from '../../components/table.tsx';
+import { ActiveTasks } from '../../components/task-state.tsx';
 import { formatDuration, formatTime } from '../../format.ts';
-import { ActiveTasks } from '../images/active-tasks.tsx';
 import { reportTask } from '../vms/change-report.ts';
 import { PromotionButtons } from './promotion-dialogs.tsx';
 import { AddDialog, askToRemove, SettingsDialog, type Subject } from './standby-dialogs.tsx';
@@ -154,31 +153,22 @@ export function StandbyPage() {
       }
     >
       {['add', 'test', 'promote', 'demote'].map((verb) => (
-        <ActiveTasks key={verb} kind={`standby.${verb}`} />
+        <ActiveTasks key={verb} shows={({ kind }) => kind === `standby.${verb}`} />
       ))}
-      <Card flush>
-        <Loaded resource={standbys}>
-          {(rows) => (
-            <Table
-              label="Standby VMs"
-              columns={[...columns, actions]}
-              rows={rows}
-              rowKey={({ vm }) => vm}
-              empty={empty}
-            />
-          )}
-        </Loaded>
-      </Card>
+      <TableCard
+        label="Standby VMs"
+        columns={[...columns, actions]}
+        rows={standbys}
+        rowKey={({ vm }) => vm}
+        empty={empty}
+      />
       {tags.length > 0 && (
-        <Card title="Followed tags" flush>
-          <Table
-            label="Followed tags"
-            columns={[...tagColumns, actions]}
-            rows={tags}
-            rowKey={({ tag }) => tag}
-            empty={null}
-          />
-        </Card>
+        <TableCard
+          title="Followed tags"
+          columns={[...tagColumns, actions]}
+          rows={tags}
+          rowKey={({ tag }) => tag}
+        />
       )}
     </Page>
   );

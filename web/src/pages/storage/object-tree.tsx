@@ -5,14 +5,14 @@ import type { ComponentChildren } from 'preact';
 import { roundSize } from '../../../../src/model/quantities.ts';
 import type { ObjectReply } from '../../../../src/schema/storage/storage.ts';
 import { path } from '../../api/client.ts';
-import { Badge, type Tone } from '../../components/badge.tsx';
+import { badge, type Word } from '../../components/badge.tsx';
 import { Progress } from '../../components/progress.tsx';
 import { formatDuration, plural } from '../../format.ts';
 
 type Component = ObjectReply['components'][number];
 type State = Component['state'] | ObjectReply['votes'][number]['state'];
 
-const states: Readonly<Record<State, readonly [string, Tone]>> = {
+const states: Readonly<Record<State, Word>> = {
   active: ['Active', 'good'],
   reachable: ['Active', 'good'],
   resyncing: ['Resyncing', 'info'],
@@ -43,7 +43,7 @@ function Node(props: {
             </>
           )}
         </span>
-        {state && <Badge tone={states[state][1]}>{states[state][0]}</Badge>}
+        {state && badge(states[state])}
         {note && <small class="muted">{note}</small>}
       </div>
       {children && <ul>{children}</ul>}

@@ -8,11 +8,11 @@ import { roundSize } from '../../../../src/model/quantities.ts';
 import type { ObjectReply } from '../../../../src/schema/storage/storage.ts';
 import { path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
-import { Badge } from '../../components/badge.tsx';
+import { Badge, badge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
 import { Card, Facts } from '../../components/card.tsx';
 import { CheckField } from '../../components/fields.tsx';
-import { EmptyState, Loaded, Sentence } from '../../components/states.tsx';
+import { EmptyState, Loaded, Paragraphs, Sentence } from '../../components/states.tsx';
 import { plural } from '../../format.ts';
 import { ObjectTree, Resync } from './object-tree.tsx';
 import './storage.css';
@@ -57,14 +57,7 @@ function ObjectFacts({ object }: { object: ObjectReply }) {
             .join(', '),
         ],
         !accessible.accessible && ['Inaccessible', <Sentence text={accessible.text} />],
-        problems.length > 0 && [
-          'Problems',
-          problems.map((text) => (
-            <p key={text}>
-              <Sentence text={text} />
-            </p>
-          )),
-        ],
+        problems.length > 0 && ['Problems', <Paragraphs texts={problems} />],
         object.unreadableBytes > 0 && [
           'Unreadable',
           object.unreadableRanges.map((one) => `${one.length} bytes at ${one.offset}`).join(', '),
@@ -77,7 +70,6 @@ function ObjectFacts({ object }: { object: ObjectReply }) {
 
 function ObjectRow({ object, startsOpen }: { object: ObjectReply; startsOpen: boolean }) {
   const [isOpen, setOpen] = useState(startsOpen);
-  const [state, tone] = ranks[rankOf(object)];
   const hosts = object.kind === 'disk' ? object.components.map(({ host }) => host) : object.voters;
   return (
     <li class="object">
@@ -86,7 +78,7 @@ function ObjectRow({ object, startsOpen }: { object: ObjectReply; startsOpen: bo
         <strong>{nameOf(object)}</strong>
         <span class="muted">{object.kind === 'disk' && roundSize(object.sizeBytes)}</span>
         <span class="muted">{[...new Set(hosts)].join(', ')}</span>
-        <Badge tone={tone}>{state}</Badge>
+        {badge(ranks[rankOf(object)])}
       </button>
       {object.resync && <Resync name={nameOf(object)} resync={object.resync} />}
       {isOpen && (

@@ -4,7 +4,7 @@ import { roundSize } from '../../../../src/model/quantities.ts';
 import type { StorageReply } from '../../../../src/schema/storage/ceph.ts';
 import { call } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
-import { Badge } from '../../components/badge.tsx';
+import { Badge, badge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
 import { Card, Facts } from '../../components/card.tsx';
 import { confirm, Dialog } from '../../components/dialog.tsx';
@@ -113,13 +113,12 @@ function Actions({ storage: { name, type, isDefault, disks } }: { storage: Stora
 
 function StorageCard({ storage }: { storage: StorageReply }) {
   const { name, storedBytes, availableBytes, hosts, vms } = storage;
-  const [state, tone] = states[storage.state];
   const usable = hosts.filter((host) => host.state === 'ok');
   return (
     <Card title={name} actions={<Actions storage={storage} />}>
       <Facts
         items={[
-          ['State', <Badge tone={tone}>{state}</Badge>],
+          ['State', badge(states[storage.state])],
           [
             'Type',
             storage.type === 'ceph'

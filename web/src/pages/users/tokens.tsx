@@ -12,12 +12,11 @@ import { useResource } from '../../api/resource.ts';
 import { type Role, session } from '../../api/session.ts';
 import { Badge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
-import { Card } from '../../components/card.tsx';
 import { confirm, Dialog } from '../../components/dialog.tsx';
 import { SelectField, TextField, useForm } from '../../components/fields.tsx';
 import { toastSaved } from '../../components/saved.ts';
-import { EmptyState, Loaded, Notice, Sentence } from '../../components/states.tsx';
-import { type Column, Table } from '../../components/table.tsx';
+import { EmptyState, Notice, Paragraph } from '../../components/states.tsx';
+import { type Column, TableCard } from '../../components/table.tsx';
 import { toast } from '../../components/toast.tsx';
 import { formatTime, plural } from '../../format.ts';
 import { RoleField } from './user-dialogs.tsx';
@@ -97,9 +96,7 @@ function SecretDialog({
   const copy = () => navigator.clipboard.writeText(token).then(() => toast('Copied the token'));
   return (
     <Dialog title={`Token ${name}`} onClose={onClose}>
-      <p>
-        <Sentence text="Copy it now: it is not shown again. Send it as `Authorization: Bearer TOKEN`." />
-      </p>
+      <Paragraph text="Copy it now: it is not shown again. Send it as `Authorization: Bearer TOKEN`." />
       <code>{token}</code>
       <Button icon={Copy} onClick={copy}>
         Copy
@@ -161,30 +158,23 @@ export function Tokens({ users }: { users: readonly UserReply[] }) {
   const [isCreating, setCreating] = useState(false);
   const [issued, setIssued] = useState<IssuedTokenReply | null>(null);
   return (
-    <Card
-      flush
-      title="API tokens and logins"
-      actions={
-        <Button icon={Plus} onClick={() => setCreating(true)}>
-          Create token
-        </Button>
-      }
-    >
-      <Loaded resource={tokens}>
-        {(rows) => (
-          <Table
-            label="API tokens and logins"
-            columns={columns}
-            rows={rows}
-            rowKey={({ id }) => id}
-            empty={<EmptyState icon={KeyRound} title="No tokens" />}
-          />
-        )}
-      </Loaded>
+    <>
+      <TableCard
+        title="API tokens and logins"
+        actions={
+          <Button icon={Plus} onClick={() => setCreating(true)}>
+            Create token
+          </Button>
+        }
+        columns={columns}
+        rows={tokens}
+        rowKey={({ id }) => id}
+        empty={<EmptyState icon={KeyRound} title="No tokens" />}
+      />
       {isCreating && (
         <CreateDialog users={users} onCreated={setIssued} onClose={() => setCreating(false)} />
       )}
       {issued && !isCreating && <SecretDialog issued={issued} onClose={() => setIssued(null)} />}
-    </Card>
+    </>
   );
 }

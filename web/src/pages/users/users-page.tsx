@@ -8,12 +8,11 @@ import { useResource } from '../../api/resource.ts';
 import { session } from '../../api/session.ts';
 import { Badge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
-import { Card } from '../../components/card.tsx';
 import { confirm, openDialog } from '../../components/dialog.tsx';
 import { Page } from '../../components/page.tsx';
 import { toastSaved } from '../../components/saved.ts';
-import { Loaded, Notice } from '../../components/states.tsx';
-import { type Column, Table } from '../../components/table.tsx';
+import { Notice } from '../../components/states.tsx';
+import { type Column, TableCard } from '../../components/table.tsx';
 import { formatTime } from '../../format.ts';
 import { OwnSecondFactor } from './own-second-factor.tsx';
 import { Tokens } from './tokens.tsx';
@@ -128,13 +127,7 @@ export function UsersPage() {
   return (
     <Page title="Users" actions={actions}>
       {isAdmin ? (
-        <Card flush>
-          <Loaded resource={users}>
-            {(rows) => (
-              <Table label="Users" columns={columns} rows={rows} rowKey={({ id }) => id} />
-            )}
-          </Loaded>
-        </Card>
+        <TableCard label="Users" columns={columns} rows={users} rowKey={({ id }) => id} />
       ) : (
         <Notice>Only an admin can list and change users. These are your own tokens.</Notice>
       )}

@@ -13,12 +13,12 @@ import {
   TextField,
   useForm,
 } from '../../components/fields.tsx';
+import { ActiveTasks } from '../../components/task-state.tsx';
 import { toast, toastError } from '../../components/toast.tsx';
 import { given } from '../../given.ts';
 import { type Image } from '../../upload/image.ts';
 import { importVm, type Uploaded } from '../../upload/import.ts';
 import { UploadProgress } from '../../upload/upload-progress.tsx';
-import { ActiveTasks } from '../images/active-tasks.tsx';
 import { contentOf, type Source, SourceField } from '../images/source-field.tsx';
 import {
   type Card,
@@ -145,7 +145,9 @@ export function CreateDialog({ image: chosen = null }: { image?: Source }) {
       onSubmit={create}
     >
       {contentOf(form.chosen)?.upload === null && (
-        <ActiveTasks kind="vm.create" vmName={form.settings.name} />
+        <ActiveTasks
+          shows={({ kind, vmName }) => kind === 'vm.create' && vmName === form.settings.name}
+        />
       )}
       {uploaded && <UploadProgress uploaded={uploaded} />}
       <div class="stack" style={{ display: uploaded === null ? undefined : 'none' }}>

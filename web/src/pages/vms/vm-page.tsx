@@ -2,6 +2,7 @@
 
 import { useEffect } from 'preact/hooks';
 import { shownVm } from '../../api/session.ts';
+import { badge } from '../../components/badge.tsx';
 import './vms.css';
 import { Lock } from 'lucide-preact';
 import { ErrorBoundary, lazy, useRoute } from 'preact-iso';
@@ -9,12 +10,11 @@ import type { VmDetailReply } from '../../../../src/schema/vm/vm.ts';
 import { path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { refusal } from '../../api/session.ts';
-import { Card } from '../../components/card.tsx';
 import { Page, Tabs } from '../../components/page.tsx';
-import { EmptyState, Loaded } from '../../components/states.tsx';
+import { EmptyCard, Loaded } from '../../components/states.tsx';
 import { VmTimeline } from '../../timeline/vm-timeline.tsx';
 import { VmActions } from './vm-actions.tsx';
-import { badge, protectionOf, stateOf } from './vm-state.tsx';
+import { protectionOf, stateOf } from './vm-state.tsx';
 import { VmSummary } from './vm-summary.tsx';
 
 const SerialConsole = lazy(
@@ -48,11 +48,9 @@ function Tab({ vm, tab }: { vm: VmDetailReply; tab: string }) {
   const reason = refusal('GET /v1/vms/:vm/console');
   if (reason === null) return tab === 'console' ? <SerialConsole vm={vm.id} /> : <Screen vm={vm} />;
   return (
-    <Card flush>
-      <EmptyState icon={Lock} title="You cannot use this console">
-        {reason}
-      </EmptyState>
-    </Card>
+    <EmptyCard icon={Lock} title="You cannot use this console">
+      {reason}
+    </EmptyCard>
   );
 }
 

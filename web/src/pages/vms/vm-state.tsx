@@ -3,9 +3,7 @@
 import { Fragment } from 'preact';
 import { capitalised, protectionWords } from '../../../../src/model/text/state-words.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
-import { Badge, type Tone } from '../../components/badge.tsx';
-
-type Word = readonly [string, Tone];
+import type { Word } from '../../components/badge.tsx';
 
 const powers: Readonly<Record<VmReply['power'], Word>> = {
   running: ['Running', 'good'],
@@ -52,8 +50,6 @@ export function safetyOf(vm: VmReply): Word {
     ? protectionOf(vm)
     : storage;
 }
-
-export const badge = ([word, tone]: Word) => <Badge tone={tone}>{word}</Badge>;
 
 export function Tags({ vm }: { vm: VmReply }) {
   return (vm.spec.tags ?? []).map((tag) => (

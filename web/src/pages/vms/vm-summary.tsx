@@ -11,18 +11,19 @@ import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { call, path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { isMember } from '../../api/session.ts';
+import { badge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
 import { Card, Facts } from '../../components/card.tsx';
 import { Progress } from '../../components/progress.tsx';
-import { FindingAdvice, Loaded, Notice, Sentence } from '../../components/states.tsx';
+import { FindingAdvice, Loaded, Notice, Paragraph, Sentence } from '../../components/states.tsx';
+import { ActiveTasks } from '../../components/task-state.tsx';
 import { formatTime, plural } from '../../format.ts';
 import { LastBackup, LastTested } from '../backups/backup-ages.tsx';
 import { pendingText } from './change-report.ts';
 import { rulesOf } from './form-values.ts';
 import { isDrive } from './hardware/disk-values.ts';
 import { firmwareText } from './hardware/machine-values.ts';
-import { badge, storageOf, Tags } from './vm-state.tsx';
-import { VmTasks } from './vm-tasks.tsx';
+import { storageOf, Tags } from './vm-state.tsx';
 
 const VmCharts = lazy(async () => (await import('../../charts/load-charts.tsx')).VmCharts);
 
@@ -51,11 +52,7 @@ function Why({ why }: { why: VmExplanationReply }) {
                   {text !== why.summary && <strong>{text}</strong>}{' '}
                   {since !== null && <span class="muted">Since {formatTime(since)}.</span>}
                 </p>
-                {details.length > 0 && (
-                  <p class="muted">
-                    <Sentence text={details.join(' ')} />
-                  </p>
-                )}
+                {details.length > 0 && <Paragraph text={details.join(' ')} isMuted />}
                 {next !== null && (
                   <p>
                     Next: <Sentence text={next} />
@@ -125,7 +122,10 @@ export function VmSummary({ vm }: { vm: VmReply }) {
     <>
       <Loaded resource={why}>{(reply) => <Why why={reply} />}</Loaded>
       {vm.migration && <Migration migration={vm.migration} />}
-      <VmTasks vm={vm} kinds={/^vm\.(clone|suspend|resume)$|^backup\.create$/} />
+      <ActiveTasks
+        vm={vm.id}
+        shows={({ kind }) => /^vm\.(clone|suspend|resume)$|^backup\.create$/.test(kind)}
+      />
       {spec.description !== undefined && (
         <Card title="Description">
           <p class="vm-description">{spec.description}</p>

@@ -7,11 +7,10 @@ import type { BackupJobReply as Job, JobVmReply } from '../../../../../src/schem
 import { call } from '../../../api/client.ts';
 import { useResource } from '../../../api/resource.ts';
 import { Button } from '../../../components/button.tsx';
-import { Card } from '../../../components/card.tsx';
 import { confirm } from '../../../components/dialog.tsx';
 import { DialogButton } from '../../../components/dialog-button.tsx';
 import { EmptyState } from '../../../components/states.tsx';
-import { type Column, Table } from '../../../components/table.tsx';
+import { type Column, TableCard } from '../../../components/table.tsx';
 import { toast } from '../../../components/toast.tsx';
 import { timeOrDash } from '../../../format.ts';
 import {
@@ -105,15 +104,14 @@ const memberColumns: readonly Column<Member>[] = [
 function JobVms({ job, onClose }: { job: Job; onClose: () => void }) {
   const rank = ({ state, error }: Member): number => Number(error === null && state !== 'missed');
   return (
-    <Card flush title={`VMs of job ${job.name}`} actions={<Button onClick={onClose}>Hide</Button>}>
-      <Table
-        label={`VMs of job ${job.name}`}
-        columns={[vmColumn, ...memberColumns]}
-        rows={membersOf(job).sort((a, b) => rank(a) - rank(b))}
-        rowKey={({ vm }) => vm}
-        empty={<EmptyState icon={CalendarClock} title="It covers no VM" />}
-      />
-    </Card>
+    <TableCard
+      title={`VMs of job ${job.name}`}
+      actions={<Button onClick={onClose}>Hide</Button>}
+      columns={[vmColumn, ...memberColumns]}
+      rows={membersOf(job).sort((a, b) => rank(a) - rank(b))}
+      rowKey={({ vm }) => vm}
+      empty={<EmptyState icon={CalendarClock} title="It covers no VM" />}
+    />
   );
 }
 
@@ -152,19 +150,18 @@ export function Jobs({ jobs }: { jobs: readonly Job[] }) {
   );
   return (
     <>
-      <Card flush title="Jobs" actions={add}>
-        <Table
-          label="Jobs"
-          columns={columns}
-          rows={jobs}
-          rowKey={({ name }) => name}
-          empty={
-            <EmptyState icon={CalendarClock} title="No jobs">
-              A job backs up many VMs, also those that are created later.
-            </EmptyState>
-          }
-        />
-      </Card>
+      <TableCard
+        title="Jobs"
+        actions={add}
+        columns={columns}
+        rows={jobs}
+        rowKey={({ name }) => name}
+        empty={
+          <EmptyState icon={CalendarClock} title="No jobs">
+            A job backs up many VMs, also those that are created later.
+          </EmptyState>
+        }
+      />
       {shown && <JobVms job={shown} onClose={() => show(null)} />}
     </>
   );
@@ -175,14 +172,12 @@ export function JobsOfVm({ jobs }: { jobs: readonly Job[] }) {
   const jobColumn: Column<Member> = { header: 'Job', cell: ({ job }) => <JobName job={job} /> };
   return (
     jobs.length > 0 && (
-      <Card flush title="Jobs">
-        <Table
-          label="Jobs"
-          columns={[jobColumn, ...memberColumns]}
-          rows={jobs.flatMap(membersOf)}
-          rowKey={({ job }) => job.name}
-        />
-      </Card>
+      <TableCard
+        title="Jobs"
+        columns={[jobColumn, ...memberColumns]}
+        rows={jobs.flatMap(membersOf)}
+        rowKey={({ job }) => job.name}
+      />
     )
   );
 }

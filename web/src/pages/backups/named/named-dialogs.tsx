@@ -26,7 +26,7 @@ import {
   TextField,
   useForm,
 } from '../../../components/fields.tsx';
-import { Sentence } from '../../../components/states.tsx';
+import { Paragraph, Sentence } from '../../../components/states.tsx';
 import { toast } from '../../../components/toast.tsx';
 import { plural } from '../../../format.ts';
 import { type NamedForm, namedFormOf, settingsOf } from './repository-form.ts';
@@ -182,9 +182,7 @@ export function CheckDialog(props: {
           <Badge tone={problem ? 'danger' : 'good'}>{problem ? 'Failed' : 'OK'}</Badge>{' '}
           {backups !== null && plural(backups, 'backup')}
           {freeBytes !== null && `, ${roundSize(freeBytes)} free`}
-          <p class="muted">
-            <Sentence text={problem ? `${problem}. ${hint}` : notes.join(' ')} />
-          </p>
+          <Paragraph text={problem ? `${problem}. ${hint}` : notes.join(' ')} isMuted />
         </div>
       ))}
       {props.result.warnings?.map((text) => (

@@ -12,7 +12,7 @@ import { Button } from '../../../components/button.tsx';
 import { Card } from '../../../components/card.tsx';
 import { Page } from '../../../components/page.tsx';
 import { Progress } from '../../../components/progress.tsx';
-import { EmptyState, Notice } from '../../../components/states.tsx';
+import { Alert, EmptyState, Notice } from '../../../components/states.tsx';
 import type { PlayableCase } from '../recording.ts';
 import { Run } from '../run.tsx';
 import { rehearseAll } from './pool.ts';
@@ -101,13 +101,7 @@ export function RehearsalPage() {
       subtitle="Tries failures on a simulated copy of this cluster, in your browser. Nothing is changed."
       actions={action}
     >
-      {error !== null && (
-        <div role="alert">
-          <Notice tone="danger" title="The rehearsal failed">
-            {error}
-          </Notice>
-        </div>
-      )}
+      {error !== null && <Alert title="The rehearsal failed">{error}</Alert>}
       {notes.map((note) => (
         <Notice key={note} tone="warning" title={note} />
       ))}

@@ -11,9 +11,8 @@ import {
 import { path } from '../../../api/client.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { Button } from '../../../components/button.tsx';
-import { Card } from '../../../components/card.tsx';
 import { EmptyState, FindingAdvice, Notice } from '../../../components/states.tsx';
-import { type Column, Table } from '../../../components/table.tsx';
+import { type Column, TableCard } from '../../../components/table.tsx';
 import { formatDuration } from '../../../format.ts';
 
 const time = (ms: number | null) => (ms === null ? '–' : formatDuration(ms));
@@ -52,11 +51,7 @@ export function CaseTable({
       ),
     },
   ];
-  return (
-    <Card flush>
-      <Table label="Cases" columns={columns} rows={cases} rowKey={({ id }) => id} />
-    </Card>
-  );
+  return <TableCard label="Cases" columns={columns} rows={cases} rowKey={({ id }) => id} />;
 }
 
 const vmColumns: readonly Column<RehearsedVm>[] = [
@@ -74,15 +69,13 @@ const vmColumns: readonly Column<RehearsedVm>[] = [
 
 export function VmTable({ result }: { result: RehearsedCase }) {
   return (
-    <Card flush title="Affected VMs">
-      <Table
-        label="Affected VMs"
-        columns={vmColumns}
-        rows={result.vms.filter(({ outcome }) => outcome !== 'unaffected')}
-        rowKey={({ name }) => name}
-        empty={<EmptyState title="No VM is affected" />}
-      />
-    </Card>
+    <TableCard
+      title="Affected VMs"
+      columns={vmColumns}
+      rows={result.vms.filter(({ outcome }) => outcome !== 'unaffected')}
+      rowKey={({ name }) => name}
+      empty={<EmptyState title="No VM is affected" />}
+    />
   );
 }
 

@@ -6,10 +6,9 @@ import { roundSize } from '../../../../../src/model/quantities.ts';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { Button } from '../../../components/button.tsx';
-import { Card } from '../../../components/card.tsx';
 import { openDialog } from '../../../components/dialog.tsx';
 import { DialogButton } from '../../../components/dialog-button.tsx';
-import { type Column, Table } from '../../../components/table.tsx';
+import { type Column, TableCard } from '../../../components/table.tsx';
 import { DriveButton, InsertDialog } from '../../images/insert-dialog.tsx';
 import {
   AddDiskDialog,
@@ -89,8 +88,12 @@ export function Disks({ vm }: { vm: VmReply }) {
   );
   const rows = vm.spec.disks.filter(isDrive);
   return (
-    <Card flush title="Disks" actions={add}>
-      <Table label="Disks" columns={columns} rows={rows} rowKey={({ name }) => name} />
-    </Card>
+    <TableCard
+      title="Disks"
+      actions={add}
+      columns={columns}
+      rows={rows}
+      rowKey={({ name }) => name}
+    />
   );
 }

@@ -8,10 +8,10 @@ import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import { Card, Facts } from '../../../components/card.tsx';
 import { DialogButton } from '../../../components/dialog-button.tsx';
 import { Notice } from '../../../components/states.tsx';
+import { ActiveTasks } from '../../../components/task-state.tsx';
 import { plural } from '../../../format.ts';
 import { pendingText } from '../change-report.ts';
 import { EditDialog } from '../vm-dialogs.tsx';
-import { VmTasks } from '../vm-tasks.tsx';
 import { CloudInitCard } from './cloud-init.tsx';
 import { Disks } from './disks.tsx';
 import { firmwareText, formKeys } from './machine-values.ts';
@@ -88,7 +88,7 @@ export function HardwareTab({ vm }: { vm: VmReply }) {
   return (
     <>
       {pending !== '' && <Notice>Changes to {pending} wait for the next start or reboot.</Notice>}
-      <VmTasks vm={vm} kinds={/^(disk|cdrom)\./} />
+      <ActiveTasks vm={vm.id} shows={({ kind }) => /^(disk|cdrom)\./.test(kind)} />
       <Disks vm={vm} />
       <NetworkCards vm={vm} />
       <Machine vm={vm} />

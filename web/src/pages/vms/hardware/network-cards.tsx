@@ -5,12 +5,11 @@ import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import { call } from '../../../api/client.ts';
 import { refusal } from '../../../api/session.ts';
 import { Button } from '../../../components/button.tsx';
-import { Card } from '../../../components/card.tsx';
 import { confirm, Dialog } from '../../../components/dialog.tsx';
 import { DialogButton } from '../../../components/dialog-button.tsx';
 import { SelectField, TextField, useForm } from '../../../components/fields.tsx';
 import { EmptyState } from '../../../components/states.tsx';
-import { type Column, Table } from '../../../components/table.tsx';
+import { type Column, TableCard } from '../../../components/table.tsx';
 import { given } from '../../../given.ts';
 import { reportChange } from '../change-report.ts';
 import { attachment, userNetwork } from '../form-values.ts';
@@ -101,14 +100,13 @@ export function NetworkCards({ vm }: { vm: VmReply }) {
     </DialogButton>
   );
   return (
-    <Card flush title="Network cards" actions={add}>
-      <Table
-        label="Network cards"
-        columns={columns}
-        rows={vm.spec.nics ?? []}
-        rowKey={({ name }) => name}
-        empty={<EmptyState title="No network cards" />}
-      />
-    </Card>
+    <TableCard
+      title="Network cards"
+      actions={add}
+      columns={columns}
+      rows={vm.spec.nics ?? []}
+      rowKey={({ name }) => name}
+      empty={<EmptyState title="No network cards" />}
+    />
   );
 }

@@ -7,9 +7,8 @@ import { type ApiError, asApiError, path } from '../../../api/client.ts';
 import { session } from '../../../api/session.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { Button } from '../../../components/button.tsx';
-import { Card } from '../../../components/card.tsx';
 import { Advice, Sentence } from '../../../components/states.tsx';
-import { type Column, Table } from '../../../components/table.tsx';
+import { type Column, TableCard } from '../../../components/table.tsx';
 
 const maxAtOnce = 8;
 
@@ -128,14 +127,14 @@ export function Batches({ onSelect }: { onSelect: (ids: ReadonlySet<string>) => 
     const rows = (Object.keys(tones) as State[]).flatMap((state) => having(batch, state));
     return (
       <div key={batch} class="vm-batch">
-        <Card flush title={titleOf(batch)} actions={actions}>
-          <Table
-            label={`Results: ${batch.action}`}
-            columns={columns}
-            rows={rows}
-            rowKey={({ vm }) => vm.id}
-          />
-        </Card>
+        <TableCard
+          title={titleOf(batch)}
+          actions={actions}
+          label={`Results: ${batch.action}`}
+          columns={columns}
+          rows={rows}
+          rowKey={({ vm }) => vm.id}
+        />
       </div>
     );
   });

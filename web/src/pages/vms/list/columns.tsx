@@ -4,11 +4,12 @@ import { roundSize } from '../../../../../src/model/quantities.ts';
 import type { ClusterLoadReply } from '../../../../../src/schema/monitoring/stats.ts';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import { path } from '../../../api/client.ts';
+import { badge } from '../../../components/badge.tsx';
 import { Progress } from '../../../components/progress.tsx';
 import type { Column } from '../../../components/table.tsx';
 import { plural } from '../../../format.ts';
 import { LastBackup } from '../../backups/backup-ages.tsx';
-import { badge, safetyOf, stateOf } from '../vm-state.tsx';
+import { safetyOf, stateOf } from '../vm-state.tsx';
 
 /** What the guest agent reports, or else the static addresses that cloud-init sets. */
 export function addressesOf({ addresses, spec }: VmReply): readonly string[] {

@@ -5,14 +5,13 @@ import type { SnapshotReply } from '../../../../../src/schema/vm/snapshots.ts';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import { Badge } from '../../../components/badge.tsx';
 import { Button } from '../../../components/button.tsx';
-import { Card } from '../../../components/card.tsx';
 import { openDialog } from '../../../components/dialog.tsx';
 import { DialogButton } from '../../../components/dialog-button.tsx';
 import { EmptyState } from '../../../components/states.tsx';
-import { type Column, Table } from '../../../components/table.tsx';
+import { type Column, TableCard } from '../../../components/table.tsx';
+import { ActiveTasks } from '../../../components/task-state.tsx';
 import { formatTime } from '../../../format.ts';
 import { CloneDialog } from '../clone/clone-dialog.tsx';
-import { VmTasks } from '../vm-tasks.tsx';
 import { askToRemoveSnapshot, askToRevert, TakeSnapshotDialog } from './snapshot-dialogs.tsx';
 
 const busyStates = { creating: 'Creating', reverting: 'Reverting', removing: 'Removing' };
@@ -94,21 +93,19 @@ export function SnapshotsTab({ vm }: { vm: VmReply }) {
   );
   return (
     <>
-      <VmTasks vm={vm} kinds={/^snapshot\.|^vm\.clone$/} />
-      <Card flush title="Snapshots" actions={take}>
-        {snapshots.length > 0 ? (
-          <Table
-            label="Snapshots"
-            columns={columns}
-            rows={snapshots}
-            rowKey={({ id }) => `${id}`}
-          />
-        ) : (
+      <ActiveTasks vm={vm.id} shows={({ kind }) => /^snapshot\.|^vm\.clone$/.test(kind)} />
+      <TableCard
+        title="Snapshots"
+        actions={take}
+        columns={columns}
+        rows={snapshots}
+        rowKey={({ id }) => `${id}`}
+        empty={
           <EmptyState icon={Camera} title="No snapshots">
             Take one before a change that you may want to undo.
           </EmptyState>
-        )}
-      </Card>
+        }
+      />
     </>
   );
 }
