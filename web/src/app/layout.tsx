@@ -64,12 +64,11 @@ export function Layout({ children }: { children: ComponentChildren }) {
             </small>
           </div>
           <Button
-            variant="quiet"
             icon={isDark.value ? Sun : Moon}
             label={isDark.value ? 'Use the light theme' : 'Use the dark theme'}
             onClick={toggleTheme}
           />
-          <Button variant="quiet" icon={LogOut} label="Log out" onClick={logOut} />
+          <Button icon={LogOut} label="Log out" onClick={logOut} />
         </div>
       </header>
       <main ref={main} tabIndex={-1}>

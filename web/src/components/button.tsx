@@ -11,6 +11,7 @@ interface ButtonProps {
   readonly icon?: LucideIcon;
   /** The name of a button that shows only an icon. */
   readonly label?: string;
+  /** A button that shows only an icon is quiet by default. */
   readonly variant?: 'default' | 'primary' | 'danger' | 'quiet';
   readonly type?: 'button' | 'submit';
   /** The route that the action calls. */
@@ -23,7 +24,8 @@ interface ButtonProps {
 }
 
 export function Button(props: ButtonProps) {
-  const { icon: Icon, variant = 'default', type = 'button', needs, onClick } = props;
+  const { icon: Icon, type = 'button', needs, onClick } = props;
+  const { variant = props.children === undefined ? 'quiet' : 'default' } = props;
   const [isRunning, setRunning] = useState(false);
   const isBusy = isRunning || props.isBusy === true;
   const reason = (needs && refusal(needs)) ?? props.disabledReason ?? null;

@@ -91,7 +91,7 @@ function closeOpened(): void {
   opened.value = null;
 }
 
-interface Question {
+export interface Question<Result = unknown> {
   readonly title: string;
   readonly body: ComponentChildren;
   /** The verb on the button, such as `Remove`. */
@@ -100,7 +100,7 @@ interface Question {
   /** What the user must type first, where data would be lost. */
   readonly typeToConfirm?: string;
   /** Runs once the user agrees. The dialog shows its failure. */
-  readonly run: () => unknown;
+  readonly run: () => Result;
 }
 
 const question = signal<Question | null>(null);

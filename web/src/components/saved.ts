@@ -1,8 +1,13 @@
 // Reports a change of a cluster setting, which hosts in another partition have not saved yet.
 
+import { confirm, type Question } from './dialog.tsx';
 import { toast } from './toast.tsx';
 
-export function toastSaved(text: string, { pendingOn }: { pendingOn: readonly string[] }): void {
+interface Saved {
+  readonly pendingOn: readonly string[];
+}
+
+export function toastSaved(text: string, { pendingOn }: Saved): void {
   if (pendingOn.length === 0) toast(text);
   else
     toast(
@@ -10,4 +15,9 @@ export function toastSaved(text: string, { pendingOn }: { pendingOn: readonly st
       'warning',
       `Not yet in effect on ${pendingOn.join(', ')}. A host gets the change when it is reached again.`,
     );
+}
+
+/** Asks before such a change, and reports it with the text `done`. */
+export function confirmChange(asked: Question<Promise<Saved>> & { done: string }): void {
+  confirm({ ...asked, run: async () => toastSaved(asked.done, await asked.run()) });
 }

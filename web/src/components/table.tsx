@@ -91,7 +91,7 @@ export function Cells<Row>({ columns, row }: { columns: readonly Column<Row>[]; 
   ));
 }
 
-interface TableProps<Row> {
+export interface TableProps<Row> {
   /** What the table lists, for screen readers. Unique on its page. */
   readonly label: string;
   readonly columns: readonly Column<Row>[];

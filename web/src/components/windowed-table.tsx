@@ -1,17 +1,12 @@
 // A table that renders only the rows in view, so that 10,000 cost no more than 30. All rows have one height.
 
 import { useMemo, useState } from 'preact/hooks';
-import { Cells, type Column, HeaderCells, type Sort, sortRows } from './table.tsx';
+import { Cells, HeaderCells, type Sort, sortRows, type TableProps } from './table.tsx';
 
 const rowPixels = 42;
 const spareRows = 8;
 
-export function WindowedTable<Row>(props: {
-  label: string;
-  columns: readonly Column<Row>[];
-  rows: readonly Row[];
-  rowKey: (row: Row) => string;
-}) {
+export function WindowedTable<Row>(props: Omit<TableProps<Row>, 'empty'>) {
   const { columns, rows } = props;
   const [sort, setSort] = useState<Sort>({
     header: columns.find(({ sortBy }) => sortBy)?.header ?? '',

@@ -1,6 +1,7 @@
 // What the cluster picture shows. The overview builds a scene from the API, and the simulator one for each frame.
 
 import type { NetworkPartitions } from '../../../src/model/ha/partitions.ts';
+import { append } from '../../../src/model/primitives/multimap.ts';
 
 export type NetworkName = 'ha' | 'storage';
 
@@ -36,10 +37,6 @@ export interface Scene {
 
 export function vmsByHost({ vms }: Scene): Map<string, SceneVm[]> {
   const groups = new Map<string, SceneVm[]>();
-  for (const vm of vms) {
-    const group = groups.get(vm.host);
-    if (group === undefined) groups.set(vm.host, [vm]);
-    else group.push(vm);
-  }
+  for (const vm of vms) append(groups, vm.host, vm);
   return groups;
 }

@@ -5,8 +5,8 @@ import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { Card, Facts } from '../../components/card.tsx';
-import { EmptyState, Loaded } from '../../components/states.tsx';
-import { type Column, Table } from '../../components/table.tsx';
+import { EmptyState } from '../../components/states.tsx';
+import { type Column, TableCard } from '../../components/table.tsx';
 import { LastBackup, LastTested } from './backup-ages.tsx';
 
 const maxRows = 50;
@@ -30,20 +30,17 @@ export function Coverage({
     if (plans === undefined || spec.standby) return '–';
     return plans.flatMap(({ vm, name }) => (vm === id ? name : [])).join(', ') || 'Nothing';
   };
+  const { data, error } = useResource('GET /v1/vms', { everyMs: 10_000 });
+  const worst = data?.toSorted((a, b) => rank(a) - rank(b)).slice(0, maxRows);
   return (
-    <Card flush title="Longest without a backup">
-      <Loaded resource={useResource('GET /v1/vms', { everyMs: 10_000 })}>
-        {(vms) => (
-          <Table
-            label="Ages"
-            columns={[...columns, { header: 'Backed up by', secondary: true, cell: namesOf }]}
-            rows={[...vms].sort((a, b) => rank(a) - rank(b)).slice(0, maxRows)}
-            rowKey={({ id }) => id}
-            empty={<EmptyState icon={Archive} title="No VMs" />}
-          />
-        )}
-      </Loaded>
-    </Card>
+    <TableCard
+      title="Longest without a backup"
+      label="Ages"
+      columns={[...columns, { header: 'Backed up by', secondary: true, cell: namesOf }]}
+      rows={{ data: worst, error }}
+      rowKey={({ id }) => id}
+      empty={<EmptyState icon={Archive} title="No VMs" />}
+    />
   );
 }
 

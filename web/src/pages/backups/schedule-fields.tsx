@@ -42,7 +42,7 @@ export function ScheduleFields<Form extends ScheduleForm>(props: {
         After each good backup, the {props.noun} removes those of its own backups of that VM that no
         count keeps. Without a count, all stay.
       </p>
-      <div class="grid backup-placement">
+      <div class="grid fields">
         <TextField
           label="Verify"
           placeholder="Never"

@@ -24,12 +24,9 @@ async function prepare(
 ): Promise<Prepared> {
   const plan = await call('GET /v1/drills/plan', { query }, { signal });
   if (!rehearses || plan.refusals.length > 0) return plan;
-  const { predict } = await import('../simulator/rehearsal/pool.ts');
-  const result = await predict(
-    await call('GET /v1/cluster/model'),
-    `${plan.kind}:${plan.name}`,
-    signal,
-  );
+  const { rehearseOne } = await import('../simulator/rehearsal/pool.ts');
+  const model = await call('GET /v1/cluster/model');
+  const { result } = await rehearseOne(model, `${plan.kind}:${plan.name}`, signal);
   return { ...plan, refusals: rehearsedRefusals(result), prediction: predictionOf(result) };
 }
 

@@ -50,7 +50,7 @@ function LogDialog({ host }: { host: string }) {
     <Dialog title={`Last update script of ${host}`}>
       <Loaded resource={log}>
         {({ output }) => (
-          <pre class="update-log" tabIndex={0}>
+          <pre class="update-log prewrap" tabIndex={0}>
             {output || 'There is no output.'}
           </pre>
         )}

@@ -89,7 +89,6 @@ const columns: readonly Column<ImageReply>[] = [
           Create VM
         </Button>
         <Button
-          variant="quiet"
           needs="DELETE /v1/images/:image"
           icon={Trash2}
           label={`Remove ${image.name}`}

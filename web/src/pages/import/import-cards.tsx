@@ -55,7 +55,7 @@ export function CardMapping(props: Bound<CardChoice>) {
   ];
   const missing = isBridge(to) && !known.includes(to) ? ` No host has the bridge ${to}.` : '';
   return (
-    <div class="grid vm-fields">
+    <div class="grid fields">
       <SelectField
         label={`Network of ${label}`}
         hint={`It was on ${network}.${missing}`}

@@ -191,7 +191,7 @@ export function ImportForm(props: {
           <div class="grid">
             <div class="stack">
               <TextField label="Name" required {...bind('name')} />
-              <div class="grid vm-fields">
+              <div class="grid fields">
                 <SelectField
                   label="Disk bus"
                   options={buses}

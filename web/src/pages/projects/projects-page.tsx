@@ -8,10 +8,9 @@ import { useResource } from '../../api/resource.ts';
 import { refusal } from '../../api/session.ts';
 import { Button } from '../../components/button.tsx';
 import { Card, Facts } from '../../components/card.tsx';
-import { confirm } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
 import { Page } from '../../components/page.tsx';
-import { toastSaved } from '../../components/saved.ts';
+import { confirmChange } from '../../components/saved.ts';
 import { EmptyState, Loaded } from '../../components/states.tsx';
 import { GrantDialog, labels, ProjectDialog } from './project-dialogs.tsx';
 
@@ -22,21 +21,18 @@ function Member({
   role,
 }: ProjectReply['grants'][number] & { project: string }) {
   const revoke = () =>
-    confirm({
+    confirmChange({
       title: `Revoke the role of ${name} in ${project}?`,
       body: 'This also applies to present logins, tokens and open consoles.',
       action: 'Revoke',
-      run: async () =>
-        toastSaved(
-          `Revoked the role of ${name}`,
-          await call('POST /v1/projects/:project/revoke', { project, body: { [kind]: name } }),
-        ),
+      run: () => call('POST /v1/projects/:project/revoke', { project, body: { [kind]: name } }),
+      done: `Revoked the role of ${name}`,
     });
   return (
     <div class="row">
       {`${kind} ${name} (${role})`}
       {refusal('POST /v1/projects/:project/revoke') === null && (
-        <Button variant="quiet" icon={X} label={`Revoke the role of ${name}`} onClick={revoke} />
+        <Button icon={X} label={`Revoke the role of ${name}`} onClick={revoke} />
       )}
     </div>
   );
@@ -45,15 +41,12 @@ function Member({
 function ProjectCard({ project }: { project: ProjectReply }) {
   const { name, vms, grants } = project;
   const remove = () =>
-    confirm({
+    confirmChange({
       title: `Remove project ${name}?`,
       body: 'Its grants and tokens end too. Its backups stay, for admins.',
       action: 'Remove',
-      run: async () =>
-        toastSaved(
-          `Removed project ${name}`,
-          await call('DELETE /v1/projects/:project', { project: name }),
-        ),
+      run: () => call('DELETE /v1/projects/:project', { project: name }),
+      done: `Removed project ${name}`,
     });
   const actions = refusal('PATCH /v1/projects/:project') === null && (
     <>

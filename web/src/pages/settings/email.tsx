@@ -1,6 +1,6 @@
 // E-mail notifications: their list, and the form for a new one. Only an admin may read them.
 
-import { Mail, Plus, Trash2 } from 'lucide-preact';
+import { Mail, Plus } from 'lucide-preact';
 import { formatAddress } from '../../../../src/model/address.ts';
 import {
   defaultEmailEvents,
@@ -11,8 +11,7 @@ import {
 import type { EmailReply, EmailRequestBody } from '../../../../src/schema/monitoring/email.ts';
 import { call } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
-import { Button } from '../../components/button.tsx';
-import { confirm, Dialog } from '../../components/dialog.tsx';
+import { Dialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
 import {
   NumberField,
@@ -22,11 +21,11 @@ import {
   TextField,
   useForm,
 } from '../../components/fields.tsx';
-import { toastSaved } from '../../components/saved.ts';
+import { confirmChange, toastSaved } from '../../components/saved.ts';
 import { EmptyState } from '../../components/states.tsx';
 import { type Column, TableCard } from '../../components/table.tsx';
 import { toast } from '../../components/toast.tsx';
-import { Deliveries } from './deliveries.tsx';
+import { deliveryColumns } from './deliveries.tsx';
 import { EventsField, selectorsIn } from './events-field.tsx';
 
 const securities = { starttls: 'STARTTLS', tls: 'TLS', none: 'None' };
@@ -121,15 +120,12 @@ async function sendTest(notification: string): Promise<void> {
 }
 
 function askToRemove(notification: string): void {
-  confirm({
+  confirmChange({
     title: `Remove e-mail notification ${notification}?`,
     body: 'Its recipients get no more mail, not even for the events that are queued.',
     action: 'Remove',
-    run: async () =>
-      toastSaved(
-        `Removed e-mail notification ${notification}`,
-        await call('DELETE /v1/email-notifications/:notification', { notification }),
-      ),
+    run: () => call('DELETE /v1/email-notifications/:notification', { notification }),
+    done: `Removed e-mail notification ${notification}`,
   });
 }
 
@@ -142,27 +138,7 @@ const columns: readonly Column<EmailReply>[] = [
     cell: ({ server, port }) => formatAddress({ host: server, port }),
   },
   { header: 'Events', secondary: true, cell: ({ events }) => selectionText(events) },
-  {
-    header: 'From this host',
-    cell: (one) => <Deliveries of={one} />,
-  },
-  {
-    header: 'Actions',
-    width: '130px',
-    cell: ({ name }) => (
-      <span class="row">
-        <Button label={`Test ${name}`} onClick={() => sendTest(name)}>
-          Test
-        </Button>
-        <Button
-          variant="quiet"
-          icon={Trash2}
-          label={`Remove ${name}`}
-          onClick={() => askToRemove(name)}
-        />
-      </span>
-    ),
-  },
+  ...deliveryColumns(sendTest, askToRemove),
 ];
 
 export function EmailNotifications() {

@@ -6,10 +6,10 @@ import { useResource } from '../../api/resource.ts';
 import { Badge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
 import { Card, Facts } from '../../components/card.tsx';
-import { confirm, Dialog } from '../../components/dialog.tsx';
+import { Dialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
 import { SelectField } from '../../components/fields.tsx';
-import { toastSaved } from '../../components/saved.ts';
+import { confirmChange, toastSaved } from '../../components/saved.ts';
 import { Loaded } from '../../components/states.tsx';
 import { formatDuration, formatTime } from '../../format.ts';
 import { fewNames } from '../../picture/scene-text.ts';
@@ -42,12 +42,13 @@ function DisarmDialog() {
 }
 
 function askToArm(): void {
-  confirm({
+  confirmChange({
     title: 'Arm HA?',
     body: 'It restarts the protected VMs that have failed meanwhile.',
     action: 'Arm',
     isDestructive: false,
-    run: async () => toastSaved('Armed HA', await call('POST /v1/ha/arm')),
+    run: () => call('POST /v1/ha/arm'),
+    done: 'Armed HA',
   });
 }
 

@@ -108,7 +108,6 @@ function Actions({ policy }: { policy: PolicyReply }) {
       </Button>
       {!policy.isBuiltIn && (
         <Button
-          variant="quiet"
           icon={Trash2}
           needs="DELETE /v1/policies/:policy"
           label={`Remove ${name}`}

@@ -7,10 +7,10 @@ import { useResource } from '../../api/resource.ts';
 import { session } from '../../api/session.ts';
 import { Button } from '../../components/button.tsx';
 import { Card, Facts } from '../../components/card.tsx';
-import { confirm, Dialog } from '../../components/dialog.tsx';
+import { Dialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
 import { PasswordField, TextAreaField, TextField, useForm } from '../../components/fields.tsx';
-import { toastSaved } from '../../components/saved.ts';
+import { confirmChange, toastSaved } from '../../components/saved.ts';
 import { Loaded, Notice } from '../../components/states.tsx';
 
 const linesOf = (text: string): string[] => text.split('\n').flatMap((line) => line.trim() || []);
@@ -69,11 +69,12 @@ function ProviderDialog({ provider }: Pick<SsoReply, 'provider'>) {
 }
 
 function askToTurnOff(): void {
-  confirm({
+  confirmChange({
     title: 'Turn off single sign-on?',
     body: 'Its settings are removed, and all logins through the provider end.',
     action: 'Turn off',
-    run: async () => toastSaved('Single sign-on is off', await call('DELETE /v1/sso')),
+    run: () => call('DELETE /v1/sso'),
+    done: 'Single sign-on is off',
   });
 }
 
@@ -103,17 +104,14 @@ function SingleSignOn({ provider, redirectUris }: SsoReply) {
 function SecondFactorPolicy({ required }: { required: boolean }) {
   const action = required ? 'Make optional' : 'Require';
   const ask = () =>
-    confirm({
+    confirmChange({
       title: required ? 'Make the second factor optional?' : 'Require a second factor?',
       body: required
         ? 'Users who have one keep it.'
         : 'Local users without one are logged out, you too, and set it up at their next login. API tokens stay valid.',
       action,
-      run: async () =>
-        toastSaved(
-          `A second factor is ${required ? 'optional' : 'required'}`,
-          await call('PUT /v1/second-factor', { body: { required: !required } }),
-        ),
+      run: () => call('PUT /v1/second-factor', { body: { required: !required } }),
+      done: `A second factor is ${required ? 'optional' : 'required'}`,
     });
   return (
     <Card title="Second factor" actions={<Button onClick={ask}>{action}</Button>}>

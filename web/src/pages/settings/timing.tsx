@@ -2,8 +2,7 @@
 
 import { call } from '../../api/client.ts';
 import { Button } from '../../components/button.tsx';
-import { confirm } from '../../components/dialog.tsx';
-import { toastSaved } from '../../components/saved.ts';
+import { confirmChange } from '../../components/saved.ts';
 
 const effects = {
   fast: 'HA restarts the VMs of a dead host more than 2 s sooner. The price: a host that stalls or loses its storage link for about a second has its guests paused, and soon restarted elsewhere.',
@@ -12,17 +11,13 @@ const effects = {
 };
 
 function askToSwitch(profile: keyof typeof effects): void {
-  confirm({
+  confirmChange({
     title: `Use the ${profile} timing profile?`,
     body: `${effects[profile]} The switch interrupts no guest.`,
     action: 'Switch',
     isDestructive: false,
-    async run() {
-      toastSaved(
-        `The timing profile is ${profile}`,
-        await call('PUT /v1/ha/timing', { body: { profile } }),
-      );
-    },
+    run: () => call('PUT /v1/ha/timing', { body: { profile } }),
+    done: `The timing profile is ${profile}`,
   });
 }
 

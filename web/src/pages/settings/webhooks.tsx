@@ -1,18 +1,17 @@
 // The webhooks, with what the page's host has delivered to each.
 
-import { Plus, Trash2, Webhook } from 'lucide-preact';
+import { Plus, Webhook } from 'lucide-preact';
 import type { WebhookReply } from '../../../../src/schema/monitoring/webhooks.ts';
 import { call } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
-import { Button } from '../../components/button.tsx';
-import { confirm, Dialog } from '../../components/dialog.tsx';
+import { Dialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
 import { TextField, useForm } from '../../components/fields.tsx';
-import { toastSaved } from '../../components/saved.ts';
+import { confirmChange, toastSaved } from '../../components/saved.ts';
 import { EmptyState } from '../../components/states.tsx';
 import { type Column, TableCard } from '../../components/table.tsx';
 import { toast } from '../../components/toast.tsx';
-import { Deliveries } from './deliveries.tsx';
+import { deliveryColumns } from './deliveries.tsx';
 import { EventsField, selectorsIn } from './events-field.tsx';
 
 function WebhookDialog() {
@@ -35,42 +34,27 @@ function WebhookDialog() {
   );
 }
 
-function Actions({ webhook }: { webhook: string }) {
-  async function test(): Promise<void> {
-    const { from, delivered, error } = await call('POST /v1/webhooks/:webhook/test', { webhook });
-    if (delivered) toast(`Webhook ${webhook} accepted a test message from ${from}`);
-    else toast(`The test of webhook ${webhook} from ${from} failed`, 'danger', error ?? '');
-  }
-  const remove = () =>
-    confirm({
-      title: `Remove webhook ${webhook}?`,
-      body: 'Its queued events are discarded.',
-      action: 'Remove',
-      run: async () =>
-        toastSaved(
-          `Removed webhook ${webhook}`,
-          await call('DELETE /v1/webhooks/:webhook', { webhook }),
-        ),
-    });
-  return (
-    <div class="row">
-      <Button label={`Test ${webhook}`} onClick={test}>
-        Test
-      </Button>
-      <Button variant="quiet" icon={Trash2} label={`Remove ${webhook}`} onClick={remove} />
-    </div>
-  );
+async function sendTest(webhook: string): Promise<void> {
+  const { from, delivered, error } = await call('POST /v1/webhooks/:webhook/test', { webhook });
+  if (delivered) toast(`Webhook ${webhook} accepted a test message from ${from}`);
+  else toast(`The test of webhook ${webhook} from ${from} failed`, 'danger', error ?? '');
+}
+
+function askToRemove(webhook: string): void {
+  confirmChange({
+    title: `Remove webhook ${webhook}?`,
+    body: 'Its queued events are discarded.',
+    action: 'Remove',
+    run: () => call('DELETE /v1/webhooks/:webhook', { webhook }),
+    done: `Removed webhook ${webhook}`,
+  });
 }
 
 const columns: readonly Column<WebhookReply>[] = [
   { header: 'Name', cell: ({ name }) => <strong>{name}</strong> },
   { header: 'Receiver', secondary: true, cell: ({ origin }) => origin },
   { header: 'Events', secondary: true, cell: ({ events }) => events.join(', ') },
-  {
-    header: 'From this host',
-    cell: (one) => <Deliveries of={one} />,
-  },
-  { header: 'Actions', width: '130px', cell: ({ name }) => <Actions webhook={name} /> },
+  ...deliveryColumns(sendTest, askToRemove),
 ];
 
 export function Webhooks() {

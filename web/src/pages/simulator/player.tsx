@@ -142,7 +142,6 @@ export function Player({ recording: { frames, log, steps, result } }: { recordin
       <Card flush>
         <div class="sim-controls">
           <Button
-            variant="quiet"
             icon={SkipBack}
             label="Previous change"
             onClick={() => seek(previousChange(frames, atMs))}
@@ -154,7 +153,6 @@ export function Player({ recording: { frames, log, steps, result } }: { recordin
             onClick={toggle}
           />
           <Button
-            variant="quiet"
             icon={SkipForward}
             label="Next change"
             onClick={() => seek(nextChange(frames, atMs, endMs))}

@@ -21,7 +21,7 @@ export function Run({ text }: { text: string }) {
   if (reply?.kind === 'failed') {
     return (
       <Alert title="The scenario cannot run">
-        <pre class="sim-problems">{reply.message}</pre>
+        <pre class="prewrap">{reply.message}</pre>
       </Alert>
     );
   }

@@ -98,7 +98,6 @@ function Actions({ subject }: { subject: Subject }) {
     <span style={{ display: 'inline-flex' }}>
       {'vm' in subject && (
         <Button
-          variant="quiet"
           needs="POST /v1/standbys/:vm/update"
           icon={RefreshCw}
           label={`Update ${name} now`}
@@ -106,14 +105,12 @@ function Actions({ subject }: { subject: Subject }) {
         />
       )}
       <Button
-        variant="quiet"
         needs="PATCH /v1/standbys/:vm"
         icon={Pencil}
         label={`Edit ${name}`}
         onClick={() => openDialog(<SettingsDialog subject={subject} />)}
       />
       <Button
-        variant="quiet"
         needs="DELETE /v1/standbys/:vm"
         icon={Trash2}
         label={`Remove ${name}`}

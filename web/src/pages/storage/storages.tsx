@@ -7,7 +7,7 @@ import { useResource } from '../../api/resource.ts';
 import { Badge, badge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
 import { Card, Facts } from '../../components/card.tsx';
-import { confirm, Dialog } from '../../components/dialog.tsx';
+import { Dialog } from '../../components/dialog.tsx';
 import {
   CheckField,
   PasswordField,
@@ -15,7 +15,7 @@ import {
   TextField,
   useForm,
 } from '../../components/fields.tsx';
-import { toastSaved } from '../../components/saved.ts';
+import { confirmChange, toastSaved } from '../../components/saved.ts';
 import { Loaded, Sentence } from '../../components/states.tsx';
 import { toast } from '../../components/toast.tsx';
 import { Usage } from '../../components/usage.tsx';
@@ -45,7 +45,7 @@ export function AddStorageDialog() {
   }
   return (
     <Dialog title="Add a Ceph storage" submitLabel="Check and add" onSubmit={add}>
-      <div class="grid" style={{ '--column': '150px' }}>
+      <div class="grid fields">
         <TextField label="Name" required {...bind('name')} />
         <TextField label="Pool" required {...bind('pool')} />
         <TextField label="Ceph user" required placeholder="client.holdfast" {...bind('user')} />
@@ -79,15 +79,12 @@ function Actions({ storage: { name, type, isDefault, disks } }: { storage: Stora
       await call('POST /v1/storages/:storage/default', { storage: name }),
     );
   const remove = () =>
-    confirm({
+    confirmChange({
       title: `Remove storage ${name}?`,
       body: 'The hosts forget its key. The pool and its images are not touched.',
       action: 'Remove',
-      run: async () =>
-        toastSaved(
-          `Removed storage ${name}`,
-          await call('DELETE /v1/storages/:storage', { storage: name }),
-        ),
+      run: () => call('DELETE /v1/storages/:storage', { storage: name }),
+      done: `Removed storage ${name}`,
     });
   return (
     <>

@@ -12,9 +12,9 @@ import { useResource } from '../../api/resource.ts';
 import { type Role, session } from '../../api/session.ts';
 import { Badge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
-import { confirm, Dialog } from '../../components/dialog.tsx';
+import { Dialog } from '../../components/dialog.tsx';
 import { SelectField, TextField, useForm } from '../../components/fields.tsx';
-import { toastSaved } from '../../components/saved.ts';
+import { confirmChange } from '../../components/saved.ts';
 import { EmptyState, Notice, Paragraph } from '../../components/states.tsx';
 import { type Column, TableCard } from '../../components/table.tsx';
 import { toast } from '../../components/toast.tsx';
@@ -109,14 +109,15 @@ function SecretDialog({
 }
 
 function askToRevoke({ id, name, user }: ApiTokenReply): void {
-  confirm({
+  confirmChange({
     title: `Revoke ${name} of ${user}?`,
     body:
       id === session.value?.id
         ? 'This is your present login, so you will be logged out.'
         : 'Whatever uses it loses access. This cannot be undone.',
     action: 'Revoke',
-    run: async () => toastSaved(`Revoked ${name}`, await call('DELETE /v1/tokens/:id', { id })),
+    run: () => call('DELETE /v1/tokens/:id', { id }),
+    done: `Revoked ${name}`,
   });
 }
 

@@ -14,6 +14,7 @@ import {
   TextField,
   useForm,
 } from '../../components/fields.tsx';
+import { useNewPassword } from '../../components/new-password.tsx';
 import { toastSaved } from '../../components/saved.ts';
 
 const roleHints: Readonly<Record<Role, string>> = {
@@ -36,31 +37,9 @@ export function RoleField({ upTo, ...field }: Bound<Role> & { upTo?: Role }) {
   );
 }
 
-function useNewPassword() {
-  const [{ password, again }, bind] = useForm({ password: '', again: '' });
-  const { minPasswordLength } = accessLimits;
-  const fields = (
-    <>
-      <PasswordField
-        required
-        label="New password"
-        hint={`At least ${minPasswordLength} characters.`}
-        minLength={minPasswordLength}
-        {...bind('password')}
-      />
-      <PasswordField required label="Repeat the password" {...bind('again')} />
-    </>
-  );
-  const checked = (): string => {
-    if (password !== again) throw new Error('The two passwords differ.');
-    return password;
-  };
-  return { fields, checked };
-}
-
 export function CreateUserDialog() {
   const [{ name, role }, bind] = useForm({ name: '', role: 'viewer' as Role });
-  const { fields, checked } = useNewPassword();
+  const { fields, checked } = useNewPassword(accessLimits.minPasswordLength);
   const create = async () =>
     toastSaved(
       `Created user ${name}`,
@@ -92,7 +71,7 @@ export function RoleDialog({ user }: { user: UserReply }) {
 /** Without `user` it is the caller's own, which needs the present password. */
 export function PasswordDialog({ user }: { user?: UserReply }) {
   const [currentPassword, setCurrentPassword] = useState('');
-  const { fields, checked } = useNewPassword();
+  const { fields, checked } = useNewPassword(accessLimits.minPasswordLength);
   async function save(): Promise<void> {
     const password = checked();
     const saved = await (user === undefined

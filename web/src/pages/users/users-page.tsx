@@ -8,9 +8,9 @@ import { useResource } from '../../api/resource.ts';
 import { session } from '../../api/session.ts';
 import { Badge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
-import { confirm, openDialog } from '../../components/dialog.tsx';
+import { openDialog } from '../../components/dialog.tsx';
 import { Page } from '../../components/page.tsx';
-import { toastSaved } from '../../components/saved.ts';
+import { confirmChange } from '../../components/saved.ts';
 import { Notice } from '../../components/states.tsx';
 import { type Column, TableCard } from '../../components/table.tsx';
 import { formatTime } from '../../format.ts';
@@ -21,25 +21,22 @@ import { CreateUserDialog, PasswordDialog, RoleDialog } from './user-dialogs.tsx
 function askToRemove({ id, name, identity }: UserReply): void {
   const again = identity ? ' The user can sign in again while the provider allows it.' : '';
   const own = id === session.value?.userId ? ' This is you, so you will be logged out.' : '';
-  confirm({
+  confirmChange({
     title: `Remove user ${name}?`,
     body: `The user's logins and API tokens end too. This cannot be undone.${again}${own}`,
     action: 'Remove',
-    run: async () =>
-      toastSaved(`Removed user ${name}`, await call('DELETE /v1/users/:user', { user: id })),
+    run: () => call('DELETE /v1/users/:user', { user: id }),
+    done: `Removed user ${name}`,
   });
 }
 
 function askToReset({ id, name }: UserReply): void {
-  confirm({
+  confirmChange({
     title: `Reset the second factor of ${name}?`,
     body: "The user's logins end. Whoever has the password can then log in, and set up a new factor.",
     action: 'Reset',
-    run: async () =>
-      toastSaved(
-        `${name} has no second factor`,
-        await call('DELETE /v1/users/:user/second-factor', { user: id }),
-      ),
+    run: () => call('DELETE /v1/users/:user/second-factor', { user: id }),
+    done: `${name} has no second factor`,
   });
 }
 
@@ -48,7 +45,6 @@ function UserActions({ user }: { user: UserReply }) {
     <span style={{ display: 'inline-flex' }}>
       {user.secondFactor && (
         <Button
-          variant="quiet"
           icon={ShieldOff}
           label={`Reset the second factor of ${user.name}`}
           onClick={() => askToReset(user)}
@@ -57,25 +53,18 @@ function UserActions({ user }: { user: UserReply }) {
       {user.identity === undefined && (
         <>
           <Button
-            variant="quiet"
             icon={Shield}
             label={`Change the role of ${user.name}`}
             onClick={() => openDialog(<RoleDialog user={user} />)}
           />
           <Button
-            variant="quiet"
             icon={KeyRound}
             label={`Set the password of ${user.name}`}
             onClick={() => openDialog(<PasswordDialog user={user} />)}
           />
         </>
       )}
-      <Button
-        variant="quiet"
-        icon={Trash2}
-        label={`Remove ${user.name}`}
-        onClick={() => askToRemove(user)}
-      />
+      <Button icon={Trash2} label={`Remove ${user.name}`} onClick={() => askToRemove(user)} />
     </span>
   );
 }

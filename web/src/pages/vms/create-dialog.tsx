@@ -158,7 +158,7 @@ export function CreateDialog({ image: chosen = null }: { image?: Source }) {
           libraryLabel="From the library"
           {...bind('chosen')}
         />
-        <div class="grid vm-fields">
+        <div class="grid fields">
           <NumberField
             label="Disk size (GiB)"
             min={0.001}
@@ -169,7 +169,7 @@ export function CreateDialog({ image: chosen = null }: { image?: Source }) {
           />
           <PlacementFields {...bind('placement')} />
         </div>
-        <div class="grid vm-fields">
+        <div class="grid fields">
           <SelectField label="Boot from" options={boots} {...bind('boot')} />
           <TextField label="More disks (GiB)" placeholder="Such as 20, 100" {...bind('moreGiB')} />
         </div>
@@ -178,7 +178,7 @@ export function CreateDialog({ image: chosen = null }: { image?: Source }) {
           value={form.machine}
           onChange={(machine) => setForm(withMachine(form, machine))}
         >
-          <div class="grid vm-fields">
+          <div class="grid fields">
             <SelectField label="Disk bus" options={busNames} {...bind('bus')} />
             <TextField
               label="Scratch disks (GiB)"

@@ -36,7 +36,7 @@ export function SettingsFields({ value, onChange }: Bound<Settings>) {
   return (
     <>
       <TextField label="Name" required {...bind('name')} />
-      <div class="grid vm-fields">
+      <div class="grid fields">
         <NumberField label="vCPUs" min={1} required {...bind('cpus')} />
         <NumberField label="Memory (MiB)" min={16} step="any" required {...bind('memoryMiB')} />
         <SelectField
@@ -80,7 +80,7 @@ export function CardFields({ value, onChange }: Bound<readonly Card[]>) {
       {rows.map((card, at) => {
         const bind = binder(card, (changed) => onChange(value.toSpliced(at, 1, changed)));
         return (
-          <div key={at} class="grid vm-fields">
+          <div key={at} class="grid fields">
             <SelectField label={`Network card ${at + 1}`} options={options} {...bind('network')} />
             {isBridge(card.network) && (
               <VlanField label={`VLAN of card ${at + 1}`} {...bind('vlan')} />
@@ -104,7 +104,7 @@ export function CloudInitFields({ value, onChange }: Bound<CloudInitForm>) {
         {...bind('address')}
       />
       {value.address !== '' && (
-        <div class="grid vm-fields">
+        <div class="grid fields">
           <TextField label="Gateway" {...bind('gateway')} />
           <TextField label="Name servers" {...bind('dns')} />
         </div>

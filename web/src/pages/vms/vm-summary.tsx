@@ -128,7 +128,7 @@ export function VmSummary({ vm }: { vm: VmReply }) {
       />
       {spec.description !== undefined && (
         <Card title="Description">
-          <p class="vm-description">{spec.description}</p>
+          <p class="prewrap">{spec.description}</p>
         </Card>
       )}
       {!spec.template && <VmCharts vm={vm.id} isOff={vm.power === 'off'} />}

@@ -108,7 +108,7 @@ export function JobDialog({ job, others = [] }: Props) {
       onSubmit={save}
     >
       {!job && <TextField label="Name" required {...bind('name')} />}
-      <div class="grid backup-placement">
+      <div class="grid fields">
         <TextField label="Only VMs with the tag" placeholder="Any" {...bind('tag')} />
         {choices.length > 1 && (
           <SelectField label="Only VMs of the project" options={choices} {...bind('project')} />
@@ -116,7 +116,7 @@ export function JobDialog({ job, others = [] }: Props) {
       </div>
       <Exclusions {...bind('exclude')} />
       <ScheduleFields noun="job" value={form} onChange={setForm} afterRepository={fresh.field} />
-      <div class="grid backup-placement">
+      <div class="grid fields">
         <NumberField
           label="Backups at a time"
           required

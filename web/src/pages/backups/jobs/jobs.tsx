@@ -75,7 +75,6 @@ function RunOne({ member: { vm, vmName, job } }: { member: Member }) {
   return (
     job.state !== 'paused' && (
       <Button
-        variant="quiet"
         needs="POST /v1/vms/:vm/backup-jobs/:job/run"
         label={label}
         icon={Play}

@@ -63,7 +63,7 @@ function BucketFields(props: Bound<NamedForm> & { isNew: boolean }) {
         hint="Reach the bucket at BUCKET.ENDPOINT, not at ENDPOINT/BUCKET."
         {...bind('virtualHost')}
       />
-      <div class="grid backup-placement">
+      <div class="grid fields">
         <TextField label="Access key id" {...secret} {...bind('accessKeyId')} />
         <PasswordField label="Secret key" {...secret} {...bind('secretAccessKey')} />
       </div>
@@ -72,7 +72,7 @@ function BucketFields(props: Bound<NamedForm> & { isNew: boolean }) {
         hint="Only for temporary credentials. Give it with each new access key."
         {...bind('sessionToken')}
       />
-      <div class="grid backup-placement">
+      <div class="grid fields">
         <TextField label="Region" placeholder={defaultRegion} {...bind('region')} />
         <NumberField
           label="Object Lock (days)"

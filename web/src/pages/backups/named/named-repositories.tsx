@@ -7,10 +7,9 @@ import { roundSize } from '../../../../../src/model/quantities.ts';
 import type { RepositoryReply } from '../../../../../src/schema/backup/repositories.ts';
 import { call } from '../../../api/client.ts';
 import { Button } from '../../../components/button.tsx';
-import { Card } from '../../../components/card.tsx';
 import { confirm, openDialog } from '../../../components/dialog.tsx';
 import { EmptyState } from '../../../components/states.tsx';
-import { type Column, Table } from '../../../components/table.tsx';
+import { type Column, TableCard } from '../../../components/table.tsx';
 import { toast, toastError } from '../../../components/toast.tsx';
 import { plural } from '../../../format.ts';
 import { chooseRepository, forgetRepository } from '../chosen-repository.ts';
@@ -81,7 +80,6 @@ export function NamedRepositories({ named }: { named: readonly RepositoryReply[]
     const { name } = one;
     const common = (verb: string) =>
       ({
-        variant: 'quiet',
         needs: 'PATCH /v1/backup-repositories/:repository',
         label: `${verb} repository ${name}`,
       }) as const;
@@ -103,9 +101,10 @@ export function NamedRepositories({ named }: { named: readonly RepositoryReply[]
     </Button>
   );
   return (
-    <Card flush title="Repositories" actions={add}>
-      <Table
-        label="Repositories"
+    <>
+      <TableCard
+        title="Repositories"
+        actions={add}
         columns={[...factColumns, { header: 'Actions', align: 'end', cell: actions }]}
         rows={named}
         rowKey={({ name }) => name}
@@ -116,6 +115,6 @@ export function NamedRepositories({ named }: { named: readonly RepositoryReply[]
         }
       />
       {report}
-    </Card>
+    </>
   );
 }

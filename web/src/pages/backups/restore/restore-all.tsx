@@ -92,7 +92,7 @@ export function RestoreAllDialog({ at, backups }: Props) {
       onSubmit={() => askToRestore(body)}
     >
       <SelectField label="Cluster" options={clusters} {...bind('cluster')} />
-      <div class="grid backup-placement">
+      <div class="grid fields">
         <PlacementFields {...bind('placement')} />
         <TextField label="Bridge" placeholder="Default" {...bind('bridge')} />
       </div>

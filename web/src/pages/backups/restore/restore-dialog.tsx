@@ -89,7 +89,7 @@ export function RestoreDialog({ backup, name, at }: Props) {
           <SelectField label="MAC addresses and UUID" options={identities} {...bind('identity')} />
         </>
       )}
-      <div class="grid backup-placement">
+      <div class="grid fields">
         <PlacementFields {...bind('placement')} />
         {target === 'new' && <TextField label="Bridge" placeholder="Default" {...bind('bridge')} />}
       </div>

@@ -1,6 +1,5 @@
 // Runs the cases of a rehearsal in web workers.
 
-import type { RehearsedCase } from '../../../../../src/model/ha/rehearsal.ts';
 import { Semaphore } from '../../../../../src/model/primitives/semaphore.ts';
 import type { ClusterModel } from '../../../../../src/schema/cluster/model.ts';
 import type { PlayableCase, WorkerReply } from '../recording.ts';
@@ -8,26 +7,22 @@ import { startWorker } from '../start-worker.ts';
 
 const maxWorkers = 4;
 
-function rehearseOne(model: ClusterModel, id: string, signal?: AbortSignal): Promise<PlayableCase> {
+export function rehearseOne(
+  model: ClusterModel,
+  id: string,
+  signal: AbortSignal,
+): Promise<PlayableCase> {
   return new Promise((resolve, reject) => {
-    signal?.throwIfAborted();
+    signal.throwIfAborted();
     const stop = startWorker({ model, id }, (reply: WorkerReply) => {
       if (reply.kind === 'rehearsed') resolve(reply);
       if (reply.kind === 'failed') reject(new Error(reply.message));
     });
-    signal?.addEventListener('abort', () => {
+    signal.addEventListener('abort', () => {
       stop();
       reject(new Error('The rehearsal was stopped.'));
     });
   });
-}
-
-export async function predict(
-  model: ClusterModel,
-  id: string,
-  signal?: AbortSignal,
-): Promise<RehearsedCase> {
-  return (await rehearseOne(model, id, signal)).result;
 }
 
 export async function rehearseAll(

@@ -33,7 +33,7 @@ export function CaseTable({
 }) {
   const columns: readonly Column<RehearsedCase>[] = [
     { header: 'Case', cell: ({ id }) => <strong>{id}</strong> },
-    { header: 'Fault', secondary: true, cell: ({ title }) => <div class="sim-fault">{title}</div> },
+    { header: 'Fault', secondary: true, cell: ({ title }) => title },
     countOf('Migrated', 'migrated'),
     countOf('Restarted', 'restarted'),
     { header: 'Slowest', align: 'end', cell: (one) => time(slowestMs(one)) },
@@ -46,9 +46,7 @@ export function CaseTable({
     {
       header: 'Play',
       align: 'end',
-      cell: ({ id }) => (
-        <Button variant="quiet" icon={Play} label={`Play ${id}`} onClick={() => onPlay(id)} />
-      ),
+      cell: ({ id }) => <Button icon={Play} label={`Play ${id}`} onClick={() => onPlay(id)} />,
     },
   ];
   return <TableCard label="Cases" columns={columns} rows={cases} rowKey={({ id }) => id} />;

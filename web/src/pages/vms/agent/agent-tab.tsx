@@ -1,6 +1,5 @@
 // A VM's guest agent: ping it, run a program, or set a password.
 
-import './agent.css';
 import { useState } from 'preact/hooks';
 import { agentLimits } from '../../../../../src/model/vm/guest-agent.ts';
 import type { ExecReply } from '../../../../../src/schema/vm/guest-agent.ts';
@@ -9,13 +8,8 @@ import { Button } from '../../../components/button.tsx';
 import { Card } from '../../../components/card.tsx';
 import { Dialog } from '../../../components/dialog.tsx';
 import { DialogButton } from '../../../components/dialog-button.tsx';
-import {
-  NumberField,
-  PasswordField,
-  TextAreaField,
-  TextField,
-  useForm,
-} from '../../../components/fields.tsx';
+import { NumberField, TextAreaField, TextField, useForm } from '../../../components/fields.tsx';
+import { useNewPassword } from '../../../components/new-password.tsx';
 import { toast } from '../../../components/toast.tsx';
 
 const blank = {
@@ -100,24 +94,23 @@ function Output({ name, text, isTruncated }: { name: string; text: string; isTru
   return (
     <div>
       <h3>{isTruncated ? `${name} (truncated)` : name}</h3>
-      {text === '' ? <p class="muted">None</p> : <pre class="agent-output">{text}</pre>}
+      {text === '' ? <p class="muted">None</p> : <pre class="prewrap">{text}</pre>}
     </div>
   );
 }
 
 function PasswordDialog({ vm }: { vm: string }) {
-  const [values, bind] = useForm({ user: '', password: '', again: '' });
+  const [user, setUser] = useState('');
+  const { fields, checked } = useNewPassword();
+
   async function save(): Promise<void> {
-    const { user, password, again } = values;
-    if (password !== again) throw new Error('The two passwords differ.');
-    await call('POST /v1/vms/:vm/agent/set-password', { vm, body: { user, password } });
+    await call('POST /v1/vms/:vm/agent/set-password', { vm, body: { user, password: checked() } });
     toast(`Set the password of ${user}`);
   }
   return (
     <Dialog title="Set a password in the guest" onSubmit={save}>
-      <TextField label="User" required {...bind('user')} />
-      <PasswordField label="New password" required {...bind('password')} />
-      <PasswordField label="Repeat the password" required {...bind('again')} />
+      <TextField label="User" required value={user} onChange={setUser} />
+      {fields}
     </Dialog>
   );
 }

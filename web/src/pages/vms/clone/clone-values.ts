@@ -2,27 +2,20 @@
 
 import type { CloneRequestBody } from '../../../../../src/schema/vm/clone.ts';
 import { given } from '../../../given.ts';
-import { type CloudInitForm, cloudInitRequest, noCloudInit } from '../form-values.ts';
+import { cloudInitRequest, noCloudInit } from '../form-values.ts';
 
-export interface CloneForm {
-  readonly name: string;
-  /** Empty: the present state. */
-  readonly snapshot: string;
-  /** Empty: that of each disk. */
-  readonly placement: { readonly storage: string; readonly policy: string };
-  readonly cloudInit: CloudInitForm;
-  readonly keepTpm: boolean;
-  readonly outcome: 'off' | 'start' | 'template';
-}
-
-export const emptyCloneForm: CloneForm = {
+export const emptyCloneForm = {
   name: '',
+  /** Empty: the present state. */
   snapshot: '',
+  /** Empty: that of each disk. */
   placement: { storage: '', policy: '' },
   cloudInit: noCloudInit,
   keepTpm: false,
-  outcome: 'off',
+  outcome: 'off' as 'off' | 'start' | 'template',
 };
+
+type CloneForm = typeof emptyCloneForm;
 
 /** `firstCard` gets the address; it is not `nic0` if that card was removed. */
 export function cloneRequest(form: CloneForm, firstCard = 'nic0'): CloneRequestBody {

@@ -34,7 +34,7 @@ function AddressFields({ nic, isFirst, value, onChange }: AddressProps) {
         {...bind('address')}
       />
       {value.address.includes('/') && (
-        <div class="grid vm-fields">
+        <div class="grid fields">
           <TextField label={`Gateway of ${nic}`} {...bind('gateway')} />
           <TextField label={`Name servers of ${nic}`} {...bind('dns')} />
         </div>

@@ -24,7 +24,7 @@ export function CpuFields({ value, onChange }: MachineProps) {
     when: ({ type }) => type.startsWith('host.'),
   });
   return (
-    <div class="grid vm-fields">
+    <div class="grid fields">
       <SelectField
         label="CPU model"
         options={modelOptions(hosts.data ?? [], value.cpuModel)}

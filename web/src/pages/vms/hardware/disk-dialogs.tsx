@@ -57,7 +57,7 @@ export function AddDiskDialog({ vm }: { vm: VmReply }) {
   }
   return (
     <Dialog title={`Add a disk to ${vm.name}`} submitLabel="Add" onSubmit={add}>
-      <div class="grid vm-fields">
+      <div class="grid fields">
         <NumberField label="Size (GiB)" {...sizeInput} {...bind('sizeGiB')} />
         <SelectField label="Bus" options={busNames} {...bind('bus')} />
       </div>
@@ -67,7 +67,7 @@ export function AddDiskDialog({ vm }: { vm: VmReply }) {
         {...bind('scratch')}
       />
       {!form.scratch && (
-        <div class="grid vm-fields">
+        <div class="grid fields">
           <PlacementFields
             value={placement}
             onChange={setPlacement}
@@ -171,7 +171,7 @@ export function DiskSettingsDialog({ vm, disk }: DiskDialogProps) {
   return (
     <Dialog title={`Edit ${name}`} onSubmit={save}>
       <p>I/O limits apply at once. Limit either the total, or reads and writes.</p>
-      <div class="grid vm-fields">
+      <div class="grid fields">
         {limitKeys.map((key) => (
           <NumberField
             key={key}
@@ -182,7 +182,7 @@ export function DiskSettingsDialog({ vm, disk }: DiskDialogProps) {
           />
         ))}
       </div>
-      <div class="grid vm-fields">
+      <div class="grid fields">
         <SelectField label="Bus" options={busNames} {...bind('bus')} />
         <TextField label="Serial number" placeholder={disk.name} {...bind('serial')} />
       </div>

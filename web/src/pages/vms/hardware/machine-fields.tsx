@@ -50,7 +50,7 @@ export function MachineFields({ value, onChange, isOpen, isRunning, children }: 
         <CheckField label="TPM 2.0" {...bind('tpm')} />
       </fieldset>
       <CpuFields value={value} onChange={onChange} />
-      <div class="grid vm-fields">
+      <div class="grid fields">
         <NumberField label="Sockets" {...count} {...bind('sockets')} />
         <NumberField label="Cores per socket" {...count} {...bind('cores')} />
         <NumberField label="Threads per core" {...count} {...bind('threads')} />

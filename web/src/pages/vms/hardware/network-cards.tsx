@@ -38,11 +38,11 @@ function AddCardDialog({ vm }: { vm: VmReply }) {
       disabledReason={isUser ? refusal({ role: 'admin' }) : null}
       onSubmit={add}
     >
-      <div class="grid vm-fields">
+      <div class="grid fields">
         <SelectField label="Network" options={networkOptions(bridges)} {...bind('network')} />
         {!isUser && <VlanField label="VLAN" {...bind('vlan')} />}
       </div>
-      <div class="grid vm-fields">
+      <div class="grid fields">
         <SelectField
           label="Model"
           options={{ virtio: 'virtio', e1000e: 'e1000e' }}

@@ -38,7 +38,7 @@ export function SettingFields({ part, ...props }: MachineProps & { part: Form['p
   const keys = formKeys.filter((key) => vmSettings[key].form.part === part);
   const numbers = keys.filter((key) => vmSettings[key].type.kind in units);
   const field = (key: FormKey) => <SettingField key={key} name={key} {...props} />;
-  const grid = <div class="grid vm-fields">{numbers.map(field)}</div>;
+  const grid = <div class="grid fields">{numbers.map(field)}</div>;
   return (
     <>{keys.map((key) => (numbers.includes(key) ? key === numbers[0] && grid : field(key)))}</>
   );

@@ -75,7 +75,7 @@ export function SnapshotsTab({ vm }: { vm: VmReply }) {
       header: 'Description',
       secondary: true,
       cell: ({ description, stopped }) => (
-        <span class="vm-description">
+        <span class="prewrap">
           {stopped ? `Stopped: ${stopped}. Remove it again to resume.` : (description ?? '–')}
         </span>
       ),
