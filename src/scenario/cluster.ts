@@ -5,6 +5,7 @@ import type { Reserve } from '../model/ha/capacity.ts';
 import type { HostKind } from '../model/host.ts';
 import type { StoragePolicy } from '../model/policy.ts';
 import { type HaRules, type HostAffinity, type RestartPriority, rulesOf } from '../model/vm/vm.ts';
+import { present } from './values.ts';
 
 export interface ScenarioHost {
   readonly name: string;
@@ -104,20 +105,8 @@ export type NetworkChoice = Network | 'both';
 
 /** The rules that HA follows for the VM, in the form in which a request to make the VM has them. */
 function haRulesOf(vm: ScenarioVm): HaRules {
-  const { priority, after, separate, readyWhen, affinity, isolationResponse, whenHung } = vm;
-  const { separateRequired, together, maxRestarts } = vm;
-  return rulesOf({
-    priority,
-    ...(after.length === 0 ? {} : { after }),
-    ...(separate === null ? {} : { separate }),
-    ...(separateRequired === undefined ? {} : { separateRequired }),
-    ...(together === undefined ? {} : { together }),
-    ...(maxRestarts === undefined ? {} : { maxRestarts }),
-    ...(readyWhen === null ? {} : { readyWhen }),
-    ...(affinity === null ? {} : { affinity }),
-    ...(isolationResponse === null ? {} : { isolationResponse }),
-    ...(whenHung === null ? {} : { whenHung }),
-  });
+  const { priority, after, ...others } = vm;
+  return rulesOf({ priority, ...(after.length > 0 && { after }), ...present(others) });
 }
 
 /** A request to create the VM, without its disks and the hosts of its objects. */

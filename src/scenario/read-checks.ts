@@ -5,7 +5,6 @@ import { checkText } from './check-text.ts';
 import {
   distinctList,
   duration,
-  each,
   type Field,
   form,
   integer,
@@ -20,17 +19,6 @@ import type { HostNames, VmNames } from './names.ts';
 import { type Check, type CheckKind, counterNames, type Step } from './scenario.ts';
 import { requestKinds } from './steps/steps.ts';
 import { timeText } from './values.ts';
-
-/** Returns the checks in the order of the file, undefined for bad ones; `time` reads the time of a check. */
-export function readChecks(
-  place: Place | null,
-  time: Field<number>,
-  hosts: HostNames,
-  vms: VmNames,
-  steps: readonly (Step | undefined)[],
-): readonly (Check | undefined)[] {
-  return place === null ? [] : (each(place, checkField(time, hosts, vms, steps)) ?? []);
-}
 
 const state = oneOf('running', 'off', 'waiting', 'paused', 'error');
 const reason = oneOf('storage', 'capacity', 'lock', 'dependency', 'retry', 'disarmed');
@@ -56,7 +44,8 @@ function bounded(
   return withText(check, pattern);
 }
 
-function checkField(
+/** `time` reads the time of a check. A step that could not be read is undefined. */
+export function checkField(
   time: Field<number>,
   { fullHost, groups }: HostNames,
   { pattern }: VmNames,

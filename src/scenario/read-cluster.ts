@@ -31,6 +31,7 @@ import {
 import { createHostNames, type HostNames } from './names.ts';
 import { optionKey, optionName, optionNames } from './option-keys.ts';
 import type { ScenarioCluster, ScenarioDevice, ScenarioHost } from './scenario.ts';
+import { present } from './values.ts';
 
 const maxHosts = 64;
 const maxHostMemoryBytes = 64 * 2 ** 40;
@@ -75,29 +76,14 @@ const hostEntry: Field<ScenarioHost> = (place) => {
   }
   const read = record(hostShape)(place);
   if (read === undefined) return undefined;
-  const {
-    memory: memoryBytes,
-    diskGiB: diskBytes,
-    diskClass,
-    devices,
-    workers,
-    accelerator,
-    ...host
-  } = read;
+  const { memory, diskGiB, diskClass, devices, workers, accelerator, ...host } = read;
   const names = (devices ?? []).map(({ name }) => name);
   const twice = names.find((name, index) => name === mainDeviceName || names.indexOf(name) < index);
   if (twice !== undefined) {
     return place.child('devices').report(`duplicate device name ${twice}`);
   }
-  return {
-    ...host,
-    memoryBytes,
-    diskBytes,
-    ...(diskClass === null ? {} : { diskClass }),
-    ...(accelerator === null ? {} : { accelerator }),
-    ...(workers === null ? {} : { workers }),
-    ...(devices === null ? {} : { devices }),
-  };
+  const extras = present({ diskClass, accelerator, workers, devices });
+  return { ...host, memoryBytes: memory, diskBytes: diskGiB, ...extras };
 };
 
 /** A number of equal hosts, or a list of hosts. */
@@ -188,13 +174,6 @@ export function readCluster(place: Place | null): {
   if (admission !== null && admission.hostFailures >= rest.hosts.length) {
     place?.child('admission').report(`needs at least ${admission.hostFailures + 1} hosts`);
   }
-  return {
-    cluster: {
-      ...rest,
-      ...(balance && { balance }),
-      ...(admission && { admission }),
-      ...(master && { master }),
-    },
-    ...known,
-  };
+  const cluster = { ...rest, ...(balance && { balance }), ...present({ admission, master }) };
+  return { cluster, ...known };
 }

@@ -32,6 +32,7 @@ import {
 } from './fields.ts';
 import { createVmNames, type HostNames, type VmNames } from './names.ts';
 import { checkStorage, storageOf, storageShape } from './read-storage.ts';
+import { present } from './values.ts';
 
 const maxVms = 100_000;
 
@@ -239,6 +240,7 @@ function expand(
   const whole = complete(read, shape);
   if (whole === undefined || names === null || after === undefined) return undefined;
   const { on, cpus, memory, priority, readyWhen, affinity, isolationResponse, whenHung } = whole;
+  const { suitableHosts, together, maxRestarts } = whole;
   const vm = {
     on,
     cpus,
@@ -251,9 +253,7 @@ function expand(
     readyWhen,
     affinity,
     ...(whole.separateRequired ? { separateRequired: true as const } : {}),
-    ...(whole.suitableHosts === null ? {} : { suitableHosts: whole.suitableHosts }),
-    ...(whole.together === null ? {} : { together: whole.together }),
-    ...(whole.maxRestarts === null ? {} : { maxRestarts: whole.maxRestarts }),
+    ...present({ suitableHosts, together, maxRestarts }),
     isolationResponse,
     whenHung,
     powered: whole.powered,

@@ -4,8 +4,10 @@
 import { YamlFile } from '../yaml/documents.ts';
 import { defaultSeed } from './defaults.ts';
 import {
+  complete,
   duration,
   each,
+  type Field,
   integer,
   line,
   oneOf,
@@ -17,23 +19,23 @@ import {
   required,
 } from './fields.ts';
 import { timeBefore } from './names.ts';
-import { readChecks } from './read-checks.ts';
+import { checkField } from './read-checks.ts';
 import { readCluster } from './read-cluster.ts';
 import { readVms } from './read-vms.ts';
-import { defaultDurationMs, productStrategies, type Scenario } from './scenario.ts';
+import {
+  defaultDurationMs,
+  productStrategies,
+  type Scenario,
+  type Strategies,
+  strategyChoices,
+} from './scenario.ts';
 import { stepField } from './steps/steps.ts';
 
-const strategies = record({
-  protection: optional(
-    oneOf('namespace-metadata', 'central-file', 'per-vm-file', 'witness-file', 'segmented-file'),
-    productStrategies.protection,
-  ),
-  failover: optional(oneOf('accessibility-aware', 'conventional'), productStrategies.failover),
-  coordination: optional(oneOf('master', 'peers'), productStrategies.coordination),
-  access: optional(oneOf('query', 'publish', 'trial'), productStrategies.access),
-  notify: optional(oneOf('vm', 'object', 'interval'), productStrategies.notify),
-  accessible: optional(oneOf('all', 'namespace-only'), productStrategies.accessible),
-});
+const strategyShape = Object.entries(strategyChoices).map(([key, choices]) => [
+  key,
+  optional(oneOf(...choices), choices[0]),
+]);
+const strategies = record(Object.fromEntries(strategyShape)) as Field<Strategies>;
 
 const shape = {
   name: required(line),
@@ -64,22 +66,16 @@ export function readScenario(
   const field = stepField(time, { ...hosts, ...names }, hasCeph);
   const readOrNot = (top.steps && each(top.steps, field)) ?? [];
   const steps = readOrNot.filter((step) => step !== undefined);
-  const expect = readChecks(top.expect ?? null, time, hosts, names, readOrNot).filter(
-    (check) => check !== undefined,
-  );
-  const { name, seed, pending, duration: durationMs, strategies } = top;
+  const checks = (top.expect && each(top.expect, checkField(time, hosts, names, readOrNot))) ?? [];
+  const expect = checks.filter((check) => check !== undefined);
+
+  const whole = complete(top, shape);
   yaml.assertValid();
   for (const one of yaml.notes()) note(one);
-  if (
-    name === undefined ||
-    seed === undefined ||
-    pending === undefined ||
-    strategies === undefined ||
-    cluster === undefined ||
-    vms === undefined
-  ) {
+  if (whole === undefined || cluster === undefined || vms === undefined) {
     throw new Error('a part of the scenario is missing, and no problem was reported');
   }
+  const { name, seed, pending, duration: durationMs, strategies } = whole;
   return {
     name,
     seed,

@@ -31,28 +31,28 @@ export interface Scenario {
 }
 
 /** How the cluster does its work. The first value of each is the product's own way. */
-export interface Strategies {
-  readonly protection:
-    | 'namespace-metadata'
-    | 'central-file'
-    | 'per-vm-file'
-    | 'witness-file'
-    | 'segmented-file';
-  readonly failover: 'accessibility-aware' | 'conventional';
-  readonly coordination: 'master' | 'peers';
-  readonly access: 'query' | 'publish' | 'trial';
-  readonly notify: 'vm' | 'object' | 'interval';
-  readonly accessible: 'all' | 'namespace-only';
-}
+export const strategyChoices = {
+  protection: [
+    'namespace-metadata',
+    'central-file',
+    'per-vm-file',
+    'witness-file',
+    'segmented-file',
+  ],
+  failover: ['accessibility-aware', 'conventional'],
+  coordination: ['master', 'peers'],
+  access: ['query', 'publish', 'trial'],
+  notify: ['vm', 'object', 'interval'],
+  accessible: ['all', 'namespace-only'],
+} as const;
 
-export const productStrategies: Strategies = {
-  protection: 'namespace-metadata',
-  failover: 'accessibility-aware',
-  coordination: 'master',
-  access: 'query',
-  notify: 'vm',
-  accessible: 'all',
+export type Strategies = {
+  readonly [Key in keyof typeof strategyChoices]: (typeof strategyChoices)[Key][number];
 };
+
+export const productStrategies = Object.fromEntries(
+  Object.entries(strategyChoices).map(([key, [first]]) => [key, first]),
+) as Strategies;
 
 /** A VM in the error state is also `off`. */
 export type VmStateName = 'running' | 'off' | 'waiting' | 'paused' | 'error';

@@ -40,6 +40,11 @@ export function changes<T extends object>(
   return Object.fromEntries(pairs);
 }
 
-export function without(all: Readonly<Record<string, PlainOrNot>>): Plain {
-  return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined));
+type Present<All> = { [Key in keyof All]?: NonNullable<All[Key]> };
+
+/** Leaves out the keys whose value is null or undefined. */
+export function present<All extends object>(all: All): Present<All> {
+  return Object.fromEntries(
+    Object.entries(all).filter(([, value]) => value != null),
+  ) as Present<All>;
 }

@@ -31,8 +31,8 @@ import {
   type Plain,
   type PlainOrNot,
   percentText,
+  present,
   timeText,
-  without,
 } from './values.ts';
 
 /**
@@ -44,10 +44,10 @@ import {
 export function writeScenario(scenario: Scenario, comment: readonly string[] = []): string {
   const { name, seed, pending, durationMs, cluster, strategies, vms, steps, expect } = scenario;
   const names = vms.map((vm) => vm.name);
-  const top = without({
+  const top = present({
     name,
     seed: changed(seed, defaultSeed),
-    pending: pending ?? undefined,
+    pending,
     duration: durationMs === defaultDurationMs(steps, expect) ? undefined : timeText(durationMs),
     cluster: writeCluster(cluster),
     strategies: unlessEmpty(changes(strategies, productStrategies)),
@@ -72,7 +72,7 @@ export function writeScenario(scenario: Scenario, comment: readonly string[] = [
 
 function writeCluster(cluster: ScenarioCluster): Plain {
   const { hosts, options, drift, loss, balance, ...rest } = cluster;
-  return without({
+  return present({
     hosts: same(hosts, numberedHosts(hosts.length)) ? hosts.length : hosts.map(writeHost),
     ...changes(rest, defaultCluster),
     balance: balance && 'on',
@@ -88,13 +88,13 @@ function writeCluster(cluster: ScenarioCluster): Plain {
 
 function writeHost(host: ScenarioHost): Plain {
   const { kind, cpus, memoryBytes, diskBytes, site } = host;
-  return without({
+  return present({
     name: host.name,
     kind: changed(kind, defaultHost.kind),
     cpus: changed(cpus, defaultHost.cpus),
     memory: memoryBytes === defaultHost.memoryBytes ? undefined : formatSize(memoryBytes),
     diskGiB: diskBytes === defaultHost.diskBytes ? undefined : diskBytes / gibibyte,
-    site: site ?? undefined,
+    site,
     accelerator: host.accelerator,
     workers: host.workers,
     diskClass: host.diskClass,
@@ -104,7 +104,7 @@ function writeHost(host: ScenarioHost): Plain {
 
 function writeDevice({ name, class: deviceClass, diskBytes }: ScenarioDevice): Plain {
   const diskGiB = diskBytes === defaultHost.diskBytes ? undefined : diskBytes / gibibyte;
-  return without({ name, class: deviceClass, diskGiB });
+  return present({ name, class: deviceClass, diskGiB });
 }
 
 // --- VMs -----------------------------------------------------------------------------------------
@@ -127,31 +127,31 @@ function grouped(vms: readonly ScenarioVm[], hasCeph: boolean): Plain[] {
 
 function writeVm(vm: ScenarioVm, name: string, count: number, hasCeph: boolean): Plain {
   const { memoryBytes, policy, objects, after, powered } = vm;
-  return without({
+  return present({
     name,
     count: changed(count, 1),
-    on: vm.on ?? undefined,
+    on: vm.on,
     cpus: changed(vm.cpus, defaultVm.cpus),
     memory: memoryBytes === defaultVm.memoryBytes ? undefined : formatSize(memoryBytes),
     disks: writeDisks(vm),
     policy: unlessEmpty(changes(policy, defaultVm.policy)),
-    storageHosts: vm.components ?? undefined,
+    storageHosts: vm.components,
     objectHosts: unlessEmpty(objects),
-    required: vm.required ?? undefined,
+    required: vm.required,
     storage:
       hasCeph && vm.cephDisks === undefined ? vm.storage : changed(vm.storage, defaultVm.storage),
     protected: changed(vm.protected, defaultVm.protected),
     priority: changed(vm.priority, defaultVm.priority),
     after: unlessEmpty(after),
-    antiAffinity: vm.separate ?? undefined,
+    antiAffinity: vm.separate,
     separateRequired: vm.separateRequired,
     together: vm.together,
     suitableHosts: vm.suitableHosts,
     maxRestarts: vm.maxRestarts,
-    readyWhen: vm.readyWhen === 'heard' ? 'heartbeat' : (vm.readyWhen ?? undefined),
-    affinity: vm.affinity ?? undefined,
-    isolationResponse: vm.isolationResponse ?? undefined,
-    whenHung: vm.whenHung === 'leave' ? 'ignore' : (vm.whenHung ?? undefined),
+    readyWhen: vm.readyWhen === 'heard' ? 'heartbeat' : vm.readyWhen,
+    affinity: vm.affinity,
+    isolationResponse: vm.isolationResponse,
+    whenHung: vm.whenHung === 'leave' ? 'ignore' : vm.whenHung,
     powered: powered === defaultVm.powered ? undefined : powered ? 'on' : 'off',
   });
 }
@@ -162,7 +162,7 @@ function writeDisks({ disksBytes, diskPolicies, cephDisks }: ScenarioVm): PlainO
     const policy = diskPolicies?.[`disk${index}`];
     const storage = cephDisks?.includes(`disk${index}`) === false ? 'builtin' : undefined;
     if (policy === undefined && storage === undefined) return size;
-    return without({ size, policy: policy && { ...policy }, storage });
+    return present({ size, policy: policy && { ...policy }, storage });
   });
 }
 
@@ -174,22 +174,21 @@ function writeCheck(check: Check, names: readonly string[]): Plain[] {
       return [{ at: timeText(check.atMs), masters: check.groups }];
     case 'counter': {
       const { counter, min, max } = check;
-      return [without({ counter, min: min ?? undefined, max: max ?? undefined })];
+      return [present({ counter, min, max })];
     }
     case 'apart':
     case 'together':
       return [{ at: timeText(check.atMs), [check.kind]: check.patterns }];
     case 'refused': {
       const { stepAtMs, step, reason } = check;
-      return [without({ at: timeText(stepAtMs), refused: step, reason: reason ?? undefined })];
+      return [present({ at: timeText(stepAtMs), refused: step, reason })];
     }
     default:
       return patternsOf(check, names).map((vm) => {
         switch (check.kind) {
           case 'state': {
             const { state, on, for: reason } = check;
-            const more = { on: on ?? undefined, for: reason ?? undefined };
-            return without({ at: timeText(check.atMs), vm, state, ...more });
+            return present({ at: timeText(check.atMs), vm, state, on, for: reason });
           }
           case 'never': {
             const { fromMs, toMs, state } = check;
@@ -199,8 +198,7 @@ function writeCheck(check: Check, names: readonly string[]): Plain[] {
             return { at: timeText(check.atMs), protected: vm };
           case 'vmsPerHost': {
             const { atMs, on, min, max } = check;
-            const more = { on: on ?? undefined, min: min ?? undefined, max: max ?? undefined };
-            return without({ at: timeText(atMs), vmsPerHost: vm, ...more });
+            return present({ at: timeText(atMs), vmsPerHost: vm, on, min, max });
           }
           case 'restartedWithin':
             return { vm, restartedWithin: timeText(check.withinMs) };

@@ -2,7 +2,7 @@
 
 import { type Entry, type Field, type Form, oneForm, orNull, record, required } from '../fields.ts';
 import { needsCeph } from '../read-storage.ts';
-import { type Plain, type PlainOrNot, timeText, without } from '../values.ts';
+import { type Plain, type PlainOrNot, present, timeText } from '../values.ts';
 import { administrationSteps } from './administration.ts';
 import { capacitySteps } from './capacity.ts';
 import { cephSteps } from './ceph.ts';
@@ -112,7 +112,7 @@ export function writeStep(step: Step): Plain {
     written[name] = key.write(values[field], written[kind]);
   }
   // A device stands next to its host.
-  return without({ at: timeText(atMs), [kind]: written[kind], device: undefined, ...written });
+  return present({ at: timeText(atMs), [kind]: written[kind], device: undefined, ...written });
 }
 
 /** Each key, with its field in a step and its name in a file. */
