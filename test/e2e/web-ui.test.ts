@@ -128,7 +128,7 @@ it('manages a VM through a migration, a failover and a partition', { timeout: 90
   await page.getByRole('cell', { name: /usb0/ }).waitFor();
   await inspect('import');
   await button('Import').click();
-  await page.locator('.vm-description').getByText(markup).waitFor();
+  await page.locator('.prewrap').getByText(markup).waitFor();
   await open('Hardware');
   await button('Add disk').click();
   await page.getByLabel('Size (GiB)').fill('0.001');

@@ -25,6 +25,9 @@ export interface ResourceOptions {
   readonly isEnabled?: boolean;
 }
 
+/** For what does not change while it is shown. */
+export const once: ResourceOptions = { everyMs: Infinity, when: () => false };
+
 /** Calls a route, and again after events and changes. */
 export function useResource<Key extends Extract<RouteKey, `GET ${string}`>>(
   route: Key,

@@ -17,3 +17,13 @@ export function Badge({
 export type Word = readonly [text: string, tone: Tone];
 
 export const badge = ([text, tone]: Word) => <Badge tone={tone}>{text}</Badge>;
+
+/** A state, with a note on it below. */
+export function NotedBadge({ word, note }: { word: Word; note: ComponentChildren }) {
+  return (
+    <>
+      {badge(word)}
+      {note && <p class="muted">{note}</p>}
+    </>
+  );
+}

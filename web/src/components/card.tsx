@@ -2,7 +2,7 @@
 
 import type { ComponentChildren } from 'preact';
 
-interface CardProps {
+export interface CardProps {
   readonly title?: string | undefined;
   readonly actions?: ComponentChildren;
   /** No padding, for a table. */
@@ -14,7 +14,7 @@ export function Card({ title, actions, flush = false, children }: CardProps) {
   return (
     <section class="card">
       {title !== undefined && (
-        <header class="card-header">
+        <header class="row card-header">
           <h2>{title}</h2>
           {actions && <div class="row">{actions}</div>}
         </header>

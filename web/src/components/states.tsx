@@ -8,7 +8,7 @@ import { type Advice as AdviceReply } from '../../../src/schema/monitoring/why.t
 import type { ApiError } from '../api/client.ts';
 import type { Resource } from '../api/resource.ts';
 import type { Tone } from './badge.tsx';
-import { Card } from './card.tsx';
+import { Card, type CardProps } from './card.tsx';
 
 const icons: Readonly<Record<Tone, LucideIcon>> = {
   neutral: Info,
@@ -130,11 +130,13 @@ export function Loading() {
   );
 }
 
+interface LoadedProps<Reply> {
+  readonly resource: Resource<Reply>;
+  readonly children: (data: Reply) => ComponentChildren;
+}
+
 /** Shows a resource once it has loaded. A lost host has its own banner, so that error is not repeated over old data. */
-export function Loaded<Reply>(props: {
-  resource: Resource<Reply>;
-  children: (data: Reply) => ComponentChildren;
-}) {
+export function Loaded<Reply>(props: LoadedProps<Reply>) {
   const { data, error } = props.resource;
   if (data === undefined) return error ? <ErrorState error={error} /> : <Loading />;
   return (
@@ -142,5 +144,14 @@ export function Loaded<Reply>(props: {
       {error && error.status !== 0 && <ErrorState error={error} />}
       {props.children(data)}
     </>
+  );
+}
+
+export function LoadedCard<Reply>(props: Omit<CardProps, 'children'> & LoadedProps<Reply>) {
+  const { resource, children, ...card } = props;
+  return (
+    <Card {...card}>
+      <Loaded resource={resource}>{children}</Loaded>
+    </Card>
   );
 }

@@ -120,7 +120,7 @@ export function TimelineEntry({ entry, vm }: { entry: Entry; vm?: string }) {
   const isOngoing = entry.outcome === 'ongoing';
   return (
     <article class="card timeline-entry">
-      <header class="card-header">
+      <header class="row card-header">
         <div class="row">
           <h2>
             {vm !== undefined && (

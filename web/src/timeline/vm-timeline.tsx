@@ -2,9 +2,8 @@
 
 import { History } from 'lucide-preact';
 import { useState } from 'preact/hooks';
-import type { VmTimelineReply } from '../../../src/schema/monitoring/history.ts';
 import { path } from '../api/client.ts';
-import { type Resource, useResource } from '../api/resource.ts';
+import { useResource } from '../api/resource.ts';
 import { Button } from '../components/button.tsx';
 import { Gaps } from '../components/gaps.tsx';
 import { EmptyCard, Loaded } from '../components/states.tsx';
@@ -13,17 +12,14 @@ import { TimelineEntry } from './timeline-entry.tsx';
 const pageEntries = 20;
 
 /** `vm` is a name or an id. */
-function useTimeline(vm: string): Resource<VmTimelineReply> {
-  return useResource('GET /v1/vms/:vm/timeline', {
+export function VmTimeline({ vm }: { vm: string }) {
+  const timeline = useResource('GET /v1/vms/:vm/timeline', {
     vm,
     when: (event) => event.vm === vm || event.vmName === vm || event.type.startsWith('host.'),
   });
-}
-
-export function VmTimeline({ vm }: { vm: string }) {
   const [shown, setShown] = useState(pageEntries);
   return (
-    <Loaded resource={useTimeline(vm)}>
+    <Loaded resource={timeline}>
       {({ name, entries, truncated, gaps }) => (
         <div class="stack">
           {entries.length === 0 && (

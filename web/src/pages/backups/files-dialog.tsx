@@ -6,7 +6,7 @@ import { requestOf } from '../../../../src/api/routes/call.ts';
 import { roundSize } from '../../../../src/model/quantities.ts';
 import type { BackupReply } from '../../../../src/schema/backup/backups.ts';
 import type { FileEntryReply } from '../../../../src/schema/backup/files.ts';
-import { useResource } from '../../api/resource.ts';
+import { once, useResource } from '../../api/resource.ts';
 import { Button } from '../../components/button.tsx';
 import { Dialog } from '../../components/dialog.tsx';
 import { EmptyState, Loaded, Notice } from '../../components/states.tsx';
@@ -111,8 +111,7 @@ export function FilesDialog(props: { backup: BackupReply; at: RepositoryForm }) 
   const resource = useResource('GET /v1/backups/:backup/files', {
     backup,
     query: { ...at, path, after: pages.at(-1) },
-    everyMs: Infinity,
-    when: () => false,
+    ...once,
   });
   const next = resource.data?.next;
   const emptyTitle = path === '/' ? 'No readable file system' : 'The folder is empty';

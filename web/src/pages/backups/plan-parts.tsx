@@ -1,11 +1,11 @@
 // What the tables of jobs and of schedules have in common.
 
 import { Pause, Pencil, Play, Trash2 } from 'lucide-preact';
-import type { VNode } from 'preact';
+import type { ComponentChildren, VNode } from 'preact';
 import type { BackupScheduleReply as Schedule } from '../../../../src/schema/backup/schedules.ts';
 import { path } from '../../api/client.ts';
 import type { Need } from '../../api/session.ts';
-import { badge, type Word } from '../../components/badge.tsx';
+import { NotedBadge, type Word } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
 import { openDialog } from '../../components/dialog.tsx';
 import type { Column } from '../../components/table.tsx';
@@ -23,20 +23,9 @@ const states: Readonly<Record<Schedule['state'] | 'waiting', Word>> = {
   missed: ['Missed', 'danger'],
 };
 
-export function PlanState({
-  state,
-  note,
-}: {
-  state: keyof typeof states;
-  note: string | null | undefined;
-}) {
-  return (
-    <>
-      {badge(states[state])}
-      {note && <p class="muted">{note}</p>}
-    </>
-  );
-}
+export const planState = (state: keyof typeof states, note: ComponentChildren) => (
+  <NotedBadge word={states[state]} note={note} />
+);
 
 export const vmColumn: Column<{ readonly vmName: string }> = {
   header: 'VM',

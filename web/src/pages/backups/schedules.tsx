@@ -18,8 +18,8 @@ import { useNewRepository } from './new-repository.tsx';
 import {
   lastBackupColumn,
   PlanActions,
-  PlanState,
   type PlanVerb,
+  planState,
   targetColumns,
   vmColumn,
 } from './plan-parts.tsx';
@@ -108,7 +108,7 @@ const columns: readonly Column<Schedule>[] = [
   {
     header: 'State',
     sortBy: ({ state }) => state,
-    cell: ({ state, paused }) => <PlanState state={state} note={paused} />,
+    cell: ({ state, paused }) => planState(state, paused),
   },
   lastBackupColumn,
   {

@@ -9,14 +9,14 @@ import type { HostReply } from '../../../../src/schema/cluster/cluster.ts';
 import type { DeviceDrainReply } from '../../../../src/schema/cluster/devices.ts';
 import { call } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
-import { Badge } from '../../components/badge.tsx';
+import { Badge, NotedBadge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
-import { Card, Facts } from '../../components/card.tsx';
+import { Facts } from '../../components/card.tsx';
 import { Dialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
 import { CheckField } from '../../components/fields.tsx';
 import { Progress } from '../../components/progress.tsx';
-import { Loaded, Notice, Paragraph } from '../../components/states.tsx';
+import { Loaded, LoadedCard, Notice, Sentence } from '../../components/states.tsx';
 import { formatTime, plural } from '../../format.ts';
 
 const route = '/v1/hosts/:host/devices/:device/drain';
@@ -147,12 +147,7 @@ function Leaving({ disk, state, sizeBytes, bytesLeft, to, problem }: Replica) {
     return <Progress label={`Move of ${disk}`} fraction={1 - bytesLeft / sizeBytes} text={text} />;
   }
   if (problem === null) return <Badge>Pending</Badge>;
-  return (
-    <>
-      <Badge tone="danger">Blocked</Badge>
-      <Paragraph text={problem} isMuted />
-    </>
-  );
+  return <NotedBadge word={['Blocked', 'danger']} note={<Sentence text={problem} />} />;
 }
 
 const order: readonly Replica['state'][] = ['blocked', 'moving', 'pending'];
@@ -190,8 +185,8 @@ function DrainStatus({ device, replicas, bytesLeft, since, unreadable }: DeviceD
 export function DrainCard(props: Props) {
   const status = useResource(`GET ${route}`, { ...targetOf(props), everyMs: progressPollMs });
   return (
-    <Card title={`Drain of ${props.device.name}`}>
-      <Loaded resource={status}>{(found) => <DrainStatus {...found} />}</Loaded>
-    </Card>
+    <LoadedCard title={`Drain of ${props.device.name}`} resource={status}>
+      {(found) => <DrainStatus {...found} />}
+    </LoadedCard>
   );
 }

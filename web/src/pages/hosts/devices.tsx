@@ -9,7 +9,7 @@ import {
 } from '../../../../src/model/text/scrub-text.ts';
 import type { HostReply } from '../../../../src/schema/cluster/cluster.ts';
 import { path } from '../../api/client.ts';
-import { Badge } from '../../components/badge.tsx';
+import { Badge, NotedBadge } from '../../components/badge.tsx';
 import { EmptyState } from '../../components/states.tsx';
 import { type Column, Table } from '../../components/table.tsx';
 import { Usage } from '../../components/usage.tsx';
@@ -18,14 +18,7 @@ import { DeviceButtons } from './device-drain.tsx';
 type Row = NonNullable<HostReply['devices']>[number] & { readonly host: HostReply };
 
 function Health({ host, problem, fill, slow, drain }: Row) {
-  if (problem !== null) {
-    return (
-      <>
-        <Badge tone="danger">Failed</Badge>
-        <p class="muted">{problem}</p>
-      </>
-    );
-  }
+  if (problem !== null) return <NotedBadge word={['Failed', 'danger']} note={problem} />;
   if (host.storage === 'unreachable') return <Badge>Unreachable</Badge>;
   if (drain) return <Badge tone="info">{drain === 'drained' ? 'Drained' : 'Draining'}</Badge>;
   if (fill === 'full') return <Badge tone="danger">Full</Badge>;

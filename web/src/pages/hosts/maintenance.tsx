@@ -9,13 +9,20 @@ import type {
 } from '../../../../src/schema/cluster/maintenance.ts';
 import { call } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
-import { Badge } from '../../components/badge.tsx';
+import { NotedBadge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
-import { Card, Facts } from '../../components/card.tsx';
+import { Facts } from '../../components/card.tsx';
 import { confirm, Dialog, openDialog } from '../../components/dialog.tsx';
 import { CheckField, useForm } from '../../components/fields.tsx';
 import { Progress } from '../../components/progress.tsx';
-import { Loaded, Notice, Paragraph, Paragraphs } from '../../components/states.tsx';
+import {
+  Loaded,
+  LoadedCard,
+  Notice,
+  Paragraph,
+  Paragraphs,
+  Sentence,
+} from '../../components/states.tsx';
 import { formatTime, plural } from '../../format.ts';
 import { fewNames } from '../../picture/scene-text.ts';
 
@@ -113,11 +120,13 @@ export function MaintenanceButton({ host: { name, maintenance } }: { host: HostR
   );
 }
 
-function Leaving({
-  vm: { name, state, to, percent, problem },
-}: {
-  vm: MaintenanceReply['vms'][number];
-}) {
+const waits = {
+  pending: ['Pending', 'neutral'],
+  blocked: ['Blocked', 'danger'],
+  stopping: ['Stopping', 'neutral'],
+} as const;
+
+function Leaving({ name, state, to, percent, problem }: MaintenanceReply['vms'][number]) {
   if (state === 'migrating') {
     return (
       <Progress
@@ -127,14 +136,7 @@ function Leaving({
       />
     );
   }
-  return (
-    <>
-      <Badge tone={state === 'blocked' ? 'danger' : 'neutral'}>
-        {{ pending: 'Pending', blocked: 'Blocked', stopping: 'Stopping' }[state]}
-      </Badge>
-      {problem !== null && <Paragraph text={problem} isMuted />}
-    </>
-  );
+  return <NotedBadge word={waits[state]} note={problem && <Sentence text={problem} />} />;
 }
 
 function Drain({ status }: { status: MaintenanceReply }) {
@@ -163,7 +165,7 @@ function Drain({ status }: { status: MaintenanceReply }) {
       <Estimate status={status} />
       <Facts
         items={[
-          ...vms.slice(0, maxListed).map((vm) => [vm.name, <Leaving vm={vm} />] as const),
+          ...vms.slice(0, maxListed).map((vm) => [vm.name, <Leaving {...vm} />] as const),
           vms.length > maxListed && ['More VMs', vms.length - maxListed],
           away.length > 0 && ['Will return', fewNames(away)],
           [
@@ -184,8 +186,8 @@ function Drain({ status }: { status: MaintenanceReply }) {
 export function MaintenanceCard({ host }: { host: string }) {
   const status = useResource('GET /v1/hosts/:host/maintenance', { host, everyMs: progressPollMs });
   return (
-    <Card title="Maintenance">
-      <Loaded resource={status}>{(found) => <Drain status={found} />}</Loaded>
-    </Card>
+    <LoadedCard title="Maintenance" resource={status}>
+      {(found) => <Drain status={found} />}
+    </LoadedCard>
   );
 }

@@ -6,7 +6,7 @@ import { capitalised } from '../../../../src/model/text/state-words.ts';
 import type { HostSoftwareReply, UpdateReply } from '../../../../src/schema/cluster/update.ts';
 import { call, path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
-import { Badge } from '../../components/badge.tsx';
+import { Badge, NotedBadge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
 import { Card } from '../../components/card.tsx';
 import { confirm, Dialog } from '../../components/dialog.tsx';
@@ -128,12 +128,7 @@ function Step({ status, name }: { status: UpdateReply; name: string }) {
   if (name === status.current && status.problem !== null)
     return <Badge tone="danger">Failed</Badge>;
   const tone = host.step === 'done' ? 'good' : host.step === 'pending' ? 'neutral' : 'info';
-  return (
-    <>
-      <Badge tone={tone}>{capitalised(stepTexts[host.step])}</Badge>
-      {host.detail !== null && <p class="muted">{host.detail}</p>}
-    </>
-  );
+  return <NotedBadge word={[capitalised(stepTexts[host.step]), tone]} note={host.detail} />;
 }
 
 function columnsOf(status: UpdateReply): Column<HostSoftwareReply>[] {

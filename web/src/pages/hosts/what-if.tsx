@@ -115,7 +115,7 @@ export function WhatIf({ status: { hosts, tolerance } }: { status: ClusterReply 
           {tolerance.limit !== null && <Sentence text={tolerance.limit} />}
         </Notice>
       )}
-      <div class="what-if-choice">
+      <div class="row what-if-choice">
         <SelectField label="What fails" value={mode} onChange={setMode} options={modes} />
         {mode === 'chosen' && (
           <fieldset>

@@ -3,11 +3,11 @@
 import type { AdmissionReply } from '../../../../src/schema/cluster/capacity.ts';
 import { call } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
-import { Card, Facts } from '../../components/card.tsx';
+import { Facts } from '../../components/card.tsx';
 import { Dialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
 import { NumberField, SelectField, useForm } from '../../components/fields.tsx';
-import { Loaded, Notice } from '../../components/states.tsx';
+import { LoadedCard, Notice } from '../../components/states.tsx';
 import { plural } from '../../format.ts';
 
 const actions = { warn: 'Gets a warning', refuse: 'Is refused' };
@@ -51,29 +51,27 @@ export function Admission() {
     </DialogButton>
   );
   return (
-    <Card title="Admission control" actions={edit}>
-      <Loaded resource={admission}>
-        {({ reserve, problem }) => (
-          <div class="stack">
-            <Facts
-              items={[
-                [
-                  'Reserve',
-                  reserve
-                    ? `Memory for ${plural(reserve.hostFailures, 'host failure')}`
-                    : 'None: VMs may take the memory that a failover needs',
-                ],
-                reserve !== null && [actionLabel, actions[reserve.action]],
-              ]}
-            />
-            {problem !== null && (
-              <Notice tone="warning" title="The reserve is broken">
-                {problem}
-              </Notice>
-            )}
-          </div>
-        )}
-      </Loaded>
-    </Card>
+    <LoadedCard title="Admission control" actions={edit} resource={admission}>
+      {({ reserve, problem }) => (
+        <div class="stack">
+          <Facts
+            items={[
+              [
+                'Reserve',
+                reserve
+                  ? `Memory for ${plural(reserve.hostFailures, 'host failure')}`
+                  : 'None: VMs may take the memory that a failover needs',
+              ],
+              reserve !== null && [actionLabel, actions[reserve.action]],
+            ]}
+          />
+          {problem !== null && (
+            <Notice tone="warning" title="The reserve is broken">
+              {problem}
+            </Notice>
+          )}
+        </div>
+      )}
+    </LoadedCard>
   );
 }

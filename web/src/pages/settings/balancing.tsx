@@ -7,9 +7,8 @@ import { call, path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { Badge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
-import { Card } from '../../components/card.tsx';
 import { Progress } from '../../components/progress.tsx';
-import { Loaded, Notice, Paragraphs } from '../../components/states.tsx';
+import { LoadedCard, Notice, Paragraphs } from '../../components/states.tsx';
 import { type Column, Table } from '../../components/table.tsx';
 import { toast } from '../../components/toast.tsx';
 import { plural } from '../../format.ts';
@@ -82,34 +81,32 @@ export function VmBalancing() {
     </Button>
   );
   return (
-    <Card title="VMs" actions={apply}>
-      <Loaded resource={plan}>
-        {({ isAutomatic, hosts, notes }) => (
-          <div class="stack">
-            <Automatic
-              of="VMs"
-              isOn={isAutomatic}
-              set={(vms) => call('PUT /v1/cluster/balance/auto', { body: { vms } })}
-            />
-            <Table
-              label="Load of hosts"
-              columns={hostColumns}
-              rows={hosts}
-              rowKey={({ host }) => host}
-              empty=""
-            />
-            <Table
-              label="Proposed migrations"
-              columns={moveColumns}
-              rows={moves}
-              rowKey={({ vm }) => vm}
-              empty={<p class="muted">{nothingToMove}</p>}
-            />
-            <Paragraphs texts={notes} isMuted />
-          </div>
-        )}
-      </Loaded>
-    </Card>
+    <LoadedCard title="VMs" actions={apply} resource={plan}>
+      {({ isAutomatic, hosts, notes }) => (
+        <div class="stack">
+          <Automatic
+            of="VMs"
+            isOn={isAutomatic}
+            set={(vms) => call('PUT /v1/cluster/balance/auto', { body: { vms } })}
+          />
+          <Table
+            label="Load of hosts"
+            columns={hostColumns}
+            rows={hosts}
+            rowKey={({ host }) => host}
+            empty=""
+          />
+          <Table
+            label="Proposed migrations"
+            columns={moveColumns}
+            rows={moves}
+            rowKey={({ vm }) => vm}
+            empty={<p class="muted">{nothingToMove}</p>}
+          />
+          <Paragraphs texts={notes} isMuted />
+        </div>
+      )}
+    </LoadedCard>
   );
 }
 
@@ -134,40 +131,38 @@ export function DiskBalancing() {
     </Button>
   );
   return (
-    <Card title="Disks" actions={apply}>
-      <Loaded resource={plan}>
-        {({ isAutomatic, error }) => (
-          <div class="stack">
-            <Automatic
-              of="disks"
-              isOn={isAutomatic}
-              set={(disks) => call('PUT /v1/cluster/balance/disks/auto', { body: { disks } })}
-            />
-            {isRunning && (
-              <Notice title={`${plural(moves.length, 'move')} left`}>
-                <a href="/tasks">Follow the task</a>
-              </Notice>
-            )}
-            {blocker !== null && (
-              <Notice tone="warning" title="No replica is moved now">
-                {blocker}
-              </Notice>
-            )}
-            {error !== null && (
-              <Notice tone="warning" title="The last run ended early">
-                {error}
-              </Notice>
-            )}
-            <Table
-              label="Moves of replicas"
-              columns={diskColumns}
-              rows={moves}
-              rowKey={({ disk, from }) => `${disk} ${from}`}
-              empty={blocker === null && <p class="muted">{nothingToMove}</p>}
-            />
-          </div>
-        )}
-      </Loaded>
-    </Card>
+    <LoadedCard title="Disks" actions={apply} resource={plan}>
+      {({ isAutomatic, error }) => (
+        <div class="stack">
+          <Automatic
+            of="disks"
+            isOn={isAutomatic}
+            set={(disks) => call('PUT /v1/cluster/balance/disks/auto', { body: { disks } })}
+          />
+          {isRunning && (
+            <Notice title={`${plural(moves.length, 'move')} left`}>
+              <a href="/tasks">Follow the task</a>
+            </Notice>
+          )}
+          {blocker !== null && (
+            <Notice tone="warning" title="No replica is moved now">
+              {blocker}
+            </Notice>
+          )}
+          {error !== null && (
+            <Notice tone="warning" title="The last run ended early">
+              {error}
+            </Notice>
+          )}
+          <Table
+            label="Moves of replicas"
+            columns={diskColumns}
+            rows={moves}
+            rowKey={({ disk, from }) => `${disk} ${from}`}
+            empty={blocker === null && <p class="muted">{nothingToMove}</p>}
+          />
+        </div>
+      )}
+    </LoadedCard>
   );
 }

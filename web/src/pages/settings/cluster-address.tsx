@@ -4,11 +4,11 @@ import { useState } from 'preact/hooks';
 import type { ClusterAddressReply } from '../../../../src/schema/cluster/address.ts';
 import { call } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
-import { Card, Facts } from '../../components/card.tsx';
+import { Facts } from '../../components/card.tsx';
 import { Dialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
 import { TextField } from '../../components/fields.tsx';
-import { Loaded, Notice } from '../../components/states.tsx';
+import { LoadedCard, Notice } from '../../components/states.tsx';
 
 function AddressDialog({ now }: { now: ClusterAddressReply }) {
   const [text, setText] = useState(now.address ?? '');
@@ -60,8 +60,8 @@ export function ClusterAddress() {
     </DialogButton>
   );
   return (
-    <Card title="Cluster address" actions={edit}>
-      <Loaded resource={address}>{(reply) => <AddressFacts {...reply} />}</Loaded>
-    </Card>
+    <LoadedCard title="Cluster address" actions={edit} resource={address}>
+      {(reply) => <AddressFacts {...reply} />}
+    </LoadedCard>
   );
 }

@@ -21,7 +21,7 @@ export function EventsField(props: Bound<string>) {
         required
         {...props}
       />
-      <SelectField label="Add a type or group" options={options} value="" onChange={add} />
+      <SelectField<string> label="Add a type or group" options={options} value="" onChange={add} />
     </>
   );
 }

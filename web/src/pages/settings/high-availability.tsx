@@ -5,12 +5,12 @@ import { call } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { Badge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
-import { Card, Facts } from '../../components/card.tsx';
+import { Facts } from '../../components/card.tsx';
 import { Dialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
 import { SelectField } from '../../components/fields.tsx';
 import { confirmChange, toastSaved } from '../../components/saved.ts';
-import { Loaded } from '../../components/states.tsx';
+import { LoadedCard } from '../../components/states.tsx';
 import { formatDuration, formatTime } from '../../format.ts';
 import { fewNames } from '../../picture/scene-text.ts';
 import { Timing } from './timing.tsx';
@@ -64,26 +64,21 @@ export function HighAvailability() {
     </Button>
   );
   return (
-    <Card title="High availability" actions={ha.data && action}>
-      <Loaded resource={ha}>
-        {({ armed, disarmedSince, disarmedUntil, waiting, timingProfile }) => (
-          <Facts
-            items={[
-              [
-                'State',
-                armed ? <Badge tone="good">Armed</Badge> : <Badge tone="warning">Disarmed</Badge>,
-              ],
-              disarmedSince !== null && ['Since', formatTime(disarmedSince)],
-              !armed && [
-                'Arms itself',
-                disarmedUntil === null ? 'Never' : formatTime(disarmedUntil),
-              ],
-              waiting.length > 0 && ['Waiting VMs', fewNames(waiting.map(({ name }) => name))],
-              ['Timing profile', <Timing profile={timingProfile} />],
-            ]}
-          />
-        )}
-      </Loaded>
-    </Card>
+    <LoadedCard title="High availability" actions={ha.data && action} resource={ha}>
+      {({ armed, disarmedSince, disarmedUntil, waiting, timingProfile }) => (
+        <Facts
+          items={[
+            [
+              'State',
+              armed ? <Badge tone="good">Armed</Badge> : <Badge tone="warning">Disarmed</Badge>,
+            ],
+            disarmedSince !== null && ['Since', formatTime(disarmedSince)],
+            !armed && ['Arms itself', disarmedUntil === null ? 'Never' : formatTime(disarmedUntil)],
+            waiting.length > 0 && ['Waiting VMs', fewNames(waiting.map(({ name }) => name))],
+            ['Timing profile', <Timing profile={timingProfile} />],
+          ]}
+        />
+      )}
+    </LoadedCard>
   );
 }

@@ -5,10 +5,10 @@ import { roundSize } from '../../../../src/model/quantities.ts';
 import type { MigrationDefaults } from '../../../../src/schema/vm/migration.ts';
 import { call } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
-import { Card, Facts } from '../../components/card.tsx';
+import { Facts } from '../../components/card.tsx';
 import { Dialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
-import { Loaded } from '../../components/states.tsx';
+import { LoadedCard } from '../../components/states.tsx';
 import { limitsRequest, MigrationFields } from '../vms/migration-fields.tsx';
 
 function LimitsDialog({ limits }: { limits: MigrationDefaults }) {
@@ -22,7 +22,7 @@ function LimitsDialog({ limits }: { limits: MigrationDefaults }) {
       body: { bandwidthBytesPerSecond: null, ...limitsRequest(texts) },
     });
   return (
-    <Dialog title="Limits of migrations" submitLabel="Save" onSubmit={save}>
+    <Dialog title="Limits of migrations" onSubmit={save}>
       <p>They apply to each migration that has none of its own, also when a host is emptied.</p>
       <MigrationFields value={texts} onChange={setTexts} isForCluster />
     </Dialog>
@@ -38,17 +38,15 @@ export function MigrationLimits() {
     </DialogButton>
   );
   return (
-    <Card title="Live migration" actions={edit}>
-      <Loaded resource={limits}>
-        {({ maxDowntimeMs, bandwidthBytesPerSecond: bytes }) => (
-          <Facts
-            items={[
-              ['Maximum downtime', `${maxDowntimeMs} ms`],
-              ['Bandwidth', bytes === null ? 'No limit' : `${roundSize(bytes)}/s`],
-            ]}
-          />
-        )}
-      </Loaded>
-    </Card>
+    <LoadedCard title="Live migration" actions={edit} resource={limits}>
+      {({ maxDowntimeMs, bandwidthBytesPerSecond: bytes }) => (
+        <Facts
+          items={[
+            ['Maximum downtime', `${maxDowntimeMs} ms`],
+            ['Bandwidth', bytes === null ? 'No limit' : `${roundSize(bytes)}/s`],
+          ]}
+        />
+      )}
+    </LoadedCard>
   );
 }

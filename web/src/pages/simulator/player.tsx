@@ -140,7 +140,7 @@ export function Player({ recording: { frames, log, steps, result } }: { recordin
   return (
     <>
       <Card flush>
-        <div class="sim-controls">
+        <div class="row sim-controls">
           <Button
             icon={SkipBack}
             label="Previous change"

@@ -150,7 +150,7 @@ export function SettingsDialog({ subject }: { subject: Subject }) {
       ? call('PATCH /v1/standby-tags/:tag', { tag: subject.tag, body: read() })
       : call('PATCH /v1/standbys/:vm', { vm: subject.vm, body: read() });
   return (
-    <Dialog title={title} submitLabel="Save" onSubmit={save}>
+    <Dialog title={title} onSubmit={save}>
       <p>Mappings apply from the next recovery point on.</p>
       {fields}
     </Dialog>

@@ -4,7 +4,7 @@ import { DatabaseBackup, Pencil, Plus, RefreshCw, Trash2 } from 'lucide-preact';
 import type { StandbyReply, StandbyTagReply } from '../../../../src/schema/standby/standbys.ts';
 import { call } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
-import { Badge } from '../../components/badge.tsx';
+import { Badge, badge, type Word } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
 import { openDialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
@@ -17,13 +17,9 @@ import { reportTask } from '../vms/change-report.ts';
 import { PromotionButtons } from './promotion-dialogs.tsx';
 import { AddDialog, askToRemove, SettingsDialog, type Subject } from './standby-dialogs.tsx';
 
-function stateOf({ isLate, problem }: StandbyReply) {
-  if (isLate) return <Badge tone="danger">Late</Badge>;
-  return problem === null ? (
-    <Badge tone="good">Within RPO</Badge>
-  ) : (
-    <Badge tone="warning">Failing</Badge>
-  );
+function stateOf({ isLate, problem }: StandbyReply): Word {
+  if (isLate) return ['Late', 'danger'];
+  return problem === null ? ['Within RPO', 'good'] : ['Failing', 'warning'];
 }
 
 const settingColumns: readonly Column<Subject>[] = [
@@ -41,7 +37,7 @@ const columns: readonly Column<StandbyReply>[] = [
     header: 'State',
     cell: (one) => (
       <>
-        {stateOf(one)} <small class="muted">{one.problem}</small>
+        {badge(stateOf(one))} <small class="muted">{one.problem}</small>
       </>
     ),
   },

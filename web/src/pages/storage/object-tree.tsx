@@ -32,7 +32,7 @@ function Node(props: {
   const { icon: Icon, host, state, note, children } = props;
   return (
     <li>
-      <div class="tree-node">
+      <div class="row tree-node">
         <Icon size={15} aria-hidden="true" />
         <span>
           {props.label}

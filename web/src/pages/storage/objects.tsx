@@ -112,7 +112,7 @@ export function Objects() {
   const firstDisk = found.find(({ kind }) => kind === 'disk');
   return (
     <>
-      <div class="object-filters">
+      <div class="row object-filters">
         <input
           type="search"
           aria-label="Search objects by name or host"

@@ -1,6 +1,6 @@
 // The choice of where new disks are created.
 
-import { useResource } from '../../api/resource.ts';
+import { once, useResource } from '../../api/resource.ts';
 import { type Bound, binder, namedOptions, SelectField } from '../../components/fields.tsx';
 
 /** Empty: the default. */
@@ -10,8 +10,6 @@ export interface Placement {
 }
 
 export const defaultPlacement: Placement = { storage: '', policy: '' };
-
-const once = { everyMs: Infinity, when: () => false };
 
 export const useStorages = () => useResource('GET /v1/storages', once).data ?? [];
 

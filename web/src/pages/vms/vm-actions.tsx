@@ -96,18 +96,14 @@ function SuspendedActions({ vm: { id, name } }: { vm: VmReply }) {
   );
 }
 
-function StandbyLink() {
-  const { route } = useLocation();
-  return (
-    <Button needs="GET /v1/standbys" onClick={() => route('/standby')}>
-      Standby VMs
-    </Button>
-  );
-}
-
 export function VmActions({ vm }: { vm: VmReply }) {
   const { route } = useLocation();
-  if (vm.spec.standby) return <StandbyLink />;
+  if (vm.spec.standby)
+    return (
+      <Button needs="GET /v1/standbys" onClick={() => route('/standby')}>
+        Standby VMs
+      </Button>
+    );
   const isOff = vm.power === 'off';
   const isTemplate = vm.spec.template === true;
   const isDown = isOff && vm.protection.status !== 'protected';

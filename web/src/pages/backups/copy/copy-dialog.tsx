@@ -1,6 +1,5 @@
 // Copies the backups that a page shows to another repository.
 
-import { Copy } from 'lucide-preact';
 import { useState } from 'preact/hooks';
 import { roundSize } from '../../../../../src/model/quantities.ts';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';

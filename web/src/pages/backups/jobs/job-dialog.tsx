@@ -50,7 +50,7 @@ function Exclusions({ value, onChange }: Bound<readonly string[]>) {
   const nameOf = (vm: string): string => vms?.find(({ id }) => id === vm)?.name ?? 'A removed VM';
   return (
     <>
-      <SelectField
+      <SelectField<string>
         label="Exclude"
         options={[
           { value: '', label: 'Choose a VM…' },

@@ -16,7 +16,7 @@ import { timeOrDash } from '../../../format.ts';
 import {
   lastBackupColumn,
   PlanActions,
-  PlanState,
+  planState,
   targetColumns,
   vmColumn,
 } from '../plan-parts.tsx';
@@ -63,7 +63,7 @@ function JobState({ job: { state, vms, lastRun } }: { job: Job }) {
   const left = vms.filter((one) => one.state === 'waiting' || one.state === 'running').length;
   const note =
     state === 'running' ? `${left} of ${vms.length} to go` : lastRun && summaryText(lastRun);
-  return <PlanState state={state} note={note} />;
+  return planState(state, note);
 }
 
 function RunOne({ member: { vm, vmName, job } }: { member: Member }) {
@@ -88,7 +88,7 @@ const memberColumns: readonly Column<Member>[] = [
   {
     header: 'State',
     sortBy: ({ state }) => state,
-    cell: ({ state, error }) => <PlanState state={state} note={error} />,
+    cell: ({ state, error }) => planState(state, error),
   },
   lastBackupColumn,
   {
