@@ -23,7 +23,7 @@ export function binder<Value>(value: Value, onChange: (value: Value) => void) {
 }
 
 /** The state of a form, with a binder that keeps what has changed since its field was rendered. */
-export function useForm<Form>(initial: Form) {
+export function useForm<Form>(initial: Form | (() => Form)) {
   const [form, setForm] = useState(initial);
   const bind = <Key extends keyof Form>(key: Key): Bound<Form[Key]> => ({
     value: form[key],

@@ -56,7 +56,7 @@ export function EditDialog({ vm, showsMachine = false }: { vm: VmReply; showsMac
   const onClose = useContext(CloseDialog);
   const { route } = useLocation();
   const [base, setBase] = useState<{ spec: VmReply['spec']; etag: string | null } | null>(null);
-  const [form, bind, setForm] = useForm(formOf(vm.spec));
+  const [form, bind, setForm] = useForm(() => formOf(vm.spec));
   const [mayReset, setMayReset] = useState(false);
   const needsReset = base !== null && replacesVariables(base.spec, form.machine);
 
