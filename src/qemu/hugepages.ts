@@ -28,8 +28,10 @@ export function readHugepagePools(
       const poolBytes = pageBytes === 0 ? 0 : bytes('nr');
       allBytes += poolBytes;
       if (pageBytes !== hugepageBytes || poolBytes === 0) continue;
-      // A reserved page counts as free until its owner touches it.
-      forGuestsBytes = Math.min(poolBytes, bytes('free') - bytes('resv') + heldBytes);
+      // A reserved page counts as free until its owner touches it. Surplus pages, those in use beyond a pool that was
+      // made smaller, leave the pool when they are freed.
+      const usableBytes = Math.min(poolBytes, bytes('free') - bytes('resv') + heldBytes);
+      forGuestsBytes = Math.max(0, usableBytes - bytes('surplus'));
     }
   } catch {
     // Such as a lack of descriptors: the host offers none until the next measurement.

@@ -18,6 +18,7 @@ export function hostTable(io: Io, hosts: readonly HostReply[]): string {
   const hasLoad = hosts.some((host) => host.load != null);
   // The member of a project is not told.
   const hasDisks = hosts.some((host) => host.diskTotalBytes !== undefined);
+  const hasPages = hosts.some((host) => host.capabilities?.hugepageBytes !== undefined);
   const hasSites = hosts.some((host) => host.site !== null);
   return tableOf(io, hosts, (host) => ({
     NAME: host.name,
@@ -27,6 +28,7 @@ export function hostTable(io: Io, hosts: readonly HostReply[]): string {
     VMS: host.vms,
     CPUS: host.cpus,
     MEMORY: roundSize(host.memoryBytes),
+    ...(hasPages && { 'HUGE PAGES': roundSize(host.capabilities?.hugepageBytes ?? 0) }),
     ...(hasLoad && loadCells(host)),
     ...(hasDisks && {
       'DISK FREE': roundSize(host.diskFreeBytes ?? 0),

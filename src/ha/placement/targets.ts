@@ -5,7 +5,7 @@ import { footprintOf, less, type Sizing, sizingOf } from '../../model/ha/footpri
 import { restartFacts } from '../../model/ha/protection.ts';
 import type { HostKind } from '../../model/host.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import { savedMemoryOf } from '../../model/snapshots/saved-memory.ts';
+import { nextStartSpec } from '../../model/snapshots/saved-memory.ts';
 import type { VmRunner } from '../../runner/api.ts';
 import type {
   StorageAccess,
@@ -227,8 +227,8 @@ export class Targets {
     return { able, rules: this.rules([{ ...spec, vm }], nowMs, (it) => starts.get(it) ?? null) };
   }
 
-  #need({ spec, activeSpec, needs }: VmView): Need {
-    const facts = restartFacts(savedMemoryOf(spec) === null ? spec : activeSpec, needs);
+  #need(view: VmView): Need {
+    const facts = restartFacts(nextStartSpec(view), view.needs);
     return placeable(facts, (host) => this.#membership.has(host));
   }
 

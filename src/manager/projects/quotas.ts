@@ -30,7 +30,9 @@ export function quotaExceeded(
   amount: number,
   limit: number,
 ): HoldfastError {
-  const text = `Project ${project} would exceed its ${quotaNames[kind]} quota: ${amountText(kind, amount)} of ${amountText(kind, limit)}`;
+  const isClose = amountText(kind, amount) === amountText(kind, limit);
+  const excess = isClose ? `, which is ${amountText(kind, amount - limit)} too much` : '';
+  const text = `Project ${project} would exceed its ${quotaNames[kind]} quota: ${amountText(kind, amount)} of ${amountText(kind, limit)}${excess}`;
   return new HoldfastError('quota-exceeded', text);
 }
 

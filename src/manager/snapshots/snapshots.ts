@@ -2,7 +2,7 @@
 
 import { HoldfastError, reworded } from '../../model/errors.ts';
 import { vmNameRule } from '../../model/names.ts';
-import { snapshotNamed } from '../../model/snapshots/chain.ts';
+import { snapshotNamed, withHardwareOf } from '../../model/snapshots/chain.ts';
 import {
   assertMayRevert,
   assertMaySnapshot,
@@ -12,6 +12,7 @@ import { maxDescriptionLength } from '../../model/snapshots/snapshot.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import { IdentityInUse, identityOf } from '../identity/identity.ts';
 import type { TaskDefinition } from '../tasks/definition.ts';
+import { assertSomeHostIsLargeEnough } from '../vm/hardware.ts';
 import { refused } from '../vm/refused.ts';
 
 type SnapshotTask<Change> = TaskDefinition<{ readonly change: Change }, { snapshot: string }>;
@@ -78,6 +79,7 @@ function createTask({ runner }: ManagerContext): SnapshotTask<{ create: Snapshot
 }
 
 function revertTask({
+  ha,
   runner,
   identities,
 }: ManagerContext): SnapshotTask<{ revert: string; removeLater: boolean }> {
@@ -90,8 +92,10 @@ function revertTask({
       title: `Revert VM ${name} to ${change.revert}`,
       bytesVerb: 'restored',
     }),
-    check({ spec }, { change }) {
-      assertMayRevert(spec, change.revert, change.removeLater);
+    check({ spec }, { change }, isRunning) {
+      const target = assertMayRevert(spec, change.revert, change.removeLater);
+      // A guest is not ended for hardware that cannot start.
+      if (isRunning) assertSomeHostIsLargeEnough(withHardwareOf(spec, target), ha.hosts());
     },
     async work({ vm, name, spec }, { change }, { control }) {
       const values = identityOf(snapshotNamed(spec, change.revert).settings, vm);

@@ -10,6 +10,7 @@ import { restartFacts } from '../../model/ha/protection.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import { isDisarmed, type SettingValues } from '../../model/settings/settings.ts';
+import { nextStartSpec } from '../../model/snapshots/saved-memory.ts';
 import type { ObjectView, VmView } from '../../storage/api/storage.ts';
 import type { AdmissionPreview } from '../capacity/admission.ts';
 import type { ManagerContext } from '../context/manager.ts';
@@ -94,7 +95,7 @@ export async function vmFacts(
     servedBy: views.servedBy(view),
     isExported: noteOf(storage, view)?.disk !== undefined,
     failover: failoverOf(ha, view, survey),
-    need: placeable(restartFacts(view.spec, view.needs), (name) =>
+    need: placeable(restartFacts(nextStartSpec(view), view.needs), (name) =>
       hosts.some(({ host }) => host === name),
     ),
     betterCpu: suggestedCpu(view.spec, hypervisorsOf(hosts, context)),

@@ -261,8 +261,19 @@ function freeMemory(
     ...(fitBytes > 0
       ? [atNextBoot(facts, run('Give it less memory', 'PATCH /v1/vms/:vm', less))]
       : []),
+    ...(facts.need.hugepages ? withoutPages(facts) : []),
   ];
-  return { vms: stop?.vms.map(({ name }) => name) ?? [], actions };
+  // Both changes of a suspended VM begin with the same step.
+  const distinct = new Map(actions.map((one) => [one.text, one]));
+  return { vms: stop?.vms.map(({ name }) => name) ?? [], actions: [...distinct.values()] };
+}
+
+function withoutPages(facts: VmFacts): Advice[] {
+  const ordinary = { vm: facts.ref, body: { hugepages: false } };
+  return [
+    byHand("Enlarge a host's pool of huge pages: `vm.nr_hugepages`"),
+    atNextBoot(facts, run('Let it run without huge pages', 'PATCH /v1/vms/:vm', ordinary)),
+  ];
 }
 
 function stopVms(host: HostId, subjects: readonly Subject[]): Advice {

@@ -32,6 +32,11 @@ export function savedMemoryOf({
   return disks.find((disk): disk is SavedMemoryObject => 'checkpoint' in disk) ?? null;
 }
 
+/** The definition that the VM's next start uses. Saved memory continues with the hardware that it was saved with. */
+export function nextStartSpec({ spec, activeSpec }: Record<'spec' | 'activeSpec', VmSpec>): VmSpec {
+  return savedMemoryOf(spec) === null ? spec : activeSpec;
+}
+
 /** The guest has ended for `vm suspend`, or is about to. Unlike a revert, that ends the VM's protection. */
 export function isSuspendedByUser(spec: Partial<Pick<VmSpec, 'disks'>>): boolean {
   return savedMemoryOf(spec)?.name === memoryName;

@@ -64,7 +64,7 @@ export class HttpClient {
       let response: http.IncomingMessage | undefined;
       const fail = (error: Error): void => {
         if (response !== undefined) return void response.destroy(error);
-        reject(withoutProxyLogin(error));
+        reject(inPlainWords(error));
         end();
         request.destroy();
       };
@@ -181,10 +181,16 @@ function proxySetting(): object {
   return { proxyEnv: { http_proxy: proxy, https_proxy: proxy, no_proxy, NO_PROXY } };
 }
 
-/** Node quotes the proxy's URL, with its password. */
-function withoutProxyLogin(error: NodeJS.ErrnoException & { statusCode?: number }): Error {
+/** Whether a request has failed because no known CA has signed the server's certificate. */
+export const isUntrusted = (code: unknown): boolean =>
+  /SELF_SIGNED|UNABLE_TO_(VERIFY|GET_ISSUER)|CERT_SIGNATURE/.test(String(code));
+
+/** Node quotes the proxy's URL with its password, and suggests options of its own for an unknown CA. */
+function inPlainWords(error: NodeJS.ErrnoException & { statusCode?: number }): Error {
   const { code, statusCode } = error;
-  if (code !== 'ERR_PROXY_TUNNEL') return error;
-  const why = statusCode ? `refuses the connection (status ${statusCode})` : 'does not answer';
-  return Object.assign(new Error(`the proxy ${why}`), { code });
+  const refusal = statusCode ? `refuses the connection (status ${statusCode})` : 'does not answer';
+  if (code === 'ERR_PROXY_TUNNEL')
+    return Object.assign(new Error(`the proxy ${refusal}`), { code });
+  const unknownCa = "the certificate's CA is unknown; `update-ca-certificates` adds one to a host";
+  return isUntrusted(code) ? Object.assign(new Error(unknownCa), { code }) : error;
 }

@@ -3,6 +3,7 @@
 import { HoldfastError } from '../../model/errors.ts';
 import type { ProviderClient } from '../../model/settings/sign-in.ts';
 import { printable } from '../../model/text/printable.ts';
+import { isUntrusted } from '../http/client.ts';
 
 /** What the library spreads over a chain of causes. */
 interface Details {
@@ -72,7 +73,7 @@ function causeOf(details: Details, client: ProviderClient): [cause: string, hint
     const hint = error === 'invalid_scope' ? 'Choose others with `holdfast sso set --scopes`.' : '';
     return [`refused the sign-in: ${error}${description ? ` (${description})` : ''}`, hint];
   }
-  if (/SELF_SIGNED|UNABLE_TO_|CERT_SIGNATURE/.test(String(code))) {
+  if (isUntrusted(code)) {
     return [
       `has a certificate that is not trusted: ${message}`,
       'Give its CA with `holdfast sso set --ca-file FILE`.',

@@ -29,7 +29,7 @@ import { testFolder } from '../cli/run-cli.ts';
 const [company, other] = [await createAuthority('company'), await createAuthority('other')];
 const { certificate: cert, key } = await createAddressCertificate(company, '127.0.0.1');
 const { signal } = new AbortController();
-const untrusted = /certificate|UNABLE_TO_VERIFY/;
+const untrusted = /CA is unknown; `update-ca-certificates`/;
 
 afterEach(() => void vi.unstubAllEnvs());
 

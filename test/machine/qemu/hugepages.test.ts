@@ -17,12 +17,14 @@ import { tempFolder, until } from './support.ts';
 
 const [MiB, GiB] = [2 ** 20, 2 ** 30];
 
-function pools(counts: Record<number, { nr: number; free?: number; resv?: number }>): string {
+function pools(
+  counts: Record<number, { nr: number; free?: number; resv?: number; surplus?: number }>,
+): string {
   const dir = tempFolder();
-  for (const [kibibytes, { nr, free = nr, resv = 0 }] of Object.entries(counts)) {
+  for (const [kibibytes, { nr, free = nr, resv = 0, surplus = 0 }] of Object.entries(counts)) {
     const pool = join(dir, `hugepages-${kibibytes}kB`);
     mkdirSync(pool);
-    for (const [name, count] of Object.entries({ nr, free, resv }))
+    for (const [name, count] of Object.entries({ nr, free, resv, surplus }))
       writeFileSync(join(pool, `${name}_hugepages`), `${count}\n`);
   }
   return dir;
@@ -40,6 +42,12 @@ test('guests can have the pool, less what other programs use or have reserved', 
   // A guest that has just exited may still be counted.
   expect(readHugepagePools(GiB, dir).forGuestsBytes).toBe(200 * MiB);
   expect(readHugepagePools(0, join(dir, 'none'))).toEqual({ allBytes: 0, forGuestsBytes: 0 });
+});
+
+test('pages that a guest still holds of a pool that was made smaller are not offered again', () => {
+  const shrunk = (surplus: number) => pools({ 2048: { nr: 32, free: 0, surplus } });
+  expect(readHugepagePools(64 * MiB, shrunk(32)).forGuestsBytes).toBe(0);
+  expect(readHugepagePools(64 * MiB, shrunk(12)).forGuestsBytes).toBe(40 * MiB);
 });
 
 test("the pools are read as the kernel's own summary has them", () => {

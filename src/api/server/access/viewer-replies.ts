@@ -4,9 +4,10 @@
 
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { errorCatalogue, errorFrom } from '../../../model/errors.ts';
+import type { Action } from '../../../model/facts/action.ts';
 import { type Subject } from '../../../model/facts/subject.ts';
 import { type ErrorReply } from '../../../schema/common.ts';
-import { type Scope, scopes, withheld } from '../projects/scope.ts';
+import { askAdmin, type Scope, scopes, withheld } from '../projects/scope.ts';
 import { tokenOf } from './callers.ts';
 
 const secretKeys = ['userData', 'idempotency'];
@@ -37,15 +38,25 @@ export function visibleJson(request: FastifyRequest, whole: string): string {
 
 /** Errors, and the notes and warnings of VMs and tasks, can be anywhere in a reply. */
 function withoutForeignVms(scope: Scope, json: string): string {
-  if (!/"(todo|warning|note)":"/.test(json)) return json;
+  if (!/"(todo|fix|warning|note)":"/.test(json)) return json;
   return JSON.stringify(JSON.parse(json), (_key, value: Record<string, unknown> | null) => {
     if (typeof value !== 'object' || value === null) return value;
-    if ('todo' in value)
-      return scope.mayRead(value['subjects'] as Subject[]) ? value : hiddenError(value['code']);
+    if ('fix' in value) return followable(scope, value, 'fix');
+    if ('todo' in value) {
+      const isReadable = scope.mayRead(value['subjects'] as Subject[]);
+      return followable(scope, isReadable ? value : hiddenError(value['code']), 'todo');
+    }
     const hidden = ['warning', ...('spec' in value ? ['note'] : [])].filter((key) => value[key]);
     const instead = Object.fromEntries(hidden.map((key) => [key, withheld]));
     return hidden.length === 0 ? value : scope.readable(value, instead);
   });
+}
+
+/** `key` names the sentence that quotes the actions. */
+function followable(scope: Scope, said: object, key: 'todo' | 'fix'): object {
+  const { actions = [] } = said as { actions?: readonly Action[] };
+  const isOpen = actions.every((action) => scope.mayFollow(action));
+  return isOpen ? said : { ...said, [key]: askAdmin, actions: [] };
 }
 
 function hiddenError(given: unknown): ErrorReply {

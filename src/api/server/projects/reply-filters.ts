@@ -146,7 +146,10 @@ async function ownStatus(whole: ClusterReply, scope: Scope): Promise<ClusterRepl
 
 function ownExplanation(whole: VmExplanationReply, scope: Scope): VmExplanationReply {
   const findings = whole.findings.map((finding) => {
-    const actions = finding.actions.filter(({ subjects = [] }) => scope.mayRead(subjects));
+    const actions = finding.actions.filter(
+      ({ subjects = [], action }) =>
+        scope.mayRead(subjects) && (!action || scope.mayFollow(action)),
+    );
     const named = [finding, ...actions].flatMap(({ subjects = [] }) => subjects);
     const vms = finding.vms.filter((vm) => named.some(({ name }) => name === vm));
     const text = `VM ${whole.name} has the finding \`${finding.reason}\`. ${withheld}.`;

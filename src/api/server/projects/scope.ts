@@ -5,11 +5,13 @@ import type { TokenInfo } from '../../../manager/access/tokens.ts';
 import type { Manager } from '../../../manager/api.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import { type ClusterEvent, eventTypes } from '../../../model/events.ts';
+import type { Action } from '../../../model/facts/action.ts';
 import { type Subject, subjectKinds } from '../../../model/facts/subject.ts';
 import { isOfProjects } from '../../../model/monitoring/history.ts';
 import { includesRole, type Role } from '../../../model/settings/access.ts';
 import { type AllowanceKind, allows, type ProjectRole } from '../../../model/settings/projects.ts';
 import type { TaskReply } from '../../../schema/tasks.ts';
+import { routeList } from '../../routes/route-list.ts';
 
 /** A request has none if the caller's role for the cluster is enough. */
 export const scopes = new WeakMap<FastifyRequest, Scope>();
@@ -20,6 +22,9 @@ const plainEvents =
 
 /** What stands in place of a sentence that the caller may not read. */
 export const withheld = 'The details are hidden, because they may name VMs outside your projects';
+
+/** What stands in place of advice that needs a role for the cluster. */
+export const askAdmin = 'Ask an administrator of the cluster.';
 
 export class Scope {
   readonly manager: Manager;
@@ -118,6 +123,12 @@ export class Scope {
     const isKnown = ({ kind, id = '' }: Subject): boolean =>
       kind === 'vm' ? this.sees(this.manager.projects.ofVm(id)) : subjectKinds.includes(kind);
     return this.token.role !== 'none' || (subjects?.every(isKnown) ?? false);
+  }
+
+  /** Whether the caller's roles could be enough to follow this advice. */
+  mayFollow({ route }: Action): boolean {
+    const { role, members } = routeList.find(({ key }) => key === route) ?? {};
+    return this.token.role !== 'none' || members !== undefined || role === 'anyone';
   }
 
   /** The item, or if the caller may not read its sentences, the item with `instead` in their place. */

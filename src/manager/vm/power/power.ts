@@ -18,7 +18,7 @@ import { ruleSubjects } from '../../../model/facts/rule-subjects.ts';
 import { drainText } from '../../../model/ha/drain.ts';
 import { footprintText, hypervisorOf } from '../../../model/ha/footprint.ts';
 import type { Epoch, HostId, VmId } from '../../../model/ids.ts';
-import { savedMemoryOf } from '../../../model/snapshots/saved-memory.ts';
+import { nextStartSpec, savedMemoryOf } from '../../../model/snapshots/saved-memory.ts';
 import { assertNoStandby } from '../../../model/standby/standby.ts';
 import { imageProblem, isNotProbed, noAccessText } from '../../../model/storage/problem.ts';
 import { unmetRequirement, unmetText } from '../../../model/vm/capabilities.ts';
@@ -312,7 +312,9 @@ function withDrains(error: HoldfastError, ha: Ha): HoldfastError {
 }
 
 /** Explains why placement has found no host for the VM. */
-function noHost({ vm, name, spec, needs }: VmView, { ha, storage }: VmContext): HoldfastError {
+function noHost(view: VmView, { ha, storage }: VmContext): HoldfastError {
+  const { vm, name, needs } = view;
+  const spec = nextStartSpec(view);
   const obstacle = ha.ruleObstacle(vm);
   if (obstacle !== null) {
     const subjects = ruleSubjects(storage)({ vm, spec });
@@ -335,7 +337,8 @@ function noHost({ vm, name, spec, needs }: VmView, { ha, storage }: VmContext): 
   const cpus = spec.cpus > 1 ? ` and ${spec.cpus} CPUs` : '';
   const fits = `that reaches its objects has ${footprintText(spec, hypervisorOf(online), 'of free')}${cpus}`;
   if (affinity?.required !== true) {
-    return new HoldfastError('no-capacity', aboutVm(name, `${but}no host ${fits}`));
+    const hint = advise`${action('GET /v1/vms/:vm/why', { vm: name })} says what you can do.`;
+    return new HoldfastError('no-capacity', aboutVm(name, `${but}no host ${fits}`), { hint });
   }
   const only = `its affinity allows only ${affinity.hosts.join(', ')}`;
   const hint = `To start it elsewhere, change its affinity: \`holdfast vm set ${name} --affinity HOST\`.`;

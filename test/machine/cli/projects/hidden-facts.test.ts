@@ -107,3 +107,19 @@ it("tells a member that the name of a snapshot of the member's own VM is taken",
   const again = await ann('POST /v1/vms/web/snapshots', { name: 'first' });
   expect(again.body.message).toContain('has a snapshot first already');
 });
+
+it('advises a member of no command that needs a role for the cluster', async () => {
+  const { ann, send, runVm, crash, cluster } = await twoProjects();
+  await runVm('web', 'host-1', {
+    project: 'shop',
+    affinity: { hosts: ['host-1'], required: true },
+  });
+  await crash('host-1');
+  await cluster.run(20_000);
+  const closed = /host (why|remove)|hosts\/:host/;
+  for (const route of ['GET /v1/cluster', 'GET /v1/vms/web/why']) {
+    expect((await send(route)).body).toMatch(closed);
+    expect((await ann(route)).text).not.toMatch(closed);
+  }
+  expect((await ann('GET /v1/vms/web/why')).text).toContain('--unset affinity');
+});

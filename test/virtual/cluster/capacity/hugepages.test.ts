@@ -167,3 +167,38 @@ it('refuses to take the pages from a VM that no host could hold without them', a
   await run('db', 12, 'host-1');
   await expect(change('db', { hugepages: false })).rejects.toThrow('No host can run VM db');
 });
+
+const advice = async (name: string) =>
+  (await cluster.wait(manager().why.vm(name))).findings[0]?.actions.map(
+    (it) => it.command ?? it.text,
+  );
+
+it('names both remedies for a lack of pages, and that saved memory still needs them', async () => {
+  await withPools(1);
+  await create('idle', 0.125);
+  await run('db', 0.125, 'host-1');
+  await cluster.wait(manager().suspendVm('db', null));
+  await cluster.until(() => manager().vm('db').suspended !== undefined, 60_000);
+  offer(cluster, 'host-1', { hugepageBytes: 0 });
+  await cluster.run(3000);
+  const enlarge = expect.stringContaining('vm.nr_hugepages');
+  expect(await advice('idle')).toEqual([enlarge, 'holdfast vm set idle --hugepages no']);
+  await change('db', { hugepages: false });
+  expect(await advice('db')).toEqual([enlarge, 'holdfast vm stop db --force']);
+  await expect(start('db')).rejects.toThrow('128MiB of free huge pages');
+});
+
+it('does not end a guest for a snapshot whose pages no host has any more', async () => {
+  await withPools(1);
+  await create('db', 1);
+  await cluster.wait(manager().snapshots.create('db', { name: 'huge' }, null));
+  await cluster.run(5000);
+  await change('db', { hugepages: false });
+  await start('db', 'host-1');
+  offer(cluster, 'host-1', { hugepageBytes: 0 });
+  await cluster.run(3000);
+  await expect(cluster.wait(manager().snapshots.revert('db', 'huge', false, null))).rejects.toThrow(
+    'of huge pages',
+  );
+  expect([cluster.running('db'), cluster.boots('db')]).toEqual([['host-1'], 1]);
+});

@@ -39,7 +39,9 @@ describe('the settings of a machine', () => {
     await cluster.run(7000);
     const vm = manager().vm('web');
     expect(vm).toMatchObject({ power: 'running', pending: [], spec: { tags: ['a'], cpus: 2 } });
-    expect(launchOf(vm.spec, { disks: [], missing: [] }, null)).toMatchObject({
+    expect(
+      launchOf(vm.spec, { disks: [], missing: [] }, () => ({ forLaunch: () => [] })),
+    ).toMatchObject({
       settings: { os: 'windows', topology: { sockets: 1, cores: 2, threads: 1 } },
       attachments: { disk0: { bus: 'sata' } },
       diskLimits: { disk0: { readIops: 5, bandwidth: MiB } },
