@@ -14,7 +14,7 @@ export interface Recipe {
 
 export class CacheError extends Error {
   /** A hint, or empty. */
-  readonly todo: string;
+  readonly hint: string;
   /** All that a failed build has printed. */
   readonly output: string;
 }

@@ -20,9 +20,9 @@ const staleDraftMs = 24 * 3_600_000;
 const chooseAnother = 'Set XDG_CACHE_HOME to a directory of your own that has free space.';
 
 export class CacheError extends Error {
-  constructor(message, todo, output = '') {
+  constructor(message, hint, output = '') {
     super(message);
-    this.todo = todo;
+    this.hint = hint;
     this.output = output;
   }
 }

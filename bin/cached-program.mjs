@@ -38,8 +38,8 @@ export async function cachedProgram() {
     if (!(error instanceof CacheError)) throw error;
     const lines =
       error.output === ''
-        ? [`error: ${error.message}`, error.todo]
-        : [error.output, 'error: Cannot build the program.', error.todo || reinstall];
+        ? [`error: ${error.message}`, error.hint]
+        : [error.output, 'error: Cannot build the program.', error.hint || reinstall];
     console.error(lines.join('\n').trim());
     return process.exit(1);
   }

@@ -29,7 +29,7 @@ import { testFolder } from '../cli/run-cli.ts';
 const [company, other] = [await createAuthority('company'), await createAuthority('other')];
 const { certificate: cert, key } = await createAddressCertificate(company, '127.0.0.1');
 const { signal } = new AbortController();
-const untrusted = /CA is unknown; `update-ca-certificates`/;
+const untrusted = /certificate/;
 
 afterEach(() => void vi.unstubAllEnvs());
 
@@ -181,6 +181,15 @@ describe('an exchange', () => {
     await expect(retries.pause(3_600_000, cancelled)).rejects.toThrow('enough');
   });
 });
+
+it.each(['S3', 'downloads', 'webhooks'])(
+  'names the remedy for an unknown CA of %s',
+  async (name) => {
+    await expect(outsideClients[name](await httpsServer())).rejects.toThrow(
+      'update-ca-certificates',
+    );
+  },
+);
 
 describe('HOLDFAST_PROXY', () => {
   /** Returns what the proxy was asked for. It answers plain requests itself, and tunnels only to loopback. */

@@ -31,7 +31,6 @@ steps: [${steps.map((step) => `{${step}}`).join(', ')}]`);
     explore({ ...plan, faultBound: 'data' }, options),
   );
   const found = [...violations.map(({ text }) => text), ...livenessProblems];
-  console.log('DBG', found, lines.filter((l) => /world:|pdate/.test(l)).slice(0, 30));
   const count = (text: string) => lines.filter((line) => line.includes(text)).length;
   return { found, count };
 }
@@ -85,24 +84,37 @@ it('expects a drilled host back', async () => {
   const kept = await run(6, drills);
   expect([kept.found, kept.count('the drill has begun')]).toEqual([[], 2]);
   broken(Networks.prototype, 'setOffline', (set, isOffline) => isOffline && set(true));
-  expect((await run(6, drills)).found).toContain('h1 does not know web');
+  expect((await run(6, drills)).found).toContain('h1 considers web inaccessible');
 });
 
-it('resumes an update that a fault has stopped, and sees it to its end', async () => {
-  const steps = ['at: 0s, update: begin, via: h3', 'at: 4s, crash: h2', 'at: 9s, boot: h2'];
+it('resumes an update that has stopped, and sees it to its end', async () => {
+  const steps = [
+    'at: 0s, update: begin, via: h3',
+    'at: 3s, update: pause',
+    'at: 4s, crash: h2',
+    'at: 9s, boot: h2',
+  ];
   const { found, count } = await run(20, steps);
   expect([found, count('resumes the cluster update')]).toEqual([[], 1]);
   expect(count('cancels the cluster update')).toBe(0);
 });
 
-it.each([
-  ['emptying', 'installing', 'h1 was updated under web'],
-  ['returning', 'done', 'the maintenance of h1 does not end on h1'],
-])('notices an update that skips %s', async (step, next, problem) => {
+it('notices an update that does not wait for the guests to leave', async () => {
+  broken(StepRun.prototype, 'advance', async (advance, order, own) => {
+    const outcome = await advance(order, own);
+    return own.step === 'emptying' ? 'installing' : outcome;
+  });
+  expect((await run(1, ['at: 0s, update: begin'])).found).toContain('h1 was updated under web');
+});
+
+it('notices an update that leaves a host in maintenance', async () => {
+  // Only the last host, because the others would wait ten minutes for an earlier one.
+  const turns = new Set();
   broken(StepRun.prototype, 'advance', async (advance, order, own) =>
-    own.step === step ? next : advance(order, own),
+    own.step === 'returning' && turns.add(own.since).size === 3 ? 'done' : advance(order, own),
   );
-  expect((await run(1, ['at: 0s, update: begin'])).found).toContain(problem);
+  const { found } = await run(1, ['at: 0s, update: begin']);
+  expect(found).toContain('the maintenance of h1 does not end on h1');
 });
 
 it('waits for a backup job, and checks each of its backups', async () => {

@@ -46,7 +46,9 @@ export class UpdateAudit implements Observer {
 
   /** Whether the update itself must end the host's maintenance. It leaves a host there whose script or reboot has failed. */
   mustRelease(name: string): boolean {
-    const progress = this.#world.machine(name).host?.settings.get('updateProgress', name) ?? null;
+    // While the host reboots, another knows its progress.
+    const host = this.#world.machine(name).host ?? this.#world.answering()?.host;
+    const progress = host?.settings.get('updateProgress', name) ?? null;
     if (progress === null || this.#maintained.has(name)) return false;
     return progress.problem === null || !progress.isTouched;
   }

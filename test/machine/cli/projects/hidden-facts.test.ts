@@ -110,11 +110,11 @@ it("tells a member that the name of a snapshot of the member's own VM is taken",
 
 it('advises a member of no command that needs a role for the cluster', async () => {
   const { ann, send, runVm, crash, cluster } = await twoProjects();
-  await runVm('web', 'host-1', {
+  await runVm('web', 'host-3', {
     project: 'shop',
-    affinity: { hosts: ['host-1'], required: true },
+    affinity: { hosts: ['host-3'], required: true },
   });
-  await crash('host-1');
+  await crash('host-3');
   await cluster.run(20_000);
   const closed = /host (why|remove)|hosts\/:host/;
   for (const route of ['GET /v1/cluster', 'GET /v1/vms/web/why']) {

@@ -5,11 +5,14 @@ import { h } from 'preact';
 import { LocationProvider } from 'preact-iso';
 import prerender from 'preact-iso/prerender';
 import { expect, it, vi } from 'vitest';
+import { routeList } from '../../../../src/api/routes/route-list.ts';
 import { withheld } from '../../../../src/api/server/projects/scope.ts';
 import { errorData, errorFrom } from '../../../../src/model/errors.ts';
 import { ActionButtons, Advice, FindingAdvice } from '../../../../web/src/components/states.tsx';
 import { ActionButton } from '../../../../web/src/suggestions/action-button.tsx';
 import { twoProjects, type World } from './two-projects.ts';
+
+vi.stubGlobal('routePolicies', Object.fromEntries(routeList.map((route) => [route.key, route])));
 
 type Edit = (key: string, value: unknown) => unknown;
 

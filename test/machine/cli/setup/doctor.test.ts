@@ -124,9 +124,9 @@ it('a swtpm that is installed but does not start is reported with its complaint'
 it("KVM is judged by the daemon's test", async () => {
   const kvm = (capabilities: object) => checkKvm(withHosts({ name: 'h1', capabilities }));
   expect(await kvm({ accelerator: 'kvm' })).toMatchObject([{ status: 'ok' }]);
-  expect(await kvm({ accelerator: 'tcg', fallbackReason: 'there is no /dev/kvm' })).toMatchObject([
-    { status: 'warning', fix: expect.stringContaining('modprobe') },
-  ]);
+  expect(
+    await kvm({ accelerator: 'tcg', fallbackReason: 'there is no /dev/kvm', kvmDevice: 'missing' }),
+  ).toMatchObject([{ status: 'warning', fix: expect.stringContaining('modprobe') }]);
 });
 
 it.each([
