@@ -12,8 +12,8 @@ import type { WithConsensus } from './consensus.ts';
 export type WithDisks = ReturnType<typeof addDisks>;
 
 export function addDisks(parts: WithConsensus) {
-  const { options, peer, clock, log, probe, timings, emit } = parts;
-  const { directory, records, holder, heartbeats, isReachable, inForce } = parts;
+  const { options, peer, clock, log, timings, emit } = parts;
+  const { directory, holder, heartbeats, inForce } = parts;
   const deviceBackoff = new DeviceBackoff(clock);
   const failingReplicas = new FailingReplicas(clock);
   const members = parts.memberHosts;
@@ -34,17 +34,7 @@ export function addDisks(parts: WithConsensus) {
     });
   parts.onRollback.push(() => workers?.disconnect());
   const disks = new ServedDisks({
-    peer,
-    clock,
-    log,
-    probe,
-    timings,
-    emit,
-    directory,
-    records,
-    holder,
-    heartbeats,
-    isReachable,
+    ...parts,
     deviceBackoff,
     failingReplicas,
     ownLink: link.paths,

@@ -21,12 +21,10 @@ import type { WithVmObjects } from './vm-objects.ts';
 export type StoreParts = ReturnType<typeof addRepair>;
 
 export function addRepair(parts: WithVmObjects) {
-  const { options, self, peer, clock, log, timings, directory, records, registers } = parts;
-  const { locks, holder, heartbeats, disks, absence, hostViews, components } = parts;
+  const { options, peer, clock, log, timings } = parts;
+  const { directory, heartbeats, hostViews, components } = parts;
   const policyChange = createPolicyChange({
-    isReachable: parts.isReachable,
-    directory,
-    records,
+    ...parts,
     placementHosts: () => hostViews.placementHosts(),
     reportedHosts: () => hostViews.reportedHosts(),
     members: () => options.members().length,
@@ -44,17 +42,9 @@ export function addRepair(parts: WithVmObjects) {
     settings: options.settings,
   });
   const offlineRepair = createOfflineRepair({
-    self,
-    clock,
-    timings,
-    directory,
-    locks,
-    holder,
-    disks,
-    absence,
+    ...parts,
     log: log.child('repair'),
     relocations: view.relocations,
-    isMember: parts.isMember,
     isHostReachable: (host) => heartbeats.isReachable(host),
     isWithoutStore: (host) => heartbeats.lastFrom(host)?.store.id === null,
     isStoreReachable: parts.isReachable,
@@ -72,12 +62,7 @@ export function addRepair(parts: WithVmObjects) {
     }
   });
   const tombstones = new Tombstones({
-    peer,
-    clock,
-    log,
-    timings,
-    directory,
-    registers,
+    ...parts,
     members: parts.memberHosts,
     isReachable: (host) => heartbeats.isReachable(host),
     objectsHere: () => components.objects(),
@@ -131,8 +116,8 @@ function wireRepair(
   view: ReturnType<typeof clusterView>,
   policyChange: ReturnType<typeof createPolicyChange>,
 ) {
-  const { self, peer, clock, log, probe, timings, emit, directory, records, holder } = parts;
-  const { heartbeats, isReachable, disks, deviceBackoff, absence, sites } = parts;
+  const { self, clock, log, timings, emit, holder } = parts;
+  const { heartbeats, isReachable, disks, absence } = parts;
   const { placementHosts, relocations } = view;
   return createRepair({
     ...view,
@@ -144,23 +129,14 @@ function wireRepair(
     log: log.child('repair'),
     policyChange,
     voterChange: createVoterChange({
-      self,
-      records,
-      holder,
-      probe,
-      isReachable,
+      ...parts,
       isFull: (host) => heartbeats.lastFrom(host)?.store.isFull === true,
     }),
     openDisks: () => disks.openDisks(),
     layoutChange: createLayoutChange({
-      peer,
-      clock,
-      directory,
-      sites,
+      ...parts,
       relocations,
       placementHosts,
-      deviceBackoff,
-      space: parts.space,
       openDisk: (record) => disks.openDisk(record),
       deviceOf({ host, store }) {
         const report = heartbeats.isReachable(host) ? heartbeats.lastFrom(host)?.store : undefined;

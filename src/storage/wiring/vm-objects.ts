@@ -20,16 +20,11 @@ import type { WithViews } from './views.ts';
 export type WithVmObjects = ReturnType<typeof addVmObjects>;
 
 export function addVmObjects(parts: WithViews) {
-  const { options, self, peer, clock, random, log, timings, memberHosts, isReachable } = parts;
-  const { directory, sync, records, locks, holder, heartbeats } = parts;
-  const { accessibleVms, sites, vmViews, hostViews, absence } = parts;
+  const { options, timings, memberHosts, isReachable, directory, sync, records } = parts;
+  const { accessibleVms, vmViews, hostViews, absence } = parts;
   const components = wireComponents(parts);
   const remover = new VmRemover({
-    self,
-    directory,
-    records,
-    locks,
-    holder,
+    ...parts,
     images: options.images,
     fetchFromAll: (objects) => sync.fetchFrom(memberHosts(), objects),
     isGone: ({ host, store }) => absence.isGone(host, store),
@@ -37,15 +32,8 @@ export function addVmObjects(parts: WithViews) {
     isReplaced: ({ host, store }) => absence.isReplaced(host, store),
   });
   const creator = new VmCreator({
-    peer,
-    random,
-    log,
-    directory,
-    records,
-    locks,
-    holder,
+    ...parts,
     remover,
-    sites,
     images: options.images,
     marksPins: () => floorOf(parts.journal).floor() >= 2,
     caughtUp: () => sync.caughtUp(),
@@ -53,14 +41,9 @@ export function addVmObjects(parts: WithViews) {
     members: options.members,
   });
   const janitor = new Janitor({
-    self,
-    clock,
-    log,
-    directory,
-    records,
+    ...parts,
     creator,
     remover,
-    isReachable,
     images: options.images,
     intervalMs: timings.directorySyncMs,
     members: memberHosts,
@@ -78,13 +61,7 @@ export function addVmObjects(parts: WithViews) {
     accessibleVms: (scope) => (scope === 'vm' ? accessibleVms : accessibleNamespaces()),
     accessibility: (vms, scope) => vmViews.accessibilityAmong(vms, scope),
   });
-  const watches = new Watches({
-    clock,
-    directory,
-    heartbeats,
-    accessibleVms,
-    accessibleNamespaces,
-  });
+  const watches = new Watches({ ...parts, accessibleNamespaces });
   return { ...parts, components, creator, remover, janitor, metadata, watches };
 }
 
