@@ -7,6 +7,7 @@
 
 import { footprintOf, hypervisorOf } from '../../model/ha/footprint.ts';
 import type { HostId } from '../../model/ids.ts';
+import { sum } from '../../model/primitives/totals.ts';
 import { suitedTargets, type Target } from '../placement/placement.ts';
 import type { RuleCheck } from '../placement/rule-check.ts';
 import { hasLabels } from '../placement/rule-index.ts';
@@ -73,12 +74,9 @@ function rivalCount({ vm }: SnapshotVm, rules: RuleCheck): number {
   const counts = labels.flatMap((label) =>
     rules.isRequired(label) ? [...rules.labelCounts(label).values(), -1] : [],
   );
-  return counts.reduce((sum, count) => sum + count, 0);
+  return sum(counts);
 }
 
 function sumOfLargest(values: readonly number[], count: number): number {
-  return values
-    .toSorted((a, b) => b - a)
-    .slice(0, count)
-    .reduce((sum, value) => sum + value, 0);
+  return sum(values.toSorted((a, b) => b - a).slice(0, count));
 }

@@ -5,6 +5,7 @@
 // are a second limit (`claims.ts`).
 
 import { freeHuge, type Room } from '../../model/ha/footprint.ts';
+import { sum } from '../../model/primitives/totals.ts';
 import { type Claim, Claims, compete, hasClaims } from './claims.ts';
 
 export interface Item extends Claim {
@@ -204,8 +205,4 @@ function search(
 
   const isPacked = placeFrom(0, sum(items.map(({ bytes }) => bytes)));
   return { bins: isPacked ? bins : null, steps };
-}
-
-function sum(values: readonly number[]): number {
-  return values.reduce((total, value) => total + value, 0);
 }

@@ -2,6 +2,7 @@
 // written only to be measured; one write is timed at a time.
 
 import { LinkedList, type ListNode } from '../../model/primitives/linked-list.ts';
+import { sum } from '../../model/primitives/totals.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { DiskError, DiskFile, FileRange, LocalDisk } from '../../ports/disk.ts';
 
@@ -142,7 +143,6 @@ export function measured(
 }
 
 function combined(threads: readonly DeviceFigures[]): DeviceFigures {
-  const sum = (values: readonly number[]) => values.reduce((total, one) => total + one, 0);
   const latencies = threads.flatMap(({ latencyMs }) => latencyMs ?? []);
   return {
     calls: sum(threads.map(({ calls }) => calls)),
