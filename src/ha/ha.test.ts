@@ -1,39 +1,24 @@
 // Tests failover in whole clusters of HA modules.
 
 import { describe, expect, test } from 'vitest';
-import { HaCluster } from '../../test/support/ha-cluster.ts';
+import { bootedCluster, type HaCluster, runningVms } from '../../test/support/ha-cluster.ts';
 import { SeededRandom } from '../../test/support/seeded-random.ts';
 import { hostId, type VmId } from '../model/ids.ts';
 
-async function cluster(size = 3, seed = 1): Promise<HaCluster> {
-  const it = new HaCluster(
-    Array.from({ length: size }, (_, index) => `h${index + 1}`),
-    { seed },
-  );
-  it.boot();
-  await it.run(1500);
-  return it;
-}
+const hostNames = (size: number) => Array.from({ length: size }, (_, index) => `h${index + 1}`);
+const cluster = (size = 3, seed = 1) => bootedCluster(1500, hostNames(size), { seed });
 
-async function runningVms(
-  it: HaCluster,
-  count: number,
-  on: string,
-  memoryMiB = 512,
-): Promise<VmId[]> {
-  const vms = Array.from({ length: count }, (_, index) =>
-    it.addVm(`${on}-v${index}`, { memoryMiB }),
-  );
-  for (const vm of vms) await it.powerOn(vm, on);
-  await it.run(1000);
-  return vms;
+/** A cluster in which one VM runs, on this host. */
+async function oneVmOn(host: string, size = 3): Promise<{ it: HaCluster; vm: VmId }> {
+  const it = await cluster(size);
+  const [vm] = (await runningVms(it, 1, host)) as [VmId];
+  return { it, vm };
 }
 
 const events = (it: HaCluster, on: string) => it.host(on).events.map((event) => event.type);
 
 test('a new master goes on counting how often a guest has ended', async () => {
-  const it = await cluster(4);
-  const [vm] = (await runningVms(it, 1, 'h3')) as [VmId];
+  const { it, vm } = await oneVmOn('h3', 4);
   for (const other of ['h1', 'h2', 'h4']) it.host(other).runner.memoryBytes = 1; // else the VM would go there
   for (let round = 0; round < 4; round += 1) {
     await it.clock.until(() => it.runsOn(vm).length === 1, 10_000);
@@ -54,8 +39,7 @@ test('a new master goes on counting how often a guest has ended', async () => {
 });
 
 test('failed starts are counted in the VM, until it runs', async () => {
-  const it = await cluster();
-  const [vm] = (await runningVms(it, 1, 'h2')) as [VmId];
+  const { it, vm } = await oneVmOn('h2');
   for (const name of ['h1', 'h3']) it.host(name).runner.plans = Array(2).fill('guest-failed');
   it.host('h2').kill();
   await it.clock.until(() => it.vm(vm).attempts !== undefined, 10_000);
@@ -67,8 +51,7 @@ test('failed starts are counted in the VM, until it runs', async () => {
 
 describe('why a VM might be restarted stands in the VM', () => {
   const proofAfter = async (harm: (it: HaCluster, vm: VmId) => void) => {
-    const it = await cluster();
-    const [vm] = (await runningVms(it, 1, 'h2')) as [VmId];
+    const { it, vm } = await oneVmOn('h2');
     harm(it, vm);
     await it.clock.until(() => it.vm(vm).proof !== null, 20_000);
     return it.vm(vm).proof;
@@ -82,8 +65,7 @@ describe('why a VM might be restarted stands in the VM', () => {
 
   test('its guest hung', async () => {
     for (const host of ['h1', 'h2']) {
-      const it = await cluster();
-      const [vm] = (await runningVms(it, 1, host)) as [VmId];
+      const { it, vm } = await oneVmOn(host);
       it.host(host).runner.hangs(vm, true);
       await it.run(3000);
       expect(it.vm(vm).proof).toMatchObject({ finding: 'guestHung', host });
@@ -164,8 +146,7 @@ describe('a host that is heard again', () => {
 
 describe('a guest hangs', () => {
   test('it is ended by order of the master, and restarted where it was', async () => {
-    const it = await cluster();
-    const [vm] = (await runningVms(it, 1, 'h2')) as [VmId];
+    const { it, vm } = await oneVmOn('h2');
     it.host('h2').runner.hangs(vm, true);
     await it.run(3000);
     expect(it.host('h2').runner.ended).toEqual([vm]);
@@ -175,8 +156,7 @@ describe('a guest hangs', () => {
   });
 
   test('soon after that again: it is restarted elsewhere', async () => {
-    const it = await cluster();
-    const [vm] = (await runningVms(it, 1, 'h2')) as [VmId];
+    const { it, vm } = await oneVmOn('h2');
     it.host('h2').runner.hangs(vm, true);
     await it.run(20_000);
     it.host('h2').runner.hangs(vm, true);
@@ -186,8 +166,7 @@ describe('a guest hangs', () => {
   });
 
   test('and nobody reaches its objects: it is left as it is until somebody does', async () => {
-    const it = await cluster();
-    const [vm] = (await runningVms(it, 1, 'h2')) as [VmId];
+    const { it, vm } = await oneVmOn('h2');
     it.hide(vm, ['h1', 'h2', 'h3']);
     it.host('h2').runner.hangs(vm, true);
     await it.run(20_000);
@@ -238,8 +217,7 @@ describe('a host dies', () => {
   });
 
   test('while its objects are inaccessible the VM waits; the notice starts it', async () => {
-    const it = await cluster();
-    const [vm] = (await runningVms(it, 1, 'h2')) as [VmId];
+    const { it, vm } = await oneVmOn('h2');
     it.hide(vm, ['h1', 'h3']);
     it.host('h2').kill();
     await it.run(20_000);
@@ -253,8 +231,7 @@ describe('a host dies', () => {
   });
 
   test('never within reach of the new master: it waits for storage, and starts when it is accessible', async () => {
-    const it = await cluster();
-    const [vm] = (await runningVms(it, 1, 'h1')) as [VmId];
+    const { it, vm } = await oneVmOn('h1');
     it.hide(vm, ['h2', 'h3']);
     it.host('h1').kill();
     await it.run(20_000);
@@ -277,8 +254,7 @@ describe('a host dies', () => {
   });
 
   test('the target dies while starting: the VM is started on the last one', async () => {
-    const it = await cluster(4);
-    const [vm] = (await runningVms(it, 1, 'h4')) as [VmId];
+    const { it, vm } = await oneVmOn('h4', 4);
     it.vm(vm).dataHosts = [hostId('h3')];
     it.host('h3').runner.plans = ['hang'];
     it.host('h4').kill();
@@ -308,18 +284,9 @@ test('an HA-only partition: what runs in the other part is held, and nothing is 
   it.network.partition(['h1', 'h2'].map(hostId), ['h3', 'h4', 'h5'].map(hostId));
   await it.run(30_000);
   expect(it.masters()).toEqual(['h1', 'h3']);
-  expect(
-    it
-      .host('h1')
-      .ha.waiting()
-      .map((wait) => wait.vm),
-  ).toEqual(right);
-  expect(
-    it
-      .host('h3')
-      .ha.waiting()
-      .map((wait) => wait.vm),
-  ).toEqual(left);
+  const waitedForBy = (master: string) => it.host(master).ha.waiting();
+  expect(waitedForBy('h1').map(({ vm }) => vm)).toEqual(right);
+  expect(waitedForBy('h3').map(({ vm }) => vm)).toEqual(left);
   for (const wait of it.host('h1').ha.waiting()) {
     expect(wait).toMatchObject({
       reason: 'lock',
@@ -345,8 +312,7 @@ test('an HA-only partition: what runs in the other part is held, and nothing is 
 });
 
 test('a guest that ends by itself is started again on its own host', async () => {
-  const it = await cluster();
-  const [vm] = (await runningVms(it, 1, 'h3')) as [VmId];
+  const { it, vm } = await oneVmOn('h3');
   it.host('h3').runner.guestExits(vm);
   await it.run(500);
   expect(it.runsOn(vm)).toEqual(['h3']);
@@ -356,8 +322,7 @@ test('a guest that ends by itself is started again on its own host', async () =>
 });
 
 test('what a voter calls switched off, and is not, is started a little later, whenever that was', async () => {
-  const it = await cluster();
-  const [vm] = (await runningVms(it, 1, 'h3')) as [VmId];
+  const { it, vm } = await oneVmOn('h3');
   for (let phaseMs = 0; phaseMs < 500; phaseMs += 20) {
     await it.run(phaseMs);
     it.halfOff.add(vm);
@@ -372,9 +337,7 @@ test('what a voter calls switched off, and is not, is started a little later, wh
 });
 
 test('only the master gives orders, and a witness takes none', async () => {
-  const it = new HaCluster(['h1', 'h2', 'h3', 'w'], { witnesses: ['w'] });
-  it.boot();
-  await it.run(1500);
+  const it = await bootedCluster(1500, ['h1', 'h2', 'h3', 'w'], { witnesses: ['w'] });
   const vm = it.addVm('v');
   const order = async (from: string, to: string) => {
     try {

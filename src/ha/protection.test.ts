@@ -1,17 +1,13 @@
 import { expect, test } from 'vitest';
-import { HaCluster } from '../../test/support/ha-cluster.ts';
+import { bootedCluster, HaCluster } from '../../test/support/ha-cluster.ts';
+import { runningVm } from '../../test/support/records.ts';
 import { readProtection } from '../model/ha/protection.ts';
 import { epoch, hostId, vmId } from '../model/ids.ts';
 import type { VmView } from '../storage/api/storage.ts';
 import { ProtectionAgent } from './agent/protection-agent.ts';
 import type { RunningVm } from './api.ts';
 
-async function cluster(): Promise<HaCluster> {
-  const made = new HaCluster(['h1', 'h2', 'h3']);
-  made.boot();
-  await made.run(1000);
-  return made;
-}
+const cluster = () => bootedCluster(1000, ['h1', 'h2', 'h3']);
 
 const status = (it: HaCluster, name: string, on = 'h2') =>
   it.host(on).ha.protectionStatus(it.vm(name as never).vm);
@@ -128,18 +124,7 @@ test('a daemon that finds a guest running protects it, without any power-on', as
   const vm = it.addVm('v');
   const fake = it.vm(vm);
   Object.assign(fake, { holder: hostId('h3'), epoch: 7 });
-  const row = {
-    vm,
-    name: 'v',
-    epoch: epoch(7),
-    state: 'running',
-    ready: true,
-    wasHeard: true,
-    hung: false,
-    cpus: 1,
-    memoryBytes: 1,
-  } as const;
-  it.host('h3').runner.vms.set(vm, row);
+  it.host('h3').runner.vms.set(vm, runningVm(vm, { name: 'v', epoch: epoch(7) }));
   it.host('h3').runner.changed();
   await it.run(100);
   expect(readProtection(fake.protection)).toMatchObject({ protected: true, epoch: 7 });

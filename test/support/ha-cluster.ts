@@ -607,3 +607,29 @@ function freezable(process: ReturnType<VirtualClock['process']>) {
   };
   return clock;
 }
+
+/** A cluster whose hosts have all run for this long. */
+export async function bootedCluster(
+  runMs: number,
+  ...how: ConstructorParameters<typeof HaCluster>
+): Promise<HaCluster> {
+  const it = new HaCluster(...how);
+  it.boot();
+  await it.run(runMs);
+  return it;
+}
+
+/** Adds VMs, and starts them on this host. */
+export async function runningVms(
+  it: HaCluster,
+  count: number,
+  on: string,
+  memoryMiB = 512,
+): Promise<VmId[]> {
+  const vms = Array.from({ length: count }, (_, index) =>
+    it.addVm(`${on}-v${index}`, { memoryMiB }),
+  );
+  for (const vm of vms) await it.powerOn(vm, on);
+  await it.run(1000);
+  return vms;
+}

@@ -21,6 +21,7 @@ import { LocalStreams } from '../../src/simulator/world/streams.ts';
 import { Proposer } from '../../src/storage/register/proposer.ts';
 import { VoterTimeouts } from '../../src/storage/register/timeouts.ts';
 import { createStore, type Store } from '../../src/storage/store.ts';
+import { vmSpec } from './records.ts';
 import { SeededRandom } from './seeded-random.ts';
 import { SilentLog } from './silent-log.ts';
 import { TestDisk, TestNetwork, VirtualClock } from './virtual-ports.ts';
@@ -278,21 +279,28 @@ export class LeaseWorld {
     await this.boot();
     const store = this.hosts[0]?.store as Store;
     const failuresToTolerate = (voters - 1) / 2;
-    const creating = store.createVm({
-      name: 'vm',
-      cpus: 1,
-      memoryBytes: 0,
-      boot: 'none',
-      disks: [{ name: 'disk0', sizeBytes: 4096, policy: { failuresToTolerate, stripes: 1 } }],
-      protected: false,
-      priority: 'medium',
-    });
+    const creating = store.createVm(
+      vmSpec('vm', [
+        { name: 'disk0', sizeBytes: 4096, policy: { failuresToTolerate, stripes: 1 } },
+      ]),
+    );
     this.vm = await this.clock.wait(creating);
     const entries = store.exportEntries(this.vm) as unknown as { record: NamespaceRecord }[];
     const { record } = entries[0] as { record: NamespaceRecord };
     this.object = record.id;
     this.voters = record.voters;
     await this.clock.run(6000);
+  }
+
+  /** Hosts are numbered from 1, as in their names. */
+  host(number: number): LeaseHost {
+    return this.hosts[number - 1] as LeaseHost;
+  }
+
+  store(number: number): Store {
+    const { store } = this.host(number);
+    if (store === null) throw new Error(`host ${number} is down`);
+    return store;
   }
 
   note(text: string): void {

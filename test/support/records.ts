@@ -1,6 +1,8 @@
-// Builders of records and ballots.
+// Builders of records, ballots, and what hosts say about VMs.
 
+import type { RunningVm } from '../../src/ha/api.ts';
 import type { Ballot } from '../../src/model/ballot.ts';
+import type { ProtectionState } from '../../src/model/ha/protection.ts';
 import {
   componentId,
   type Epoch,
@@ -10,9 +12,11 @@ import {
   objectId,
   revision,
   storeId,
+  type VmId,
   vmId,
 } from '../../src/model/ids.ts';
 import type { DiskRecord, NamespaceRecord, Voter } from '../../src/model/record.ts';
+import type { VmSpec } from '../../src/model/vm/vm.ts';
 
 export const vm = vmId('vm-a');
 export const namespaceId = objectId('ns-a');
@@ -84,3 +88,40 @@ export function disk(number: number, change: Partial<DiskRecord> = {}): DiskReco
     ...change,
   };
 }
+
+/** A VM that has nothing but these disks. */
+export const vmSpec = (name: string, disks: VmSpec['disks'] = []): VmSpec => ({
+  name,
+  cpus: 1,
+  memoryBytes: 0,
+  boot: 'none',
+  disks,
+  protected: false,
+  priority: 'medium',
+});
+
+export const runningVm = (id: VmId, change: Partial<RunningVm> = {}): RunningVm => ({
+  vm: id,
+  name: id,
+  epoch: epoch(1),
+  state: 'running',
+  ready: true,
+  wasHeard: true,
+  hung: false,
+  cpus: 1,
+  memoryBytes: 1,
+  ...change,
+});
+
+export const protection = (
+  name: string,
+  change: Partial<ProtectionState> = {},
+): ProtectionState => ({
+  protected: true,
+  name,
+  epoch: epoch(1),
+  memoryBytes: 1,
+  cpus: 1,
+  priority: 'medium',
+  ...change,
+});

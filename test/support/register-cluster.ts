@@ -330,3 +330,11 @@ export class RegisterCluster {
 function nameOf(record: ObjectRecord): string {
   return record.kind === 'namespace' ? record.name : '';
 }
+
+export async function startedCluster(
+  options: Partial<ClusterOptions> = {},
+): Promise<RegisterCluster> {
+  const cluster = new RegisterCluster({ seed: 1, hosts: 5, ...options });
+  await cluster.start();
+  return cluster;
+}

@@ -5,7 +5,9 @@ import { setImmediate as settle } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
 import type { HostId } from '../../src/model/ids.ts';
 import type { Clock } from '../../src/ports/clock.ts';
+import { DiskError } from '../../src/ports/disk.ts';
 import type { Transport } from '../../src/ports/transport.ts';
+import type { DiskOperation } from '../../src/simulator/world/disk/attached-disk.ts';
 import { VirtualDisk } from '../../src/simulator/world/disk/disk.ts';
 import type { StoredFile } from '../../src/simulator/world/disk/stored-file.ts';
 import { type NetworkProfile, VirtualNetwork } from '../../src/simulator/world/network.ts';
@@ -139,4 +141,14 @@ export class TestNetwork extends VirtualNetwork {
       }
     }
   }
+}
+
+/** A fault of a disk: each operation of this kind fails on the files whose names end so. */
+export function failing(
+  kind: DiskOperation['kind'],
+  ending: string,
+  how: DiskError['kind'],
+): VirtualDisk['fault'] {
+  return (asked) =>
+    asked.kind === kind && asked.file.endsWith(ending) ? new DiskError(how, 'injected') : null;
 }

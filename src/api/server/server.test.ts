@@ -142,71 +142,51 @@ describe('routes', () => {
 
 describe('bad requests are refused, with the key and what was expected', () => {
   it.each<[string, object, RegExp]>([
-    [
-      'an unknown key',
-      { ...good, protcted: false },
-      /unknown key `protcted`: expected one of name, /i,
-    ],
+    ['an unknown key', { protcted: false }, /unknown key `protcted`: expected one of name, /i],
     [
       'an unknown key inside',
-      { ...good, disks: [{ sizeBytes: 2 ** 28, size: 1 }] },
+      { disks: [{ sizeBytes: 2 ** 28, size: 1 }] },
       /unknown key `disks\[0\]\.size`: expected one of sizeBytes, from, policy/i,
     ],
-    [
-      'a missing key',
-      { name: 'web', disks: good.disks },
-      /missing key `memoryBytes`: expected a whole/i,
-    ],
-    [
-      'a negative size',
-      { ...good, memoryBytes: -5 },
-      /`memoryBytes` is -5: expected .* from 16 MiB/,
-    ],
+    ['a missing key', { memoryBytes: undefined }, /missing key `memoryBytes`: expected a whole/i],
+    ['a negative size', { memoryBytes: -5 }, /`memoryBytes` is -5: expected .* from 16 MiB/],
     [
       'a negative disk',
-      { ...good, disks: [{ sizeBytes: -1 }] },
+      { disks: [{ sizeBytes: -1 }] },
       /`disks\[0\]\.sizeBytes` is -1: expected a whole number of bytes/,
     ],
     [
       'a disk that is no multiple of a block',
-      { ...good, disks: [{ sizeBytes: 2 ** 28 + 1 }] },
+      { disks: [{ sizeBytes: 2 ** 28 + 1 }] },
       /multiple of 4096/,
     ],
-    ['too much memory', { ...good, memoryBytes: limits.maxMemoryBytes + 1 }, /`memoryBytes` is/],
-    ['no disk', { ...good, disks: [] }, /`disks` is \[\]: expected a list of 1 to 16 disks/],
-    ['a text as number', { ...good, memoryBytes: '134217728' }, /`memoryBytes` is "134217728"/],
-    ['half a processor', { ...good, cpus: 0.5 }, /`cpus` is 0.5: expected a whole number from 1/],
-    ['a bad name', { ...good, name: 'web 1' }, /`name` is "web 1": expected a name of 1 to 63/],
-    ['a long name', { ...good, name: 'a'.repeat(64) }, /`name` is/],
-    [
-      'an unknown policy',
-      { ...good, policy: 'gold' },
-      /`policy` is "gold": .*default, single, mirror/,
-    ],
+    ['too much memory', { memoryBytes: limits.maxMemoryBytes + 1 }, /`memoryBytes` is/],
+    ['no disk', { disks: [] }, /`disks` is \[\]: expected a list of 1 to 16 disks/],
+    ['a text as number', { memoryBytes: '134217728' }, /`memoryBytes` is "134217728"/],
+    ['half a processor', { cpus: 0.5 }, /`cpus` is 0.5: expected a whole number from 1/],
+    ['a bad name', { name: 'web 1' }, /`name` is "web 1": expected a name of 1 to 63/],
+    ['a long name', { name: 'a'.repeat(64) }, /`name` is/],
+    ['an unknown policy', { policy: 'gold' }, /`policy` is "gold": .*default, single, mirror/],
     [
       'an unknown policy of a disk',
-      { ...good, disks: [{ sizeBytes: 2 ** 28, policy: 'toString' }] },
+      { disks: [{ sizeBytes: 2 ** 28, policy: 'toString' }] },
       /`disks\[0\]\.policy` is "toString"/,
     ],
     [
       'an impossible policy',
-      { ...good, policy: { failuresToTolerate: 9, stripes: 1 } },
+      { policy: { failuresToTolerate: 9, stripes: 1 } },
       /`policy` is .*expected the name of a storage policy, or failuresToTolerate \(0 to 3\)/,
     ],
-    [
-      'a text as hosts',
-      { ...good, hosts: 'h1,h2' },
-      /`hosts` is "h1,h2": expected a list of hosts/,
-    ],
-    ['a number as host', { ...good, hosts: ['h1', 2, 'h3'] }, /`hosts\[1\]` is 2: expected string/],
+    ['a text as hosts', { hosts: 'h1,h2' }, /`hosts` is "h1,h2": expected a list of hosts/],
+    ['a number as host', { hosts: ['h1', 2, 'h3'] }, /`hosts\[1\]` is 2: expected string/],
     [
       'a host as hosts of an object',
-      { ...good, objectHosts: { disk0: 'h1' } },
+      { objectHosts: { disk0: 'h1' } },
       /`objectHosts.disk0` is "h1": expected a list of hosts/,
     ],
-    ['a wrong priority', { ...good, priority: 'urgent' }, /expected highest, high, medium/],
-  ])('%s', async (_what, body, message) => {
-    const answer = await post('/v1/vms', body);
+    ['a wrong priority', { priority: 'urgent' }, /expected highest, high, medium/],
+  ])('%s', async (_what, change, message) => {
+    const answer = await post('/v1/vms', { ...good, ...change });
     expect(answer).toMatchObject({ status: 400, body: { code: 'bad-request' } });
     expect(answer.body.message).toMatch(message);
     expect(answer.body.todo).toBe('');

@@ -2,10 +2,10 @@
 
 import { describe, expect, test } from 'vitest';
 import { fc } from '../../../test/support/fast-check.ts';
+import { h1, h2, h3 } from '../../../test/support/records.ts';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
 import type { ErrorCode } from '../../model/errors.ts';
 import { epoch, type HostId, hostId, objectId, type VmId, vmId } from '../../model/ids.ts';
-import type { RestartPriority } from '../../model/vm/vm.ts';
 import type { Log } from '../../ports/log.ts';
 import { noProbe } from '../../ports/probe.ts';
 import type { Accessibility } from '../../storage/api/storage.ts';
@@ -20,15 +20,13 @@ import type { Action, LockView, Note, World } from './io.ts';
 
 const MiB = 2 ** 20;
 const log: Log = { debug() {}, info() {}, warn() {}, error() {}, child: () => log };
-const h1 = hostId('h1');
-const h2 = hostId('h2');
 const v = vmId('v');
 
 class Bench implements World {
   nowMs = 0;
   hidden = new Set<VmId>();
   locks = new Map<VmId, LockView>();
-  rooms: Target[] = [room('h1'), room('h2')];
+  rooms: Target[];
   data = new Map<VmId, HostId[]>();
   conditions = new Map<HostId, Condition>();
   notes: Note[] = [];
@@ -56,6 +54,10 @@ class Bench implements World {
   rules: World['rules'] = (vms, locate) =>
     new RuleCheck([...this.others, ...vms.map((it) => ({ ...it, hosts: locate(it.vm) ?? [] }))]);
   condition = (host: HostId) => this.conditions.get(host) ?? 'linked';
+
+  constructor(rooms = [room('h1'), room('h2')]) {
+    this.rooms = rooms;
+  }
 
   #access(vm: VmId): Accessibility {
     if (!this.hidden.has(vm)) return { accessible: true };
@@ -145,15 +147,12 @@ function candidate(
   more: Partial<Candidate> & { memoryMiB?: number } = {},
 ): Candidate {
   const { memoryMiB = 1024, ...rest } = more;
-  const base = {
+  return {
     vm: vmId(name),
     name,
-    priority: 'medium' as RestartPriority,
+    priority: 'medium',
     cpus: 1,
     from: hostId('h9'),
-  };
-  return {
-    ...base,
     memoryBytes: memoryMiB * MiB,
     epoch: epoch(1),
     failedAtMs: 0,
@@ -165,6 +164,9 @@ function candidate(
     ...rest,
   };
 }
+
+const several = (count: number, more: Parameters<typeof candidate>[1] = {}) =>
+  Array.from({ length: count }, (_, index) => candidate(`v${index}`, more));
 
 describe('locks', () => {
   test('free -> restart list -> placed -> started -> done', () => {
@@ -311,9 +313,7 @@ describe('accessibility', () => {
 
 describe('placement', () => {
   test('while all that can reach them are busy nobody is asked again', () => {
-    const it = new Bench().want(
-      ...Array.from({ length: 40 }, (_, index) => candidate(`v${index}`)),
-    );
+    const it = new Bench().want(...several(40));
     while (it.lockAnswer(0).todo.some(({ kind }) => kind === 'askLock'));
     it.reachAnswer([h1]);
     expect(it.take('start').length).toBeLessThan(40);
@@ -321,8 +321,7 @@ describe('placement', () => {
   });
 
   test('data locality first, then load; the host of a guest that ended by itself before both', () => {
-    const it = new Bench();
-    it.rooms = [room('h1', 4000), room('h2', 8000), room('h3', 2000)];
+    const it = new Bench([room('h1', 4000), room('h2', 8000), room('h3', 2000)]);
     it.data.set(v, [hostId('h3'), h1]);
     it.want(candidate('v')).toStart();
     expect(it.take('start')).toMatchObject([{ host: 'h1' }]);
@@ -331,8 +330,7 @@ describe('placement', () => {
   });
 
   test('no place -> waits for capacity until a host has more room', () => {
-    const it = new Bench();
-    it.rooms = [room('h1', 512)];
+    const it = new Bench([room('h1', 512)]);
     it.want(candidate('v')).lockAnswer(0);
     expect(it.waits()[0]).toContain('v capacity: no host that reaches its objects has 1GiB');
     expect(it.go(1000).todo).toEqual([]);
@@ -342,34 +340,29 @@ describe('placement', () => {
   });
 
   test('the room of those that reach it counts, and what was ordered is taken', () => {
-    const it = new Bench();
-    it.rooms = [room('h1', 1500), room('h2', 9000)];
+    const it = new Bench([room('h1', 1500), room('h2', 9000)]);
     it.want(candidate('a'), candidate('b')).lockAnswer(0).reachAnswer([h1]);
     expect(it.take('start')).toMatchObject([{ vm: 'a', host: 'h1' }]);
     expect(it.waits()[0]).toContain('b capacity');
   });
 
   test('who does not say in time whether it can reach it is asked again', () => {
-    const it = new Bench();
-    it.rooms = [room('h1', 512), room('h2', 9000)];
+    const it = new Bench([room('h1', 512), room('h2', 9000)]);
     it.want(candidate('v')).lockAnswer(0).reachAnswer([h1], [h2]);
     expect(it.waits()[0]).toContain('v retry: h2 did not confirm in time');
     expect(it.go(haLimits.retry.minMs).reachAnswer().take('start')).toMatchObject([{ host: 'h2' }]);
   });
 
   test('in order of priority', () => {
-    const it = new Bench();
-    it.rooms = [room('h1', 1500)];
+    const it = new Bench([room('h1', 1500)]);
     it.want(candidate('a', { priority: 'low' }), candidate('b', { priority: 'highest' })).toStart();
     expect(it.take('start')).toMatchObject([{ vm: 'b' }]);
     expect(it.waits()[0]).toContain('a capacity');
   });
 
   test('four starts at once per host at first, more after quick ones; the others keep their turn', () => {
-    const it = new Bench();
-    it.rooms = [room('h1')];
-    const many = Array.from({ length: 8 }, (_, index) => candidate(`v${index}`));
-    it.want(...many).toStart();
+    const it = new Bench([room('h1')]);
+    it.want(...several(8)).toStart();
     const first = it.take('start');
     expect(first).toHaveLength(4);
     expect(it.waits()).toEqual([]);
@@ -378,11 +371,8 @@ describe('placement', () => {
   });
 
   test('a batch does not wait for starts that hang', () => {
-    const it = new Bench();
-    it.rooms = [room('h1')];
-    it.want(
-      ...Array.from({ length: 20 }, (_, index) => candidate(`v${index}`, { memoryMiB: 64 })),
-    ).toStart();
+    const it = new Bench([room('h1')]);
+    it.want(...several(20, { memoryMiB: 64 })).toStart();
     const batch = it.startAnswer().reachAnswer().take('start');
     expect(batch).toHaveLength(8);
     it.machine.startAnswered(batch[0]?.vm as VmId, { ok: true }, 0);
@@ -393,8 +383,6 @@ describe('placement', () => {
 });
 
 describe('VMs that are planned together', () => {
-  const several = (count: number, more: Partial<Candidate> = {}) =>
-    Array.from({ length: count }, (_, index) => candidate(`v${index}`, more));
   const hostsOf = (it: Bench) => it.take('start').map(({ host }) => host);
 
   test('a VM waits for the host of its affinity while that is at its limit of starts', () => {
@@ -437,8 +425,7 @@ describe('VMs that are planned together', () => {
   });
 
   test('a VM keeps its memory while it waits for a dependency, and no longer than it needs it', () => {
-    const it = new Bench();
-    it.rooms = [room('h1', 1500)];
+    const it = new Bench([room('h1', 1500)]);
     const scratch = candidate('scratch', { priority: 'lowest' });
     it.want(candidate('db', { priority: 'highest', after: ['dns'] }), scratch).toStart();
     expect(it.waits()[1]).toContain('scratch capacity: the free memory is reserved');
@@ -447,16 +434,14 @@ describe('VMs that are planned together', () => {
   });
 
   test('that memory does not keep its dependency from starting', () => {
-    const it = new Bench();
-    it.rooms = [room('h1', 1500)];
+    const it = new Bench([room('h1', 1500)]);
     const app = candidate('app', { priority: 'highest', after: ['db'] });
     it.want(app, candidate('db', { priority: 'lowest' }), candidate('other')).toStart();
     expect(it.take('start')).toMatchObject([{ vm: 'db' }]);
   });
 
   test('a start that its target lists before the next comparison counts once', () => {
-    const it = new Bench();
-    it.rooms = [room('h1', 5 * 1024)];
+    const it = new Bench([room('h1', 5 * 1024)]);
     it.want(...several(5)).toStart();
     it.rooms = [{ ...room('h1', 1024), running: it.take('start') }];
     it.machine.startAnswered(vmId('v0'), { ok: true }, 0);
@@ -464,8 +449,7 @@ describe('VMs that are planned together', () => {
   });
 
   test('a host that does not reach the objects yet is asked again soon, and then less often', () => {
-    const it = new Bench();
-    it.rooms = [room('h1')];
+    const it = new Bench([room('h1')]);
     it.want(candidate('v', { affinity: { hosts: ['h2'], required: true } })).toStart();
     expect(it.waits()).toEqual([
       'v capacity: its affinity allows only h2, which is down or unavailable',
@@ -702,8 +686,7 @@ describe('a guest that ends by itself', () => {
   const ended = (it: Bench, more: Partial<Candidate> = {}) =>
     it.want(candidate('v', { prefer: h1, failedAtMs: it.nowMs, ...more })).toStart();
   const restarted = () => {
-    const it = new Bench();
-    it.rooms = [room('h1'), room('h2', 4000)];
+    const it = new Bench([room('h1'), room('h2', 4000)]);
     ended(it);
     expect(it.todo).toMatchObject([{ kind: 'start', host: 'h1' }]);
     return it.startAnswer().runs(v, 'h1');
@@ -736,10 +719,8 @@ describe('a guest that ends by itself', () => {
 });
 
 describe('two hosts can not run it, the third can', () => {
-  const h3 = hostId('h3');
   const bench = () => {
-    const it = new Bench();
-    it.rooms = [room('h1'), room('h2'), room('h3')];
+    const it = new Bench([room('h1'), room('h2'), room('h3')]);
     it.data.set(v, [h1, h2]);
     return it;
   };
@@ -922,8 +903,7 @@ describe('what it has to do with other VMs', () => {
   });
 
   test('VMs of a label go to different hosts, those on their way included', () => {
-    const it = new Bench();
-    it.rooms = [room('h1'), room('h2'), room('h3')];
+    const it = new Bench([room('h1'), room('h2'), room('h3')]);
     it.others = [{ vm: vmId('o'), name: 'o', separate: 'web', hosts: [h1] }];
     it.want(candidate('a', { separate: 'web' }), candidate('b', { separate: 'web' })).toStart();
     const hosts = it.take('start').map((one) => one.host);
@@ -938,8 +918,7 @@ describe('what it has to do with other VMs', () => {
     it.data.set(v, [h1]);
     it.want(candidate('v', { affinity })).toStart();
     expect(it.take('start')).toMatchObject([{ host: h2 }]);
-    const must = new Bench();
-    must.rooms = [room('h1')];
+    const must = new Bench([room('h1')]);
     must.want(candidate('v', { affinity: { ...affinity, required: true } })).toStart();
     expect(must.machine.waiting()).toMatchObject([{ reason: 'capacity' }]);
     must.rooms = [room('h1'), room('h2')];
@@ -953,8 +932,7 @@ describe('hard rules between VMs', () => {
   const placed = (it: Bench) => it.take('start').map(({ vm, host }) => `${vm} ${host}`);
 
   test('the first member of a group starts where a member that is not ready yet fits and is reached', () => {
-    const it = new Bench();
-    it.rooms = [room('h1', 2048), room('h2'), room('h3', 4096)];
+    const it = new Bench([room('h1', 2048), room('h2'), room('h3', 4096)]);
     it.data.set(vmId('a'), [h1, h2]);
     it.want(member('a'), member('b', 2048));
     it.todo = it.todo.filter((action) => action.kind !== 'askLock' || action.vm === 'a');
@@ -967,8 +945,7 @@ describe('hard rules between VMs', () => {
   });
 
   test('a group that fits on no host waits as a whole, and starts when one has the memory', () => {
-    const it = new Bench();
-    it.rooms = [room('h1', 1024), room('h2', 1024)];
+    const it = new Bench([room('h1', 1024), room('h2', 1024)]);
     it.want(member('a'), member('b')).toStart();
     expect(it.waits()).toEqual(
       ['a', 'b'].map(() => expect.stringContaining('group of 2 VMs needs 2GiB')),

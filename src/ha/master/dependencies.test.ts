@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
+import { protection, runningVm } from '../../../test/support/records.ts';
 import type { ProtectionState } from '../../model/ha/protection.ts';
-import { epoch, hostId, type VmId, vmId } from '../../model/ids.ts';
+import { hostId, type VmId, vmId } from '../../model/ids.ts';
 import type { GuestState, HaRules } from '../../model/vm/vm.ts';
 import { Dependencies } from './dependencies.ts';
 
@@ -13,17 +14,8 @@ const relations = () => {
     const found = running.get(vm);
     if (found === undefined) return null;
     const { host, state, wasHeard } = found;
-    const row = {
-      vm,
-      name: vm,
-      epoch: epoch(1),
-      state,
-      ready: false, // the guest may be silent by now
-      wasHeard,
-      hung: false,
-      cpus: 1,
-      memoryBytes: 1,
-    };
+    // The guest may be silent by now.
+    const row = runningVm(vm, { state, wasHeard, ready: false });
     return { host: hostId(host), row };
   };
   return new Dependencies(report, (vm) => elsewhere.has(vm));
@@ -31,16 +23,7 @@ const relations = () => {
 
 function know(it: Dependencies, name: string, rules: Partial<HaRules> & { isOff?: boolean } = {}) {
   const { isOff = false, ...rest } = rules;
-  const state: ProtectionState = {
-    protected: !isOff,
-    name,
-    epoch: epoch(1),
-    memoryBytes: 1,
-    cpus: 1,
-    priority: 'medium',
-    ...rest,
-  };
-  it.update(vmId(name), state);
+  it.update(vmId(name), protection(name, { protected: !isOff, ...rest }));
 }
 
 const run = (name: string, host = 'h1', state: GuestState = 'running', wasHeard = false) =>
@@ -106,12 +89,7 @@ test('what it takes to find out whether a VM must wait does not grow with what t
             return before[(index * 7 + step * 13) % before.length]?.name as string;
           });
     const state: ProtectionState = {
-      protected: true,
-      name,
-      epoch: epoch(1),
-      memoryBytes: 1,
-      cpus: 1,
-      priority: 'medium',
+      ...protection(name),
       get after() {
         reads += 1;
         return after;

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
+import { protection, runningVm } from '../../../test/support/records.ts';
 import type { ProtectionState } from '../../model/ha/protection.ts';
 import { epoch, hostId, vmId } from '../../model/ids.ts';
-import type { RunningVm } from '../api.ts';
 import { haLimits } from '../limits.ts';
 import { HungGuests } from './hung-guests.ts';
 
@@ -10,25 +10,8 @@ const hour = 3_600_000;
 
 class Bench {
   nowMs = 0;
-  row: RunningVm = {
-    vm: v,
-    name: 'v',
-    epoch: epoch(1),
-    state: 'running',
-    ready: false,
-    wasHeard: true,
-    hung: true,
-    cpus: 1,
-    memoryBytes: 1,
-  };
-  state: ProtectionState | null = {
-    protected: true,
-    name: 'v',
-    epoch: epoch(1),
-    memoryBytes: 1,
-    cpus: 1,
-    priority: 'medium',
-  };
+  row = runningVm(v, { ready: false, hung: true });
+  state: ProtectionState | null = protection('v');
   isAccessible = true;
   readonly left: string[] = [];
   readonly machine = new HungGuests(
@@ -69,22 +52,16 @@ describe('a guest that hangs', () => {
   });
 
   test('is left alone where it is not protected, or its rules say so, or it does not run', () => {
+    const { row } = new Bench();
     for (const change of [
-      (it: Bench) => ({ state: null, row: it.row }),
-      (it: Bench) => ({
-        state: { ...(it.state as ProtectionState), protected: false },
-        row: it.row,
-      }),
-      (it: Bench) => ({
-        state: { ...(it.state as ProtectionState), whenHung: 'leave' as const },
-        row: it.row,
-      }),
-      (it: Bench) => ({ state: it.state, row: { ...it.row, state: 'stopping' as const } }),
-      (it: Bench) => ({ state: it.state, row: { ...it.row, state: 'paused' as const } }),
-      (it: Bench) => ({ state: it.state, row: { ...it.row, hung: false } }),
+      { state: null },
+      { state: protection('v', { protected: false }) },
+      { state: protection('v', { whenHung: 'leave' }) },
+      { row: { ...row, state: 'stopping' } },
+      { row: { ...row, state: 'paused' } },
+      { row: { ...row, hung: false } },
     ]) {
-      const it = new Bench();
-      Object.assign(it, change(it));
+      const it = Object.assign(new Bench(), change);
       expect(it.after(1)).toBe(0);
     }
   });

@@ -2,26 +2,16 @@
 // clusters of HA modules. (With the real object store: scenarios/partitions/4-2-*.)
 
 import { expect, test } from 'vitest';
-import { HaCluster } from '../../../test/support/ha-cluster.ts';
+import { bootedCluster, type HaCluster, runningVms } from '../../../test/support/ha-cluster.ts';
 import { hostId, type VmId } from '../../model/ids.ts';
 import { haLimits } from '../limits.ts';
 
 const near = ['h1', 'h2'];
 const far = ['h3', 'h4', 'h5'];
 
-async function cluster(): Promise<HaCluster> {
-  const it = new HaCluster([...near, ...far]);
-  it.boot();
-  await it.run(1500);
-  return it;
-}
+const cluster = () => bootedCluster(1500, [...near, ...far]);
 
-async function running(it: HaCluster, count: number, on: string): Promise<VmId[]> {
-  const vms = Array.from({ length: count }, (_, index) => it.addVm(`${on}-v${index}`));
-  for (const vm of vms) await it.powerOn(vm, on);
-  await it.run(1000);
-  return vms;
-}
+const running = (it: HaCluster, count: number, on: string) => runningVms(it, count, on, 1024);
 
 /** Splits the storage network: the master, h1, is on the side of `near`, and these VMs are on the other one. */
 function split(it: HaCluster, vms: readonly VmId[]): void {

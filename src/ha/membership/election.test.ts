@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { fc } from '../../../test/support/fast-check.ts';
-import { HaCluster } from '../../../test/support/ha-cluster.ts';
+import { bootedCluster, HaCluster } from '../../../test/support/ha-cluster.ts';
 import { hostId, term } from '../../model/ids.ts';
 import { type Claim, compareRank, decide, type ElectionView } from './election.ts';
 
@@ -81,14 +81,8 @@ describe('decide', () => {
       fc.property(claims, (all) => {
         const masters = all.map((it) => claim(`h${it.host}`, 'master', it.reachable));
         const staying = masters.filter((self) => {
-          return (
-            decide(
-              view(
-                self,
-                masters.filter((it) => it !== self),
-              ),
-            ).kind === 'stay'
-          );
+          const others = masters.filter((it) => it !== self);
+          return decide(view(self, others)).kind === 'stay';
         });
         expect(staying).toEqual([masters.toSorted(compareRank)[0]]);
       }),
@@ -101,9 +95,7 @@ const names = (count: number) => Array.from({ length: count }, (_, index) => `h$
 describe('a cluster', () => {
   for (const size of [1, 2, 3, 5, 8]) {
     test(`of ${size} elects its smallest host at once when all start together`, async () => {
-      const cluster = new HaCluster(names(size));
-      cluster.boot();
-      await cluster.run(600);
+      const cluster = await bootedCluster(600, names(size));
       expect(cluster.masters()).toEqual(['h1']);
       for (const { ha } of cluster.hosts.values()) expect(ha.master()).toBe('h1');
     });
@@ -124,9 +116,7 @@ describe('a cluster', () => {
 
   for (const size of [3, 5]) {
     test(`of ${size} has a new master 2.5 s after the last heartbeat of the old one`, async () => {
-      const cluster = new HaCluster(names(size));
-      cluster.boot();
-      await cluster.run(10_000);
+      const cluster = await bootedCluster(10_000, names(size));
       cluster.host('h1').kill();
       await cluster.run(1900); // h1's last heartbeat was up to 500 ms before its death
       expect(cluster.masters()).toEqual([]);
@@ -139,9 +129,7 @@ describe('a cluster', () => {
 
   test('in a partition has one master in each part, and one again after the heal', async () => {
     for (let cut = 1; cut < 5; cut += 1) {
-      const cluster = new HaCluster(names(5), { seed: cut });
-      cluster.boot();
-      await cluster.run(3000);
+      const cluster = await bootedCluster(3000, names(5), { seed: cut });
       const [left, right] = [names(5).slice(0, cut), names(5).slice(cut)];
       cluster.network.partition(left.map(hostId), right.map(hostId));
       await cluster.run(3100);
@@ -160,9 +148,7 @@ describe('a cluster', () => {
   });
 
   test('the part that reaches more storage hosts keeps its master after a heal', async () => {
-    const cluster = new HaCluster(names(5));
-    cluster.boot();
-    await cluster.run(3000);
+    const cluster = await bootedCluster(3000, names(5));
     const groups = [['h1', 'h2'].map(hostId), ['h3', 'h4', 'h5'].map(hostId)] as const;
     cluster.network.partition(...groups);
     cluster.storageGroups = groups.map((it) => [...it]);
@@ -173,9 +159,7 @@ describe('a cluster', () => {
   });
 
   test('does not change its master when another host reaches more storage hosts', async () => {
-    const cluster = new HaCluster(names(3));
-    cluster.boot();
-    await cluster.run(3000);
+    const cluster = await bootedCluster(3000, names(3));
     cluster.storageGroups = [['h1'].map(hostId), ['h2', 'h3'].map(hostId)];
     await cluster.run(20_000);
     expect(cluster.masters()).toEqual(['h1']);
@@ -183,9 +167,7 @@ describe('a cluster', () => {
   });
 
   test('a link that works one way is no link; both sides have a master of their own', async () => {
-    const cluster = new HaCluster(names(2));
-    cluster.boot();
-    await cluster.run(2000);
+    const cluster = await bootedCluster(2000, names(2));
     Object.assign(cluster.network.manners, { giveUpMs: 1e9 }); // the sessions stay up
     cluster.network.cut(hostId('h1'), hostId('h2'));
     await cluster.run(6000);
@@ -196,9 +178,7 @@ describe('a cluster', () => {
   });
 
   test('a witness takes part and is never master', async () => {
-    const cluster = new HaCluster(['a', 'h1', 'h2'], { witnesses: ['a'] });
-    cluster.boot();
-    await cluster.run(1000);
+    const cluster = await bootedCluster(1000, ['a', 'h1', 'h2'], { witnesses: ['a'] });
     expect(cluster.masters()).toEqual(['h1']);
     cluster.host('h1').kill();
     cluster.host('h2').kill();
@@ -208,9 +188,7 @@ describe('a cluster', () => {
   });
 
   test('a master that stood still steps down and listens before it acts', async () => {
-    const cluster = new HaCluster(names(3));
-    cluster.boot();
-    await cluster.run(3000);
+    const cluster = await bootedCluster(3000, names(3));
     const vm = cluster.addVm('v');
     await cluster.powerOn(vm, 'h3');
     await cluster.run(1000);
@@ -228,9 +206,7 @@ describe('a cluster', () => {
   });
 
   test('a host that hears nobody on either network is isolated and master of itself', async () => {
-    const cluster = new HaCluster(names(3));
-    cluster.boot();
-    await cluster.run(3000);
+    const cluster = await bootedCluster(3000, names(3));
     cluster.network.partition(['h1'].map(hostId), ['h2', 'h3'].map(hostId));
     cluster.storageGroups = [['h1'].map(hostId), ['h2', 'h3'].map(hostId)];
     await cluster.run(4000);

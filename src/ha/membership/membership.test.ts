@@ -2,7 +2,8 @@
 
 import { describe, expect, test, vi } from 'vitest';
 import { fc } from '../../../test/support/fast-check.ts';
-import { epoch, type HostId, hostId, term, type VmId, vmId } from '../../model/ids.ts';
+import { runningVm } from '../../../test/support/records.ts';
+import { type HostId, hostId, term, type VmId, vmId } from '../../model/ids.ts';
 import { timings } from '../../model/limits.ts';
 import type { RunningVm } from '../api.ts';
 import type { Heartbeat } from '../messages.ts';
@@ -11,17 +12,7 @@ import { Membership } from './membership.ts';
 const [self, ...others] = ['h0', 'h1', 'h2', 'h3'].map(hostId) as [HostId, ...HostId[]];
 const vms = ['a', 'b', 'c', 'd', 'e', 'f'].map(vmId);
 
-const runs = (vm: VmId): RunningVm => ({
-  vm,
-  name: vm,
-  epoch: epoch(1),
-  state: 'running',
-  ready: true,
-  wasHeard: true,
-  hung: false,
-  cpus: 1,
-  memoryBytes: 1,
-});
+const runs = (vm: VmId) => runningVm(vm);
 
 const beatOf = (instance: number): Heartbeat => ({
   instance: String(instance),

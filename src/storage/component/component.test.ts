@@ -1,7 +1,7 @@
 // One component: who may use it, what it remembers, what it admits to have lost.
 
 import { beforeEach, describe, expect, it } from 'vitest';
-import { TestDisk, VirtualClock } from '../../../test/support/virtual-ports.ts';
+import { failing, TestDisk, VirtualClock } from '../../../test/support/virtual-ports.ts';
 import type { HoldfastError } from '../../model/errors.ts';
 import { componentId, epoch, objectId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
@@ -185,8 +185,7 @@ describe('a component', () => {
   it('keeps the only whole slot of its head when writing the other fails', async () => {
     const component = await open();
     await take(component, 1);
-    device.fault = ({ kind, file }) =>
-      kind === 'sync' && file.endsWith('.head') ? new DiskError('failed', 'injected') : null;
+    device.fault = failing('sync', '.head', 'failed');
     for (let attempt = 2; attempt < 5; attempt += 1) {
       await expect(take(component, attempt)).rejects.toThrow(DiskError);
     }
@@ -241,8 +240,7 @@ describe('a component', () => {
   it('marks a region before it writes to it, and refuses what is out of range', async () => {
     const component = await open();
     const { token } = await take(component);
-    device.fault = ({ kind, file }) =>
-      kind === 'sync' && file.endsWith('.head') ? new DiskError('failed', 'injected') : null;
+    device.fault = failing('sync', '.head', 'failed');
     expect(await clock.wait(write(component, token, 9))).toMatchObject({ code: 'disk-error' });
     expect(await content(component, token)).toBe(0);
     device.fault = () => null;

@@ -4,6 +4,7 @@
 import { describe, expect, it } from 'vitest';
 import { seedCount } from '../../../test/support/effort.ts';
 import { fc } from '../../../test/support/fast-check.ts';
+import { namespace } from '../../../test/support/records.ts';
 import {
   componentId,
   epoch,
@@ -246,18 +247,7 @@ describe('the index of accessible VMs', () => {
     const directory = createDirectory();
     const index = new AccessibleVms(directory, () => isReachable);
     const at = { host: hostId('h1'), store: storeId('s1'), joined: 1 };
-    const record = recordOf(
-      {
-        step: 'namespace',
-        vm: 1,
-        twin: '',
-        voting: { voters: [at] },
-        disks: [],
-        optional: [],
-        metadata: {},
-      },
-      [],
-    ) as ObjectRecord;
+    const record = namespace(1, { vm: vmId('vm1'), voters: [at], disks: [] });
     directory.update({ record, ballot });
     expect(index.takeNewlyAccessible()).toEqual([vmId('vm1')]);
     for (const isNow of [false, true]) {
@@ -274,18 +264,12 @@ describe('the index of accessible VMs', () => {
     const all = (key: string) => values.all('ha', key).map(({ answer }) => answer.value);
     expect(all('k0')).toEqual([]);
     for (let number = 1; number < 40; number += 1) expect(all(`k${number}`)).toEqual([]);
-    const record = recordOf(
-      {
-        step: 'namespace',
-        vm: 1,
-        twin: '',
-        voting: { voters: [] },
-        disks: [],
-        optional: [],
-        metadata: { ha: { k0: 5, k39: 6 } },
-      },
-      [],
-    ) as ObjectRecord;
+    const record = namespace(1, {
+      vm: vmId('vm1'),
+      voters: [],
+      disks: [],
+      metadata: { ha: { k0: 5, k39: 6 } },
+    });
     directory.update({ record, ballot });
     expect([all('k0'), all('k39')]).toEqual([[5], [6]]);
   });
@@ -303,20 +287,15 @@ function recordOf(
   if (one.step === 'namespace') {
     const disks = one.disks.map((disk) => objectId(`vm${one.vm}.disk${disk}`));
     const optional = one.optional.map((disk) => objectId(`vm${one.vm}.disk${disk}`));
-    return {
-      ...base,
+    return namespace(1, {
       ...one.voting,
-      kind: 'namespace',
       id: objectId(`vm${one.vm}.ns${one.twin}`),
       vm: vmId(`vm${one.vm}`),
       name: `name${one.vm}`,
-      lifecycle: 'ready',
-      lock: { holder: null, epoch: epoch(0) },
       metadata: one.metadata,
-      files: {},
       disks,
       ...(optional.length > 0 && { optional }),
-    };
+    });
   }
   if (one.step === 'disk') {
     const mirrors = one.mirrors.map((places, mirror) => ({

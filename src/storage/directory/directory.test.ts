@@ -2,21 +2,16 @@
 // equal.
 
 import { describe, expect, it } from 'vitest';
-import { namespace as namespaceRecord } from '../../../test/support/records.ts';
+import { ballot, namespace as namespaceRecord } from '../../../test/support/records.ts';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
 import { SilentLog } from '../../../test/support/silent-log.ts';
 import { TestNetwork, VirtualClock } from '../../../test/support/virtual-ports.ts';
-import type { Ballot } from '../../model/ballot.ts';
-import { hostId, incarnation, objectId, revision, vmId } from '../../model/ids.ts';
+import { hostId, objectId, revision, vmId } from '../../model/ids.ts';
 import { timings } from '../../model/limits.ts';
 import type { NamespaceRecord, ObjectRecord } from '../../model/record.ts';
 import { createPeer } from '../../peer/peer.ts';
 import { createDirectory, type Directory, type DirectoryEntry } from './directory.ts';
 import { DirectorySync } from './sync.ts';
-
-function ballot(counter: number, host = 'host-1'): Ballot {
-  return { counter, host: hostId(host), incarnation: incarnation(1) };
-}
 
 function namespace(name: string, padding = 0): NamespaceRecord {
   return namespaceRecord(1, {
@@ -67,7 +62,7 @@ describe('a directory', () => {
     directory.remove(gone.id);
     directory.remove(objectId('x'));
     expect(directory.isRemoved(gone.vm)).toBe(false);
-    expect(contents(directory)).toEqual(['x 1 host-1']);
+    expect(contents(directory)).toEqual(['x 1 h1']);
     expect([directory.digest(), ...directory.bucketDigests()]).toEqual(before);
     directory.update({ record: gone, ballot: ballot(2) });
     expect(directory.isRemoved(gone.vm)).toBe(true);

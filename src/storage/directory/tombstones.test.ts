@@ -3,7 +3,14 @@
 
 import { describe, expect, it } from 'vitest';
 import { type LeaseHost, LeaseWorld } from '../../../test/support/lease-world.ts';
-import { ballot, disk, diskId, namespace, namespaceId } from '../../../test/support/records.ts';
+import {
+  ballot,
+  disk,
+  diskId,
+  namespace,
+  namespaceId,
+  vmSpec,
+} from '../../../test/support/records.ts';
 import { TestDisk } from '../../../test/support/virtual-ports.ts';
 import { objectId, type VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
@@ -24,16 +31,8 @@ async function started(options: Partial<ConstructorParameters<typeof LeaseWorld>
 
 function make(world: LeaseWorld, by: LeaseHost, name: string, failuresToTolerate = 1) {
   const policy = { failuresToTolerate, stripes: 1 };
-  const making = (by.store as Store).createVm({
-    name,
-    cpus: 1,
-    memoryBytes: 0,
-    boot: 'none',
-    disks: [{ name: 'disk0', sizeBytes: 4096, policy }],
-    protected: false,
-    priority: 'medium',
-  });
-  return world.clock.wait(making);
+  const spec = vmSpec(name, [{ name: 'disk0', sizeBytes: 4096, policy }]);
+  return world.clock.wait((by.store as Store).createVm(spec));
 }
 
 const remove = (world: LeaseWorld, by: LeaseHost, vm: VmId) =>

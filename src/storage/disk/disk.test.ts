@@ -3,6 +3,7 @@
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { DiskWorld, type Session } from '../../../test/support/disk-world.ts';
 import { haveRegionsOf } from '../../../test/support/small-regions.ts';
+import { failing } from '../../../test/support/virtual-ports.ts';
 import { componentId, type HostId } from '../../model/ids.ts';
 import type { Component } from '../../model/record.ts';
 import type { Peer } from '../../peer/peer.ts';
@@ -17,13 +18,16 @@ let three: HostId;
 haveRegionsOf(4096);
 
 /** A world whose disk, with copies on hosts 1 and 2, is opened by host 3. */
-beforeEach(async () => {
-  world = new DiskWorld({ seed: 1 });
+async function startWorld(
+  options: Partial<ConstructorParameters<typeof DiskWorld>[0]> = {},
+): Promise<void> {
+  world = new DiskWorld({ seed: 1, ...options });
   await world.start();
   [one, two, three] = world.hosts as [HostId, HostId, HostId];
-  world.open(three);
-  await world.clock.run(400);
-});
+  await open(three);
+}
+
+beforeEach(() => startWorld());
 
 const session = () => world.session as Session;
 
@@ -47,6 +51,32 @@ const inSync = () => world.record.inSync.map((id) => String(id));
 const said = (text: string) => world.trace.some((line) => line.includes(text));
 const wait = <T>(promise: Promise<T>) => world.clock.wait(promise, 20_000);
 
+async function open(...how: Parameters<DiskWorld['open']>): Promise<void> {
+  world.open(...how);
+  await world.clock.run(400);
+}
+
+function restartHost(...how: Parameters<DiskWorld['crash']>): void {
+  world.crash(...how);
+  world.startHost(how[0]);
+}
+
+async function writeAndFlush(value: number, at = 0): Promise<void> {
+  await wait(write(value, at));
+  await wait(flush());
+}
+
+async function expectEqualCopiesSoon(): Promise<void> {
+  await world.clock.until(() => inSync().length === 2, 20_000);
+  expect(world.difference()).toBe(null);
+}
+
+function watch(work: Promise<unknown>): { isDone: boolean } {
+  const watched = { isDone: false };
+  void work.then(() => (watched.isDone = true));
+  return watched;
+}
+
 describe('a disk', () => {
   it('reads what it wrote, and zeros elsewhere', async () => {
     await wait(write(7, 512));
@@ -55,21 +85,14 @@ describe('a disk', () => {
 
   it('acknowledges no write without a copy before the record says that it does not count', async () => {
     world.crash(two, true);
-    let acknowledged = false;
-    const writing = write(1).then(() => {
-      acknowledged = true;
-    });
+    const writing = watch(write(1));
     world.fates.push('refused', 'refused');
-    await world.clock.until(() => acknowledged, 20_000);
+    await world.clock.until(() => writing.isDone, 20_000);
     expect(inSync()).toEqual(['disk.m0.s0']);
-    await wait(writing);
   });
 
   it('keeps what it wrote last where the daemon of its only copy is told to end', async () => {
-    world = new DiskWorld({ seed: 1, copies: 1 });
-    await world.start();
-    world.open(three);
-    await world.clock.run(400);
+    await startWorld({ copies: 1 });
     const disk = world.disk(one);
     let syncs = 0;
     disk.latencyMs = ({ kind }) => (kind === 'sync' && syncs++ === 0 ? 100 : 0.1);
@@ -121,8 +144,7 @@ describe('a disk', () => {
   });
 
   it('keeps a copy whose daemon restarts during a sync that has much to write', async () => {
-    await wait(write(1));
-    await wait(flush());
+    await writeAndFlush(1);
     await wait(write(2));
     const disk = world.disk(two);
     const { latencyMs } = disk;
@@ -140,16 +162,13 @@ describe('a disk', () => {
   it('waits for its last copy, and removes neither', async () => {
     world.crash(one, false);
     world.crash(two, false);
-    let acknowledged = false;
-    void write(1).then(() => {
-      acknowledged = true;
-    });
+    const writing = watch(write(1));
     await world.clock.run(10_000);
-    expect(acknowledged).toBe(false);
+    expect(writing.isDone).toBe(false);
     expect(inSync().length).toBeGreaterThan(0);
     world.startHost(one);
     world.startHost(two);
-    await world.clock.until(() => acknowledged, 20_000);
+    await world.clock.until(() => writing.isDone, 20_000);
     await world.clock.until(() => inSync().length === 2, 20_000);
     expect(said('writes lost')).toBe(false);
   });
@@ -159,13 +178,10 @@ describe('a disk', () => {
     for (const host of [one, two]) {
       world.crash(one, false);
       world.crash(two, false);
-      let acknowledged = false;
-      void write(2).then(() => {
-        acknowledged = true;
-      });
+      const writing = watch(write(2));
       await world.clock.run(10_000); // each copy is kept, because there is no other
       world.startHost(host);
-      await world.clock.until(() => acknowledged, 20_000);
+      await world.clock.until(() => writing.isDone, 20_000);
       expect(inSync()).toHaveLength(1);
       world.startHost(host === one ? two : one);
       await world.clock.until(() => inSync().length === 2, 20_000);
@@ -200,8 +216,7 @@ describe('a disk', () => {
   it('removes nobody because daemons restarted', async () => {
     await wait(write(1));
     for (const host of [one, two]) {
-      world.crash(host, false);
-      world.startHost(host);
+      restartHost(host, false);
     }
     await wait(write(2, 512));
     expect([await wait(read(0)), await wait(read(512))]).toEqual([1, 2]);
@@ -210,59 +225,49 @@ describe('a disk', () => {
 
   it('removes a copy that lost un-synced writes, and brings it back', async () => {
     await wait(write(1));
-    world.crash(two, true);
-    world.startHost(two);
+    restartHost(two, true);
     await wait(write(2, 512));
     expect(said('copyLost')).toBe(true);
-    await world.clock.until(() => inSync().length === 2, 20_000);
-    expect(world.difference()).toBe(null);
+    await expectEqualCopiesSoon();
     expect(said('writes lost')).toBe(false);
   });
 
   it('keeps a copy that had everything flushed when its power failed', async () => {
-    await wait(write(1));
-    await wait(flush());
-    world.crash(two, true);
-    world.startHost(two);
+    await writeAndFlush(1);
+    restartHost(two, true);
     await wait(write(2, 512));
     expect(said('copyLost')).toBe(false);
   });
 
   it('does not rely on a copy that lost writes of before a restart of the writer', async () => {
     await wait(write(9, 20_480));
-    world.open(three, true);
-    await world.clock.run(400);
+    await open(three, true);
     world.crash(two, true); // without a write or a flush since
     world.startHost(two);
     await wait(write(2, 0));
-    await world.clock.until(() => inSync().length === 2, 20_000);
-    expect(world.difference()).toBe(null);
+    await expectEqualCopiesSoon();
     expect(await wait(read(20_480))).toBe(9);
   });
 
   it('brings a copy back whose device has failed to sync, with no restart of its daemon', async () => {
     await wait(write(1));
-    world.disk(two).fault = ({ kind, file }) =>
-      kind === 'sync' && file.endsWith('.data') ? new DiskError('failed', 'no') : null;
+    world.disk(two).fault = failing('sync', '.data', 'failed');
     await wait(flush());
     expect(inSync()).toEqual(['disk.m0.s0']);
     world.disk(two).fault = () => null;
     await world.clock.until(() => inSync().length === 2, 20_000);
     await wait(flush());
     world.crash(one, true);
-    world.crash(two, true);
-    world.startHost(two);
+    restartHost(two, true);
     expect(await wait(read())).toBe(1);
     expect(said('writes lost')).toBe(false);
   });
 
   it('does not vouch for what its only copy has failed to sync', async () => {
     world.crash(one, true);
-    await wait(write(1));
-    await wait(flush());
+    await writeAndFlush(1);
     await wait(write(2));
-    world.disk(two).fault = ({ kind, file }) =>
-      kind === 'sync' && file.endsWith('.data') ? new DiskError('failed', 'no') : null;
+    world.disk(two).fault = failing('sync', '.data', 'failed');
     void flush();
     await world.clock.run(400);
     world.disk(two).fault = () => null;
@@ -270,8 +275,7 @@ describe('a disk', () => {
     await world.clock.run(400);
     await wait(flush());
     const found = await wait(read());
-    world.crash(two, true);
-    world.startHost(two);
+    restartHost(two, true);
     expect(await wait(read())).toBe(found);
   });
 
@@ -279,10 +283,8 @@ describe('a disk', () => {
     'goes on with its only copy that could not note for once what is written to it (%s)',
     async (kind) => {
       world.crash(one, true);
-      await wait(write(1));
-      await wait(flush());
-      world.disk(two).fault = ({ kind: asked, file }) =>
-        asked === 'sync' && file.endsWith('.head') ? new DiskError(kind, 'no') : null;
+      await writeAndFlush(1);
+      world.disk(two).fault = failing('sync', '.head', kind);
       const writing = write(2, 20_480);
       await world.clock.run(50);
       world.disk(two).fault = () => null;
@@ -302,10 +304,8 @@ describe('a disk', () => {
     world.scrubIntervalMs = 10_000;
     await world.start();
     await world.clock.run(500); // the scrub has opened it
-    world.open(three);
-    await world.clock.run(400);
-    await wait(write(1));
-    await wait(flush());
+    await open(three);
+    await writeAndFlush(1);
     await wait(write(2));
     // The sync of a bit fails as well, after which the head takes nothing more. In all cases but one it can not be
     // opened anew at first, either.
@@ -331,22 +331,18 @@ describe('a disk', () => {
       await world.clock.until(() => !world.running.has(one), 1000);
       world.startHost(one);
     }
-    world.open(two);
-    await world.clock.run(400);
+    await open(two);
     const found = await wait(read());
     await wait(flush());
-    world.crash(one, true);
-    world.startHost(one);
-    world.open(two);
-    await world.clock.run(400);
+    restartHost(one, true);
+    await open(two);
     expect(await wait(read())).toBe(found);
   });
 
   it('waits, after a loss, for the other copy, which only its daemon left', async () => {
     await wait(write(1));
     world.crash(two, false);
-    world.crash(one, true);
-    world.startHost(one);
+    restartHost(one, true);
     const reading = read();
     await world.clock.run(700);
     world.startHost(two);
@@ -357,12 +353,10 @@ describe('a disk', () => {
   });
 
   it('has what was flushed for the next one, and says so, where the other copy does not come back', async () => {
-    await wait(write(1));
-    await wait(flush());
+    await writeAndFlush(1);
     await wait(write(2));
     world.crash(two, false);
-    world.crash(one, true);
-    world.startHost(one);
+    restartHost(one, true);
     // A client that knows of the second write must not be told that it is durable, nor read what is there instead.
     const told = vi.fn<() => void>();
     void read().then(told);
@@ -372,24 +366,21 @@ describe('a disk', () => {
     expect(told).not.toHaveBeenCalled();
     expect([1, 2]).toContain(await wait(read()));
     world.startHost(two);
-    await world.clock.until(() => inSync().length === 2, 20_000);
-    expect(world.difference()).toBe(null);
+    await expectEqualCopiesSoon();
   });
 
   it.each(['at work', 'that has found the guest'])(
     'tells of lost writes again where a writer %s died before it had ended the guest',
     async (which) => {
       world.endsGuestAfterMs = 50;
-      await wait(write(1));
-      await wait(flush());
+      await writeAndFlush(1);
       await wait(write(2));
       for (const host of [one, two]) {
         world.disk(host).cutPower('lose');
         world.crash(host, false);
       }
       const restart = async () => {
-        world.crash(three, false);
-        world.startHost(three);
+        restartHost(three, false);
         await world.clock.run(100);
         world.open(three, true);
       };
@@ -407,13 +398,11 @@ describe('a disk', () => {
   it('keeps copies equal that both lost writes', async () => {
     await wait(write(1));
     for (const host of [one, two]) {
-      world.crash(host, true);
-      world.startHost(host);
+      restartHost(host, true);
     }
     void write(2, 512);
     await world.clock.until(() => said('writes lost'), 20_000);
-    await world.clock.until(() => inSync().length === 2, 20_000);
-    expect(world.difference()).toBe(null);
+    await expectEqualCopiesSoon();
   });
 
   it.each([1, 2])(
@@ -421,8 +410,7 @@ describe('a disk', () => {
     async (copies) => {
       const counting = copies === 1 ? [two] : [one, two];
       if (copies === 1) world.crash(one, true);
-      await wait(write(1));
-      await wait(flush());
+      await writeAndFlush(1);
       await wait(write(2)); // of a guest that ends, while the machines of the copies go on
       world.open(three);
       await world.clock.until(() => world.session?.disk != null, 20_000);
@@ -430,12 +418,10 @@ describe('a disk', () => {
       await wait(write(3, 20_480)); // may be lost by all
       for (const host of counting) {
         world.disk(host).cutPower('lose');
-        world.crash(host, true);
-        world.startHost(host);
+        restartHost(host, true);
       }
       await world.clock.run(400);
-      world.open(three);
-      await world.clock.run(400);
+      await open(three);
       expect(await wait(read())).toBe(seen);
     },
   );
@@ -444,8 +430,7 @@ describe('a disk', () => {
    * the copies equal. */
   async function interruptWrites(writer: HostId, unreached: readonly HostId[]): Promise<void> {
     await wait(write(1));
-    await wait(write(1, 20_480));
-    await wait(flush());
+    await writeAndFlush(1, 20_480);
     for (const host of unreached) world.network.cutBothWays(writer, host);
     void write(2);
     void write(2, 20_480);
@@ -500,8 +485,7 @@ describe('a disk', () => {
     world = new DiskWorld({ seed: 1, hosts: 4, copies: 3 });
     await world.start();
     const four = world.hosts[3] as HostId;
-    world.open(four);
-    await world.clock.run(400);
+    await open(four);
     await interruptWrites(four, [one, three]);
     world.crash(three, false);
     await world.clock.run(2000);
@@ -519,17 +503,13 @@ describe('a disk', () => {
   it('makes copies equal though the device of one is full when the lease ends for a moment', async () => {
     await interruptWrites(three, [one]);
     const disk = world.disk(one);
-    disk.fault = ({ kind, file }) =>
-      kind === 'write' && file.endsWith('.data') ? new DiskError('full', 'injected') : null;
-    let isWritten = false;
-    void write(3, 8192).then(() => {
-      isWritten = true;
-    });
+    disk.fault = failing('write', '.data', 'full');
+    const writing = watch(write(3, 8192));
     session().setGate(false);
     await world.clock.run(1000);
     disk.fault = () => null;
     session().setGate(true);
-    await world.clock.until(() => isWritten, 20_000);
+    await world.clock.until(() => writing.isDone, 20_000);
     await world.clock.until(() => session().disk?.isDirty === false, 20_000);
     expect(inSync()).toHaveLength(2);
     expect(world.difference()).toBe(null);
@@ -579,8 +559,7 @@ describe('a disk', () => {
     await joinSecond(...refusals);
     await wait(write(2));
     world.crash(one, false);
-    world.crash(two, true);
-    world.startHost(two);
+    restartHost(two, true);
     void write(3);
     await world.clock.until(() => said('writes lost'), 20_000);
     world.fates.length = 0;
@@ -727,21 +706,17 @@ describe('a disk', () => {
     world.slowestMs = 1;
     await wait(write(1));
     for (const host of [one, two]) world.disk(host).latencyMs = () => 100;
-    let done = false;
-    void read().then(() => {
-      done = true;
-    });
+    const reading = watch(read());
     await world.clock.run(50);
     session().setGate(false);
     await world.clock.run(5000);
-    expect(done).toBe(false);
+    expect(reading.isDone).toBe(false);
     session().setGate(true);
-    await world.clock.until(() => done, 5000);
+    await world.clock.until(() => reading.isDone, 5000);
   });
 
   it('gives no answer of a read that had to repair a block while its lease ended', async () => {
-    await wait(write(1));
-    await wait(flush());
+    await writeAndFlush(1);
     const old = session();
     world.disk(one).damage('components/disk.m0.s0.data', 0);
     world.disk(one).latencyMs = ({ kind, file }) =>
@@ -760,12 +735,10 @@ describe('a disk', () => {
 
   it('serves nothing that has rotted since it was written, also where it was closed meanwhile', async () => {
     world.crash(two, false);
-    await wait(write(1));
-    await wait(flush());
+    await writeAndFlush(1);
     await wait((session().disk as OpenDisk).close());
     world.disk(one).damage('components/disk.m0.s0.data', 0);
-    world.open(three);
-    await world.clock.run(400);
+    await open(three);
     const reading = new Promise((resolve) => session().disk?.read(0, 512, resolve));
     expect(await wait(reading)).toMatchObject({ code: 'bad-block' });
   });
@@ -792,8 +765,7 @@ describe('a disk', () => {
   }
 
   async function loseSecond(): Promise<void> {
-    await wait(write(1, 20_480));
-    await wait(flush());
+    await writeAndFlush(1, 20_480);
     await world.clock.run(1000); // its bit is cleared
     world.crash(two, true);
     await wait(write(2));
@@ -803,8 +775,7 @@ describe('a disk', () => {
   it('makes a copy anew elsewhere, with what was written long before, too', async () => {
     await loseSecond();
     await replaceSecond();
-    await world.clock.until(() => inSync().length === 2, 20_000);
-    expect(world.difference()).toBe(null);
+    await expectEqualCopiesSoon();
     world.crash(one, true);
     expect(await wait(read(20_480))).toBe(1);
     expect(await wait(read())).toBe(2);
@@ -815,8 +786,7 @@ describe('a disk', () => {
     world.fates.push('applied', 'late');
     await replaceSecond();
     world.open(one);
-    await world.clock.until(() => inSync().length === 2, 20_000);
-    expect(world.difference()).toBe(null);
+    await expectEqualCopiesSoon();
     world.endSession();
     world.crash(one, true);
     world.open(three);
@@ -825,10 +795,7 @@ describe('a disk', () => {
   });
 
   it('goes on with a copy that is made anew where another writer was interrupted', async () => {
-    world = new DiskWorld({ seed: 1, sizeBytes: 512 * 1024 });
-    await world.start();
-    world.open(three);
-    await world.clock.run(400);
+    await startWorld({ sizeBytes: 512 * 1024 });
     // Holes would be skipped before the writer is interrupted.
     const data = new Uint8Array(world.record.sizeBytes).fill(1);
     await wait(new Promise((resolve) => world.session?.disk?.write(0, data, true, resolve)));

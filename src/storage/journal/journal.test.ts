@@ -114,6 +114,12 @@ class Bench {
       expect(value).toBeLessThanOrEqual(this.given.get(key) ?? 0);
   }
 
+  async verifyAfterPowerCut(): Promise<void> {
+    this.disk.cutPower('lose');
+    await this.start();
+    this.verify();
+  }
+
   current(): string {
     return journalFile(folder, this.journal.superblock.state.journalGeneration);
   }
@@ -121,6 +127,12 @@ class Bench {
   *#live(): Iterable<Uint8Array> {
     for (const [key, value] of this.state) yield bytes(`${key}=${value}`);
   }
+}
+
+async function started(bounds: Partial<JournalBounds> = {}): Promise<Bench> {
+  const bench = new Bench(bounds);
+  await bench.start();
+  return bench;
 }
 
 async function rejection(bench: Bench, promise: Promise<unknown>): Promise<HoldfastError> {
@@ -134,8 +146,7 @@ async function rejection(bench: Bench, promise: Promise<unknown>): Promise<Holdf
 
 describe('group commit', () => {
   it('calls back only after the sync, and shares one sync among what collects meanwhile', async () => {
-    const bench = new Bench();
-    await bench.start();
+    const bench = await started();
     const before = bench.disk.syncs;
     const done: string[] = [];
     bench.put('first', () => done.push('first'));
@@ -151,8 +162,7 @@ describe('group commit', () => {
   });
 
   it('writes lazy entries with the next batch, at the close, or after a second', async () => {
-    const bench = new Bench();
-    await bench.start();
+    const bench = await started();
     bench.journal.appendLazily(bytes('lazy=1'));
     bench.clock.advance(100);
     const before = bench.disk.syncs;
@@ -180,8 +190,7 @@ describe('group commit', () => {
   });
 
   it('gives every opening a new incarnation and keeps the rest of the superblock', async () => {
-    const bench = new Bench();
-    await bench.start();
+    const bench = await started();
     const first = bench.journal.superblock.state;
     await bench.clock.wait(bench.journal.superblock.update({ longestLeaseMs: 7000 }));
     bench.disk.cutPower('lose');
@@ -193,8 +202,7 @@ describe('group commit', () => {
   });
 
   it('a new store does not begin with the numbers of the one that it replaces', async () => {
-    const bench = new Bench();
-    await bench.start();
+    const bench = await started();
     const first = bench.journal.superblock.state;
     bench.disk.files.clear();
     bench.disk.cutPower('lose');
@@ -210,8 +218,11 @@ describe('loss of power', () => {
     await fc.assert(
       fc.asyncProperty(fc.integer(), fc.integer({ min: 0, max: 40 }), async (seed, appends) => {
         const random = new SeededRandom(seed);
-        const bench = new Bench({ compactionBytes: 4096, compactionFactor: 2, batchBytes: 600 });
-        await bench.start();
+        const bench = await started({
+          compactionBytes: 4096,
+          compactionFactor: 2,
+          batchBytes: 600,
+        });
         for (let run = 0; run < 3; run += 1) {
           for (let index = 0; index < appends; index += 1) {
             bench.put(`k${random.below(5)}`);
@@ -263,15 +274,12 @@ describe('loss of power', () => {
       await bench.start();
       bench.verify();
       await bench.putAll(3);
-      bench.disk.cutPower('lose');
-      await bench.start();
-      bench.verify();
+      await bench.verifyAfterPowerCut();
     }
   });
 
   it('drops a torn end, says where, and wipes it', async () => {
-    const bench = new Bench();
-    await bench.start();
+    const bench = await started();
     await bench.putAll(4);
     const size = bench.disk.bytesOf(bench.current()).length;
     for (let index = 0; index < 60; index += 1) bench.put(`long-key-number-${index}`);
@@ -289,8 +297,7 @@ describe('loss of power', () => {
 
 describe('damage', () => {
   it('is told from a torn end: file, offset and number of the batch', async () => {
-    const bench = new Bench();
-    await bench.start();
+    const bench = await started();
     await bench.putAll(10);
     for (const offset of [3 * 512 + 4, 3 * 512 + 30, 3 * 512 + 35]) {
       bench.disk.cutPower('lose');
@@ -305,8 +312,7 @@ describe('damage', () => {
   });
 
   it('is noticed even where only a torn batch follows, by its header', async () => {
-    const bench = new Bench();
-    await bench.start();
+    const bench = await started();
     await bench.putAll(2);
     for (let index = 0; index < 200; index += 1) bench.put(`long-key-number-${index}`);
     await bench.clock.run(0.6);
@@ -318,8 +324,7 @@ describe('damage', () => {
   });
 
   it('of the last batch is noticed after an orderly end', async () => {
-    const bench = new Bench();
-    await bench.start();
+    const bench = await started();
     await bench.putAll(3);
     await bench.clock.wait(bench.journal.close());
     bench.disk.damage(bench.current(), 2 * 512 + 33);
@@ -329,8 +334,7 @@ describe('damage', () => {
   it('of any single byte never makes the journal serve what was not acknowledged as such', async () => {
     await fc.assert(
       fc.asyncProperty(fc.nat(), fc.integer({ min: 1, max: 255 }), async (position, mask) => {
-        const bench = new Bench();
-        await bench.start();
+        const bench = await started();
         await bench.putAll(8);
         bench.disk.cutPower('lose');
         const name = bench.current();
@@ -355,8 +359,7 @@ describe('damage', () => {
   });
 
   it.each(slots)('of the place of %s is mended by the next start', async (copy) => {
-    const bench = new Bench();
-    await bench.start();
+    const bench = await started();
     await bench.putAll(2);
     bench.disk.cutPower('lose');
     let isBad = true;
@@ -390,8 +393,7 @@ describe('damage', () => {
           expect(bench.journal.superblock.state.incarnation).toBeGreaterThan(incarnation);
         }
       }
-      const bench = new Bench();
-      await bench.start();
+      const bench = await started();
       bench.disk.cutPower('lose');
       bench.disk.damage(`${folder}/superblock.a`, 20);
       bench.disk.damage(`${folder}/superblock.b`, 20);
@@ -402,8 +404,7 @@ describe('damage', () => {
   it.each(['a', 'b'])(
     'of superblock copy %s is survived after the journal was compacted',
     async (copy) => {
-      const bench = new Bench({ compactionBytes: 4096 });
-      await bench.start();
+      const bench = await started({ compactionBytes: 4096 });
       await bench.putAll(100);
       expect(bench.journal.superblock.state.journalGeneration).toBeGreaterThan(2);
       await bench.clock.run(100);
@@ -415,8 +416,7 @@ describe('damage', () => {
   );
 
   it('does not count a store that was emptied in use: the next start creates a new one', async () => {
-    const bench = new Bench();
-    await bench.start();
+    const bench = await started();
     await bench.putAll(2);
     const { store } = bench.journal.superblock.state;
     bench.disk.files.clear();
@@ -438,8 +438,7 @@ describe('damage', () => {
   });
 
   it('refuses everything once it is found to be removed', async () => {
-    const bench = new Bench();
-    await bench.start();
+    const bench = await started();
     await bench.putAll(2);
     await bench.clock.wait(bench.journal.assertExists());
     bench.disk.files.clear();
@@ -449,8 +448,7 @@ describe('damage', () => {
   });
 
   it('finds out that it was removed also where a compaction has come first', async () => {
-    const bench = new Bench({ compactionBytes: 2048, compactionFactor: 1 });
-    await bench.start();
+    const bench = await started({ compactionBytes: 2048, compactionFactor: 1 });
     await bench.putAll(2);
     const { disk } = bench;
     disk.files.clear();
@@ -461,8 +459,7 @@ describe('damage', () => {
   });
 
   it('is a journal without superblock, and a superblock without its journal', async () => {
-    const bench = new Bench();
-    await bench.start();
+    const bench = await started();
     await bench.putAll(2);
     bench.disk.cutPower('lose');
     const journal = bench.disk.files.get(bench.current());
@@ -474,8 +471,7 @@ describe('damage', () => {
   });
 
   it('the store of another host is refused', async () => {
-    const bench = new Bench();
-    await bench.start();
+    const bench = await started();
     bench.disk.cutPower('lose');
     const error = await rejection(bench, bench.open('host-2'));
     expect(error.code).toBe('bad-request');
@@ -485,8 +481,7 @@ describe('damage', () => {
 
 describe('a device that fails', () => {
   it('full: refuses, acknowledges nothing of the batch, and goes on when there is space', async () => {
-    const bench = new Bench();
-    await bench.start();
+    const bench = await started();
     await bench.putAll(2);
     bench.disk.capacityBytes = bench.disk.usedBytes + 100;
     const errors: unknown[] = [];
@@ -497,24 +492,19 @@ describe('a device that fails', () => {
     bench.disk.capacityBytes = Number.POSITIVE_INFINITY;
     await bench.putAll(2);
     expect(bench.acknowledged.get('k0')).toBe(3);
-    bench.disk.cutPower('lose');
-    await bench.start();
-    bench.verify();
+    await bench.verifyAfterPowerCut();
   });
 
   it('full by what others wrote: goes on in the space that is its own, and has that again later', async () => {
     const spareBytes = 256 * 1024;
-    const bench = new Bench({ spareBytes });
-    await bench.start();
+    const bench = await started({ spareBytes });
     await bench.clock.run(601_000);
     expect(bench.spareBytes()).toBe(spareBytes);
     bench.disk.capacityBytes = bench.disk.usedBytes;
     await bench.putAll(200);
     expect(bench.acknowledged.get('k0')).toBe(67);
     expect(bench.spareBytes()).toBeLessThan(spareBytes);
-    bench.disk.cutPower('lose');
-    await bench.start();
-    bench.verify();
+    await bench.verifyAfterPowerCut();
     bench.disk.capacityBytes = Number.POSITIVE_INFINITY;
     await bench.clock.run(601_000);
     expect(bench.spareBytes()).toBeGreaterThanOrEqual(spareBytes);
@@ -522,22 +512,18 @@ describe('a device that fails', () => {
 
   it('full, and takes nothing even in its old place, as Btrfs below a snapshot: opens with the space that is its own', async () => {
     const spareBytes = 1024 * 1024;
-    const bench = new Bench({ spareBytes });
-    await bench.start();
+    const bench = await started({ spareBytes });
     await bench.clock.run(601_000);
     await bench.putAll(2);
     const fullBytes = bench.spareBytes() - 300 * 1024;
     bench.disk.fault = ({ kind }) =>
       kind === 'write' && bench.spareBytes() > fullBytes ? new DiskError('full', 'no space') : null;
-    bench.disk.cutPower('lose');
-    await bench.start();
-    bench.verify();
+    await bench.verifyAfterPowerCut();
     expect(bench.spareBytes()).toBe(spareBytes / 2);
   });
 
   it('full, and guests wait for space: what it does not need itself of its own stays its own', async () => {
-    const bench = new Bench({ spareBytes: 256 * 1024 });
-    await bench.start();
+    const bench = await started({ spareBytes: 256 * 1024 });
     await bench.clock.run(601_000);
     for (let times = 0; times < 200; times += 1) {
       bench.disk.capacityBytes = bench.disk.usedBytes;
@@ -584,8 +570,7 @@ describe('a device that fails', () => {
   );
 
   it('full during a compaction: the old journal goes on, and the compaction is made later', async () => {
-    const bench = new Bench({ compactionBytes: 2048, compactionFactor: 1 });
-    await bench.start();
+    const bench = await started({ compactionBytes: 2048, compactionFactor: 1 });
     bench.disk.fault = ({ kind, file }) =>
       kind === 'write' && file === journalFile(folder, 2)
         ? new DiskError('full', 'no space')
@@ -593,14 +578,11 @@ describe('a device that fails', () => {
     await bench.putAll(12);
     expect(bench.current()).not.toBe(journalFile(folder, 2));
     expect(bench.journal.superblock.state.journalGeneration).toBeGreaterThan(2);
-    bench.disk.cutPower('lose');
-    await bench.start();
-    bench.verify();
+    await bench.verifyAfterPowerCut();
   });
 
   it('a failed sync: everything is refused until the restart, and what was read then is durable', async () => {
-    const bench = new Bench();
-    await bench.start();
+    const bench = await started();
     await bench.putAll(2);
     bench.disk.fault = ({ kind }) =>
       kind === 'sync' ? new DiskError('failed', 'I/O error') : null;
@@ -619,15 +601,12 @@ describe('a device that fails', () => {
     expect(bench.state.get('k0')).toBe(2);
     for (const [key, value] of bench.state) bench.acknowledged.set(key, value);
     await bench.putAll(2);
-    bench.disk.cutPower('lose');
-    await bench.start();
-    bench.verify();
+    await bench.verifyAfterPowerCut();
   });
 
   it('a failed sync of the superblock leaves one good copy on the disk', async () => {
     for (let failing = 1; failing <= 4; failing += 1) {
-      const bench = new Bench();
-      await bench.start();
+      const bench = await started();
       const first = bench.journal.superblock.state.incarnation;
       await bench.putAll(2);
       let syncs = 0;
@@ -653,8 +632,7 @@ describe('a device that fails', () => {
 
   it('the incarnation never goes back, also if the power goes after a failed sync', async () => {
     for (let cut = 0; cut < 1600; cut += 37) {
-      const bench = new Bench();
-      await bench.start();
+      const bench = await started();
       bench.disk.cutPower('lose');
       await bench.start();
       const second = bench.journal.superblock.state.incarnation;
@@ -677,8 +655,11 @@ describe('a device that fails', () => {
 
 describe('a compaction', () => {
   it('bounds the file, loses no append made meanwhile, and delays none for long', async () => {
-    const bench = new Bench({ compactionBytes: 64 * 1024, compactionFactor: 2, batchBytes: 4096 });
-    await bench.start();
+    const bench = await started({
+      compactionBytes: 64 * 1024,
+      compactionFactor: 2,
+      batchBytes: 4096,
+    });
     let slowestMs = 0;
     let acknowledged = 0;
     for (let index = 0; index < 3000; index += 1) {
@@ -697,9 +678,7 @@ describe('a compaction', () => {
     // An append waits at most for the sync of its own batch, two at the end of the compaction and one of the
     // superblock.
     expect(slowestMs).toBeLessThan(4);
-    bench.disk.cutPower('lose');
-    await bench.start();
-    bench.verify();
+    await bench.verifyAfterPowerCut();
     expect(bench.state.size).toBe(100);
   });
 });

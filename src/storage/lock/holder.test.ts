@@ -102,6 +102,13 @@ function take(): void {
   beat();
 }
 
+/** Takes the lock, and has a majority acknowledge it. */
+function takeWithLease(): void {
+  take();
+  ack(a);
+  ack(b);
+}
+
 describe('a holder', () => {
   it('has a deadline from the send time of the oldest heartbeat in the freshest majority', () => {
     take();
@@ -149,9 +156,7 @@ describe('a holder', () => {
   });
 
   it('counts no acknowledgement under another number than the confirmed one', () => {
-    take();
-    ack(a);
-    ack(b);
+    takeWithLease();
     const deadline = holder.deadline(vm);
     clock.advance(500);
     beat();
@@ -178,11 +183,7 @@ describe('a holder', () => {
   });
 
   it('goes by the clock, not by its timer', () => {
-    take();
-    ack(a);
-    ack(b);
-    const late = new VirtualClock();
-    late.advance(clock.now());
+    takeWithLease();
     const { now } = clock;
     clock.now = () => now.call(clock) + 3000;
     expect(holder.deadline(vm)).toBe(null);
@@ -190,9 +191,7 @@ describe('a holder', () => {
   });
 
   it('ends a lease that is withheld, lists the VM once its guest stands, and never seeks it again', () => {
-    take();
-    ack(a);
-    ack(b);
+    takeWithLease();
     standsStillAtOnce = false;
     holder.withhold(vm);
     expect(events.at(-1)).toBe('lapsed');
@@ -215,9 +214,7 @@ describe('a holder', () => {
   });
 
   it('lapses at the deadline, lists the VM, and comes back only with new confirmations', () => {
-    take();
-    ack(a);
-    ack(b);
+    takeWithLease();
     const old = sequence;
     clock.advance(3000);
     expect(events.at(-1)).toBe('lapsed');
@@ -239,9 +236,7 @@ describe('a holder', () => {
   });
 
   it('lists the VM only when its guest stands still, and not for the pause of an older lapse', () => {
-    take();
-    ack(a);
-    ack(b);
+    takeWithLease();
     standsStillAtOnce = false;
     clock.advance(3000);
     beat();
@@ -263,9 +258,7 @@ describe('a holder', () => {
   });
 
   it('does not come back on the strength of heartbeats that listed it', () => {
-    take();
-    ack(a);
-    ack(b);
+    takeWithLease();
     clock.advance(3000);
     beat();
     const listing = sequence;
@@ -278,9 +271,7 @@ describe('a holder', () => {
   });
 
   it('does not come back where the lock has gone meanwhile', () => {
-    take();
-    ack(a);
-    ack(b);
+    takeWithLease();
     clock.advance(3000);
     for (const voter of [a, b, c]) voters.set(voter, { number: `${voter}.1`, carries: false });
     for (let beats = 0; beats < 3; beats += 1) {
@@ -297,9 +288,7 @@ describe('a holder', () => {
   });
 
   it('lets others have it again when seeking the lease does not work out', () => {
-    take();
-    ack(a);
-    ack(b);
+    takeWithLease();
     clock.advance(3000);
     beat();
     ack(a);
@@ -339,8 +328,7 @@ describe('a holder', () => {
   });
 
   it('has the earlier deadline of two groups while the voters are being changed', () => {
-    take();
-    for (const voter of [a, b]) ack(voter);
+    takeWithLease();
     const first = clock.now() + 3000;
     const joint = { ...voting(a, b, c), nextVoters: voting(a, c, d).voters };
     holder.reseat(vm, joint);

@@ -1,14 +1,15 @@
 // Making and removing VMs on a small cluster: whatever fails on the way, nothing is left half-created.
 
 import { beforeEach, describe, expect, it } from 'vitest';
-import { type LeaseHost, LeaseWorld } from '../../../test/support/lease-world.ts';
+import { LeaseWorld } from '../../../test/support/lease-world.ts';
+import { h1, h2, h3, h4, h5 } from '../../../test/support/numbered-hosts.ts';
+import { vmSpec } from '../../../test/support/records.ts';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
-import type { HostId } from '../../model/ids.ts';
+import type { VmId } from '../../model/ids.ts';
 import { timings } from '../../model/limits.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
 import { DiskError } from '../../ports/disk.ts';
-import type { Store } from '../store.ts';
 
 const MiB = 2 ** 20;
 let world: LeaseWorld;
@@ -18,31 +19,15 @@ function spec(
   disks = 2,
   policy: StoragePolicy = { failuresToTolerate: 1, stripes: 1 },
 ): VmSpec {
-  return {
+  const disk = (index: number) => ({ name: `disk${index}`, sizeBytes: MiB, policy });
+  return vmSpec(
     name,
-    cpus: 1,
-    memoryBytes: 0,
-    boot: 'none',
-    disks: Array.from({ length: disks }, (_, index) => ({
-      name: `disk${index}`,
-      sizeBytes: MiB,
-      policy,
-    })),
-    protected: false,
-    priority: 'medium',
-  };
+    Array.from({ length: disks }, (_, index) => disk(index)),
+  );
 }
 
-function host(number: number): LeaseHost {
-  return world.hosts[number - 1] as LeaseHost;
-}
-
-function store(number: number): Store {
-  const running = host(number).store;
-  if (running === null) throw new Error(`host ${number} is down`);
-  return running;
-}
-
+const host = (number: number) => world.host(number);
+const store = (number: number) => world.store(number);
 const files = () =>
   world.hosts.flatMap(({ disk }) =>
     [...disk.files.keys()].filter((name) => name.startsWith('components/')),
@@ -61,12 +46,18 @@ async function clusterOf(hosts: number, seed: number | string = 1): Promise<void
   await world.boot();
 }
 
+/** Makes a VM, and waits until all hosts know of it. */
+async function makeWeb(): Promise<VmId> {
+  const vm = await world.clock.wait(store(1).createVm(spec('web')));
+  await world.clock.run(100);
+  return vm;
+}
+
 beforeEach(() => clusterOf(3));
 
 describe('making a VM', () => {
   it('makes its objects on hosts that share them, and says so everywhere', async () => {
-    const vm = await world.clock.wait(store(1).createVm(spec('web')));
-    await world.clock.run(100);
+    const vm = await makeWeb();
     expect(names()).toEqual(['web', 'web', 'web']);
     const view = store(2).vm(vm);
     expect(view).toMatchObject({
@@ -80,13 +71,6 @@ describe('making a VM', () => {
 
   it('makes them where they are asked for, and refuses where they can not be', async () => {
     await clusterOf(5);
-    const [h1, h2, h3, h4, h5] = world.hosts.map(({ name }) => name) as [
-      HostId,
-      HostId,
-      HostId,
-      HostId,
-      HostId,
-    ];
     const vm = await world.clock.wait(
       store(1).createVm(spec('web'), {
         hosts: [h5, h3, h1],
@@ -236,8 +220,7 @@ describe('making a VM', () => {
           error = reason;
         });
       await world.clock.run(random.next() * 40);
-      const [one, ...others] = world.hosts.map(({ name }) => name);
-      world.network.partition([one as never], others);
+      world.network.partition([h1], [h2, h3]);
       await world.clock.run(4000 + random.next() * 16_000);
       world.network.healAll();
       await world.clock.run(25_000);
@@ -256,11 +239,10 @@ describe('making a VM', () => {
       await clusterOf(3, `maker ${cutAtMs}`);
       Object.assign(world.network.manners, { giveUpMs: 2000 });
       const beganAtMs = world.clock.now();
-      const [one, ...others] = world.hosts.map(({ name }) => name) as [HostId, ...HostId[]];
       const making = store(1).createVm(spec('web', 1));
       const made = making.catch(() => null);
       await world.clock.run(cutAtMs);
-      for (const other of others) world.network.cut(other, one); // the others hear it, and it hears nothing
+      for (const other of [h2, h3]) world.network.cut(other, h1); // the others hear it, and it hears nothing
       await world.clock.run(3000);
       const [view] = store(2).vms();
       if (view?.lifecycle !== 'ready') continue;
@@ -289,8 +271,7 @@ describe('making a VM', () => {
 
 describe('removing a VM', () => {
   it('leaves nothing, and its name can be used again', async () => {
-    const vm = await world.clock.wait(store(1).createVm(spec('web')));
-    await world.clock.run(100);
+    const vm = await makeWeb();
     await world.clock.wait(store(3).removeVm(vm));
     await world.clock.run(1000);
     expect(names()).toEqual(['', '', '']);
@@ -300,8 +281,7 @@ describe('removing a VM', () => {
   });
 
   it('is refused while it runs', async () => {
-    const vm = await world.clock.wait(store(1).createVm(spec('web')));
-    await world.clock.run(100);
+    const vm = await makeWeb();
     await world.clock.wait(store(2).lock(vm));
     await expect(world.clock.wait(store(1).removeVm(vm))).rejects.toMatchObject({
       code: 'lock-held',
@@ -316,8 +296,7 @@ describe('removing a VM', () => {
     for (let seed = 0; seed < 6; seed += 1) {
       await clusterOf(3, `remover ${seed}`);
       const random = new SeededRandom(seed);
-      const vm = await world.clock.wait(store(1).createVm(spec('web')));
-      await world.clock.run(100);
+      const vm = await makeWeb();
       store(1)
         .removeVm(vm)
         .catch(() => undefined);
@@ -337,8 +316,7 @@ describe('removing a VM', () => {
   });
 
   it('goes on after a restart that came between the tombstone and the files', async () => {
-    const vm = await world.clock.wait(store(1).createVm(spec('web')));
-    await world.clock.run(100);
+    const vm = await makeWeb();
     for (const { disk } of world.hosts) {
       disk.fault = ({ kind }) => (kind === 'remove' ? new DiskError('failed', 'injected') : null);
     }
@@ -356,12 +334,6 @@ describe('removing a VM', () => {
 
   it('does not wait for a disk whose only host is gone for good, and clears it away should that come back', async () => {
     await clusterOf(4);
-    const [h1, h2, h3, h4] = world.hosts.map(({ name }) => name) as [
-      HostId,
-      HostId,
-      HostId,
-      HostId,
-    ];
     const placement = { objectHosts: { disk0: [h4], namespace: [h1, h2, h3] } };
     const single = spec('web', 1, { failuresToTolerate: 0, stripes: 1 });
     const vm = await world.clock.wait(store(1).createVm(single, placement));

@@ -1,29 +1,18 @@
 // Metadata of VMs on a small cluster: compare-and-swap, many at once, and reads that read no object.
 
 import { beforeEach, describe, expect, it } from 'vitest';
-import { type LeaseHost, LeaseWorld } from '../../../test/support/lease-world.ts';
-import type { HostId, VmId } from '../../model/ids.ts';
+import { LeaseWorld } from '../../../test/support/lease-world.ts';
+import { h1, h2, h3 } from '../../../test/support/numbered-hosts.ts';
+import { vmSpec } from '../../../test/support/records.ts';
+import type { VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import { limits } from '../../model/limits.ts';
-import type { VmSpec } from '../../model/vm/vm.ts';
 import type { MetadataChange, SetCondition } from '../api/storage.ts';
-import type { Store } from '../store.ts';
 
 let world: LeaseWorld;
 let vms: VmId[];
 
-const spec = (name: string): VmSpec => ({
-  name,
-  cpus: 1,
-  memoryBytes: 0,
-  boot: 'none',
-  disks: [],
-  protected: false,
-  priority: 'medium',
-});
-
-const host = (number: number) => world.hosts[number - 1] as LeaseHost;
-const store = (number: number) => host(number).store as Store;
+const store = (number: number) => world.store(number);
 const vm = (index: number) => vms[index] as VmId;
 const wait = <T>(promise: Promise<T>) => world.clock.wait(promise);
 const set = (at: number, index: number, value: JsonValue, condition?: SetCondition) =>
@@ -37,7 +26,7 @@ beforeEach(async () => {
   await world.boot();
   vms = await wait(
     Promise.all(
-      Array.from({ length: 150 }, (_, index) => store(1).createVm(spec(`vm-${index + 1}`))),
+      Array.from({ length: 150 }, (_, index) => store(1).createVm(vmSpec(`vm-${index + 1}`))),
     ),
   );
   await settled();
@@ -165,9 +154,8 @@ describe('GET', () => {
   it('has the values of VMs that lack a disk for those who need no disk', async () => {
     const policy = { failuresToTolerate: 0, stripes: 1 };
     const disks = [{ name: 'disk0', sizeBytes: 2 ** 20, policy }];
-    const [h1, h2, h3] = [1, 2, 3].map((number) => host(number).name) as [HostId, HostId, HostId];
     const objectHosts = { namespace: [h1, h2, h3], disk0: [h3] };
-    const one = await wait(store(1).createVm({ ...spec('one'), disks }, { objectHosts }));
+    const one = await wait(store(1).createVm(vmSpec('one', disks), { objectHosts }));
     await wait(store(1).setMetadata(one, 'backup', 'last', 1));
     await settled();
     world.network.partition([h1, h2], [h3]);
@@ -184,7 +172,7 @@ describe('GET', () => {
   it('leaves out what is not accessible now, and tells what was heard of it last apart', async () => {
     await set(1, 0, 1);
     await settled();
-    world.network.partition([host(1).name], [host(2).name, host(3).name]);
+    world.network.partition([h1], [h2, h3]);
     await world.clock.run(5000);
     const lastKnown = [{ vm: vm(0), value: 1 }];
     for (const scope of ['vm', 'namespace'] as const) {

@@ -2,10 +2,10 @@
 // there is no space is refused before anything is made of it.
 
 import { beforeEach, expect, it } from 'vitest';
-import { type LeaseHost, LeaseWorld } from '../../../test/support/lease-world.ts';
+import { LeaseWorld } from '../../../test/support/lease-world.ts';
+import { vmSpec } from '../../../test/support/records.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
 import { DiskError } from '../../ports/disk.ts';
-import type { Store } from '../store.ts';
 
 const MiB = 2 ** 20;
 let world: LeaseWorld;
@@ -14,18 +14,11 @@ let written: number[];
 /** How many such bytes a host takes. */
 let space = Number.POSITIVE_INFINITY;
 
-const spec = (name: string, sizeBytes: number, thick: boolean): VmSpec => ({
-  name,
-  cpus: 1,
-  memoryBytes: 0,
-  boot: 'none',
-  disks: [{ name: 'disk0', sizeBytes, policy: { failuresToTolerate: 1, stripes: 2, thick } }],
-  protected: false,
-  priority: 'medium',
-});
-
-const host = (number: number) => world.hosts[number - 1] as LeaseHost;
-const make = (wanted: VmSpec) => world.clock.wait((host(1).store as Store).createVm(wanted));
+const spec = (name: string, sizeBytes: number, thick: boolean): VmSpec =>
+  vmSpec(name, [
+    { name: 'disk0', sizeBytes, policy: { failuresToTolerate: 1, stripes: 2, thick } },
+  ]);
+const make = (wanted: VmSpec) => world.clock.wait(world.store(1).createVm(wanted));
 
 beforeEach(async () => {
   world = new LeaseWorld({ seed: 1, hosts: 3 });
@@ -56,7 +49,7 @@ it('is refused up front where there is no space', async () => {
   for (const { disk } of world.hosts) disk.capacityBytes = disk.usedBytes + 8 * MiB;
   await world.clock.run(2000);
   await expect(make(spec('thick', 9 * MiB, true))).rejects.toMatchObject({ code: 'no-capacity' });
-  expect((host(1).store as Store).vms()).toEqual([]);
+  expect(world.store(1).vms()).toEqual([]);
   expect(written).toEqual([0, 0, 0]);
 });
 
@@ -66,5 +59,5 @@ it('leaves nothing where the space turns out to be gone', async () => {
   await world.clock.run(10_000);
   const files = world.hosts.flatMap(({ disk }) => [...disk.files.keys()]);
   expect(files.filter((name) => name.startsWith('components/'))).toEqual([]);
-  expect((host(1).store as Store).vms()).toEqual([]);
+  expect(world.store(1).vms()).toEqual([]);
 });

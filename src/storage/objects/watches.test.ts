@@ -2,10 +2,10 @@
 // that something did; each at once or gathered.
 
 import { beforeEach, describe, expect, it } from 'vitest';
-import { type LeaseHost, LeaseWorld } from '../../../test/support/lease-world.ts';
+import { LeaseWorld } from '../../../test/support/lease-world.ts';
+import { vmSpec } from '../../../test/support/records.ts';
 import { hostId, type VmId } from '../../model/ids.ts';
 import type { VmPlacement } from '../api/storage.ts';
-import type { Store } from '../store.ts';
 
 const policy = { failuresToTolerate: 1, stripes: 1 };
 let world: LeaseWorld;
@@ -15,24 +15,10 @@ beforeEach(async () => {
   await world.boot();
 });
 
-function store(number: number): Store {
-  const running = (world.hosts[number - 1] as LeaseHost).store;
-  if (running === null) throw new Error(`host ${number} is down`);
-  return running;
-}
-
 function vm(name: string, objectHosts: VmPlacement['objectHosts']): Promise<VmId> {
-  const spec = {
-    name,
-    cpus: 1,
-    memoryBytes: 0,
-    boot: 'none',
-    disks: [{ name: 'disk0', sizeBytes: 2 ** 20, policy }],
-    protected: false,
-    priority: 'medium' as const,
-  };
+  const spec = vmSpec(name, [{ name: 'disk0', sizeBytes: 2 ** 20, policy }]);
   return world.clock.wait(
-    store(1).createVm(spec, objectHosts === undefined ? {} : { objectHosts }),
+    world.store(1).createVm(spec, objectHosts === undefined ? {} : { objectHosts }),
   );
 }
 
@@ -41,11 +27,11 @@ const hosts = (...numbers: number[]) => numbers.map((number) => hostId(`host-${n
 /** What host 1 is told in each form, in order. */
 function listen(): Record<'vm' | 'namespace' | 'some' | 'gathered', (readonly VmId[])[]> {
   const told = { vm: [], namespace: [], some: [], gathered: [] } as ReturnType<typeof listen>;
-  store(1).watchAccessibility((vms) => void told.vm.push(vms));
+  world.store(1).watchAccessibility((vms) => void told.vm.push(vms));
   for (const form of ['namespace', 'some'] as const) {
-    store(1).watchAccessibility((vms) => void told[form].push(vms), { form });
+    world.store(1).watchAccessibility((vms) => void told[form].push(vms), { form });
   }
-  store(1).watchAccessibility((vms) => void told.gathered.push(vms), { everyMs: 20_000 });
+  world.store(1).watchAccessibility((vms) => void told.gathered.push(vms), { everyMs: 20_000 });
   return told;
 }
 
@@ -60,9 +46,9 @@ describe('a notice of accessibility', () => {
     for (const a of [1, 2, 3]) for (const b of [4, 5, 6]) cut(a, b);
     await world.clock.run(8000);
     expect(told).toEqual({ vm: [], namespace: [], some: [], gathered: [] });
-    const now = store(1).accessibility();
+    const now = world.store(1).accessibility();
     expect([near, split, far].map((one) => now.get(one)?.accessible)).toEqual([true, false, false]);
-    const namespaces = store(1).accessibility(undefined, 'namespace');
+    const namespaces = world.store(1).accessibility(undefined, 'namespace');
     expect([near, split, far].map((one) => namespaces.get(one)?.accessible)).toEqual([
       true,
       true,

@@ -197,6 +197,14 @@ class Bench {
   }
 }
 
+async function withOneObject(seed: number): Promise<{ bench: Bench; object: ObjectId }> {
+  const bench = new Bench(seed);
+  await bench.start();
+  const [object] = bench.objects as [ObjectId];
+  bench.create(object);
+  return { bench, object };
+}
+
 describe('changes of records', () => {
   it('are taken where the base is what is accepted, and move nothing where it is not', async () => {
     const bench = new Bench(1);
@@ -227,10 +235,7 @@ describe('changes of records', () => {
   });
 
   it('have the history of their base with their own ballot in front', async () => {
-    const bench = new Bench(2);
-    await bench.start();
-    const [object] = bench.objects as [ObjectId];
-    bench.create(object);
+    const { bench, object } = await withOneObject(2);
     const written: Ballot[] = [bench.state(object)?.ballot as Ballot];
     for (let count = 0; count < 8; count += 1) {
       const change = { ...bench.changeOf(object), patch: { name: [`n${count}`] } } as Change;
@@ -253,10 +258,7 @@ describe('changes of records', () => {
   });
 
   it('wait for the disk as records do', async () => {
-    const bench = new Bench(3);
-    await bench.start();
-    const [object] = bench.objects as [ObjectId];
-    bench.create(object);
+    const { bench, object } = await withOneObject(3);
     bench.clock.advance(5);
     bench.counts.clear();
     const change = bench.changeOf(object) as Change;
@@ -278,10 +280,7 @@ describe('changes of records', () => {
   });
 
   it('go as whole states where an append has failed, and what is queued behind it too', async () => {
-    const bench = new Bench(4);
-    await bench.start();
-    const [object] = bench.objects as [ObjectId];
-    bench.create(object);
+    const { bench, object } = await withOneObject(4);
     bench.clock.advance(5);
     let failures = 1;
     bench.disk.fault = ({ kind }) =>
@@ -370,10 +369,7 @@ describe('changes of records', () => {
 
 describe('the check itself', () => {
   it('sees a change that was made of another base', async () => {
-    const bench = new Bench(5);
-    await bench.start();
-    const [object] = bench.objects as [ObjectId];
-    bench.create(object);
+    const { bench, object } = await withOneObject(5);
     const change = bench.changeOf(object) as Change;
     const wrong: Patch = { name: ['another'] };
     bench.send([{ ...change, patch: wrong }]);

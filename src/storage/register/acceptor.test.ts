@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { namespace } from '../../../test/support/records.ts';
 import { admitAll } from '../../../test/support/register-cluster.ts';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
@@ -131,9 +131,14 @@ class Bench {
   }
 }
 
+let bench: Bench;
+
+beforeEach(async () => {
+  bench = await new Bench().start();
+});
+
 describe('durable before answered', () => {
   it('answers after the sync, in the order of the decisions, on the newer state', async () => {
-    const bench = await new Bench().start();
     bench.prepare(ballot(1), { create: true });
     bench.accept(ballot(1), 'x');
     bench.prepare(ballot(3, b));
@@ -145,7 +150,6 @@ describe('durable before answered', () => {
   });
 
   it('keeps after the loss of power what it answered', async () => {
-    const bench = await new Bench().start();
     bench.prepare(ballot(1), { create: true });
     bench.accept(ballot(1), 'x');
     bench.after(5);
@@ -160,7 +164,6 @@ describe('durable before answered', () => {
   });
 
   it('knows a lock as durable while the record around it is written, and another one only when it is', async () => {
-    const bench = await new Bench().start();
     const isLockDurable = () => bench.acceptor.accepted(object)?.isLockDurable;
     bench.prepare(ballot(1), { create: true });
     bench.accept(ballot(1), 'x');
@@ -179,7 +182,6 @@ describe('durable before answered', () => {
   });
 
   it('answers a repeated accept only when the first one is durable, and takes its promise', async () => {
-    const bench = await new Bench().start();
     bench.prepare(ballot(1), { create: true });
     bench.after(5);
     bench.accept(ballot(1), 'x');
@@ -193,7 +195,6 @@ describe('durable before answered', () => {
 
 describe('the probe', () => {
   it('is told of an accept when that is durable, before the answer', async () => {
-    const bench = await new Bench().start();
     bench.prepare(ballot(1), { create: true });
     bench.accept(ballot(1), 'x');
     expect(bench.points).toEqual([]);
@@ -208,7 +209,6 @@ describe('the probe', () => {
 
 describe('what it refuses', () => {
   it('another voter, an unknown object, a ballot of somebody else', async () => {
-    const bench = await new Bench().start();
     bench.prepare(ballot(1));
     bench.accept(ballot(1), 'x');
     bench.prepare(ballot(1), { create: true, voter: { ...bench.voter, store: storeId('other') } });
@@ -221,7 +221,6 @@ describe('what it refuses', () => {
   });
 
   it('its former self, once it was asked as the voter that it became later', async () => {
-    const bench = await new Bench().start();
     bench.prepare(ballot(1), { create: true });
     bench.accept(ballot(1), 'x');
     bench.after(5);
@@ -233,7 +232,6 @@ describe('what it refuses', () => {
   });
 
   it('a record that ends a protected lock: asked with its own accepted record, at decision time', async () => {
-    const bench = await new Bench().start();
     bench.prepare(ballot(1), { create: true });
     bench.after(5);
     const asked: string[] = [];
@@ -263,7 +261,6 @@ describe('what it refuses', () => {
 
 describe('learning', () => {
   it('marks the accepted record only at its own ballot', async () => {
-    const bench = await new Bench().start();
     bench.prepare(ballot(1), { create: true });
     bench.accept(ballot(1), 'x');
     bench.accept(ballot(2), 'y');
@@ -277,7 +274,6 @@ describe('learning', () => {
   });
 
   it('adopts a newer committed record beyond its promise, which it keeps, and tells the leases', async () => {
-    const bench = await new Bench().start();
     const told: string[] = [];
     bench.admission = {
       admit: () => 0,
@@ -298,7 +294,6 @@ describe('learning', () => {
   });
 
   it('begins with a chosen record where it missed the creation, unless it forgot the object', async () => {
-    const bench = await new Bench().start();
     bench.learn(ballot(2), { ...bench.record('x'), kind: 'tombstone' } as unknown as ObjectRecord);
     expect(bench.after(5)).toEqual(['notVoter']);
     bench.learn(ballot(2), bench.record('x'));
@@ -315,7 +310,6 @@ describe('learning', () => {
   });
 
   it('keeps forgotten ids through a compaction', async () => {
-    const bench = await new Bench().start();
     bench.acceptor.forget(object, (error) => expect(error).toBe(null));
     // The journal is compacted at 8 MiB.
     const large = Array.from({ length: 9 }, (_, index) => objectId(`${index}`.repeat(2 ** 20)));
@@ -328,7 +322,6 @@ describe('learning', () => {
   });
 
   it('keeps the tombstone of an abandoned object when it is asked to join its voters', async () => {
-    const bench = await new Bench().start();
     const abandoned = { ...bench.record('x'), kind: 'tombstone', abandoned: true };
     bench.learn(ballot(2), abandoned as unknown as ObjectRecord);
     expect(bench.after(5)).toEqual(['accepted']);
@@ -340,7 +333,6 @@ describe('learning', () => {
 
 describe('a store that fails', () => {
   it('full: nothing is answered as done, nothing is forgotten, and it mends itself', async () => {
-    const bench = await new Bench().start();
     bench.prepare(ballot(1), { create: true });
     bench.after(5);
     bench.disk.capacityBytes = bench.disk.usedBytes;
@@ -363,7 +355,6 @@ describe('a store that fails', () => {
   });
 
   it('after a failed sync it votes no more until the restart', async () => {
-    const bench = await new Bench().start();
     bench.prepare(ballot(1), { create: true });
     bench.after(5);
     bench.disk.fault = ({ kind }) =>

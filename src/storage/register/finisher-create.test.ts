@@ -2,25 +2,15 @@
 // must not.
 
 import { expect, it } from 'vitest';
-import { object, RegisterCluster } from '../../../test/support/register-cluster.ts';
+import { h1, h2, h3, h4, h5, h6 } from '../../../test/support/numbered-hosts.ts';
+import {
+  object,
+  type RegisterCluster,
+  startedCluster,
+} from '../../../test/support/register-cluster.ts';
 import { TestDisk } from '../../../test/support/virtual-ports.ts';
-import { type HostId, hostId, revision, type StoreId } from '../../model/ids.ts';
+import { type HostId, revision, type StoreId } from '../../model/ids.ts';
 import type { NamespaceRecord, ObjectRecord, Tombstone } from '../../model/record.ts';
-
-const [h1, h2, h3, h4, h5, h6] = [1, 2, 3, 4, 5, 6].map((n) => hostId(`host-${n}`)) as [
-  HostId,
-  HostId,
-  HostId,
-  HostId,
-  HostId,
-  HostId,
-];
-
-async function cluster() {
-  const hosts = new RegisterCluster({ seed: 1, hosts: 6 });
-  await hosts.start();
-  return hosts;
-}
 
 /** Makes the record of a joint change, as `changeVoting` does. */
 const joint = (hosts: RegisterCluster, joining: readonly HostId[]) => {
@@ -50,7 +40,7 @@ function tellDirectories(hosts: RegisterCluster) {
 }
 
 it('a VM with five voters is not lost with two, where one of the others missed its making', async () => {
-  const hosts = await cluster();
+  const hosts = await startedCluster({ hosts: 6 });
   hosts.crash(h3);
   await hosts.clock.run(10);
   await hosts.create(h1);
@@ -77,7 +67,7 @@ it('a VM with five voters is not lost with two, where one of the others missed i
 it.each([[[h4]], [[h4, h5]]])(
   'a removed VM does not come back with a store that was to join (%s)',
   async (joining) => {
-    const hosts = await cluster();
+    const hosts = await startedCluster({ hosts: 6 });
     await hosts.create(h1);
     await hosts.clock.wait(hosts.change(h6, (now) => ({ ...now, name: 'x' })));
     await hosts.clock.run(2000);

@@ -2,7 +2,12 @@
 // that a minority accepted against a lease.
 
 import { describe, expect, it } from 'vitest';
-import { object, RegisterCluster } from '../../../test/support/register-cluster.ts';
+import { h1, h2, h3, h4, h5 } from '../../../test/support/numbered-hosts.ts';
+import {
+  object,
+  type RegisterCluster,
+  startedCluster,
+} from '../../../test/support/register-cluster.ts';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
 import { SilentLog } from '../../../test/support/silent-log.ts';
 import { VirtualClock } from '../../../test/support/virtual-ports.ts';
@@ -10,7 +15,6 @@ import { HoldfastError } from '../../model/errors.ts';
 import {
   epoch,
   type HostId,
-  hostId,
   incarnation,
   type ObjectId,
   objectId,
@@ -27,22 +31,12 @@ import type { Outcome } from './outcome.ts';
 import { sameLock } from './quorum.ts';
 import { VoterTimeouts } from './timeouts.ts';
 
-const [h1, h2, h3, h4, h5] = ['host-1', 'host-2', 'host-3', 'host-4', 'host-5'].map((name) =>
-  hostId(name),
-) as [HostId, HostId, HostId, HostId, HostId];
-
-async function cluster(options: Partial<ConstructorParameters<typeof RegisterCluster>[0]> = {}) {
-  const made = new RegisterCluster({ seed: 1, hosts: 5, ...options });
-  await made.start();
-  return made;
-}
-
 const nameAt = (hosts: RegisterCluster, host: HostId) =>
   (hosts.registers(host).accepted(object)?.record as NamespaceRecord | undefined)?.name;
 
 describe('finishing', () => {
   it('completes what a dead proposer left, within finishAfterMs and a little', async () => {
-    const hosts = await cluster();
+    const hosts = await startedCluster();
     await hosts.create();
     await hosts.clock.run(100);
     // host-4 reaches everybody, but all messages to it are lost: it never learns the outcome.
@@ -62,16 +56,12 @@ describe('finishing', () => {
   });
 
   it('finishes at once when the session to the proposer breaks, and at start', async () => {
-    const hosts = await cluster();
+    const hosts = await startedCluster();
     await hosts.create();
     await hosts.clock.run(100);
-    const change = hosts.change(h4, (current) => ({ ...current, name: 'x' }));
+    void hosts.change(h4, (current) => ({ ...current, name: 'x' }));
     await hosts.clock.until(() => nameAt(hosts, h1) === 'x');
-    hosts.crash(h4);
-    hosts.crash(h1);
-    hosts.crash(h2);
-    hosts.crash(h3);
-    void change;
+    for (const host of [h4, h1, h2, h3]) hosts.crash(host);
     for (const host of [h1, h2, h3]) await hosts.startHost(host);
     await hosts.clock.run(2 * timings.finishAfterMs + 500);
     for (const host of [h1, h2, h3]) expect(hosts.registers(host).openCount).toBe(0);
@@ -128,7 +118,7 @@ describe('finishing', () => {
 
 describe('a creation', () => {
   it('that was broken off gets a tombstone, and can not be completed later', async () => {
-    const hosts = await cluster();
+    const hosts = await startedCluster();
     hosts.network.partition([h1, h4], [h2, h3, h5]);
     await hosts.clock.run(10);
     await expect(hosts.create(h4)).rejects.toThrow('inaccessible');
@@ -148,7 +138,7 @@ describe('a creation', () => {
   });
 
   it('that one voter missed reaches it later', async () => {
-    const hosts = await cluster();
+    const hosts = await startedCluster();
     hosts.network.partition([h1, h2, h4], [h3]);
     await hosts.clock.run(10);
     await hosts.create(h4);
@@ -165,7 +155,7 @@ describe('a creation', () => {
   });
 
   it('is finished with a voter that missed it, where its maker is gone for good', async () => {
-    const hosts = await cluster();
+    const hosts = await startedCluster();
     hosts.network.partition([h1, h2], [h3]);
     await hosts.clock.run(10);
     hosts.create(h1).catch(() => undefined);
@@ -183,7 +173,7 @@ describe('a creation', () => {
   });
 
   it('is not told at a start by who was only asked to join its voters', async () => {
-    const hosts = await cluster();
+    const hosts = await startedCluster();
     await hosts.create();
     const { record, ballot } = hosts.registers(h1).accepted(object) as AcceptedState;
     const registers = hosts.registers(h4);
@@ -203,8 +193,7 @@ describe('a creation', () => {
   });
 
   it('with the voters of another store is refused by these', async () => {
-    const hosts = await cluster();
-    hosts.voters = hosts.voters.map((voter) => ({ ...voter, joined: voter.joined }));
+    const hosts = await startedCluster();
     await hosts.create();
     hosts.crash(h3);
     hosts.disk(h3).files.clear();
@@ -226,7 +215,7 @@ describe('a creation', () => {
 
 describe('a full disk', () => {
   it('of one voter stops nobody, and the voter catches up when it has space', async () => {
-    const hosts = await cluster();
+    const hosts = await startedCluster();
     await hosts.create();
     await hosts.clock.run(50);
     hosts.disk(h3).fault = ({ kind }) =>
@@ -258,7 +247,7 @@ describe('a lock under a lease', () => {
       },
       learned: () => {},
     });
-    const hosts = await cluster({ admission });
+    const hosts = await startedCluster({ admission });
     await hosts.create();
     await hosts.clock.wait(hosts.change(h4, (current) => ({ ...current, name: 'a', lock: lockA })));
     await hosts.clock.run(50);

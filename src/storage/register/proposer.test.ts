@@ -1,7 +1,7 @@
 // Tests the proposer against voters that the test plays itself: each request waits in `sent` until the test answers it.
 
-import { describe, expect, it } from 'vitest';
-import { namespace } from '../../../test/support/records.ts';
+import { beforeEach, describe, expect, it } from 'vitest';
+import { ballot as ballotOf, namespace } from '../../../test/support/records.ts';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
 import { VirtualClock } from '../../../test/support/virtual-ports.ts';
 import type { Ballot } from '../../model/ballot.ts';
@@ -40,9 +40,7 @@ const voters: Voter[] = ['1', '2', '3'].map((name) => ({
   joined: 1,
 }));
 
-function ballot(counter: number, host = 'other'): Ballot {
-  return { counter, host: hostId(host), incarnation: incarnation(1) };
-}
+const ballot = (counter: number): Ballot => ballotOf(counter, 'other');
 
 function record(name: string, holder: string | null = null, at = 1, of = voters): NamespaceRecord {
   return namespace(at, {
@@ -66,6 +64,8 @@ function promised(at: Ballot | null, what: ObjectRecord | null, committed = fals
 }
 
 const accepted: AcceptorAnswer = { answer: 'accepted' };
+const empty = promised(null, null);
+const notVoter: AcceptorAnswer = { answer: 'notVoter', reason: 'another store' };
 const append =
   (text: string): Decide =>
   (current) => ({
@@ -176,14 +176,22 @@ class Bench {
   }
 }
 
+let bench: Bench;
+
+beforeEach(() => {
+  bench = new Bench();
+});
+
+/** Begins to append `a`. A majority promises, and shows a record of this name. */
+function appendTo(name: string): void {
+  bench.change(append('a'));
+  bench.answer('prepare', { 1: promised(ballot(4), record(name)), 2: empty });
+}
+
 describe('a change', () => {
   it('prepares, accepts, teaches and announces; the next one needs no prepare', () => {
-    const bench = new Bench();
     bench.change(append('a'));
-    const prepare = bench.answer('prepare', {
-      1: promised(ballot(4), record('')),
-      2: promised(null, null),
-    });
+    const prepare = bench.answer('prepare', { 1: promised(ballot(4), record('')), 2: empty });
     const accept = bench.answer('accept', { 1: accepted, 3: accepted });
     expect(accept.ballot).toEqual(prepare.ballot);
     expect(accept.history).toEqual([prepare.ballot, ballot(4)]);
@@ -211,9 +219,7 @@ describe('a change', () => {
   });
 
   it('sends a voter that refused the whole record, and one that is behind the change as a whole', () => {
-    const bench = new Bench();
-    bench.change(append('a'));
-    bench.answer('prepare', { 1: promised(ballot(4), record('')), 2: promised(null, null) });
+    appendTo('');
     bench.answer('accept', {
       1: accepted,
       2: { answer: 'notVoter', reason: 'other store' },
@@ -240,7 +246,6 @@ describe('a change', () => {
   });
 
   it('shares a message with others of the same turn, and each has an answer of its own', () => {
-    const bench = new Bench();
     const objects = [object, objectId('object-2'), objectId('object-3')];
     const ends: string[] = [];
     const begin = (text: string) => {
@@ -294,9 +299,7 @@ describe('a change', () => {
   });
 
   it('fails as a whole where its message is not answered, and nobody knows what was done', () => {
-    const bench = new Bench();
-    bench.change(append('a'));
-    bench.answer('prepare', { 1: promised(ballot(4), record('')), 2: promised(null, null) });
+    appendTo('');
     bench.answer('accept', { 1: accepted, 2: accepted });
     bench.change(append('b'));
     bench.clock.advance(timings.changeTimeoutMs);
@@ -304,9 +307,7 @@ describe('a change', () => {
   });
 
   it('sends nobody the whole record any more once it has ended', () => {
-    const bench = new Bench();
-    bench.change(append('a'));
-    bench.answer('prepare', { 1: promised(ballot(4), record('')), 2: promised(null, null) });
+    appendTo('');
     bench.answer('accept', { 1: accepted, 2: accepted, 3: accepted });
     bench.change(append('b'));
     bench.answerChange({ 1: accepted, 2: accepted, 3: { answer: 'behind' } });
@@ -315,9 +316,7 @@ describe('a change', () => {
   });
 
   it('goes as a whole where the voters change, and is refused where it would grow too large', () => {
-    const bench = new Bench();
-    bench.change(append('a'));
-    bench.answer('prepare', { 1: promised(ballot(4), record('')), 2: promised(null, null) });
+    appendTo('');
     bench.answer('accept', { 1: accepted, 2: accepted });
     const piece = 'x'.repeat(limits.maxRecordBytes / 8);
     for (let count = 0; count < 7; count += 1) {
@@ -336,30 +335,24 @@ describe('a change', () => {
   });
 
   it('waits for the one before it on the same register', () => {
-    const bench = new Bench();
     bench.change(append('a'));
     bench.change(append('b'));
-    bench.answer('prepare', { 1: promised(ballot(4), record('')), 2: promised(null, null) });
+    bench.answer('prepare', { 1: promised(ballot(4), record('')), 2: empty });
     bench.answer('accept', { 1: accepted, 2: accepted });
     bench.answerChange({ 1: accepted, 2: accepted });
     expect(bench.ends()).toEqual(['committed a', 'committed ab']);
   });
 
   it('goes above the ballot that outbid it, later', () => {
-    const bench = new Bench();
     bench.change(append('a'));
     const outbid: AcceptorAnswer = { answer: 'outbid', highest: ballot(70) };
-    bench.answer('prepare', { 1: outbid, 2: outbid, 3: promised(null, null) });
+    bench.answer('prepare', { 1: outbid, 2: outbid, 3: empty });
     expect(bench.sent).toEqual([]);
-    const prepare = bench.answer('prepare', {
-      1: promised(ballot(70), record('')),
-      2: promised(null, null),
-    });
+    const prepare = bench.answer('prepare', { 1: promised(ballot(70), record('')), 2: empty });
     expect(prepare.ballot.counter).toBeGreaterThan(70);
   });
 
   it('fails at once where no majority can be reached', () => {
-    const bench = new Bench();
     bench.down.add('2').add('3');
     bench.change(append('a'));
     bench.clock.advance(1);
@@ -368,14 +361,10 @@ describe('a change', () => {
   });
 
   it('refuses a record that is too large, or that changes the voters', () => {
-    const bench = new Bench();
     for (const name of ['x'.repeat(limits.maxRecordBytes), 'voters']) {
       const voters2 = name === 'voters' ? voters.slice(1) : voters;
       bench.change(() => ({ write: record(name, null, 1, voters2) }));
-      bench.answer('prepare', {
-        1: promised(ballot(4), record('x'), true),
-        2: promised(null, null),
-      });
+      bench.answer('prepare', { 1: promised(ballot(4), record('x'), true), 2: empty });
       expect(bench.outcomes[0]).toMatchObject({
         status: 'refused',
         error: { code: 'bad-request' },
@@ -385,25 +374,19 @@ describe('a change', () => {
   });
 
   it('begins again with the voters of the record that it finds', () => {
-    const bench = new Bench();
     const moved = [...voters.slice(0, 2), { host: hostId('4'), store: storeId('s4'), joined: 1 }];
     bench.change(append('a'));
-    const notVoter: AcceptorAnswer = { answer: 'notVoter', reason: 'another store' };
     bench.answer('prepare', {
       1: promised(ballot(4), record('x', null, 1, moved)),
       2: notVoter,
       3: notVoter,
     });
-    bench.answer('prepare', {
-      1: promised(ballot(4), record('x', null, 1, moved)),
-      4: promised(null, null),
-    });
+    bench.answer('prepare', { 1: promised(ballot(4), record('x', null, 1, moved)), 4: empty });
     bench.answer('accept', { 4: accepted, 2: accepted });
     expect(bench.ends()).toEqual(['committed xa']);
   });
 
   it('goes on with what ends a change of voters where it has asked both groups', () => {
-    const bench = new Bench();
     const joint = { ...record('joint'), nextVoters: voters.slice(0, 1) };
     const last = promised(ballot(5), record('last', null, 2, voters.slice(0, 1)));
     bench.change((current) => ({ write: current as NamespaceRecord }));
@@ -418,7 +401,6 @@ describe('a change', () => {
   });
 
   it('asks those only that vote on what it found, where a change of voters did not happen', () => {
-    const bench = new Bench();
     const before = record('before', null, 2, voters.slice(0, 1));
     const joint = { ...before, name: 'joint', nextVoters: voters };
     bench.change((current) => ({ write: current as NamespaceRecord }));
@@ -435,11 +417,9 @@ describe('a change', () => {
   });
 
   it('never takes a majority of other voters for one, however often it has begun again', () => {
-    const bench = new Bench();
     const at = (name: string): Voter => ({ host: hostId(name), store: storeId(name), joined: 1 });
     const newer = promised(ballot(4), record('newer', null, 2, ['1', '4', '5'].map(at)));
     const older = promised(ballot(3), record('older'));
-    const notVoter: AcceptorAnswer = { answer: 'notVoter', reason: 'another store' };
     bench.change((current) => ({ write: current as NamespaceRecord }));
     for (let round = 0; round < 3; round += 1) {
       bench.answer('prepare', { 2: newer, 3: newer });
@@ -456,7 +436,6 @@ describe('a change', () => {
 it.each([null, 'me'])(
   'a change is not stopped by a change of voters that one took and whose new voters are away (lock: %s)',
   (holder) => {
-    const bench = new Bench();
     const at = (name: string): Voter => ({ host: hostId(name), store: storeId(name), joined: 7 });
     const before = promised(ballot(4), record('x', holder), true);
     const joint = {
@@ -480,7 +459,7 @@ it.each([null, 'me'])(
 );
 
 describe('the points of a change', () => {
-  const names = (bench: Bench) =>
+  const names = () =>
     bench.points.splice(0).map((point) => {
       if (point.at !== 'register.returned') return point.at;
       const name = (what: ObjectRecord | null) => (what as NamespaceRecord | null)?.name ?? '-';
@@ -488,10 +467,9 @@ describe('the points of a change', () => {
     });
 
   it('stand between its steps', () => {
-    const bench = new Bench();
     bench.change(append('a'));
     expect(bench.points).toEqual([{ at: 'register.invoked', object, call: 1 }]);
-    bench.answer('prepare', { 1: promised(ballot(4), record('x')), 2: promised(null, null) });
+    bench.answer('prepare', { 1: promised(ballot(4), record('x')), 2: empty });
     const accept = bench.answer('accept', { 1: accepted });
     const proposed = { object, ballot: accept.ballot, record: record('xa') };
     expect(bench.points.slice(1)).toEqual([
@@ -504,47 +482,39 @@ describe('the points of a change', () => {
   });
 
   it('tell at its end what it read and wrote', () => {
-    const bench = new Bench();
-    bench.change(append('a'));
-    bench.answer('prepare', { 1: promised(ballot(4), record('x')), 2: promised(null, null) });
+    appendTo('x');
     bench.answer('accept', { 1: accepted, 3: accepted });
-    expect(names(bench).slice(-2)).toEqual([
-      'register.committed',
-      'register.returned 1 changed x>xa',
-    ]);
+    expect(names().slice(-2)).toEqual(['register.committed', 'register.returned 1 changed x>xa']);
     bench.change(() => ({ refuse: refusal }));
     expect(bench.answerChange({ 1: accepted, 3: accepted }).patch).toBe(null);
-    expect(names(bench).at(-1)).toBe('register.returned 2 refused xa>-');
+    expect(names().at(-1)).toBe('register.returned 2 refused xa>-');
     bench.change((current) => ({ write: current as ObjectRecord }));
     bench.answerChange({ 1: accepted, 3: accepted });
-    expect(names(bench).at(-1)).toBe('register.returned 3 changed xa>xa');
+    expect(names().at(-1)).toBe('register.returned 3 changed xa>xa');
     bench.down.add('2').add('3');
     bench.change(append('b'));
     bench.clock.advance(1);
-    expect(names(bench)).toEqual(['register.invoked', 'register.returned 4 failed ->-']);
+    expect(names()).toEqual(['register.invoked', 'register.returned 4 failed ->-']);
   });
 
   it('tell what a change was made from that is found later, and that an end is not known', () => {
-    const bench = new Bench();
-    bench.change(append('a'));
-    bench.answer('prepare', { 1: promised(ballot(4), record('x')), 2: promised(null, null) });
+    appendTo('x');
     const { ballot: mine } = bench.answer('accept', { 1: accepted });
     bench.clock.advance(timings.registerTimeoutMs);
     const found = promised(mine, record('xa'));
     bench.answer('prepare', { 1: found, 2: found });
     bench.answer('accept', { 1: accepted, 2: accepted });
-    expect(names(bench).at(-1)).toBe('register.returned 1 changed x>xa');
+    expect(names().at(-1)).toBe('register.returned 1 changed x>xa');
     bench.change(append('b'));
     bench.answerChange({ 1: accepted });
     bench.clock.advance(timings.changeTimeoutMs);
     expect(bench.ends().at(-1)).toBe('outcome-unknown');
-    expect(names(bench).at(-1)).toBe('register.returned 2 unknown ->-');
+    expect(names().at(-1)).toBe('register.returned 2 unknown ->-');
   });
 });
 
 describe('a refusal', () => {
   it('of a record that is known to be committed needs no accept; of any other it does', () => {
-    const bench = new Bench();
     bench.change(refuse);
     bench.answer('prepare', {
       1: promised(ballot(4), record('x')),
@@ -562,22 +532,16 @@ describe('a refusal', () => {
   });
 
   it('on the remembered record is confirmed by the voters first', () => {
-    const bench = new Bench();
-    bench.change(append('a'));
-    bench.answer('prepare', { 1: promised(ballot(4), record('')), 2: promised(null, null) });
+    appendTo('');
     bench.answer('accept', { 1: accepted, 2: accepted });
     bench.change(refuse);
     const outbid: AcceptorAnswer = { answer: 'outbid', highest: ballot(70) };
     bench.answerChange({ 1: outbid, 2: outbid });
-    bench.answer('prepare', {
-      1: promised(ballot(70), record('ab'), true),
-      2: promised(null, null),
-    });
+    bench.answer('prepare', { 1: promised(ballot(70), record('ab'), true), 2: empty });
     expect(bench.ends()).toEqual(['committed a', 'refused ab']);
   });
 
   it('first ends what this change left pending, even if what it finds is committed', () => {
-    const bench = new Bench();
     let tries = 0;
     bench.change((current) => {
       tries += 1;
@@ -599,16 +563,14 @@ describe('an outcome that was not heard', () => {
   const x = promised(ballot(4), record('x'), true);
   const outbid: AcceptorAnswer = { answer: 'outbid', highest: ballot(39) };
 
-  function halfWay(): { bench: Bench; first: AcceptRequest } {
-    const bench = new Bench();
+  function halfWay(): AcceptRequest {
     bench.change(append('a'));
     bench.answer('prepare', { 1: x, 2: x });
-    const first = bench.answer('accept', { 3: accepted, 1: outbid, 2: outbid });
-    return { bench, first };
+    return bench.answer('accept', { 3: accepted, 1: outbid, 2: outbid });
   }
 
   it('is found in the history, also below somebody else’s change', () => {
-    const { bench, first } = halfWay();
+    const first = halfWay();
     const found = {
       ...promised(ballot(42), record('xab')),
       history: [ballot(42), ...first.history],
@@ -621,7 +583,7 @@ describe('an outcome that was not heard', () => {
   });
 
   it('is excluded by a history without it: then the change is made anew', () => {
-    const { bench } = halfWay();
+    halfWay();
     const found = { ...promised(ballot(42), record('xb')), history: [ballot(42), ballot(4)] };
     bench.answer('prepare', { 1: found, 2: x });
     bench.answer('accept', { 1: accepted, 2: accepted });
@@ -629,7 +591,7 @@ describe('an outcome that was not heard', () => {
   });
 
   it('stays unknown where the history does not reach back', () => {
-    const { bench } = halfWay();
+    halfWay();
     const found = { ...promised(ballot(42), record('xb')), history: [ballot(42), ballot(41)] };
     bench.answer('prepare', { 1: found, 2: x });
     bench.clock.advance(100);
@@ -637,7 +599,7 @@ describe('an outcome that was not heard', () => {
   });
 
   it('stays unknown when the time is up', () => {
-    const { bench } = halfWay();
+    halfWay();
     bench.clock.advance(timings.changeTimeoutMs);
     expect(bench.ends()).toEqual(['outcome-unknown']);
   });
@@ -653,7 +615,6 @@ describe('leases', () => {
   const takeLock: Decide = () => ({ write: record('taken', 'me', 2) });
 
   it('a change that ends a protected lock is told for how long', () => {
-    const bench = new Bench();
     bench.change(takeLock);
     bench.answer('prepare', { 1: held, 2: held });
     bench.answer('accept', {
@@ -667,7 +628,6 @@ describe('leases', () => {
   });
 
   it('what a minority took of such a change is ended before it is said to have failed', () => {
-    const bench = new Bench();
     bench.change(takeLock);
     bench.answer('prepare', { 1: held, 2: held });
     const take = bench.answer('accept', {
@@ -684,7 +644,6 @@ describe('leases', () => {
   });
 
   it('what a minority took does not stop others: they go by the voters that keep the lock', () => {
-    const bench = new Bench();
     const poisoned = promised(ballot(8), record('taken', 'b', 2));
     bench.change(append('+'));
     bench.answer('prepare', { 3: poisoned, 1: held });
@@ -697,7 +656,6 @@ describe('leases', () => {
   });
 
   it('the holder itself chooses so at once, by preferring the record that names it', () => {
-    const bench = new Bench();
     const mine = promised(ballot(4), record('mine', 'me', 1));
     bench.change(append('+'));
     bench.answer('prepare', { 3: promised(ballot(8), record('taken', 'b', 2)), 1: mine, 2: mine });
@@ -706,7 +664,6 @@ describe('leases', () => {
   });
 
   it('no choice is made where the newer record is committed', () => {
-    const bench = new Bench();
     const mine = promised(ballot(4), record('mine', 'me', 1));
     bench.change(refuse, { prefer: () => false });
     bench.answer('prepare', { 3: promised(ballot(8), record('taken', 'b', 2), true), 1: mine });
@@ -716,14 +673,12 @@ describe('leases', () => {
 
 describe('voters that do not answer in time', () => {
   it('are given up', () => {
-    const bench = new Bench();
     bench.change(append('a'));
     bench.clock.advance(timings.registerTimeoutMs);
     expect(bench.ends()).toEqual(['inaccessible']);
   });
 
   it('are asked again, and waited for, where they say meanwhile that their disks are slow', () => {
-    const bench = new Bench();
     bench.change(append('a'));
     for (const voter of voters) bench.slow.set(voter.host, 600);
     bench.clock.advance(timings.registerTimeoutMs + 100);

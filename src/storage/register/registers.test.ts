@@ -225,30 +225,27 @@ describe('deliberate mistakes are caught', () => {
   }, 120_000);
 
   it('an acceptor that forgets its promises at a restart', async () => {
-    const journal = (real: Journal): Journal => ({
-      ...facade(real),
-      begin: (replay, live) =>
-        real.begin((bytes) => {
-          const entry = JSON.parse(new TextDecoder().decode(bytes));
-          if ('state' in entry) entry.state.promised = null;
-          replay(new TextEncoder().encode(JSON.stringify(entry)));
-        }, live),
-    });
+    const journal = replayedWith({ promised: null });
     expect(await failures(60, { journal, restarts: true, syncMs: 1 }, 1)).toBeGreaterThan(0);
   }, 120_000);
 
   it('a voter that comes back with an empty register', async () => {
-    const journal = (real: Journal): Journal => ({
+    const journal = replayedWith({ accepted: null, committed: false });
+    expect(await failures(60, { journal }, 1)).toBeGreaterThan(0);
+  }, 120_000);
+
+  /** A journal that overwrites these fields of each state that it replays. */
+  function replayedWith(fields: object): (real: Journal) => Journal {
+    return (real) => ({
       ...facade(real),
       begin: (replay, live) =>
         real.begin((bytes) => {
           const entry = JSON.parse(new TextDecoder().decode(bytes));
-          if ('state' in entry) Object.assign(entry.state, { accepted: null, committed: false });
+          if ('state' in entry) Object.assign(entry.state, fields);
           replay(new TextEncoder().encode(JSON.stringify(entry)));
         }, live),
     });
-    expect(await failures(60, { journal }, 1)).toBeGreaterThan(0);
-  }, 120_000);
+  }
 
   function facade(real: Journal): Journal {
     return {

@@ -2,14 +2,13 @@
 // that arrives during another batch is answered later than a voter is usually given.
 
 import { describe, expect, it } from 'vitest';
-import { RegisterCluster } from '../../../test/support/register-cluster.ts';
+import { type RegisterCluster, startedCluster } from '../../../test/support/register-cluster.ts';
 import { type HostId, hostId, storeId } from '../../model/ids.ts';
 import { timings } from '../../model/limits.ts';
 import { VoterTimeouts } from './timeouts.ts';
 
 async function slowCluster(seed: number): Promise<RegisterCluster> {
-  const hosts = new RegisterCluster({ seed, hosts: 5 });
-  await hosts.start();
+  const hosts = await startedCluster({ seed });
   await hosts.create();
   await hosts.clock.run(1000);
   for (const disk of hosts.disks.values()) disk.latencyMs = () => 300;
