@@ -89,6 +89,6 @@ function explained(cause: unknown): unknown {
   if (!(cause instanceof CacheError)) return cause;
   // Only some kernels have compressed modules, so xz is not asked for beforehand.
   const lacksXz = /\bxz: not found/.test(cause.output) && !isInstalled('xz');
-  const hint = lacksXz ? installHint(['xz']) : cause.todo;
+  const hint = lacksXz ? installHint(['xz']) : cause.hint;
   return new HoldfastError('path-unusable', cause.message, { hint, cause });
 }
