@@ -4,9 +4,9 @@ import { describe, expect, test } from 'vitest';
 import { fc } from '../../../test/support/fast-check.ts';
 import { h1, h2, h3 } from '../../../test/support/records.ts';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
+import { SilentLog } from '../../../test/support/silent-log.ts';
 import type { ErrorCode } from '../../model/errors.ts';
 import { epoch, type HostId, hostId, objectId, type VmId, vmId } from '../../model/ids.ts';
-import type { Log } from '../../ports/log.ts';
 import { noProbe } from '../../ports/probe.ts';
 import type { Accessibility } from '../../storage/api/storage.ts';
 import { haLimits } from '../limits.ts';
@@ -19,7 +19,6 @@ import { Failover } from './failover.ts';
 import type { Action, LockView, Note, World } from './io.ts';
 
 const MiB = 2 ** 20;
-const log: Log = { debug() {}, info() {}, warn() {}, error() {}, child: () => log };
 const v = vmId('v');
 
 class Bench implements World {
@@ -33,7 +32,7 @@ class Bench implements World {
   saves: AttemptsToSave[] = [];
   todo: Action[] = [];
   wanted: Candidate[] = [];
-  readonly machine = new Failover(this, () => 4000, new SeededRandom(1), log, noProbe);
+  readonly machine = new Failover(this, () => 4000, new SeededRandom(1), new SilentLog(), noProbe);
 
   accessibility = (vms: readonly VmId[]) =>
     new Map(vms.map((vm) => [vm, this.#access(vm)] as const));

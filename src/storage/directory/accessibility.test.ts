@@ -2,26 +2,15 @@
 
 import { describe, expect, it } from 'vitest';
 import { fc } from '../../../test/support/fast-check.ts';
-import { namespace as namespaceRecord } from '../../../test/support/records.ts';
-import {
-  componentId,
-  epoch,
-  hostId,
-  incarnation,
-  objectId,
-  revision,
-  storeId,
-  vmId,
-} from '../../model/ids.ts';
-import type { DiskRecord, NamespaceRecord } from '../../model/record.ts';
+import * as records from '../../../test/support/records.ts';
+import { componentId, hostId, storeId } from '../../model/ids.ts';
+import type { DiskRecord } from '../../model/record.ts';
 import { dataHosts, objectAccessibility, vmAccessibility } from './accessibility.ts';
 import { createDirectory } from './directory.ts';
 
 const names = ['h0', 'h1', 'h2', 'h3', 'h4'];
 const voters = (count: number) =>
-  names
-    .slice(0, count)
-    .map((name) => ({ host: hostId(name), store: storeId(`s-${name}`), joined: 1 }));
+  names.slice(0, count).map((name) => records.voter(name, `s-${name}`));
 
 function disk(options: {
   voters: number;
@@ -29,12 +18,7 @@ function disk(options: {
   stripes: number;
   inSync: string[];
 }): DiskRecord {
-  return {
-    kind: 'disk',
-    id: objectId('disk'),
-    vm: vmId('vm'),
-    name: 'disk0',
-    revision: revision(1),
+  return records.disk(1, {
     policy: { failuresToTolerate: 1, stripes: options.stripes },
     voters: voters(options.voters),
     sizeBytes: 100,
@@ -50,8 +34,7 @@ function disk(options: {
       })),
     },
     inSync: options.inSync.map(componentId),
-    fence: { epoch: epoch(0), open: 0 },
-  };
+  });
 }
 
 describe('an object', () => {
@@ -92,31 +75,24 @@ describe('an object', () => {
 });
 
 describe('a VM', () => {
-  const namespace: NamespaceRecord = namespaceRecord(1, {
-    id: objectId('ns'),
-    vm: vmId('vm'),
-    voters: voters(3),
-    name: 'vm',
-    disks: [objectId('disk')],
-  });
-  const ballot = { counter: 1, host: hostId('h0'), incarnation: incarnation(1) };
+  const namespace = records.namespace(1, { voters: voters(3) });
 
   it('is accessible with all its objects, and names the one that is missing', () => {
     const directory = createDirectory();
     const up = () => true;
     expect(vmAccessibility(directory, namespace, up)).toMatchObject({
       accessible: false,
-      object: 'disk',
+      object: records.diskId,
     });
     const record = disk({ voters: 3, mirrors: 2, stripes: 1, inSync: ['m1.s0'] });
-    directory.update({ record, ballot });
+    directory.update({ record, ballot: records.ballot(1) });
     expect(vmAccessibility(directory, namespace, up)).toEqual({ accessible: true });
     const without = (name: string) => (host: string) => host !== name;
     expect(vmAccessibility(directory, namespace, without('h0'))).toEqual({ accessible: true });
     const stale = vmAccessibility(directory, namespace, without('h1'));
-    expect(stale).toMatchObject({ accessible: false, object: 'disk', hosts: ['h1'] });
+    expect(stale).toMatchObject({ accessible: false, object: records.diskId, hosts: ['h1'] });
     expect(vmAccessibility(directory, namespace, (host) => host === 'h0')).toMatchObject({
-      object: 'ns',
+      object: records.namespaceId,
     });
     expect(dataHosts([record])).toEqual(['h1']);
   });

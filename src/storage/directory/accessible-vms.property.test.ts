@@ -4,18 +4,8 @@
 import { describe, expect, it } from 'vitest';
 import { seedCount } from '../../../test/support/effort.ts';
 import { fc } from '../../../test/support/fast-check.ts';
-import { namespace } from '../../../test/support/records.ts';
-import {
-  componentId,
-  epoch,
-  hostId,
-  incarnation,
-  objectId,
-  revision,
-  storeId,
-  type VmId,
-  vmId,
-} from '../../model/ids.ts';
+import { ballot, disk as diskRecord, namespace } from '../../../test/support/records.ts';
+import { componentId, epoch, hostId, objectId, storeId, type VmId, vmId } from '../../model/ids.ts';
 import type { Metadata, ObjectRecord } from '../../model/record.ts';
 import { objectAccessibility, vmAccessibility } from './accessibility.ts';
 import { AccessibleVms } from './accessible-vms.ts';
@@ -140,7 +130,7 @@ describe('the index of accessible VMs', () => {
           const update = (record: ObjectRecord) => {
             counter += 1;
             // Cloned, as if it came from the network: nothing is shared with the previous record.
-            directory.update({ record: structuredClone(record), ballot: { ...ballot, counter } });
+            directory.update({ record: structuredClone(record), ballot: ballot(counter) });
           };
           const isAccessible = (vm: VmId) => {
             const record = directory.namespace(vm);
@@ -248,7 +238,7 @@ describe('the index of accessible VMs', () => {
     const index = new AccessibleVms(directory, () => isReachable);
     const at = { host: hostId('h1'), store: storeId('s1'), joined: 1 };
     const record = namespace(1, { vm: vmId('vm1'), voters: [at], disks: [] });
-    directory.update({ record, ballot });
+    directory.update({ record, ballot: ballot(1) });
     expect(index.takeNewlyAccessible()).toEqual([vmId('vm1')]);
     for (const isNow of [false, true]) {
       isReachable = isNow;
@@ -270,20 +260,16 @@ describe('the index of accessible VMs', () => {
       disks: [],
       metadata: { ha: { k0: 5, k39: 6 } },
     });
-    directory.update({ record, ballot });
+    directory.update({ record, ballot: ballot(1) });
     expect([all('k0'), all('k39')]).toEqual([[5], [6]]);
   });
 });
-
-const ballot = { counter: 1, host: hostId('h0'), incarnation: incarnation(1) };
 
 /** The record that results from the step; null if there is none to change. */
 function recordOf(
   one: Exclude<Step, { step: 'hosts' | 'replace' }>,
   known: readonly ObjectRecord[],
 ): ObjectRecord | null {
-  const policy = { failuresToTolerate: 1, stripes: 1 };
-  const base = { revision: revision(1), policy };
   if (one.step === 'namespace') {
     const disks = one.disks.map((disk) => objectId(`vm${one.vm}.disk${disk}`));
     const optional = one.optional.map((disk) => objectId(`vm${one.vm}.disk${disk}`));
@@ -306,24 +292,20 @@ function recordOf(
       })),
     }));
     const all = mirrors.flatMap(({ stripes }) => stripes.map(({ id }) => id));
-    return {
-      ...base,
+    return diskRecord(1, {
       ...one.voting,
-      kind: 'disk',
       id: objectId(`vm${one.vm}.disk${one.disk}`),
       vm: vmId(`vm${one.vm}`),
       name: `disk${one.disk}`,
-      sizeBytes: 100,
       blueprint: { stripeBytes: 10, mirrors },
       inSync: all.filter((_, index) => !one.stale.includes(index)),
-      fence: { epoch: epoch(0), open: 0 },
-    };
+    });
   }
   const record = known[one.which % Math.max(1, known.length)];
   if (record === undefined) return null;
   if (one.step === 'delete') {
-    const { id, vm, voters } = record;
-    return { ...base, kind: 'tombstone', id, vm, voters };
+    const { id, vm, revision, policy, voters } = record;
+    return { kind: 'tombstone', id, vm, revision, policy, voters };
   }
   if (record.kind === 'namespace') {
     const lock = { holder: hostId('h1'), epoch: epoch(record.lock.epoch + 1) };

@@ -1,23 +1,14 @@
 // Tests a single voter: whom it refuses what, and for how long.
 
 import { beforeEach, describe, expect, it } from 'vitest';
-import { namespace } from '../../../test/support/records.ts';
+import { namespace, vm } from '../../../test/support/records.ts';
 import { VirtualClock } from '../../../test/support/virtual-ports.ts';
-import {
-  epoch,
-  type HostId,
-  hostId,
-  incarnation,
-  objectId,
-  storeId,
-  vmId,
-} from '../../model/ids.ts';
+import { epoch, type HostId, hostId, incarnation, storeId } from '../../model/ids.ts';
 import type { NamespaceRecord, Tombstone } from '../../model/record.ts';
 import type { Point } from '../../ports/probe.ts';
 import { LeaseVoter } from './voter.ts';
 
 const [a, b, c] = ['a', 'b', 'c'].map(hostId) as [HostId, HostId, HostId];
-const vm = vmId('vm-1');
 let clock: VirtualClock;
 let voter: LeaseVoter;
 let longestLeaseMs: number;
@@ -27,10 +18,7 @@ let points: Point[];
 
 function record(holder: HostId | null, at: number): NamespaceRecord {
   return namespace(1, {
-    id: objectId('o'),
-    vm,
     voters: [a, b, c].map((host) => ({ host, store: storeId(host), joined: 1 })),
-    name: 'vm',
     lock: { holder, epoch: epoch(at) },
     disks: [],
   });
@@ -74,6 +62,9 @@ beforeEach(() => {
 });
 
 describe('a voter', () => {
+  const { id, revision, policy, voters } = record(a, 1);
+  const tombstone: Tombstone = { kind: 'tombstone', id, vm, revision, policy, voters };
+
   it('ends no lock of a holder for one lease after its last heartbeat', () => {
     beat(a);
     clock.advance(1000);
@@ -115,8 +106,6 @@ describe('a voter', () => {
   it('refuses other voters, another epoch and a removal as it refuses another holder', () => {
     beat(a);
     const moved = { ...record(a, 1), voters: record(a, 1).voters.slice(1) };
-    const { id, revision: at, policy, voters } = record(a, 1);
-    const tombstone: Tombstone = { kind: 'tombstone', id, vm, revision: at, policy, voters };
     for (const next of [moved, record(a, 2), tombstone]) {
       expect(voter.admit(record(a, 1), next, b)).toBe(4000);
     }
@@ -124,8 +113,6 @@ describe('a voter', () => {
 
   it('lets the holder itself release, take again and remove', () => {
     beat(a);
-    const { id, revision: at, policy, voters } = record(a, 1);
-    const tombstone: Tombstone = { kind: 'tombstone', id, vm, revision: at, policy, voters };
     for (const next of [record(null, 1), record(a, 2), tombstone]) {
       expect(voter.admit(record(a, 1), next, a)).toBe(0);
     }

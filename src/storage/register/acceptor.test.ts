@@ -1,20 +1,12 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { namespace } from '../../../test/support/records.ts';
+import { namespace, namespaceId as object } from '../../../test/support/records.ts';
 import { admitAll } from '../../../test/support/register-cluster.ts';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
 import { SilentLog } from '../../../test/support/silent-log.ts';
 import { TestDisk, VirtualClock } from '../../../test/support/virtual-ports.ts';
 import type { Ballot } from '../../model/ballot.ts';
 import { HoldfastError } from '../../model/errors.ts';
-import {
-  epoch,
-  type HostId,
-  hostId,
-  incarnation,
-  objectId,
-  storeId,
-  vmId,
-} from '../../model/ids.ts';
+import { epoch, type HostId, hostId, incarnation, objectId, storeId } from '../../model/ids.ts';
 import type { NamespaceRecord, ObjectRecord, Voter } from '../../model/record.ts';
 import { DiskError } from '../../ports/disk.ts';
 import { noProbe, type Point } from '../../ports/probe.ts';
@@ -23,7 +15,6 @@ import { type Acceptor, createAcceptor } from './acceptor.ts';
 import type { Admission } from './admission.ts';
 import type { AcceptorAnswer } from './messages.ts';
 
-const object = objectId('object-1');
 const a = hostId('a');
 const b = hostId('b');
 
@@ -73,8 +64,6 @@ class Bench {
 
   record(name: string, holder: HostId | null = null): NamespaceRecord {
     return namespace(1, {
-      id: object,
-      vm: vmId('vm-1'),
       voters: [this.voter],
       name,
       lock: { holder, epoch: epoch(1) },
