@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { beforeEach, expect, test } from 'vitest';
 import { bootedCluster, HaCluster } from '../../test/support/ha-cluster.ts';
 import { runningVm } from '../../test/support/records.ts';
 import { readProtection } from '../model/ha/protection.ts';
@@ -7,20 +7,23 @@ import type { VmView } from '../storage/api/storage.ts';
 import { ProtectionAgent } from './agent/protection-agent.ts';
 import type { RunningVm } from './api.ts';
 
-const cluster = () => bootedCluster(1000, ['h1', 'h2', 'h3']);
+let it: HaCluster;
 
-const status = (it: HaCluster, name: string, on = 'h2') =>
+beforeEach(async () => {
+  it = await bootedCluster(1000, ['h1', 'h2', 'h3']);
+});
+
+const status = (name: string, on = 'h2') =>
   it.host(on).ha.protectionStatus(it.vm(name as never).vm);
 
 test('a power-on is protected by the master, and only the committed SET makes it so', async () => {
-  const it = await cluster();
   const vm = it.addVm('v', { memoryMiB: 96, priority: 'high' });
   it.setPlans = [3000];
   await it.powerOn(vm, 'h2');
   await it.run(2000);
-  expect(status(it, 'v')).toMatchObject({ status: 'pending' });
+  expect(status('v')).toMatchObject({ status: 'pending' });
   await it.run(1100);
-  expect(status(it, 'v')).toEqual({ status: 'protected' });
+  expect(status('v')).toEqual({ status: 'protected' });
   expect(it.sets).toEqual(['v by h1']);
   const memoryBytes = 96 * 2 ** 20;
   expect(it.vm(vm).protection).toEqual({
@@ -37,33 +40,31 @@ test('a power-on is protected by the master, and only the committed SET makes it
 });
 
 test('a VM is unprotected for a reason', async () => {
-  const it = await cluster();
   it.addVm('off');
   await it.powerOn(it.addVm('plain', { isProtected: false }), 'h2');
   const lost = it.addVm('lost');
   await it.powerOn(lost, 'h2');
   it.hide(lost, ['h1', 'h2', 'h3']);
   await it.run(3000);
-  expect(status(it, 'off')).toMatchObject({ status: 'unprotected', isOff: true });
-  expect(status(it, 'plain')).toMatchObject({ reason: 'HA is disabled for it' });
-  expect(status(it, 'lost')).toMatchObject({ reason: 'lost lacks a majority' });
+  expect(status('off')).toMatchObject({ status: 'unprotected', isOff: true });
+  expect(status('plain')).toMatchObject({ reason: 'HA is disabled for it' });
+  expect(status('lost')).toMatchObject({ reason: 'lost lacks a majority' });
   expect(it.sets.filter((set) => set.startsWith('plain'))).toEqual([]);
 });
 
 test('started while there is no master, a VM is protected when there is one', async () => {
-  const it = new HaCluster(['h1', 'h2', 'h3']);
+  it = new HaCluster(['h1', 'h2', 'h3']);
   it.boot('h2'); // a host that is alone listens for 2.5 s
   const vm = it.addVm('v');
   await it.powerOn(vm, 'h2');
   await it.run(1000);
-  expect(status(it, 'v')).toMatchObject({ status: 'pending' });
+  expect(status('v')).toMatchObject({ status: 'pending' });
   await it.run(2000);
   expect(it.masters()).toEqual(['h2']);
-  expect(status(it, 'v')).toEqual({ status: 'protected' });
+  expect(status('v')).toEqual({ status: 'protected' });
 });
 
 test('each new master hears again of what is not committed', async () => {
-  const it = await cluster();
   const vm = it.addVm('v');
   it.setPlans = Array.from({ length: 50 }, () => 'inaccessible' as const);
   await it.powerOn(vm, 'h3');
@@ -72,12 +73,11 @@ test('each new master hears again of what is not committed', async () => {
   await it.run(3500);
   it.setPlans = [];
   await it.run(3000);
-  expect(status(it, 'v', 'h3')).toEqual({ status: 'protected' });
+  expect(status('v', 'h3')).toEqual({ status: 'protected' });
   expect(it.sets.at(-1)).toBe('v by h2');
 });
 
 test('failed SETs are repeated with growing pauses, and at once when the object is accessible', async () => {
-  const it = await cluster();
   const vm = it.addVm('v');
   it.hide(vm, ['h1']); // the master can not reach the VM, its host can
   await it.powerOn(vm, 'h2');
@@ -85,14 +85,13 @@ test('failed SETs are repeated with growing pauses, and at once when the object 
   const tried = it.sets.length;
   expect(tried).toBeGreaterThan(3);
   expect(tried).toBeLessThan(10);
-  expect(status(it, 'v')).toMatchObject({ status: 'pending' });
+  expect(status('v')).toMatchObject({ status: 'pending' });
   it.hide(vm, []);
   await it.run(20);
-  expect(status(it, 'v')).toEqual({ status: 'protected' });
+  expect(status('v')).toEqual({ status: 'protected' });
 });
 
 test('a SET that comes after the power-off protects nothing', async () => {
-  const it = await cluster();
   const vm = it.addVm('v');
   it.setPlans = [5000];
   await it.powerOn(vm, 'h2');
@@ -101,12 +100,11 @@ test('a SET that comes after the power-off protects nothing', async () => {
   await it.run(30_000);
   expect(readProtection(it.vm(vm).protection)).toMatchObject({ protected: false });
   expect(it.sets).toHaveLength(1);
-  expect(status(it, 'v')).toMatchObject({ status: 'unprotected', isOff: true });
+  expect(status('v')).toMatchObject({ status: 'unprotected', isOff: true });
   expect(it.host('h2').runner.starts).toHaveLength(1); // and nobody restarted it
 });
 
 test('a delayed SET of an earlier power-on does not count for the next one', async () => {
-  const it = await cluster();
   const vm = it.addVm('v');
   it.setPlans = [3000];
   await it.powerOn(vm, 'h2');
@@ -120,7 +118,6 @@ test('a delayed SET of an earlier power-on does not count for the next one', asy
 });
 
 test('a daemon that finds a guest running protects it, without any power-on', async () => {
-  const it = await cluster();
   const vm = it.addVm('v');
   const fake = it.vm(vm);
   Object.assign(fake, { holder: hostId('h3'), epoch: 7 });
@@ -131,7 +128,6 @@ test('a daemon that finds a guest running protects it, without any power-on', as
 });
 
 test('a start by HA renews the protection with the new epoch', async () => {
-  const it = await cluster();
   const vm = it.addVm('v');
   await it.powerOn(vm, 'h3');
   await it.run(500);

@@ -1,6 +1,6 @@
 // Requests and replies across sessions. When a host restarts under the same name, its request ids begin again.
 
-import { expect, test } from 'vitest';
+import { beforeEach, expect, test } from 'vitest';
 import { SilentLog } from '../../test/support/silent-log.ts';
 import { VirtualClock } from '../../test/support/virtual-ports.ts';
 import { errorData, HoldfastError } from '../model/errors.ts';
@@ -10,19 +10,27 @@ import { releaseBuffer, takeBuffer } from '../ports/buffers.ts';
 import { pause } from '../ports/clock.ts';
 import type { TransportEvents } from '../ports/transport.ts';
 import { decodeFrame, encodeFrame, type FrameKind, noPayload } from './frame.ts';
-import { createPeer, type Reply } from './peer.ts';
+import { createPeer, type Peer, type Reply } from './peer.ts';
 
 const a = hostId('a');
 
-/** A peer on a transport that the test controls. */
-function peerWithTransport(isHeard = () => true) {
-  const sent: string[] = [];
-  const clock = new VirtualClock();
-  let events: TransportEvents | null = null;
-  const peer = createPeer({
+let clock: VirtualClock;
+let peer: Peer;
+let isHeard: boolean;
+/** What the transport tells the peer, which the test does in its place. */
+let events: TransportEvents;
+let sent: string[];
+let replies: Reply[];
+
+beforeEach(() => {
+  clock = new VirtualClock();
+  isHeard = true;
+  sent = [];
+  replies = [];
+  peer = createPeer({
     self: hostId('b'),
     network: 'storage',
-    isHeard,
+    isHeard: () => isHeard,
     toUnheard: 'members',
     clock,
     log: new SilentLog(),
@@ -37,51 +45,44 @@ function peerWithTransport(isHeard = () => true) {
       stop: async () => {},
     },
   });
-  const replies: Reply[] = [];
   peer.on('read', (_from, _body, _payload, reply) => void replies.push(reply));
   peer.start();
-  const { up, down, frame } = events as unknown as TransportEvents;
-  const receive = (kind: FrameKind, requestId: number, body: JsonValue = null) => {
-    const rest = { requestId, type: 'read', body, payload: noPayload };
-    frame(a, new Uint8Array(Buffer.concat(encodeFrame({ kind, ...rest }))));
-  };
-  const ask = (requestId: number) => receive('request', requestId);
-  return { peer, clock, sent, replies, up, down, ask, receive };
+});
+
+function receive(kind: FrameKind, requestId: number, body: JsonValue = null): void {
+  const rest = { requestId, type: 'read', body, payload: noPayload };
+  events.frame(a, new Uint8Array(Buffer.concat(encodeFrame({ kind, ...rest }))));
 }
 
 test('an answer goes over the session that brought the request, or nowhere', () => {
-  const { sent, replies, up, down, ask } = peerWithTransport();
-  up(a);
-  ask(1);
-  down(a, 'closed');
-  up(a); // a new daemon, which asks for something else under the same number
-  ask(1);
+  events.up(a);
+  receive('request', 1);
+  events.down(a, 'closed');
+  events.up(a); // a new daemon, which asks for something else under the same number
+  receive('request', 1);
   replies[0]?.ok('of the first');
   replies[1]?.ok('of the second');
   expect(sent).toEqual(['reply "of the second"']);
 });
 
 test('a request of an earlier session gets no reply', () => {
-  const { sent, replies, up, down, ask } = peerWithTransport();
-  up(a);
-  ask(1);
-  down(a, 'silent');
-  up(a);
+  events.up(a);
+  receive('request', 1);
+  events.down(a, 'silent');
+  events.up(a);
   replies[0]?.ok('late');
   expect(sent).toEqual([]);
 });
 
 test('stopping the peer fails its pending requests', async () => {
-  const { peer, up } = peerWithTransport();
-  up(a);
+  events.up(a);
   const answer = peer.ask(a, 'read', null, 1000);
   await peer.stop();
   await expect(answer).rejects.toMatchObject({ code: 'unreachable' });
 });
 
 test('a keepalive restarts the timeout of a request', async () => {
-  const { peer, clock, replies, sent, up, ask, receive } = peerWithTransport();
-  up(a);
+  events.up(a);
   let outcome = 'none';
   peer.ask(a, 'read', null, 1000).catch((error: HoldfastError) => (outcome = error.code));
   await clock.run(900);
@@ -91,7 +92,7 @@ test('a keepalive restarts the timeout of a request', async () => {
   await clock.run(200);
   expect(outcome).toBe('timeout');
   // The answering side sends keepalives only until it has replied.
-  ask(1);
+  receive('request', 1);
   replies[0]?.working();
   replies[0]?.ok(null);
   replies[0]?.working();
@@ -103,7 +104,6 @@ test.each([
   ['a refusal that the handler throws', 'refuse', 'conflict', 'refused'],
   ['any other exception in the handler', 'crash', 'internal', 'a bug'],
 ])('%s has its own error code', async (_case, type, code, message) => {
-  const { peer, clock } = peerWithTransport();
   peer.on('refuse', () => {
     throw new HoldfastError('conflict', 'refused');
   });
@@ -122,8 +122,7 @@ test.each([
   ['the session breaks', 'a'],
   ['there is no session', 'c'],
 ])('an exception in the callback of a request is contained when %s', (how, to) => {
-  const { peer, clock, up, down, receive } = peerWithTransport();
-  up(a);
+  events.up(a);
   let isDone = false;
   peer.on('ask', (_from, _body, _payload, reply) => reply.ok(null));
   peer.request(hostId(to), 'ask', null, noPayload, 1000, () => {
@@ -131,21 +130,19 @@ test.each([
     throw new Error('thrown');
   });
   if (how === 'another host answers') receive('reply', 1);
-  if (how === 'the session breaks') down(a, 'silent');
+  if (how === 'the session breaks') events.down(a, 'silent');
   clock.advance(how === 'nobody answers in time' ? 2000 : 10);
   expect(isDone).toBe(true);
 });
 
 test('an error code of a newer release is not taken for a definite refusal', async () => {
-  const { peer, up, receive } = peerWithTransport();
-  up(a);
+  events.up(a);
   const answer = peer.ask(a, 'read', null, 1000);
   receive('failure', 1, { code: 'not-invented-yet', message: 'no' });
   await expect(answer).rejects.toMatchObject({ code: 'internal', message: 'no' });
 });
 
 test.each(['Stop it first.', '', undefined])('an error keeps its hint (%j)', async (hint) => {
-  const { peer, clock } = peerWithTransport();
   const error = new HoldfastError('no-capacity', 'full', hint === undefined ? {} : { hint });
   peer.on('refuse', (_from, _body, _payload, reply) => reply.fail(error));
   const outcome = peer.ask(peer.self, 'refuse', null, 1000).catch((thrown: unknown) => thrown);
@@ -153,7 +150,6 @@ test.each(['Stop it first.', '', undefined])('an error keeps its hint (%j)', asy
 });
 
 test('a payload stays intact for a slow receiver after its sender has timed out and released it', async () => {
-  const { peer, clock } = peerWithTransport();
   const payload = takeBuffer(4096).fill(7);
   const received: Uint8Array[] = [];
   const errors: unknown[] = [];
@@ -169,7 +165,6 @@ test('a payload stays intact for a slow receiver after its sender has timed out 
 });
 
 test('a service answers with its result or its error', async () => {
-  const { peer, clock } = peerWithTransport();
   peer.serve('echo', (body, { from }) => [body, from]);
   peer.serve('nothing', async () => {});
   peer.serve('refuse', () =>
@@ -185,14 +180,13 @@ test.each([
   [{}, 'timeout'],
   [{ keepaliveMs: 400 }, null],
 ])('a slow service with %j ends with %s', async (options, expected) => {
-  const { peer, clock } = peerWithTransport();
   peer.serve('slow', () => pause(clock, 5000), options);
   const outcome = peer.ask(peer.self, 'slow', null, 1000).catch(({ code }: HoldfastError) => code);
   expect(await clock.wait(outcome)).toBe(expected);
 });
 
 test('a removed host is sent only the member list', () => {
-  const { peer, sent } = peerWithTransport(() => false);
+  isHeard = false;
   peer.send(a, 'settings', 'secret');
   peer.sendAll([a], 'settings', 'secret');
   peer.request(a, 'settings', 'secret', noPayload, 1000, () => {});

@@ -1,13 +1,18 @@
-import { expect, it } from 'vitest';
+import { beforeEach, expect, it } from 'vitest';
 import { VirtualClock } from '../../test/support/virtual-ports.ts';
 import type { DiskActivity } from '../ports/guests.ts';
 import { HangWatch } from './hang-watch.ts';
 
-function watched() {
-  const clock = new VirtualClock();
-  const said: boolean[] = [];
-  const guest = { activity: { requests: 7, inFlight: 0 } as DiskActivity | null, fails: false };
-  const watch = new HangWatch({
+let clock: VirtualClock;
+let said: boolean[];
+let guest: { activity: DiskActivity | null; fails: boolean };
+let watch: HangWatch;
+
+beforeEach(() => {
+  clock = new VirtualClock();
+  said = [];
+  guest = { activity: { requests: 7, inFlight: 0 }, fails: false };
+  watch = new HangWatch({
     clock,
     hungAfterMs: 30_000,
     activity: async () => {
@@ -16,18 +21,17 @@ function watched() {
     },
     changed: (hangs) => said.push(hangs),
   });
-  /** Advances the clock in small steps, because each look waits for an answer. */
-  const go = async (ms: number) => {
-    for (let gone = 0; gone < ms; gone += 500) {
-      clock.advance(500);
-      for (let turn = 0; turn < 5; turn += 1) await Promise.resolve();
-    }
-  };
-  return { clock, said, guest, watch, go };
+});
+
+/** Advances the clock in small steps, because each look waits for an answer. */
+async function go(ms: number): Promise<void> {
+  for (let gone = 0; gone < ms; gone += 500) {
+    clock.advance(500);
+    for (let turn = 0; turn < 5; turn += 1) await Promise.resolve();
+  }
 }
 
 it('hangs when it has asked for nothing for long enough, and is told of once', async () => {
-  const { said, watch, go } = watched();
   watch.begin();
   await go(29_000);
   expect([watch.isHung, said]).toEqual([false, []]);
@@ -39,7 +43,6 @@ it('hangs when it has asked for nothing for long enough, and is told of once', a
 });
 
 it('does not hang while it asks for anything, however rarely', async () => {
-  const { said, guest, watch, go } = watched();
   watch.begin();
   for (let requests = 8; requests < 16; requests += 1) {
     await go(25_000);
@@ -49,7 +52,6 @@ it('does not hang while it asks for anything, however rarely', async () => {
 });
 
 it('does not hang while an answer is due to it, nor while nobody can tell', async () => {
-  const { said, guest, watch, go } = watched();
   watch.begin();
   guest.activity = { requests: 8, inFlight: 1 };
   await go(200_000);
@@ -66,7 +68,6 @@ it('does not hang while an answer is due to it, nor while nobody can tell', asyn
 });
 
 it('is taken back when it asks for something, also at the last look', async () => {
-  const { said, guest, watch, go } = watched();
   watch.begin();
   await go(40_000);
   guest.activity = { requests: 8, inFlight: 0 };
@@ -77,7 +78,6 @@ it('is taken back when it asks for something, also at the last look', async () =
 });
 
 it('is heard at the last look, if its sign has come already and only waits to be read', async () => {
-  const { clock, said, watch, go } = watched();
   watch.begin();
   await go(40_000);
   const still = watch.isStillHung();
@@ -89,7 +89,6 @@ it('is heard at the last look, if its sign has come already and only waits to be
 });
 
 it('ends when the guest is heard, and keeps what was seen of one that is being ended', async () => {
-  const { said, watch, go } = watched();
   watch.begin();
   await go(20_000);
   watch.end();
@@ -105,7 +104,6 @@ it('ends when the guest is heard, and keeps what was seen of one that is being e
 });
 
 it('does not count the time in which its host itself stood still', async () => {
-  const { clock, said, watch, go } = watched();
   watch.begin();
   await go(4000);
   const now = clock.now.bind(clock);
@@ -117,7 +115,6 @@ it('does not count the time in which its host itself stood still', async () => {
 });
 
 it('hangs from the expiry of its watchdog until it is reset, even if it sends heartbeats', async () => {
-  const { said, watch, go } = watched();
   watch.setWatchdogExpired(true);
   watch.end();
   const isHung = watch.isStillHung();
@@ -128,7 +125,6 @@ it('hangs from the expiry of its watchdog until it is reset, even if it sends he
 });
 
 it('gives a crash dump ten quiet minutes, whatever agent and watchdog do', async () => {
-  const { said, watch, go } = watched();
   watch.expectDump();
   watch.heard();
   watch.end();
@@ -140,7 +136,6 @@ it('gives a crash dump ten quiet minutes, whatever agent and watchdog do', async
 });
 
 it.each(['reset', 'heard'] as const)('forgets the panic of a guest that is %s', async (sign) => {
-  const { said, watch, go } = watched();
   watch.expectDump();
   await go(10_000);
   watch[sign]();

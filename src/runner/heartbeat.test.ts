@@ -1,25 +1,28 @@
-import { expect, it } from 'vitest';
+import { beforeEach, expect, it } from 'vitest';
 import { VirtualClock } from '../../test/support/virtual-ports.ts';
 import { GuestHeartbeat } from './heartbeat.ts';
 
-function watched() {
-  const clock = new VirtualClock();
-  const said: string[] = [];
-  const guest = { runs: true };
-  const heartbeat = new GuestHeartbeat({
+let clock: VirtualClock;
+let said: string[];
+let isRunning: boolean;
+let heartbeat: GuestHeartbeat;
+
+beforeEach(() => {
+  clock = new VirtualClock();
+  said = [];
+  isRunning = true;
+  heartbeat = new GuestHeartbeat({
     clock,
     silentAfterMs: 1000,
-    isRunning: () => guest.runs,
+    isRunning: () => isRunning,
     events: {
       responding: (afterSilence) => said.push(afterSilence ? 'heard again' : 'heard'),
       silent: () => said.push('silent'),
     },
   });
-  return { clock, said, guest, heartbeat };
-}
+});
 
 it('is ready from the first beat on, and says so once', () => {
-  const { clock, said, heartbeat } = watched();
   expect(heartbeat.isReady).toBe(false);
   for (let beats = 0; beats < 20; beats += 1) {
     heartbeat.beat();
@@ -30,7 +33,6 @@ it('is ready from the first beat on, and says so once', () => {
 });
 
 it('tells of a silence, and of its end', () => {
-  const { clock, said, heartbeat } = watched();
   heartbeat.beat();
   clock.advance(1500);
   expect([heartbeat.isReady, heartbeat.hasResponded]).toEqual([false, true]);
@@ -40,11 +42,10 @@ it('tells of a silence, and of its end', () => {
 });
 
 it('does not take a pause for silence', () => {
-  const { clock, said, guest, heartbeat } = watched();
   heartbeat.beat();
-  guest.runs = false;
+  isRunning = false;
   clock.advance(30_000);
-  guest.runs = true;
+  isRunning = true;
   heartbeat.resumed();
   clock.advance(900);
   expect(said).toEqual(['heard']);
@@ -53,7 +54,6 @@ it('does not take a pause for silence', () => {
 });
 
 it('says nothing of a guest that never spoke, nor after its end', () => {
-  const { clock, said, heartbeat } = watched();
   clock.advance(10_000);
   heartbeat.beat();
   heartbeat.end();
@@ -63,7 +63,6 @@ it('says nothing of a guest that never spoke, nor after its end', () => {
 });
 
 it('counts the silence of a guest that an earlier daemon has heard, and takes it for ready when it is heard', () => {
-  const { clock, said, heartbeat } = watched();
   heartbeat.expect();
   expect(heartbeat.isReady).toBe(false);
   clock.advance(1500);
@@ -73,7 +72,6 @@ it('counts the silence of a guest that an earlier daemon has heard, and takes it
 });
 
 it('expects nothing of a guest that has reset itself until it is heard anew', () => {
-  const { clock, said, heartbeat } = watched();
   heartbeat.beat();
   heartbeat.agentStopped(); // what reports in the guest has ended; the guest has come up all the same
   expect([heartbeat.isReady, heartbeat.hasResponded]).toEqual([false, true]);
@@ -86,7 +84,6 @@ it('expects nothing of a guest that has reset itself until it is heard anew', ()
 });
 
 it('expects nothing of a guest that had become mute before the daemon was restarted, but knows that it came up', () => {
-  const { clock, said, heartbeat } = watched();
   heartbeat.expect();
   heartbeat.agentStopped();
   clock.advance(30_000);

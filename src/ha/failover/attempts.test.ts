@@ -1,6 +1,6 @@
 // Tests the counts of failed attempts, the pauses that follow from them, and what is recorded.
 
-import { expect, test } from 'vitest';
+import { beforeEach, expect, test } from 'vitest';
 import { hostId, vmId } from '../../model/ids.ts';
 import { haLimits } from '../limits.ts';
 import { AttemptLog } from './attempts.ts';
@@ -10,8 +10,14 @@ const h1 = hostId('h1');
 const h2 = hostId('h2');
 const { forgetMs, quickPause, saveRetryMs: saveAgainMs, settledMs, sweepMs } = haLimits;
 
+let log: AttemptLog;
+
+beforeEach(() => {
+  log = new AttemptLog();
+});
+
 /** Lets `count` guests in a row end soon after their starts; returns the pauses. */
-function endings(log: AttemptLog, count: number): number[] {
+function endings(count: number): number[] {
   return Array.from({ length: count }, (_, round) => {
     log.started(v, round * 1000);
     return log.missing(v, 'guest', round * 1000 + 500);
@@ -19,15 +25,14 @@ function endings(log: AttemptLog, count: number): number[] {
 }
 
 test('pauses begin with the third guest that ended soon, and grow', () => {
-  expect(endings(new AttemptLog(), 5)).toEqual([
+  expect(endings(5)).toEqual([
     ...[0, 0, quickPause.minMs],
     ...[2 * quickPause.minMs, 4 * quickPause.minMs],
   ]);
 });
 
 test('the death of its host is not its guest’s doing, nor does it begin the count anew', () => {
-  const log = new AttemptLog();
-  endings(log, 3);
+  endings(3);
   log.started(v, 10_000);
   expect(log.missing(v, 'host', 11_000)).toBe(0);
   log.started(v, 12_000);
@@ -35,14 +40,12 @@ test('the death of its host is not its guest’s doing, nor does it begin the co
 });
 
 test('who has run for a minute begins anew', () => {
-  const log = new AttemptLog();
-  endings(log, 3);
+  endings(3);
   log.started(v, 10_000);
   expect(log.missing(v, 'guest', 10_000 + settledMs)).toBe(0);
 });
 
 test('each change is recorded, once, again if it could not be, and the end of it', () => {
-  const log = new AttemptLog();
   log.startFailed(v, h1, 0);
   const save = { vm: v, attempts: { failed: 1, endedSoon: 0 } };
   expect([log.toSave(0), log.toSave(1)]).toEqual([[save], []]);
@@ -59,7 +62,6 @@ test('each change is recorded, once, again if it could not be, and the end of it
 });
 
 test('what another master recorded is gone on with, and removed when the VM has run for long enough', () => {
-  const log = new AttemptLog();
   log.load(v, { failed: 2, endedSoon: 3 }, 0);
   expect([log.failed(v), log.missing(v, 'unknown', 1000)]).toEqual([2, quickPause.minMs]);
   log.startFailed(v, h1, 2000);
@@ -73,13 +75,11 @@ test('what another master recorded is gone on with, and removed when the VM has 
 });
 
 test('whose host died while it was known to run waits for nothing', () => {
-  const log = new AttemptLog();
   log.load(v, { failed: 0, endedSoon: 5 }, 0);
   expect(log.missing(v, 'host', 1000)).toBe(0);
 });
 
 test('a guest that hung soon after its start has ended soon, though that is found out late', () => {
-  const log = new AttemptLog();
   log.started(v, 0);
   log.toSave(settledMs + sweepMs);
   log.missing(v, 'guest', settledMs - 1, h1);
@@ -92,7 +92,6 @@ test('a guest that hung soon after its start has ended soon, though that is foun
 });
 
 test('each host where it was tried in vain is remembered, until it has run for a minute', () => {
-  const log = new AttemptLog();
   log.startFailed(v, h1, 0);
   log.started(v, 1000);
   log.missing(v, 'guest', 2000, h2);

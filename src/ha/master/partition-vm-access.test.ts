@@ -1,7 +1,7 @@
 // Tests what a master does through its agents while the storage network is split and the HA network is not, in whole
 // clusters of HA modules. (With the real object store: scenarios/partitions/4-2-*.)
 
-import { expect, test } from 'vitest';
+import { beforeEach, expect, test } from 'vitest';
 import { bootedCluster, type HaCluster, runningVms } from '../../../test/support/ha-cluster.ts';
 import { hostId, type VmId } from '../../model/ids.ts';
 import { haLimits } from '../limits.ts';
@@ -9,46 +9,47 @@ import { haLimits } from '../limits.ts';
 const near = ['h1', 'h2'];
 const far = ['h3', 'h4', 'h5'];
 
-const cluster = () => bootedCluster(1500, [...near, ...far]);
+let it: HaCluster;
 
-const running = (it: HaCluster, count: number, on: string) => runningVms(it, count, on, 1024);
+beforeEach(async () => {
+  it = await bootedCluster(1500, [...near, ...far]);
+});
+
+const running = (count: number, on: string) => runningVms(it, count, on, 1024);
 
 /** Splits the storage network: the master, h1, is on the side of `near`, and these VMs are on the other one. */
-function split(it: HaCluster, vms: readonly VmId[]): void {
+function split(vms: readonly VmId[]): void {
   it.storageGroups = [near.map(hostId), far.map(hostId)];
   for (const vm of vms) it.hide(vm, near);
 }
 
-const said = (it: HaCluster, words: string) => it.log.filter((line) => line.includes(words));
+const said = (words: string) => it.log.filter((line) => line.includes(words));
 
 test('where the storage network is whole nobody is asked', async () => {
-  const it = await cluster();
-  await running(it, 3, 'h3');
+  await running(3, 'h3');
   it.host('h5').kill();
   await it.run(20_000);
-  expect(said(it, 'is the proxy agent')).toEqual([]);
+  expect(said('is the proxy agent')).toEqual([]);
 });
 
 test('one agent of the other side is the proxy, another one after it, and nobody after the heal', async () => {
-  const it = await cluster();
-  const vms = await running(it, 2, 'h3');
-  split(it, vms);
+  const vms = await running(2, 'h3');
+  split(vms);
   await it.run(3000);
-  expect(said(it, 'is the proxy agent').map((line) => line.split(' ')[3])).toEqual(['h3']);
+  expect(said('is the proxy agent').map((line) => line.split(' ')[3])).toEqual(['h3']);
   it.host('h3').kill();
   await it.run(5000);
-  expect(said(it, 'is the proxy agent').map((line) => line.split(' ')[3])).toEqual(['h3', 'h4']);
+  expect(said('is the proxy agent').map((line) => line.split(' ')[3])).toEqual(['h3', 'h4']);
   it.storageGroups = [];
   await it.run(3000);
-  expect(said(it, 'h4 is no longer a proxy agent')).toHaveLength(1);
+  expect(said('h4 is no longer a proxy agent')).toHaveLength(1);
   for (const vm of vms) expect(it.runsOn(vm)).toHaveLength(1);
   expect([it.violations, it.errors()]).toEqual([[], []]);
 });
 
 test('its VMs are restarted there, each with one attempt, when their host dies', async () => {
-  const it = await cluster();
-  const vms = await running(it, 5, 'h3');
-  split(it, vms);
+  const vms = await running(5, 'h3');
+  split(vms);
   await it.run(3000);
   it.host('h3').kill();
   await it.run(8000);
@@ -58,10 +59,9 @@ test('its VMs are restarted there, each with one attempt, when their host dies',
 });
 
 test('what is switched on there is protected by an agent, and what is switched off stays off', async () => {
-  const it = await cluster();
   const vm = it.addVm('late');
   const brief = it.addVm('brief');
-  split(it, [vm, brief]);
+  split([vm, brief]);
   await it.run(2000);
   await it.powerOn(vm, 'h4');
   await it.powerOn(brief, 'h4');
@@ -73,13 +73,12 @@ test('what is switched on there is protected by an agent, and what is switched o
 });
 
 test('more VMs than go into one answer are told of, all of them', async () => {
-  const it = await cluster();
   const count = haLimits.reportVmsAtOnce * 2 + 10;
   const vms = Array.from({ length: count }, (_, index) => it.addVm(`v${index}`));
   const last = vms.at(-1) as VmId;
   it.host('h3').runner.memoryBytes = 2 ** 40;
   await it.powerOn(last, 'h3');
-  split(it, vms);
+  split(vms);
   await it.run(3000);
   it.host('h3').kill();
   await it.run(8000);
@@ -87,8 +86,7 @@ test('more VMs than go into one answer are told of, all of them', async () => {
 });
 
 test('a guest that stands because its host is cut off is started elsewhere, after a while', async () => {
-  const it = await cluster();
-  const [vm] = (await running(it, 1, 'h3')) as [VmId];
+  const [vm] = (await running(1, 'h3')) as [VmId];
   it.hide(vm, ['h3']);
   it.host('h3').runner.stands(vm, true);
   await it.run(haLimits.cutOffGraceMs - 500);
@@ -105,8 +103,7 @@ test('a guest that stands because its host is cut off is started elsewhere, afte
 });
 
 test('guests that stand everywhere, and go on, are left alone', async () => {
-  const it = await cluster();
-  const vms = await running(it, 3, 'h3');
+  const vms = await running(3, 'h3');
   for (const vm of vms) {
     it.hide(vm, [...near, ...far]);
     it.host('h3').runner.stands(vm, true);

@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest';
+import { beforeEach, describe, expect, test } from 'vitest';
 import { Control } from '../operations/control.ts';
 import { backoffMs, withJitter } from './backoff.ts';
 import { batched, KeyedMutex, Mutex } from './mutex.ts';
@@ -8,20 +8,24 @@ import { Semaphore } from './semaphore.ts';
 /** Lets every promise reaction run that can. */
 const settle = () => new Promise((resolve) => setImmediate(resolve));
 
-/** Pieces of work that end when the test says so. */
-function jobs() {
-  const begun: string[] = [];
-  const ends = new Map<string, (error?: Error) => void>();
-  const work = (name: string) =>
-    new Promise<string>((resolve, reject) => {
-      begun.push(name);
-      ends.set(name, (error) => (error === undefined ? resolve(name) : reject(error)));
-    });
-  const end = (name: string, error?: Error) => {
-    ends.get(name)?.(error);
-    return settle();
-  };
-  return { begun, work, end };
+let begun: string[];
+let ends: Map<string, (error?: Error) => void>;
+
+beforeEach(() => {
+  begun = [];
+  ends = new Map();
+});
+
+/** A piece of work that ends when the test says so. */
+const work = (name: string) =>
+  new Promise<string>((resolve, reject) => {
+    begun.push(name);
+    ends.set(name, (error) => (error === undefined ? resolve(name) : reject(error)));
+  });
+
+function end(name: string, error?: Error): Promise<unknown> {
+  ends.get(name)?.(error);
+  return settle();
 }
 
 function watch(promise: Promise<unknown>): { outcome?: unknown } {
@@ -35,7 +39,6 @@ function watch(promise: Promise<unknown>): { outcome?: unknown } {
 
 describe('a semaphore', () => {
   test('admits work in order, up to its permits, also after a failure', async () => {
-    const { begun, work, end } = jobs();
     const semaphore = new Semaphore(2);
     const [a, b] = ['a', 'b', 'c', 'd'].map((name) => watch(semaphore.run(() => work(name))));
     expect(begun).toEqual([]);
@@ -49,7 +52,6 @@ describe('a semaphore', () => {
   });
 
   test('rejects cancelled work that waits, and lets running work keep its permit', async () => {
-    const { begun, work, end } = jobs();
     const [semaphore, control] = [new Semaphore(1), new Control()];
     const [a, b] = ['a', 'b'].map((name) => watch(semaphore.run(() => work(name), control)));
     void semaphore.run(() => work('c'));
@@ -82,7 +84,6 @@ describe('a mutex', () => {
   });
 
   test('is idle when the earlier work has ended, whatever was queued later', async () => {
-    const { work, end } = jobs();
     const mutex = new Mutex();
     watch(mutex.run(() => work('a')));
     const idle = watch(mutex.idle());
@@ -94,7 +95,6 @@ describe('a mutex', () => {
   });
 
   test('with keys excludes only the work of the same key', async () => {
-    const { begun, work, end } = jobs();
     const mutex = new KeyedMutex<string>();
     const run = (name: string) => void mutex.run(name.charAt(0), () => work(name));
     for (const name of ['a1', 'a2', 'b1']) run(name);
@@ -108,7 +108,6 @@ describe('a mutex', () => {
   });
 
   test('batches those who call during a run into one later run', async () => {
-    const { begun, work, end } = jobs();
     const run = batched(() => work(`run${begun.length}`));
     const first = watch(run());
     await settle();
@@ -123,7 +122,6 @@ describe('a mutex', () => {
 
 describe('a pool', () => {
   test('keeps to its limit, and returns the results in the order of the items', async () => {
-    const { begun, work, end } = jobs();
     const all = mapInPool(['a', 'b', 'c'], 2, work);
     expect(begun).toEqual(['a', 'b']);
     for (const name of 'bca') await end(name);
@@ -135,7 +133,6 @@ describe('a pool', () => {
     [false, undefined],
     [true, 'first'],
   ])('begins nothing after a failure (failFast: %s)', async (failFast, early) => {
-    const { begun, work, end } = jobs();
     const all = watch(mapInPool(['a', 'b', 'c', 'd'], 3, work, { failFast }));
     await end('b', new Error('first'));
     await end('a');
@@ -145,7 +142,6 @@ describe('a pool', () => {
   });
 
   test('begins nothing after a cancellation, and waits for what runs', async () => {
-    const { begun, work, end } = jobs();
     const cancellation = new Control();
     const all = watch(mapInPool(['a', 'b'], 1, work, { cancellation }));
     cancellation.cancel('enough');
@@ -156,7 +152,6 @@ describe('a pool', () => {
   });
 
   test('reads a stream only as workers become free, and fails with it', async () => {
-    const { work, end } = jobs();
     let read = '';
     async function* stream(): AsyncGenerator<string> {
       for (const name of 'abc') {

@@ -1,5 +1,6 @@
 // Each strategy on whole virtual clusters, in the situation that shows its known weakness; and beside
 // it, where it is not obvious, that the product does not have it.
+// A test's body runs in its own turn: in a promise reaction, nothing could settle while it runs.
 
 import { expect, test } from 'vitest';
 import { hostId, vmId } from '../../model/ids.ts';
@@ -22,9 +23,6 @@ const MiB = 2 ** 20;
 const GiB = 2 ** 30;
 
 const settle = settlePromises();
-
-/** A test's body must itself be no promise reaction, or nothing could settle while it runs. */
-const inTurn = (body: () => void) => () => inOwnTurn(body);
 
 interface VmOptions {
   readonly isProtected?: boolean;
@@ -142,9 +140,8 @@ const first = ['h1', 'h2'];
 const others = ['h3', 'h4', 'h5'];
 const files = ['central-file', 'witness-file', 'segmented-file', 'per-vm-file'] as const;
 
-test(
-  'the product gets no parts, and restarts where the VM is',
-  inTurn(() => {
+test('the product gets no parts, and restarts where the VM is', () =>
+  inOwnTurn(() => {
     expect(partsFor(productStrategies, createShared())).toEqual({});
     const lab = new Lab({});
     lab.vm('web', 'h3', others);
@@ -153,12 +150,10 @@ test(
     lab.crash('h3');
     lab.until(() => lab.runsOn('web').length === 1);
     expect(lab.runsOn('web')).not.toContain('h3');
-  }),
-);
+  }));
 
-test(
-  'a central file on the wrong side: nothing can be protected, and nothing is known',
-  inTurn(() => {
+test('a central file on the wrong side: nothing can be protected, and nothing is known', () =>
+  inOwnTurn(() => {
     const lab = new Lab({ protection: 'central-file' });
     lab.vm('web', 'h3', others);
     lab.create('late', others);
@@ -185,12 +180,10 @@ test(
     // A master that can read it does what it does in the product.
     lab.crash('h3');
     lab.until(() => lab.runsOn('web').length === 1 && lab.runsOn('late').length === 1);
-  }),
-);
+  }));
 
-test(
-  'a VM that its user switched off is not restarted, by a file either',
-  inTurn(() => {
+test('a VM that its user switched off is not restarted, by a file either', () =>
+  inOwnTurn(() => {
     for (const protection of files) {
       const lab = new Lab({ protection }, 3);
       lab.vm('web', 'h2', ['h1', 'h2', 'h3']);
@@ -202,12 +195,10 @@ test(
       lab.powerOn('web', 'h3');
       lab.until(() => lab.isProtected('web', 'h3'));
     }
-  }),
-);
+  }));
 
-test(
-  'files of single VMs: the new master knows late, the later the more there are',
-  inTurn(() => {
+test('files of single VMs: the new master knows late, the later the more there are', () =>
+  inOwnTurn(() => {
     const knows = (vms: number) => {
       const lab = new Lab({ protection: 'per-vm-file' });
       for (let index = 0; index < vms; index += 1) lab.vm(`web-${index}`, 'h4', others);
@@ -225,12 +216,10 @@ test(
     const few = knows(2);
     expect(few).toBeGreaterThan(3);
     expect(knows(8)).toBeGreaterThan(3 * few);
-  }),
-);
+  }));
 
-test(
-  'a witness file: read everywhere, written only by the master that has the role',
-  inTurn(() => {
+test('a witness file: read everywhere, written only by the master that has the role', () =>
+  inOwnTurn(() => {
     const lab = new Lab({ protection: 'witness-file' });
     lab.vm('web', 'h4', others);
     lab.world.partition('ha', [['h1', 'h2'], others]);
@@ -246,12 +235,10 @@ test(
     lab.until(() => lab.runsOn('web').length === 1);
     lab.crash('h1');
     lab.until(() => lab.isProtected('late', 'h5'), 30_000);
-  }),
-);
+  }));
 
-test(
-  'segments of masters: what two partitions wrote is merged by the clock, and an update is lost',
-  inTurn(() => {
+test('segments of masters: what two partitions wrote is merged by the clock, and an update is lost', () =>
+  inOwnTurn(() => {
     const lab = new Lab({ protection: 'segmented-file' });
     lab.vm('web', 'h1', others);
     lab.world.partition('both', [first, others]);
@@ -273,12 +260,10 @@ test(
     expect(lab.counters.protectionUpdatesLost).toBe(1);
     // The agent that runs it sees that, and reports it once more.
     lab.until(() => lab.isProtected('web', now));
-  }),
-);
+  }));
 
-test(
-  'restart without asking: starts are tried in vain until the objects are back',
-  inTurn(() => {
+test('restart without asking: starts are tried in vain until the objects are back', () =>
+  inOwnTurn(() => {
     const failures = (failover: Strategies['failover']) => {
       const lab = new Lab({ failover });
       lab.vm('web', 'h5', ['h5', 'h4', 'h1']);
@@ -295,12 +280,10 @@ test(
     };
     expect(failures('accessibility-aware')).toBe(0);
     expect(failures('conventional')).toBeGreaterThan(3);
-  }),
-);
+  }));
 
-test(
-  'the namespace object alone: a start fails where only a disk is missing',
-  inTurn(() => {
+test('the namespace object alone: a start fails where only a disk is missing', () =>
+  inOwnTurn(() => {
     const failures = (accessible: Strategies['accessible']) => {
       const lab = new Lab({ accessible });
       lab.vm('web', 'h1', ['h2', 'h3', 'h4'], { disk: 'h5' });
@@ -314,12 +297,10 @@ test(
     };
     expect(failures('all')).toBe(0);
     expect(failures('namespace-only')).toBeGreaterThan(0);
-  }),
-);
+  }));
 
-test(
-  'notices once a minute come late; notices without names cost a query of the whole list',
-  inTurn(() => {
+test('notices once a minute come late; notices without names cost a query of the whole list', () =>
+  inOwnTurn(() => {
     const restarted = (notify: Strategies['notify']) => {
       const lab = new Lab({ notify });
       lab.vm('web', 'h5', ['h5', 'h4', 'h1']);
@@ -340,12 +321,10 @@ test(
     expect(object.afterMs).toBeLessThan(10_000);
     expect(object.queries).toBeGreaterThan(prompt.queries);
     expect(restarted('interval').afterMs).toBeGreaterThan(20_000);
-  }),
-);
+  }));
 
-test(
-  'by trial: a host is told to start what it can not reach',
-  inTurn(() => {
+test('by trial: a host is told to start what it can not reach', () =>
+  inOwnTurn(() => {
     const failures = (access: Strategies['access']) => {
       const lab = new Lab({ access });
       for (const host of ['h1', 'h2', 'h3']) {
@@ -365,8 +344,7 @@ test(
     expect(failures('query')).toBe(0);
     expect(failures('publish')).toBe(0);
     expect(failures('trial')).toBeGreaterThan(0);
-  }),
-);
+  }));
 
 test('what is published is up to a second old', () => {
   const time = new VirtualTime(() => {});
@@ -392,9 +370,8 @@ test('what is published is up to a second old', () => {
   expect(time.step()).toBe(false);
 });
 
-test(
-  'peers: each restarts for itself, and the lock decides between two of them',
-  inTurn(() => {
+test('peers: each restarts for itself, and the lock decides between two of them', () =>
+  inOwnTurn(() => {
     const lab = new Lab({ coordination: 'peers' });
     lab.vm('web', 'h3', [...first, ...others]);
     lab.crash('h3');
@@ -416,12 +393,10 @@ test(
       lab.world.machine(on).powerOn();
     }
     expect(lab.count('ha.restarting') - before).toBeGreaterThan(rounds);
-  }),
-);
+  }));
 
-test(
-  'peers with each kind of file',
-  inTurn(() => {
+test('peers with each kind of file', () =>
+  inOwnTurn(() => {
     for (const protection of files) {
       const lab = new Lab({ coordination: 'peers', protection });
       lab.vm('web', 'h5', others);
@@ -436,5 +411,4 @@ test(
       expect(lab.count('ha.restarting') - before).toBeLessThanOrEqual(most);
       expect(lab.runsOn('db')).toEqual([]);
     }
-  }),
-);
+  }));

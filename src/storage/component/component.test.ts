@@ -36,6 +36,11 @@ async function take(component: OpenComponent, at = 1, opening = 1) {
   return (await clock.wait(component.fence(fence(at, opening)))).response;
 }
 
+async function openAndTake() {
+  const component = await open();
+  return { component, token: (await take(component)).token };
+}
+
 function write(
   component: OpenComponent,
   token: string,
@@ -78,8 +83,7 @@ describe('a component', () => {
   });
 
   it('lets a take wait for what is in flight, so that nothing older lands afterwards', async () => {
-    const component = await open();
-    const { token } = await take(component);
+    const { component, token } = await openAndTake();
     device.latencyMs = ({ kind, file }) => (kind === 'write' && file.endsWith('.data') ? 500 : 1);
     let landed = false;
     void write(component, token, 7).then(() => {
@@ -122,8 +126,7 @@ describe('a component', () => {
   });
 
   it('counts as one that lost writes after a failed sync, whoever asks and however often', async () => {
-    const component = await open();
-    const { token } = await take(component);
+    const { component, token } = await openAndTake();
     await clock.wait(write(component, token, 1));
     let fails = true;
     device.fault = ({ kind, file }) => {
@@ -159,8 +162,7 @@ describe('a component', () => {
     await clock.wait(
       createComponentFiles(device.attach(), { ...meta, sizeBytes, fence: fence(0) }),
     );
-    const before = await open();
-    const { token } = await take(before);
+    const { component: before, token } = await openAndTake();
     expect(await clock.wait(write(before, token, 7))).toBe(null);
     device.fault = ({ kind }) => (kind === 'sync' ? new DiskError('failed', 'injected') : null);
     // The sync of a bit fails, too. After that the head takes no more, so the failed sync of the data is noted nowhere.
@@ -238,8 +240,7 @@ describe('a component', () => {
   });
 
   it('marks a region before it writes to it, and refuses what is out of range', async () => {
-    const component = await open();
-    const { token } = await take(component);
+    const { component, token } = await openAndTake();
     device.fault = failing('sync', '.head', 'failed');
     expect(await clock.wait(write(component, token, 9))).toMatchObject({ code: 'disk-error' });
     expect(await content(component, token)).toBe(0);
@@ -251,8 +252,7 @@ describe('a component', () => {
   });
 
   it('still has what was there when its device fails as a write has read one of two blocks', async () => {
-    const component = await open();
-    const { token } = await take(component);
+    const { component, token } = await openAndTake();
     const change = (value: number, offset: number, length: number) =>
       new Promise((resolve) => {
         component.write(token, offset, new Uint8Array(length).fill(value), false, resolve);
@@ -270,8 +270,7 @@ describe('a component', () => {
   });
 
   it('finds all blocks that are bad, behind one that can not be read, too', async () => {
-    const component = await open();
-    const { token } = await take(component);
+    const { component, token } = await openAndTake();
     await clock.wait(write(component, token, 7));
     device.fault = ({ kind, offset, bytes: length }) =>
       kind === 'read' && offset <= 4096 && offset + length > 4096
@@ -290,8 +289,7 @@ describe('a component', () => {
   });
 
   it('says that the device is full', async () => {
-    const component = await open();
-    const { token } = await take(component);
+    const { component, token } = await openAndTake();
     device.fault = ({ kind }) => (kind === 'write' ? new DiskError('full', 'no space left') : null);
     expect(await clock.wait(write(component, token, 1))).toMatchObject({ code: 'disk-full' });
   });

@@ -2,7 +2,7 @@
 // what was called back. Whatever the disk does, a reopened journal must show for every key a value that was given, and
 // one at least as new as the last acknowledged one.
 
-import { describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { isLongRun } from '../../../test/support/effort.ts';
 import { fc } from '../../../test/support/fast-check.ts';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
@@ -129,13 +129,17 @@ class Bench {
   }
 }
 
-async function started(bounds: Partial<JournalBounds> = {}): Promise<Bench> {
-  const bench = new Bench(bounds);
+let bench: Bench;
+
+/** Replaces the bench by a new one, whose journal is open. */
+async function startAnew(bounds: Partial<JournalBounds> = {}): Promise<void> {
+  bench = new Bench(bounds);
   await bench.start();
-  return bench;
 }
 
-async function rejection(bench: Bench, promise: Promise<unknown>): Promise<HoldfastError> {
+beforeEach(() => startAnew());
+
+async function rejection(promise: Promise<unknown>): Promise<HoldfastError> {
   return bench.clock.wait(
     promise.then(
       () => expect.fail('was expected to fail'),
@@ -146,7 +150,6 @@ async function rejection(bench: Bench, promise: Promise<unknown>): Promise<Holdf
 
 describe('group commit', () => {
   it('calls back only after the sync, and shares one sync among what collects meanwhile', async () => {
-    const bench = await started();
     const before = bench.disk.syncs;
     const done: string[] = [];
     bench.put('first', () => done.push('first'));
@@ -162,7 +165,6 @@ describe('group commit', () => {
   });
 
   it('writes lazy entries with the next batch, at the close, or after a second', async () => {
-    const bench = await started();
     bench.journal.appendLazily(bytes('lazy=1'));
     bench.clock.advance(100);
     const before = bench.disk.syncs;
@@ -190,7 +192,6 @@ describe('group commit', () => {
   });
 
   it('gives every opening a new incarnation and keeps the rest of the superblock', async () => {
-    const bench = await started();
     const first = bench.journal.superblock.state;
     await bench.clock.wait(bench.journal.superblock.update({ longestLeaseMs: 7000 }));
     bench.disk.cutPower('lose');
@@ -202,7 +203,6 @@ describe('group commit', () => {
   });
 
   it('a new store does not begin with the numbers of the one that it replaces', async () => {
-    const bench = await started();
     const first = bench.journal.superblock.state;
     bench.disk.files.clear();
     bench.disk.cutPower('lose');
@@ -218,7 +218,7 @@ describe('loss of power', () => {
     await fc.assert(
       fc.asyncProperty(fc.integer(), fc.integer({ min: 0, max: 40 }), async (seed, appends) => {
         const random = new SeededRandom(seed);
-        const bench = await started({
+        await startAnew({
           compactionBytes: 4096,
           compactionFactor: 2,
           batchBytes: 600,
@@ -240,7 +240,7 @@ describe('loss of power', () => {
 
   it('is readable when the power goes at any byte of any file, also while it is being opened', async () => {
     // One run counts the bytes that are written in all. Then there is one run per power cut, at each byte.
-    const life = async (bench: Bench): Promise<void> => {
+    const life = async (): Promise<void> => {
       if (!(await bench.tryStart())) return;
       for (let index = 0; index < 14 && !bench.disk.isOff; index += 1) {
         bench.put(`k${index % 3}`);
@@ -249,23 +249,23 @@ describe('loss of power', () => {
       }
     };
     const bounds = { compactionBytes: 2048, compactionFactor: 1 };
-    const measure = new Bench(bounds);
+    bench = new Bench(bounds);
     const cuts: number[] = [];
-    measure.disk.fault = ({ kind, file, bytes }) => {
+    bench.disk.fault = ({ kind, file, bytes }) => {
       // The rest of a superblock's block is padding.
       const end = kind === 'write' ? Math.min(bytes, file.includes('superblock') ? 520 : bytes) : 0;
       for (let at = 0; at < end; at += at % 512 < 48 ? 1 : 29) {
-        cuts.push(measure.disk.writtenBytes + at);
+        cuts.push(bench.disk.writtenBytes + at);
       }
       return null;
     };
-    await life(measure);
-    expect(measure.journal.superblock.state.journalGeneration).toBeGreaterThan(2);
+    await life();
+    expect(bench.journal.superblock.state.journalGeneration).toBeGreaterThan(2);
     // Seven shares no factor with the moduli below, so the sample has each kind of loss.
     for (const cut of cuts.filter((_, index) => isLongRun || index % 7 === 0)) {
-      const bench = new Bench(bounds);
+      bench = new Bench(bounds);
       bench.disk.cutPowerAfter(cut);
-      await life(bench);
+      await life();
       bench.disk.cutPower(cut % 2 === 0 ? 'keep' : new SeededRandom(cut));
       // The power fails once more during the recovery.
       bench.disk.cutPowerAfter(cut % 1400);
@@ -279,7 +279,6 @@ describe('loss of power', () => {
   });
 
   it('drops a torn end, says where, and wipes it', async () => {
-    const bench = await started();
     await bench.putAll(4);
     const size = bench.disk.bytesOf(bench.current()).length;
     for (let index = 0; index < 60; index += 1) bench.put(`long-key-number-${index}`);
@@ -297,12 +296,11 @@ describe('loss of power', () => {
 
 describe('damage', () => {
   it('is told from a torn end: file, offset and number of the batch', async () => {
-    const bench = await started();
     await bench.putAll(10);
     for (const offset of [3 * 512 + 4, 3 * 512 + 30, 3 * 512 + 35]) {
       bench.disk.cutPower('lose');
       bench.disk.damage(bench.current(), offset);
-      const error = await rejection(bench, bench.open());
+      const error = await rejection(bench.open());
       expect(isError(error, 'store-damaged')).toBe(true);
       expect(error.message).toContain(bench.current());
       expect(error.message).toContain('byte 1536');
@@ -312,7 +310,6 @@ describe('damage', () => {
   });
 
   it('is noticed even where only a torn batch follows, by its header', async () => {
-    const bench = await started();
     await bench.putAll(2);
     for (let index = 0; index < 200; index += 1) bench.put(`long-key-number-${index}`);
     await bench.clock.run(0.6);
@@ -320,21 +317,20 @@ describe('damage', () => {
     bench.clock.advance(5);
     bench.disk.cutPower('keep');
     bench.disk.damage(bench.current(), 2 * 512 + 33);
-    expect((await rejection(bench, bench.open())).code).toBe('store-damaged');
+    expect((await rejection(bench.open())).code).toBe('store-damaged');
   });
 
   it('of the last batch is noticed after an orderly end', async () => {
-    const bench = await started();
     await bench.putAll(3);
     await bench.clock.wait(bench.journal.close());
     bench.disk.damage(bench.current(), 2 * 512 + 33);
-    expect((await rejection(bench, bench.open())).message).toContain('batch 3 ');
+    expect((await rejection(bench.open())).message).toContain('batch 3 ');
   });
 
   it('of any single byte never makes the journal serve what was not acknowledged as such', async () => {
     await fc.assert(
       fc.asyncProperty(fc.nat(), fc.integer({ min: 1, max: 255 }), async (position, mask) => {
-        const bench = await started();
+        await startAnew();
         await bench.putAll(8);
         bench.disk.cutPower('lose');
         const name = bench.current();
@@ -359,7 +355,6 @@ describe('damage', () => {
   });
 
   it.each(slots)('of the place of %s is mended by the next start', async (copy) => {
-    const bench = await started();
     await bench.putAll(2);
     bench.disk.cutPower('lose');
     let isBad = true;
@@ -380,7 +375,7 @@ describe('damage', () => {
       for (const copy of slots) {
         // What a start adds to the incarnation is random, so it may be greater by luck.
         for (let times = 0; times < 5; times += 1) {
-          const bench = new Bench();
+          bench = new Bench();
           for (let start = 0; start < starts + times; start += 1) {
             await bench.start();
             await bench.putAll(2);
@@ -393,18 +388,18 @@ describe('damage', () => {
           expect(bench.journal.superblock.state.incarnation).toBeGreaterThan(incarnation);
         }
       }
-      const bench = await started();
+      await startAnew();
       bench.disk.cutPower('lose');
       bench.disk.damage(`${folder}/superblock.a`, 20);
       bench.disk.damage(`${folder}/superblock.b`, 20);
-      expect((await rejection(bench, bench.open())).code).toBe('store-damaged');
+      expect((await rejection(bench.open())).code).toBe('store-damaged');
     },
   );
 
   it.each(['a', 'b'])(
     'of superblock copy %s is survived after the journal was compacted',
     async (copy) => {
-      const bench = await started({ compactionBytes: 4096 });
+      await startAnew({ compactionBytes: 4096 });
       await bench.putAll(100);
       expect(bench.journal.superblock.state.journalGeneration).toBeGreaterThan(2);
       await bench.clock.run(100);
@@ -416,7 +411,6 @@ describe('damage', () => {
   );
 
   it('does not count a store that was emptied in use: the next start creates a new one', async () => {
-    const bench = await started();
     await bench.putAll(2);
     const { store } = bench.journal.superblock.state;
     bench.disk.files.clear();
@@ -438,7 +432,6 @@ describe('damage', () => {
   });
 
   it('refuses everything once it is found to be removed', async () => {
-    const bench = await started();
     await bench.putAll(2);
     await bench.clock.wait(bench.journal.assertExists());
     bench.disk.files.clear();
@@ -448,7 +441,7 @@ describe('damage', () => {
   });
 
   it('finds out that it was removed also where a compaction has come first', async () => {
-    const bench = await started({ compactionBytes: 2048, compactionFactor: 1 });
+    await startAnew({ compactionBytes: 2048, compactionFactor: 1 });
     await bench.putAll(2);
     const { disk } = bench;
     disk.files.clear();
@@ -459,21 +452,19 @@ describe('damage', () => {
   });
 
   it('is a journal without superblock, and a superblock without its journal', async () => {
-    const bench = await started();
     await bench.putAll(2);
     bench.disk.cutPower('lose');
     const journal = bench.disk.files.get(bench.current());
     bench.disk.files.delete(bench.current());
-    expect((await rejection(bench, bench.open())).message).toContain('is missing');
+    expect((await rejection(bench.open())).message).toContain('is missing');
     bench.disk.files.clear();
     bench.disk.files.set(bench.current(), journal as NonNullable<typeof journal>);
-    expect((await rejection(bench, bench.open())).code).toBe('store-damaged');
+    expect((await rejection(bench.open())).code).toBe('store-damaged');
   });
 
   it('the store of another host is refused', async () => {
-    const bench = await started();
     bench.disk.cutPower('lose');
-    const error = await rejection(bench, bench.open('host-2'));
+    const error = await rejection(bench.open('host-2'));
     expect(error.code).toBe('bad-request');
     expect(error.message).toContain('belongs to host host-1');
   });
@@ -481,7 +472,6 @@ describe('damage', () => {
 
 describe('a device that fails', () => {
   it('full: refuses, acknowledges nothing of the batch, and goes on when there is space', async () => {
-    const bench = await started();
     await bench.putAll(2);
     bench.disk.capacityBytes = bench.disk.usedBytes + 100;
     const errors: unknown[] = [];
@@ -497,7 +487,7 @@ describe('a device that fails', () => {
 
   it('full by what others wrote: goes on in the space that is its own, and has that again later', async () => {
     const spareBytes = 256 * 1024;
-    const bench = await started({ spareBytes });
+    await startAnew({ spareBytes });
     await bench.clock.run(601_000);
     expect(bench.spareBytes()).toBe(spareBytes);
     bench.disk.capacityBytes = bench.disk.usedBytes;
@@ -512,7 +502,7 @@ describe('a device that fails', () => {
 
   it('full, and takes nothing even in its old place, as Btrfs below a snapshot: opens with the space that is its own', async () => {
     const spareBytes = 1024 * 1024;
-    const bench = await started({ spareBytes });
+    await startAnew({ spareBytes });
     await bench.clock.run(601_000);
     await bench.putAll(2);
     const fullBytes = bench.spareBytes() - 300 * 1024;
@@ -523,7 +513,7 @@ describe('a device that fails', () => {
   });
 
   it('full, and guests wait for space: what it does not need itself of its own stays its own', async () => {
-    const bench = await started({ spareBytes: 256 * 1024 });
+    await startAnew({ spareBytes: 256 * 1024 });
     await bench.clock.run(601_000);
     for (let times = 0; times < 200; times += 1) {
       bench.disk.capacityBytes = bench.disk.usedBytes;
@@ -538,7 +528,7 @@ describe('a device that fails', () => {
   ] as const)(
     '%s while the store is made or opened: told as that, whatever met it',
     async (kind, code) => {
-      const bench = new Bench();
+      bench = new Bench();
       /** Lets each operation of a start fail in turn, until one start needs no more of them. */
       async function startWithFaults(): Promise<number> {
         for (let last = 1; ; last += 1) {
@@ -570,7 +560,7 @@ describe('a device that fails', () => {
   );
 
   it('full during a compaction: the old journal goes on, and the compaction is made later', async () => {
-    const bench = await started({ compactionBytes: 2048, compactionFactor: 1 });
+    await startAnew({ compactionBytes: 2048, compactionFactor: 1 });
     bench.disk.fault = ({ kind, file }) =>
       kind === 'write' && file === journalFile(folder, 2)
         ? new DiskError('full', 'no space')
@@ -582,7 +572,6 @@ describe('a device that fails', () => {
   });
 
   it('a failed sync: everything is refused until the restart, and what was read then is durable', async () => {
-    const bench = await started();
     await bench.putAll(2);
     bench.disk.fault = ({ kind }) =>
       kind === 'sync' ? new DiskError('failed', 'I/O error') : null;
@@ -606,7 +595,7 @@ describe('a device that fails', () => {
 
   it('a failed sync of the superblock leaves one good copy on the disk', async () => {
     for (let failing = 1; failing <= 4; failing += 1) {
-      const bench = await started();
+      await startAnew();
       const first = bench.journal.superblock.state.incarnation;
       await bench.putAll(2);
       let syncs = 0;
@@ -632,7 +621,7 @@ describe('a device that fails', () => {
 
   it('the incarnation never goes back, also if the power goes after a failed sync', async () => {
     for (let cut = 0; cut < 1600; cut += 37) {
-      const bench = await started();
+      await startAnew();
       bench.disk.cutPower('lose');
       await bench.start();
       const second = bench.journal.superblock.state.incarnation;
@@ -655,7 +644,7 @@ describe('a device that fails', () => {
 
 describe('a compaction', () => {
   it('bounds the file, loses no append made meanwhile, and delays none for long', async () => {
-    const bench = await started({
+    await startAnew({
       compactionBytes: 64 * 1024,
       compactionFactor: 2,
       batchBytes: 4096,

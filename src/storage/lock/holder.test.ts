@@ -1,17 +1,10 @@
 // Tests a single holder: which acknowledgements count, what the deadline is, and when it lists a VM as lapsed.
 
 import { beforeEach, describe, expect, it } from 'vitest';
+import { namespaceId as object, vm } from '../../../test/support/records.ts';
 import { SilentLog } from '../../../test/support/silent-log.ts';
 import { VirtualClock } from '../../../test/support/virtual-ports.ts';
-import {
-  epoch,
-  type HostId,
-  hostId,
-  incarnation,
-  objectId,
-  storeId,
-  vmId,
-} from '../../model/ids.ts';
+import { epoch, type HostId, hostId, incarnation, storeId } from '../../model/ids.ts';
 import { noProbe } from '../../ports/probe.ts';
 import { LeaseHolder } from './holder.ts';
 import type { ConfirmAnswer } from './messages.ts';
@@ -20,8 +13,6 @@ const [a, b, c, d] = ['a', 'b', 'c', 'd'].map(hostId) as [HostId, HostId, HostId
 const voting = (...hosts: readonly HostId[]) => ({
   voters: hosts.map((host) => ({ host, store: storeId('s'), joined: 1 })),
 });
-const vm = vmId('vm-1');
-const object = objectId('o');
 let clock: VirtualClock;
 let holder: LeaseHolder;
 let sequence: number;
@@ -97,6 +88,12 @@ function ack(voter: HostId, number = sequence): void {
   holder.acknowledged(voter, message, sentAt.get(number) as number);
 }
 
+/** Two of the three voters acknowledge the last heartbeat. */
+function majorityAcks(): void {
+  ack(a);
+  ack(b);
+}
+
 function take(): void {
   holder.hold(vm, object, epoch(1), voting(a, b, c));
   beat();
@@ -105,8 +102,7 @@ function take(): void {
 /** Takes the lock, and has a majority acknowledge it. */
 function takeWithLease(): void {
   take();
-  ack(a);
-  ack(b);
+  majorityAcks();
 }
 
 describe('a holder', () => {
@@ -132,8 +128,7 @@ describe('a holder', () => {
     voters.set(b, { number: 'b.0', carries: false });
     voters.set(c, null);
     take();
-    ack(a);
-    ack(b);
+    majorityAcks();
     expect(holder.deadline(vm)).toBe(null);
     expect(repairs).toBe(1);
     voters.set(b, { number: 'b.0', carries: true });
@@ -145,8 +140,7 @@ describe('a holder', () => {
   it('asks again, and has nothing written, where the lock is only not durable yet', () => {
     voters.set(b, { number: 'b.0', carries: 'not yet' });
     take();
-    ack(a);
-    ack(b);
+    majorityAcks();
     expect(holder.deadline(vm)).toBe(null);
     voters.set(b, { number: 'b.0', carries: true });
     beat();
@@ -161,8 +155,7 @@ describe('a holder', () => {
     clock.advance(500);
     beat();
     voters.set(b, { number: 'b.1', carries: false }); // it has ended the lock, or restarted
-    ack(a);
-    ack(b);
+    majorityAcks();
     expect(holder.deadline(vm)).toBe(deadline);
     voters.set(b, { number: 'b.1', carries: true }); // a restarted one that carries the lock still
     beat();
@@ -173,8 +166,7 @@ describe('a holder', () => {
   it('does not count a confirmation whose number has changed on its way', () => {
     take();
     held = [];
-    ack(a);
-    ack(b);
+    majorityAcks();
     voters.set(b, { number: 'b.1', carries: true });
     beat();
     ack(b); // with the new number, while the answer of the old one is on its way
@@ -207,8 +199,7 @@ describe('a holder', () => {
       clock.advance(500);
       beat();
       expect(listed).toEqual([vm]);
-      ack(a);
-      ack(b);
+      majorityAcks();
       expect(holder.deadline(vm)).toBe(null);
     }
   });
@@ -223,8 +214,7 @@ describe('a holder', () => {
     expect(listed).toEqual([vm]);
     ack(c, old); // an acknowledgement of before the lapse
     expect(holder.deadline(vm)).toBe(null);
-    ack(a);
-    ack(b); // of a heartbeat that listed it: a majority answers again, no more
+    majorityAcks(); // of a heartbeat that listed it: a majority answers again, no more
     expect(holder.deadline(vm)).toBe(null);
     beat();
     expect(listed).toEqual([]);
@@ -242,11 +232,9 @@ describe('a holder', () => {
     beat();
     expect(listed).toEqual([]);
     const firstPause = stillLater;
-    ack(a);
-    ack(b);
+    majorityAcks();
     beat();
-    ack(a);
-    ack(b);
+    majorityAcks();
     expect(events.at(-1)).toBe('regained');
     clock.advance(3000);
     firstPause();
@@ -262,8 +250,7 @@ describe('a holder', () => {
     clock.advance(3000);
     beat();
     const listing = sequence;
-    ack(a);
-    ack(b);
+    majorityAcks();
     beat();
     ack(c, listing); // late
     ack(a);
@@ -291,8 +278,7 @@ describe('a holder', () => {
     takeWithLease();
     clock.advance(3000);
     beat();
-    ack(a);
-    ack(b);
+    majorityAcks();
     beat();
     expect(listed).toEqual([]);
     clock.advance(4500);
@@ -312,8 +298,7 @@ describe('a holder', () => {
     expect(holder.deadline(vm)).toBe(null);
     beat();
     expect(listed).toEqual([]);
-    ack(a);
-    ack(b);
+    majorityAcks();
     expect(holder.deadline(vm)).toBe(clock.now() + 3000);
   });
 
@@ -337,8 +322,7 @@ describe('a holder', () => {
     clock.advance(500);
     beat();
     expect(listed).toEqual([]);
-    ack(a);
-    ack(b);
+    majorityAcks();
     expect(holder.deadline(vm)).toBe(first);
     expect(holder.isSettled(vm, joint)).toBe(false);
     ack(d);

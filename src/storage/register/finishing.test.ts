@@ -1,7 +1,7 @@
 // Tests on whole hosts what becomes of changes whose proposer died, of creations that were interrupted, and of records
 // that a minority accepted against a lease.
 
-import { describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it } from 'vitest';
 import { h1, h2, h3, h4, h5 } from '../../../test/support/numbered-hosts.ts';
 import {
   object,
@@ -31,12 +31,17 @@ import type { Outcome } from './outcome.ts';
 import { sameLock } from './quorum.ts';
 import { VoterTimeouts } from './timeouts.ts';
 
-const nameAt = (hosts: RegisterCluster, host: HostId) =>
+let hosts: RegisterCluster;
+
+beforeEach(async () => {
+  hosts = await startedCluster();
+});
+
+const nameAt = (host: HostId) =>
   (hosts.registers(host).accepted(object)?.record as NamespaceRecord | undefined)?.name;
 
 describe('finishing', () => {
   it('completes what a dead proposer left, within finishAfterMs and a little', async () => {
-    const hosts = await startedCluster();
     await hosts.create();
     await hosts.clock.run(100);
     // host-4 reaches everybody, but all messages to it are lost: it never learns the outcome.
@@ -51,21 +56,20 @@ describe('finishing', () => {
       [h1, h2, h3].every((host) => hosts.registers(host).openCount === 0),
     );
     expect(hosts.clock.now() - beganMs).toBeLessThan(2 * timings.finishAfterMs + 300);
-    const names = new Set([h1, h2, h3].map((host) => nameAt(hosts, host)));
+    const names = new Set([h1, h2, h3].map(nameAt));
     expect(names.size).toBe(1);
   });
 
   it('finishes at once when the session to the proposer breaks, and at start', async () => {
-    const hosts = await startedCluster();
     await hosts.create();
     await hosts.clock.run(100);
     void hosts.change(h4, (current) => ({ ...current, name: 'x' }));
-    await hosts.clock.until(() => nameAt(hosts, h1) === 'x');
+    await hosts.clock.until(() => nameAt(h1) === 'x');
     for (const host of [h4, h1, h2, h3]) hosts.crash(host);
     for (const host of [h1, h2, h3]) await hosts.startHost(host);
     await hosts.clock.run(2 * timings.finishAfterMs + 500);
     for (const host of [h1, h2, h3]) expect(hosts.registers(host).openCount).toBe(0);
-    expect(new Set([h1, h2, h3].map((host) => nameAt(hosts, host))).size).toBe(1);
+    expect(new Set([h1, h2, h3].map(nameAt)).size).toBe(1);
   });
 
   it('finishes many registers a few at a time, and those that fail ever later', () => {
@@ -118,7 +122,6 @@ describe('finishing', () => {
 
 describe('a creation', () => {
   it('that was broken off gets a tombstone, and can not be completed later', async () => {
-    const hosts = await startedCluster();
     hosts.network.partition([h1, h4], [h2, h3, h5]);
     await hosts.clock.run(10);
     await expect(hosts.create(h4)).rejects.toThrow('inaccessible');
@@ -138,7 +141,6 @@ describe('a creation', () => {
   });
 
   it('that one voter missed reaches it later', async () => {
-    const hosts = await startedCluster();
     hosts.network.partition([h1, h2, h4], [h3]);
     await hosts.clock.run(10);
     await hosts.create(h4);
@@ -155,7 +157,6 @@ describe('a creation', () => {
   });
 
   it('is finished with a voter that missed it, where its maker is gone for good', async () => {
-    const hosts = await startedCluster();
     hosts.network.partition([h1, h2], [h3]);
     await hosts.clock.run(10);
     hosts.create(h1).catch(() => undefined);
@@ -173,7 +174,6 @@ describe('a creation', () => {
   });
 
   it('is not told at a start by who was only asked to join its voters', async () => {
-    const hosts = await startedCluster();
     await hosts.create();
     const { record, ballot } = hosts.registers(h1).accepted(object) as AcceptedState;
     const registers = hosts.registers(h4);
@@ -185,7 +185,7 @@ describe('a creation', () => {
       })),
     );
     registers.learn(record, ballot);
-    expect(nameAt(hosts, h4)).toBe((record as NamespaceRecord).name);
+    expect(nameAt(h4)).toBe((record as NamespaceRecord).name);
     expect(registers.committed()).toEqual([]);
     expect(hosts.registers(h2).committed()).toHaveLength(1);
     registers.learn({ ...record, votersChanged: true }, { ...ballot, counter: 99 });
@@ -193,7 +193,6 @@ describe('a creation', () => {
   });
 
   it('with the voters of another store is refused by these', async () => {
-    const hosts = await startedCluster();
     await hosts.create();
     hosts.crash(h3);
     hosts.disk(h3).files.clear();
@@ -215,7 +214,6 @@ describe('a creation', () => {
 
 describe('a full disk', () => {
   it('of one voter stops nobody, and the voter catches up when it has space', async () => {
-    const hosts = await startedCluster();
     await hosts.create();
     await hosts.clock.run(50);
     hosts.disk(h3).fault = ({ kind }) =>
@@ -226,7 +224,7 @@ describe('a full disk', () => {
     hosts.disk(h3).fault = () => null;
     hosts.append(h4);
     await hosts.clock.run(5000);
-    expect(nameAt(hosts, h3)?.length).toBe(6);
+    expect(nameAt(h3)?.length).toBe(6);
     expect(hosts.registers(h3).accepted(object)?.durable).toBe(true);
   });
 });
@@ -234,6 +232,18 @@ describe('a full disk', () => {
 describe('a lock under a lease', () => {
   const lockA: Lock = { holder: h4, epoch: epoch(1) };
   const lockB: Lock = { holder: h5, epoch: epoch(2) };
+
+  const takeLock = (host: HostId, name: string, lock: Lock) =>
+    hosts.change(host, (current) => ({ ...current, name, lock }));
+  const appendToName = (host: HostId, text: string) =>
+    hosts.clock.wait(hosts.change(host, (current) => ({ ...current, name: current.name + text })));
+
+  /** host-5 dies when only host-3 has accepted its lock. */
+  async function rivalDies(): Promise<void> {
+    void takeLock(h5, 'b', lockB);
+    await hosts.clock.until(() => nameAt(h3) === 'b');
+    hosts.crash(h5);
+  }
 
   /** host-4 is alive and holds the lock, but host-3 does not know that and admits everything. */
   async function held() {
@@ -247,18 +257,16 @@ describe('a lock under a lease', () => {
       },
       learned: () => {},
     });
-    const hosts = await startedCluster({ admission });
+    hosts = await startedCluster({ admission });
     await hosts.create();
-    await hosts.clock.wait(hosts.change(h4, (current) => ({ ...current, name: 'a', lock: lockA })));
+    await hosts.clock.wait(takeLock(h4, 'a', lockA));
     await hosts.clock.run(50);
-    return { hosts, die: () => (alive = false) };
+    return { die: () => (alive = false) };
   }
 
   it('is not lost to a rival that one voter admitted, and the rival hears a definite no', async () => {
-    const { hosts } = await held();
-    const outcome = await hosts.clock.wait(
-      hosts.change(h5, (current) => ({ ...current, name: 'b', lock: lockB })),
-    );
+    await held();
+    const outcome = await hosts.clock.wait(takeLock(h5, 'b', lockB));
     expect(outcome).toMatchObject({
       status: 'failed',
       error: { code: 'lock-held' },
@@ -274,40 +282,26 @@ describe('a lock under a lease', () => {
   });
 
   it('goes on for its holder, for others and for readers while a dead rival’s record lies about', async () => {
-    const { hosts } = await held();
-    void hosts.change(h5, (current) => ({ ...current, name: 'b', lock: lockB }));
-    await hosts.clock.until(() => nameAt(hosts, h3) === 'b');
-    hosts.crash(h5);
-    const mine = await hosts.clock.wait(
-      hosts.change(h4, (current) => ({ ...current, name: `${current.name}4` })),
-    );
+    await held();
+    await rivalDies();
+    const mine = await appendToName(h4, '4');
     expect(mine).toMatchObject({ status: 'committed', record: { name: 'a4', lock: lockA } });
-    const others = await hosts.clock.wait(
-      hosts.change(h1, (current) => ({ ...current, name: `${current.name}1` })),
-    );
+    const others = await appendToName(h1, '1');
     expect(others).toMatchObject({ status: 'committed', record: { name: 'a41', lock: lockA } });
     hosts.read(h2);
     await hosts.clock.run(5000);
     expect(hosts.history.at(-1)?.name).toBe('host-2 reads a41');
-    for (const host of [h1, h2, h3]) expect(nameAt(hosts, host)).toBe('a41');
+    for (const host of [h1, h2, h3]) expect(nameAt(host)).toBe('a41');
   });
 
   it('is finished by nobody against the lease, and by anybody after it', async () => {
-    const { hosts, die } = await held();
-    void hosts.change(h5, (current) => ({ ...current, name: 'b', lock: lockB }));
-    await hosts.clock.until(() => nameAt(hosts, h3) === 'b');
-    hosts.crash(h5);
+    const { die } = await held();
+    await rivalDies();
     await hosts.clock.run(10_000);
-    expect(nameAt(hosts, h1)).toBe('a');
-    expect(nameAt(hosts, h3)).toBe('a');
+    expect(nameAt(h1)).toBe('a');
+    expect(nameAt(h3)).toBe('a');
     die();
-    const taken = await hosts.clock.wait(
-      hosts.change(h1, (current) => ({
-        ...current,
-        name: 'c',
-        lock: { holder: h1, epoch: epoch(3) },
-      })),
-    );
+    const taken = await hosts.clock.wait(takeLock(h1, 'c', { holder: h1, epoch: epoch(3) }));
     expect(taken.status).toBe('committed');
   });
 });
