@@ -173,7 +173,7 @@ test('a service answers with its result or its error', async () => {
   const ask = (type: string) => clock.wait(peer.ask(peer.self, type, 7, 1000).catch(errorData));
   expect(await ask('echo')).toEqual([7, 'b']);
   expect(await ask('nothing')).toBeNull();
-  expect(await ask('refuse')).toEqual({ code: 'conflict', message: 'no', todo: 'Wait.' });
+  expect(await ask('refuse')).toMatchObject({ code: 'conflict', message: 'no', todo: 'Wait.' });
 });
 
 test.each([

@@ -3,6 +3,7 @@
 // kernel and QEMU offer: the target hides what the guest did not have, and must have all the rest.
 
 import { createHash } from 'node:crypto';
+import { namesText } from '../../model/text/names-text.ts';
 import { featuresOf, hostModel } from '../devices/cpu.ts';
 import type { StartedMachine } from '../machine-launch.ts';
 import { type QmpClient, type QmpObject, textOf } from '../qmp/qmp.ts';
@@ -51,11 +52,6 @@ export function featuresBeyond(some: readonly string[], others: readonly string[
   return some.filter((feature) => !others.includes(feature) && !ignored.includes(feature));
 }
 
-function listed(features: readonly string[]): string {
-  const more = features.length - featuresShown;
-  return features.slice(0, featuresShown).join(', ') + (more > 0 ? ` and ${more} more` : '');
-}
-
 /** Why a guest that had `former` cannot continue with the processor that it has on `host`; null if it can. */
 export function cpuMismatch(former: CpuFacts, now: CpuFacts, host: string): string | null {
   if (former.cpuVendor !== undefined && former.cpuVendor !== now.cpuVendor) {
@@ -76,7 +72,9 @@ function hostCpuMismatch(former: CpuFacts, now: CpuFacts): string | null {
     return `has a processor of ${has.generation} instead of ${had.generation}`;
   }
   const lost = featuresBeyond(had.features, has.features);
-  if (lost.length > 0) return `lacks the CPU flags ${listed(lost)}`;
+  if (lost.length > 0) return `lacks the CPU flags ${namesText(lost, featuresShown)}`;
   const gained = featuresBeyond(has.features, had.features);
-  return gained.length === 0 ? null : `cannot hide the CPU flags ${listed(gained)}`;
+  return gained.length === 0
+    ? null
+    : `cannot hide the CPU flags ${namesText(gained, featuresShown)}`;
 }

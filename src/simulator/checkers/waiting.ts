@@ -2,6 +2,7 @@
 // reason would wait forever.
 
 import type { HostId, VmId } from '../../model/ids.ts';
+import { sum } from '../../model/primitives/totals.ts';
 import { objectDisks } from '../../model/vm/vm.ts';
 import type { World } from '../world/world.ts';
 import { canUseCeph, type Reachability, type Working } from './reachability.ts';
@@ -79,10 +80,7 @@ function hasRoom({ options }: Seen, { machine, host }: Working, vm: VmId): boole
   if (size === undefined) return false;
   const vms = host.manager.vms();
   const spec = vms.find((one) => one.id === vm)?.spec;
-  const usedBytes = vms.reduce(
-    (sum, one) => sum + (machine.guests.has(one.id) ? one.spec.memoryBytes : 0),
-    0,
-  );
+  const usedBytes = sum(vms.map((one) => (machine.guests.has(one.id) ? one.spec.memoryBytes : 0)));
   if (spec === undefined || spec.cpus > size.cpus) return false;
   return spec.memoryBytes <= size.memoryBytes - usedBytes;
 }

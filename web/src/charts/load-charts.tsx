@@ -1,5 +1,6 @@
 // The charts of a VM or a host, and the choice of their range, which holds for all pages.
 
+import { namesText } from '../../../src/model/text/names-text.ts';
 import './charts.css';
 import { signal } from '@preact/signals';
 import {
@@ -10,7 +11,6 @@ import {
 import type { VmStatsReply } from '../../../src/schema/monitoring/stats.ts';
 import { type Resource, useResource } from '../api/resource.ts';
 import { Loaded } from '../components/states.tsx';
-import { fewNames } from '../picture/scene-text.ts';
 import { Chart, kindsFor } from './chart.tsx';
 
 const labels: Readonly<Record<LoadRange, string>> = { hour: 'Hour', day: 'Day', month: 'Month' };
@@ -33,7 +33,7 @@ function Charts(props: {
       <div class="row chart-ranges" role="group" aria-label="Range of the charts">
         <h2>{props.title}</h2>
         {unreachable.length > 0 && (
-          <small class="muted">Without its time on {fewNames(unreachable)}: no answer</small>
+          <small class="muted">Without its time on {namesText(unreachable)}: no answer</small>
         )}
         {loadRangeNames.map((name) => (
           <button

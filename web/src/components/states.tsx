@@ -90,6 +90,15 @@ export function FindingAdvice({ advice: { text, command, action } }: { advice: A
   );
 }
 
+export function AdviceList({ actions }: { actions: readonly AdviceReply[] }) {
+  const items = actions.map((advice) => (
+    <li key={advice.text}>
+      <FindingAdvice advice={advice} />
+    </li>
+  ));
+  return items.length > 0 && <ul aria-label="What you can do">{items}</ul>;
+}
+
 export function ErrorState({ error }: { error: ApiError }) {
   return (
     <Alert title={error.message}>

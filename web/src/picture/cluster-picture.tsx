@@ -3,6 +3,7 @@
 
 import { Crown, Eye } from 'lucide-preact';
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { namesText } from '../../../src/model/text/names-text.ts';
 import { path } from '../api/client.ts';
 import { Badge } from '../components/badge.tsx';
 import { type Column, Table } from '../components/table.tsx';
@@ -11,7 +12,7 @@ import { layOut } from './layout.ts';
 import './picture.css';
 import { Rails } from './rails.tsx';
 import { type Scene, type SceneHost, vmsByHost } from './scene.ts';
-import { fewNames, hostLabel, networkLabels, networkText, placeText } from './scene-text.ts';
+import { hostLabel, networkLabels, networkText, placeText } from './scene-text.ts';
 
 const maxWaiting = 12;
 const networks = ['ha', 'storage'] as const;
@@ -169,7 +170,7 @@ function SceneTable({ scene }: { scene: Scene }) {
     {
       header: 'VMs',
       cell: (host) =>
-        fewNames(
+        namesText(
           (vms.get(host.name) ?? []).map(({ name, state }) =>
             state === 'running' ? name : `${name} (${state})`,
           ),

@@ -1,5 +1,6 @@
 // A scene in words: the labels of the picture, and its text equivalent.
 
+import { namesText } from '../../../src/model/text/names-text.ts';
 import type { NetworkName, Scene, SceneHost } from './scene.ts';
 
 export const networkLabels = { ha: 'HA', storage: 'Storage' } as const;
@@ -47,11 +48,6 @@ export function hostLabel(scene: Scene, host: SceneHost): HostLabel {
   return { text: host.isWitness ? 'Witness' : 'Connected', tone: 'good' };
 }
 
-export function fewNames(names: readonly string[], most = 8): string {
-  const shown = names.slice(0, most).join(', ');
-  return names.length > most ? `${shown} and ${names.length - most} more` : shown;
-}
-
 export function networkText(scene: Scene, network: NetworkName): string {
   const { partitions, brokenLinks, unknown } = scene[network];
   const withMaster = (group: readonly string[]) => {
@@ -64,7 +60,7 @@ export function networkText(scene: Scene, network: NetworkName): string {
   const [first = []] = partitions;
   const sentences: string[] = [];
   if (partitions.length > 1) {
-    const groups = partitions.map((group) => fewNames(group) + withMaster(group));
+    const groups = partitions.map((group) => namesText(group) + withMaster(group));
     sentences.push(`Split into ${partitions.length} partitions: ${groups.join('; ')}.`);
   } else if (first.length === 1) {
     sentences.push(`Only ${first[0]} is on it${withMaster(first)}.`);
@@ -75,13 +71,13 @@ export function networkText(scene: Scene, network: NetworkName): string {
   }
   if (brokenLinks.length > 0) {
     sentences.push(
-      `No link between ${fewNames(
+      `No link between ${namesText(
         brokenLinks.map((pair) => pair.join(' and ')),
         4,
       )}.`,
     );
   }
-  if (unknown.length > 0) sentences.push(`Not seen: ${fewNames(unknown)}.`);
+  if (unknown.length > 0) sentences.push(`Not seen: ${namesText(unknown)}.`);
   return sentences.join(' ');
 }
 

@@ -2,6 +2,7 @@
 // those in between are still there, and from a run's last event until its daemon was last known to be alive.
 
 import type { HistoryEvent } from '../../../model/monitoring/history.ts';
+import { sum } from '../../../model/primitives/totals.ts';
 import type { Stretch } from '../messages.ts';
 
 export interface Span {
@@ -37,10 +38,7 @@ export function joinStretches(stretches: readonly Stretch[]): Stretch[] {
 }
 
 export function overlapMs(spans: readonly Span[], { from, to }: Span): number {
-  return spans.reduce(
-    (sum, it) => sum + Math.max(0, Math.min(to, it.to) - Math.max(from, it.from)),
-    0,
-  );
+  return sum(spans.map((it) => Math.max(0, Math.min(to, it.to) - Math.max(from, it.from))));
 }
 
 export class Coverage {

@@ -49,6 +49,7 @@ export interface Device {
     operation: DiskOperation,
     done: (error: DiskError | null) => void,
   ): void;
+  nextData(file: StoredFile, offset: number): number;
   admitWrite(file: StoredFile, name: string, offset: number, bytes: Uint8Array): Uint8Array;
   admitResize(file: StoredFile, sizeBytes: number): boolean;
   discarded(file: StoredFile, offset: number, length: number): void;
@@ -172,7 +173,7 @@ class AttachedFile implements DiskFile {
   nextData(offset: number, done: (next: number) => void): void {
     if (!this.#device.reportsHoles) return done(offset);
     this.#perform('seek', offset, 0, (error) =>
-      done(error === null ? this.#file.content.nextData(offset) : offset),
+      done(error === null ? this.#device.nextData(this.#file, offset) : offset),
     );
   }
 

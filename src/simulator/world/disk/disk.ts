@@ -368,13 +368,19 @@ export class VirtualDisk implements Device {
     return run === this.#run && !this.isOff;
   }
 
+  nextData(file: StoredFile, offset: number): number {
+    return file.content.nextData(offset);
+  }
+
+  /** How many bytes of a write there is space for. */
+  fitting(file: StoredFile, offset: number, length: number): number {
+    const room = this.isFull ? 0 : Math.max(0, this.capacityBytes - this.#usedBytes);
+    return file.content.fitting(offset, length, room);
+  }
+
   /** Writes as many of the bytes as fit, and returns those. The bytes must not change afterwards. */
   admitWrite(file: StoredFile, name: string, offset: number, bytes: Uint8Array): Uint8Array {
-    const room = this.isFull ? 0 : Math.max(0, this.capacityBytes - this.#usedBytes);
-    const admitted = Math.min(
-      file.content.fitting(offset, bytes.length, room),
-      this.#bytesToPowerCut,
-    );
+    const admitted = Math.min(this.fitting(file, offset, bytes.length), this.#bytesToPowerCut);
     this.#bytesToPowerCut -= admitted;
     this.writtenBytes += admitted;
     const before = file.content.heldBytes;

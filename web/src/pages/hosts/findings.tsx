@@ -1,7 +1,7 @@
 // The answer of `host why`: each finding with its evidence, what happens next, and what a person can do.
 
 import type { HostExplanationReply } from '../../../../src/schema/monitoring/why.ts';
-import { FindingAdvice, Notice, Paragraph, Paragraphs } from '../../components/states.tsx';
+import { AdviceList, Notice, Paragraph, Paragraphs } from '../../components/states.tsx';
 import { formatTime } from '../../format.ts';
 
 export function Findings({ explanation }: { explanation: HostExplanationReply }) {
@@ -15,15 +15,7 @@ export function Findings({ explanation }: { explanation: HostExplanationReply })
         <Paragraphs texts={details} />
         {since !== null && <p>Since {formatTime(since)}.</p>}
         {next !== null && <Paragraph text={next} />}
-        {actions.length > 0 && (
-          <ul>
-            {actions.map((action) => (
-              <li key={action.text}>
-                <FindingAdvice advice={action} />
-              </li>
-            ))}
-          </ul>
-        )}
+        <AdviceList actions={actions} />
       </Notice>
     );
   });

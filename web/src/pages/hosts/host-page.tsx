@@ -3,6 +3,7 @@
 import { ScrollText, Server } from 'lucide-preact';
 import { useRoute } from 'preact-iso';
 import { roundSize } from '../../../../src/model/quantities.ts';
+import { namesText } from '../../../../src/model/text/names-text.ts';
 import type { HostReply } from '../../../../src/schema/cluster/cluster.ts';
 import type { HostExplanationReply } from '../../../../src/schema/monitoring/why.ts';
 import { path } from '../../api/client.ts';
@@ -16,7 +17,6 @@ import { EmptyState, Loaded, Loading } from '../../components/states.tsx';
 import { Usage } from '../../components/usage.tsx';
 import { plural } from '../../format.ts';
 import { memoryByHost } from '../../picture/live-scene.ts';
-import { fewNames } from '../../picture/scene-text.ts';
 import { DrainCard } from './device-drain.tsx';
 import { Devices } from './devices.tsx';
 import { Findings } from './findings.tsx';
@@ -30,7 +30,7 @@ const parent = { label: 'Hosts', href: '/hosts' };
 
 function Contacts({ seenBy, notSeenBy }: HostExplanationReply['haNetwork']) {
   if (notSeenBy.length === 0)
-    return seenBy.length === 0 ? 'No other host is up' : `Seen by ${fewNames(seenBy)}`;
+    return seenBy.length === 0 ? 'No other host is up' : `Seen by ${namesText(seenBy)}`;
   return (
     <>
       {seenBy.length < notSeenBy.length && (
@@ -38,7 +38,7 @@ function Contacts({ seenBy, notSeenBy }: HostExplanationReply['haNetwork']) {
       )}
       {seenBy.length > 0 && (
         <p>
-          Seen by {fewNames(seenBy)}; not by {fewNames(notSeenBy)}
+          Seen by {namesText(seenBy)}; not by {namesText(notSeenBy)}
         </p>
       )}
     </>

@@ -2,6 +2,7 @@
 
 import { Wrench } from 'lucide-preact';
 import { estimateText, lateShutdownText } from '../../../../src/model/ha/evacuation.ts';
+import { namesText } from '../../../../src/model/text/names-text.ts';
 import type { HostReply } from '../../../../src/schema/cluster/cluster.ts';
 import type {
   MaintenanceReply,
@@ -24,7 +25,6 @@ import {
   Sentence,
 } from '../../components/states.tsx';
 import { formatTime, plural } from '../../format.ts';
-import { fewNames } from '../../picture/scene-text.ts';
 
 const progressPollMs = 1000;
 const maxListed = 8;
@@ -77,7 +77,7 @@ function EnterDialog({ host }: { host: string }) {
             <p>
               {found.vms.length === 0
                 ? 'No VM runs on it, and none will be placed there.'
-                : `${plural(found.vms.length, 'VM')} will migrate to other hosts, and return afterwards: ${fewNames(found.vms)}.`}
+                : `${plural(found.vms.length, 'VM')} will migrate to other hosts, and return afterwards: ${namesText(found.vms)}.`}
             </p>
             {status && <Estimate status={status} />}
             {!found.ok && <Blockers host={host} verdict={found} />}
@@ -167,7 +167,7 @@ function Drain({ status }: { status: MaintenanceReply }) {
         items={[
           ...vms.slice(0, maxListed).map((vm) => [vm.name, <Leaving {...vm} />] as const),
           vms.length > maxListed && ['More VMs', vms.length - maxListed],
-          away.length > 0 && ['Will return', fewNames(away)],
+          away.length > 0 && ['Will return', namesText(away)],
           [
             'Its data',
             <>

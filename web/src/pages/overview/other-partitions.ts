@@ -1,9 +1,9 @@
 // The master keeps a VM that runs in another HA partition on its wait list, in case that VM fails. It is not down.
 
 import { action, advise } from '../../../../src/model/facts/action.ts';
+import { namesText } from '../../../../src/model/text/names-text.ts';
 import { warning } from '../../../../src/model/warnings.ts';
 import type { ClusterReply, WarningReply } from '../../../../src/schema/cluster/cluster.ts';
-import { fewNames } from '../../picture/scene-text.ts';
 
 /** Moves such VMs from the waiting ones to `elsewhere`, and replaces their warnings by one for each host. */
 export function withOtherPartitions(status: Pick<ClusterReply, 'waiting' | 'warnings'>) {
@@ -35,5 +35,5 @@ function byText(waits: ClusterReply['waiting']) {
 }
 
 function namesOf(vms: readonly { name: string }[]): string {
-  return `${vms.length === 1 ? 'VM' : 'VMs'} ${fewNames(vms.map(({ name }) => name))}`;
+  return `${vms.length === 1 ? 'VM' : 'VMs'} ${namesText(vms.map(({ name }) => name))}`;
 }

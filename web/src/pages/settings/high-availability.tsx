@@ -1,6 +1,7 @@
 // Whether HA is armed, and its timing profile.
 
 import { useState } from 'preact/hooks';
+import { namesText } from '../../../../src/model/text/names-text.ts';
 import { call } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { Badge } from '../../components/badge.tsx';
@@ -12,7 +13,6 @@ import { SelectField } from '../../components/fields.tsx';
 import { confirmChange, toastSaved } from '../../components/saved.ts';
 import { LoadedCard } from '../../components/states.tsx';
 import { formatDuration, formatTime } from '../../format.ts';
-import { fewNames } from '../../picture/scene-text.ts';
 import { Timing } from './timing.tsx';
 
 const hourMs = 3_600_000;
@@ -74,7 +74,7 @@ export function HighAvailability() {
             ],
             disarmedSince !== null && ['Since', formatTime(disarmedSince)],
             !armed && ['Arms itself', disarmedUntil === null ? 'Never' : formatTime(disarmedUntil)],
-            waiting.length > 0 && ['Waiting VMs', fewNames(waiting.map(({ name }) => name))],
+            waiting.length > 0 && ['Waiting VMs', namesText(waiting.map(({ name }) => name))],
             ['Timing profile', <Timing profile={timingProfile} />],
           ]}
         />

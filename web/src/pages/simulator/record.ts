@@ -2,6 +2,7 @@
 // state, which no single host sees.
 
 import { partitionsOf } from '../../../../src/model/ha/partitions.ts';
+import { sum } from '../../../../src/model/primitives/totals.ts';
 import { readScenario } from '../../../../src/scenario/read.ts';
 import type { Scenario } from '../../../../src/scenario/scenario.ts';
 import { stepText } from '../../../../src/scenario/steps/steps.ts';
@@ -80,10 +81,7 @@ function sceneOf(world: World, scenario: Scenario): Scene {
     const { name } = machine;
     const status = statuses.get(machine);
     const info = (status ?? all[0])?.hosts.find((host) => host.name === name);
-    const used = vms.reduce(
-      (sum, vm) => sum + (vm.host === name ? (memory.get(vm.name) ?? 0) : 0),
-      0,
-    );
+    const used = sum(vms.map((vm) => (vm.host === name ? (memory.get(vm.name) ?? 0) : 0)));
     const isWitness = machine.member.kind === 'witness';
     const away = !machine.isPowered ? 'down' : machine.isFrozen ? 'stalled' : 'noDaemon';
     return {

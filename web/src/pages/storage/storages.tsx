@@ -1,6 +1,7 @@
 // The places where disks can be: the built-in store and Ceph pools.
 
 import { roundSize } from '../../../../src/model/quantities.ts';
+import { namesText } from '../../../../src/model/text/names-text.ts';
 import type { StorageReply } from '../../../../src/schema/storage/ceph.ts';
 import { call } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
@@ -20,7 +21,6 @@ import { Loaded, Sentence } from '../../components/states.tsx';
 import { toast } from '../../components/toast.tsx';
 import { Usage } from '../../components/usage.tsx';
 import { plural } from '../../format.ts';
-import { fewNames } from '../../picture/scene-text.ts';
 
 const states = {
   ok: ['Available', 'good'],
@@ -132,7 +132,7 @@ function StorageCard({ storage }: { storage: StorageReply }) {
               />,
             ],
           ['Disks', `${storage.disks}, with ${roundSize(storage.provisionedBytes)} provisioned`],
-          vms.length > 0 && ['VMs', fewNames(vms)],
+          vms.length > 0 && ['VMs', namesText(vms)],
           [
             'Hosts',
             <>

@@ -15,7 +15,7 @@ import { badge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
 import { Card, Facts } from '../../components/card.tsx';
 import { Progress } from '../../components/progress.tsx';
-import { FindingAdvice, Loaded, Notice, Paragraph, Sentence } from '../../components/states.tsx';
+import { AdviceList, Loaded, Notice, Paragraph, Sentence } from '../../components/states.tsx';
 import { ActiveTasks } from '../../components/task-state.tsx';
 import { formatTime, plural } from '../../format.ts';
 import { LastBackup, LastTested } from '../backups/backup-ages.tsx';
@@ -58,15 +58,7 @@ function Why({ why }: { why: VmExplanationReply }) {
                     Next: <Sentence text={next} />
                   </p>
                 )}
-                {actions.length > 0 && (
-                  <ul aria-label="What you can do">
-                    {actions.map((action) => (
-                      <li key={action.text}>
-                        <FindingAdvice advice={action} />
-                      </li>
-                    ))}
-                  </ul>
-                )}
+                <AdviceList actions={actions} />
               </div>
             ))}
           </div>
