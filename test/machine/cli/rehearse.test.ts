@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import type { RehearsedCase } from '../../../src/model/ha/rehearsal.ts';
 import { hostId } from '../../../src/model/ids.ts';
 import { inOwnTurn, settlePromises } from '../../../src/platform/promises.ts';
@@ -12,6 +12,9 @@ import { rehearse } from '../../../src/simulator/rehearsal/rehearse.ts';
 import { play } from '../../../src/simulator/run/script.ts';
 import { Cluster, GiB, MiB } from '../../support/cluster.ts';
 import { type Served, served } from './served-cluster.ts';
+
+// Like the tests on virtual time, these only compute, so their limit is one for an endless loop.
+vi.setConfig({ testTimeout: 600_000 });
 
 const single = { policy: 'single', objectHosts: { disk0: [hostId('host-2')] } };
 
