@@ -46,21 +46,23 @@ export function exchange(
     let connected = false;
     const call = begin(socketPath, sent);
     if (condition !== undefined) call.setHeader('if-match', condition.etag);
-    const timer = setTimeout(
-      () => call.destroy(new Error(`no answer within ${timeoutMs / 1000} s`)),
-      timeoutMs,
-    );
+    // In ten parts, so that a stall of this process, in which it could read no reply, uses up only one.
+    let parts = 0;
+    const timer = setInterval(() => {
+      parts += 1;
+      if (parts === 10) call.destroy(new Error(`no answer within ${timeoutMs / 1000} s`));
+    }, timeoutMs / 10);
     const fail = (error: NodeJS.ErrnoException): void => {
-      clearTimeout(timer);
+      clearInterval(timer);
       reject(new NoAnswer(error, connected));
     };
     call.once('socket', (socket) => socket.once('connect', () => (connected = true)));
     call.once('error', fail);
-    call.on('information', () => timer.refresh());
+    call.on('information', () => (parts = 0));
     call.once('response', (response) => {
       if (condition !== undefined) condition.etag = response.headers.etag ?? condition.etag;
       readText(response).then((answer) => {
-        clearTimeout(timer);
+        clearInterval(timer);
         try {
           resolve(parseReply(response.statusCode ?? 0, answer));
         } catch (error) {

@@ -359,6 +359,12 @@ describe('the client', () => {
     silent.close();
   });
 
+  it('does not take a stall of its own process for the silence of the host', async () => {
+    const asked = createClient([socketPath], { questionTimeoutMs: 2000 }).cluster();
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2100);
+    expect((await asked).cluster).toBe('virtual');
+  });
+
   it('says why nobody answers', async () => {
     const client = createClient([join(folder, 'missing.sock')]);
     await expect(client.vms()).rejects.toMatchObject({

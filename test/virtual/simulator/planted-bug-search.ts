@@ -120,7 +120,7 @@ function checkOut(copy: string) {
 
 const vitest = ['node_modules/vitest/vitest.mjs', 'run', '--project'];
 
-/** Only a failed expectation counts. A patch that merely throws proves nothing. */
+/** Only a failed expectation or one of the bug's invariants counts. A patch that merely throws proves nothing. */
 async function runFailingTest(
   copy: string,
   bug: PlantedBug,
@@ -131,7 +131,8 @@ async function runFailingTest(
   writeFileSync(source, plant(bug, readFileSync(source, 'utf8')));
   const failure = await node(...vitest, 'virtual', file, '-t', title).then(() => '', String);
   if (failure === '') return null;
-  if (!failure.includes('AssertionError')) throw new Error(failure);
+  const signs = ['AssertionError', ...bug.foundBy.map((name) => `Invariant ${name} violated`)];
+  if (!signs.some((sign) => failure.includes(sign))) throw new Error(failure);
   return { seed: 0, invariant: `the test "${title}"`, text: `in ${file}` };
 }
 

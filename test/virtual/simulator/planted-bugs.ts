@@ -345,6 +345,10 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     find: 'return age <= (known?.[1] ?? beforeThem);',
     replace: 'return known !== null;',
     foundBy: [...durability, ...consensus],
+    failingTest: {
+      file: 'test/virtual/cluster/devices/rolled-back-device.test.ts',
+      title: 'is found out after all hosts were off',
+    },
   },
   {
     name: 'ids of dropped tombstones are not kept',
@@ -353,6 +357,10 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     find: 'this.#ids.add(object);',
     replace: 'if (this.#ids.size === 0) return false;',
     foundBy: consensus,
+    failingTest: {
+      file: 'src/storage/directory/forgotten.test.ts',
+      title: 'is refused after all hosts have lost power',
+    },
   },
   {
     name: 'not the newest of what a majority has accepted',

@@ -1,5 +1,6 @@
 // What the connected hosts have, and how much of it the VMs take.
 
+import { sum } from '../../../../src/model/primitives/totals.ts';
 import type { ClusterReply, HostReply } from '../../../../src/schema/cluster/cluster.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { useResource } from '../../api/resource.ts';
@@ -9,9 +10,6 @@ import { Usage } from '../../components/usage.tsx';
 import { plural } from '../../format.ts';
 import { memoryByHost } from '../../picture/live-scene.ts';
 import { isConnected } from '../hosts/host-state.tsx';
-
-const sum = <Item,>(items: readonly Item[], of: (item: Item) => number) =>
-  items.reduce((total, item) => total + of(item), 0);
 
 export function Capacity({ status, vms }: { status: ClusterReply; vms: readonly VmReply[] }) {
   const admission = useResource('GET /v1/cluster/admission', {
@@ -24,7 +22,8 @@ export function Capacity({ status, vms }: { status: ClusterReply; vms: readonly 
   const stores = status.hosts.filter(({ storage }) => storage === 'reachable');
   const usedDisk = ({ diskTotalBytes = 0, diskFreeBytes = 0 }: HostReply) =>
     diskTotalBytes - diskFreeBytes;
-  const [vcpus, cpus] = [sum(placed, (vm) => vm.spec.cpus), sum(hosts, (host) => host.cpus)];
+  const vcpus = sum(placed.map((vm) => vm.spec.cpus));
+  const cpus = sum(hosts.map((host) => host.cpus));
   const reserve = admission?.reserve;
   return (
     <Card title="Capacity" actions={<a href="/settings">Settings</a>}>
@@ -35,8 +34,8 @@ export function Capacity({ status, vms }: { status: ClusterReply; vms: readonly 
               'Memory',
               <Usage
                 label="Memory of VMs"
-                usedBytes={sum([...memoryByHost(placed, hosts)], ([, bytes]) => bytes)}
-                totalBytes={sum(hosts, (host) => host.memoryBytes)}
+                usedBytes={sum([...memoryByHost(placed, hosts).values()])}
+                totalBytes={sum(hosts.map((host) => host.memoryBytes))}
               />,
             ],
             [
@@ -51,8 +50,8 @@ export function Capacity({ status, vms }: { status: ClusterReply; vms: readonly 
               'Devices',
               <Usage
                 label="Used space on devices"
-                usedBytes={sum(stores, usedDisk)}
-                totalBytes={sum(stores, (host) => host.diskTotalBytes ?? 0)}
+                usedBytes={sum(stores.map(usedDisk))}
+                totalBytes={sum(stores.map((host) => host.diskTotalBytes ?? 0))}
               />,
             ],
             admission !== undefined && [
