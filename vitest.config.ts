@@ -63,9 +63,10 @@ export default defineConfig({
           isolate: false,
           // Nearly all that a simulation allocates is garbage at once, and every core has its own worker.
           execArgv: ['--max-semi-space-size=64', '--no-parallel-scavenge'],
-          // Nothing here waits for real time, so only an endless loop times out, however busy the machine is.
-          testTimeout: 10 * MINUTE_MS,
-          hookTimeout: 10 * MINUTE_MS,
+          // Nothing here waits for real time, and `make test` lets these tests starve while the others need the CPUs.
+          // So they have no limit of their own, and that of the whole step ends an endless loop.
+          testTimeout: 0,
+          hookTimeout: 0,
         },
       },
       {

@@ -33,7 +33,7 @@ it('copies a disk from Ceph to the store and back, and only its data', async () 
   expect(manager.vm('a').spec.disks).toMatchObject([{ policy: { failuresToTolerate: 1 } }]);
   expect((await ended(begin({ name: 'b', storage }, 'host-3', 'a'))).error).toBeNull();
   const [source, copy] = [imageOf('web'), imageOf('b')];
-  expect(Buffer.compare(source.read(0, 16 * MiB), copy.read(0, 16 * MiB))).toBe(0);
+  expect(Buffer.compare(source.data.bytesAt(0, 16 * MiB), copy.data.bytesAt(0, 16 * MiB))).toBe(0);
   expect(copy.data.heldBytes).toBeLessThanOrEqual(16 * source.data.heldBytes);
 });
 
