@@ -378,6 +378,10 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     find: 'if (!isValid || !isLockedBy(current, ticket.from, ticket.epoch)) {',
     replace: 'if (ticket.serial < 0) {',
     foundBy: ['no-stale-memory'],
+    failingTest: {
+      file: 'test/virtual/cluster/lock-transfer/ticket.test.ts',
+      title: 'is refused after the same daemon has resumed the guest',
+    },
   },
   {
     name: 'lock transfer yields the lock of a guest that is not paused',
