@@ -15,7 +15,7 @@ SUITE :=
 SUITES := $(sort unit e2e debian long $(notdir $(wildcard test/suites/*)))
 BENCHMARKS := $(basename $(notdir $(wildcard bench/*.ts)))
 
-.PHONY: build help setup demo package check test bench lint format golden reference screenshots clean
+.PHONY: build help setup demo package check test bench lint format golden examples reference screenshots clean
 .PHONY: explore fuzz soak planted-bugs crash-test packages node24 minio tofu terraform guest debian-image package-root
 .DELETE_ON_ERROR:
 
@@ -51,6 +51,9 @@ format: node_modules/.stamp ## format the code and sort the imports
 
 golden: node24 node_modules/.stamp ## rewrite the golden logs in scenarios/; read the diff before you commit it
 	@UPDATE_GOLDEN=1 $(TS_NODE) $(VITEST) --project virtual test/virtual/simulator/scenarios.test.ts $(ARGS)
+
+examples: node24 node_modules/.stamp ## rewrite the output of the manual's examples; read the diff before you commit it
+	@UPDATE_GOLDEN=1 $(TS_NODE) $(VITEST) --project 'machine*' $(or $(ARGS),test/machine/manual)
 
 reference: node_modules/.stamp node24 ## generate docs/reference from the code
 	@$(TS_NODE) --no-warnings scripts/reference.ts

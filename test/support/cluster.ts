@@ -33,6 +33,11 @@ export const fastPolicy = { failuresToTolerate: 1, stripes: 1, deviceClass: 'fas
 export interface ClusterOptions {
   readonly hosts: number;
   readonly seed?: number;
+  /** What comes before a host's number in its name; by default `host-`. */
+  readonly hostPrefix?: string;
+  /** The memory of each host, and the size of its main device. */
+  readonly memoryBytes?: number;
+  readonly diskBytes?: number;
   /** Names of the hosts that only vote. */
   readonly witnesses?: readonly string[];
   /** The site of each host, in their order. */
@@ -75,17 +80,18 @@ export class Cluster {
 
   constructor(options: ClusterOptions) {
     if (options.writeIntervalMs !== undefined) this.workload.intervalMs = options.writeIntervalMs;
+    const nameOf = (index: number) => `${options.hostPrefix ?? 'host-'}${index + 1}`;
     this.world = new World({
       seed: options.seed ?? 1,
       hosts: Array.from({ length: options.hosts }, (_, index) => ({
-        name: `host-${index + 1}`,
-        kind: options.witnesses?.includes(`host-${index + 1}`) === true ? 'witness' : 'full',
+        name: nameOf(index),
+        kind: options.witnesses?.includes(nameOf(index)) === true ? 'witness' : 'full',
         site: options.sites?.[index] ?? null,
         drift: 0,
         cpus: options.cpus?.[index] ?? 8,
         ...(options.workers && { workers: options.workers[index] ?? 0 }),
-        memoryBytes: 8 * GiB,
-        diskBytes: 64 * GiB,
+        memoryBytes: options.memoryBytes ?? 8 * GiB,
+        diskBytes: options.diskBytes ?? 64 * GiB,
         devices: options.devices ?? [],
       })),
       networks: 'separate',

@@ -62,7 +62,7 @@ export async function served(cluster = new Cluster({ hosts: 3 }), api: Partial<A
     manager.createVm({
       ...webVm,
       name,
-      hosts: ['host-1', 'host-2', 'host-3'].map(hostId),
+      hosts: cluster.machines.slice(0, 3).map((machine) => machine.name),
       ...more,
     });
   return {
@@ -86,7 +86,7 @@ export async function served(cluster = new Cluster({ hosts: 3 }), api: Partial<A
       await cluster.run(12_000);
     },
     emit: (message: string, more: Partial<ClusterEvent> = {}) => {
-      const { host, name, virtual } = cluster.machine('host-1');
+      const [{ host, name, virtual }] = cluster.machines;
       host?.addEvent({
         at: virtual.wallTimeMs,
         host: name,
@@ -128,7 +128,7 @@ export async function startedManager(
   }
   await cluster.start();
   await cluster.run(1000);
-  return paced(cluster, cluster.machine('host-1').manager);
+  return paced(cluster, cluster.machines[0].manager);
 }
 
 /** Wraps the manager or one of its parts, so that each asynchronous call advances virtual time until it has ended. A test
