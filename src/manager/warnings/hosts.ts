@@ -6,7 +6,6 @@ import { hostSubject } from '../../model/facts/subject.ts';
 import type { HostId } from '../../model/ids.ts';
 import { blackHoleText } from '../../model/link-health.ts';
 import { emptyFirst } from '../../model/monitoring/host-faults.ts';
-import { roundSize } from '../../model/quantities.ts';
 import { scrubProblems, scrubProgressText } from '../../model/text/scrub-text.ts';
 import { hostStateText } from '../../model/text/state-words.ts';
 import { afterDrainFix, unreadableText } from '../../model/text/unreadable-text.ts';
@@ -14,6 +13,7 @@ import { type Warning, warning } from '../../model/warnings.ts';
 import type { DamagedDisk } from '../../storage/api/storage.ts';
 import type { ClusterStatus, HostInfo } from '../replies.ts';
 import { detourWarnings } from './detours.ts';
+import { spaceWarnings } from './device-space.ts';
 import type { Stays } from './networks.ts';
 import { ownerOf } from './unreadable.ts';
 
@@ -115,11 +115,7 @@ function devices(host: HostInfo): Warning[] {
       const fix = advise`Repair or replace it; ${action('GET /v1/hosts', { host: name })} shows its components.`;
       return [warning('device-failed', `${which} has failed: ${device.problem}`, fix)];
     }
-    if (device.fill === 'ok') return [];
-    const state = device.fill === 'full' ? 'full and takes no new objects' : 'nearly full';
-    const text = `${which} is ${state}: ${roundSize(device.freeBytes)} free`;
-    const fix = 'Add a device with `holdfast host add-device`, or remove VMs.';
-    return [warning('device-full', text, fix)];
+    return spaceWarnings(name, device);
   });
 }
 
