@@ -38,10 +38,8 @@ import { createDriveChanges } from './images/drives.ts';
 import { ImageLibrary } from './images/library.ts';
 import type { PlannedDowntime } from './maintenance/planned-downtime.ts';
 import { createMigrations } from './migration/migrations.ts';
-import { EmailNotifications } from './monitoring/email/email-notifications.ts';
 import { LoadStats } from './monitoring/load/stats.ts';
-import { HostMonitoring } from './monitoring/monitoring.ts';
-import { Webhooks } from './monitoring/webhooks.ts';
+import { createObservers } from './monitoring/observers.ts';
 import { Projects } from './projects/projects.ts';
 import { createHaControl } from './settings/ha-control.ts';
 import { createSnapshots } from './snapshots/snapshots.ts';
@@ -160,9 +158,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     tasks: context.tasks,
     why: createExplainer(context),
     stats: new LoadStats(context),
-    monitoring: new HostMonitoring(context, capacity),
-    webhooks: new Webhooks(loggingAs(context, 'webhooks')),
-    email: new EmailNotifications(loggingAs(context, 'email')),
+    ...createObservers(context, capacity, parts.history),
     history: parts.history,
     recoveries: () => ha.recoveries(),
     events: () => events.all(),

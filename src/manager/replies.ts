@@ -16,7 +16,7 @@ export interface VmDetail extends VmInfo {
 }
 
 /** What is optional in the schema is only missing from the replies of older releases. */
-export interface HostInfo extends Required<Omit<HostReply, 'load'>> {
+export interface HostInfo extends Required<Omit<HostReply, 'load' | 'outage'>> {
   readonly name: HostId;
   readonly blackHoles: readonly HostId[];
   readonly detours: readonly HostId[];

@@ -61,7 +61,7 @@ function ofHost(
   ];
 }
 
-function isDown({ state, storage }: HostInfo): boolean {
+export function isDown({ state, storage }: Pick<HostInfo, 'state' | 'storage'>): boolean {
   return (state === 'hostDown' || state === 'unknown') && storage === 'unreachable';
 }
 

@@ -30,6 +30,7 @@ import { CapabilitiesReply } from '../vm/devices.ts';
 import { MigrationSchema } from '../vm/migration.ts';
 import { VmInfoSchema } from '../vm/vm.ts';
 import { HostLoadSchema, ToleranceSchema } from './capacity.ts';
+import { HostOutageSchema } from './outage.ts';
 
 export const HostParamsSchema = closed({
   host: textUpTo(128, 'the name of a host'),
@@ -104,6 +105,9 @@ export const HostInfoSchema = closed({
   ),
   storage: field(Type.Enum(['reachable', 'unreachable', 'failed']), 'The state of its store.'),
   problem: forCluster(textOrNull('What is wrong with it.')),
+  outage: forCluster(
+    field(nullable(HostOutageSchema), 'Null unless the host is down on both networks.'),
+  ),
   maintenance: optional(Type.Boolean(), 'It was put in maintenance.'),
   drain: optional(
     nullable(Type.Enum(['maintenance', 'shutdown', 'clusterShutdown', 'clusterStart'])),

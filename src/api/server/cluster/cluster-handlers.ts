@@ -6,11 +6,7 @@ import type { Handlers } from '../handlers.ts';
 
 export function clusterHandlers(manager: Manager): Handlers<typeof clusterRoutes> {
   return {
-    'GET /v1/cluster': async () => {
-      const { tolerance, warnings } = await manager.capacity.forecast();
-      const status = manager.status();
-      return { ...status, tolerance, warnings: [...status.warnings, ...warnings] };
-    },
+    'GET /v1/cluster': () => manager.health.status(),
     'GET /v1/recoveries': () => manager.recoveries(),
     'GET /v1/cluster/upgrade': () => manager.upgrade.status(),
     'POST /v1/cluster/upgrade/finish': () => manager.upgrade.finish(),

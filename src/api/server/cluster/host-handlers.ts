@@ -26,9 +26,10 @@ export function hostHandlers(
 ): Handlers<typeof hostRoutes> {
   return {
     'GET /v1/hosts': async ({ query }) => {
-      if (query.load !== 'true') return manager.hosts();
+      if (query.load !== 'true') return manager.health.hosts();
       const loads = await manager.capacity.loads();
-      return manager.hosts().map((host) => ({ ...host, load: loads.get(host.name) ?? null }));
+      const hosts = await manager.health.hosts();
+      return hosts.map((host) => ({ ...host, load: loads.get(host.name) ?? null }));
     },
     'POST /v1/hosts/tokens': async () => ({ token: await commands.createToken() }),
     'POST /v1/cluster/ca-key/share': ({ body }) => commands.shareCaKey(body.hosts ?? []),

@@ -107,11 +107,13 @@ function plainHosts(hosts: readonly HostReply[], scope: Scope, vms = ownVms(scop
       ),
     }),
   });
-  return hosts.map(({ problem, load, diskTotalBytes, diskFreeBytes, devices, ...host }) => ({
-    ...host,
-    vms: vms.filter((vm) => vm.host === host.name).length,
-    capabilities: host.capabilities && offered(host.capabilities),
-  }));
+  return hosts.map(
+    ({ problem, outage, load, diskTotalBytes, diskFreeBytes, devices, ...host }) => ({
+      ...host,
+      vms: vms.filter((vm) => vm.host === host.name).length,
+      capabilities: host.capabilities && offered(host.capabilities),
+    }),
+  );
 }
 
 /** They hold for every VM, and tell nothing that a member cannot see in the hosts' states or in `vm why`. */

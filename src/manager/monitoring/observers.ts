@@ -1,0 +1,24 @@
+// The parts of the manager that watch the cluster, and tell people and programs about it.
+
+import type { Capacity } from '../capacity/capacity.ts';
+import { loggingAs } from '../context/host.ts';
+import type { ManagerContext } from '../context/manager.ts';
+import { ClusterHealth } from '../health/health.ts';
+import type { ClusterHistory } from '../history/history.ts';
+import { EmailNotifications } from './email/email-notifications.ts';
+import { HostMonitoring } from './monitoring.ts';
+import { Webhooks } from './webhooks.ts';
+
+export function createObservers(
+  context: ManagerContext,
+  capacity: Capacity,
+  history: ClusterHistory,
+) {
+  const health = new ClusterHealth(context, capacity, history);
+  return {
+    health,
+    monitoring: new HostMonitoring(context, capacity),
+    webhooks: new Webhooks(loggingAs(context, 'webhooks')),
+    email: new EmailNotifications(loggingAs(context, 'email')),
+  };
+}

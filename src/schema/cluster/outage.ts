@@ -1,0 +1,27 @@
+// The schema of what has happened since a host went down.
+
+import { Type } from 'typebox';
+import {
+  closed,
+  field,
+  type Infer,
+  numberOrNull,
+  objects,
+  textOrNull,
+  vmIdAndName,
+} from '../common.ts';
+
+export const HostOutageSchema = closed({
+  since: numberOrNull('Its last heartbeat, in Unix milliseconds; null if that is not known.'),
+  vms: objects('The VMs that ran on it, by name.', {
+    ...vmIdAndName,
+    fate: field(
+      Type.Enum(['restarted', 'restarting', 'waiting', 'failed', 'off', 'unknown']),
+      '`failed`: HA has given up. `off`: it is not protected, so nobody restarts it. `unknown`: its disks are out of reach, and it may run in another part of a split cluster.',
+    ),
+    host: textOrNull('The host on which it runs now.'),
+  }),
+});
+
+export type HostOutage = Infer<typeof HostOutageSchema>;
+export type VmFate = HostOutage['vms'][number]['fate'];
