@@ -5,6 +5,6 @@ import { join } from 'node:path';
 import { referencePages } from './reference/pages.ts';
 
 const folder = join(import.meta.dirname, '../docs/reference');
-mkdirSync(folder, { recursive: true });
+mkdirSync(join(folder, 'api'), { recursive: true });
 for (const [name, page] of Object.entries(referencePages))
   writeFileSync(join(folder, name), page());

@@ -1,66 +1,14 @@
-// docs/reference/api.md: the route table and its schemas.
+// docs/reference/api.md and docs/reference/api/: the route table and its schemas, in a page for each subject.
 
+import { dirname, relative } from 'node:path';
 import { type Route, routeList } from '../../src/api/routes/route-list.ts';
 import type { RouteKey } from '../../src/api/routes/table.ts';
 import { defaultSocket } from '../../src/cli/shell/context.ts';
-import {
-  ApiTokenSchema,
-  IssuedTokenSchema,
-  RevokedTokenSchema,
-  UserChangeSchema,
-} from '../../src/schema/access/access.ts';
-import { ClusterEventSchema, HostInfoSchema } from '../../src/schema/cluster/cluster.ts';
-import { UpgradeStatusSchema } from '../../src/schema/cluster/upgrade.ts';
 import { compileCheck, problemsText } from '../../src/schema/problems.ts';
-import {
-  ComponentSchema,
-  ObjectInfoSchema,
-  ObjectViewSchema,
-} from '../../src/schema/storage/object.ts';
-import { PolicyInfoSchema } from '../../src/schema/storage/storage.ts';
-import { TaskSchema } from '../../src/schema/tasks.ts';
-import { CloudInit, NicReply, NicRequest } from '../../src/schema/vm/devices.ts';
-import { VmDetailSchema, VmInfoSchema, VmSpecSchema } from '../../src/schema/vm/vm.ts';
-import { StoragePolicySchema, VmRequestSchema } from '../../src/schema/vm/vm-request.ts';
-import { keysOf, keyTable, type NamedTypes, nameOf, type Schema, valueTypes } from './keys.ts';
-import { block, code, link, page, table } from './markdown.ts';
-
-const requestTypes: NamedTypes = {
-  'VM request': VmRequestSchema,
-  'Network card': NicRequest,
-  'cloud-init': CloudInit,
-  'Policy settings': StoragePolicySchema,
-};
-
-const replyTypes: NamedTypes = {
-  VM: VmInfoSchema,
-  'VM detail': VmDetailSchema,
-  'VM spec': VmSpecSchema,
-  'Assigned network card': NicReply,
-  Host: HostInfoSchema,
-  Object: ObjectViewSchema,
-  'Named object': ObjectInfoSchema,
-  Component: ComponentSchema,
-  Policy: PolicyInfoSchema,
-  'Upgrade status': UpgradeStatusSchema,
-  'Changed user': UserChangeSchema,
-  'API token': ApiTokenSchema,
-  'New token': IssuedTokenSchema,
-  'Revoked token': RevokedTokenSchema,
-  Task: TaskSchema,
-  Event: ClusterEventSchema,
-};
-
-/** Types that are listed as additions to another. */
-const baseTypes: Readonly<Record<string, string>> = {
-  'VM detail': 'VM',
-  'New token': 'API token',
-  'Revoked token': 'API token',
-  'Named object': 'Object',
-  'Assigned network card': 'Network card',
-};
-
-const named = { ...requestTypes, ...replyTypes };
+import { type ApiSubject, apiSubjects, subjectOf } from './api-subjects.ts';
+import { baseOf, named, typeSection } from './api-types.ts';
+import { keysOf, keyTable, nameOf, type Schema, valueTypes } from './keys.ts';
+import { anchorOf, block, code, link, page, table } from './markdown.ts';
 
 const newVm = { name: 'web', memoryBytes: 2 ** 30, disks: [{ sizeBytes: 20 * 2 ** 30 }] };
 
@@ -221,35 +169,47 @@ function example(route: Route): string {
   return `api ${method} '${path}?${new URLSearchParams({ ...input }).toString()}'`;
 }
 
-/** A link if the schema has a section of its own, otherwise its table. */
-function shape(
-  label: string,
-  schema: Schema | undefined,
-  defaults: 'all' | 'none',
-  prefix = '',
-): string[] {
-  if (schema === undefined || keysOf(schema).length === 0) return [];
-  const name = nameOf(schema, named);
-  if (name !== undefined) return [`${label}: ${prefix}${link(name)}.`];
-  return [
-    `${label}: ${prefix === '' ? '' : `${prefix}these objects.`}`.trim(),
-    keyTable(keysOf(schema, named), { named, defaults }),
-  ];
+/** A request or reply that has fewer rows is repeated, since a link would save little. */
+const minSharedRows = 5;
+
+/** Describes the requests and replies of routes. It links to whatever it has described before. */
+class Shapes {
+  /** For each table, a link to the route that has it. */
+  readonly #tables = new Map<string, string>();
+
+  of(route: Route, label: string, schema: Schema | undefined, list = ''): string[] {
+    if (schema === undefined || keysOf(schema).length === 0) return [];
+    const name = nameOf(schema, named);
+    if (name !== undefined) return [`${label}: ${list}${link(name)}.`];
+    const keys = keysOf(schema, named);
+    const base = label === 'Reply' ? baseOf(keys) : undefined;
+    const hasDefaults = label === 'Query' || (label === 'Body' && route.method !== 'PATCH');
+    const rows = keyTable(base?.added ?? keys, { named, defaults: hasDefaults ? 'all' : 'none' });
+    if (base !== undefined)
+      return [`${label}: ${list}${link(base.name)}, with these keys added:`, rows];
+    const earlier = this.#tables.get(rows);
+    if (earlier !== undefined)
+      return [`${label}: ${list && `${list}objects with `}the same keys as ${earlier}.`];
+    if (keys.length >= minSharedRows)
+      this.#tables.set(rows, `the ${label.toLowerCase()} of ${link(code(route.key))}`);
+    return [`${label}: ${list && `${list}these objects.`}`.trim(), rows];
+  }
 }
 
-function reply({ reply: returns }: Route): string[] {
+function reply(route: Route, shapes: Shapes): string[] {
+  const { reply: returns } = route;
   if (returns === undefined) return ['Reply: `{}`.'];
   if (typeof returns === 'string') return [`Reply: ${returns.replace(/\.$/, '')}.`];
-  if (Array.isArray(returns)) return shape('Reply', returns[0] as Schema, 'none', 'a list of ');
-  return shape('Reply', returns as Schema, 'none');
+  if (Array.isArray(returns)) return shapes.of(route, 'Reply', returns[0] as Schema, 'a list of ');
+  return shapes.of(route, 'Reply', returns as Schema);
 }
 
 const conventionTexts = {
-  etag: '[`ETag`](../operating/api.md#lost-updates)',
-  'if-match': '[`If-Match`](../operating/api.md#lost-updates)',
-  'idempotency-key': '[`Idempotency-Key`](../operating/api.md#retries)',
-  task: '[`Holdfast-Task`](../operating/api.md#tasks)',
-  'respond-async': '[`Prefer: respond-async`](../operating/api.md#tasks)',
+  etag: '[`ETag`](../../operating/api.md#lost-updates)',
+  'if-match': '[`If-Match`](../../operating/api.md#lost-updates)',
+  'idempotency-key': '[`Idempotency-Key`](../../operating/api.md#retries)',
+  task: '[`Holdfast-Task`](../../operating/api.md#tasks)',
+  'respond-async': '[`Prefer: respond-async`](../../operating/api.md#tasks)',
 } as const;
 
 function conventions({ supports }: Route): string {
@@ -259,58 +219,105 @@ function conventions({ supports }: Route): string {
   return texts.length === 0 ? '' : `Headers: ${texts.map(([, text]) => text).join(', ')}.`;
 }
 
-function routeSection(route: Route): string[] {
+function routeSection(route: Route, shapes: Shapes): string[] {
   const { summary, details = '', query, body } = route;
   return [
     `### ${route.key}`,
     `${summary} ${details}`.trim(),
     details.includes('Connection: Upgrade') ? '' : block('sh', example(route)),
-    ...shape('Query', query, 'all'),
-    ...shape('Body', body, route.method === 'PATCH' ? 'none' : 'all'),
-    ...reply(route),
+    ...shapes.of(route, 'Query', query),
+    ...shapes.of(route, 'Body', body),
+    ...reply(route, shapes),
     conventions(route),
   ];
 }
 
-function typeSection(name: string): string[] {
-  const base = baseTypes[name];
-  const rowsOf = (type: string) => keysOf(named[type] as Schema, named);
-  const inherited = base === undefined ? [] : rowsOf(base).map((key) => JSON.stringify(key));
-  const own = rowsOf(name).filter((key) => !inherited.includes(JSON.stringify(key)));
-  return [
-    `### ${name}`,
-    base === undefined ? '' : `The keys of ${link(base)}, and:`,
-    keyTable(own, { named, defaults: name in requestTypes ? 'all' : 'none' }),
-  ];
-}
-
-export function apiPage(): string {
-  return page('HTTP API', 'src/api', [
-    'Each host serves JSON over HTTP on a Unix socket (`api.socket` in its [configuration](configuration.md)), and answers for the part of the cluster that it can reach. Only the owner of the socket can open it, and may then do everything. With [remote access](../operating/remote-access.md), the same routes are served over HTTPS, and need a token with the role in the table. The examples use this shell function:',
-    block(
-      'sh',
-      `api() { m=$1 p=$2; shift 2; curl -sN --unix-socket ${defaultSocket} -X "$m" "http://localhost$p" "$@"; }`,
-    ),
-    [
-      '- [Using the API](../operating/api.md) explains pages, tasks, conditions and retries.',
-      '- `:vm` is the name or the id of a VM. Sizes are in bytes.',
-      `- ${valueTypes.name}`,
-      '- A request with an unknown key is refused. A body has a [size limit](sizes.md#api), and may be left out if no key is required.',
-      '- A failure has a status of 400 or more and the body `{code, message, todo}`; see [errors](errors.md).',
-      '- While a request other than `GET` runs, the host sends `102 Processing` every 5 s.',
-    ].join('\n'),
+function subjectPage(name: string, subject: ApiSubject, shapes: Shapes): string {
+  const { title, contents, guide, types = [] } = subject;
+  const routes = routeList.filter(({ key }) => subjectOf(key) === name);
+  return page(`API: ${title}`, 'src/api', [
+    `${contents}. [HTTP API](../api.md) has what all routes share, such as roles and the function \`api\` of the examples. [The manual](../../operating/${guide}) explains the subject.`,
     table(
-      ['Route', 'Role', 'Or in a project', 'Purpose'],
-      routeList.map((route) => [
+      ['Route', 'Role in the cluster', 'Or role in a project', 'Purpose'],
+      routes.map((route) => [
         link(code(route.key)),
         route.role,
         route.members ? route.role.replace('admin', 'operator') : '',
         route.summary,
       ]),
     ),
-    '## Routes',
-    ...routeList.flatMap(routeSection),
-    '## Types',
-    ...Object.keys(named).flatMap(typeSection),
+    routes.length === 0 ? '' : '## Routes',
+    ...routes.flatMap((route) => routeSection(route, shapes)),
+    types.length === 0 ? '' : '## Types',
+    ...types.flatMap(typeSection),
   ]);
 }
+
+function indexPage(): string {
+  const placed = Object.values(apiSubjects).flatMap(({ types = [] }) => types);
+  return page('HTTP API', 'src/api', [
+    'Each host serves JSON over HTTP on a Unix socket (`api.socket` in its [configuration](configuration.md)), and answers for the part of the cluster that it can reach. Only the owner of the socket can open it, and may then do everything. With [remote access](../operating/remote-access.md), the same routes are served over HTTPS, and need a token.',
+    table(
+      ['Page', 'Contents'],
+      Object.entries(apiSubjects).map(([name, { title, contents }]) => [
+        `[${title}](api/${name}.md)`,
+        contents,
+      ]),
+    ),
+    '## What all routes share',
+    'The examples use this shell function:',
+    block(
+      'sh',
+      `api() { m=$1 p=$2; shift 2; curl -sN --unix-socket ${defaultSocket} -X "$m" "http://localhost$p" "$@"; }`,
+    ),
+    [
+      '- [Using the API](../operating/api.md) explains pages, tasks, conditions and retries.',
+      '- Each page begins with a table of its routes, and of the least role that each needs over HTTPS. A route without a role in a [project](../operating/projects.md) is closed to the members of projects.',
+      '- `:vm` is the name or the id of a VM. Sizes are in bytes.',
+      `- ${valueTypes.name}`,
+      '- A request with an unknown key is refused. A body has a [size limit](sizes.md#api), and may be left out if no key is required.',
+      '- A failure has a status of 400 or more and the body `{code, message, todo}`; see [errors](errors.md).',
+      '- While a request other than `GET` runs, the host sends `102 Processing` every 5 s.',
+    ].join('\n'),
+    '## Common types',
+    ...Object.keys(named)
+      .filter((name) => !placed.includes(name))
+      .flatMap(typeSection),
+  ]);
+}
+
+/** Points each link to a heading at the page that has the heading. */
+function withLinksAcross(pages: readonly (readonly [string, string])[]): Map<string, string> {
+  const homes = new Map(
+    pages.flatMap(([file, text]) =>
+      (text.match(/(?<=^### ).*/gm) ?? []).map((heading) => [anchorOf(heading), file] as const),
+    ),
+  );
+  const across = (file: string, text: string) =>
+    text.replace(/(?<=\]\()#([\w-]+)/g, (local, anchor: string) => {
+      const home = homes.get(anchor) ?? file;
+      return home === file ? local : relative(dirname(file), home) + local;
+    });
+  return new Map(pages.map(([file, text]) => [file, across(file, text)]));
+}
+
+let written: Map<string, string> | undefined;
+
+function apiPage(file: string): string {
+  const shapes = new Shapes();
+  written ??= withLinksAcross([
+    ['api.md', indexPage()],
+    ...Object.entries(apiSubjects).map(
+      ([name, subject]) => [`api/${name}.md`, subjectPage(name, subject, shapes)] as const,
+    ),
+  ]);
+  return written.get(file) ?? '';
+}
+
+/** By their paths in docs/reference. They link to each other, so the first call writes them all. */
+export const apiPages = Object.fromEntries(
+  ['api.md', ...Object.keys(apiSubjects).map((name) => `api/${name}.md`)].map((file) => [
+    file,
+    () => apiPage(file),
+  ]),
+);

@@ -33,7 +33,7 @@ export function eventsPage(): string {
   const groupOf = (type: string): string => eventGroups[type.replace(/\..*/, '')] ?? 'Other';
   const types = Object.entries(eventTypes);
   return page('Events', 'src/model/events.ts', [
-    '`holdfast events` and [`GET /v1/history`](api.md#get-v1history) show the [events of all hosts](../operating/history.md). With `--output json`, each line is one event:',
+    '`holdfast events` and [`GET /v1/history`](api/monitoring.md#get-v1history) show the [events of all hosts](../operating/history.md). With `--output json`, each line is one event:',
     block('json', JSON.stringify(example)),
     keyTable(keysOf(HistoryEventSchema), { defaults: 'none' }),
     'The meanings below name keys of the [configuration](configuration.md).',

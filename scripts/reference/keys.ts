@@ -26,12 +26,20 @@ export interface Key {
 /** Object schemas that have a section of their own, by its heading. They are linked instead of being flattened. */
 export type NamedTypes = Readonly<Record<string, object>>;
 
+const contents = new WeakMap<object, string>();
+
+function contentOf(properties: object): string {
+  const content = contents.get(properties) ?? JSON.stringify(properties);
+  contents.set(properties, content);
+  return content;
+}
+
 /** Compares by content, because TypeBox copies schemas. */
 export function nameOf({ properties }: Schema, named: NamedTypes): string | undefined {
   if (properties === undefined) return undefined;
-  const content = JSON.stringify(properties);
+  const content = contentOf(properties);
   return Object.keys(named).find(
-    (name) => JSON.stringify((named[name] as Schema).properties) === content,
+    (name) => contentOf((named[name] as Schema).properties ?? {}) === content,
   );
 }
 
@@ -139,7 +147,7 @@ export function formerNamesTable(keys: readonly Key[]): string {
         : [[code(`${path}: ${value}`), code(`${path}: ${values[index - 1]}`)]],
     );
   });
-  return table(['Former', 'Current'], rows);
+  return table(['Former name', 'Current name'], rows);
 }
 
 export const valueTypes = {

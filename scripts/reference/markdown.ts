@@ -5,14 +5,15 @@ export const code = (text: string | number): string => `\`${text}\``;
 export const block = (language: string, text: string): string =>
   `\`\`\`${language}\n${text.replace(/^\n+/, '').trimEnd()}\n\`\`\``;
 
-/** Links to a heading of the same page, by GitHub's rule for anchors. */
-export function link(text: string, heading = text): string {
-  const anchor = heading
+/** By GitHub's rule. */
+export const anchorOf = (heading: string): string =>
+  heading
     .toLowerCase()
     .replace(/[^\w -]/g, '')
     .replaceAll(' ', '-');
-  return `[${text}](#${anchor})`;
-}
+
+/** Links to a heading of the same page. */
+export const link = (text: string, heading = text): string => `[${text}](#${anchorOf(heading)})`;
 
 /** Leaves out columns that are empty in every row. */
 export function table(head: readonly string[], rows: readonly (readonly string[])[]): string {

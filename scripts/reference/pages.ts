@@ -1,6 +1,6 @@
 // The generated pages of docs/reference. test/machine/cli/reference.test.ts fails if the files differ from them.
 
-import { apiPage } from './api.ts';
+import { apiPages } from './api.ts';
 import { errorsPage, eventsPage } from './catalogues.ts';
 import { cliPage } from './cli.ts';
 import { configurationPage } from './configuration.ts';
@@ -15,7 +15,7 @@ export const referencePages: Readonly<Record<string, () => string>> = {
   'cli.md': cliPage,
   'configuration.md': configurationPage,
   'vm-file.md': vmFilePage,
-  'api.md': apiPage,
+  ...apiPages,
   'terraform.md': terraformPage,
   'events.md': eventsPage,
   'errors.md': errorsPage,

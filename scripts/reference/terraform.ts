@@ -12,7 +12,8 @@ import {
   terraformName,
   writtenAttributes,
 } from '../../src/terraform/schema/attributes.ts';
-import { code, link, page, table } from './markdown.ts';
+import { routeLink } from './api-subjects.ts';
+import { code, page, table } from './markdown.ts';
 
 const typeText = (shape: Shape): string =>
   'item' in shape ? `${shape.kind}(${typeText(shape.item)})` : shape.kind;
@@ -53,7 +54,7 @@ export function terraformPage(): string {
     'Each has a list with the fields of a route, in snake case. VMs lack their cloud-init settings.',
     ...Object.entries(dataSources).flatMap(([name, { route, attributes }]) => [
       `### ${name}`,
-      `The reply of ${link(route).replace('(#', '(api.md#')}.`,
+      `The reply of ${routeLink(route)}.`,
       attributeTable(attributes),
     ]),
   ]);

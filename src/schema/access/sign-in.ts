@@ -56,8 +56,14 @@ const sso = {
 export const SsoSchema = closed(sso);
 export const SsoChangeSchema = closed({ ...sso, ...saved });
 export const SsoRequestSchema = closed({
-  issuer: optional(Issuer, 'URL of the OpenID Connect provider. Needed at first.'),
-  clientId: optional(line(256), "The cluster's client id there. Needed at first."),
+  issuer: optional(
+    Issuer,
+    'URL of the OpenID Connect provider. Required when single sign-on is first set up.',
+  ),
+  clientId: optional(
+    line(256),
+    "The cluster's client id there. Required when single sign-on is first set up.",
+  ),
   clientSecret: optional(
     nullable(line(1024)),
     'Null for a public client. A change of the issuer or the client id removes it.',
