@@ -39,6 +39,6 @@ export function featureLevelsPage(): string {
     ...levels.flatMap(levelSection),
     '## Needs',
     "A VM's record lists the features that a host must know to run, change or repair it. Other hosts still vote on its objects.",
-    table(['Need', 'The VM'], described(knownNeeds, needs)),
+    table(['Need', 'The VM has this need if it'], described(knownNeeds, needs)),
   ]);
 }

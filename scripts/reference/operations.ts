@@ -41,11 +41,12 @@ function conflictRow(active: OperationKind): string[] {
 
 export function operationsPage(): string {
   const cancellable = requested.map((kind) => operationRules[kind]).filter((it) => !it.neverWaits);
-  return page('What excludes what', 'src/model/operations/conflicts.ts', [
+  return page('Operations that exclude each other', 'src/model/operations/conflicts.ts', [
     'A VM is busy with one operation at a time. Others wait, and `holdfast task list` shows for what. An evacuation goes first, then what users have asked for, then scheduled work. A failover waits for none of them.',
+    'Each row is an operation that is under way, and each column a new request for the same VM. A cell says what becomes of the request: "ends it" means that the request ends the operation and then goes ahead. A dash marks a case that cannot occur.',
     table(
       [
-        'during',
+        'operation under way',
         'another operation',
         'a start',
         'a stop',
@@ -61,7 +62,7 @@ export function operationsPage(): string {
     '## Cancelling',
     '`holdfast task cancel` ends an operation that waits, or that has not reached its final step.',
     table(
-      ['operation', 'the VM is', 'too late when'],
+      ['operation', 'power state of the VM', 'it is too late to cancel when'],
       cancellable.map(({ title, power, finalStep = 'its result is being saved' }) => [
         title,
         power === 'any' ? 'running or off' : power,

@@ -76,11 +76,11 @@ function settingsTable(): string {
   });
   const header = [
     'Key',
-    'Option',
-    'A change applies',
-    'If the file lacks it',
-    'In a copy',
-    'Level',
+    'Option of `vm set`',
+    'A change takes effect',
+    'If an applied file lacks the key',
+    'In a clone or restored VM',
+    'Feature level',
   ];
   return table(header, rows);
 }

@@ -73,10 +73,13 @@ function setCommand(group: Command) {
     .option('--viewers <groups...>', 'the groups with the role viewer')
     .option(
       '--scopes <scopes...>',
-      `the scopes beside openid (at first: ${scopes.join(' ')}, the latter if the provider has it)`,
+      `the scopes beside openid (initial value: ${scopes.join(' ')}, the latter if the provider has it)`,
     )
-    .option('--name-claim <claim>', `the claim with a user's name (at first: ${nameClaim})`)
-    .option('--groups-claim <claim>', `the claim with a user's groups (at first: ${groupsClaim})`)
+    .option('--name-claim <claim>', `the claim with a user's name (initial value: ${nameClaim})`)
+    .option(
+      '--groups-claim <claim>',
+      `the claim with a user's groups (initial value: ${groupsClaim})`,
+    )
     .note(
       "Settings that you leave out stay as they are, and '' empties a list. Another issuer or client id ends all logins through the provider, and needs the client secret and the device client again.\n\n" +
         `Separate groups by spaces or commas. An LDAP name such as CN=ops,DC=example is one group. Put any other name with a comma in double quotes: '"Sales, EMEA"'.`,

@@ -32,8 +32,12 @@ function settingsCommand(group: Command, verb: string) {
     .argument('<project>', 'name of the project')
     .option('--networks <networks>', 'its bridges and VLANs, such as br1,br0:20,br0:30-39', names)
     .option('--images <images>', 'the library images that its members may use', names)
-    .option('--policies <policies>', 'its storage policies (at first: default)', names)
-    .option('--storages <storages>', 'its storages (at first: default)', names)
+    .option(
+      '--policies <policies>',
+      'its storage policies (in a new project: only the default one)',
+      names,
+    )
+    .option('--storages <storages>', 'its storages (in a new project: only the default one)', names)
     .option(
       '--repositories <repositories>',
       'the backup repositories that its members may use',

@@ -39,12 +39,12 @@ export function withSettingsOptions<
   return command
     .option(
       '--rpo <duration>',
-      `warn if the copy is older than this (at first ${formatDuration(rpoMs)})`,
+      `warn if the copy is older than this (initial value: ${formatDuration(rpoMs)})`,
       durationUpTo(366 * 86_400_000),
     )
     .option(
       '--keep <count>',
-      `number of recovery points (at first ${keep})`,
+      `number of recovery points (initial value: ${keep})`,
       wholeNumber(1, maxRecoveryPoints),
     )
     .option('--bridge <from=to>', 'use another bridge here (repeatable)', listOf(parseBridges))
