@@ -1,3 +1,5 @@
+// Measures how fast the simulator runs a small and a large cluster.
+
 import assert from 'node:assert';
 import { parseArgs } from 'node:util';
 import { crc32 } from 'node:zlib';

@@ -1,3 +1,5 @@
+// What a host is assembled from: its identity, its files, and the parts that can be replaced.
+
 import { createHa } from '../ha/ha.ts';
 import type { ScheduleBackend } from '../manager/backup/schedules/context.ts';
 import type { DeviceClass } from '../model/device.ts';

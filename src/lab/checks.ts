@@ -1,3 +1,5 @@
+// What the hosts of a lab say of the cluster, for the checks of a scenario.
+
 import type { ScenarioCluster } from '../scenario/cluster.ts';
 import { type ProtectionSaid, type Seen, type Sight } from '../scenario/verdicts.ts';
 import type { ClusterReply } from '../schema/cluster/cluster.ts';

@@ -1,3 +1,5 @@
+// The manager's replies about VMs, hosts, objects and the cluster.
+
 import type { Waiting } from '../ha/api.ts';
 import type { Migration } from '../model/ha/migration.ts';
 import type { RestartReason } from '../model/ha/restart.ts';

@@ -1,3 +1,5 @@
+// Whether a host that joins may have the name that it asks for.
+
 import { setTimeout as pause } from 'node:timers/promises';
 import type { ClaimName } from '../../host/name-claims.ts';
 import { HoldfastError } from '../../model/errors.ts';

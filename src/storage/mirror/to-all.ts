@@ -1,3 +1,5 @@
+// Waits for several requests with callbacks, such as one to each replica.
+
 /** Submits a request for each item, and calls back when all have landed; at once if there are none. */
 export function toAll<Item>(
   items: readonly Item[],

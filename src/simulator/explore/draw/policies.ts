@@ -1,3 +1,5 @@
+// Draws storage policies that the cluster can meet, and changes of them.
+
 import { hostsNeeded, type StoragePolicy } from '../../../model/policy.ts';
 import type { ScenarioHost, Step } from '../../../scenario/scenario.ts';
 import type { SeededRandom } from '../../world/random.ts';

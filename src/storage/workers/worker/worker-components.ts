@@ -1,3 +1,5 @@
+// The server side in a worker: the open components of its objects, and the requests of their writers.
+
 import { asHoldfastError, errorData, HoldfastError } from '../../../model/errors.ts';
 import type { ComponentId } from '../../../model/ids.ts';
 import type { Handler } from '../../../peer/api.ts';

@@ -1,3 +1,5 @@
+// Draws the hosts' data devices, the device classes of disks, and faults of devices.
+
 import { gibibyte } from '../../../../scenario/defaults.ts';
 import type {
   ScenarioDevice,

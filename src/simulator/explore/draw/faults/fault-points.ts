@@ -1,3 +1,5 @@
+// Draws faults that strike at a chosen step of a protocol.
+
 import { type Point, snapshotSteps } from '../../../../ports/probe.ts';
 import type { Step } from '../../../../scenario/scenario.ts';
 import type { SeededRandom } from '../../../world/random.ts';
