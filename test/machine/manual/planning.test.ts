@@ -1,0 +1,41 @@
+// The pages that are read before a cluster takes real work.
+
+import { expect, it } from 'vitest';
+import { GiB } from '../../support/cluster.ts';
+import { manual } from './manual.ts';
+
+it('operating/checklist.md', async () => {
+  const { cluster, prepare, next } = await manual('operating/checklist.md');
+  await prepare('vm create web --memory 2G --disk size=1G');
+  await prepare('vm create db --memory 8G --disk size=1G,policy=single');
+  await prepare('vm start web db');
+  await next('cluster what-if', { status: 1 });
+  await next('disk set-policy');
+  await next('cluster admission');
+  await cluster.run(10_000);
+  await next('cluster what-if');
+});
+
+it('operating/sizing.md', async () => {
+  const hosts = { hosts: 4, memoryBytes: Math.floor(0.9 * 96 * GiB), diskBytes: 2048 * GiB };
+  const { cluster, manager, json, prepare, rest } = await manual('operating/sizing.md', hosts);
+  // Only on a host with QEMU does a VM take more than its guest's memory.
+  for (const { virtual } of cluster.machines)
+    virtual.capabilities = { ...virtual.capabilities, accelerator: 'kvm' };
+  await cluster.run(2000);
+  const add = async (number: number, disks: { sizeBytes: number }[]) => {
+    await manager.createVm({ name: `vm${number}`, cpus: 4, memoryBytes: 16 * GiB, disks });
+    await manager.startVm(`vm${number}`, {});
+  };
+  for (let number = 1; number <= 12; number += 1) await add(number, [{ sizeBytes: 200 * GiB }]);
+  await rest();
+
+  for (const number of [13, 14, 15]) await add(number, []);
+  await expect(add(16, [])).rejects.toMatchObject({ code: 'no-capacity' });
+
+  cluster.machine('h4').crash();
+  await cluster.run(12_000);
+  await prepare('host remove h4 --yes');
+  await cluster.until(() => manager.status().vms.degraded === 0, 120_000, 2000);
+  expect((await json('cluster status')).vms).toMatchObject({ running: 15, degraded: 0 });
+});
