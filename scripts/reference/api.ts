@@ -191,7 +191,10 @@ class Shapes {
     if (earlier !== undefined)
       return [`${label}: ${list && `${list}objects with `}the same keys as ${earlier}.`];
     if (keys.length >= minSharedRows)
-      this.#tables.set(rows, `the ${label.toLowerCase()} of ${link(code(route.key))}`);
+      this.#tables.set(
+        rows,
+        `${list && 'an item in '}the ${label.toLowerCase()} of ${link(code(route.key))}`,
+      );
     return [`${label}: ${list && `${list}these objects.`}`.trim(), rows];
   }
 }
@@ -276,7 +279,7 @@ function indexPage(): string {
       '- `:vm` is the name or the id of a VM. Sizes are in bytes.',
       `- ${valueTypes.name}`,
       '- A request with an unknown key is refused. A body has a [size limit](sizes.md#api), and may be left out if no key is required.',
-      '- A failure has a status of 400 or more and the body `{code, message, todo}`; see [errors](errors.md).',
+      '- A failure has a status of 400 or more and an [Error](#error) as its body. [Errors](errors.md) lists the codes.',
       '- While a request other than `GET` runs, the host sends `102 Processing` every 5 s.',
     ].join('\n'),
     '## Common types',

@@ -23,19 +23,21 @@ it('operating/sizing.md', async () => {
   for (const { virtual } of cluster.machines)
     virtual.capabilities = { ...virtual.capabilities, accelerator: 'kvm' };
   await cluster.run(2000);
-  const add = async (number: number, disks: { sizeBytes: number }[]) => {
+  const add = async (number: number, sizeBytes: number) => {
+    const disks = [{ sizeBytes }];
     await manager.createVm({ name: `vm${number}`, cpus: 4, memoryBytes: 16 * GiB, disks });
     await manager.startVm(`vm${number}`, {});
   };
-  for (let number = 1; number <= 12; number += 1) await add(number, [{ sizeBytes: 200 * GiB }]);
+  for (let number = 1; number <= 12; number += 1) await add(number, 200 * GiB);
   await rest();
 
-  for (const number of [13, 14, 15]) await add(number, []);
-  await expect(add(16, [])).rejects.toMatchObject({ code: 'no-capacity' });
+  // The memory is enough for 15 VMs, and they get their replicas back after the loss of a host.
+  for (const number of [13, 14, 15]) await add(number, GiB);
+  await expect(add(16, GiB)).rejects.toMatchObject({ code: 'no-capacity' });
 
   cluster.machine('h4').crash();
   await cluster.run(12_000);
-  await prepare('host remove h4 --yes');
+  await prepare('host remove h4');
   await cluster.until(() => manager.status().vms.degraded === 0, 120_000, 2000);
   expect((await json('cluster status')).vms).toMatchObject({ running: 15, degraded: 0 });
 });
