@@ -238,6 +238,17 @@ groups:
           runbook: >-
             Add a device with `holdfast host add-device`, or even out the devices with `holdfast cluster balance`.
 
+      - alert: HoldfastDeviceFilling
+        expr: min by (job, host, device) (holdfast_device_full_in_seconds) < 7 * 86400
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: >-
+            Device {{ $labels.device }} of {{ $labels.host }} will be full in {{ $value | humanizeDuration }}
+          runbook: >-
+            `holdfast host why {{ $labels.host }}` says what takes the space, and how to make room.
+
       - alert: HoldfastDeviceSlow
         expr: max by (job, host, device) (holdfast_device_slow) == 1
         for: 15m

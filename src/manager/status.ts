@@ -7,6 +7,7 @@ import { type VmId } from '../model/ids.ts';
 import { timingProfileOf } from '../model/settings/timing-profile.ts';
 import type { StorageHostView } from '../storage/api/storage.ts';
 import { addressStatus } from './address/status.ts';
+import { capacityTotals } from './capacity/totals.ts';
 import { hostAccess, stateOf } from './ceph/storage-views.ts';
 import type { VmContext } from './context/vm.ts';
 import { byName } from './name-order.ts';
@@ -99,6 +100,7 @@ export function createStatus(context: VmContext) {
         protected: vms.filter((vm) => vm.protection.status === 'protected').length,
         degraded: vms.filter((vm) => vm.redundancy.state === 'degraded').length,
       },
+      capacity: capacityTotals(all, vms, context.isWitness),
       waiting: waiting(),
       migrations: ha.migrations.active(),
       ...(storages.length === 0 ? {} : { storages }),

@@ -28,6 +28,7 @@ export const warningCodes = [
   'store-failed',
   'device-failed',
   'device-full',
+  'device-filling',
   'device-slow',
   'scrub-overdue',
   'scrub-failing',

@@ -56,6 +56,11 @@ export type BlockCrcs = (bytes: Uint8Array, sums: Uint32Array) => void;
 /** Plain data from which another thread of the daemon can open the same device, once. Only the ports read it. */
 export type SharedDevice = object;
 
+export interface Allocation {
+  readonly files: ReadonlyMap<string, number>;
+  readonly mountPoint: string | null;
+}
+
 export interface LocalDisk {
   /** CRC-32, the same as `crc32` of the model, but as fast as the machine can compute it. */
   readonly crc32: (bytes: Uint8Array) => number;
@@ -80,6 +85,8 @@ export interface LocalDisk {
   /** Renames durably, replacing the target. */
   rename(from: string, to: string): Promise<void>;
   space(): { readonly totalBytes: number; readonly freeBytes: number };
+  /** The space that each file below a folder takes, by its full name, and where the file system is mounted. */
+  allocation(folder: string): Promise<Allocation>;
   /** Grows while calls wait because the daemon has no file descriptor or kernel memory. Such a wait is no fault of the
    * device. */
   shortages?(): number;

@@ -180,8 +180,11 @@ function lockTransferApi(parts: StoreParts): StorageLockTransfer {
   };
 }
 
-function inventoryApi({ self, directory, hostViews, objectViews }: StoreParts): StorageInventory {
+function inventoryApi(parts: StoreParts): StorageInventory {
+  const { self, directory, hostViews, objectViews, outlooks } = parts;
   return {
+    measureSpace: (store) => outlooks.measure(store),
+    setOutlook: (store, outlook) => outlooks.set(store, outlook),
     hosts: () => hostViews.hosts(),
     objects: (vm) => objectViews.ofVm(requireVm(directory, vm, self)),
     object: (object) => objectViews.object(object),

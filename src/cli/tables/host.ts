@@ -11,6 +11,7 @@ import { storagesText } from '../ceph/storage-views.ts';
 import type { Io } from '../shell/io.ts';
 import { columns, type Pair, pairs, tableOf } from '../shell/tables.ts';
 import { loadCells, loadText, toleranceText } from './capacity.ts';
+import { capacityRows } from './capacity-rows.ts';
 import { migrationTable } from './migration.ts';
 import { warningsText } from './warnings.ts';
 
@@ -166,6 +167,7 @@ export function clusterText(io: Io, cluster: ClusterReply): string {
     ['Address', address && `${address.address} on ${address.holder ?? 'no host'}`],
     ['Accelerator', cluster.accelerator],
     ['VMs', `${vms.total}: ${vms.running} running, ${vms.protected} protected${degraded}`],
+    ...capacityRows(io, cluster),
     ['Storages', storagesText(io, cluster)],
     ['Tolerates', toleranceText(io, cluster)],
   ]);

@@ -1,13 +1,151 @@
-// Warnings about devices that run out of space.
+// Warnings about devices that run out of space. Each says what takes the space, and gives the step that fits that cause.
 
+import { type Action, action, advise, type Hint, shellWord } from '../../model/facts/action.ts';
+import { type Subject, vmSubject } from '../../model/facts/subject.ts';
+import { isFullSoon, type SpaceUsage } from '../../model/monitoring/device-space.ts';
+import { isVmRecord, ownerText } from '../../model/names.ts';
+import { sum } from '../../model/primitives/totals.ts';
 import { roundSize } from '../../model/quantities.ts';
+import { rateText, timeLeftText } from '../../model/text/forecast-text.ts';
+import { capitalised } from '../../model/text/state-words.ts';
 import { type Warning, warning } from '../../model/warnings.ts';
 import type { DeviceView } from '../../storage/api/storage.ts';
 
+/** A part of the space or of the growth is named from this share on. */
+const minNamedShare = 0.05;
+/** Other files are a cause from this share on. */
+const minOtherShare = 1 / 3;
+
+interface Part {
+  readonly label: string;
+  readonly amount: number;
+  readonly subject?: Subject;
+}
+
 export function spaceWarnings(host: string, device: DeviceView): Warning[] {
-  if (device.fill === 'ok') return [];
-  const state = device.fill === 'full' ? 'full and takes no new objects' : 'nearly full';
-  const text = `Device ${device.name} of ${host} is ${state}: ${roundSize(device.freeBytes)} free`;
-  const fix = 'Add a device with `holdfast host add-device`, or remove VMs.';
-  return [warning('device-full', text, fix)];
+  const { fill, forecast, usage } = device;
+  if (fill === 'ok' && !isFullSoon(forecast)) return [];
+  const parts = usage === null ? [] : partsOf(usage);
+  const text = `Device ${device.name} of ${host} ${stateText(device)}${causeText(device, parts)}`;
+  const subjects = parts.flatMap(({ subject }) => subject ?? []);
+  const code = fill === 'ok' ? 'device-filling' : 'device-full';
+  return [warning(code, text, fixOf(host, device), ...subjects)];
+}
+
+function stateText({ fill, freeBytes, forecast, usage }: DeviceView): string {
+  const left = forecast?.fullInMs ? timeLeftText(forecast.fullInMs) : null;
+  if (fill === 'ok' && left !== null)
+    return `will be full in ${left}: ${roundSize(forecast?.freeBytes ?? freeBytes)} free`;
+  const state = fill === 'full' ? 'full and takes no new objects' : 'nearly full';
+  const free = `is ${state}: ${roundSize(freeBytes)} free`;
+  if (usage?.rankedBy === 'provisioned') return `${free} of its configured capacity`;
+  if (left !== null) return `${free}, enough for ${left} at the present rate`;
+  return forecast?.fullInMs === null ? `${free}, and not filling up` : free;
+}
+
+function causeText({ forecast, usage }: DeviceView, parts: readonly Part[]): string {
+  if (usage === null || parts.length === 0) return '';
+  const isGrowth = usage.rankedBy === 'growth';
+  const amountText = (amount: number) =>
+    isGrowth ? rateText(amount, forecast?.fullInMs ?? null) : roundSize(amount);
+  const named = parts.map(({ label, amount }) => `${label} (${amountText(amount)})`);
+  const last = named.pop();
+  const list = named.length === 0 ? last : `${named.join(', ')} and ${last}`;
+  return `. ${isGrowth ? 'The growth comes from' : 'The space is taken by'} ${list}`;
+}
+
+function amountOf({ rankedBy }: SpaceUsage, user: SpaceUsage['replicas']): number {
+  return rankedBy === 'growth' ? user.bytesPerDay : user.bytes;
+}
+
+/** They do not count against a configured capacity. */
+function otherAmountOf(usage: SpaceUsage): number {
+  return usage.rankedBy === 'provisioned' ? 0 : amountOf(usage, usage.otherFiles);
+}
+
+/** The largest first, but the VMs without a name last. */
+function partsOf(usage: SpaceUsage): Part[] {
+  const [replicas, others] = [amountOf(usage, usage.replicas), otherAmountOf(usage)];
+  const matters = ({ amount }: Part) => amount > 0 && amount >= minNamedShare * (replicas + others);
+  const vms = usage.vms
+    .map((user): Part => {
+      const subject = isVmRecord(user.name) && { subject: vmSubject(user) };
+      return { label: ownerText(user.name), amount: amountOf(usage, user), ...subject };
+    })
+    // Among many equal VMs, the first is named all the same: the advice refers to it.
+    .filter((part, index) => matters(part) || (index === 0 && !blamesOtherFiles(usage)));
+  const files = [{ label: 'files that are not VM disks', amount: others }].filter(matters);
+  const label = usage.rankedBy === 'growth' ? 'new or growing disks' : 'disks';
+  const rest = {
+    label: vms.length === 0 ? label : `other ${label}`,
+    amount: replicas - sum(vms.map(({ amount }) => amount)),
+  };
+  return [...[...vms, ...files].sort((a, b) => b.amount - a.amount), ...[rest].filter(matters)];
+}
+
+function blamesOtherFiles(usage: SpaceUsage): boolean {
+  const others = otherAmountOf(usage);
+  return others > 0 && others >= minOtherShare * (others + amountOf(usage, usage.replicas));
+}
+
+export interface SpaceStep {
+  /** A sentence without its full stop. */
+  readonly text: string;
+  readonly action?: Action;
+}
+
+/** First what ends the cause, if there is such a step, and then what makes room. */
+export function spaceSteps(host: string, device: DeviceView): SpaceStep[] {
+  const { usage, components } = device;
+  const cause = usage && (blamesOtherFiles(usage) ? filesStep(host, usage) : guestStep(usage));
+  if (cause === null) return [roomStep(host, device, false)];
+  return components === 0 ? [cause] : [cause, roomStep(host, device, true)];
+}
+
+function fixOf(host: string, device: DeviceView): Hint {
+  return spaceSteps(host, device)
+    .map(({ text, action: made }) => (made ? advise`${text}: ${made}.` : advise`${text}.`))
+    .reduce((before, next) => advise`${before} ${next}`);
+}
+
+function filesStep(host: string, { rankedBy, mountPoint }: SpaceUsage): SpaceStep {
+  const how = mountPoint === null ? '' : ` with \`du -axh -d3 ${shellWord(mountPoint)} | sort -h\``;
+  const stop = rankedBy === 'growth' ? 'stop what writes them, ' : '';
+  return { text: `Find these files on ${host}${how}, ${stop}and delete or move them` };
+}
+
+/** Null unless one VM is most of the growth. */
+function guestStep({ rankedBy, vms: [first], replicas }: SpaceUsage): SpaceStep | null {
+  if (rankedBy !== 'growth' || first === undefined) return null;
+  if (2 * first.bytesPerDay < replicas.bytesPerDay) return null;
+  const { name: vm, isRunning } = first;
+  const unless = `If ${vm} should not grow so fast`;
+  if (!isRunning) return { text: `${unless}, stop what writes to its disks` };
+  return {
+    text: `${unless}, stop the program that writes in its guest, or stop the VM`,
+    action: action('POST /v1/vms/:vm/stop', { vm }),
+  };
+}
+
+function roomStep(host: string, { name: device, usage }: DeviceView, isSecond: boolean): SpaceStep {
+  const step = (text: string) => (isSecond ? `Otherwise ${text}` : capitalised(text));
+  switch (usage?.relief) {
+    case 'moving':
+      return { text: step('wait: replicas are moving to other devices') };
+    case 'balance':
+      return {
+        text: step('move replicas to the devices that have room'),
+        action: action('POST /v1/cluster/balance/disks'),
+      };
+    case 'drain':
+      return {
+        text: step('move its replicas to the devices that have room'),
+        action: action('PUT /v1/hosts/:host/devices/:device/drain', { host, device }),
+      };
+    default: {
+      const why = usage?.relief === 'none' ? ': its replicas cannot all move elsewhere now' : '';
+      const add = `add a device to ${host} with \`holdfast host add-device\``;
+      return { text: step(`remove VMs or snapshots, or ${add}${why}`) };
+    }
+  }
 }

@@ -1,12 +1,14 @@
 // What keeps a host that is up from taking VMs or data, beside its networks.
 
 import type { EventType } from '../../model/events.ts';
+import { commandOf } from '../../model/facts/action.ts';
 import { drainText } from '../../model/ha/drain.ts';
 import { blackHoleText, detourText } from '../../model/link-health.ts';
 import { hasWrongClock, offsetText, synchroniseText } from '../../model/monitoring/clocks.ts';
 import { faultTexts } from '../../model/monitoring/host-faults.ts';
-import { roundSize } from '../../model/quantities.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
+import type { Advice } from '../../schema/monitoring/why.ts';
+import { type SpaceStep, spaceSteps, spaceWarnings } from '../warnings/device-space.ts';
 import { byCommand, byHand, finding, run } from './finding.ts';
 import type { Condition, HostFacts } from './host-facts.ts';
 
@@ -17,6 +19,10 @@ function loggedAt({ report }: HostFacts, type: EventType): number | null {
 const seeObjects = run('See which objects are affected', 'GET /v1/objects', {
   query: { problems: true },
 });
+
+function adviceOf({ text, action }: SpaceStep): Advice {
+  return action === undefined ? byHand(text) : { text, command: commandOf(action), action };
+}
 
 export function failures(facts: HostFacts): Condition[] {
   const { name, storage, problem, state, vms } = facts.host;
@@ -166,20 +172,20 @@ export function devices(facts: HostFacts): Condition[] {
         actions: [byHand('Repair or replace the device'), seeObjects],
       }),
     ),
-    ...filled.map((device) => {
-      const isFull = device.fill === 'full';
-      const text = `${which(device)} is ${isFull ? 'full' : 'nearly full'}: ${roundSize(device.freeBytes)} free`;
-      return finding('device-full', text, {
-        since: sinceIfSole(isFull ? 'storage.hostFull' : 'storage.hostNearFull', filled),
-        next: isFull
-          ? 'It takes no new objects until it has space again.'
-          : 'When it is full, it takes no new objects.',
-        actions: [
-          byHand('Remove VMs, or add a device with `holdfast host add-device`'),
-          run('See which replicas could move to other devices', 'GET /v1/cluster/balance/disks'),
-        ],
-      });
-    }),
+    ...working.flatMap((device) =>
+      spaceWarnings(name, device).map(({ text, subjects }) => {
+        const isFull = device.fill === 'full';
+        const type = isFull ? 'storage.hostFull' : 'storage.hostNearFull';
+        return finding(device.fill === 'ok' ? 'device-filling' : 'device-full', text, {
+          since: device.fill === 'ok' ? null : sinceIfSole(type, filled),
+          next: isFull
+            ? 'It takes no new objects until it has space again.'
+            : 'When it is full, it takes no new objects.',
+          actions: spaceSteps(name, device).map(adviceOf),
+          subjects,
+        });
+      }),
+    ),
     ...slow.map((device) =>
       finding('device-slow', `${which(device)} is much slower than its peers`, {
         since: sinceIfSole('storage.deviceSlow', slow),

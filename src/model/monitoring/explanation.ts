@@ -82,6 +82,7 @@ export const hostReasons = [
   'network-down',
   'device-failed',
   'device-full',
+  'device-filling',
   'device-slow',
   'device-draining',
   'directory-unwritable',

@@ -151,6 +151,7 @@ function makeDisk(
     remove: (name) => files.remove(name),
     rename: (from, to) => files.rename(from, to),
     space: () => files.space(),
+    allocation: (folder) => files.allocation(folder),
     shortages: () => files.shortages,
     completedWrites: () => device?.completedWrites() ?? null,
     share: (): SharedFolder => ({

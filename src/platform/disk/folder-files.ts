@@ -3,12 +3,12 @@
 // make its name durable.
 
 import { closeSync, constants, statfsSync } from 'node:fs';
-import { open, readdir, rename, stat, unlink } from 'node:fs/promises';
+import { open, readdir, realpath, rename, stat, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { ifMissing } from '../../model/errors.ts';
 import { getOrInsert } from '../../model/primitives/multimap.ts';
 import { identityFile } from '../../ports/device.ts';
-import { DiskError, type LocalDisk } from '../../ports/disk.ts';
+import { type Allocation, DiskError, type LocalDisk } from '../../ports/disk.ts';
 import { DeviceLimiters } from '../linux/call-limiter.ts';
 import { outlastingShortage } from '../linux/shortage.ts';
 import { type FileSystemTraits, openDiskFile, toDiskError } from './disk-file.ts';
@@ -110,6 +110,18 @@ export class FolderFiles {
     }
   }
 
+  /** It asks for one file at a time, so a device that hangs holds up only one thread. */
+  allocation(folder: string): Promise<Allocation> {
+    return this.#attempt(`measuring ${folder}`, folder, async () => {
+      const files = new Map<string, number>();
+      for (const name of await namesBelow(this.#root, checked(folder))) {
+        const found = await stat(join(this.#root, name)).catch(ifMissing(null));
+        if (found !== null) files.set(name, found.blocks * 512);
+      }
+      return { files, mountPoint: await mountPointOf(this.#root).catch(() => null) };
+    });
+  }
+
   close(unlock: () => void): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
@@ -174,6 +186,13 @@ export class FolderFiles {
       this.#closeAfterCalls();
     }
   }
+}
+
+async function mountPointOf(folder: string): Promise<string> {
+  let path = await realpath(folder);
+  const { dev } = await stat(path);
+  while (path !== '/' && (await stat(dirname(path))).dev === dev) path = dirname(path);
+  return path;
 }
 
 /** The full names of the files below a folder, without those that begin with a dot, which are internal. */

@@ -31,6 +31,7 @@ import { MigrationSchema } from '../vm/migration.ts';
 import { VmInfoSchema } from '../vm/vm.ts';
 import { HostLoadSchema, ToleranceSchema } from './capacity.ts';
 import { HostOutageSchema } from './outage.ts';
+import { ClusterCapacitySchema, SpaceForecastSchema, SpaceUsageSchema } from './space.ts';
 
 export const HostParamsSchema = closed({
   host: textUpTo(128, 'the name of a host'),
@@ -63,6 +64,14 @@ const Device = closed({
   totalBytes: number('Capacity.'),
   freeBytes: number('Free space.'),
   fill: field(Fullness, 'A `full` device takes no new objects.'),
+  forecast: optional(
+    nullable(SpaceForecastSchema),
+    'When it will be full; null if there is too little history, or its host runs an older release.',
+  ),
+  usage: optional(
+    nullable(SpaceUsageSchema),
+    'What takes its space; null unless it is nearly full, or will be full within a week.',
+  ),
   scrub: field(
     nullable(Scrub),
     'The scrub; null if the device is not used, or its host runs an older release.',
@@ -198,6 +207,10 @@ export const ClusterStatusSchema = closed({
       closed({ name: StorageSchema.properties.name, state: StorageSchema.properties.state }),
     ),
     'The Ceph storages; absent if there are none, and for the members of projects.',
+  ),
+  capacity: optional(
+    ClusterCapacitySchema,
+    'What the hosts have, and when storage will be full; absent for the members of projects.',
   ),
   tolerance: optional(
     ToleranceSchema,

@@ -3,6 +3,11 @@
 
 import type { DeviceClass } from '../../model/device.ts';
 import type { ComponentId, HostId, ObjectId, StoreId, VmId } from '../../model/ids.ts';
+import type {
+  SpaceForecast,
+  SpaceOutlook,
+  SpaceUsage,
+} from '../../model/monitoring/device-space.ts';
 import type { HostFaults } from '../../model/monitoring/host-faults.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
 import type { UnreadableDisk } from '../../model/text/unreadable-text.ts';
@@ -70,6 +75,10 @@ export interface DeviceView {
   readonly totalBytes: number;
   readonly freeBytes: number;
   readonly fill: 'ok' | 'nearFull' | 'full';
+  /** Null: there is too little history, or its host runs an older release. */
+  readonly forecast: SpaceForecast | null;
+  /** Null unless it runs out of space. */
+  readonly usage: SpaceUsage | null;
   /** Null: unknown. */
   readonly scrub: ScrubReport | null;
   /** Recent average of a small write plus its sync; null: there was none. */
@@ -117,7 +126,33 @@ export interface DamagedDisk extends UnreadableDisk {
   readonly stores: readonly StoreId[];
 }
 
+export interface ReplicaSpace {
+  readonly component: ComponentId;
+  readonly vm: VmId;
+  /** Of the VM or the image. */
+  readonly name: string;
+  readonly isRunning: boolean;
+  readonly bytes: number;
+  readonly sizeBytes: number;
+  /** It grows only by what the disk's user writes, and not by an import, a repair, a move or a merge. */
+  readonly isWritten: boolean;
+}
+
+/** The file system of a device, whatever capacity is configured. */
+export interface MeasuredSpace {
+  readonly totalBytes: number;
+  readonly freeBytes: number;
+  /** Includes components that the directory does not know. */
+  readonly replicaBytes: number;
+  readonly replicas: readonly ReplicaSpace[];
+  readonly mountPoint: string | null;
+}
+
 export interface StorageInventory {
+  /** Null unless the device is in use on this host. It waits as long as the device hangs. */
+  measureSpace(store: StoreId): Promise<MeasuredSpace | null>;
+  /** For a device of this host. All hosts then have it in their `DeviceView`. */
+  setOutlook(store: StoreId, outlook: SpaceOutlook): void;
   /** Of all VMs and images, by name. */
   damagedDisks(): DamagedDisk[];
   hosts(): StorageHostView[];

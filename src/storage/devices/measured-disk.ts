@@ -131,6 +131,7 @@ export function measured(
     remove: (name) => watch.attempt(disk.remove(name)),
     rename: (from, to) => watch.attempt(disk.rename(from, to)),
     space: () => disk.space(),
+    allocation: (folder) => disk.allocation(folder),
     completedWrites: () => disk.completedWrites(),
     share: () => disk.share(),
     figures,

@@ -2,6 +2,7 @@
 
 import { type DeviceClass, defaultDeviceClass, mainDeviceName } from '../../model/device.ts';
 import type { ComponentId, StoreId } from '../../model/ids.ts';
+import type { SpaceOutlook } from '../../model/monitoring/device-space.ts';
 import type { HostFaults } from '../../model/monitoring/host-faults.ts';
 import type { FullnessThresholds } from './fullness.ts';
 
@@ -19,7 +20,8 @@ export interface ScrubReport {
   readonly saved: boolean;
 }
 
-export interface DeviceReport {
+/** A host of an older release sends no outlook. */
+export interface DeviceReport extends SpaceOutlook {
   /** Null: unknown, because the device could never be read and the configuration does not name its id. */
   readonly id: StoreId | null;
   /** Why the device is not used; null: it is used. */

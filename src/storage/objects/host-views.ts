@@ -112,6 +112,8 @@ export class HostViews {
       totalBytes: device.totalBytes,
       freeBytes: device.freeBytes,
       fill: fullnessOf(device, report.thresholds),
+      forecast: device.forecast ?? null,
+      usage: device.usage ?? null,
       scrub: device.scrub ?? null,
       latencyMs: device.latencyMs ?? null,
       probeMs: device.probeMs ?? null,

@@ -65,7 +65,7 @@ export function addConsensus(parts: Local) {
     members: parts.memberHosts,
     voter: () => voter,
     store: () => ({
-      ...slowDevices.judge(parts.scrubs.addTo(devices.report())),
+      ...slowDevices.judge(parts.outlooks.addTo(parts.scrubs.addTo(devices.report()))),
       ...commitLatency(journal),
       ...space.report(),
       ...faultsOf(options),

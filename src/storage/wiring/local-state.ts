@@ -19,6 +19,7 @@ import { Scrubs } from '../component/scrub/scrubs.ts';
 import { measured } from '../devices/measured-disk.ts';
 import { type DeviceOptions, openMainStore, openPool } from '../devices/open.ts';
 import { RollbackDetector } from '../devices/rollback-detector.ts';
+import { SpaceOutlooks } from '../devices/space-outlooks.ts';
 import { createDirectory } from '../directory/directory.ts';
 import { DirectorySync } from '../directory/sync.ts';
 import { LongestLease } from '../lock/longest-lease.ts';
@@ -115,6 +116,7 @@ export async function openLocalState(options: StoreOptions) {
     devices,
     mainDevice,
     scrubs: new Scrubs(),
+    outlooks: new SpaceOutlooks(devices, directory),
     directory,
     usage,
     sync,

@@ -298,6 +298,22 @@ tests:
         exp_samples:
           - { labels: '{alertname="HoldfastDeviceFull",host="h1",device="/a"}', value: 1 }
 
+  - name: a device that begins to fill quickly
+    interval: 1m
+    input_series:
+      - {
+          series: 'holdfast_device_full_in_seconds{job="holdfast",instance="h1",host="h1",device="/a"}',
+          values: "9000000x10 7200x10",
+        }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 10m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 18m
+        exp_samples:
+          - { labels: '{alertname="HoldfastDeviceFilling",host="h1",device="/a"}', value: 1 }
+
   - name: a device that slows down and fails
     interval: 1m
     input_series:

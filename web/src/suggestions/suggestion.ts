@@ -43,6 +43,11 @@ const offers: Partial<Record<ActionRoute, Offer>> = {
     warning: 'This installation can never join again.',
     typeToConfirm: ':host',
   },
+  'PUT /v1/hosts/:host/devices/:device/drain': {
+    label: 'Drain the device',
+    warning: 'Its replicas move to other devices, and it takes no new ones.',
+  },
+  'POST /v1/cluster/balance/disks': { label: 'Rebalance the disks' },
   'POST /v1/cluster/ca-key/share': { label: 'Share the CA key' },
   'PATCH /v1/cluster/admission': { label: 'Only warn' },
   'DELETE /v1/cluster/shutdown': { label: 'Cancel the shutdown' },

@@ -190,6 +190,16 @@ const hostMetrics: readonly StateMetric[] = [
   perDevice('device_size_bytes', 'Capacity of the device.', (it) => it.totalBytes),
   perDevice('device_free_bytes', 'Free space on the device.', (it) => it.freeBytes),
   perDevice(
+    'device_full_in_seconds',
+    'Time until the device has no free space at the present rate. Absent if it is not filling up, or has too little history.',
+    ({ forecast }) => seconds(forecast?.fullInMs ?? null),
+  ),
+  perDevice(
+    'device_growth_bytes_per_second',
+    'The rate at which the device fills, without steps such as imports. Absent if it has too little history.',
+    ({ forecast }) => forecast && forecast.bytesPerDay / 86_400,
+  ),
+  perDevice(
     'device_provisioned_bytes',
     'What the components on the device may grow to.',
     (it) => it.provisionedBytes,

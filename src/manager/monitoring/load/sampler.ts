@@ -1,5 +1,6 @@
-// Samples the counters of this machine and of its guests into the archive. It sends nothing to other hosts.
+// Samples the counters of this machine, its guests and its devices into the archive. It sends nothing to other hosts.
 
+import type { StoreId } from '../../../model/ids.ts';
 import { type LoadRange, loadRanges } from '../../../model/monitoring/load-ranges.ts';
 import { settledTime, within } from '../../../ports/clock.ts';
 import type { LoadCounters } from '../../../ports/hypervisor/load.ts';
@@ -8,6 +9,7 @@ import type { LoadSample } from '../../../schema/monitoring/stats.ts';
 import type { HostContext } from '../../context/host.ts';
 import { LoadArchive } from './archive.ts';
 import { type Row, rowsAfter } from './series.ts';
+import { SpaceMeter } from './space-meter.ts';
 
 /** The id of the machine's own series. Those of guests have their VM's id. */
 export const machineSeries = 'host';
@@ -27,6 +29,7 @@ export class LoadSampler {
   readonly #context: HostContext;
   readonly #archive: LoadArchive;
   #sources = new Map<string, Source>();
+  #meters = new Map<StoreId, SpaceMeter>();
   #ticks = 0;
   #hasWarned = false;
 
@@ -82,6 +85,20 @@ export class LoadSampler {
     if (load !== undefined) sample(machineSeries, 0, load.counters);
     for (const guest of runner.running())
       sample(guest.vm, guest.epoch, () => this.#countersOf(guest));
+    this.#sampleDevices();
+  }
+
+  #sampleDevices(): void {
+    const { self, storage } = this.#context;
+    const before = this.#meters;
+    this.#meters = new Map();
+    for (const device of storage.hosts().find(({ host }) => host === self)?.devices ?? []) {
+      const { store, problem } = device;
+      if (store === null || problem !== null) continue;
+      const meter = before.get(store) ?? new SpaceMeter(this.#context, this.#archive, store);
+      this.#meters.set(store, meter);
+      void meter.sample(device);
+    }
   }
 
   async #sample(id: string, source: Source, read: () => Promise<LoadCounters>): Promise<void> {

@@ -2,6 +2,7 @@
 // the process has died by then.
 
 import {
+  type Allocation,
   DiskError,
   type DiskFile,
   type FileRange,
@@ -129,6 +130,13 @@ export class AttachedDisk implements LocalDisk {
       totalBytes: capacityBytes,
       freeBytes: isFull ? 0 : Math.max(0, capacityBytes - usedBytes),
     };
+  }
+
+  /** Takes no time, so that measuring does not change a run. */
+  async allocation(folder: string): Promise<Allocation> {
+    const below = [...this.#device.files].filter(([name]) => name.startsWith(`${folder}/`));
+    const files = new Map(below.map(([name, { content }]) => [name, content.heldBytes]));
+    return { files, mountPoint: '/' };
   }
 
   #do(kind: OperationKind, file: string): Promise<void> {

@@ -1,72 +1,91 @@
-// What the connected hosts have, and how much of it the VMs take.
+// What the hosts have, how much of it the VMs take, and when storage will be full.
 
-import { sum } from '../../../../src/model/primitives/totals.ts';
-import type { ClusterReply, HostReply } from '../../../../src/schema/cluster/cluster.ts';
-import type { VmReply } from '../../../../src/schema/vm/vm.ts';
+import { trendOf } from '../../../../src/model/text/forecast-text.ts';
+import { capitalised } from '../../../../src/model/text/state-words.ts';
+import type { ClusterReply } from '../../../../src/schema/cluster/cluster.ts';
+import type { ClusterCapacity } from '../../../../src/schema/cluster/space.ts';
+import { path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
-import { Card, Facts } from '../../components/card.tsx';
+import { Card } from '../../components/card.tsx';
 import { Progress } from '../../components/progress.tsx';
 import { Usage } from '../../components/usage.tsx';
 import { plural } from '../../format.ts';
-import { memoryByHost } from '../../picture/live-scene.ts';
-import { isConnected } from '../hosts/host-state.tsx';
 
-export function Capacity({ status, vms }: { status: ClusterReply; vms: readonly VmReply[] }) {
+function Reserve() {
   const admission = useResource('GET /v1/cluster/admission', {
     everyMs: 60_000,
     when: ({ type }) => /^(admission|host)\./.test(type),
   }).data;
-  const hosts = status.hosts.filter(isConnected);
-  const names = new Set(hosts.map(({ name }) => name));
-  const placed = vms.filter(({ host, power }) => power !== 'off' && names.has(host ?? ''));
-  const stores = status.hosts.filter(({ storage }) => storage === 'reachable');
-  const usedDisk = ({ diskTotalBytes = 0, diskFreeBytes = 0 }: HostReply) =>
-    diskTotalBytes - diskFreeBytes;
-  const vcpus = sum(placed.map((vm) => vm.spec.cpus));
-  const cpus = sum(hosts.map((host) => host.cpus));
-  const reserve = admission?.reserve;
+  if (admission === undefined) return null;
+  const { reserve, problem } = admission;
   return (
-    <Card title="Capacity" actions={<a href="/settings">Settings</a>}>
-      <div class="capacity">
-        <Facts
-          items={[
-            [
-              'Memory',
-              <Usage
-                label="Memory of VMs"
-                usedBytes={sum([...memoryByHost(placed, hosts).values()])}
-                totalBytes={sum(hosts.map((host) => host.memoryBytes))}
-              />,
-            ],
-            [
-              'CPU',
-              <Progress
-                label="vCPUs of VMs"
-                fraction={vcpus / cpus}
-                text={`${plural(vcpus, 'vCPU')} on ${plural(cpus, 'CPU')}`}
-              />,
-            ],
-            [
-              'Devices',
-              <Usage
-                label="Used space on devices"
-                usedBytes={sum(stores.map(usedDisk))}
-                totalBytes={sum(stores.map((host) => host.diskTotalBytes ?? 0))}
-              />,
-            ],
-            admission !== undefined && [
-              'Admission control',
-              <>
-                {reserve
-                  ? `Keeps memory for ${plural(reserve.hostFailures, 'host failure')}`
-                  : 'Off'}
-                {admission.problem !== null && <p class="muted">{admission.problem}</p>}
-              </>,
-            ],
-            ['HA timing', status.timingProfile ?? 'default'],
-          ]}
-        />
-      </div>
+    <p>
+      <a href="/settings/ha">Admission control</a>{' '}
+      {reserve ? `keeps memory for ${plural(reserve.hostFailures, 'host failure')}` : 'is off'}
+      {problem === null ? '.' : `, but ${problem}.`}
+    </p>
+  );
+}
+
+function Forecast({ storage }: Pick<ClusterCapacity, 'storage'>) {
+  const { fullest } = storage;
+  if (fullest === null) return null;
+  const { headline, detail, isUrgent } = trendOf(storage);
+  const percentOf = ({ usedBytes, totalBytes }: typeof fullest | typeof storage) =>
+    Math.floor((100 * usedBytes) / Math.max(1, totalBytes));
+  return (
+    <>
+      <p>
+        <strong class={isUrgent ? 'tone-warning capacity-soon' : undefined}>
+          {capitalised(headline)}
+        </strong>
+        {detail === null ? '.' : `: ${detail}.`}
+      </p>
+      {percentOf(fullest) > percentOf(storage) && (
+        <p>
+          The fullest device is {fullest.device} of{' '}
+          <a href={path`/hosts/${fullest.host}`}>{fullest.host}</a> ({percentOf(fullest)}%).
+        </p>
+      )}
+    </>
+  );
+}
+
+export function Capacity({ status: { capacity } }: { status: ClusterReply }) {
+  if (capacity === undefined) return null;
+  const { memory, cpus, storage } = capacity;
+  return (
+    <Card title="Capacity">
+      <dl class="capacity">
+        <div>
+          <dt>Storage</dt>
+          <dd>
+            <Usage
+              label="Used space on devices"
+              usedBytes={storage.usedBytes}
+              totalBytes={storage.totalBytes}
+            />
+            <Forecast storage={storage} />
+          </dd>
+        </div>
+        <div>
+          <dt>Memory</dt>
+          <dd>
+            <Usage label="Memory of VMs" {...memory} />
+            <Reserve />
+          </dd>
+        </div>
+        <div>
+          <dt>CPU</dt>
+          <dd>
+            <Progress
+              label="vCPUs of VMs"
+              fraction={cpus.used / cpus.total}
+              text={`${plural(cpus.used, 'vCPU')} on ${plural(cpus.total, 'CPU')}`}
+            />
+          </dd>
+        </div>
+      </dl>
     </Card>
   );
 }

@@ -1,4 +1,4 @@
-// The first page: whether the cluster is healthy, what it looks like, and what needs attention.
+// The first page: the cluster's health, what needs attention and the capacity, and below them its picture and events.
 
 import { useMemo } from 'preact/hooks';
 import type { ClusterReply } from '../../../../src/schema/cluster/cluster.ts';
@@ -34,6 +34,10 @@ function Overview({ status }: { status: ClusterReply }) {
   return (
     <>
       <Tiles status={status} />
+      <div class="overview-columns">
+        <Warnings status={status} />
+        <Capacity status={status} />
+      </div>
       <Card
         flush
         title="Hosts and networks"
@@ -41,21 +45,17 @@ function Overview({ status }: { status: ClusterReply }) {
       >
         <Loaded resource={networks}>{() => scene && <ClusterPicture scene={scene} />}</Loaded>
       </Card>
-      <Warnings status={status} />
-      <div class="overview-columns">
-        <Capacity status={status} vms={vms ?? []} />
-        <Card flush title="Recent events" actions={<a href="/events">All events</a>}>
-          <Loaded resource={recent}>
-            {({ events }) =>
-              events.length === 0 ? (
-                <EmptyState title="No events yet" />
-              ) : (
-                <EventList events={events} isBrief />
-              )
-            }
-          </Loaded>
-        </Card>
-      </div>
+      <Card flush title="Recent events" actions={<a href="/events">All events</a>}>
+        <Loaded resource={recent}>
+          {({ events }) =>
+            events.length === 0 ? (
+              <EmptyState title="No events yet" />
+            ) : (
+              <EventList events={events} isBrief />
+            )
+          }
+        </Loaded>
+      </Card>
     </>
   );
 }

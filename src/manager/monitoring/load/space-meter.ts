@@ -1,0 +1,152 @@
+// Samples the growth of one of this host's devices into the load archive, and gives the store its forecast, which the
+// other hosts get with the heartbeats. So the status needs no request, and a host that is down takes its forecast along.
+
+import type { StoreId } from '../../../model/ids.ts';
+import {
+  isFullSoon,
+  type SpaceOutlook,
+  type SpaceUsage,
+  type SpaceUser,
+} from '../../../model/monitoring/device-space.ts';
+import { loadRanges } from '../../../model/monitoring/load-ranges.ts';
+import { getOrInsert } from '../../../model/primitives/multimap.ts';
+import { sum } from '../../../model/primitives/totals.ts';
+import type { DeviceView, MeasuredSpace, ReplicaSpace } from '../../../storage/api/storage.ts';
+import type { HostContext } from '../../context/host.ts';
+import type { LoadArchive } from './archive.ts';
+import { type Estimate, estimateSpace } from './space-forecast.ts';
+import { ReliefCheck } from './space-relief.ts';
+
+const maxNamedVms = 3;
+/** A VM gets a row when it has grown by this share of the device, so that idle VMs have none. */
+const minRowShare = 1e-6;
+/** After this long without a reading the forecast is withdrawn. */
+const maxReadingMs = 6 * loadRanges.hour.intervalMs;
+
+export class SpaceMeter {
+  readonly #context: HostContext;
+  readonly #archive: LoadArchive;
+  readonly #store: StoreId;
+  readonly #relief: ReliefCheck;
+  /** By VM: growth that is in no row yet. */
+  readonly #unrecorded = new Map<string, number>();
+  #last: { readonly atMs: number; readonly space: MeasuredSpace } | null = null;
+  #readingSinceMs: number | null = null;
+
+  constructor(context: HostContext, archive: LoadArchive, store: StoreId) {
+    this.#context = context;
+    this.#archive = archive;
+    this.#store = store;
+    this.#relief = new ReliefCheck(context, store);
+  }
+
+  async sample(device: DeviceView): Promise<void> {
+    const { clock, storage } = this.#context;
+    if (this.#readingSinceMs !== null) {
+      if (clock.now() - this.#readingSinceMs > maxReadingMs) storage.setOutlook(this.#store, {});
+      return;
+    }
+    this.#readingSinceMs = clock.now();
+    const space = await storage.measureSpace(this.#store).catch(() => null); // the store reports a device that fails
+    this.#readingSinceMs = null;
+    if (space !== null) this.#record(space);
+    storage.setOutlook(this.#store, space === null ? {} : this.#outlookOf(device, space));
+  }
+
+  #record(space: MeasuredSpace): void {
+    const { clock } = this.#context;
+    const last = this.#last;
+    const atMs = clock.now();
+    this.#last = { atMs, space };
+    if (last === null || atMs <= last.atMs) return;
+    const at = Math.floor(clock.wallTime());
+    const before = new Map(last.space.replicas.map((one) => [one.component, one]));
+    let guestBytes = 0;
+    for (const { component, vm, bytes, isWritten } of space.replicas) {
+      const was = before.get(component);
+      if (!isWritten || was?.isWritten !== true || bytes === was.bytes) continue;
+      guestBytes += bytes - was.bytes;
+      this.#unrecorded.set(vm, (this.#unrecorded.get(vm) ?? 0) + bytes - was.bytes);
+    }
+    for (const [vm, bytes] of this.#unrecorded) {
+      if (Math.abs(bytes) < space.totalBytes * minRowShare) continue;
+      this.#archive.add(this.#seriesOf(vm), [at, 1, bytes]);
+      this.#unrecorded.delete(vm);
+    }
+    const rate = (bytes: number) => Math.round((1000 * bytes) / (atMs - last.atMs));
+    this.#archive.add(this.#seriesOf(), [
+      at,
+      1,
+      rate(usedBytesOf(space) - usedBytesOf(last.space)),
+      rate(guestBytes),
+      rate(otherBytesOf(space) - otherBytesOf(last.space)),
+    ]);
+  }
+
+  #outlookOf(device: DeviceView, space: MeasuredSpace): SpaceOutlook {
+    const byVm = new Map<string, ReplicaSpace[]>();
+    for (const one of space.replicas) getOrInsert(byVm, one.vm, () => []).push(one);
+    const estimate = estimateSpace({
+      now: this.#context.clock.wallTime(),
+      freeBytes: space.freeBytes,
+      rows: (range) => this.#archive.rows(this.#seriesOf(), range),
+      writers: [...byVm].map(([vm, replicas]) => ({
+        vm,
+        roomBytes: sum(
+          replicas.map((it) => (it.isWritten ? Math.max(0, it.sizeBytes - it.bytes) : 0)),
+        ),
+        rows: (range) => this.#archive.rows(this.#seriesOf(vm), range),
+      })),
+    });
+    const outlook = estimate === null ? {} : { forecast: withoutSources(estimate) };
+    if (device.fill === 'ok' && !isFullSoon(estimate)) return outlook;
+    const usage = usageOf(device, space, [...byVm.values()], estimate);
+    return { ...outlook, usage: { ...usage, relief: this.#relief.of(device, usage) } };
+  }
+
+  #seriesOf(vm?: string): string {
+    return vm === undefined ? `space:${this.#store}` : `space:${this.#store}:${vm}`;
+  }
+}
+
+const usedBytesOf = ({ totalBytes, freeBytes }: MeasuredSpace): number => totalBytes - freeBytes;
+
+const otherBytesOf = (space: MeasuredSpace): number => usedBytesOf(space) - space.replicaBytes;
+
+function withoutSources({ fullInMs, bytesPerDay, freeBytes, basisMs }: Estimate) {
+  return { fullInMs, bytesPerDay, freeBytes, basisMs };
+}
+
+function usageOf(
+  device: DeviceView,
+  space: MeasuredSpace,
+  byVm: readonly (readonly ReplicaSpace[])[],
+  estimate: Estimate | null,
+): Omit<SpaceUsage, 'relief'> {
+  const { bytesPerDay = 0, otherBytesPerDay = 0, bytesPerDayOf } = estimate ?? {};
+  const isGrowing = isFullSoon(estimate) && bytesPerDay > 0;
+  // Only a configured capacity makes the device smaller than its file system.
+  const isProvisioned =
+    !isGrowing &&
+    device.totalBytes < space.totalBytes &&
+    device.totalBytes - device.provisionedBytes < space.freeBytes;
+  const vms = byVm.map((replicas): SpaceUser => {
+    const { vm, name, isRunning } = replicas[0] as ReplicaSpace;
+    const bytes = sum(replicas.map((one) => (isProvisioned ? one.sizeBytes : one.bytes)));
+    return { vm, name, bytes, bytesPerDay: bytesPerDayOf?.get(vm) ?? 0, isRunning };
+  });
+  const rank = (user: SpaceUser) => (isGrowing ? user.bytesPerDay : user.bytes);
+  return {
+    rankedBy: isGrowing ? 'growth' : isProvisioned ? 'provisioned' : 'data',
+    vms: vms
+      .filter((user) => rank(user) > 0)
+      .sort((a, b) => rank(b) - rank(a) || (a.name < b.name ? -1 : 1))
+      .slice(0, maxNamedVms),
+    replicas: {
+      bytes: isProvisioned ? device.provisionedBytes : space.replicaBytes,
+      bytesPerDay: Math.max(0, bytesPerDay - otherBytesPerDay),
+    },
+    otherFiles: { bytes: Math.max(0, otherBytesOf(space)), bytesPerDay: otherBytesPerDay },
+    mountPoint: space.mountPoint,
+  };
+}

@@ -1,0 +1,63 @@
+// Finds out whether replicas could leave a device that runs out of space. It asks the planners of `cluster balance` and
+// `host drain-device`, so that a warning names only a command that would work.
+
+import type { StoreId } from '../../../model/ids.ts';
+import type { SpaceUsage } from '../../../model/monitoring/device-space.ts';
+import type { DeviceView } from '../../../storage/api/storage.ts';
+import type { HostContext } from '../../context/host.ts';
+
+type Relief = SpaceUsage['relief'];
+type Users = Pick<SpaceUsage, 'vms'>;
+
+/** Plans are costly, so an answer is kept for this long, or until the devices or the first VM change. */
+const keptMs = 60_000;
+
+export class ReliefCheck {
+  readonly #context: HostContext;
+  readonly #store: StoreId;
+  #asked = { about: '', atMs: -Infinity };
+  #relief: Relief = null;
+
+  constructor(context: HostContext, store: StoreId) {
+    this.#context = context;
+    this.#store = store;
+  }
+
+  /** The last answer. A new one is sought in the background if it is due. */
+  of(device: DeviceView, users: Users): Relief {
+    const { storage, clock } = this.#context;
+    if (device.drain === 'draining') return 'moving';
+    const devices = storage
+      .hosts()
+      .flatMap(({ reachable, devices: all }) => (reachable ? all : []));
+    const about = JSON.stringify([
+      users.vms[0]?.vm,
+      devices.map(({ store, problem, drain, fill }) => [store, problem === null, drain, fill]),
+    ]);
+    if (about !== this.#asked.about || clock.now() - this.#asked.atMs >= keptMs) {
+      const asked = { about, atMs: clock.now() };
+      this.#asked = asked;
+      void this.#plan(device, users)
+        .catch(() => null) // a host did not answer; it is asked again
+        .then((relief) => {
+          if (this.#asked === asked) this.#relief = relief;
+        });
+    }
+    return this.#relief;
+  }
+
+  async #plan({ name, components }: DeviceView, { vms }: Users): Promise<Relief> {
+    const { self, storage, upgrade } = this.#context;
+    if (components === 0) return 'none';
+    if (upgrade.has('balancing')) {
+      const { moves, isRunning } = await storage.balanceDisks({ apply: false });
+      const leaving = moves.filter((it) => it.from === self && it.fromDevices.includes(name));
+      if (isRunning && leaving.length > 0) return 'moving';
+      // The plan goes by the disks' sizes, and may move only idle or empty ones.
+      if (leaving.some(({ disk }) => disk.startsWith(`${vms[0]?.name}/`))) return 'balance';
+    }
+    if (!upgrade.has('deviceDrain')) return 'none';
+    const replicas = await storage.replicasOn(this.#store);
+    return replicas.every(({ problem }) => problem === null) ? 'drain' : 'none';
+  }
+}

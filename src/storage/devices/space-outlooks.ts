@@ -1,0 +1,73 @@
+// Measures what takes the space of this host's devices, and adds the forecasts that are made of it to the heartbeats.
+
+import { componentId, type StoreId, type VmId } from '../../model/ids.ts';
+import type { SpaceOutlook } from '../../model/monitoring/device-space.ts';
+import { getOrInsert } from '../../model/primitives/multimap.ts';
+import { sum } from '../../model/primitives/totals.ts';
+import { allComponents, type NamespaceRecord } from '../../model/record.ts';
+import { chainOf, deviceDisks } from '../../model/snapshots/chain.ts';
+import { diskName, specOf } from '../../model/vm/vm.ts';
+import type { MeasuredSpace, ReplicaSpace } from '../api/inventory.ts';
+import { objectOf } from '../block/orphans.ts';
+import type { Directory } from '../directory/directory.ts';
+import type { HostDevices } from './pool.ts';
+import { type DeviceReport, type StoreReport } from './report.ts';
+
+export class SpaceOutlooks {
+  readonly #devices: HostDevices;
+  readonly #directory: Directory;
+  readonly #outlooks = new Map<StoreId | null, SpaceOutlook>();
+
+  constructor(devices: HostDevices, directory: Directory) {
+    this.#devices = devices;
+    this.#directory = directory;
+  }
+
+  async measure(store: StoreId): Promise<MeasuredSpace | null> {
+    const device = this.#devices.named(store);
+    if (device === null || device.problem !== null) return null;
+    const { disk } = device;
+    const { files, mountPoint } = await disk.allocation('components');
+    const space = disk.space();
+    const written = new Map<VmId, readonly string[]>();
+    const replicas = [...files].flatMap(([file, bytes]): ReplicaSpace[] => {
+      const [, name] = /^components\/(.+)\.data$/.exec(file) ?? [];
+      if (name === undefined) return [];
+      const component = componentId(name);
+      const record = this.#directory.disk(objectOf(component));
+      const owner = record && this.#directory.namespace(record.vm);
+      const placed = record && allComponents(record).find(({ id }) => id === component);
+      if (!record || !owner || !placed) return [];
+      const { vm, lock } = owner;
+      const isWritten =
+        record.inSync.includes(component) &&
+        getOrInsert(written, vm, () => writtenObjects(owner)).includes(diskName(owner, record.id));
+      const isRunning = lock.holder !== null && lock.use === undefined;
+      const { sizeBytes } = placed;
+      return [{ component, vm, name: owner.name, bytes, sizeBytes, isWritten, isRunning }];
+    });
+    return { ...space, replicaBytes: sum([...files.values()]), replicas, mountPoint };
+  }
+
+  set(store: StoreId, outlook: SpaceOutlook): void {
+    this.#outlooks.set(store, outlook);
+  }
+
+  /** Returns the report with the outlook of each device that is in use. */
+  addTo(report: StoreReport): StoreReport {
+    const devices = report.devices?.map((device) => this.#with(device));
+    return this.#with(devices === undefined ? report : { ...report, devices });
+  }
+
+  #with<Report extends DeviceReport>(report: Report): Report {
+    return report.problem === null ? { ...report, ...this.#outlooks.get(report.id) } : report;
+  }
+}
+
+/** The names of the objects that a guest, or a client of `disk serve`, may write now: the top layer of each disk. */
+function writtenObjects(owner: NamespaceRecord): string[] {
+  const { lifecycle, lock } = owner;
+  if (lifecycle !== 'ready' || lock.holder === null || lock.use === 'repair') return [];
+  const { disks = [] } = specOf(owner);
+  return deviceDisks(disks).flatMap(({ name }) => chainOf({ disks }, name).slice(-1));
+}
