@@ -157,9 +157,10 @@ function assertFitting(files: readonly string[], { name, vm, warm, adopt }: Impo
     );
 }
 
-/** The name of a network may contain `=`, and that of a bridge cannot. */
+/** The name of a network may contain `=`, and that of a bridge cannot. The shortest name that fits is meant, so that
+ * `,vlan=N` belongs to the bridge. */
 function networkPair(text: string): Pair {
-  const [, from = '*', to] = /^(?:(.+)=)??([^=,]+(?:,vlan=\w+)?)$/s.exec(text) ?? [];
+  const [, from = '*', to] = /^(?:(.+?)=)??([^=,]+(?:,vlan=\w+)?)$/s.exec(text) ?? [];
   if (to === undefined)
     throw new InvalidArgumentError(
       'Expected FROM=BRIDGE[,vlan=N], FROM=user, FROM=none or BRIDGE.',

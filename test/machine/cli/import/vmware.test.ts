@@ -59,6 +59,18 @@ it('keeps the settings, on hardware that needs no virtio drivers', async () => {
   expect(out).not.toContain('secret');
 });
 
+it.each([
+  ['VM Network', 'VM Network=br0,vlan=20'],
+  ['VM Network', 'br0,vlan=20'],
+  ['zone=dmz', 'zone=dmz=br0,vlan=20'],
+])('puts a card on %s into a VLAN with --map-network %s', async (network, mapping) => {
+  const vm = web();
+  vm.settings = { 'ethernet0.present': 'true', 'ethernet0.networkName': network };
+  vm.snapshot();
+  const { out } = await dryRun(vm.vmx, '--map-network', mapping, '--output', 'json');
+  expect(JSON.parse(out).vm.nics).toMatchObject([{ bridge: 'br0', vlan: 20 }]);
+});
+
 const outside = "outside the VM's folder";
 it.each<[string, string, (vm: VmwareFolder) => void]>([
   ['a foreign disk', outside, (vm) => vm.attach('../web2/web2.vmdk')],
