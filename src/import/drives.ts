@@ -125,7 +125,7 @@ export class Drives {
     if (bus !== own) {
       this.#omissions.add(
         `${label}: controller ${controller}`,
-        `replaced by ${bus === 'scsi' ? 'virtio-scsi' : bus}; the guest needs its driver to boot`,
+        `replaced by ${bus === 'scsi' ? 'virtio-scsi' : bus}, for which the guest needs a driver to boot`,
       );
     }
     return bus;

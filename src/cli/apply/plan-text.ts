@@ -55,6 +55,10 @@ function creationLines({ body, images }: ImportPlan): string[] {
       const where = storage === undefined ? '' : ` on storage ${storage}`;
       return `disk${index}: ${what}${where}${from(`disk${index}`)}`;
     }),
+    ...(body.nics ?? []).map(({ bridge, vlan }, index) => {
+      const network = bridge === undefined ? 'user networking' : `bridge ${bridge}`;
+      return `nic${index}: ${network}${vlan === undefined ? '' : `, VLAN ${vlan}`}`;
+    }),
     ...(body.cdrom === undefined ? [] : [`cdrom:${from('cdrom')}`]),
     ...(body.cdrom2 === undefined ? [] : [`cdrom2:${from('cdrom2')}`]),
   ];

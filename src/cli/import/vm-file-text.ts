@@ -56,7 +56,7 @@ export function omissionLines({ omissions, unusedMappings }: ForeignSource): str
     return lines.length === 0 ? [] : [title, ...lines];
   };
   return [
-    ...listed(true, 'warning: the guest may need what is left out here:'),
+    ...listed(true, 'warning: these are not imported, and the guest may need them:'),
     ...listed(false, 'Left out or replaced:'),
     ...unusedMappings.map((key) => `warning: the mapping of ${JSON.stringify(key)} was not used.`),
   ];
