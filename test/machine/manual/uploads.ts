@@ -1,0 +1,43 @@
+// Lets the command line upload images to a simulated cluster, whose NBD sockets are not those of this machine.
+
+import { spawn } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { onTestFinished, vi } from 'vitest';
+import type { VmImport } from '../../../src/manager/vm/import.ts';
+import { GiB } from '../../support/cluster.ts';
+import { testFolder } from '../cli/run-cli.ts';
+import type { Served } from '../cli/served-cluster.ts';
+
+async function discardingExport(name: string) {
+  const socket = join(testFolder(), 'nbd');
+  const image = `driver=null-co,size=${1024 * GiB}`;
+  const server = spawn('qemu-nbd', ['-t', '-x', name, '-k', socket, '--image-opts', image]);
+  onTestFinished(() => void server.kill('SIGKILL'));
+  await vi.waitUntil(() => existsSync(socket), { timeout: 20_000, interval: 10 });
+  return { name, socket };
+}
+
+/** The imports of VMs and images run as always, except that the uploaded data is discarded. */
+export function acceptUploads({ cluster, manager }: Pick<Served, 'cluster' | 'manager'>): void {
+  const redirected = async (work: VmImport): Promise<VmImport> => ({
+    ...work,
+    disks: await Promise.all(work.disks.map(({ name }) => discardingExport(name))),
+    finish() {
+      work.finish();
+      void cluster.wait(work.done);
+    },
+  });
+  const { importVm, images } = manager;
+  const { begin } = images;
+  manager.importVm = async (...args) => redirected(await importVm(...args));
+  images.begin = async (...args) => redirected(await begin(...args));
+}
+
+/** Puts an empty `debian-13` into the library. */
+export async function addDebian({ cluster, manager }: Pick<Served, 'cluster' | 'manager'>) {
+  const name = 'debian-13';
+  const work = await manager.images.begin({ name, kind: 'disk', sizeBytes: 3 * GiB, source: name });
+  work.finish();
+  await cluster.wait(work.done);
+}

@@ -1,0 +1,88 @@
+// The examples of the pages about images, imports, the command line and the API.
+
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { it } from 'vitest';
+import { MiB } from '../../support/cluster.ts';
+import { VmwareFolder } from '../../support/import/vmware-folder.ts';
+import { testFolder } from '../cli/run-cli.ts';
+import { manualAtTerminal } from './terminal.ts';
+import { acceptUploads } from './uploads.ts';
+
+const small = '--memory 2G --disk 20G --nic bridge=br0';
+
+function emptyImage(path: string, size: string): string {
+  mkdirSync(dirname(path), { recursive: true });
+  execFileSync('qemu-img', ['create', '-q', '-f', 'qcow2', path, size]);
+  return path;
+}
+
+it('operating/images.md', async () => {
+  const name = 'debian-13-generic-amd64.qcow2';
+  const paths = { [name]: emptyImage(join(testFolder(), name), '3G') };
+  const page = await manualAtTerminal('operating/images.md', { paths });
+  acceptUploads(page);
+  await page.rest();
+  await page.prepare('disk set-policy image:debian-13/disk0 single');
+});
+
+const proxmoxVm = `agent: 1
+boot: order=scsi0
+cores: 2
+memory: 4096
+name: wiki
+net0: virtio=BC:24:11:0A:0B:0C,bridge=vmbr0,firewall=1
+ostype: l26
+scsi0: nas:100/vm-100-disk-0.qcow2,size=1G
+scsihw: virtio-scsi-single
+usb0: host=0529:0001
+`;
+
+it('operating/import.md', async () => {
+  const [definitions, nas] = [testFolder(), testFolder()];
+  writeFileSync(join(definitions, '100.conf'), proxmoxVm);
+  emptyImage(join(nas, 'images/100/vm-100-disk-0.qcow2'), '1G');
+  const paths = { '/etc/pve/qemu-server': definitions, '/mnt/nas': nas };
+  const page = await manualAtTerminal('operating/import.md', { paths });
+  acceptUploads(page);
+  await page.rest();
+});
+
+it('operating/vmware.md', async () => {
+  const datastore = testFolder();
+  const web = new VmwareFolder(datastore, 'web', 4 * MiB);
+  web.settings = {
+    'ethernet0.present': 'TRUE',
+    'ethernet0.networkName': 'VM Network',
+    'ethernet0.virtualDev': 'vmxnet3',
+    'ethernet0.addressType': 'vpx',
+    'ethernet0.generatedAddress': '00:50:56:80:00:07',
+  };
+  web.attach('web.vmdk');
+  const page = await manualAtTerminal('operating/vmware.md', {
+    paths: { '/mnt/datastore': datastore },
+  });
+  acceptUploads(page);
+  await page.rest();
+});
+
+it('operating/other-tools.md', async () => {
+  const { prepare, rest } = await manualAtTerminal('operating/other-tools.md');
+  await prepare('vm create debian --memory 2G --disk 1G --nic bridge=br0 --ip dhcp --template');
+  await rest();
+});
+
+it('operating/command-line.md', async () => {
+  const { prepare, rest } = await manualAtTerminal('operating/command-line.md');
+  for (const name of ['db', 'web1', 'web2']) await prepare(`vm create ${name} ${small}`);
+  await rest();
+});
+
+it('operating/api.md', async () => {
+  const { prepare, rest } = await manualAtTerminal('operating/api.md');
+  await prepare(`vm create web ${small}`);
+  await prepare('vm start web --on h1');
+  await prepare('vm migrate web --to h2');
+  await rest();
+});

@@ -1,0 +1,140 @@
+// The examples of the pages about a VM's settings and devices.
+
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { it, onTestFinished } from 'vitest';
+import type { AgentOutcome } from '../../../src/ports/hypervisor/guest-agent.ts';
+import { GuestHandle } from '../../../src/simulator/world/guest/guest-handle.ts';
+import type { Machine } from '../../support/cluster.ts';
+import { docsFolder } from '../../support/manual-examples.ts';
+import { testFolder } from '../cli/run-cli.ts';
+import { manualAtTerminal } from './terminal.ts';
+import { addDebian } from './uploads.ts';
+
+const small = '--memory 2G --disk 20G --nic bridge=br0';
+
+function offer({ virtual }: Machine, more: object): void {
+  virtual.capabilities = { ...virtual.capabilities, ...more };
+}
+
+it('operating/vms.md', async () => {
+  const key = join(testFolder(), 'key.pub');
+  writeFileSync(key, `ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI${'A'.repeat(43)} alice\n`);
+  const page = await manualAtTerminal('operating/vms.md', {
+    paths: { '~/.ssh/id_ed25519.pub': key },
+  });
+  await addDebian(page);
+  await page.rest();
+});
+
+it('operating/clones.md', async () => {
+  const { prepare, rest } = await manualAtTerminal('operating/clones.md');
+  await prepare('vm create web --memory 2G --disk size=1G --nic bridge=br0');
+  await prepare('vm start web');
+  await rest();
+});
+
+it('operating/apply.md', async () => {
+  const folder = join(testFolder(), 'vms/');
+  const text = readFileSync(join(docsFolder, 'operating/apply.md'), 'utf8');
+  const web = /```yaml\n(.*?)```/s.exec(text)?.[1] ?? '';
+  const page = await manualAtTerminal('operating/apply.md', { paths: { 'vms/': folder } });
+  await addDebian(page);
+  mkdirSync(folder);
+  writeFileSync(join(folder, 'web.yaml'), web.replace('4GiB', '2GiB'));
+  await page.prepare('apply -f vms/');
+  await page.prepare('vm start web');
+  writeFileSync(join(folder, 'web.yaml'), web);
+  writeFileSync(join(folder, 'db.yaml'), web.replace('web', 'db'));
+  await page.rest();
+});
+
+it('operating/guest-hardware.md', async () => {
+  const { prepare, rest } = await manualAtTerminal('operating/guest-hardware.md');
+  await prepare('vm create db --memory 8G --cpus 4 --disk 100G');
+  await prepare('vm start db');
+  await rest();
+});
+
+it('operating/processors.md', async () => {
+  const { cluster, prepare, next } = await manualAtTerminal('operating/processors.md');
+  const flags = ['ssbd', 'md-clear'];
+  const intel = (...models: string[]) => ({
+    accelerator: 'kvm',
+    cpu: { vendor: 'GenuineIntel', models, flags, missingFlags: [], addressBits: 46 },
+  });
+  for (const machine of cluster.machines) offer(machine, intel('Haswell-v4', 'Skylake-Server-v5'));
+  await cluster.run(2000);
+  for (const name of ['db', 'web']) await prepare(`vm create ${name} ${small}`);
+  await prepare('vm start db web');
+  await next('vm set db');
+  offer(cluster.machine('h3'), intel('Haswell-v4'));
+  await cluster.run(2000);
+  await next('vm set web');
+});
+
+it('operating/firmware.md', async () => {
+  const page = await manualAtTerminal('operating/firmware.md');
+  for (const machine of page.cluster.machines)
+    offer(machine, { firmwares: ['uefi', 'uefi-secure-boot'], hasTpm: true });
+  await addDebian(page);
+  await page.cluster.run(2000);
+  await page.rest();
+});
+
+it('operating/console.md', async () => {
+  const paths = { 'web.png': join(testFolder(), 'display.png') };
+  const { manager, prepare, rest } = await manualAtTerminal('operating/console.md', { paths });
+  await prepare(`vm create web ${small}`);
+  const png = Buffer.alloc(24);
+  png.writeUInt32BE(1280, 16);
+  png.writeUInt32BE(800, 20);
+  const parts = [png];
+  manager.consoles.open = async () => ({
+    read: async () => parts.shift() ?? null,
+    write: async () => {},
+    close() {},
+  });
+  const serial = [
+    'Gave up waiting for root file system device.',
+    'ALERT!  /dev/sda1 does not exist.  Dropping to a shell!',
+    '(initramfs)',
+  ];
+  manager.consoles.readLog = async () => ({
+    vm: manager.vm('web').id,
+    name: 'web',
+    power: 'running',
+    problem: null,
+    host: null,
+    cursor: 'end',
+    skippedHosts: [],
+    bytes: Buffer.from(serial.join('\r\n')),
+    remainingBytes: 0,
+  });
+  await rest();
+});
+
+it('operating/guest-agent.md', async () => {
+  const { prepare, rest } = await manualAtTerminal('operating/guest-agent.md');
+  await prepare(`vm create web ${small}`);
+  await prepare('vm start web');
+  const stream = (text: string) => ({ base64: btoa(text), isTruncated: false });
+  const stdout = stream(
+    'Filesystem      Size  Used Avail Use% Mounted on\n/dev/vda1        20G  1.2G   18G   7% /\n',
+  );
+  const answers: AgentOutcome[] = [
+    { kind: 'done', result: { version: '10.0.2' } },
+    { kind: 'done', result: { pid: 7 } },
+    { kind: 'done', result: { exitCode: 0, signal: null, stdout, stderr: stream('') } },
+  ];
+  Object.assign(GuestHandle.prototype, { agent: { run: async () => answers.shift() } });
+  onTestFinished(() => void Reflect.deleteProperty(GuestHandle.prototype, 'agent'));
+  await rest();
+});
+
+it('operating/snapshots.md', async () => {
+  const { prepare, rest } = await manualAtTerminal('operating/snapshots.md');
+  await prepare('vm create db --memory 64M --disk 64M');
+  await prepare('vm start db --on h1');
+  await rest();
+});
