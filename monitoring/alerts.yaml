@@ -26,8 +26,8 @@ groups:
         annotations:
           summary: Host {{ $labels.host }} is down
           runbook: >-
-            HA restarts its protected VMs; check with `holdfast vm list`. Bring the host back. If it is lost
-            permanently, run `holdfast host remove {{ $labels.host }}`.
+            Check its power, its network cables and its daemon. HA restarts its protected VMs; `holdfast cluster
+            status` shows which, and what is at risk until the host is back.
 
       - alert: HoldfastHostUnreachable
         expr: |
@@ -131,6 +131,7 @@ groups:
           max by (job) (holdfast_tolerated_host_failures) == 0
           and max by (job) (holdfast_vms_by_protection{protection="protected"}) > 0
           and min by (job) (holdfast_ha_armed) == 1
+          unless on (job) ALERTS{alertname="HoldfastHostDown", alertstate="firing"}
         for: 15m
         labels:
           severity: warning
@@ -184,7 +185,9 @@ groups:
             see `holdfast vm recover`.
 
       - alert: HoldfastVmsDegraded
-        expr: max by (job) (holdfast_vms_by_redundancy{redundancy="degraded"}) > 0
+        expr: |
+          max by (job) (holdfast_vms_by_redundancy{redundancy="degraded"}) > 0
+          unless on (job) ALERTS{alertname="HoldfastHostDown", alertstate="firing"}
         for: 30m
         labels:
           severity: warning

@@ -26,7 +26,7 @@ export interface HostInfo extends Required<Omit<HostReply, 'load' | 'outage'>> {
   readonly devices: readonly DeviceView[];
 }
 
-export interface ClusterStatus extends Omit<ClusterReply, 'tolerance'> {
+export interface ClusterStatus extends Omit<ClusterReply, 'problems' | 'tolerance'> {
   readonly answeredBy: HostId;
   readonly master: HostId | null;
   readonly hosts: readonly HostInfo[];

@@ -39,6 +39,10 @@ export const eventTypes = {
   'balancing.changed': 'Automatic balancing was turned on or off.',
   'balancing.moving': 'Automatic balancing is migrating a VM.',
   'balancing.failed': 'A migration of automatic balancing was refused or failed.',
+  'problem.began':
+    'A problem of `cluster status` has lasted for 10 s. The master sends this only while a webhook or e-mail notification selects it.',
+  'problem.worsened': 'That problem has become critical.',
+  'problem.ended': 'That problem has been over for 10 s.',
   'webhook.created': 'A webhook was created.',
   'webhook.removed': 'A webhook was removed.',
   'email.created': 'An e-mail notification was created.',

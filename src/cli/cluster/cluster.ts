@@ -8,8 +8,8 @@ import { type CommandGroup, loadParts, type Parts } from '../loading/parts.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { showView, watchOption } from '../shell/watch.ts';
-import { clusterText } from '../tables/host.ts';
 import { accumulated } from '../values/option-rules.ts';
+import { clusterText } from './status-text.ts';
 
 const parts: Parts = {
   init: async () => (await import('../setup/init-command.ts')).addInit,
@@ -38,7 +38,8 @@ export function clusterCommands(word: string): Promise<CommandGroup> {
 function addStatus(cluster: Command, session: Session): void {
   cluster
     .command('status')
-    .description('Show the master, the hosts, and what needs attention')
+    .description('Show what needs attention, the master and the hosts')
+    .option('--details', 'also list the warnings of each problem, the waiting VMs and all hosts')
     .option('--check', 'exit with status 1 if there is a warning')
     .option(
       '--ignore <codes>',
@@ -50,12 +51,12 @@ function addStatus(cluster: Command, session: Session): void {
       'holdfast cluster status --check --ignore vm-not-redundant',
     )
     .addOption(watchOption().conflicts('check'))
-    .action(async ({ check, ignore, watch }) => {
+    .action(async ({ details, check, ignore, watch }) => {
       if (ignore !== undefined && check !== true) throw new UsageError('--ignore needs --check.');
       const status = await showView(session, {
         watch,
         load: (client) => client.cluster(),
-        text: (found) => clusterText(session.io, found),
+        text: (found) => clusterText(session.io, found, details),
       });
       if (check === true) assertHealthy(status, ignore ?? []);
     });

@@ -7,13 +7,9 @@ import { roundSize } from '../../model/quantities.ts';
 import { lastScrubText, scrubProblems, scrubProgressText } from '../../model/text/scrub-text.ts';
 import { hostStateText } from '../../model/text/state-words.ts';
 import type { ClusterReply, Device, HostReply } from '../../schema/cluster/cluster.ts';
-import { storagesText } from '../ceph/storage-views.ts';
 import type { Io } from '../shell/io.ts';
 import { columns, type Pair, pairs, tableOf } from '../shell/tables.ts';
-import { loadCells, loadText, toleranceText } from './capacity.ts';
-import { capacityRows } from './capacity-rows.ts';
-import { migrationTable } from './migration.ts';
-import { warningsText } from './warnings.ts';
+import { loadCells, loadText } from './capacity.ts';
 
 export function hostTable(io: Io, hosts: readonly HostReply[]): string {
   if (hosts.length === 0) return 'No host is known.\n';
@@ -151,30 +147,6 @@ function capabilityRows({ capabilities }: HostReply): Pair[] {
     ['Huge pages', capabilities.hugepageBytes ? roundSize(capabilities.hugepageBytes) : 'none'],
     ['Boot images', (capabilities.bootImages ?? ['unknown']).join(', ') || 'none'],
   ];
-}
-
-export function clusterText(io: Io, cluster: ClusterReply): string {
-  const { vms, clusterAddress: address } = cluster;
-  const { warnings = [], migrations = [] } = cluster as Partial<ClusterReply>; // an older daemon sends neither
-  const isDisarmed = warnings.some(({ code }) => code === 'ha-disarmed');
-  const degraded = vms.degraded > 0 ? `, ${io.style('yellow', `${vms.degraded} degraded`)}` : '';
-  const overview = pairs(io, [
-    ['Cluster', cluster.cluster],
-    ['Answered by', cluster.answeredBy],
-    ['Master', cluster.master ?? io.style('red', 'none')],
-    ['HA', isDisarmed ? io.style('red', 'disarmed') : null],
-    ['Timing', cluster.timingProfile],
-    ['Address', address && `${address.address} on ${address.holder ?? 'no host'}`],
-    ['Accelerator', cluster.accelerator],
-    ['VMs', `${vms.total}: ${vms.running} running, ${vms.protected} protected${degraded}`],
-    ...capacityRows(io, cluster),
-    ['Storages', storagesText(io, cluster)],
-    ['Tolerates', toleranceText(io, cluster)],
-  ]);
-  const waiting = waitingTable(io, cluster.waiting);
-  const moving = migrations.length === 0 ? '' : `\n${migrationTable(io, migrations, 'MIGRATING')}`;
-  const attention = warnings.length === 0 ? '' : `\n${warningsText(io, warnings)}`;
-  return `${overview}\n${hostTable(io, cluster.hosts)}${waiting}${moving}${attention}`;
 }
 
 /** The VMs that wait for a restart, as a section that follows others. */

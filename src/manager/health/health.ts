@@ -1,11 +1,15 @@
-// The status as people get it: that of `status.ts`, with the forecast of failures and the outages of dead hosts.
+// The status as people get it: that of `status.ts`, with the forecast of failures, the outages of dead hosts, and the
+// problems.
 
-import type { ClusterReply, HostReply } from '../../schema/cluster/cluster.ts';
+import type { ClusterReply, HostReply, ProblemReply } from '../../schema/cluster/cluster.ts';
 import type { Capacity } from '../capacity/capacity.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import type { ClusterHistory } from '../history/history.ts';
 import type { HostInfo } from '../replies.ts';
+import type { VmInfo } from '../vm/info.ts';
+import { unabridged } from '../warnings/vms.ts';
 import { Outages } from './outages.ts';
+import { problemsOf } from './problems.ts';
 
 export class ClusterHealth {
   readonly #context: ManagerContext;
@@ -29,6 +33,33 @@ export class ClusterHealth {
     const vms = this.#context.views.infos();
     const status = this.#context.status(vms);
     const hosts = this.#outages.addTo(status.hosts, () => vms);
-    return { ...status, hosts, tolerance, warnings: [...status.warnings, ...warnings] };
+    const whole = { ...status, hosts, tolerance, warnings: [...status.warnings, ...warnings] };
+    return { ...whole, problems: this.problemsOf(whole, vms) };
+  }
+
+  async problems(): Promise<readonly ProblemReply[]> {
+    return (await this.status()).problems ?? [];
+  }
+
+  /** Names only VMs of `vms`, if the status does. */
+  problemsOf(
+    status: Pick<ClusterReply, 'answeredBy' | 'hosts' | 'waiting' | 'warnings'>,
+    vms: readonly VmInfo[],
+  ): ProblemReply[] {
+    if (status.warnings.length === 0) return [];
+    const { storage, clock, timings } = this.#context;
+    return problemsOf({
+      ...status,
+      warnings: unabridged(status.warnings),
+      vms: new Map(vms.map((vm) => [vm.id, vm])),
+      waits: new Map(status.waiting.map((wait) => [wait.vm, wait])),
+      damagedOn: ({ id }) =>
+        storage
+          .objects(id)
+          .flatMap(({ components, votes }) => [...components, ...votes])
+          .flatMap(({ host, state }) => (state === 'active' || state === 'reachable' ? [] : host)),
+      wallTimeMs: clock.wallTime(),
+      repairDelayMs: timings.repairDelayMs,
+    });
   }
 }

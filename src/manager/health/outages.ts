@@ -3,6 +3,7 @@
 
 import { readRestartReason, restartKey } from '../../model/ha/restart.ts';
 import type { HostId } from '../../model/ids.ts';
+import { isDown } from '../../model/monitoring/split.ts';
 import { runnerService } from '../../model/vm/vm.ts';
 import { within } from '../../ports/clock.ts';
 import type { HostOutage, VmFate } from '../../schema/cluster/outage.ts';
@@ -11,7 +12,6 @@ import type { ClusterHistory } from '../history/history.ts';
 import { byName } from '../name-order.ts';
 import type { HostInfo } from '../replies.ts';
 import type { VmInfo } from '../vm/info.ts';
-import { isDown } from '../warnings/hosts.ts';
 
 /** A status waits so long for the history. A later one has the result. */
 const searchMs = 500;

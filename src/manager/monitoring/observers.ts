@@ -3,6 +3,7 @@
 import type { Capacity } from '../capacity/capacity.ts';
 import { loggingAs } from '../context/host.ts';
 import type { ManagerContext } from '../context/manager.ts';
+import { ProblemAnnouncer } from '../health/announcer.ts';
 import { ClusterHealth } from '../health/health.ts';
 import type { ClusterHistory } from '../history/history.ts';
 import { EmailNotifications } from './email/email-notifications.ts';
@@ -15,10 +16,12 @@ export function createObservers(
   history: ClusterHistory,
 ) {
   const health = new ClusterHealth(context, capacity, history);
+  const problems = () => health.problems();
+  new ProblemAnnouncer(loggingAs(context, 'manager'), problems).start();
   return {
     health,
     monitoring: new HostMonitoring(context, capacity),
     webhooks: new Webhooks(loggingAs(context, 'webhooks')),
-    email: new EmailNotifications(loggingAs(context, 'email')),
+    email: new EmailNotifications(loggingAs(context, 'email'), problems),
   };
 }

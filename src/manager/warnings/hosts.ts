@@ -6,6 +6,7 @@ import { hostSubject } from '../../model/facts/subject.ts';
 import type { HostId } from '../../model/ids.ts';
 import { blackHoleText } from '../../model/link-health.ts';
 import { emptyFirst } from '../../model/monitoring/host-faults.ts';
+import { isDown } from '../../model/monitoring/split.ts';
 import { scrubProblems, scrubProgressText } from '../../model/text/scrub-text.ts';
 import { hostStateText } from '../../model/text/state-words.ts';
 import { afterDrainFix, unreadableText } from '../../model/text/unreadable-text.ts';
@@ -61,15 +62,11 @@ function ofHost(
   ];
 }
 
-export function isDown({ state, storage }: Pick<HostInfo, 'state' | 'storage'>): boolean {
-  return (state === 'hostDown' || state === 'unknown') && storage === 'unreachable';
-}
-
 function down({ name }: HostInfo, self: HostId): Warning {
   return warning(
     'host-down',
     `${name} does not answer ${self} on either network`,
-    advise`Bring it back. If it is lost permanently: ${action('DELETE /v1/hosts/:host', { host: name })}.`,
+    advise`Check its power, its network cables and its daemon. ${action('GET /v1/hosts/:host/why', { host: name })} has more.`,
   );
 }
 

@@ -11,7 +11,7 @@ import {
   stepBeforeMirroring,
 } from '../../model/storage/shrinking.ts';
 import { type Warning, type WarningCode, warning, warningCodes } from '../../model/warnings.ts';
-import { type ClusterReply } from '../../schema/cluster/cluster.ts';
+import { type ClusterReply, type WarningReply } from '../../schema/cluster/cluster.ts';
 import type { VmInfo } from '../vm/info.ts';
 
 export const maxVmsPerCode = 5;
@@ -61,20 +61,40 @@ function mostExposedFirst(a: VmInfo, b: VmInfo): number {
   return a.redundancy.tolerates - b.redundancy.tolerates || (a.name < b.name ? -1 : 1);
 }
 
-export function firstFew(
+/** The key under which the last warning of a shortened list has those that it stands for. JSON leaves it out. */
+const omitted = Symbol('omitted');
+
+export function firstFew<One extends WarningReply>(
   code: WarningCode,
-  all: readonly Warning[],
+  all: readonly One[],
   list = action('GET /v1/vms'),
-): Warning[] {
+): (One | Warning)[] {
   const warnings = all.filter((one) => one.code === code);
   if (warnings.length <= maxVmsPerCode + 1) return warnings;
-  const text = `The same holds for ${warnings.length - maxVmsPerCode} more VMs`;
-  const causes = warnings.slice(maxVmsPerCode).flatMap((one) => one.causes);
+  const others = warnings.slice(maxVmsPerCode);
+  const text = `The same holds for ${others.length} more VMs`;
+  const causes = others.flatMap((one) => one.causes ?? []);
   const rest = {
     ...warning(code, text, advise`${list} shows all of them.`),
     causes: [...new Map(causes.map((one) => [one.name, one])).values()],
+    [omitted]: others,
   };
   return [...warnings.slice(0, maxVmsPerCode), rest];
+}
+
+/** Undoes `firstFew`. */
+export function unabridged(warnings: readonly WarningReply[]): WarningReply[] {
+  return warnings.flatMap((one) => (one as { [omitted]?: WarningReply[] })[omitted] ?? one);
+}
+
+/** All warnings that are not about a VM, and then the first few of each code of the others. */
+export function abridged(warnings: readonly WarningReply[]): WarningReply[] {
+  const isOfVm = ({ subjects = [] }: WarningReply) => subjects[0]?.kind === 'vm';
+  const ofVms = warnings.filter(isOfVm);
+  return [
+    ...warnings.filter((one) => !isOfVm(one)),
+    ...warningCodes.flatMap((code) => firstFew(code, ofVms)),
+  ];
 }
 
 function ofError({ name, protection }: VmInfo): Warning[] {

@@ -4,6 +4,7 @@
 import { HoldfastError } from '../../model/errors.ts';
 import type { ClusterEvent } from '../../model/events.ts';
 import type { HostId } from '../../model/ids.ts';
+import { areTooManySilent } from '../../model/monitoring/split.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import type { Viewpoint } from '../../schema/monitoring/why.ts';
 import type { VmView } from '../../storage/api/storage.ts';
@@ -117,8 +118,11 @@ export function viewpointOf({ own, all, members, hasAsked }: Survey): Viewpoint 
     [only(members.filter(isSilent)), (names) => `${names} did not answer`],
   ];
   const gaps = parts.flatMap(([hosts, text]) => (hosts.length > 0 ? text(hosts.join(', ')) : []));
+  // A dead host hides nothing.
+  const isPart =
+    gaps.length > Number(neither.length > 0) || areTooManySilent(members.length, neither.length);
   const texts = [
-    ...(gaps.length > 0 ? [`${own.by} sees only a part of the cluster: ${gaps.join('; ')}.`] : []),
+    ...(isPart ? [`${own.by} sees only a part of the cluster: ${gaps.join('; ')}.`] : []),
     ...(hasAsked ? [] : [`Until the upgrade is finished, ${own.by} does not ask other hosts.`]),
   ];
   const limitation = texts.length === 0 ? null : texts.join(' ');

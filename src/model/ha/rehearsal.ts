@@ -2,6 +2,7 @@
 
 import type { Action } from '../facts/action.ts';
 import type { VmReason } from '../monitoring/explanation.ts';
+import { namesText } from '../text/names-text.ts';
 
 export interface Remedy {
   readonly text: string;
@@ -15,6 +16,8 @@ export interface Weakness {
   readonly cause: VmReason;
   readonly text: string;
   readonly cures: readonly Remedy[];
+  /** Hosts that are down now, if the VM would not have this weakness with them. */
+  readonly downHosts?: readonly string[];
 }
 
 export interface RehearsedVm {
@@ -69,7 +72,16 @@ const sufferings: Partial<Record<RehearsedVm['outcome'], string>> = {
 };
 
 /** Such as `web, db would stay down after host:h1`. */
-export function findingTitle({ vms, ids, outcome }: RehearsalFinding): string {
+export function findingTitle({
+  vms,
+  ids,
+  outcome,
+  weakness: { downHosts },
+}: RehearsalFinding): string {
+  if (downHosts !== undefined) {
+    const who = vms.length === 1 ? vms.join() : `${vms.length} VMs (${namesText(vms, 5)})`;
+    return `${downText(downHosts)}, so another failure could stop ${who}`;
+  }
   return `${vms.join(', ')} would ${sufferings[outcome] ?? 'be down during'} ${ids.join(', ')}`;
 }
 
@@ -79,7 +91,22 @@ export function findingsOf(cases: readonly RehearsedCase[]): RehearsalFinding[] 
       weakness === null ? [] : { vms: [name], ids: [id], outcome, weakness },
     ),
   );
-  return merged(merged(single, 'vms'), 'ids');
+  const isConsequence = ({ weakness }: RehearsalFinding) => weakness.downHosts !== undefined;
+  const others = single.filter((one) => !isConsequence(one));
+  return [...ofDownHosts(single.filter(isConsequence)), ...merged(merged(others, 'vms'), 'ids')];
+}
+
+function downText(hosts: readonly string[]): string {
+  return `${namesText(hosts)} ${hosts.length === 1 ? 'is' : 'are'} down`;
+}
+
+/** All that follows from the hosts that are down is one finding. */
+function ofDownHosts(findings: readonly RehearsalFinding[]): RehearsalFinding[] {
+  const worst = findings.find(({ outcome }) => outcome === 'down') ?? findings[0];
+  if (worst === undefined) return [];
+  const all = (list: 'vms' | 'ids') => [...new Set(findings.flatMap((one) => one[list]))];
+  const text = `their remaining copies and votes would be too few in the cases ${namesText(all('ids'))}`;
+  return [{ ...worst, vms: all('vms'), ids: all('ids'), weakness: { ...worst.weakness, text } }];
 }
 
 /** Joins the findings that differ only in this list. */

@@ -18,6 +18,7 @@ import {
   objects,
   optional,
   QueryFlag,
+  SubjectSchema,
   subjects,
   text,
   textOrNull,
@@ -163,6 +164,24 @@ const Warning = closed({
   causes,
 });
 
+const Problem = closed({
+  key: text('Stays the same while the problem lasts, such as `host-down:h3`.'),
+  code: text('The kind of its cause, which is one of the codes of warnings.'),
+  severity: field(
+    Type.Enum(['critical', 'warning']),
+    '`critical`: a VM is down or unusable, would not be restarted, or has lost data.',
+  ),
+  title: text('What has happened. The wording may change between releases.'),
+  since: numberOrNull('When it began, in Unix milliseconds; null if that is not known.'),
+  forMs: numberOrNull('How long ago that was.'),
+  effects: texts('Sentences on what it has done to VMs, the worst first.'),
+  risk: textOrNull('What is at risk while it lasts.'),
+  fix: text('The next step, with its command.'),
+  actions: field(Type.Array(ActionSchema), 'The requests that `fix` suggests.'),
+  subjects: field(Type.Array(SubjectSchema), 'What it is chiefly about.'),
+  warnings: field(Type.Array(Warning), 'The warnings that it explains.'),
+});
+
 export const ClusterStatusSchema = closed({
   cluster: text('Name of the cluster.'),
   answeredBy: text('The host whose view this is.'),
@@ -216,6 +235,10 @@ export const ClusterStatusSchema = closed({
     ToleranceSchema,
     'How many simultaneous host failures the cluster tolerates now.',
   ),
+  problems: optional(
+    Type.Array(Problem),
+    'The warnings, grouped by their causes; the critical ones first. Releases before 0.5.0 do not send it.',
+  ),
   warnings: field(
     Type.Array(Warning),
     'What needs attention; empty if the cluster is healthy. The member of a project gets what concerns their VMs.',
@@ -260,6 +283,7 @@ export const TokenSchema = closed({ token: text('For `holdfast host join`.') });
 
 export type HostReply = Infer<typeof HostInfoSchema>;
 export type ClusterReply = Infer<typeof ClusterStatusSchema>;
+export type ProblemReply = Infer<typeof Problem>;
 export type WarningReply = Infer<typeof Warning>;
 export type RecoveryReply = Infer<typeof VmRecoverySchema>;
 export type EventReply = Infer<typeof ClusterEventSchema>;

@@ -17,10 +17,14 @@ export function storageWeakness(
   const [first] = broken;
   if (first === undefined) return null;
   const failed = hosts.filter(({ name, isUp }) => isUp && gone.has(name));
+  const downHosts = hosts.filter(({ isUp }) => !isUp).map(({ name }) => name);
+  const bringBack = downHosts.length === 0 ? null : byHand(`Bring back ${named(downHosts)}`);
   const cures = vm.objects
     .filter(({ disk }) => broken.some((it) => it.disk === disk))
-    .flatMap((object) => objectRemedies(vm, object, hosts, failed));
+    .flatMap((object) => objectRemedies(vm, object, hosts, failed, bringBack));
+  const isOnlyDown = cures.length > 0 && cures.every((it) => it === bringBack);
   return {
+    ...(isOnlyDown && { downHosts }),
     cause: 'storage',
     text: first.spare < 0 ? 'its storage is inaccessible already' : lostQuorumText(first, gone),
     cures: [...new Map(cures.map((it) => [it.command ?? it.text, it])).values()],
@@ -36,6 +40,7 @@ function objectRemedies(
   object: ModelObject,
   hosts: readonly ModelHost[],
   failed: readonly ModelHost[],
+  bringBack: Remedy | null,
 ): Remedy[] {
   const { failuresToTolerate, voters } = object;
   const full = hosts.filter(({ kind }) => kind === 'full');
@@ -75,8 +80,7 @@ function objectRemedies(
     if (hosts.length - failed.length <= failuresToTolerate)
       return [byHand('Add hosts at the other sites')];
   }
-  const down = hosts.filter(({ isUp }) => !isUp).map(({ name }) => name);
-  if (down.length > 0) return [byHand(`Bring back ${named(down)}`)];
+  if (bringBack !== null) return [bringBack];
   const needed = 2 * failuresToTolerate + 1;
   if (hosts.length < needed || (object.disk !== null && full.length <= failuresToTolerate))
     return [

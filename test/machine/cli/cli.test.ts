@@ -515,7 +515,7 @@ describe('cluster and hosts', () => {
     expect((await run('cluster status')).status).toBe(0);
     const checked = await run('cluster status --check');
     expect(checked).toMatchObject({ status: 1, err: '' });
-    expect(checked.out).toMatch(/\nwarning host-down: host-2 does not answer.*\n {2}\w.*\n/);
+    expect(checked.out).toMatch(/^warning host-down: host-2 is down \(since.*\n {2}\w.*\n/);
     const ignoring = async (codes: string) =>
       (await run(`cluster status --check --ignore ${codes}`)).status;
     expect(await ignoring('vm-degraded,host-down')).toBe(0);

@@ -147,6 +147,16 @@ it('accepts that a VM waits for the end of a split or a reboot', async () => {
   }
 });
 
+it('reports once all that follows from a host that is down', async () => {
+  const api = await served();
+  await api.runVm('web', 'host-1');
+  await api.runVm('db', 'host-1', { hosts: ['host-1', 'host-3', 'host-2'] });
+  await api.crash('host-3');
+  const { out } = await api.run('cluster rehearse host:host-2');
+  expect(out).toContain('host-3 is down, so another failure could stop 2 VMs (db, web)');
+  expect(out.match(/Bring back/g)).toHaveLength(1);
+});
+
 it('copies the master, settings, missing hosts and external disks, and no secret', async () => {
   const api = await served(new Cluster({ hosts: 5, ceph: true }));
   await api.cluster.addCeph();

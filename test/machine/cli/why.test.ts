@@ -20,7 +20,7 @@ it('answers in the first line, and puts each command on a line of its own', asyn
   expect(out).not.toContain('\u001b');
   expect(out).toMatch(/Since +2026-01-01 00:00:\d\d UTC \([\d.]+ s ago\)/);
   expect(lines).toContain('    holdfast vm stop web');
-  expect(out).toContain('host-1 sees only a part of the cluster');
+  expect(out).not.toContain('only a part of the cluster');
   expect(await json('vm why web')).toMatchObject({ reason: 'retry' });
   expect((await run('vm why other')).status).toBe(1);
   expect((await run('host why host-2')).out).toMatch(

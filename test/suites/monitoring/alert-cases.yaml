@@ -68,6 +68,20 @@ tests:
           - { labels: '{alertname="HoldfastHostDown",host="h3"}', value: 1 }
           - { labels: '{alertname="HoldfastScrapeFailed",instance="h3"}', value: 1 }
 
+  - name: a dead host, whose degraded VMs raise no alerts of their own
+    interval: 1m
+    input_series:
+      - { series: 'holdfast_host_up{job="holdfast",instance="h1",host="h3"}', values: "1 0x70" }
+      - {
+          series: 'holdfast_vms_by_redundancy{job="holdfast",instance="h1",redundancy="degraded"}',
+          values: "0 30x70",
+        }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 60m
+        exp_samples:
+          - { labels: '{alertname="HoldfastHostDown",host="h3"}', value: 1 }
+
   - name: an isolated host, which finds the others down
     interval: 1m
     input_series:

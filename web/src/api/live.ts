@@ -3,7 +3,7 @@
 import { signal } from '@preact/signals';
 import { requestOf } from '../../../src/api/routes/call.ts';
 import type { ClusterReply } from '../../../src/schema/cluster/cluster.ts';
-import type { HistoryEventReply, HistoryGapReply } from '../../../src/schema/monitoring/history.ts';
+import type { HistoryEventReply } from '../../../src/schema/monitoring/history.ts';
 import { call, doubtedSessions, ownChanges } from './client.ts';
 import { readEventStream } from './event-stream.ts';
 import { startRefresher } from './refresher.ts';
@@ -13,8 +13,6 @@ const clusterPollMs = 5000;
 
 /** `GET /v1/cluster`, kept up to date; undefined until its first reply. */
 export const cluster = signal<ClusterReply | undefined>(undefined);
-/** The hosts whose events cannot be followed. */
-export const gaps = signal<readonly HistoryGapReply[]>([]);
 /** When the connection to the host was lost; null while there is one. */
 export const lostAt = signal<number | null>(null);
 
@@ -41,11 +39,9 @@ async function follow(signal: AbortSignal): Promise<void> {
     opened() {
       if (lostAt.value !== null) reconnections.value++;
       lostAt.value = null;
-      gaps.value = [];
       emit(null);
     },
     message(type: string, data: unknown) {
-      if (type === 'gaps') gaps.value = data as HistoryGapReply[];
       if (type !== 'message') return;
       const event = data as HistoryEventReply;
       if (event.audit?.path.startsWith('/v1/users/')) doubtedSessions.value++;

@@ -1,44 +1,38 @@
-// Says when the page has lost its host, or when that host sees only part of the cluster, and links to the other hosts.
+// Says on every page when it has lost its host, when that host sees only part of the cluster, or when a host or VM is
+// down.
 
 import { useLocation } from 'preact-iso';
-import type { ClusterReply } from '../../../src/schema/cluster/cluster.ts';
-import { cluster, gaps, lostAt } from '../api/live.ts';
+import { isDown, mayBeSplit } from '../../../src/model/monitoring/split.ts';
+import { namesText } from '../../../src/model/text/names-text.ts';
+import type { ClusterReply, HostReply } from '../../../src/schema/cluster/cluster.ts';
+import { cluster, lostAt } from '../api/live.ts';
 import { session } from '../api/session.ts';
 import { Notice } from '../components/states.tsx';
 import { formatTime } from '../format.ts';
+import { isOpenPage } from './routes.ts';
 
-const names = new Intl.ListFormat('en');
-
-/** What the answering host does not see, as sentences. */
-function limitations({ answeredBy, master, hosts }: ClusterReply): string[] {
+/** What the answering host does not see of a split cluster, as sentences, and the hosts that are known to be up beyond it. */
+function splitOf({ answeredBy, hosts }: ClusterReply): { sentences: string[]; beyond: string[] } {
   const others = hosts.filter(({ name }) => name !== answeredBy);
-  const offHa = others
-    .filter(({ state }) =>
-      ['hostDown', 'networkPartitionedFromMaster', 'networkIsolated'].includes(state),
-    )
-    .map(({ name }) => name);
-  const offStorage = others
-    .filter(({ storage }) => storage === 'unreachable')
-    .map(({ name }) => name);
-  const silent = gaps.value
-    .filter(({ reason }) => reason === 'unreachable')
-    .map(({ host }) => host);
+  const named = (test: (host: HostReply) => boolean) => others.filter(test).map(({ name }) => name);
+  const offHa = named(({ state }) => state === 'networkPartitionedFromMaster');
+  const offStorage = named((host) => host.storage === 'unreachable' && !isDown(host));
+  const silent = mayBeSplit(hosts) ? named(isDown) : [];
   const missing = (list: string[], where: string) =>
-    list.length === 0 ? [] : [`${answeredBy} does not reach ${names.format(list)}${where}.`];
-  const offBoth = offHa.filter((name) => offStorage.includes(name));
-  const only = (list: string[], ...known: string[][]) =>
-    list.filter((name) => !known.flat().includes(name));
-  return [
-    ...missing([...offBoth, ...only(silent, offHa, offStorage)], ''),
-    ...missing(only(offHa, offBoth), ' on the HA network'),
-    ...missing(only(offStorage, offBoth), ' on the storage network'),
-    ...(master === null ? [`${answeredBy} knows of no HA master.`] : []),
-  ];
+    list.length === 0 ? [] : [`${answeredBy} does not reach ${namesText(list)} ${where}.`];
+  return {
+    sentences: [
+      ...missing(silent, 'on either network'),
+      ...missing(offHa, 'on the HA network'),
+      ...missing(offStorage, 'on the storage network'),
+    ],
+    beyond: [...offHa, ...offStorage],
+  };
 }
 
-function OtherHosts({ lead }: { lead: string }) {
+function OtherHosts({ lead, hosts }: { lead: string; hosts: readonly string[] }) {
   const { url: page } = useLocation();
-  const others = session.value?.hosts.filter(({ name }) => name !== session.value?.host) ?? [];
+  const others = session.value?.hosts.filter(({ name }) => hosts.includes(name)).slice(0, 8) ?? [];
   if (others.length === 0) return null;
   return (
     <span>
@@ -54,20 +48,40 @@ function OtherHosts({ lead }: { lead: string }) {
   );
 }
 
+function LostConnection({ at }: { at: number }) {
+  const own = session.value?.host;
+  const dead = cluster.value?.hosts.filter(isDown).map(({ name }) => name) ?? [];
+  const all = session.value?.hosts.map(({ name }) => name) ?? [];
+  return (
+    <Notice tone="danger" title={`The connection to ${own} is lost.`}>
+      This page shows the state at {formatTime(at)}, and keeps trying.{' '}
+      <OtherHosts lead="Continue on" hosts={all.filter((it) => it !== own && !dead.includes(it))} />
+    </Notice>
+  );
+}
+
 function Message() {
-  if (lostAt.value !== null) {
+  const { path } = useLocation();
+  if (lostAt.value !== null) return <LostConnection at={lostAt.value} />;
+  const status = cluster.value;
+  if (status === undefined) return null;
+  const { sentences, beyond } = splitOf(status);
+  if (sentences.length > 0) {
+    const title = `You ${beyond.length > 0 ? 'see' : 'may see'} only part of the cluster.`;
     return (
-      <Notice tone="danger" title={`The connection to ${session.value?.host} is lost.`}>
-        This page shows the state at {formatTime(lostAt.value)}, and keeps trying.{' '}
-        <OtherHosts lead="Continue on" />
+      <Notice tone="warning" title={title}>
+        {sentences.join(' ')} <OtherHosts lead="See the view from" hosts={beyond} />
       </Notice>
     );
   }
-  const sentences = cluster.value ? limitations(cluster.value) : [];
-  if (sentences.length === 0) return null;
+  const worst = status.problems?.find(
+    (it) => it.severity === 'critical' || it.code === 'host-down',
+  );
+  // The overview has the whole story.
+  if (worst === undefined || path === '/') return null;
   return (
-    <Notice tone="warning" title="You see only part of the cluster.">
-      {sentences.join(' ')} <OtherHosts lead="See the view from" />
+    <Notice tone={worst.severity === 'critical' ? 'danger' : 'warning'} title={`${worst.title}.`}>
+      {isOpenPage('/') ? <a href="/">See what to do</a> : worst.effects[0]}
     </Notice>
   );
 }

@@ -128,7 +128,7 @@ async function ownStatus(whole: ClusterReply, scope: Scope): Promise<ClusterRepl
   );
   const schedules = ofOwnVms(await scope.manager.backupSchedules.list(), scope);
   const jobs = ownJobs(await scope.manager.backupJobs.list(), scope);
-  return {
+  const own = {
     cluster,
     answeredBy,
     master,
@@ -162,6 +162,11 @@ async function ownStatus(whole: ClusterReply, scope: Scope): Promise<ClusterRepl
       ...jobWarnings(jobs, true),
     ],
   };
+  const hosts = own.hosts.map((host) => {
+    const outage = whole.hosts.find(({ name }) => name === host.name)?.outage ?? null;
+    return { ...host, outage: outage && { ...outage, vms: ofOwnVms(outage.vms, scope) } };
+  });
+  return { ...own, problems: scope.manager.health.problemsOf({ ...own, hosts }, vms) };
 }
 
 const asFullHosts = ({ length }: readonly unknown[]) => ({ all: length, full: length });

@@ -1,30 +1,46 @@
-// The subject and text of one mail for any number of events.
+// The subject and text of one mail for any number of events. The problems that last come first, since a dead host
+// causes dozens of events.
 
 import type { ClusterEvent } from '../../../model/events.ts';
 import { type JsonValue } from '../../../model/json.ts';
 import { withoutDurations } from '../../../model/older-messages.ts';
 import { tally } from '../../../model/primitives/totals.ts';
 import { printable } from '../../../model/text/printable.ts';
+import { problemHeadline, problemLines } from '../../../model/text/problem-text.ts';
 import type { Mail } from '../../../ports/notifications.ts';
+import type { ProblemReply } from '../../../schema/cluster/cluster.ts';
 
 export type MailedEvent = Pick<ClusterEvent, 'at' | 'host' | 'type' | 'text'> & {
   /** The host that the event is about. Releases before 0.5.0 do not relay it. */
   readonly about?: JsonValue;
 };
 
+const maxListedProblems = 10;
 const maxListedEvents = 200;
 const maxHeadlineLength = 120;
 
 export function digestOf(
   cluster: string,
   all: readonly MailedEvent[],
+  problems: readonly ProblemReply[] = [],
 ): Pick<Mail, 'subject' | 'text'> {
   const events = withoutRepeats([...all].sort((a, b) => a.at - b.at));
-  const first = printable(events[0]?.text ?? '').replace(/\.$/, '');
-  const headline =
-    first.length > maxHeadlineLength ? `${first.slice(0, maxHeadlineLength)}...` : first;
-  const more = events.length > 1 ? ` (and ${events.length - 1} more)` : '';
+  const failed = events.flatMap(({ type, about }) => (type === 'host.failed' ? [about] : []));
+  // A problem that has lasted for days must not hide the news in the subject.
+  const news = problems.find(
+    ({ code, subjects }) =>
+      (code === 'host-down' || code === 'host-partitioned') &&
+      subjects.some(({ kind, name }) => kind === 'host' && failed.includes(name)),
+  );
+  const ordered = news === undefined ? problems : [news, ...problems.filter((it) => it !== news)];
   const lines = [
+    ...ordered
+      .slice(0, maxListedProblems)
+      .flatMap((one) => [
+        `${one.severity.toUpperCase()}: ${printable(problemHeadline(one))}`,
+        ...problemLines(one).map((line) => `  ${printable(line)}`),
+        '',
+      ]),
     `Events in Holdfast cluster ${cluster}, with times in UTC:`,
     '',
     ...events.slice(0, maxListedEvents).map(lineOf),
@@ -32,7 +48,17 @@ export function digestOf(
     '',
     '`holdfast cluster status` shows the present state, and `holdfast events` all events.',
   ];
-  return { subject: `[${cluster}] ${headline}${more}`, text: `${lines.join('\n')}\n` };
+  const subject =
+    news === undefined
+      ? shortened(events[0]?.text ?? '') +
+        (events.length > 1 ? ` (and ${events.length - 1} more)` : '')
+      : shortened([news.title, ...news.effects.slice(0, 1)].join('. '));
+  return { subject: `[${cluster}] ${subject}`, text: `${lines.join('\n')}\n` };
+}
+
+function shortened(text: string): string {
+  const line = printable(text).replace(/\.$/, '');
+  return line.length > maxHeadlineLength ? `${line.slice(0, maxHeadlineLength)}...` : line;
 }
 
 /** Every host reports another's failure, with the silence that it has measured. Only the first observer's is kept. */

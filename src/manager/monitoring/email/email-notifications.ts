@@ -4,7 +4,9 @@
 import type { EmailNotification } from '../../../model/monitoring/email.ts';
 import type { SettingWrite } from '../../../model/settings/settings.ts';
 import { type TypedPeer, typedPeer } from '../../../peer/typed-peer.ts';
+import { within } from '../../../ports/clock.ts';
 import type { Attempt, Mail } from '../../../ports/notifications.ts';
+import type { ProblemReply } from '../../../schema/cluster/cluster.ts';
 import type { EmailReply, EmailRequestBody } from '../../../schema/monitoring/email.ts';
 import type { WebhookTestReply } from '../../../schema/monitoring/webhooks.ts';
 import type { HostContext } from '../../context/host.ts';
@@ -23,14 +25,18 @@ const maxQueued = 10_000;
 /** A larger message could hold up the heartbeats behind it. */
 const maxRelayedEvents = 1000;
 const relayTimeoutMs = 5000;
+/** A mail leaves without the problems rather than not at all. */
+const statusTimeoutMs = 10_000;
 
 export class EmailNotifications {
   readonly #context: HostContext;
   readonly #peer: TypedPeer<EmailMessages>;
   readonly #channel: Channel<'email', MailedEvent>;
+  readonly #problems: () => Promise<readonly ProblemReply[]>;
 
-  constructor(context: HostContext) {
+  constructor(context: HostContext, problems: () => Promise<readonly ProblemReply[]>) {
     this.#context = context;
+    this.#problems = problems;
     this.#peer = typedPeer<EmailMessages>(context.peer);
     this.#channel = new Channel<'email', MailedEvent>(context, {
       kind: 'email',
@@ -93,7 +99,12 @@ export class EmailNotifications {
       attempt: async (events) => {
         if (await this.#relay(name, events)) return { error: null, isRetryable: false };
         nextMailAtMs = clock.now() + mailIntervalMs;
-        return this.#send(notification, digestOf(cluster, events));
+        const problems = await within(
+          clock,
+          statusTimeoutMs,
+          this.#problems().catch(() => []),
+        );
+        return this.#send(notification, digestOf(cluster, events, problems ?? []));
       },
     };
   }

@@ -12,7 +12,7 @@ const keyOf = (item: Record<string, unknown>) =>
 
 /** These count or list the VMs that the caller sees, or what they may use. */
 const ownView =
-  /\.(vms(\.(total|running|protected|degraded))?|waiting|exclude(dNames)?|warnings\.\*\..*)$/;
+  /\.(vms(\.(total|running|protected|degraded))?|waiting|exclude(dNames)?|(warnings|problems)\.\*\..*)$/;
 
 /** The places at which the member is told something else than the admin. */
 function differences(seen: unknown, whole: unknown, path: string): string[] {

@@ -41,7 +41,8 @@ it('sends one mail for the loss of the master and 600 events, and the next 5 min
   await cluster.run(5000);
   for (const one of others) for (let vm = 0; vm < 200; vm++) report(one, `VM ${vm} runs`);
   await cluster.until(() => mails.length > 0, 60_000);
-  expect(mails[0]?.subject).toMatch(new RegExp(`${master.name} is marked failed.*and 600 more`));
+  expect(mails[0]?.subject).toMatch(`] ${master.name} is down. No VM is down`);
+  expect(mails[0]?.text).toMatch(/^WARNING: host-\d is down \(since.*Next step.*is marked failed/s);
   expect(mails[0]?.text).toContain('and 401 more of type failover.started');
   for (const one of others) report(one, 'late\nline');
   await cluster.run(290_000);

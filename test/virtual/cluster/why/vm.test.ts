@@ -35,7 +35,7 @@ it('follows a failover from the silent host to the degraded VM', async () => {
   expect(await cluster.why('web')).toMatchObject({
     summary: expect.stringMatching(/is protected, but its redundancy is reduced\.$/),
     findings: [{}, { reason: 'degraded', hosts: ['host-1'], object: 'web/disk0' }],
-    view: { missingOnHa: ['host-1'], limitation: expect.stringContaining('only a part') },
+    view: { missingOnHa: ['host-1'], limitation: null },
   });
   const bare = await cluster.why('bare');
   expect(bare).toMatchObject({ state: 'off', reason: 'host-failed' });

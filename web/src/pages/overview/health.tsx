@@ -1,4 +1,4 @@
-// The cluster's health in four numbers, and its warnings.
+// The cluster's health in four numbers.
 
 import {
   CircleAlert,
@@ -9,28 +9,11 @@ import {
   ShieldCheck,
   TriangleAlert,
 } from 'lucide-preact';
-import { useState } from 'preact/hooks';
 import { capitalised } from '../../../../src/model/text/state-words.ts';
-import type { ClusterReply, WarningReply } from '../../../../src/schema/cluster/cluster.ts';
+import type { ClusterReply } from '../../../../src/schema/cluster/cluster.ts';
 import type { Tone } from '../../components/badge.tsx';
-import { Button } from '../../components/button.tsx';
-import { Card } from '../../components/card.tsx';
-import { Advice, Paragraph } from '../../components/states.tsx';
 import { plural } from '../../format.ts';
 import { isConnected } from '../hosts/host-state.tsx';
-import { withOtherPartitions } from './other-partitions.ts';
-
-/** A VM is down, or would not be restarted. */
-const criticalCodes = new Set([
-  'no-master',
-  'vm-waiting',
-  'vm-error',
-  'vm-paused',
-  'vm-service-failing',
-  'vm-inaccessible',
-]);
-const isCritical = ({ code }: WarningReply) => criticalCodes.has(code);
-const foldedWarnings = 5;
 
 function Tile(props: {
   label: string;
@@ -54,13 +37,16 @@ function Tile(props: {
 }
 
 export function Tiles({ status }: { status: ClusterReply }) {
-  const { hosts, vms, tolerance, master } = status;
-  const { warnings, waiting, elsewhere } = withOtherPartitions(status);
-  const tone = warnings.some(isCritical) ? 'danger' : warnings.length > 0 ? 'warning' : 'good';
+  const { hosts, vms, tolerance, master, warnings, problems = [] } = status;
+  // HA keeps a VM that runs in another partition on its wait list, in case it fails there.
+  const elsewhere = status.waiting.filter(({ runsOn }) => runsOn !== undefined);
+  const waiting = status.waiting.filter(({ runsOn }) => runsOn === undefined);
+  const isCritical = problems.some(({ severity }) => severity === 'critical');
+  const tone = isCritical ? 'danger' : problems.length > 0 ? 'warning' : 'good';
   const connected = hosts.filter(isConnected).length;
   const vmNotes = [
     `${vms.protected} protected`,
-    elsewhere.length > 0 && `${elsewhere.length} in another partition`,
+    elsewhere.length > 0 && `${elsewhere.length} on the other side`,
     waiting.length > 0 && `${waiting.length} waiting`,
     vms.degraded > 0 && `${vms.degraded} degraded`,
   ];
@@ -73,9 +59,9 @@ export function Tiles({ status }: { status: ClusterReply }) {
         icon={{ danger: CircleAlert, warning: TriangleAlert, good: CircleCheck }[tone]}
         value={{ danger: 'Critical', warning: 'Warning', good: 'Healthy' }[tone]}
         note={
-          warnings.length === 0 ? 'Nothing needs attention' : plural(warnings.length, 'warning')
+          problems.length === 0 ? 'Nothing needs attention' : plural(problems.length, 'problem')
         }
-        href={warnings.length === 0 ? '/events' : '#warnings'}
+        href={problems.length === 0 ? '/events' : '#problems'}
       />
       <Tile
         label="Hosts connected"
@@ -108,41 +94,5 @@ export function Tiles({ status }: { status: ClusterReply }) {
         />
       )}
     </div>
-  );
-}
-
-export function Warnings({ status }: { status: ClusterReply }) {
-  const { warnings } = withOtherPartitions(status);
-  const [isOpen, setOpen] = useState(false);
-  if (warnings.length === 0) return null;
-  const sorted = warnings.toSorted((a, b) => Number(isCritical(b)) - Number(isCritical(a)));
-  const toggle = warnings.length > foldedWarnings && (
-    <Button onClick={() => setOpen(!isOpen)}>
-      {isOpen ? 'Show fewer' : `Show all ${warnings.length}`}
-    </Button>
-  );
-  return (
-    <Card flush title="Needs attention" actions={toggle}>
-      <ul class="warnings" id="warnings">
-        {sorted.slice(0, isOpen ? undefined : foldedWarnings).map((warning) => {
-          const Icon = isCritical(warning) ? CircleAlert : TriangleAlert;
-          return (
-            <li key={warning.text} class={isCritical(warning) ? 'tone-danger' : 'tone-warning'}>
-              <Icon
-                size={17}
-                role="img"
-                aria-label={isCritical(warning) ? 'Critical' : 'Warning'}
-              />
-              <div>
-                <Paragraph text={warning.text} />
-                <small class="muted">
-                  <Advice text={warning.fix} actions={warning.actions} />
-                </small>
-              </div>
-            </li>
-          );
-        })}
-      </ul>
-    </Card>
   );
 }

@@ -11,7 +11,8 @@ import { ClusterPicture } from '../../picture/cluster-picture.tsx';
 import { liveScene } from '../../picture/live-scene.ts';
 import { EventList } from '../history/event-list.tsx';
 import { Capacity } from './capacity.tsx';
-import { Tiles, Warnings } from './health.tsx';
+import { Tiles } from './health.tsx';
+import { Problems } from './problems.tsx';
 import './overview.css';
 
 /** A split of the storage network alone causes no event. */
@@ -35,7 +36,7 @@ function Overview({ status }: { status: ClusterReply }) {
     <>
       <Tiles status={status} />
       <div class="overview-columns">
-        <Warnings status={status} />
+        <Problems status={status} />
         <Capacity status={status} />
       </div>
       <Card

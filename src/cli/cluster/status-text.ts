@@ -1,0 +1,91 @@
+// The cluster's status as text. What needs attention comes first, and the whole fits on a screen.
+
+import { problemHeadline, problemLines } from '../../model/text/problem-text.ts';
+import type { ClusterReply, HostReply, ProblemReply } from '../../schema/cluster/cluster.ts';
+import { storagesText } from '../ceph/storage-views.ts';
+import type { Io } from '../shell/io.ts';
+import { pairs } from '../shell/tables.ts';
+import { inline } from '../shell/terminal.ts';
+import { counted } from '../shell/texts.ts';
+import { toleranceText } from '../tables/capacity.ts';
+import { capacityRows } from '../tables/capacity-rows.ts';
+import { hostTable, waitingTable } from '../tables/host.ts';
+import { migrationTable } from '../tables/migration.ts';
+import { warningsText } from '../tables/warnings.ts';
+
+/** Of more hosts than this, only those with a problem are listed. */
+const maxListedHosts = 12;
+
+export function clusterText(io: Io, cluster: ClusterReply, hasDetails = false): string {
+  // An older daemon sends none of these.
+  const { problems, warnings = [], migrations = [] } = cluster as Partial<ClusterReply>;
+  const isWhole = hasDetails || problems === undefined;
+  return [
+    ...(problems?.map((one) => problemText(io, one, hasDetails)) ?? [warningsText(io, warnings)]),
+    problems?.length === 0 ? `${io.style('green', 'Nothing needs attention.')}\n` : '',
+    summary(io, { ...cluster, warnings }),
+    hostsText(io, cluster.hosts, isWhole ? null : problems) +
+      (isWhole ? waitingTable(io, cluster.waiting) : ''),
+    migrations.length === 0 ? '' : migrationTable(io, migrations, 'MIGRATING'),
+  ]
+    .filter((part) => part !== '')
+    .join('\n');
+}
+
+function summary(io: Io, cluster: ClusterReply): string {
+  const { vms, clusterAddress: address, warnings } = cluster;
+  const isDisarmed = warnings.some(({ code }) => code === 'ha-disarmed');
+  const elsewhere = cluster.waiting.filter(({ runsOn }) => runsOn !== undefined).length;
+  const waiting = cluster.waiting.length - elsewhere;
+  const counts = [
+    `${vms.running} running`,
+    elsewhere > 0 && `${elsewhere} running on the other side`,
+    waiting > 0 && io.style('red', `${waiting} waiting`),
+    `${vms.protected} protected`,
+    vms.degraded > 0 && io.style('yellow', `${vms.degraded} degraded`),
+  ];
+  return pairs(io, [
+    ['Cluster', cluster.cluster],
+    ['Answered by', cluster.answeredBy],
+    ['Master', cluster.master ?? io.style('red', 'none')],
+    ['HA', isDisarmed ? io.style('red', 'disarmed') : null],
+    ['Timing', cluster.timingProfile],
+    ['Address', address && `${address.address} on ${address.holder ?? 'no host'}`],
+    ['Accelerator', cluster.accelerator],
+    ['VMs', `${vms.total}: ${counts.filter(Boolean).join(', ')}`],
+    ...capacityRows(io, cluster),
+    ['Storages', storagesText(io, cluster)],
+    ['Tolerates', toleranceText(io, cluster)],
+  ]);
+}
+
+function problemText(io: Io, problem: ProblemReply, hasDetails: boolean): string {
+  const { severity, code, title, warnings } = problem;
+  const label = io.style(severity === 'critical' ? 'red' : 'yellow', `${severity} ${code}`);
+  const head = `${label}: ${io.style('bold', inline(problemHeadline(problem)))}\n`;
+  const body = problemLines(problem)
+    .map((line) => `  ${inline(line)}\n`)
+    .join('');
+  const folded = warnings.filter(({ text }) => text !== title);
+  const details = hasDetails ? warningsText(io, folded).replace(/^(?=.)/gm, '    ') : '';
+  return head + body + details;
+}
+
+/** `problems` is null if all hosts are wanted. */
+function hostsText(
+  io: Io,
+  hosts: readonly HostReply[],
+  problems: readonly ProblemReply[] | null,
+): string {
+  if (problems === null || hosts.length <= maxListedHosts) return hostTable(io, hosts);
+  const subjects = problems.flatMap((one) =>
+    [one, ...one.warnings].flatMap((it) => it.subjects ?? []),
+  );
+  const named = hosts.filter(({ name }) =>
+    subjects.some((it) => it.kind === 'host' && it.name === name),
+  );
+  const rest = hosts.length - named.length;
+  const table = named.length === 0 ? '' : hostTable(io, named);
+  const others = `Not listed: ${counted(rest, 'host')} without a problem. \`holdfast host list\` shows all.\n`;
+  return rest === 0 ? table : table + others;
+}

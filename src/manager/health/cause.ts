@@ -1,0 +1,128 @@
+// What the finders of causes share: their input, their result, and the sentences about the VMs that a cause has hit.
+
+import { action, advise, type Hint } from '../../model/facts/action.ts';
+import { type Subject } from '../../model/facts/subject.ts';
+import { counted } from '../../model/text/counted.ts';
+import { namesText } from '../../model/text/names-text.ts';
+import type { WarningCode } from '../../model/warnings.ts';
+import type { ClusterReply, WarningReply } from '../../schema/cluster/cluster.ts';
+import type { VmInfo } from '../vm/info.ts';
+
+export type Wait = ClusterReply['waiting'][number];
+
+export interface Situation {
+  readonly answeredBy: string;
+  readonly hosts: ClusterReply['hosts'];
+  /** All of them, without the abridgement of the status. */
+  readonly warnings: readonly WarningReply[];
+  /** By id. */
+  readonly vms: ReadonlyMap<string, VmInfo>;
+  readonly waits: ReadonlyMap<string, Wait>;
+  /** The hosts on which a replica or vote of the VM is not in order. */
+  readonly damagedOn: (vm: VmInfo) => readonly string[];
+  readonly wallTimeMs: number;
+  readonly repairDelayMs: number;
+}
+
+export interface Account {
+  readonly code: string;
+  /** Tells it from the other problems of its code. */
+  readonly of?: readonly string[];
+  readonly title: string;
+  readonly since?: number | null;
+  readonly effects?: readonly string[];
+  readonly risk?: string | null;
+  readonly fix: Hint;
+  readonly subjects: readonly Subject[];
+  /** It is critical, whatever its warnings are. */
+  readonly isCritical?: boolean;
+}
+
+export interface Cause {
+  explains(warning: WarningReply): boolean;
+  /** Gets the warnings that it explains, and that no earlier cause has taken. */
+  account(warnings: readonly WarningReply[]): Account;
+}
+
+export const maxNamed = 5;
+
+export const isAbout = ({ subjects = [] }: WarningReply, hosts: readonly string[]): boolean =>
+  subjects[0]?.kind === 'host' && hosts.includes(subjects[0].name);
+
+export const followsFrom = ({ causes = [] }: WarningReply, hosts: readonly string[]): boolean =>
+  causes.some(({ kind, name }) => kind === 'host' && hosts.includes(name));
+
+export const hasCode = ({ code }: WarningReply, ...codes: WarningCode[]): boolean =>
+  codes.some((it) => it === code);
+
+export function vmOf({ vms }: Situation, { subjects = [] }: WarningReply): VmInfo | undefined {
+  return subjects[0]?.kind === 'vm' ? vms.get(subjects[0].id ?? '') : undefined;
+}
+
+export function vmsWith(
+  now: Situation,
+  warnings: readonly WarningReply[],
+  code: WarningCode,
+): VmInfo[] {
+  return warnings.flatMap((one) => (one.code === code ? (vmOf(now, one) ?? []) : []));
+}
+
+/** `3 VMs wait: a, b, c.` `verbs` has the singular and the plural. No VM gives no sentence. */
+export function vmsSentence(
+  vms: readonly { readonly name: string }[],
+  verbs: readonly [one: string, many: string],
+  rest = '',
+): string[] {
+  const names = vms.map(({ name }) => name);
+  if (vms.length <= 1) return names.map((name) => `VM ${name} ${verbs[0]}${rest}.`);
+  return [`${counted(vms.length, 'VM')} ${verbs[1]}${rest}: ${namesText(names, maxNamed)}.`];
+}
+
+const awaited: Readonly<Record<Wait['reason'], string>> = {
+  storage: 'for disks that are out of reach',
+  capacity: 'for a host with room',
+  lock: 'for a restart, which follows within seconds',
+  dependency: 'for other VMs to start',
+  retry: 'for another attempt to start',
+  disarmed: 'until HA is armed',
+};
+
+/** The VMs of these warnings that are down, paused or without their disks, and the step that helps the first of them. */
+export function stoppedVms(now: Situation, warnings: readonly WarningReply[]) {
+  const waits = vmsWith(now, warnings, 'vm-waiting').flatMap(({ id }) => now.waits.get(id) ?? []);
+  const down = waits.filter(({ runsOn }) => runsOn === undefined);
+  const paused = vmsWith(now, warnings, 'vm-paused');
+  const told = new Set([...waits.map(({ vm }) => vm), ...paused.map(({ id }) => id)]);
+  const lost = vmsWith(now, warnings, 'vm-inaccessible').filter(({ id }) => !told.has(id));
+  const effects = [
+    ...Object.entries(awaited).flatMap(([reason, what]) =>
+      vmsSentence(
+        down.filter((it) => it.reason === reason),
+        ['is down and waits', 'are down and wait'],
+        ` ${what}`,
+      ),
+    ),
+    ...vmsSentence(paused, ['is paused', 'are paused']),
+    ...vmsSentence(lost, ['has disks', 'have disks'], ` that ${now.answeredBy} cannot reach`),
+  ];
+  const first = down.find(({ reason }) => reason !== 'lock') ?? paused[0] ?? lost[0];
+  const step = down.some(({ reason }) => reason === 'disarmed')
+    ? advise` To restart the VMs now, arm HA: ${action('POST /v1/ha/arm')}.`
+    : first === undefined
+      ? advise``
+      : advise` ${action('GET /v1/vms/:vm/why', { vm: first.name })} says what would help ${first.name} meanwhile.`;
+  return { effects, step, elsewhere: waits.filter(({ runsOn }) => runsOn !== undefined) };
+}
+
+/** What one more failure would do to the degraded VMs of these warnings; null if there are none. */
+export function exposure(now: Situation, warnings: readonly WarningReply[]): string | null {
+  const degraded = vmsWith(now, warnings, 'vm-degraded');
+  if (degraded.length === 0) return null;
+  const exposed = degraded.filter(({ redundancy }) => redundancy.tolerates === 0);
+  const [only] = degraded;
+  const who = degraded.length === 1 ? `VM ${only?.name} is` : `${degraded.length} VMs are`;
+  if (exposed.length === 0) return `${who} degraded, but would survive one more host failure.`;
+  const all = degraded.length === 1 ? 'it' : 'them';
+  const which = exposed.length === degraded.length ? all : `${exposed.length} of them`;
+  return `${who} degraded, and one more host failure could stop ${which}.`;
+}

@@ -1,0 +1,158 @@
+// Dead hosts as causes. Hosts that fell silent together are one, since they have probably lost the same thing.
+
+import { action, advise, type Hint } from '../../model/facts/action.ts';
+import { hostSubject, vmSubject } from '../../model/facts/subject.ts';
+import { isDown } from '../../model/monitoring/split.ts';
+import { namesText } from '../../model/text/names-text.ts';
+import { roughDuration } from '../../model/text/rough-duration.ts';
+import type { HostReply, WarningReply } from '../../schema/cluster/cluster.ts';
+import type { VmFate } from '../../schema/cluster/outage.ts';
+import {
+  type Account,
+  type Cause,
+  exposure,
+  followsFrom,
+  hasCode,
+  isAbout,
+  maxNamed,
+  type Situation,
+  stoppedVms,
+  vmOf,
+  vmsSentence,
+} from './cause.ts';
+
+const togetherMs = 10_000;
+/** A mirror needs so many hosts for its replicas and votes. */
+const hostsForRepair = 3;
+
+const sinceOf = ({ outage }: HostReply): number | null => outage?.since ?? null;
+
+/** The latest first, so that a VM which survived an earlier failure counts for the one that stopped it. */
+export function deadHostCauses(now: Situation): Cause[] {
+  const groups: HostReply[][] = [];
+  const at = (host: HostReply) => sinceOf(host) ?? 0;
+  for (const host of now.hosts.filter(isDown).sort((a, b) => at(b) - at(a))) {
+    const last = groups.at(-1)?.at(-1);
+    const isWith =
+      last && last.maintenance === host.maintenance && at(last) - at(host) < togetherMs;
+    if (isWith) groups.at(-1)?.push(host);
+    else groups.push([host]);
+  }
+  return groups.map((group) => {
+    const hosts = now.hosts.filter((it) => group.includes(it));
+    return {
+      explains: explainedByAbsence(now, hosts),
+      account: (warnings) => accountOf(now, hosts, warnings),
+    };
+  });
+}
+
+export function explainedByAbsence(now: Situation, hosts: readonly HostReply[]): Cause['explains'] {
+  const names = hosts.map(({ name }) => name);
+  const had = new Set(hosts.flatMap(({ outage }) => outage?.vms.map(({ vm }) => vm) ?? []));
+  return (one) =>
+    (hasCode(one, 'host-down', 'host-maintenance') && isAbout(one, names)) ||
+    followsFrom(one, names) ||
+    hasCode(one, 'reserve-broken', 'no-master') ||
+    (hasCode(one, 'vm-waiting') && had.has(vmOf(now, one)?.id ?? ''));
+}
+
+export function vmsOf(hosts: readonly HostReply[], fate: VmFate) {
+  return hosts.flatMap(({ outage }) => outage?.vms.filter((vm) => vm.fate === fate) ?? []);
+}
+
+/** When the first of them fell silent. */
+export function silentSince(hosts: readonly HostReply[]): number | null {
+  const times = hosts.flatMap((host) => sinceOf(host) ?? []);
+  return times.length === 0 ? null : Math.min(...times);
+}
+
+function accountOf(
+  now: Situation,
+  hosts: readonly HostReply[],
+  warnings: readonly WarningReply[],
+): Account {
+  const names = hosts.map(({ name }) => name);
+  const since = silentSince(hosts);
+  const stopped = stoppedVms(now, warnings);
+  const restarting = vmsOf(hosts, 'restarting').filter(({ vm }) => !now.waits.has(vm));
+  const [restarted, off] = [vmsOf(hosts, 'restarted'), vmsOf(hosts, 'off')];
+  const down = [
+    ...stopped.effects,
+    ...vmsSentence(restarting, ['is being restarted', 'are being restarted']),
+    ...vmsSentence(
+      vmsOf(hosts, 'failed'),
+      ['has', 'have'],
+      ' failed to start, and HA has given up',
+    ),
+    ...vmsSentence(off, [
+      'is not protected, so it stays off',
+      'are not protected, so they stay off',
+    ]),
+  ];
+  const start =
+    off[0] === undefined
+      ? ''
+      : advise` To run ${off[0].name} on another host: ${action('POST /v1/vms/:vm/start', { vm: off[0].name })}.`;
+  const isPlanned = hosts.every(({ maintenance }) => maintenance === true);
+  const forMs = since === null ? null : now.wallTimeMs - since;
+  const risks = [exposure(now, warnings), isPlanned ? null : repairOutlook(now, names, forMs)];
+  const reserve = warnings.some((it) => hasCode(it, 'reserve-broken'))
+    ? ['The memory that is reserved for a host failure is used up.']
+    : [];
+  const risk = [...(risks[0] === null ? [] : risks), ...reserve].filter((it) => it !== null);
+  return {
+    code: 'host-down',
+    of: names,
+    title: `${namesText(names)} ${names.length === 1 ? 'is' : 'are'} down${isPlanned ? ' for maintenance' : ''}`,
+    since,
+    effects: [
+      ...down,
+      ...vmsSentence(restarted, ['was restarted on another host', 'were restarted on other hosts']),
+      ...(down.length === 0 ? ['No VM is down because of this.'] : []),
+    ],
+    risk: risk.length === 0 ? null : risk.join(' '),
+    fix: advise`${isPlanned ? finishMaintenance(names) : bringBack(now, names, forMs)}${stopped.step}${start}`,
+    subjects: [
+      ...names.map(hostSubject),
+      ...[...off, ...restarted].slice(0, maxNamed).map(vmSubject),
+    ],
+    isCritical: down.length > 0,
+  };
+}
+
+function repairOutlook(now: Situation, names: readonly string[], forMs: number | null): string {
+  const { hosts, repairDelayMs } = now;
+  if (hosts.filter((it) => !isDown(it)).length < hostsForRepair)
+    return 'Too few hosts are left to rebuild what is missing.';
+  if (forMs !== null && forMs >= repairDelayMs)
+    return 'What is missing is being rebuilt, where there are enough hosts and space.';
+  const when =
+    forMs === null
+      ? `within ${roughDuration(repairDelayMs)}`
+      : `in ${roughDuration(repairDelayMs - forMs)}`;
+  return `Unless ${namesText(names)} ${names.length === 1 ? 'is' : 'are'} back ${when}, what is missing is rebuilt on the other hosts.`;
+}
+
+function finishMaintenance([host]: readonly string[]): Hint {
+  return advise`When the work is done, start ${host ?? ''} and end its maintenance: ${action('PUT /v1/hosts/:host/maintenance', { host, body: { on: false } })}.`;
+}
+
+/** A removal cannot be undone, and most hosts come back. So it is offered only once repair has given the host up. */
+function bringBack(
+  { repairDelayMs }: Situation,
+  names: readonly string[],
+  forMs: number | null,
+): Hint {
+  const [host = ''] = names;
+  if (names.length > 1) {
+    const shared =
+      forMs === null
+        ? ''
+        : 'They fell silent together, so check what they share, such as power or a switch. ';
+    return advise`${shared}If they are up, the network between them and the others is split: repair it. Otherwise start them.`;
+  }
+  const check = advise`Bring ${host} back: check its power, its network cables and its daemon. It rejoins by itself.`;
+  if (forMs === null || forMs < repairDelayMs) return check;
+  return advise`${check} If it is lost for good: ${action('DELETE /v1/hosts/:host', { host })}.`;
+}

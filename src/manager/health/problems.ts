@@ -1,0 +1,199 @@
+// Groups the warnings of the status by their causes, so that one fault is one problem however many VMs it touches.
+// Each warning belongs to the first cause that explains it. The others are grouped by their code.
+
+import { type Subject } from '../../model/facts/subject.ts';
+import { append } from '../../model/primitives/multimap.ts';
+import { namedStorageOf } from '../../model/storage/backing.ts';
+import { namesText } from '../../model/text/names-text.ts';
+import type { WarningCode } from '../../model/warnings.ts';
+import type { ProblemReply, WarningReply } from '../../schema/cluster/cluster.ts';
+import { abridged } from '../warnings/vms.ts';
+import {
+  type Account,
+  type Cause,
+  exposure,
+  hasCode,
+  maxNamed,
+  type Situation,
+  stoppedVms,
+  vmOf,
+} from './cause.ts';
+import { deadHostCauses } from './dead-hosts.ts';
+import { splitCauses } from './splits.ts';
+
+/** A VM is down or unusable, would not be restarted, or has lost data. */
+const criticalCodes: readonly WarningCode[] = [
+  'no-master',
+  'network-down',
+  'disk-unreadable',
+  'vm-inaccessible',
+  'vm-error',
+  'vm-waiting',
+  'vm-paused',
+  'vm-service-failing',
+  'vm-runs-twice',
+];
+
+/** Completes "3 VMs ...", for warnings whose cause is not known. */
+const ofSeveralVms: Readonly<Record<string, string>> = {
+  'vm-inaccessible': 'have disks that are out of reach',
+  'vm-error': 'have failed to start, and HA has given up',
+  'vm-waiting': 'are down, and wait for a restart',
+  'vm-paused': 'are paused',
+  'vm-service-failing': 'fail their service checks',
+  'vm-service-unknown': 'have service checks that cannot run',
+  'vm-degraded': 'are degraded',
+  'vm-not-redundant': 'have only one copy of their data',
+  'vm-breaks-rule': 'break a placement rule',
+} satisfies Partial<Record<WarningCode, string>>;
+
+/** More warnings of one code than this become one problem. */
+const maxAlike = 3;
+
+/** The critical ones first. */
+export function problemsOf(now: Situation): ProblemReply[] {
+  const causes = [
+    ...now.warnings
+      .filter((it) => it.code === 'cluster-shutdown')
+      .flatMap((it) => causeAt(now, it)),
+    ...splitCauses(now),
+    ...deadHostCauses(now),
+    ...now.warnings
+      .filter((it) => it.code !== 'cluster-shutdown')
+      .flatMap((it) => causeAt(now, it)),
+  ];
+  const explained = new Map<Cause, WarningReply[]>();
+  const byCode = new Map<string, WarningReply[]>();
+  for (const one of now.warnings) {
+    const cause = causes.find((it) => it.explains(one));
+    if (cause === undefined) append(byCode, one.code, one);
+    else append(explained, cause, one);
+  }
+  const problems = [
+    ...causes.flatMap((cause) => {
+      const warnings = explained.get(cause);
+      return warnings === undefined ? [] : problemOf(now, cause.account(warnings), warnings);
+    }),
+    ...[...byCode].flatMap(([code, alike]) =>
+      alike.length > (code in ofSeveralVms ? 1 : maxAlike)
+        ? problemOf(now, ofAlike(alike), alike)
+        : alike.map((one) => problemOf(now, ofWarning(one), [one])),
+    ),
+  ];
+  const rank = ({ severity }: ProblemReply) => Number(severity !== 'critical');
+  return problems.sort((a, b) => rank(a) - rank(b));
+}
+
+function problemOf(
+  now: Situation,
+  account: Account,
+  warnings: readonly WarningReply[],
+): ProblemReply {
+  const { code, of = [], title, since = null, effects = [], risk = null, fix, subjects } = account;
+  // HA keeps a VM that runs in another partition on its wait list, in case it fails there.
+  const isDown = (one: WarningReply): boolean =>
+    hasCode(one, ...criticalCodes) &&
+    !(hasCode(one, 'vm-waiting') && now.waits.get(vmOf(now, one)?.id ?? '')?.runsOn !== undefined);
+  return {
+    key: [code, ...of].join(':'),
+    code,
+    severity: account.isCritical === true || warnings.some(isDown) ? 'critical' : 'warning',
+    title,
+    since,
+    forMs: since === null ? null : Math.max(0, Math.round(now.wallTimeMs - since)),
+    effects,
+    risk,
+    fix: fix.hint,
+    actions: fix.actions,
+    subjects,
+    warnings: abridged(warnings),
+  };
+}
+
+function ofWarning({ code, text, fix, actions = [], subjects = [] }: WarningReply): Account {
+  const of = code in ofSeveralVms ? [] : subjects.slice(0, 1).map(({ name }) => name);
+  return { code, of, title: text, fix: { hint: fix, actions }, subjects };
+}
+
+/** The first warning is the worst, and stands for the others. */
+function ofAlike(alike: readonly WarningReply[]): Account {
+  const first = ofWarning(alike[0] as WarningReply);
+  const subjects = alike.flatMap((one): readonly Subject[] => one.subjects?.slice(0, 1) ?? []);
+  const names = [...new Set(subjects.map(({ name }) => name))];
+  const state = ofSeveralVms[first.code];
+  const told =
+    state === undefined
+      ? {
+          effects: [
+            `There are ${alike.length} warnings of this kind${names.length > 1 ? `, for ${namesText(names, maxNamed)}` : ''}.`,
+          ],
+        }
+      : {
+          title: `${alike.length} VMs ${state}: ${namesText(names, maxNamed)}`,
+          effects: [`${first.title}.`],
+        };
+  return { ...first, ...told, of: [], subjects: subjects.slice(0, maxNamed) };
+}
+
+/** The warning as a cause of others; none if nothing follows from such a warning. */
+function causeAt(now: Situation, root: WarningReply): Cause[] {
+  const follows = consequencesOf(now, root);
+  if (follows === null) return [];
+  function account(warnings: readonly WarningReply[]): Account {
+    const own = ofWarning(root);
+    if (root.code === 'cluster-shutdown') return own;
+    const cutOff = warnings.filter((it) => hasCode(it, 'vm-service-failing')).length;
+    return {
+      ...own,
+      effects: [
+        ...stoppedVms(now, warnings).effects,
+        ...(cutOff > 0 ? [`The service checks of ${cutOff} of these VMs fail.`] : []),
+      ],
+      risk: exposure(now, warnings),
+      isCritical: root.code === 'network-faulty' && own.subjects.some(({ kind }) => kind === 'vm'),
+    };
+  }
+  return [{ explains: (one) => one === root || follows(one), account }];
+}
+
+function consequencesOf(now: Situation, root: WarningReply): Cause['explains'] | null {
+  const name = root.subjects?.[0]?.name ?? '';
+  const ofStorage: WarningCode[] = ['vm-inaccessible', 'vm-waiting', 'vm-paused'];
+  switch (root.code) {
+    case 'cluster-shutdown':
+      return (one) =>
+        hasCode(
+          one,
+          'host-down',
+          'host-shutting-down',
+          'reserve-broken',
+          'vm-degraded',
+          ...ofStorage,
+        );
+    case 'ha-disarmed':
+      return (one) =>
+        hasCode(one, 'vm-waiting') &&
+        now.waits.get(vmOf(now, one)?.id ?? '')?.reason === 'disarmed';
+    case 'store-failed':
+    case 'device-failed':
+    case 'device-full':
+      return (one) => {
+        const vm = hasCode(one, 'vm-degraded', ...ofStorage) ? vmOf(now, one) : undefined;
+        const isOfDisks = now.waits.get(vm?.id ?? '')?.reason ?? 'storage';
+        return vm !== undefined && isOfDisks === 'storage' && now.damagedOn(vm).includes(name);
+      };
+    case 'storage-unavailable':
+    case 'storage-unreachable':
+      return (one) =>
+        hasCode(one, ...ofStorage) &&
+        vmOf(now, one)?.spec.disks.some((disk) => namedStorageOf(disk) === name) === true;
+    case 'network-faulty':
+    case 'network-down':
+      return (one) =>
+        hasCode(one, 'vm-service-failing') &&
+        root.subjects?.some((it) => it.kind === 'host' && it.name === vmOf(now, one)?.host) ===
+          true;
+    default:
+      return null;
+  }
+}

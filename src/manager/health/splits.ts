@@ -1,0 +1,117 @@
+// Split networks as causes: hosts that answer on only one network, or so many silent hosts that this one may be the one
+// that is cut off.
+
+import { action, advise } from '../../model/facts/action.ts';
+import { hostSubject } from '../../model/facts/subject.ts';
+import { isDown, mayBeSplit } from '../../model/monitoring/split.ts';
+import { namesText } from '../../model/text/names-text.ts';
+import type { HostReply, WarningReply } from '../../schema/cluster/cluster.ts';
+import {
+  type Account,
+  type Cause,
+  exposure,
+  followsFrom,
+  hasCode,
+  isAbout,
+  type Situation,
+  stoppedVms,
+  vmOf,
+  vmsSentence,
+} from './cause.ts';
+import { explainedByAbsence, silentSince, vmsOf } from './dead-hosts.ts';
+
+type Network = 'storage' | 'HA';
+
+const namesOf = (hosts: readonly HostReply[]): string[] => hosts.map(({ name }) => name);
+
+export function splitCauses(now: Situation): Cause[] {
+  const up = now.hosts.filter((host) => !isDown(host) && host.name !== now.answeredBy);
+  const offStorage = up.filter(({ storage }) => storage === 'unreachable');
+  const offHa = up.filter(({ state }) => state === 'networkPartitionedFromMaster');
+  const silent = now.hosts.filter((host) => isDown(host) && host.maintenance !== true);
+  return [
+    ...(mayBeSplit(now.hosts) ? [withoutMajority(now, silent)] : []),
+    ...(offStorage.length > 0 ? [ofNetwork(now, 'storage', namesOf(offStorage))] : []),
+    ...(offHa.length > 0 ? [ofNetwork(now, 'HA', namesOf(offHa))] : []),
+  ];
+}
+
+function withoutMajority(now: Situation, silent: readonly HostReply[]): Cause {
+  const { answeredBy, hosts } = now;
+  const [here, there] = [namesOf(hosts.filter((it) => !isDown(it))), namesOf(silent)];
+  const isAlone = here.length === 1;
+  function account(warnings: readonly WarningReply[]): Account {
+    const stopped = stoppedVms(now, warnings);
+    const check = isAlone
+      ? `If they are up, check the cables and switch ports of ${answeredBy}.`
+      : 'If they are up, repair the switches or links between the two groups.';
+    return {
+      code: 'host-partitioned',
+      of: ['both'],
+      title: isAlone
+        ? `${answeredBy} reaches no other host: it is cut off from both networks, or ${namesText(there)} are down`
+        : `${namesText(here)} do not reach ${namesText(there)}: both networks are split, or those hosts are down`,
+      since: silentSince(silent),
+      effects: [
+        ...stopped.effects,
+        ...vmsSentence(vmsOf(silent, 'restarted'), ['was restarted here', 'were restarted here']),
+        'If the other hosts are up, they run the VMs whose disks they reach. No VM runs twice.',
+      ],
+      risk: exposure(now, warnings),
+      fix: advise`Run \`holdfast cluster status\` on ${there[0] ?? ''}. ${check} If they are off, start them.`,
+      subjects: there.map(hostSubject),
+    };
+  }
+  return { explains: explainedByAbsence(now, silent), account };
+}
+
+function ofNetwork(now: Situation, network: Network, missing: readonly string[]): Cause {
+  const runsThere = (one: WarningReply): boolean =>
+    missing.includes(now.waits.get(vmOf(now, one)?.id ?? '')?.runsOn ?? '');
+  return {
+    explains: (one) =>
+      (hasCode(one, 'host-partitioned') && isAbout(one, missing)) ||
+      hasCode(one, 'reserve-broken') ||
+      (network === 'storage'
+        ? followsFrom(one, missing)
+        : hasCode(one, 'no-master') || (hasCode(one, 'vm-waiting') && runsThere(one))),
+    account: (warnings) => accountOf(now, network, missing, warnings),
+  };
+}
+
+function accountOf(
+  now: Situation,
+  network: Network,
+  missing: readonly string[],
+  warnings: readonly WarningReply[],
+): Account {
+  const here = namesOf(now.hosts.filter((it) => !isDown(it) && !missing.includes(it.name)));
+  // Of two hosts, either may have lost its link.
+  const [alone] =
+    missing.length + here.length < 3 ? [] : [missing, here].filter((it) => it.length === 1);
+  const stopped = stoppedVms(now, warnings);
+  const repair =
+    alone === undefined
+      ? advise`Repair the switches or links of the ${network} network between the two groups.`
+      : advise`Check the cable, the switch port and the interface of ${alone[0] ?? ''} on the ${network} network.`;
+  const harmless = network === 'HA' && stopped.effects.length === 0;
+  return {
+    code: 'host-partitioned',
+    of: [network],
+    title:
+      alone === undefined
+        ? `The ${network} network is split: ${namesText(here)} cannot reach ${namesText(missing)}`
+        : `${alone[0]} is up, but cut off from the ${network} network`,
+    effects: [
+      ...stopped.effects,
+      ...vmsSentence(stopped.elsewhere, ['keeps running', 'keep running'], ' on the other side'),
+      ...(harmless ? ['No VM is stopped or restarted because of this.'] : []),
+    ],
+    risk:
+      network === 'HA'
+        ? 'VMs cannot migrate between the two sides, and a VM that fails may find no room on its own side.'
+        : exposure(now, warnings),
+    fix: advise`${repair} ${action('GET /v1/hosts/:host/why', { host: (alone ?? missing)[0] })} shows which hosts are in contact.${stopped.step}`,
+    subjects: missing.map(hostSubject),
+  };
+}
