@@ -12,7 +12,12 @@ export interface Redundancy {
   readonly tolerates: number;
   /** What is missing, and what one more failure would cost; null if the VM is `redundant`. */
   readonly text: string | null;
+  /** If it is `degraded`: only what is missing. */
+  readonly shortfall?: string;
 }
+
+/** What people call a disk, or the namespace object (null). */
+export const partName = (disk: string | null): string => disk ?? 'its configuration';
 
 /** One condition of a VM's accessibility: a majority of an object's voters, or an in-sync replica of a stripe. */
 export interface Quorum {

@@ -5,13 +5,21 @@ import type { Session } from '../shell/session.ts';
 import { showReply } from '../shell/watch.ts';
 import { hostExplanationText, vmExplanationText } from '../tables/explanation.ts';
 
+const detailsHelp = 'also show the evidence, such as voters, replicas and what each host sees';
+
 export function addVmWhy(vm: Command, session: Session): void {
   vm.command('why')
     .description('Explain why a VM is or is not running, and what you can do')
     .argument('<name>', 'name or id of the VM')
-    .examples('holdfast vm why web', 'holdfast vm why web -o json')
-    .action((name) =>
-      showReply(session, { text: vmExplanationText }, 'GET /v1/vms/:vm/why', { vm: name }),
+    .option('--details', detailsHelp)
+    .examples('holdfast vm why web', 'holdfast vm why web --details')
+    .action((name, { details = false }) =>
+      showReply(
+        session,
+        { text: (io, it) => vmExplanationText(io, it, details) },
+        'GET /v1/vms/:vm/why',
+        { vm: name },
+      ),
     );
 }
 
@@ -20,8 +28,14 @@ export function addHostWhy(host: Command, session: Session): void {
     .command('why')
     .description('Explain whether a host takes VMs and data, and what you can do')
     .argument('<host>', 'name of the host')
+    .option('--details', detailsHelp)
     .examples('holdfast host why h2')
-    .action((name) =>
-      showReply(session, { text: hostExplanationText }, 'GET /v1/hosts/:host/why', { host: name }),
+    .action((name, { details = false }) =>
+      showReply(
+        session,
+        { text: (io, it) => hostExplanationText(io, it, details) },
+        'GET /v1/hosts/:host/why',
+        { host: name },
+      ),
     );
 }

@@ -1,31 +1,34 @@
 // The answers of `vm why` and `host why` as text. The sentences are the daemon's; this only lays them out.
 
+import { freshAdvice } from '../../model/monitoring/explanation.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
-import { hostStateText, protectionWords } from '../../model/text/state-words.ts';
+import { hostStateText } from '../../model/text/state-words.ts';
 import type { HostExplanationReply, VmExplanationReply } from '../../schema/monitoring/why.ts';
 import type { Io } from '../shell/io.ts';
-import { type Pair, pairs } from '../shell/tables.ts';
+import { type Pair, pairs, withNotes } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
 import { timeText } from '../shell/texts.ts';
 
 type Explanation = VmExplanationReply | HostExplanationReply;
 type Finding = Explanation['findings'][number];
 
-export function vmExplanationText(io: Io, answer: VmExplanationReply): string {
-  return explanationText(io, answer, [
-    ['State', answer.state],
-    ['Protection', protectionWords(answer.protection)],
-  ]);
+export function vmExplanationText(io: Io, answer: VmExplanationReply, details: boolean): string {
+  return explanationText(io, answer, [], details);
 }
 
-export function hostExplanationText(io: Io, answer: HostExplanationReply): string {
-  return explanationText(io, answer, [
+export function hostExplanationText(
+  io: Io,
+  answer: HostExplanationReply,
+  details: boolean,
+): string {
+  const overview: Pair[] = [
     ['State', hostStateText(answer.state)],
-    ['HA network', contactsText(answer.haNetwork)],
-    ['Storage network', contactsText(answer.storageNetwork)],
+    ['HA network', details ? contactsText(answer.haNetwork) : null],
+    ['Storage network', details ? contactsText(answer.storageNetwork) : null],
     ['Takes VMs', answer.takesVms],
     ['Takes data', answer.takesData],
-  ]);
+  ];
+  return explanationText(io, answer, overview, details);
 }
 
 function contactsText({ seenBy, notSeenBy }: HostExplanationReply['haNetwork']): string {
@@ -36,29 +39,41 @@ function contactsText({ seenBy, notSeenBy }: HostExplanationReply['haNetwork']):
   return parts.join('; ') || 'no other host is in contact';
 }
 
-function explanationText(io: Io, answer: Explanation, overview: readonly Pair[]): string {
+function explanationText(
+  io: Io,
+  answer: Explanation,
+  overview: readonly Pair[],
+  details: boolean,
+): string {
   const { summary, findings, view, at } = answer;
   const blocks = findings.map((finding, index) => {
-    const rows = [...(index === 0 ? overview : []), ...rowsOf(finding, at)];
+    // Below "it is running, but", the time of its start would be taken for that of the trouble.
+    const isBare = finding.reason === 'running' && findings.length > 1 && !details;
+    const rows = [
+      ...(index === 0 ? overview : []),
+      ...(isBare ? [] : rowsOf(finding, at, details)),
+    ];
     const head = io.style('bold', inline(index === 0 ? summary : finding.text));
-    const gap = index === 0 ? '\n' : '';
-    return `${head}\n${gap}${pairs(io, rows)}${actionsText(finding)}`;
+    return `${head}\n${pairs(io, rows)}${actionsText(freshAdvice(findings, index))}`;
   });
-  const limitation =
-    view.limitation === null ? [] : [`${io.style('yellow', inline(view.limitation))}\n`];
-  return [...blocks, ...limitation].join('\n');
+  const hasMore = !details && findings.some((it) => it.details.length > 0);
+  const notes = [
+    ...(view.limitation === null ? [] : [io.style('yellow', inline(view.limitation))]),
+    ...(hasMore ? ['Add --details for the evidence.'] : []),
+  ];
+  return withNotes(blocks.join('\n'), notes);
 }
 
-function rowsOf({ since, details, next }: Finding, at: number): Pair[] {
+function rowsOf({ since, details, next }: Finding, at: number, withDetails: boolean): Pair[] {
   return [
     ['Since', since === null ? null : `${timeText(since)} UTC (${roughDuration(at - since)} ago)`],
-    ['Details', details],
     ['Next', next],
+    ['Details', withDetails ? details : null],
   ];
 }
 
 /** Each command has a line of its own, so that it can be copied. */
-function actionsText({ actions }: Finding): string {
+function actionsText(actions: Finding['actions']): string {
   if (actions.length === 0) return '';
   const lines = actions.map(({ text, command }) =>
     command === null ? `  ${inline(text)}.\n` : `  ${inline(text)}:\n    ${inline(command)}\n`,

@@ -114,7 +114,7 @@ function mirrorsOf(components: readonly Part[]): [number, Part[]][] {
   return [...mirrors];
 }
 
-function replicas(object: ObjectReply): string {
+export function replicas(object: Pick<ObjectReply, 'kind' | 'components' | 'policy'>): string {
   if (object.kind === 'namespace') return '-';
   const whole = mirrorsOf(object.components).filter(([, parts]) =>
     parts.every((part) => part.state === 'active'),

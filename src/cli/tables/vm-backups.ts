@@ -1,11 +1,13 @@
 // The ages of a VM's backups, for `vm list` and `vm show`.
 
 import { clusterTime } from '../../api/client/cluster-time.ts';
+import { backupFailureText, backupWord } from '../../model/text/vm-words.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
 import type { Io } from '../shell/io.ts';
 import type { Pair } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
 import { timeText } from '../shell/texts.ts';
+import { wordText } from './vm-word.ts';
 
 export function ageText(at: number): string {
   const minutes = Math.max(0, Math.floor((clusterTime() - at) / 60_000));
@@ -13,21 +15,27 @@ export function ageText(at: number): string {
   return minutes < 2880 ? `${Math.floor(minutes / 60)}h ago` : `${Math.floor(minutes / 1440)}d ago`;
 }
 
-export function backupCell(io: Io, { backups, power }: VmReply): string {
-  const at = backups?.lastGoodAt ?? null;
-  if (at !== null) return ageText(at);
-  return power === 'running' ? io.style('yellow', 'none') : 'none';
+export function backupCell(io: Io, vm: VmReply): string {
+  const at = vm.backups?.lastGoodAt ?? null;
+  const age = at === null ? 'never' : ageText(at);
+  const word = backupWord(vm);
+  return word === null ? age : `${age}, ${wordText(io, word)}`;
 }
+
+const dated = (at: number): string => `${ageText(at)} (${timeText(at)} UTC)`;
 
 export function backupRows(io: Io, vm: VmReply): Pair[] {
   if (vm.backups === undefined) return [];
-  const { lastGoodAt, lastTestedAt, lastTest } = vm.backups;
-  if (lastGoodAt === null) return [['Backup', backupCell(io, vm)]];
-  const dated = (at: number): string => `${ageText(at)} (${timeText(at)} UTC)`;
-  const failure = lastTest?.error ? inline(`${lastTest.backup}: ${lastTest.error}`) : null;
+  const { lastGoodAt, lastTestedAt, lastTest, failure } = vm.backups;
+  const word = backupWord(vm);
+  const problem =
+    failure && word ? [`${wordText(io, word)}: ${backupFailureText(failure, dated)}`] : [];
+  const last: Pair = ['Backup', [lastGoodAt === null ? 'never' : dated(lastGoodAt), ...problem]];
+  if (lastGoodAt === null) return [last];
+  const failedTest = lastTest?.error ? inline(`${lastTest.backup}: ${lastTest.error}`) : null;
   return [
-    ['Backup', dated(lastGoodAt)],
-    ['Tested backup', lastTestedAt === null ? 'none' : dated(lastTestedAt)],
-    ['Failed test', failure && io.style('red', failure)],
+    last,
+    ['Tested backup', lastTestedAt === null ? 'never' : dated(lastTestedAt)],
+    ['Failed test', failedTest && io.style('red', failedTest)],
   ];
 }

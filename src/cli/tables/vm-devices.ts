@@ -12,7 +12,7 @@ import { machineRows, machineStartSettings, settingRows } from './machine.ts';
 
 type Spec = VmReply['spec'];
 /** A daemon of release 0.1.0 sends neither of the two. */
-type AnyVm = Pick<VmReply, 'spec'> & Partial<Pick<VmReply, 'id' | 'addresses' | 'pending'>>;
+type AnyVm = Pick<VmReply, 'spec'> & Partial<Pick<VmReply, 'id' | 'pending'>>;
 type Nic = NonNullable<Spec['nics']>[number];
 
 /** In the syntax of `--nic`, so that it can be copied into `vm set`. */
@@ -46,7 +46,7 @@ function cloudInitText({
 }
 
 export function deviceRows(vm: AnyVm): Pair[] {
-  const { spec, addresses = [] } = vm;
+  const { spec } = vm;
   const { hardware, bootOrder, nics = [], cloudInit } = spec;
   const drive = (name: string): string | undefined => {
     const cdrom = spec.disks.find((disk) => disk.name === name);
@@ -64,7 +64,6 @@ export function deviceRows(vm: AnyVm): Pair[] {
     ['Base CPU flags', hardware?.baseCpuFlags?.join(' ')],
     ...machineRows(vm),
     ...nics.map((nic): Pair => [nic.name, nicText(nic)]),
-    ['Addresses', addresses.length === 0 ? undefined : addresses.join(', ')],
     ['cloud-init', cloudInit && cloudInitText(cloudInit)],
   ];
 }

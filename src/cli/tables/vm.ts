@@ -2,89 +2,135 @@
 
 import { restartReasons } from '../../model/ha/restart.ts';
 import { roundSize } from '../../model/quantities.ts';
-import { protectionWithReason } from '../../model/text/state-words.ts';
 import { unreadableFix, unreadableText } from '../../model/text/unreadable-text.ts';
+import {
+  addressesOf,
+  isDown,
+  safetyWord,
+  sizeText,
+  stateWord,
+  survivalWord,
+} from '../../model/text/vm-words.ts';
 import { type HostAffinity, separateLabels } from '../../model/vm/vm.ts';
 import type { VmDetailReply, VmReply } from '../../schema/vm/vm.ts';
 import type { Io } from '../shell/io.ts';
-import { columns, type Pair, pairs, tableOf } from '../shell/tables.ts';
+import { columns, type Pair, pairs, tableOf, withNotes } from '../shell/tables.ts';
 import { counted, timeText } from '../shell/texts.ts';
 import { snapshotNames } from '../snapshots/snapshot-text.ts';
 import { phaseText } from './migration.ts';
+import { replicas } from './object.ts';
 import { failures } from './policy.ts';
 import { backupCell, backupRows } from './vm-backups.ts';
 import { deviceRows, pendingLines } from './vm-devices.ts';
 import { serviceCell, serviceRows } from './vm-service.ts';
+import { wordText } from './vm-word.ts';
 
 export function vmTable(io: Io, vms: readonly VmReply[]): string {
   if (vms.length === 0) return 'There are no VMs. Create one with `holdfast vm create`.\n';
   const hasProjects = vms.some(({ spec }) => spec.project !== undefined);
   const hasTags = vms.some(({ spec }) => spec.tags !== undefined);
   const hasChecks = vms.some(({ spec }) => spec.checks !== undefined);
-  const hasBackups = vms.some(({ backups }) => backups?.lastGoodAt);
+  const hasBackups = vms.some(({ backups }) => backups?.lastGoodAt || backups?.failure);
   const table = tableOf(io, vms, (vm) => ({
     NAME: vm.name,
     ...(hasProjects && { PROJECT: vm.spec.project ?? '-' }),
-    POWER: powerText(io, vm),
+    STATE: wordText(io, stateWord(vm)),
     HOST: vm.host ?? '-',
     READY: vm.ready ? 'yes' : 'no',
     ...(hasChecks && { SERVICE: serviceCell(io, vm) }),
-    PROTECTION: protectionText(io, vm),
+    PROTECTION: wordText(io, safetyWord(vm)),
     MEMORY: roundSize(vm.spec.memoryBytes),
     DISKS: vm.spec.disks
       .filter((disk) => !('media' in disk))
       .map((disk) => ('path' in disk ? disk.path : roundSize(disk.sizeBytes)))
       .join(' + '),
-    ADDRESSES: vm.addresses?.slice(0, 2).join(',') || '-',
+    ADDRESSES: addressesOf(vm).slice(0, 2).join(',') || '-',
     ...(hasBackups && { BACKUP: backupCell(io, vm) }),
     ...(hasTags && { TAGS: vm.spec.tags?.join(',') ?? '-' }),
     NOTE: noteText(vm),
   }));
-  if (!vms.some(isHeldUp)) return table;
-  return `${table}\n\`holdfast vm why NAME\` says why a VM is not running, and what you can do.\n`;
+  return withNotes(table, listNotes(vms));
 }
 
-/** Whether the VM is not running although nobody has powered it off. */
-function isHeldUp({ power, protection }: VmReply): boolean {
-  if (power === 'off') return protection.status === 'protected';
-  return power === 'paused' || power === 'unknown';
+/** One failed host degrades many VMs alike, so that is said once, and the rows' notes are left to graver cases. */
+function listNotes(vms: readonly VmReply[]): string[] {
+  const { length } = vms.filter((vm) => safetyWord(vm)[0] === 'degraded');
+  const degraded = `${counted(length, 'VM')} ${length === 1 ? 'is' : 'are'} degraded: a copy of a disk is missing, or a host that a disk relies on.`;
+  const isAmiss = (vm: VmReply) =>
+    [stateWord(vm), safetyWord(vm)].some(([, tone]) => tone === 'warning' || tone === 'danger');
+  return [
+    ...(length === 0 ? [] : [degraded]),
+    ...(vms.some(isAmiss) ? ['`holdfast vm why NAME` says why, and what you can do.'] : []),
+  ];
 }
 
-/** `memoryUse` is what the guest reports. */
-export function vmText(io: Io, vm: VmDetailReply, memoryUse: string | null = null): string {
-  const { spec, migration, unreadable, detached, restart } = vm;
-  const overview = pairs(io, [
+/** The first questions: where it runs, how to reach it, its size, and how safe it is. */
+function firstRows(io: Io, vm: VmDetailReply): Pair[] {
+  const { migration, unreadable, survival } = vm;
+  const note = errorOf(vm) ?? vm.note;
+  return [
     ['Name', vm.name],
+    ['State', wordText(io, stateWord(vm))],
+    ['Note', note],
+    ['Host', vm.host === null ? '-' : isDown(vm) ? `- (last on ${vm.host})` : vm.host],
+    ['Migration', migration && `to ${migration.to} (${migration.reason}): ${phaseText(migration)}`],
+    ['Addresses', addressesOf(vm).join(', ') || '-'],
+    ['Size', sizeText(vm.spec)],
+    ['Protection', wordText(io, safetyWord(vm))],
+    [
+      'Survives a failure',
+      survival && `${wordText(io, survivalWord(vm, survival))}: ${survival.text}`,
+    ],
+    ['Redundancy', vm.redundancy?.text === survival?.text ? null : vm.redundancy?.text],
+    ['Lost data', unreadable && `${io.style('red', unreadableText(unreadable))}. ${unreadableFix}`],
+    ...backupRows(io, vm),
+  ];
+}
+
+export interface VmTextOptions {
+  /** What the guest reports. */
+  readonly memoryUse: string | null;
+  /** With its lock, and the voters and replicas of its objects. */
+  readonly details: boolean;
+}
+
+export function vmText(io: Io, vm: VmDetailReply, { memoryUse, details }: VmTextOptions): string {
+  const { spec, detached, restart } = vm;
+  const rest = pairs(io, [
     ['Id', vm.id],
     ['Project', spec.project],
     ['Tags', spec.tags?.join(', ')],
     ['Description', spec.description?.trimEnd().split(/\r?\n/)],
-    ['Power', powerText(io, vm)],
-    ['Host', vm.host ?? '-'],
-    ['Migration', migration && `to ${migration.to} (${migration.reason}): ${phaseText(migration)}`],
     ['Ready', vm.ready ? 'yes' : 'no'],
     ...serviceRows(io, vm),
-    ['Protection', protectionText(io, vm)],
-    ['Accessible', vm.accessible ? 'yes' : io.style('red', 'no')],
-    ['Redundancy', redundancyText(vm)],
-    ['Lost data', unreadable && `${io.style('red', unreadableText(unreadable))}. ${unreadableFix}`],
-    ['Lock epoch', vm.epoch],
-    ['CPUs', spec.cpus],
-    ['Memory', roundSize(spec.memoryBytes)],
     ['Memory used', memoryUse],
     ['Boot', spec.boot],
     ...deviceRows(vm),
     ['Snapshots', snapshotNames(spec)],
-    ...backupRows(io, vm),
     ['Pending', pendingLines(vm).map((line) => io.style('yellow', line))],
     ['Priority', spec.priority],
     ...rules(spec),
     ['Detached', detached.length === 0 ? null : io.style('yellow', detached.join(', '))],
-    ['Error', errorOf(vm)],
-    ['Note', vm.note],
-    ['Restarted', restart && restartLines(restart)],
+    ['Restarted', restart && restartLines(restart).slice(0, details ? undefined : 1)],
+    ['Lock epoch', details ? vm.epoch : null],
   ]);
-  const objects = tableOf(io, vm.objects, (object) => ({
+  const tables = [details ? objectTable(io, vm) : diskTable(io, vm), ...foreignTables(io, vm)];
+  return [pairs(io, firstRows(io, vm)), rest, ...tables].filter((it) => it !== '').join('\n');
+}
+
+function diskTable(io: Io, { objects }: VmDetailReply): string {
+  const disks = objects.filter(({ kind }) => kind === 'disk');
+  if (disks.length === 0) return '';
+  return tableOf(io, disks, (disk) => ({
+    DISK: disk.name,
+    SIZE: roundSize(disk.sizeBytes),
+    TOLERATES: failures(disk.policy),
+    COPIES: replicas(disk),
+  }));
+}
+
+function objectTable(io: Io, vm: VmDetailReply): string {
+  return tableOf(io, vm.objects, (object) => ({
     OBJECT: object.kind === 'namespace' ? 'namespace' : object.name,
     SIZE: object.kind === 'namespace' ? '-' : roundSize(object.sizeBytes),
     TOLERATES: failures(object.policy),
@@ -92,6 +138,10 @@ export function vmText(io: Io, vm: VmDetailReply, memoryUse: string | null = nul
     REPLICAS: object.components.map((part) => `${part.host}:${part.state}`).join(' ') || '-',
     STATE: object.accessible.accessible ? 'accessible' : io.style('red', object.accessible.text),
   }));
+}
+
+/** The disks at paths and on Ceph. */
+function foreignTables(io: Io, { spec }: VmDetailReply): string[] {
   const onPaths = spec.disks.flatMap((disk) =>
     'path' in disk ? [[disk.name, disk.path, disk.format]] : [],
   );
@@ -101,11 +151,9 @@ export function vmText(io: Io, vm: VmDetailReply, memoryUse: string | null = nul
     return [[name, roundSize(sizeBytes), storage, adopted ? `${image} (adopted)` : image]];
   });
   return [
-    overview,
-    objects,
     ...(onPaths.length === 0 ? [] : [columns(io, ['DISK', 'PATH', 'FORMAT'], onPaths)]),
     ...(onCeph.length === 0 ? [] : [columns(io, ['DISK', 'SIZE', 'STORAGE', 'IMAGE'], onCeph)]),
-  ].join('\n');
+  ];
 }
 
 /** As `--affinity` takes them. */
@@ -136,55 +184,17 @@ function errorOf({ protection }: VmReply): string | undefined {
   return protection.status === 'protected' ? protection.error : undefined;
 }
 
-function powerText(io: Io, vm: VmReply): string {
-  if (errorOf(vm) !== undefined) return io.style('red', 'error');
-  if (vm.spec.template === true) return 'template';
-  if (vm.spec.standby !== undefined) return 'standby';
-  if (vm.power === 'off' && vm.suspended !== undefined) return 'suspended';
-  if (vm.power === 'running') return io.style('green', vm.power);
-  return vm.power === 'off' ? vm.power : io.style('yellow', vm.power);
-}
-
-/** The word for a VM whose objects are accessible, but not safe; else null. An older daemon reports no redundancy. */
-function exposure({ redundancy }: VmReply): string | null {
-  if (redundancy?.state === 'degraded') return 'degraded';
-  return redundancy?.state === 'none' ? 'not redundant' : null;
-}
-
 function noteText(vm: VmReply): string {
-  const word = exposure(vm);
+  const { migration, unreadable, survival, redundancy } = vm;
   const pending = vm.pending?.length ? 'changes pending until its next start' : null;
-  const migrating =
-    vm.migration === undefined
-      ? null
-      : `migrating to ${vm.migration.to}: ${phaseText(vm.migration)}`;
   const notes = [
-    migrating,
-    vm.unreadable === undefined ? null : `damaged: ${unreadableText(vm.unreadable)}`,
+    migration && `migrating to ${migration.to}: ${phaseText(migration)}`,
+    unreadable && `damaged: ${unreadableText(unreadable)}`,
     errorOf(vm) ?? vm.note ?? pending,
-    word === null ? null : `${word}: ${vm.redundancy.text}`,
+    survival?.cause === 'no-host' && survival.text,
+    safetyWord(vm)[0] === 'not redundant' && redundancy.text,
   ];
-  return notes.filter((note) => note !== null).join('; ');
-}
-
-function redundancyText(vm: VmReply): string | null {
-  const word = exposure(vm);
-  if (word !== null) return `${word}: ${vm.redundancy.text}`;
-  if (vm.redundancy?.state !== 'redundant') return null;
-  return `survives ${counted(vm.redundancy.tolerates, 'host failure')}`;
-}
-
-function protectionText(io: Io, vm: VmReply): string {
-  const { protection, note } = vm;
-  if (protection.status === 'protected') {
-    const word = exposure(vm);
-    return word === null
-      ? io.style('green', 'protected')
-      : io.style('yellow', `protected, ${word}`);
-  }
-  const { status, reason } = protection;
-  const text = reason === note ? status : protectionWithReason(protection); // the note is printed beside it
-  return status === 'unprotected' ? text : io.style('yellow', text);
+  return notes.filter(Boolean).join('; ');
 }
 
 type Restart = NonNullable<VmDetailReply['restart']>;

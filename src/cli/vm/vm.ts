@@ -68,9 +68,10 @@ function addInspection(vm: Command, session: Session): void {
   vm.command('show')
     .description("Show a VM's state, settings and disks")
     .argument('<name>', 'name or id of the VM')
+    .option('--details', 'also show its lock, and the voters and replicas of its disks')
     .addOption(watchOption())
-    .examples('holdfast vm show web')
-    .action(async (name, { watch }) => {
+    .examples('holdfast vm show web', 'holdfast vm show web --details')
+    .action(async (name, { watch, details = false }) => {
       let memoryUse: string | null = null;
       await showView(session, {
         watch,
@@ -79,7 +80,7 @@ function addInspection(vm: Command, session: Session): void {
           if (!session.json) memoryUse = await memoryUseOf(client, detail);
           return detail;
         },
-        text: (detail) => vmText(session.io, detail, memoryUse),
+        text: (detail) => vmText(session.io, detail, { memoryUse, details }),
       });
     });
 }

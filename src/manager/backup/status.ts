@@ -1,7 +1,7 @@
 // Keeps the status of each VM's backups in its record, and reads the ages that users see.
 
 import type { BackupList, RepositoryAddress } from '../../model/backup/backup.ts';
-import type { Schedule } from '../../model/backup/schedule.ts';
+import { type Schedule, stateOf } from '../../model/backup/schedule.ts';
 import {
   type BackupStatus,
   lastGoodAt,
@@ -18,7 +18,7 @@ import type { BackupRepositories } from '../../ports/backup-repositories.ts';
 import type { BackupAges } from '../../schema/backup/ages.ts';
 import type { HostContext } from '../context/host.ts';
 import { changeValue, type RecordsContext, readValues } from './metadata.ts';
-import { ownSchedules, readSchedules } from './schedules/records.ts';
+import { readSchedules } from './schedules/records.ts';
 
 type StatusContext = RecordsContext &
   Pick<HostContext, 'log'> & {
@@ -44,15 +44,34 @@ export function backupAges(
 ): (vm: VmId) => BackupAges {
   const statuses = readStatuses(context, vms);
   const schedules = new Map<VmId, Schedule[]>();
-  for (const { vm, schedule } of ownSchedules(context, vms)) append(schedules, vm, schedule);
+  for (const { vm, schedule } of readSchedules(context, vms)) append(schedules, vm, schedule);
   return (vm) => {
     const status = statuses.get(vm) ?? noStatus;
+    const all = schedules.get(vm) ?? [];
+    const own = all.filter(({ job }) => job === undefined);
+    const isStandby = all.length > 0 && context.storage.vm(vm)?.spec.standby !== undefined;
+    const failure = isStandby ? undefined : failureOf(all, context.clock.wallTime());
     return {
-      lastGoodAt: lastGoodAt(status, schedules.get(vm) ?? []),
+      lastGoodAt: lastGoodAt(status, own),
       lastTestedAt: status.tested?.createdAt ?? null,
       lastTest: status.lastTest,
+      ...(failure && { failure }),
     };
   };
+}
+
+/** A run that has failed comes before one that is overdue. */
+function failureOf(schedules: readonly Schedule[], now: number): BackupAges['failure'] {
+  const planOf = ({ job, name }: Schedule) => (job ? `job ${job.name}` : `schedule ${name}`);
+  const failed = schedules.find(
+    ({ paused, last }) => paused === undefined && last?.backup === null,
+  );
+  if (failed?.last) {
+    const { startedAt: at, error } = failed.last;
+    return { plan: planOf(failed), at, error: error ?? 'it made no backup' };
+  }
+  const late = schedules.find((it) => stateOf(it, now) === 'missed');
+  return late && { plan: planOf(late), at: late.nextAt, error: null };
 }
 
 /** Never rejects: a backup is good even if its VM cannot be told. The VM may be of another cluster. */

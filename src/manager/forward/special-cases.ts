@@ -8,7 +8,10 @@ import type { VmInfo } from '../vm/info.ts';
 import type { VmCall } from './forwarding.ts';
 
 /** The answer of a proxy says whose view it is. */
-export function routedShow({ self, forwarding }: ManagerContext, local: (vm: string) => VmDetail) {
+export function routedShow(
+  { self, forwarding }: ManagerContext,
+  local: (vm: string) => Promise<VmDetail>,
+) {
   const { proxies } = forwarding;
   const remote = forwarding.offer('showVm', local);
   return async (name: string): Promise<VmDetail> => {

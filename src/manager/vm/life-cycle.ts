@@ -10,6 +10,7 @@ import { isDisarmed } from '../../model/settings/settings.ts';
 import { assertRemovable } from '../../model/vm/settings/removal-lock.ts';
 import { type Boot, runnerService, type VmSpec } from '../../model/vm/vm.ts';
 import type { VmView } from '../../storage/api/storage.ts';
+import { Survivals } from '../capacity/survival.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import { runThere } from '../forward/forwarding.ts';
 import { routedRemove, routedShow, routedStop } from '../forward/special-cases.ts';
@@ -35,6 +36,7 @@ export function createVmRequests(context: ManagerContext) {
   const live = createLiveChanges(context, control);
   const power = createSuspension(context);
   const detail = (vm: string) => detailOf(context, views.find(vm));
+  const survivals = new Survivals(context);
   servePowerRequests(context);
 
   /** Returns the VM as it is after the work. */
@@ -50,11 +52,12 @@ export function createVmRequests(context: ManagerContext) {
   return {
     ...creationRequests(context),
     vms: () => sortedByName(views.infos()),
-    /** Like `vms`, but other work runs in between. */
-    listVms: async () => sortedByName(await inSlices(clock, collect(views.eachInfo()))),
+    /** Like `vms` with each VM's `survival`, and other work runs in between. */
+    listVms: async () =>
+      survivals.addToAll(sortedByName(await inSlices(clock, collect(views.eachInfo())))),
     vm: detail,
     /** Like `vm`, but answered by a host that reaches the VM's objects if this one does not. */
-    showVm: routedShow(context, detail),
+    showVm: routedShow(context, (vm) => survivals.addTo(detail(vm))),
     startVm: routed('startVm', power.start),
     stopVm: routedStop(context, power.stop),
     suspendVm: routed('suspendVm', power.suspend),

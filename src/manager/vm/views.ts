@@ -13,6 +13,7 @@ import { type JsonValue, sameJson } from '../../model/json.ts';
 import type { Timings } from '../../model/limits.ts';
 import { isVmRecord } from '../../model/names.ts';
 import { append } from '../../model/primitives/multimap.ts';
+import type { Redundancy } from '../../model/redundancy.ts';
 import { savedMemoryOf } from '../../model/snapshots/saved-memory.ts';
 import { withoutDeviceLabels } from '../../model/vm/device-labels/labels.ts';
 import { type PowerState, startFields } from '../../model/vm/vm.ts';
@@ -99,18 +100,21 @@ export function createVmViews(context: HostContext, diskServices: DiskServices):
     const served = servedBy(view, now);
     const migration = now.migrations.get(view.vm);
     const suspended = suspensionOf(view);
-    const note = noteOf(view, at, now, served);
+    const redundancy = storage.redundancy(view.vm);
+    const note = noteOf(view, at, now, served, redundancy);
     const wait = now.waiting.get(view.vm);
+    const trouble = troubleOf(context, view, at, now);
     return {
       id: view.vm,
       name: view.name,
       power: powerOf(view, at, now),
+      ...(trouble && { trouble }),
       host: at?.host ?? holderOf(view, now)?.host ?? null,
       ready: at?.guest.ready ?? false,
       ...(at?.guest.state === 'running' && at.guest.service && { service: at.guest.service }),
       protection: protectionOf(context, view, at, served !== null),
       accessible: view.accessible.accessible,
-      redundancy: storage.redundancy(view.vm),
+      redundancy,
       ...(view.unreadable.length === 0 ? {} : { unreadable: view.unreadable }),
       spec: view.spec,
       epoch: view.lock.epoch,
@@ -257,6 +261,19 @@ function isLockKnown(context: HostContext, { vm, accessible }: VmView): boolean 
   return storage.accessibility([vm], 'namespace').get(vm)?.accessible === true;
 }
 
+/** The lock names a failed host until another takes it. Only with the lock in view is it certain that none has. */
+function troubleOf(
+  context: HostContext,
+  view: VmView,
+  at: Place | null,
+  now: HaSnapshot,
+): VmInfo['trouble'] {
+  if (at !== null) return at.guest.hung ? 'hung' : undefined;
+  const isLeft = view.lock.use === undefined && holderOf(view, now)?.state === 'hostDown';
+  const isElsewhere = now.waiting.get(view.vm)?.runsOn !== undefined;
+  return isLeft && !isElsewhere && isLockKnown(context, view) ? 'down' : undefined;
+}
+
 function protectionOf(
   context: HostContext,
   view: VmView,
@@ -291,6 +308,7 @@ function noteOf(
   at: Place | null,
   now: HaSnapshot,
   served: string | null,
+  redundancy: Redundancy,
 ): string | null {
   if (view.lifecycle !== 'ready')
     return view.lifecycle === 'creating' ? 'it is being created' : 'it is being removed';
@@ -301,7 +319,8 @@ function noteOf(
     return `${view.repairedBy} is resyncing its disks; it can be started at any time`;
   }
   const waiting = now.waiting.get(view.vm);
-  if (waiting !== undefined) return waiting.text;
+  const unreachable = redundancy.state === 'inaccessible' ? redundancy.text : null;
+  if (waiting !== undefined) return (waiting.reason === 'storage' && unreachable) || waiting.text;
   if (at?.guest.hung === true) return 'its guest is hung: no heartbeat and no disk I/O';
   const accessible: Accessibility = view.accessible;
   if (at !== null && view.detached.length > 0 && accessible.accessible) {
@@ -311,5 +330,5 @@ function noteOf(
     const when = needsDrive ? 'when accessible, or at its next start' : 'when accessible';
     return `it is running without ${view.detached.join(', ')}, which will be attached ${when}`;
   }
-  return accessible.accessible ? null : accessible.text;
+  return accessible.accessible ? null : (unreachable ?? accessible.text);
 }

@@ -17,9 +17,9 @@ export function explainVm(facts: VmFacts): VmExplanationReply {
   const { state, main, wouldStartOn = null } = verdictOf(facts);
   const risks = view.lifecycle === 'ready' ? risksOf(facts) : [];
   const clauses = main.reason === 'running' ? risks.flatMap(({ clause }) => clause ?? []) : [];
-  const but = `, but ${clauses.join(' and ')}.`;
+  const but = `VM ${view.name} is running on ${place?.host}, but ${clauses.join(', and ')}.`;
   return {
-    summary: clauses.length === 0 ? main.text : main.text.slice(0, -1) + but,
+    summary: clauses.length === 0 ? main.text : but,
     id: view.vm,
     name: view.name,
     state,

@@ -12,6 +12,7 @@ import type {
   HostExplanationReply,
   VmExplanationReply,
 } from '../../schema/monitoring/why.ts';
+import { Survivals } from '../capacity/survival.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import { byName } from '../name-order.ts';
 import { explainHost } from './explain-host.ts';
@@ -27,10 +28,11 @@ const explainTimeoutMs = 6000;
 export function createExplainer(context: ManagerContext) {
   const { views, ha, storage, settings, clock, timings } = context;
   const surveyor = new Surveyor(context);
+  const survivals = new Survivals(context);
 
   async function explainHere(vm: VmId): Promise<VmExplanationReply> {
     const survey = await surveyor.survey({ vm });
-    return explainVm(await vmFacts(context, views.find(vm), survey));
+    return explainVm(await vmFacts(context, views.find(vm), survey, survivals));
   }
 
   for (const peer of surveyor.peers) peer.serve('why.explainVm', ({ vm }) => explainHere(vm));
@@ -67,7 +69,7 @@ export function createExplainer(context: ManagerContext) {
       const hint = `${here.limitation} The VM may exist in another part.`;
       throw new HoldfastError('unknown-vm', `${own.by} knows no VM ${nameOrId}`, { hint });
     }
-    return explainVm(await vmFacts(context, views.find(subject), survey));
+    return explainVm(await vmFacts(context, views.find(subject), survey, survivals));
   }
 
   function member(name: string) {

@@ -14,6 +14,7 @@ import { nextStartSpec } from '../../model/snapshots/saved-memory.ts';
 import { countHosts, type HostCount } from '../../model/storage/shrinking.ts';
 import type { ObjectView, VmView } from '../../storage/api/storage.ts';
 import type { AdmissionPreview } from '../capacity/admission.ts';
+import type { Survivals } from '../capacity/survival.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import { noteOf } from '../disk/export.ts';
 import { hostsInService } from '../maintenance/stop-check.ts';
@@ -72,10 +73,12 @@ export async function vmFacts(
   context: ManagerContext,
   vm: VmView,
   survey: Survey,
+  survivals: Survivals,
 ): Promise<VmFacts> {
   const { storage, ha, views, settings, clock, timings } = context;
   const leaseLeftMs = await leaseLeft(context, vm);
   const start = await tryStart(context, vm);
+  const { survival } = await survivals.addTo(views.info(views.find(vm.vm)));
   const view = views.find(vm.vm); // it may have changed meanwhile
   const place = views.running(view);
   const hosts = ha.hosts();
@@ -96,7 +99,7 @@ export async function vmFacts(
     hostCount: countHosts(context.members(), context.isWitness),
     inService: hostsInService(context),
     targets,
-    info: views.info(view),
+    info: { ...views.info(view), survival },
     ref: namesakes.length > 1 ? view.vm : view.name,
     objects: storage.objects(view.vm),
     servedBy: views.servedBy(view),

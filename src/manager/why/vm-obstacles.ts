@@ -14,12 +14,14 @@ import {
 } from '../../model/ha/footprint.ts';
 import type { HostId } from '../../model/ids.ts';
 import { roundSize } from '../../model/quantities.ts';
+import { partName } from '../../model/redundancy.ts';
 import { savedMemoryOf } from '../../model/snapshots/saved-memory.ts';
 import { unmetRequirement, unmetText } from '../../model/vm/capabilities.ts';
 import { hardDisks, objectDisks, rbdDisks, restartPriorities } from '../../model/vm/vm.ts';
 import type { Advice } from '../../schema/monitoring/why.ts';
 import { isOnline } from '../vm/views.ts';
-import { byCommand, byHand, inspectHosts, named, type Obstacle, run } from './finding.ts';
+import { becauseOf } from './absence.ts';
+import { byCommand, byHand, inspectHosts, named, type Obstacle, run, sentence } from './finding.ts';
 import type { VmFacts } from './vm-facts.ts';
 
 /** The fields that a finding takes from an obstacle. */
@@ -38,6 +40,7 @@ export function storageObstacle(facts: VmFacts): Obstacle | null {
   const { text, hosts, object: id } = access;
   const object = objects.find((it) => it.object === id);
   const label = object?.kind === 'disk' ? object.name : 'namespace';
+  const part = partName(object?.kind === 'disk' ? object.name : null);
   const stale = (object?.components ?? []).filter(({ state }) => state === 'stale');
   const disk = objectDisks(view.spec.disks).find(({ name }) => name === label)?.of ?? label;
   const isDataDisk = hardDisks(view.spec.disks)
@@ -51,7 +54,7 @@ export function storageObstacle(facts: VmFacts): Obstacle | null {
   const actions = [
     ...(hosts.length === 0
       ? [
-          run('List the objects that lack replicas or voters', 'GET /v1/objects', {
+          run('List the disks that lack copies', 'GET /v1/objects', {
             query: { problems: true },
           }),
         ]
@@ -65,11 +68,14 @@ export function storageObstacle(facts: VmFacts): Obstacle | null {
   return {
     reason: 'storage',
     awaited: 'storage',
-    cause: text,
+    cause: hosts.length === 0 ? text : becauseOf(facts, hosts, `${part} cannot be read`),
     hosts,
     actions,
     object: object === undefined ? null : `${view.name}/${label}`,
-    details: stale.map(({ host }) => `The replica on ${host} has missed writes, and is not used.`),
+    details: [
+      ...(hosts.length === 0 ? [] : [sentence(`Its ${text}`)]),
+      ...stale.map(({ host }) => `The replica on ${host} has missed writes, and is not used.`),
+    ],
   };
 }
 

@@ -17,7 +17,8 @@ import { unreadableFix, unreadableText } from '../../model/text/unreadable-text.
 import { settingValue } from '../../model/vm/settings/values.ts';
 import { hardDisks } from '../../model/vm/vm.ts';
 import type { Advice, Finding } from '../../schema/monitoring/why.ts';
-import { byHand, finding, inspectHosts, run, sentence } from './finding.ts';
+import { becauseOf } from './absence.ts';
+import { byHand, finding, inspectHosts, named, run, sentence } from './finding.ts';
 import { networkRisk } from './guest-networks.ts';
 import type { VmFacts } from './vm-facts.ts';
 import { ruleChanges } from './vm-obstacles.ts';
@@ -39,6 +40,7 @@ export function risksOf(facts: VmFacts): Risk[] {
     ...protection(facts),
     ...redundancy(facts),
     ...placement(facts),
+    ...failover(facts),
     ...detached(facts),
     ...basicCpu(facts),
   ];
@@ -148,6 +150,28 @@ function protection({ view, info, ref, disarmed, survey, at }: VmFacts): Risk[] 
   });
 }
 
+function failover({ info: { survival, host }, hosts, survey }: VmFacts): Risk[] {
+  if (survival?.cause !== 'no-host' || host === null) return [];
+  const away = survey.members.filter((it) => !survey.own.ha.includes(it));
+  const resting = hosts.filter(({ drain }) => drain === 'maintenance');
+  const text = `It has no failover: ${survival.text}`;
+  return risk(`HA could not restart it if ${host} failed`, 'no-failover', text, {
+    next: `It keeps running. If ${host} fails, it stays down until a host can take it.`,
+    hosts: away,
+    actions: [
+      ...inspectHosts(away),
+      ...resting.map(({ host }) =>
+        run(`End the maintenance of ${host}`, 'PUT /v1/hosts/:host/maintenance', {
+          host,
+          body: { on: false },
+        }),
+      ),
+      run('See what the failure of each host would cost', 'POST /v1/cluster/what-if'),
+      byHand('Add a host, stop other VMs, or change what this VM needs'),
+    ],
+  });
+}
+
 const addHosts = byHand('Add hosts until there are three; one may be a witness');
 
 /** What helps if the cluster has too few hosts for the VM's policies; empty if it has enough. */
@@ -171,22 +195,27 @@ function tooFewHosts({ view: { spec }, objects, ref, hostCount }: VmFacts): Advi
 
 function redundancy(facts: VmFacts): Risk[] {
   const { view, info, objects, ref, hosts: all, hostCount, timings, at } = facts;
-  const { state, text } = info.redundancy;
+  const { state, text, shortfall = 'it lacks a copy' } = info.redundancy;
   if (state === 'none') {
     const single = objects.filter((it) => it.kind === 'disk' && it.policy.failuresToTolerate === 0);
     const first = stepBeforeMirroring(hostCount, facts.inService);
-    return risk('it is not redundant', 'not-redundant', `It is not redundant: ${text}`, {
-      actions: [
-        ...(first === null ? [] : [byHand(first)]),
-        ...single.map(({ name }) =>
-          run(`Mirror ${name}`, 'POST /v1/vms/:vm/disks/:disk/policy', {
-            vm: ref,
-            disk: name,
-            body: { policy: 'mirror' },
-          }),
-        ),
-      ],
-    });
+    return risk(
+      'it would not survive the loss of a host that stores it',
+      'not-redundant',
+      `It is not redundant: ${text}`,
+      {
+        actions: [
+          ...(first === null ? [] : [byHand(first)]),
+          ...single.map(({ name }) =>
+            run(`Mirror ${name}`, 'POST /v1/vms/:vm/disks/:disk/policy', {
+              vm: ref,
+              disk: name,
+              body: { policy: 'mirror' },
+            }),
+          ),
+        ],
+      },
+    );
   }
   if (state !== 'degraded') return [];
   const affected = objects.filter(({ problems }) => problems.length > 0);
@@ -199,15 +228,15 @@ function redundancy(facts: VmFacts): Risk[] {
   const resync = objects.find((it) => it.resync !== null)?.resync ?? null;
   const left =
     resync?.secondsLeft == null ? '' : ` in about ${roughDuration(1000 * resync.secondsLeft)}`;
-  const repair = `What is missing is rebuilt on other hosts after ${roughDuration(timings.repairDelayMs)} (longer during maintenance), if there are enough of them.`;
+  const repair = `After ${roughDuration(timings.repairDelayMs)} (longer during maintenance), they are rebuilt on other hosts, if there are enough.`;
   const remedies = tooFewHosts(facts);
   const next =
     resync === null && all.some(({ host }) => hosts.includes(host))
-      ? `It is resynchronised when its hosts and devices return. ${repair}`
-      : `Repair restores its redundancy${left}, if hosts and space suffice.`;
+      ? `The copies on ${named(hosts)} catch up when they are back. ${repair}`
+      : `The missing copy is rebuilt${left}, if hosts and space suffice.`;
   const label = (it: (typeof objects)[number]) => (it.kind === 'disk' ? it.name : 'namespace');
   const worst = affected.find(({ kind }) => kind === 'disk') ?? affected[0];
-  return risk('its redundancy is reduced', 'degraded', `Its redundancy is reduced: ${text}`, {
+  return risk(becauseOf(facts, hosts, shortfall), 'degraded', `It is degraded: ${text}`, {
     hosts,
     next: remedies.length > 0 ? 'The cluster has too few hosts to restore it.' : next,
     since: silences.length === 0 ? null : at - Math.max(...silences),
@@ -247,7 +276,9 @@ function placement(facts: VmFacts): Risk[] {
     subjects: violation.subjects ?? [anyVm],
     hosts: [host],
     actions: [
-      run('Remove the obstacle, and move it', 'POST /v1/vms/:vm/migrate', { vm: ref }),
+      run('Remove the obstacle that the details name, and move it', 'POST /v1/vms/:vm/migrate', {
+        vm: ref,
+      }),
       ...ruleChanges(facts),
     ],
   });

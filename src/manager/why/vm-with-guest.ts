@@ -28,7 +28,7 @@ export function guestVerdict(facts: VmFacts, place: Place): Verdict {
   const hasAnswered = survey.all.some(({ by }) => by === host);
   if (!hasAnswered && silentForMs >= facts.timings.suspectAfterMs) {
     const text = `${subject} was ${guest.state} on ${host}, which has stopped answering`;
-    const then = isProtected(facts) ? ', and HA restarts the VM once its lease has expired' : '';
+    const then = isProtected(facts) ? ', and HA restarts the VM' : '';
     const main = finding('host-silent', text, {
       since: facts.at - silentForMs,
       hosts: [host],
@@ -51,7 +51,7 @@ export function guestVerdict(facts: VmFacts, place: Place): Verdict {
   if (blocked !== null) {
     const { cause, reason } = blocked;
     const text = `${subject} is running on ${host}, but its disk I/O waits for storage: ${cause}`;
-    const next = 'Its I/O continues as soon as the object is accessible.';
+    const next = 'Its I/O continues as soon as its storage can be read again.';
     return { state: 'running', main: finding(reason, text, { ...about(blocked), next }) };
   }
   const stall = cephStall(facts, host);
@@ -96,7 +96,7 @@ function paused(facts: VmFacts, place: Place): Finding<VmReason> {
       next,
     });
   }
-  const resumes = `It resumes when ${host} reaches a majority of its voters again`;
+  const resumes = `It resumes when ${host} reaches its storage again`;
   const isMoved = isProtected(facts) && blocked === null && disarmed === null;
   const missing = blocked?.hosts ?? [];
   const members = facts.survey.members.filter((it) => missing.includes(it));
@@ -109,10 +109,15 @@ function paused(facts: VmFacts, place: Place): Finding<VmReason> {
   ];
   const shortage = failover?.wait?.reason === 'capacity' ? hostObstacle(facts, null) : null;
   const isNew = ({ command }: Advice) => !repair.some((it) => it.command === command);
-  const text = `VM ${view.name} is paused on ${host}, which cannot renew its lease`;
-  return finding('paused', blocked === null ? text : `${text}: ${blocked.cause}`, {
+  const text = `VM ${view.name} is paused on ${host}`;
+  const cause = blocked?.cause ?? `${host} has lost contact with the hosts that store it`;
+  return finding('paused', `${text}: ${cause}`, {
     since: lastEvent(facts, place, 'vm.paused'),
-    details: failover?.wait == null ? [] : [sentence(`HA's restart waits: ${failover.wait.text}`)],
+    details: [
+      `${host} cannot renew the lease of its lock, so another host might start it.`,
+      ...(blocked?.details ?? []),
+      ...(failover?.wait == null ? [] : [sentence(`HA's restart waits: ${failover.wait.text}`)]),
+    ],
     next: isMoved ? `${resumes}, unless HA has restarted it on another host.` : `${resumes}.`,
     hosts: blocked?.hosts ?? [host],
     subjects: failover?.wait == null ? [] : facts.bound,

@@ -37,7 +37,7 @@ export function guestlessVerdict(facts: VmFacts): Verdict & { readonly wouldStar
     return { state: 'off', main };
   }
   if (isHeld && !survey.own.ha.includes(holder) && survey.own.storage.includes(holder)) {
-    const text = `VM ${view.name} is locked by ${holder}, which is in another partition of the HA network and probably runs it`;
+    const text = `VM ${view.name} probably runs on ${holder}, which is in another partition of the HA network`;
     const main = finding('other-partition', text, {
       next: `No other host starts it while ${holder} renews its lease.`,
       hosts: [holder],
@@ -75,10 +75,10 @@ function blocked(
 /** Without a majority of its voters, this host cannot know what the hosts behind the gap do. */
 function withoutRecord(facts: VmFacts): Verdict {
   const { view, failover, survey, at } = facts;
-  const obstacle = storageObstacle(facts) ?? {
+  const obstacle: Obstacle = storageObstacle(facts) ?? {
     reason: 'storage',
     awaited: 'storage',
-    cause: 'its record cannot be read',
+    cause: 'its configuration cannot be read',
     actions: [],
   };
   const unseen = survey.members.filter((host) => !survey.own.ha.includes(host));
@@ -88,14 +88,14 @@ function withoutRecord(facts: VmFacts): Verdict {
   const lead =
     unseen.length === 0
       ? `VM ${view.name} is not running, and cannot start`
-      : `VM ${view.name} is not running on the hosts that ${survey.own.by} reaches, and cannot start there`;
+      : `VM ${view.name} is down, or runs out of sight of ${survey.own.by}`;
   const main = blocked(lead, obstacle, {
-    details: [last, ...(unseen.length === 0 ? [] : [doubt])],
+    details: [last, ...(unseen.length === 0 ? [] : [doubt]), ...(obstacle.details ?? [])],
     since: failover?.downForMs == null ? null : at - failover.downForMs,
     next:
       failover === null
-        ? 'Its state is known again when a majority of its voters is reachable.'
-        : 'When its objects are accessible again, HA restarts it unless it runs already.',
+        ? 'Its state is known again when most of the hosts that store it answer.'
+        : 'When its storage can be read again, HA restarts it unless it runs already.',
   });
   const known = failover === null ? 'off' : 'waiting';
   return { state: unseen.length === 0 ? known : 'unknown', main };
@@ -124,11 +124,12 @@ function readLogs(ref: string): Advice[] {
 function awaitingRestart(facts: VmFacts): Finding<VmReason> {
   const { view, ref, failover, survey, disarmed } = facts;
   const down = `VM ${view.name} is down`;
+  const because = facts.info.trouble === 'down' ? ` because ${view.lock.holder} failed,` : '';
   const giveUp = run('Give up its restart', 'POST /v1/vms/:vm/stop', { vm: ref });
   const startNow = (text: string) =>
     facts.start === null ? [] : [run(text, 'POST /v1/vms/:vm/start', { vm: ref })];
   const waitsFor = (obstacle: Obstacle, since: number | null = null) =>
-    blocked(`${down} and waits for ${obstacle.awaited}`, obstacle, {
+    blocked(`${down}${because} and waits for ${obstacle.awaited}`, obstacle, {
       since,
       next: 'HA restarts it as soon as that changes.',
       actions: [...obstacle.actions, giveUp],
@@ -198,8 +199,12 @@ function failedStarts({ failedAttempts: count }: Failover): string[] {
 
 function awaitingLock({ view, leaseLeftMs }: VmFacts, text: string): Finding<VmReason> {
   const hosts = view.lock.holder === null ? [] : [view.lock.holder];
-  return finding('lock', `VM ${view.name} waits for its lock: ${text}`, {
-    details: ['Its guest may run until the lease expires, so no other host may start it earlier.'],
+  const lead = `VM ${view.name} waits until it is certain that ${hosts[0] ?? 'its last host'} no longer runs it`;
+  return finding('lock', lead, {
+    details: [
+      sentence(`It waits for its lock: ${text}`),
+      'Its guest may run until the lease expires, so no other host may start it earlier.',
+    ],
     next: `Unless it is renewed, the lease expires ${soon(leaseLeftMs)}. Then HA restarts the VM.`,
     hosts,
     actions: inspectHosts(hosts),

@@ -49,6 +49,7 @@ export const vmReasons = [
   'protection-pending',
   'degraded',
   'not-redundant',
+  'no-failover',
   'unreadable',
   'disk-detached',
   'network-faulty',
@@ -98,3 +99,14 @@ export type HostReason = (typeof hostReasons)[number];
 /** `limited`: only as the last choice, or only within its partition. */
 export const intakes = ['yes', 'limited', 'no'] as const;
 export type Intake = (typeof intakes)[number];
+
+/** The advice of one finding, without the commands that an earlier one has offered. */
+export function freshAdvice<Advice extends { readonly command: string | null }>(
+  findings: readonly { readonly actions: readonly Advice[] }[],
+  index: number,
+): Advice[] {
+  const earlier = findings.slice(0, index).flatMap(({ actions }) => actions);
+  const isFresh = ({ command }: Advice) =>
+    command === null || !earlier.some((it) => it.command === command);
+  return findings[index]?.actions.filter(isFresh) ?? [];
+}

@@ -32,11 +32,3 @@ const isOnlyOff = ({ isOff, reason }: Protection): boolean => isOff ?? saysPower
 export function protectionWords(protection: Protection): string {
   return isOnlyOff(protection) ? 'protected when it runs' : protection.status;
 }
-
-/** With the reason, where that says more. */
-export function protectionWithReason(protection: Protection): string {
-  const { status, reason } = protection;
-  return reason === undefined || isOnlyOff(protection)
-    ? protectionWords(protection)
-    : `${status}: ${reason}`;
-}

@@ -6,6 +6,7 @@ import {
   number,
   numberOrNull,
   objectOrNull,
+  optional,
   text,
   textOrNull,
 } from '../common.ts';
@@ -21,6 +22,14 @@ export const BackupAgesSchema = closed({
     at: number('When the test ended.'),
     error: textOrNull('Why it has failed; null if it has passed.'),
   }),
+  failure: optional(
+    closed({
+      plan: text('`schedule NAME` or `job NAME`.'),
+      at: number('When the failed run began, or the overdue one was due.'),
+      error: textOrNull('Why it made no backup; null if it is overdue.'),
+    }),
+    'Present if the last run of one of its schedules or jobs made no backup, or the next one is overdue.',
+  ),
 });
 
 export type BackupAges = Infer<typeof BackupAgesSchema>;

@@ -2,6 +2,7 @@
 // manager's.
 
 import { Type } from 'typebox';
+import { survivalCauses } from '../../model/ha/survival.ts';
 import { redundancyStates } from '../../model/redundancy.ts';
 import { BackupAgesSchema } from '../backup/ages.ts';
 import {
@@ -57,6 +58,16 @@ const Redundancy = closed({
   ),
   tolerates: integer('Number of further host failures that it survives.'),
   text: textOrNull('What is missing, and what one more failure would cost.'),
+  shortfall: optional(Type.String(), 'If it is `degraded`: only what is missing.'),
+});
+
+const Survival = closed({
+  survives: field(nullable(Type.Boolean()), 'Null if the answering host cannot tell.'),
+  cause: field(
+    nullable(Type.Enum([...survivalCauses])),
+    'Why not. `down`: it is out of service already. `pending`: HA has not recorded it, or has no master. `storage`: it would lose a disk or its configuration. `no-host`: no other host could run it.',
+  ),
+  text: text('The reason for the answer.'),
 });
 
 const DiskSpec = Type.Union([
@@ -159,6 +170,10 @@ export const VmInfoSchema = closed({
     Type.Enum(['off', 'starting', 'running', 'paused', 'stopping', 'unknown']),
     'Power state.',
   ),
+  trouble: optional(
+    Type.Enum(['down', 'hung']),
+    '`down`: its host has failed, and it has not been restarted; `power` is `unknown` then. `hung`: its guest sends no heartbeat and does no disk I/O.',
+  ),
   host: textOrNull('Host that runs it.'),
   ready: boolean('Whether its guest sends heartbeats.'),
   service: optional(
@@ -168,6 +183,10 @@ export const VmInfoSchema = closed({
   protection: field(ProtectionStatus, 'Whether HA would restart it now.'),
   accessible: boolean('Whether the objects that it requires are accessible.'),
   redundancy: field(Redundancy, 'How safe its objects are, as the answering host sees them.'),
+  survival: optional(
+    Survival,
+    'Whether it would survive the failure of any one host now; for a VM that is off, whether its disks would. Only in the replies to `GET`.',
+  ),
   unreadable: optional(Type.Array(UnreadableDiskSchema), 'Its disks that have lost data, if any.'),
   spec: field(VmSpecSchema, 'Its definition, with pending changes applied.'),
   epoch: integer("Epoch of the VM's lock; it grows with each new holder."),

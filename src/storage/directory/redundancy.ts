@@ -4,7 +4,7 @@
 import type { HostId } from '../../model/ids.ts';
 import { hostsNeeded, replicaCount } from '../../model/policy.ts';
 import { type DiskRecord, groupsOf, majority, type NamespaceRecord } from '../../model/record.ts';
-import type { Quorum, Redundancy } from '../../model/redundancy.ts';
+import { partName, type Quorum, type Redundancy } from '../../model/redundancy.ts';
 import { type StoreReachable, vmAccessibility } from './accessibility.ts';
 import type { Directory } from './directory.ts';
 
@@ -40,21 +40,33 @@ export function vmRedundancy(
   const weakest = margins.filter(isRequired).reduce(smaller);
   if (weakest.spare < 0 || disks.length < namespace.disks.length) {
     const access = vmAccessibility(directory, namespace, reachable);
-    if (!access.accessible) return { state: 'inaccessible', tolerates: 0, text: access.text };
+    if (!access.accessible) {
+      const disk = disks.find(({ id }) => id === access.object)?.name ?? null;
+      const text =
+        access.hosts.length === 0
+          ? 'one of its disks is on no host that answers'
+          : `${partName(disk)} cannot be read without ${access.hosts.join(' or ')}`;
+      return { state: 'inaccessible', tolerates: 0, text };
+    }
   }
   const tolerates = weakest.spare;
   const short = margins.filter(isShort);
   if (short.length > 0) {
     const worst = short.reduce(smaller);
-    const text = `${shortfall(worst)}; ${cost(worst, isRequired(worst))}`;
-    return { state: 'degraded', tolerates, text };
+    const shortfall = shortfallOf(worst);
+    const text = `${shortfall}; ${cost(worst, isRequired(worst))}`;
+    return { state: 'degraded', tolerates, text, shortfall };
   }
   if (disks.length < namespace.disks.length && namespace.lifecycle === 'ready') {
-    const text = 'no reachable host has the record of one of its optional disks';
-    return { state: 'degraded', tolerates, text };
+    const text = 'one of its optional disks is on no host that answers';
+    return { state: 'degraded', tolerates, text, shortfall: text };
   }
   if (tolerates > 0) return { state: 'redundant', tolerates, text: null };
-  const text = `the policy of ${nameOf(weakest)} tolerates no failure; ${cost(weakest, true)}`;
+  const limit =
+    weakest.hosts.length === 1
+      ? `${nameOf(weakest)} has a single copy`
+      : `the policy of ${nameOf(weakest)} tolerates no failure`;
+  const text = `${limit}; ${cost(weakest, true)}`;
   return { state: 'none', tolerates, text };
 }
 
@@ -85,17 +97,22 @@ function stripeMargins(record: DiskRecord, reachable: StoreReachable): Margin[] 
 }
 
 function nameOf({ record }: Margin): string {
-  return record.kind === 'disk' ? record.name : 'its namespace object';
+  return partName(record.kind === 'disk' ? record.name : null);
 }
 
 function isShort({ record: { policy }, of, spare }: Margin): boolean {
   return spare < (of === 'replicas' ? replicaCount(policy) - 1 : policy.failuresToTolerate);
 }
 
-function shortfall(margin: Margin): string {
-  const { policy } = margin.record;
-  const wanted = margin.of === 'replicas' ? replicaCount(policy) : hostsNeeded(policy);
-  return `${nameOf(margin)} has ${margin.hosts.length} of ${wanted} ${margin.of}`;
+/** Each voter of a namespace object has a copy of it. One of a disk may only break ties. */
+function shortfallOf(margin: Margin): string {
+  const { policy, kind } = margin.record;
+  const has = `${nameOf(margin)} has ${margin.hosts.length} of`;
+  if (margin.of === 'replicas') return `${has} ${replicaCount(policy)} copies`;
+  const wanted = hostsNeeded(policy);
+  return kind === 'disk'
+    ? `${has} the ${wanted} hosts that it relies on`
+    : `${has} ${wanted} copies`;
 }
 
 function cost(margin: Margin, isRequired: boolean): string {

@@ -194,7 +194,7 @@ describe('exit status 1', () => {
       /^web\/disk0 +4 MiB +1 failure +1 of 2 +1 of 3 +inaccessible +\w/m,
     );
     expect((await run('disk list')).out).toMatch(/^web\/disk0 .* inaccessible /m);
-    expect((await run('vm show web')).out).toMatch(
+    expect((await run('vm show web --details')).out).toMatch(
       /\ndisk0 +4 MiB +1 failure +host-1 host-2 host-3 +host-1:active host-2:absent +.*host-3/,
     );
     const tree = (await run('object show web/disk0')).out;
@@ -336,13 +336,15 @@ describe('vm', () => {
     expect((await run('vm list')).out).toMatch(/^There are no VMs/);
     await addVm('web');
     const list = (await run('vm list')).out;
-    expect(list).toMatch(/^NAME +POWER +HOST +READY +PROTECTION +MEMORY +DISKS +ADDRESSES +NOTE\n/);
-    expect(list).toMatch(/\nweb +off +- +no +protected when it runs +96 MiB +4 MiB +-\n$/);
+    expect(list).toMatch(/^NAME +STATE +HOST +READY +PROTECTION +MEMORY +DISKS +ADDRESSES +NOTE\n/);
+    expect(list).toMatch(/\nweb +powered off +- +no +protected when it runs +96 MiB +4 MiB +-\n$/);
     expect((await run('vm show web')).out).toMatch(/^Name +web\n/);
     await runVm('db');
     await crash('host-2', 'host-3');
     await run('vm stop db --force');
-    expect((await run('vm list')).out).toMatch(/\ndb .* pending +96 MiB +4 MiB +- +.*power-off/);
+    expect((await run('vm list')).out).toMatch(
+      /\ndb .* inaccessible +96 MiB +4 MiB +- +.*power-off/,
+    );
   });
 
   it('list and show, for programs', async () => {
@@ -529,13 +531,12 @@ describe('cluster and hosts', () => {
     await runVm('db', 'host-1', { policy: 'single', hosts: [hostId('host-1')] });
     await crash('host-2');
     for (const [name, word] of Object.entries({ web: 'degraded', db: 'not redundant' })) {
-      const said = `${word}: .*host-1`;
-      expect((await run('vm list')).out).toMatch(
-        new RegExp(`${name} .*protected, ${word} .* ${said}`),
+      expect((await run('vm list')).out).toMatch(new RegExp(`${name} .* ${word} `));
+      expect((await run(`vm show ${name}`)).out).toMatch(
+        new RegExp(`Protection +${word}\nSurvives a failure +no: .*host-1`),
       );
-      expect((await run(`vm show ${name}`)).out).toMatch(new RegExp(`Redundancy +${said}`));
     }
-    expect((await run('vm show web')).out).toMatch(
+    expect((await run('vm show web --details')).out).toMatch(
       /Restarted +2026-01-01 [\d:]+ by host-\d in term \d+: its host was unreachable on both networks\n +.*host-2/,
     );
   });

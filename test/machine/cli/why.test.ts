@@ -23,7 +23,7 @@ it('answers in the first line, and puts each command on a line of its own', asyn
   expect(out).not.toContain('only a part of the cluster');
   expect(await json('vm why web')).toMatchObject({ reason: 'retry' });
   expect((await run('vm why other')).status).toBe(1);
-  expect((await run('host why host-2')).out).toMatch(
+  expect((await run('host why host-2 --details')).out).toMatch(
     /^host-2 is down.*HA network +not seen by host-1/s,
   );
 });

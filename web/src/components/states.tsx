@@ -99,6 +99,18 @@ export function AdviceList({ actions }: { actions: readonly AdviceReply[] }) {
   return items.length > 0 && <ul aria-label="What you can do">{items}</ul>;
 }
 
+/** The evidence of a finding, which opens on request. */
+export function Evidence({ details }: { details: readonly string[] }) {
+  return (
+    details.length > 0 && (
+      <details class="folded">
+        <summary>Details</summary>
+        <Paragraphs texts={details} isMuted />
+      </details>
+    )
+  );
+}
+
 export function ErrorState({ error }: { error: ApiError }) {
   return (
     <Alert title={error.message}>

@@ -2,6 +2,7 @@
 
 import { Crown, Eye } from 'lucide-preact';
 import type { ComponentChildren } from 'preact';
+import { powerWords } from '../../../src/model/text/vm-words.ts';
 import { path } from '../api/client.ts';
 import type { Tone } from '../components/badge.tsx';
 import type { Card } from './layout.ts';
@@ -9,12 +10,12 @@ import type { Scene, SceneVm } from './scene.ts';
 import { hostLabel, isAbsent } from './scene-text.ts';
 
 export const vmTones: Readonly<Record<SceneVm['state'], Tone>> = {
-  running: 'good',
-  starting: 'info',
-  stopping: 'info',
+  running: powerWords.running[1],
+  starting: powerWords.starting[1],
+  stopping: powerWords.stopping[1],
   migrating: 'info',
-  paused: 'warning',
-  unknown: 'neutral',
+  paused: powerWords.paused[1],
+  unknown: powerWords.unknown[1],
 };
 
 /** SVG text does not wrap or end in an ellipsis. Names often differ only at their ends, so the middle goes. */
@@ -128,16 +129,17 @@ export function VmChip(props: {
   isLinked: boolean;
 }) {
   const { x, y, width, height, vm } = props.chip;
-  const note = vm.state === 'running' || width < 150 ? '' : vm.state;
+  const [word, tone] = vm.word ?? [vm.state, vmTones[vm.state]];
+  const note = tone === 'good' || width < 150 ? '' : word;
   return (
     <g
-      class={`chip tone-${vmTones[vm.state]}`}
+      class={`chip tone-${tone}`}
       data-state={vm.state}
       style={{ transform: `translate(${x}px, ${y}px)` }}
     >
       <MaybeLink
         href={props.isLinked ? path`/vms/${vm.name}` : null}
-        label={`${vm.name}, ${vm.state}`}
+        label={`${vm.name}, ${word}`}
         skip
       >
         {props.isCompact ? (

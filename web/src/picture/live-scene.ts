@@ -1,6 +1,7 @@
 // The scene of a real cluster, as the answering host sees it.
 
 import { footprintOf } from '../../../src/model/ha/footprint.ts';
+import { stateWord } from '../../../src/model/text/vm-words.ts';
 import type { ClusterReply, HostReply } from '../../../src/schema/cluster/cluster.ts';
 import type { ClusterNetworksReply } from '../../../src/schema/monitoring/why.ts';
 import type { VmReply } from '../../../src/schema/vm/vm.ts';
@@ -74,9 +75,17 @@ export function liveScene(
   return {
     viewpoint: view.answeredBy,
     hosts,
-    vms: vms.flatMap(({ name, host, power, migration }): SceneVm[] => {
+    vms: vms.flatMap((vm): SceneVm[] => {
+      const { name, host, power, migration } = vm;
       if (host === null || power === 'off') return [];
-      return [{ name, host, state: power === 'running' && migration ? 'migrating' : power }];
+      return [
+        {
+          name,
+          host,
+          state: power === 'running' && migration ? 'migrating' : power,
+          word: stateWord(vm),
+        },
+      ];
     }),
     waiting: cluster.waiting.filter(({ name, reason }) => reason !== 'lock' || !isOnLiveHost(name)),
     ha,

@@ -2,6 +2,7 @@
 
 import type { NetworkPartitions } from '../../../src/model/ha/partitions.ts';
 import { append } from '../../../src/model/primitives/multimap.ts';
+import type { VmWord } from '../../../src/model/text/vm-words.ts';
 
 export type NetworkName = 'ha' | 'storage';
 
@@ -22,6 +23,8 @@ export interface SceneVm {
   readonly name: string;
   readonly host: string;
   readonly state: 'running' | 'starting' | 'stopping' | 'migrating' | 'paused' | 'unknown';
+  /** Its state as the list of VMs names it. A simulation has none. */
+  readonly word?: VmWord;
 }
 
 export interface Scene {

@@ -82,7 +82,7 @@ it('keeps the guest running when two data devices are lost at once', async () =>
   await cluster.until(() => cluster.writes('web') > before + 3, 10_000);
   expect(cluster.boots('web')).toBe(1);
   expect(manager.vm('web').redundancy?.text).toBe(
-    'disk0 has 1 of 3 replicas; losing host-3 would lose its data',
+    'disk0 has 1 of 3 copies; losing host-3 would lose its data',
   );
 });
 

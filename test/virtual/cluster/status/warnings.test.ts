@@ -31,7 +31,8 @@ it('reports a VM with one replica left as degraded, until the other is in sync a
   expect(manager.vm('web').redundancy).toEqual({
     state: 'degraded',
     tolerates: 0,
-    text: 'disk0 has 1 of 2 replicas; losing host-1 would lose its data',
+    text: 'disk0 has 1 of 2 copies; losing host-1 would lose its data',
+    shortfall: 'disk0 has 1 of 2 copies',
   });
   expect(manager.status().vms).toMatchObject({ protected: 1, degraded: 1 });
   expect(codes(cluster)).toEqual(['host-down', 'vm-degraded']);
@@ -46,7 +47,7 @@ it('says that the next failure stops a VM that has lost only a vote', async () =
   cluster.machine('host-3').crash();
   await cluster.run(5000);
   expect(cluster.machine('host-1').manager.vm('web').redundancy.text).toBe(
-    'disk0 has 2 of 3 voters; a failure of host-1 or host-2 would stop the VM',
+    'disk0 has 2 of the 3 hosts that it relies on; a failure of host-1 or host-2 would stop the VM',
   );
 });
 
@@ -59,7 +60,8 @@ it('counts the failures that a degraded VM still survives', async () => {
   expect(cluster.machine('host-1').manager.vm('web').redundancy).toEqual({
     state: 'degraded',
     tolerates: 1,
-    text: 'disk0 has 2 of 3 replicas; it survives 1 more host failure',
+    text: 'disk0 has 2 of 3 copies; it survives 1 more host failure',
+    shortfall: 'disk0 has 2 of 3 copies',
   });
 });
 
@@ -70,7 +72,7 @@ it('does not show a VM with a single replica as safe, and warns while HA is enab
   expect(manager.vm('web').redundancy).toEqual({
     state: 'none',
     tolerates: 0,
-    text: 'the policy of disk0 tolerates no failure; losing host-2 would lose its data',
+    text: 'disk0 has a single copy; losing host-2 would lose its data',
   });
   expect(codes(cluster)).toEqual(['vm-not-redundant']);
   await cluster.wait(manager.changeVm('web', { protected: false }));

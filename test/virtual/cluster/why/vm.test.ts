@@ -33,7 +33,9 @@ it('follows a failover from the silent host to the degraded VM', async () => {
   expect(Math.abs(since - crashedAt)).toBeLessThan(600);
   await cluster.run(2000);
   expect(await cluster.why('web')).toMatchObject({
-    summary: expect.stringMatching(/is protected, but its redundancy is reduced\.$/),
+    summary: expect.stringMatching(
+      /^VM web is running on host-\d, but host-1 is down, so disk0 has 1 of 2 copies\.$/,
+    ),
     findings: [{}, { reason: 'degraded', hosts: ['host-1'], object: 'web/disk0' }],
     view: { missingOnHa: ['host-1'], limitation: null },
   });

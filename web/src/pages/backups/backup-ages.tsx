@@ -1,5 +1,7 @@
 // How old a VM's last good and last tested backup are.
 
+import { capitalised } from '../../../../src/model/text/state-words.ts';
+import { backupWord } from '../../../../src/model/text/vm-words.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { Badge } from '../../components/badge.tsx';
 import { formatDuration, formatTime } from '../../format.ts';
@@ -13,16 +15,24 @@ function Age({ at }: { at: number }) {
   );
 }
 
-export function LastBackup({ vm: { backups, power } }: { vm: VmReply }) {
-  if (backups === undefined) return <>–</>;
-  if (backups.lastGoodAt !== null) return <Age at={backups.lastGoodAt} />;
-  return power === 'running' ? <Badge tone="warning">No backup</Badge> : <>None</>;
+/** `isBrief`: a failure takes the place of the age. */
+export function LastBackup({ vm, isBrief = false }: { vm: VmReply; isBrief?: boolean }) {
+  if (vm.backups === undefined) return <>–</>;
+  const { lastGoodAt } = vm.backups;
+  const word = backupWord(vm);
+  const trouble = word && <Badge tone={word[1]}>{capitalised(word[0])}</Badge>;
+  if (trouble && isBrief) return trouble;
+  return (
+    <>
+      {lastGoodAt === null ? 'Never' : <Age at={lastGoodAt} />} {trouble}
+    </>
+  );
 }
 
 export function LastTested({ vm: { backups } }: { vm: VmReply }) {
   return (
     <>
-      {backups?.lastTestedAt ? <Age at={backups.lastTestedAt} /> : 'None'}{' '}
+      {backups?.lastTestedAt ? <Age at={backups.lastTestedAt} /> : 'Never'}{' '}
       {backups?.lastTest?.error && <Badge tone="danger">Last test failed</Badge>}
     </>
   );

@@ -1,7 +1,7 @@
 // The answer of `host why`: each finding with its evidence, what happens next, and what a person can do.
 
 import type { HostExplanationReply } from '../../../../src/schema/monitoring/why.ts';
-import { AdviceList, Notice, Paragraph, Paragraphs } from '../../components/states.tsx';
+import { AdviceList, Evidence, Notice, Paragraph } from '../../components/states.tsx';
 import { formatTime } from '../../format.ts';
 
 export function Findings({ explanation }: { explanation: HostExplanationReply }) {
@@ -12,10 +12,10 @@ export function Findings({ explanation }: { explanation: HostExplanationReply })
     const tone = reason === 'healthy' ? 'good' : isPlanned ? 'info' : 'warning';
     return (
       <Notice key={text} tone={tone} title={text}>
-        <Paragraphs texts={details} />
         {since !== null && <p>Since {formatTime(since)}.</p>}
         {next !== null && <Paragraph text={next} />}
         <AdviceList actions={actions} />
+        <Evidence details={details} />
       </Notice>
     );
   });

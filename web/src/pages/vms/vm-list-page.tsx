@@ -16,7 +16,8 @@ import { plural } from '../../format.ts';
 import { Batches } from './list/batches.tsx';
 import { addressesOf, selectionColumn, vmColumns } from './list/columns.tsx';
 import { SelectionBar } from './list/selection-bar.tsx';
-import { protectionOf, stateOf, storageOf } from './vm-state.tsx';
+import { hasWord, Troubles } from './list/troubles.tsx';
+import { safetyOf, stateOf } from './vm-state.tsx';
 
 const CreateDialog = lazy(async () => (await import('./create-dialog.tsx')).CreateDialog);
 
@@ -27,7 +28,7 @@ function search(vms: readonly VmReply[], query: string): readonly VmReply[] {
   return vms.filter((vm) => {
     const tags = (vm.spec.tags ?? []).map((tag) => tag.toLowerCase());
     const text =
-      `${vm.name} ${vm.host ?? ''} ${stateOf(vm)[0]} ${storageOf(vm)[0]} ${protectionOf(vm)[0]} ${addressesOf(vm).join(' ')} ${tags.join(' ')}`.toLowerCase();
+      `${vm.name} ${vm.host ?? ''} ${stateOf(vm)[0]} ${safetyOf(vm)[0]} ${addressesOf(vm).join(' ')} ${tags.join(' ')}`.toLowerCase();
     return words.every((word) =>
       word.startsWith('project:')
         ? vm.spec.project === word.slice(8)
@@ -42,7 +43,11 @@ function VmList({ all }: { all: readonly VmReply[] }) {
   const load = useResource('GET /v1/cluster/load', { when: () => false }).data;
   const [query, setQuery] = useState('');
   const [ids, setIds] = useState<ReadonlySet<string>>(new Set());
-  const found = useMemo(() => search(all, query), [all, query]);
+  const [word, setWord] = useState<string | null>(null);
+  const found = useMemo(() => {
+    const matches = search(all, query);
+    return word === null ? matches : matches.filter((vm) => hasWord(vm, word));
+  }, [all, query, word]);
   // No action reaches a VM that the search hides.
   const selected = found.filter(({ id }) => ids.has(id));
   const columns = useMemo(
@@ -66,6 +71,7 @@ function VmList({ all }: { all: readonly VmReply[] }) {
           {plural(all.length, 'VM')}
           {selected.length > 0 && `, ${selected.length} selected`}
         </span>
+        <Troubles vms={all} chosen={word} onChoose={setWord} />
       </div>
       <Card flush>
         {found.length > 0 ? (

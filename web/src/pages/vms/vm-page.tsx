@@ -14,7 +14,7 @@ import { Page, Tabs } from '../../components/page.tsx';
 import { EmptyCard, Loaded } from '../../components/states.tsx';
 import { VmTimeline } from '../../timeline/vm-timeline.tsx';
 import { VmActions } from './vm-actions.tsx';
-import { protectionOf, stateOf } from './vm-state.tsx';
+import { safetyOf, stateOf } from './vm-state.tsx';
 import { VmSummary } from './vm-summary.tsx';
 
 const SerialConsole = lazy(
@@ -73,7 +73,7 @@ export function VmPage() {
         vm && (
           <>
             {badge(stateOf(vm))}
-            {badge(protectionOf(vm))}
+            {badge(safetyOf(vm))}
           </>
         )
       }

@@ -1,23 +1,23 @@
 // The columns of the list of VMs.
 
 import { roundSize } from '../../../../../src/model/quantities.ts';
+import { addressesOf, isDown } from '../../../../../src/model/text/vm-words.ts';
 import type { ClusterLoadReply } from '../../../../../src/schema/monitoring/stats.ts';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import { path } from '../../../api/client.ts';
-import { badge } from '../../../components/badge.tsx';
+import { badge, type Word } from '../../../components/badge.tsx';
 import { Progress } from '../../../components/progress.tsx';
 import type { Column } from '../../../components/table.tsx';
 import { plural } from '../../../format.ts';
 import { LastBackup } from '../../backups/backup-ages.tsx';
 import { safetyOf, stateOf } from '../vm-state.tsx';
+import { gravityOf } from './troubles.tsx';
 
-/** What the guest agent reports, or else the static addresses that cloud-init sets. */
-export function addressesOf({ addresses, spec }: VmReply): readonly string[] {
-  if (addresses.length > 0) return addresses;
-  return Object.values(spec.cloudInit?.ip ?? {}).flatMap((ip) =>
-    ip === 'dhcp' ? [] : [ip.address.replace(/\/.*/, '')],
-  );
-}
+/** Other pages search the addresses that the list shows. */
+export { addressesOf };
+
+/** The gravest first. */
+const rankOf = (word: Word): string => `${9 - gravityOf(word)} ${word[0]}`;
 
 function Addresses({ vm }: { vm: VmReply }) {
   const addresses = addressesOf(vm);
@@ -49,12 +49,13 @@ const leading: readonly Column<VmReply>[] = [
   {
     header: 'State',
     cell: (vm) => badge(stateOf(vm)),
-    sortBy: (vm) => stateOf(vm)[0],
-    width: '136px',
+    sortBy: (vm) => rankOf(stateOf(vm)),
+    width: 'var(--word-column)',
   },
   {
     header: 'Host',
-    cell: (vm) => vm.host ?? '–',
+    cell: (vm) =>
+      isDown(vm) && vm.host !== null ? <span class="muted">was {vm.host}</span> : (vm.host ?? '–'),
     sortBy: (vm) => vm.host ?? '',
     secondary: true,
     width: '8%',
@@ -72,15 +73,14 @@ const trailing: readonly Column<VmReply>[] = [
   {
     header: 'Protection',
     cell: (vm) => badge(safetyOf(vm)),
-    sortBy: (vm) => safetyOf(vm)[0],
-    secondary: true,
-    width: '136px',
+    sortBy: (vm) => rankOf(safetyOf(vm)),
+    width: 'var(--word-column)',
   },
   {
     header: 'Last backup',
     cell: (vm) => (
       <small>
-        <LastBackup vm={vm} />
+        <LastBackup vm={vm} isBrief />
       </small>
     ),
     sortBy: (vm) => vm.backups?.lastGoodAt ?? 0,
@@ -91,7 +91,8 @@ const trailing: readonly Column<VmReply>[] = [
 
 export function vmColumns(load: ClusterLoadReply | undefined): Column<VmReply>[] {
   const samples = new Map(load?.vms.map((sample) => [sample.vm, sample]));
-  const sampleOf = (vm: VmReply) => (vm.power === 'off' ? undefined : samples.get(vm.id));
+  const sampleOf = (vm: VmReply) =>
+    vm.power === 'off' || isDown(vm) ? undefined : samples.get(vm.id);
   const cpu: Column<VmReply> = {
     header: 'CPU',
     cell(vm) {

@@ -1,0 +1,148 @@
+// Answers for each VM whether it would survive the failure of any one host now. Its protection and its redundancy decide
+// most cases; what-if says whether another host could take it.
+
+import { FailureModel } from '../../ha/capacity/failure-model.ts';
+import { forEachOf, inSlices, type Work } from '../../ha/capacity/slices.ts';
+import { takeSnapshot } from '../../ha/capacity/snapshot.ts';
+import type { LossCause } from '../../model/ha/capacity.ts';
+import type { Survival } from '../../model/ha/survival.ts';
+import type { HostId } from '../../model/ids.ts';
+import { isDisarmed } from '../../model/settings/settings.ts';
+import { counted } from '../../model/text/counted.ts';
+import { isDown } from '../../model/text/vm-words.ts';
+import { rbdDisks } from '../../model/vm/vm.ts';
+import type { VmContext } from '../context/vm.ts';
+import type { VmInfo } from '../vm/info.ts';
+import { snapshotSource } from './snapshot-source.ts';
+
+/** By the id of each VM that HA could not restart if its host failed. */
+type Losses = ReadonlyMap<string, LossCause>;
+
+interface Prediction {
+  readonly expiresAt: number;
+  readonly model: Promise<FailureModel>;
+  readonly byHost: Map<HostId, Promise<Losses>>;
+}
+
+/** A prediction costs time in proportion to the VMs, so a large cluster reuses it: for 10 s with 10,000 VMs. */
+const reuseMsPerHundredVms = 100;
+
+export class Survivals {
+  readonly #context: VmContext;
+  #last: Prediction | null = null;
+
+  constructor(context: VmContext) {
+    this.#context = context;
+  }
+
+  async addTo<Vm extends VmInfo>(vm: Vm): Promise<Vm & { survival: Survival }> {
+    const losses = await this.#lossesOn([vm]);
+    return { ...vm, survival: survivalOf(vm, this.#haState(), losses.get(vm.id)) };
+  }
+
+  async addToAll(vms: readonly VmInfo[]): Promise<VmInfo[]> {
+    const losses = await this.#lossesOn(vms);
+    const ha = this.#haState();
+    const all: VmInfo[] = [];
+    const add = (vm: VmInfo) =>
+      all.push({ ...vm, survival: survivalOf(vm, ha, losses.get(vm.id)) });
+    await inSlices(this.#context.clock, forEachOf(vms, add));
+    return all;
+  }
+
+  #haState(): HaState {
+    const { ha, settings, clock } = this.#context;
+    return { isDisarmed: isDisarmed(settings, clock.wallTime()), hasMaster: ha.master() !== null };
+  }
+
+  async #lossesOn(vms: readonly VmInfo[]): Promise<Losses> {
+    const hosts = new Set(vms.flatMap(({ host, power }) => (power === 'off' ? [] : (host ?? []))));
+    const all = new Map<string, LossCause>();
+    if (hosts.size === 0) return all;
+    const { clock } = this.#context;
+    const { model, byHost } = this.#prediction();
+    for (const host of hosts) {
+      const losses = byHost.get(host) ?? model.then((it) => inSlices(clock, lossesOf(it, host)));
+      byHost.set(host, losses);
+      for (const [vm, cause] of await losses) all.set(vm, cause);
+    }
+    return all;
+  }
+
+  #prediction(): Prediction {
+    const { clock, storage } = this.#context;
+    if (this.#last !== null && clock.now() < this.#last.expiresAt) return this.#last;
+    const hundreds = Math.floor([...storage.vmIds()].length / 100);
+    const made: Prediction = {
+      expiresAt: clock.now() + hundreds * reuseMsPerHundredVms,
+      model: inSlices(clock, modelOf(this.#context)),
+      byHost: new Map(),
+    };
+    this.#last = hundreds === 0 ? null : made;
+    return made;
+  }
+}
+
+function* modelOf(context: VmContext): Work<FailureModel> {
+  return yield* FailureModel.of(yield* takeSnapshot(snapshotSource(context)));
+}
+
+function* lossesOf(model: FailureModel, host: HostId): Work<Losses> {
+  const { lost } = yield* model.outcome([host]);
+  return new Map(lost.filter((it) => it.host === host).map(({ vm, cause }) => [vm, cause]));
+}
+
+interface HaState {
+  readonly isDisarmed: boolean;
+  readonly hasMaster: boolean;
+}
+
+const lacks: Readonly<Record<Exclude<LossCause, 'unprotected'>, string>> = {
+  memory: 'no other host in service has enough free memory for it',
+  cpus: 'no other host has enough CPUs for it',
+  rules: 'its rules or its hardware allow no other host',
+  storage: 'no other host can use its Ceph storage',
+};
+
+const no = (cause: Survival['cause'], text: string): Survival => ({ survives: false, cause, text });
+const yes = (text: string): Survival => ({ survives: true, cause: null, text });
+
+function survivalOf(vm: VmInfo, ha: HaState, loss: LossCause | undefined): Survival {
+  const { power, host, protection, redundancy } = vm;
+  if (isDown(vm)) return no('down', 'it is down already');
+  if (redundancy.state === 'inaccessible') return no('storage', `${redundancy.text}`);
+  if (power === 'unknown') {
+    const text = `${host ?? 'its host'} does not answer on the HA network`;
+    return { survives: null, cause: null, text };
+  }
+  if (power === 'paused') return no('down', `it is paused on ${host} already`);
+  const fragile = redundancy.tolerates > 0 ? null : no('storage', `${redundancy.text}`);
+  if (power === 'off') return fragile ?? yes(`${idleText(vm)}, and ${storageText(vm)}`);
+  if (!vm.spec.protected)
+    return no('unprotected', `HA is disabled for it, so it stays off if ${host} fails`);
+  if (ha.isDisarmed) return no('disarmed', `HA is disarmed, so it stays down if ${host} fails`);
+  // A restart that lacks a host outlasts the repair of a copy, so it is named first.
+  const isByHost = fragile === null || (loss !== 'storage' && redundancy.state === 'degraded');
+  if (loss !== undefined && loss !== 'unprotected' && isByHost)
+    return no('no-host', `if ${host} fails, ${lacks[loss]}`);
+  if (fragile !== null) return fragile;
+  if (protection.status !== 'protected') return no('pending', 'HA has not recorded its start yet');
+  if (!ha.hasMaster) return no('pending', 'HA is electing a master, and restarts no VM until then');
+  return yes(`if ${host} fails, HA restarts it on another host, and ${storageText(vm)}`);
+}
+
+function idleText({ spec }: VmInfo): string {
+  if (spec.standby !== undefined) return 'a standby VM runs only after a promotion';
+  return spec.template === true ? 'a template does not run' : 'it is not running';
+}
+
+/** Holdfast does not know how redundant Ceph or a shared file system is. */
+function storageText({ spec, redundancy }: VmInfo): string {
+  const foreign = [
+    ...new Set(rbdDisks(spec.disks).map(({ storage }) => `Ceph storage ${storage}`)),
+    ...(spec.disks.some((disk) => 'path' in disk) ? ['its shared storage'] : []),
+  ];
+  return foreign.length === 0
+    ? `its disks survive ${counted(redundancy.tolerates, 'host failure')}`
+    : `its disks survive if ${foreign.join(' and ')} ${foreign.length === 1 ? 'does' : 'do'}`;
+}
