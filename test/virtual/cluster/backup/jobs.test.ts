@@ -99,12 +99,20 @@ it('retries failed backups, and names in one event those that still fail', async
     'backup.failed: Backup job nightly: 2 of 4 VMs backed up, 2 failed. Failed: b, c. VM b: The share is not mounted',
   ]);
   expect(jobs.warnings()).toEqual(['backup-failed']);
+  const failures = () => jobs.manager.vms().map(({ backups }) => backups?.failure);
+  const failure = {
+    plan: 'job nightly',
+    at: expect.any(Number),
+    error: 'The share is not mounted',
+  };
+  expect(failures()).toEqual([undefined, failure, failure, undefined]);
 
   jobs.failingVms = [];
   for (const vm of ['b', 'c'])
     await jobs.cluster.wait(jobs.manager.backupJobs.runVm(vm, 'nightly'));
   await jobs.cluster.run(7000);
   expect(jobs.begun).toHaveLength(11);
+  expect(failures().filter(Boolean)).toEqual([]);
   expect(jobs.warnings()).toEqual([]);
 });
 
