@@ -89,7 +89,11 @@ function* modelOf(context: VmContext): Work<FailureModel> {
 
 function* lossesOf(model: FailureModel, host: HostId): Work<Losses> {
   const { lost } = yield* model.outcome([host]);
-  return new Map(lost.filter((it) => it.host === host).map(({ vm, cause }) => [vm, cause]));
+  // The loss of its storage must not hide that a VM could run nowhere else anyway.
+  const hides = lost.some((it) => it.host === host && it.cause === 'storage');
+  const hidden = hides ? (yield* model.outcome([host], true)).lost : [];
+  const all = [...lost, ...hidden.filter(({ cause }) => cause === 'rules' || cause === 'cpus')];
+  return new Map(all.filter((it) => it.host === host).map(({ vm, cause }) => [vm, cause]));
 }
 
 interface HaState {

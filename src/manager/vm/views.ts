@@ -103,12 +103,11 @@ export function createVmViews(context: HostContext, diskServices: DiskServices):
     const redundancy = storage.redundancy(view.vm);
     const note = noteOf(view, at, now, served, redundancy);
     const wait = now.waiting.get(view.vm);
-    const trouble = troubleOf(context, view, at, now);
     return {
       id: view.vm,
       name: view.name,
       power: powerOf(view, at, now),
-      ...(trouble && { trouble }),
+      ...troubleOf(context, view, at, now),
       host: at?.host ?? holderOf(view, now)?.host ?? null,
       ready: at?.guest.ready ?? false,
       ...(at?.guest.state === 'running' && at.guest.service && { service: at.guest.service }),
@@ -267,11 +266,11 @@ function troubleOf(
   view: VmView,
   at: Place | null,
   now: HaSnapshot,
-): VmInfo['trouble'] {
-  if (at !== null) return at.guest.hung ? 'hung' : undefined;
+): Pick<VmInfo, 'trouble'> {
+  if (at !== null) return at.guest.hung ? { trouble: 'hung' } : {};
   const isLeft = view.lock.use === undefined && holderOf(view, now)?.state === 'hostDown';
   const isElsewhere = now.waiting.get(view.vm)?.runsOn !== undefined;
-  return isLeft && !isElsewhere && isLockKnown(context, view) ? 'down' : undefined;
+  return isLeft && !isElsewhere && isLockKnown(context, view) ? { trouble: 'down' } : {};
 }
 
 function protectionOf(

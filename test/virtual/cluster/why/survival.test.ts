@@ -49,6 +49,7 @@ it('tells the VMs that are down or have no failover from those that only lack a 
   const cluster = await WhyCluster.started({ hosts: 3 });
   await cluster.addVm('web', 1);
   await cluster.addVm('bare', 1, { protected: false });
+  await cluster.addVm('pinned', 2, { affinity: { hosts: ['host-2'], required: true } });
   for (const number of [1, 2, 3])
     await cluster.addVm(`big${number}`, number, { memoryBytes: 5 * GiB });
   const full = await cluster.why('big1');
@@ -62,6 +63,7 @@ it('tells the VMs that are down or have no failover from those that only lack a 
   await cluster.run(8000);
   expect(await glance(cluster)).toMatchObject({
     web: 'running (good), degraded (warning), false: disk0 has 1 of 2 copies; losing host-2 would lose its data',
+    pinned: expect.stringContaining('running (good), no failover (danger)'),
     big1: 'down (danger), awaits restart (danger), false: it is down already',
     bare: 'down (danger), degraded (warning), false: it is down already',
   });

@@ -36,7 +36,7 @@ function Backup({ vm }: { vm: VmReply }) {
   const when = (at: number) => `at ${formatTime(at)}`;
   return (
     <>
-      <LastBackup vm={vm} /> <a href={path`/vms/${vm.name}/backups`}>Backups</a>
+      <LastBackup vm={vm} />
       {failure && <p class="muted">{capitalised(backupFailureText(failure, when))}</p>}
     </>
   );
@@ -59,7 +59,7 @@ export function VmGlance({ vm }: { vm: VmReply }) {
             survival !== undefined && [
               'Survives a failure',
               <>
-                {badge(asWord(survivalWord(vm, survival)))} {survival.text}.
+                {badge(asWord(survivalWord(vm, survival)))} – {survival.text}.
               </>,
             ],
             ['Last backup', <Backup vm={vm} />],
