@@ -17,6 +17,7 @@ import { hostLabel, networkLabels, networkText, placeText } from './scene-text.t
 const maxWaiting = 12;
 const networks = ['ha', 'storage'] as const;
 const waitLabels: Readonly<Record<string, string>> = {
+  capacity: 'a host',
   lock: 'its lock',
   dependency: 'another VM',
   retry: 'a retry',
@@ -171,8 +172,8 @@ function SceneTable({ scene }: { scene: Scene }) {
       header: 'VMs',
       cell: (host) =>
         namesText(
-          (vms.get(host.name) ?? []).map(({ name, state }) =>
-            state === 'running' ? name : `${name} (${state})`,
+          (vms.get(host.name) ?? []).map(({ name, state, word }) =>
+            (word?.[0] ?? state) === 'running' ? name : `${name} (${word?.[0] ?? state})`,
           ),
         ) || 'None',
     },

@@ -106,6 +106,7 @@ export function VmActions({ vm }: { vm: VmReply }) {
     );
   const isOff = vm.power === 'off';
   const isTemplate = vm.spec.template === true;
+  const canStart = isOff || vm.trouble === 'down';
   const isDown = isOff && vm.protection.status !== 'protected';
   const notRunning = vm.power === 'running' ? null : `${vm.name} is not running.`;
 
@@ -129,7 +130,7 @@ export function VmActions({ vm }: { vm: VmReply }) {
   return (
     <>
       {isOff && vm.suspended && <SuspendedActions vm={vm} />}
-      {isOff && !vm.suspended && !isTemplate && (
+      {canStart && !vm.suspended && !isTemplate && (
         <Button variant="primary" icon={Play} needs="POST /v1/vms/:vm/start" onClick={start}>
           Start
         </Button>
