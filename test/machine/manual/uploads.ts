@@ -28,6 +28,9 @@ export function acceptUploads({ cluster, manager }: Pick<Served, 'cluster' | 'ma
       void cluster.wait(work.done);
     },
   });
+  // This call lasts as long as the upload, so it must not advance virtual time until it ends.
+  const { tasks } = cluster.machines[0].manager;
+  manager.tasks.during = tasks.during.bind(tasks);
   const { importVm, images } = manager;
   const { begin } = images;
   manager.importVm = async (...args) => redirected(await importVm(...args));
