@@ -3,6 +3,7 @@
 
 import { footprintOf } from '../../model/ha/footprint.ts';
 import type { HostId } from '../../model/ids.ts';
+import { isFullSoon } from '../../model/monitoring/device-space.ts';
 import { sum } from '../../model/primitives/totals.ts';
 import type { ClusterCapacity } from '../../schema/cluster/space.ts';
 import type { DeviceView } from '../../storage/api/storage.ts';
@@ -42,8 +43,12 @@ export function capacityTotals(
 const usedBytesOf = ({ totalBytes, freeBytes }: Device): number => totalBytes - freeBytes;
 
 function storageOf(devices: readonly Device[]): ClusterCapacity['storage'] {
-  const holding = devices.filter(({ components }) => components > 0);
-  const written = holding.length > 0 ? holding : devices;
+  const isUnused = devices.every(({ components }) => components === 0);
+  // An empty device counts while it has a warning, which the forecast must not contradict.
+  const written = devices.filter(
+    ({ components, fill, forecast }) =>
+      isUnused || components > 0 || fill !== 'ok' || isFullSoon(forecast),
+  );
   const share = (device: Device) => usedBytesOf(device) / Math.max(1, device.totalBytes);
   const [fullest] = written.toSorted((a, b) => share(b) - share(a));
   const known = written.flatMap(({ host, name, forecast }) =>

@@ -62,7 +62,7 @@ export const ClusterCapacitySchema = closed({
       ...bytes,
       fullest: field(
         nullable(closed({ ...place, ...bytes, isFull: boolean('It takes no new objects.') })),
-        'The fullest device that holds replicas.',
+        'The fullest device that holds replicas, or has a warning about its space.',
       ),
       forecast: field(
         closed({
@@ -76,7 +76,7 @@ export const ClusterCapacitySchema = closed({
           ),
           unknownDevices: integer('Devices with too little history, or on an older release.'),
         }),
-        'When the first device that holds replicas will be full.',
+        'When the first of these devices will be full.',
       ),
     }),
     'The working devices of the reachable hosts. Each replica counts.',

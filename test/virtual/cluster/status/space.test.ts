@@ -78,3 +78,24 @@ it('names the largest VMs of a full device, and asks for a device if no other ha
   ]);
   expect(status().capacity?.storage.fullest).toMatchObject({ host: 'host-2', isFull: true });
 });
+
+it('suggests a rebalance if that moves the largest VM to a new host', async () => {
+  const cluster = await Cluster.started({ hosts: 4, diskBytes: 100 * GiB });
+  const { manager } = cluster.machine('host-1');
+  cluster.machine('host-4').crash();
+  await cluster.run(10_000);
+  const disks = [{ sizeBytes: 20 * GiB }];
+  for (const name of ['a', 'b', 'c'])
+    await cluster.wait(manager.createVm({ name, memoryBytes: 96 * MiB, disks }));
+  await cluster.machine('host-4').boot();
+  await cluster.run(5000);
+  const { moves } = await cluster.wait(manager.diskBalancing.status());
+  const { disk = '', from = '' } = moves[0] ?? {};
+  takeSpace(cluster, from, { vm: disk.replace('/disk0', ''), bytes: 90 * GiB });
+  await cluster.run(25_000);
+  expect(manager.status().warnings.filter(({ code }) => code === 'device-full')).toMatchObject([
+    {
+      fix: 'Move replicas to the devices that have room: `holdfast cluster balance --only disks --apply`.',
+    },
+  ]);
+});
