@@ -128,7 +128,7 @@ function statusText(io: Io, status: MaintenanceReply): string {
   }
   if (status.dataProblem !== null) lines.push(`The evacuation is stuck at ${status.dataProblem}.`);
   if (away.length > 0)
-    lines.push(`${on ? 'To return afterwards' : 'Returning'}: ${away.join(', ')}`);
+    lines.push(`${on ? 'VMs that return after the maintenance' : 'Returning'}: ${away.join(', ')}`);
   const summary = `${lines.join('\n')}\n`;
   if (vms.length === 0) return summary;
   const hint = vms.some(({ state }) => state === 'blocked')

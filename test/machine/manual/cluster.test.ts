@@ -1,0 +1,129 @@
+// The examples of the pages on hosts, HA, maintenance and upgrades.
+
+import { it } from 'vitest';
+import { thisBuild } from '../../../src/model/feature-level.ts';
+import { VirtualHistoryFiles } from '../../../src/simulator/world/disk/history-files.ts';
+import { examplesOf, type Runner } from '../../support/manual-examples.ts';
+import { install } from '../../support/upgrades.ts';
+import { offer } from '../../virtual/cluster/vm/support.ts';
+import { served } from '../cli/served-cluster.ts';
+import { manual, manualCluster, runnerOf } from './manual.ts';
+
+type Page = Pick<Awaited<ReturnType<typeof manual>>, 'prepare' | 'cluster'>;
+
+async function runVm({ prepare, cluster }: Page, name: string, on: string, more = '') {
+  await prepare(`vm create ${name} --memory 8G --disk size=1G ${more}`);
+  await prepare(`vm start ${name} --on ${on}`);
+  await cluster.run(3000);
+}
+
+/** Its hosts report KVM, which `host list` shows. */
+function kvmCluster() {
+  const cluster = manualCluster();
+  for (const { name } of cluster.machines) offer(cluster, name, { accelerator: 'kvm' });
+  return cluster;
+}
+
+async function pageOn(cluster: Page['cluster'], page: string) {
+  const api = await served(cluster);
+  return { ...api, ...examplesOf(page, runnerOf(api)) };
+}
+
+/** Without the lines of progress, which a terminal erases, and whose number depends on the machine's speed. */
+function withoutProgress(api: Parameters<typeof runnerOf>[0]): Runner {
+  return async (args) => {
+    const { status, printed } = await runnerOf(api)(args);
+    return { status, printed: printed.replace(/^.* \.\.\.( .*)?\n/gm, '') };
+  };
+}
+
+it('getting-started.md', async () => {
+  const { next, rest, crash, cluster } = await pageOn(kvmCluster(), 'getting-started.md');
+  await next('host list');
+  await next('vm create');
+  await next('vm start');
+  await cluster.run(3000);
+  await crash('h2');
+  await next('vm list');
+  await cluster.machine('h2').boot();
+  await cluster.run(15_000);
+  await rest();
+});
+
+it('operating/hosts.md', async () => {
+  const page = await pageOn(kvmCluster(), 'operating/hosts.md');
+  await page.next('host list');
+  await runVm(page, 'web', 'h3');
+  await page.next('host maintenance on', { status: 1 });
+});
+
+it('operating/rehearsal.md', async () => {
+  const sites = ['west', 'east', 'east', 'third'];
+  const page = await manual('operating/rehearsal.md', { hosts: 4, sites, witnesses: ['h4'] });
+  await runVm(page, 'db', 'h2', '--storage-hosts h2,h3,h1');
+  await runVm(page, 'web', 'h2', '--storage-hosts h1,h2,h4');
+  await page.rest();
+});
+
+it('operating/maintenance.md', async () => {
+  const page = await manual('operating/maintenance.md');
+  const { next, prepare, crash } = page;
+  await runVm(page, 'web', 'h1', '--storage-hosts h1,h2,h3');
+  await runVm(page, 'db', 'h2', '--storage-hosts h1,h2,h3');
+  await next('host maintenance on', { on: withoutProgress(page) });
+  await next('host maintenance status');
+  await prepare('host maintenance off h1');
+  await crash('h3');
+  await next('host ok-to-stop', { status: 1 });
+});
+
+it('operating/upgrade.md', async () => {
+  const cluster = manualCluster({ isFirstRelease: true });
+  const older = { version: '0.4.0', supportedLevel: 3 };
+  for (const { virtual } of cluster.machines) virtual.build = older;
+  await cluster.start();
+  await cluster.run(3000);
+  await cluster.wait(cluster.machine('h1').manager.upgrade.finish());
+  await install(cluster, 'h1', thisBuild);
+  const page = await pageOn(cluster, 'operating/upgrade.md');
+  await runVm(page, 'web', 'h1');
+  await runVm(page, 'db', 'h1');
+  await page.rest();
+});
+
+it('operating/ha.md', async () => {
+  await (await manual('operating/ha.md')).rest();
+});
+
+it('operating/history.md', async () => {
+  const cluster = manualCluster();
+  for (const { virtual } of cluster.machines) virtual.history = new VirtualHistoryFiles();
+  const page = await pageOn(cluster, 'operating/history.md');
+  await runVm(page, 'web', 'h2');
+  await page.crash('h2');
+  await page.rest();
+});
+
+it('operating/drills.md', async () => {
+  const page = await manual('operating/drills.md', {
+    varying: /(?<=Drill h1\.)\w+|[-+](?=\d+ ms)/g,
+  });
+  await runVm(page, 'web', 'h2');
+  await runVm(page, 'db', 'h2');
+  await page.next('drill host', { on: withoutProgress(page) });
+});
+
+it('operating/faulty-links.md', async () => {
+  const { next, cluster } = await pageOn(kvmCluster(), 'operating/faulty-links.md');
+  await next('ha second-path on');
+  cluster.world.isolate('storage', 'h2');
+  await cluster.run(10_000);
+  await next('host list');
+});
+
+it('operating/clocks.md', async () => {
+  const { rest, cluster } = await manual('operating/clocks.md');
+  cluster.machine('h2').virtual.setClock(-600_000);
+  await cluster.run(5000);
+  await rest();
+});
