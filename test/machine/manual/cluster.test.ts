@@ -1,6 +1,6 @@
 // The examples of the pages on hosts, HA, maintenance and upgrades.
 
-import { it } from 'vitest';
+import { it, vi } from 'vitest';
 import { thisBuild } from '../../../src/model/feature-level.ts';
 import { VirtualHistoryFiles } from '../../../src/simulator/world/disk/history-files.ts';
 import { examplesOf, type Runner } from '../../support/manual-examples.ts';
@@ -8,6 +8,9 @@ import { install } from '../../support/upgrades.ts';
 import { offer } from '../../virtual/cluster/vm/support.ts';
 import { served } from '../cli/served-cluster.ts';
 import { manual, manualCluster, runnerOf } from './manual.ts';
+
+// Rehearsals compute on workers with the lowest priority, so the limit is one for an endless loop.
+vi.setConfig({ testTimeout: 600_000 });
 
 type Page = Pick<Awaited<ReturnType<typeof manual>>, 'prepare' | 'cluster'>;
 
