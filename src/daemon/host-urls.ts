@@ -1,7 +1,8 @@
 // Where each host serves HTTPS. That follows from its address in the HA network and the cluster's port, unless its
 // configuration says otherwise. Only then does a host publish its URL, as a cluster setting.
 
-import { formatAddress, parseAddress } from '../model/address.ts';
+import { formatAddress } from '../model/address.ts';
+import { hostUrlOf, urlAt } from '../model/host.ts';
 import type { ClusterSettings } from '../model/settings/settings.ts';
 import type { Members } from '../platform/net/members.ts';
 import type { HostConfig } from './config.ts';
@@ -20,18 +21,11 @@ export function hostUrls(
   settings: ClusterSettings,
   port: number,
 ): { name: string; url: string }[] {
-  return members.list().map(({ name, haAddress }) => ({
-    name,
-    url: settings.get('hostUrl', name)?.url ?? urlAt(haAddress, port),
-  }));
+  return members.list().map((one) => ({ name: one.name, url: hostUrlOf(one, settings, port) }));
 }
 
 export async function publishUrl(config: HostConfig, settings: ClusterSettings): Promise<void> {
   const url = configuredUrl(config);
   if (url === (settings.get('hostUrl', config.name)?.url ?? null)) return;
   await settings.set('hostUrl', url === null ? null : { url }, config.name);
-}
-
-function urlAt(address: string, port: number): string {
-  return `https://${formatAddress({ host: parseAddress(address)?.host ?? 'localhost', port })}`;
 }

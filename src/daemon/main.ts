@@ -57,6 +57,7 @@ import { removeFromConfig } from './remove-device.ts';
 import { runDirInUse } from './run-dir.ts';
 import { type Served, serveUntilStopped } from './serve.ts';
 import { hostSoftware } from './software/host-software.ts';
+import { hostSystem } from './software/host-system.ts';
 import { createTransports, listenOnNetworks } from './transports.ts';
 import { keepRunDir } from './upkeep/guest-logs.ts';
 import { watchHostFaults } from './upkeep/host-faults.ts';
@@ -148,6 +149,7 @@ async function runOnce(
       mailSender: createMailSender(),
       floatingAddress: floatingAddress(config, log),
       software: hostSoftware(config),
+      system: hostSystem(config),
       hostFaults: faults.current,
       probe: probeLog(log.child('points')),
       restart,

@@ -219,6 +219,7 @@ export function createModules(
     exportDisks: exporterOf(base, runner),
     copyExport: createExportCopier(ports.streams),
     memberAt: (ip) => memberAt(members, ip),
+    addressesOf: (name) => members.list().find((it) => it.name === name),
     hasTwoNetworks: () => members.list().some(hasTwoNetworks),
     installationOf(name) {
       const member = members.list().find((it) => it.name === name);

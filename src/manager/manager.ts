@@ -54,7 +54,6 @@ import { TemporaryVms } from './temporary/temporary-vms.ts';
 import { ClusterUpdate } from './update/cluster-update.ts';
 import { createVmRequests } from './vm/life-cycle.ts';
 import { createVmRecoverer } from './vm/recover.ts';
-import { createExplainer } from './why/explainer.ts';
 
 export type Manager = Readonly<ReturnType<typeof createManager>>;
 
@@ -156,7 +155,6 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
 
     // Observation
     tasks: context.tasks,
-    why: createExplainer(context),
     stats: new LoadStats(context),
     ...createObservers(context, capacity, parts.history),
     history: parts.history,

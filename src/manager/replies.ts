@@ -18,7 +18,8 @@ export interface VmDetail extends VmInfo {
 }
 
 /** What is optional in the schema is only missing from the replies of older releases. */
-export interface HostInfo extends Required<Omit<HostReply, 'load' | 'outage'>> {
+export interface HostInfo
+  extends Required<Omit<HostReply, 'load' | 'outage' | 'addresses' | 'system'>> {
   readonly name: HostId;
   readonly blackHoles: readonly HostId[];
   readonly detours: readonly HostId[];

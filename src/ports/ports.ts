@@ -11,6 +11,7 @@ import type { FloatingAddress } from './floating-address.ts';
 import type { GuestDriver } from './guests.ts';
 import type { HistoryFiles } from './history-files.ts';
 import type { HostSoftware } from './host-software.ts';
+import type { HostSystem } from './host-system.ts';
 import type { GuestConsoles } from './hypervisor/consoles.ts';
 import type { LoadPort } from './hypervisor/load.ts';
 import type { ProbePorts } from './hypervisor/probe-ports.ts';
@@ -60,6 +61,8 @@ export interface HostPorts {
   readonly floatingAddress?: FloatingAddress;
   /** Absent if the host cannot take part in `cluster update`. */
   readonly software?: HostSoftware;
+  /** Absent: the host tells nothing of its software and drives. */
+  readonly system?: HostSystem;
   /** What the daemon lacks of its machine at present; null: nothing. */
   readonly hostFaults?: () => HostFaults | null;
   /** Observes the protocols' probe points; a no-op in production. */

@@ -57,6 +57,13 @@ export const dataSources: Readonly<Record<string, DataSource>> = {
     'vms.spec.cloudInit': null,
     'vms.spec.idempotency': null,
   }),
-  holdfast_hosts: listOf('GET /v1/hosts', 'The hosts.', { load: null, 'hosts.load': null }),
+  holdfast_hosts: listOf('GET /v1/hosts', 'The hosts.', {
+    load: null,
+    repair: null,
+    'hosts.load': null,
+    'hosts.devices.repair': null,
+    'hosts.system.uptimeMs': null,
+    'hosts.system.daemonUptimeMs': null,
+  }),
   holdfast_images: listOf('GET /v1/images', 'The images of the library.'),
 };

@@ -4,13 +4,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type Command, Option } from '@commander-js/extra-typings';
 import { mainDeviceName } from '../../model/device.ts';
 import { roundSize } from '../../model/quantities.ts';
+import { driveText } from '../../model/text/device-text.ts';
 import { afterDrainFix, unreadableText } from '../../model/text/unreadable-text.ts';
 import type { DeviceDrainReply } from '../../schema/cluster/devices.ts';
 import { withProgressLine } from '../maintenance/drain-progress.ts';
 import { AlreadyReported } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
-import { tableOf } from '../shell/tables.ts';
+import { tableOf, textLines } from '../shell/tables.ts';
 import { counted } from '../shell/texts.ts';
 
 const route = '/v1/hosts/:host/devices/:device/drain';
@@ -32,14 +33,24 @@ export function addDeviceRemoval(host: Command, session: Session): void {
     )
     .examples('holdfast host remove-device h1 /mnt/nvme1')
     .action(async (name, device, { force = false }) => {
+      const drives = await drivesOf(session, name, device);
       await session.call('DELETE /v1/hosts/:host/devices/:device', {
         host: name,
         device,
         query: { force },
       });
       const text = `Removed the device ${device} of ${name}. It can be unmounted.\n`;
-      session.print({ host: name, removed: device }, () => text);
+      const lines = drives.map((drive) => `Its drive: ${driveText(drive, false)}`);
+      session.print({ host: name, removed: device, drives }, () => text + textLines(lines));
     });
+}
+
+/** After the removal, no command shows which drive to take out. */
+async function drivesOf(session: Session, host: string, device: string) {
+  const hosts = await session.call('GET /v1/hosts').catch(() => []);
+  const path = device.replace(/(?<=.)\/+$/, '');
+  const { devices = [] } = hosts.find(({ name }) => name === host) ?? {};
+  return devices.find(({ store, name }) => store === device || name === path)?.drives ?? [];
 }
 
 function addDrain(host: Command, session: Session): void {

@@ -85,17 +85,19 @@ function addInspection(host: Command, session: Session): void {
 
   host
     .command('show')
-    .description('Show a host with its capabilities and storage devices')
+    .description('Show a host: its addresses, uptime, versions, devices and drives')
     .argument('<host>', 'name of the host')
+    .note(
+      'For a host that is down, it shows since when, what has become of its VMs, and what the host last reported.',
+    )
     .examples('holdfast host show h1')
     .addOption(watchOption())
     .action(async (name, { watch }) => {
       await showView(session, {
         watch,
         async load(client) {
-          const found = (await client.call('GET /v1/hosts', { query: { load: true } })).find(
-            (one) => one.name === name,
-          );
+          const all = await client.call('GET /v1/hosts', { query: { load: true, repair: true } });
+          const found = all.find((one) => one.name === name);
           if (found !== undefined) return found;
           throw new HoldfastError('unknown-host', `The cluster has no host ${name}`);
         },

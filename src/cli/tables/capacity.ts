@@ -1,19 +1,26 @@
 // The load of a host and the cluster's tolerance, as parts of other views. An older daemon sends neither.
 
 import { reserveText } from '../../model/ha/capacity.ts';
+import { loadLevel } from '../../model/monitoring/load-level.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { ClusterReply, HostReply } from '../../schema/cluster/cluster.ts';
 import type { Io } from '../shell/io.ts';
 
-export function loadCells({ load, cpus, memoryBytes }: HostReply): Record<'CPU%' | 'MEM%', string> {
+export function loadCells(
+  io: Io,
+  { load, cpus, memoryBytes }: HostReply,
+): Record<'CPU%' | 'MEM%', string> {
   if (load == null) return { 'CPU%': '-', 'MEM%': '-' };
-  return { 'CPU%': percent(load.cpus, cpus), 'MEM%': percent(load.memoryBytes, memoryBytes) };
+  return {
+    'CPU%': percent(io, load.cpus, cpus),
+    'MEM%': percent(io, load.memoryBytes, memoryBytes),
+  };
 }
 
-export function loadText({ load, cpus, memoryBytes }: HostReply): string | null {
+export function loadText(io: Io, { load, cpus, memoryBytes }: HostReply): string | null {
   if (load == null) return null;
-  const cpu = `${load.cpus.toFixed(2)} CPUs (${percent(load.cpus, cpus)})`;
-  return `${cpu}, ${roundSize(load.memoryBytes)} of memory (${percent(load.memoryBytes, memoryBytes)})`;
+  const cpu = `${load.cpus.toFixed(2)} CPUs (${percent(io, load.cpus, cpus)})`;
+  return `${cpu}, ${roundSize(load.memoryBytes)} of memory (${percent(io, load.memoryBytes, memoryBytes)})`;
 }
 
 export function toleranceText(io: Io, { tolerance }: ClusterReply): string | null {
@@ -24,6 +31,11 @@ export function toleranceText(io: Io, { tolerance }: ClusterReply): string | nul
   return limit === null ? styled : `${styled}; ${limit}`;
 }
 
-function percent(used: number, total: number): string {
-  return total > 0 ? `${Math.round((100 * used) / total)}%` : '-';
+/** A high load has a word, for output without colours. */
+function percent(io: Io, used: number, total: number): string {
+  if (total <= 0) return '-';
+  const [text, level] = [`${Math.round((100 * used) / total)}%`, loadLevel(used / total)];
+  return level === 'normal'
+    ? text
+    : io.style(level === 'high' ? 'yellow' : 'red', `${text} ${level}`);
 }

@@ -4,12 +4,15 @@ import { offeredModels } from '../../model/cpu/cpu.ts';
 import { faultText } from '../../model/ha/guest-networks.ts';
 import { blackHoleText, detourText } from '../../model/link-health.ts';
 import { roundSize } from '../../model/quantities.ts';
-import { lastScrubText, scrubProblems, scrubProgressText } from '../../model/text/scrub-text.ts';
-import { hostStateText } from '../../model/text/state-words.ts';
-import type { ClusterReply, Device, HostReply } from '../../schema/cluster/cluster.ts';
+import { byFate } from '../../model/text/fate-text.ts';
+import { roughDuration } from '../../model/text/rough-duration.ts';
+import { capitalised, hostStateText } from '../../model/text/state-words.ts';
+import type { ClusterReply, HostReply } from '../../schema/cluster/cluster.ts';
 import type { Io } from '../shell/io.ts';
 import { columns, type Pair, pairs, tableOf } from '../shell/tables.ts';
+import { timeText } from '../shell/texts.ts';
 import { loadCells, loadText } from './capacity.ts';
+import { devicesText, freeText, fullnessText } from './host-devices.ts';
 
 export function hostTable(io: Io, hosts: readonly HostReply[]): string {
   if (hosts.length === 0) return 'No host is known.\n';
@@ -18,6 +21,7 @@ export function hostTable(io: Io, hosts: readonly HostReply[]): string {
   const hasDisks = hosts.some((host) => host.diskTotalBytes !== undefined);
   const hasPages = hosts.some((host) => host.capabilities?.hugepageBytes !== undefined);
   const hasSites = hosts.some((host) => host.site !== null);
+  const hasUptime = hosts.some((host) => host.system != null);
   return tableOf(io, hosts, (host) => ({
     NAME: host.name,
     ...(hasSites && { SITE: host.site ?? '-' }),
@@ -27,11 +31,12 @@ export function hostTable(io: Io, hosts: readonly HostReply[]): string {
     CPUS: host.cpus,
     MEMORY: roundSize(host.memoryBytes),
     ...(hasPages && { 'HUGE PAGES': roundSize(host.capabilities?.hugepageBytes ?? 0) }),
-    ...(hasLoad && loadCells(host)),
+    ...(hasLoad && loadCells(io, host)),
     ...(hasDisks && {
-      'DISK FREE': roundSize(host.diskFreeBytes ?? 0),
+      'DISK FREE': freeText(io, host.diskFreeBytes ?? 0, host.diskFill),
       'DISK TOTAL': roundSize(host.diskTotalBytes ?? 0),
     }),
+    ...(hasUptime && { UPTIME: uptimeOf(host, 'uptimeMs') ?? '-' }),
     VERSION: host.version ?? '-',
     ACCEL: host.capabilities?.accelerator ?? '-',
     PROBLEM: problemText(io, host),
@@ -43,30 +48,62 @@ export function hostText(io: Io, host: HostReply): string {
     ['Name', host.name],
     ['Site', host.site],
     ['State', stateText(io, host)],
+    ...outageRows(host),
     ['Storage', storageText(io, host)],
     ...linkRows(io, host),
-    ['VMs', host.vms],
+    ['VMs', host.outage ? null : host.vms],
+    ...addressRows(host),
+    ['Uptime', uptimeText(host)],
     ['CPUs', host.cpus],
     ['Memory', roundSize(host.memoryBytes)],
-    ['Guest load', loadText(host)],
+    ['Guest load', loadText(io, host)],
     ['Version', host.version ?? '-'],
+    ['QEMU', host.system?.qemu],
+    ['System', host.system?.os],
+    ['Kernel', host.system?.kernel],
+    ['Node.js', host.system?.node],
     ...capabilityRows(host),
   ]);
   if (host.devices === undefined) return overview;
-  if (host.devices.length === 0) return `${overview}\nIts devices have not been reported yet.\n`;
-  const devices = tableOf(io, host.devices, (device) => ({
-    DEVICE: device.name,
-    CLASS: device.class,
-    HEALTH: healthText(io, device),
-    FREE: device.problem === null ? roundSize(device.freeBytes) : '-',
-    TOTAL: device.problem === null ? roundSize(device.totalBytes) : '-',
-    COMPONENTS: device.components,
-    LATENCY: device.latencyMs === null ? '-' : `${device.latencyMs.toFixed(1)} ms`,
-    SCRUB: scrubCell(device, scrubProgressText),
-    SCRUBBED: scrubCell(device, lastScrubText),
-    PROBLEM: device.problem ?? deviceWarnings(io, device),
-  }));
-  return `${overview}\n${devices}${provisionedText(io, host)}`;
+  const devices =
+    host.devices.length === 0
+      ? 'Its devices have not been reported yet.\n'
+      : devicesText(io, host, host.devices);
+  const note = `\nThis is what ${host.name} last reported. For what to do: holdfast host why ${host.name}\n`;
+  return `${overview}\n${devices}${host.outage ? note : ''}`;
+}
+
+function outageRows({ outage }: HostReply): Pair[] {
+  if (outage == null) return [];
+  const { since, vms } = outage;
+  const fates = byFate(vms).map(
+    ([fate, some]) => `${capitalised(fate)}: ${some.map(({ name }) => name).join(', ')}`,
+  );
+  return [
+    ['Down since', since === null ? 'unknown' : `${timeText(since)} UTC`],
+    ['Its VMs', fates.length === 0 ? 'none' : fates],
+  ];
+}
+
+function addressRows({ addresses }: HostReply): Pair[] {
+  if (addresses === undefined) return [];
+  const { storage, ha, api } = addresses;
+  return [
+    [
+      'Addresses',
+      [`${storage} (storage)`, `${ha} (HA)`, ...(api === null ? [] : [`${api} (API)`])],
+    ],
+  ];
+}
+
+function uptimeOf({ system }: HostReply, of: 'uptimeMs' | 'daemonUptimeMs'): string | null {
+  const ms = system?.[of] ?? null;
+  return ms === null ? null : roughDuration(ms);
+}
+
+function uptimeText(host: HostReply): string | null {
+  const machine = uptimeOf(host, 'uptimeMs');
+  return machine && `${machine}; the daemon ${uptimeOf(host, 'daemonUptimeMs')}`;
 }
 
 const storageText = (io: Io, { storage }: HostReply): string =>
@@ -90,41 +127,6 @@ function linkProblem(host: HostReply): string | null {
 
 function networkProblems({ capabilities }: Pick<HostReply, 'capabilities'>): string[] {
   return (capabilities?.networkFaults ?? []).map((fault) => faultText(fault));
-}
-
-function healthText(io: Io, { problem, slow, drain = null }: Device): string {
-  const suffix = drain === null ? '' : `, ${io.style('yellow', drain)}`;
-  if (problem !== null) return io.style('red', 'failed') + suffix;
-  return (slow ? io.style('yellow', 'slow') : io.style('green', 'ok')) + suffix;
-}
-
-/** An older daemon reports no scrub. */
-function scrubCell({ scrub, components }: Device, text: typeof lastScrubText): string {
-  return scrub == null || components === 0 ? '-' : text(scrub);
-}
-
-function deviceWarnings(io: Io, { slow, probeMs, fill, scrub }: Device): string {
-  const text = `slower than its peers: a test write takes ${Math.round(probeMs ?? 0)} ms`;
-  const ofScrub = (scrub == null ? [] : scrubProblems(scrub)).map((one) =>
-    io.style('yellow', `the scrub ${one}`),
-  );
-  return [slow ? io.style('yellow', text) : '', fullnessText(io, fill), ...ofScrub]
-    .filter((one) => one !== '')
-    .join('; ');
-}
-
-/** A line for each device, such as `main: 150 GiB provisioned, 1.50x its capacity`. A daemon of an older
- * release reports none. */
-function provisionedText(io: Io, { devices = [] }: HostReply): string {
-  const lines = devices
-    .filter(({ provisionedBytes, totalBytes }) => provisionedBytes > 0 && totalBytes > 0)
-    .map(({ name, provisionedBytes, totalBytes, overcommitRatio }) => {
-      const ratio = (provisionedBytes / totalBytes).toFixed(2);
-      const limit = overcommitRatio === null ? '' : ` (overcommit ratio ${overcommitRatio})`;
-      const text = `${name}: ${roundSize(provisionedBytes)} provisioned, ${ratio}x its capacity${limit}`;
-      return `${provisionedBytes > totalBytes ? io.style('yellow', text) : text}\n`;
-    });
-  return lines.length === 0 ? '' : `\n${lines.join('')}`;
 }
 
 function capabilityRows({ capabilities }: HostReply): Pair[] {
@@ -156,6 +158,8 @@ export function waitingTable(io: Io, waiting: ClusterReply['waiting']): string {
 }
 
 function problemText(io: Io, { devices = [], ...host }: HostReply): string {
+  if (host.outage?.since != null)
+    return io.style('red', `down since ${timeText(host.outage.since)} UTC`);
   if (host.problem) return host.problem;
   const link = linkProblem(host);
   if (link !== null) return io.style('red', link);
@@ -182,16 +186,12 @@ function problemText(io: Io, { devices = [], ...host }: HostReply): string {
     .join('; ');
 }
 
-function fullnessText(io: Io, fill: HostReply['diskFill'], prefix = ''): string {
-  if (fill === 'full') return io.style('red', `${prefix}full: takes no new objects`);
-  return fill === 'nearFull' ? io.style('yellow', `${prefix}nearly full`) : '';
-}
-
 function stateText(io: Io, host: HostReply): string {
   const downtime = downtimeText(host);
   const suffix = downtime === null ? '' : `, ${io.style('yellow', downtime)}`;
   const text = hostStateText(host.state);
   if (host.state === 'connectedToMaster') return text + suffix;
+  if (host.state === 'hostDown') return io.style('red', text) + suffix;
   return io.style(host.state === 'master' ? 'green' : 'yellow', text) + suffix;
 }
 

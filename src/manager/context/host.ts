@@ -3,6 +3,7 @@
 
 import type { Ha } from '../../ha/api.ts';
 import type { Emit } from '../../model/events.ts';
+import type { HostAddresses } from '../../model/host.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { ClusterSettings } from '../../model/settings/settings.ts';
@@ -34,6 +35,7 @@ type Ports = Pick<
   | 'mailSender'
   | 'floatingAddress'
   | 'software'
+  | 'system'
 >;
 
 export interface HostContext extends Ports, Lifetime {
@@ -62,8 +64,9 @@ export interface HostContext extends Ports, Lifetime {
   readonly members: () => readonly HostId[];
   /** The member with this IP address on the storage or HA network. */
   readonly memberAt: (ip: string) => HostId | undefined;
-  /** It grows when a host joins again under its name; null if there is no such member. */
+  readonly addressesOf: (host: HostId) => HostAddresses | undefined;
   readonly hasTwoNetworks: () => boolean;
+  /** It grows when a host joins again under its name; null if there is no such member. */
   readonly installationOf: (host: string) => number | null;
   readonly isWitness: (host: HostId) => boolean;
   /** Whether no host could ever join again without this one. */

@@ -6,6 +6,8 @@ import type { ManagerContext } from '../context/manager.ts';
 import { ProblemAnnouncer } from '../health/announcer.ts';
 import { ClusterHealth } from '../health/health.ts';
 import type { ClusterHistory } from '../history/history.ts';
+import { createHostDetails } from '../host/host-details.ts';
+import { createExplainer } from '../why/explainer.ts';
 import { EmailNotifications } from './email/email-notifications.ts';
 import { HostMonitoring } from './monitoring.ts';
 import { Webhooks } from './webhooks.ts';
@@ -20,6 +22,8 @@ export function createObservers(
   new ProblemAnnouncer(loggingAs(context, 'manager'), problems).start();
   return {
     health,
+    hostDetails: createHostDetails(context, health),
+    why: createExplainer(context, health),
     monitoring: new HostMonitoring(context, capacity),
     webhooks: new Webhooks(loggingAs(context, 'webhooks')),
     email: new EmailNotifications(loggingAs(context, 'email'), problems),

@@ -2,6 +2,7 @@
 
 import { hostSubject } from '../../model/facts/subject.ts';
 import { type Intake, intakes } from '../../model/monitoring/explanation.ts';
+import { counted } from '../../model/text/counted.ts';
 import type { HostExplanationReply } from '../../schema/monitoring/why.ts';
 import { storages } from './ceph-obstacles.ts';
 import { finding } from './finding.ts';
@@ -28,11 +29,9 @@ export function explainHost(facts: HostFacts): HostExplanationReply {
   const isHealthy = findings.every(({ reason }) => reason === 'peer-partitioned');
   if (isHealthy) findings.unshift(healthy(facts));
   const main = findings[0] ?? healthy(facts);
-  const isGone = main.reason === 'down' || main.reason === 'unreachable';
-  const intake = intakeText(takesVms, takesData);
   const seenHere = facts.hosts.find(({ name }) => name === host.name) ?? host;
   return {
-    summary: isGone ? main.text : `${main.text.slice(0, -1)}; ${intake}.`,
+    summary: main.text,
     name: host.name,
     // The master of a small partition is a master only there.
     state: main.reason === 'ha-partition' || report === null ? seenHere.state : host.state,
@@ -75,28 +74,11 @@ function conditionsOf(facts: HostFacts): Condition[] {
 }
 
 function healthy({ host }: HostFacts) {
-  const role = host.state === 'master' ? 'the HA master' : 'connected to the HA master';
   const isKnown = host.state === 'master' || host.state === 'connectedToMaster';
-  const vms = `${host.vms} ${host.vms === 1 ? 'VM' : 'VMs'}`;
-  return finding('healthy', `${host.name} is ${isKnown ? role : 'up'} and runs ${vms}`);
+  const vms = counted(host.vms, 'VM');
+  return finding('healthy', `${host.name} is ${isKnown ? 'healthy' : 'up'} and runs ${vms}`);
 }
 
 function worst(all: readonly (Intake | undefined)[]): Intake {
   return intakes.findLast((intake) => all.includes(intake)) ?? 'yes';
-}
-
-function intakeText(vms: Intake, data: Intake): string {
-  if (vms === data) {
-    const both = {
-      yes: 'VMs and data',
-      limited: 'VMs and data only with limits',
-      no: 'no VMs or data',
-    };
-    return `the host takes ${both[vms]}`;
-  }
-  const part = (intake: Intake, what: string) =>
-    ({ yes: what, limited: `${what} only with limits`, no: `no ${what}` })[intake];
-  const but = vms === 'yes' || data === 'yes' ? 'but' : 'and';
-  const parts = [part(vms, 'VMs'), part(data, 'new data')];
-  return `the host takes ${(data === 'yes' ? parts.toReversed() : parts).join(`, ${but} `)}`;
 }

@@ -2,9 +2,7 @@
 // the pure functions. A host that sees more of a VM explains it instead, so the answer is the same on both sides of a gap
 // in one network.
 
-import { addressRecordName } from '../../model/cluster-address.ts';
 import { HoldfastError, isError } from '../../model/errors.ts';
-import { vmSubject } from '../../model/facts/subject.ts';
 import { networksOf as cardNetworks } from '../../model/ha/guest-networks.ts';
 import type { VmId } from '../../model/ids.ts';
 import type {
@@ -14,7 +12,7 @@ import type {
 } from '../../schema/monitoring/why.ts';
 import { Survivals } from '../capacity/survival.ts';
 import type { ManagerContext } from '../context/manager.ts';
-import { byName } from '../name-order.ts';
+import type { ClusterHealth } from '../health/health.ts';
 import { explainHost } from './explain-host.ts';
 import { explainVm } from './explain-vm.ts';
 import type { Observation } from './messages.ts';
@@ -25,7 +23,7 @@ import { vmFacts } from './vm-facts.ts';
 /** Longer than a survey and a query of the lock together. */
 const explainTimeoutMs = 6000;
 
-export function createExplainer(context: ManagerContext) {
+export function createExplainer(context: ManagerContext, health: Pick<ClusterHealth, 'hosts'>) {
   const { views, ha, storage, settings, clock, timings } = context;
   const surveyor = new Surveyor(context);
   const survivals = new Survivals(context);
@@ -82,10 +80,7 @@ export function createExplainer(context: ManagerContext) {
     const { name } = member(wanted);
     const survey = await surveyor.survey({ host: name });
     const report = survey.all.find(({ by }) => by === name) ?? null;
-    const locked =
-      report === null
-        ? storage.vms().filter((it) => it.lock.holder === name && it.name !== addressRecordName)
-        : [];
+    const absent = report === null ? (await health.hosts()).find((it) => it.name === name) : null;
     return explainHost({
       at: clock.wallTime(),
       survey,
@@ -99,7 +94,8 @@ export function createExplainer(context: ManagerContext) {
       maintenance: settings.get('maintenance', name),
       shutdown: settings.get('shutdown'),
       usedNetworks: cardNetworks(storage.vms().flatMap(({ spec }) => spec.nics ?? [])),
-      lockedVms: locked.toSorted(byName).map(vmSubject),
+      outage: absent?.outage ?? null,
+      drives: settings.get('hostSystem', name)?.drives ?? {},
     });
   }
 

@@ -6,14 +6,30 @@ import { drainText } from '../../model/ha/drain.ts';
 import { blackHoleText, detourText } from '../../model/link-health.ts';
 import { hasWrongClock, offsetText, synchroniseText } from '../../model/monitoring/clocks.ts';
 import { faultTexts } from '../../model/monitoring/host-faults.ts';
+import { driveText } from '../../model/text/device-text.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
 import type { Advice } from '../../schema/monitoring/why.ts';
+import type { DeviceView } from '../../storage/api/storage.ts';
+import { driveKeyOf } from '../host/system-publisher.ts';
 import { type SpaceStep, spaceSteps, spaceWarnings } from '../warnings/device-space.ts';
 import { byCommand, byHand, finding, run } from './finding.ts';
 import type { Condition, HostFacts } from './host-facts.ts';
 
 function loggedAt({ report }: HostFacts, type: EventType): number | null {
   return report?.events[type] ?? null;
+}
+
+/** Such as ` (MODEL, serial number S)`; empty if the drives are unknown. */
+function drivesOf({ drives }: HostFacts, device: DeviceView | undefined): string {
+  const found = drives[(device && driveKeyOf(device)) ?? ''] ?? [];
+  return found.length === 0 ? '' : ` (${found.map((one) => driveText(one, false)).join('; ')})`;
+}
+
+/** A device that was never read cannot be drained. */
+function drainAdvice(text: string, { host }: HostFacts, { name, store, drain }: DeviceView) {
+  return store === null || drain !== null
+    ? []
+    : [run(text, 'PUT /v1/hosts/:host/devices/:device/drain', { host: host.name, device: name })];
 }
 
 const seeObjects = run('See which objects are affected', 'GET /v1/objects', {
@@ -43,7 +59,7 @@ export function failures(facts: HostFacts): Condition[] {
               ),
             ]),
         byHand(
-          'Repair or replace its main device. Move a damaged store aside, and never delete it',
+          `Repair or replace its main device${drivesOf(facts, facts.host.devices[0])}. Move a damaged store aside, and never delete it`,
         ),
         seeObjects,
       ],
@@ -169,7 +185,15 @@ export function devices(facts: HostFacts): Condition[] {
       finding('device-failed', `${which(device)} has failed: ${device.problem}`, {
         since: sinceIfSole('storage.deviceFailed', failed),
         next: 'Its replicas are resynchronised if it recovers, and are otherwise rebuilt elsewhere.',
-        actions: [byHand('Repair or replace the device'), seeObjects],
+        actions: [
+          byHand(`Check that its drive${drivesOf(facts, device)} is plugged in and mounted`),
+          ...drainAdvice(
+            'If it must be replaced, rebuild its replicas elsewhere now',
+            facts,
+            device,
+          ),
+          seeObjects,
+        ],
       }),
     ),
     ...working.flatMap((device) =>
@@ -190,7 +214,10 @@ export function devices(facts: HostFacts): Condition[] {
       finding('device-slow', `${which(device)} is much slower than its peers`, {
         since: sinceIfSole('storage.deviceSlow', slow),
         next: 'Its replicas are moved to healthy devices where possible.',
-        actions: [byHand('Check or replace the device')],
+        actions: [
+          byHand(`Check its drive${drivesOf(facts, device)} and the cable`),
+          ...drainAdvice('To replace it, empty it first', facts, device),
+        ],
       }),
     ),
     ...drained.map((device) =>

@@ -1,11 +1,12 @@
 // All that the explanation of a host rests on, and the form of what is found.
 
-import { type Subject } from '../../model/facts/subject.ts';
 import type { GuestNetwork } from '../../model/ha/guest-networks.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { HostReason, Intake } from '../../model/monitoring/explanation.ts';
 import type { HostFaults } from '../../model/monitoring/host-faults.ts';
+import type { SystemRecord } from '../../model/monitoring/host-system.ts';
 import type { SettingValues } from '../../model/settings/settings.ts';
+import type { HostOutage } from '../../schema/cluster/outage.ts';
 import type { Finding } from '../../schema/monitoring/why.ts';
 import type { HostInfo } from '../replies.ts';
 import type { Observation } from './messages.ts';
@@ -30,8 +31,9 @@ export interface HostFacts {
   readonly shutdown: SettingValues['shutdown'] | null;
   /** The networks of all VMs' cards. */
   readonly usedNetworks: readonly GuestNetwork[];
-  /** The VMs whose locks still name it. */
-  readonly lockedVms: readonly Subject[];
+  /** Null unless the answering host holds it to be down. */
+  readonly outage: HostOutage | null;
+  readonly drives: SystemRecord['drives'];
 }
 
 /** A finding, with its effect on what the host takes; absent: none. */

@@ -1,12 +1,17 @@
 // Who is in contact with a host on each network, and what follows from that: it is down, isolated or partitioned.
 
+import { vmSubject } from '../../model/facts/subject.ts';
 import type { HostId } from '../../model/ids.ts';
+import { byFate } from '../../model/text/fate-text.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
+import { capitalised } from '../../model/text/state-words.ts';
 import type { Contacts } from '../../schema/monitoring/why.ts';
 import { byHand, finding, inspectHosts, named, run } from './finding.ts';
 import type { Condition, HostFacts } from './host-facts.ts';
 
 type Network = 'ha' | 'storage';
+
+const maxAdvised = 3;
 
 /** A host that is up counts by its own report, or else by that of the subject. */
 export function contactsOf({ survey, host, report }: HostFacts, network: Network): Contacts {
@@ -23,8 +28,7 @@ export function contactsOf({ survey, host, report }: HostFacts, network: Network
 
 /** The condition of a host that no other host sees on either network; null if one does, or it has no peers. */
 export function absence(facts: HostFacts): Condition | null {
-  const { host, survey, report, silentForMs, at, timings } = facts;
-  const lockedVms = facts.lockedVms.map((vm) => vm.name);
+  const { host, survey, report, silentForMs, outage, at } = facts;
   const { name } = host;
   const isSeen = (network: Network) => contactsOf(facts, network).seenBy.length > 0;
   if (isSeen('ha') || isSeen('storage') || survey.members.length === 1) return null;
@@ -38,12 +42,13 @@ export function absence(facts: HostFacts): Condition | null {
     });
     return { finding: isolated, vms: 'limited', data: 'limited' };
   }
-  const common = { since: silentForMs === null ? null : at - silentForMs, hosts: [name] };
+  const since = outage?.since ?? (silentForMs === null ? null : at - silentForMs);
   const up = new Set(survey.all.flatMap(({ ha, storage }) => [...ha, ...storage]));
   if (2 * up.size <= survey.members.length) {
     const text = `${name} is unreachable from ${named([...up].sort())}: it is down, or in another partition`;
     const unreachable = finding('unreachable', text, {
-      ...common,
+      since,
+      hosts: [name],
       details: [`Only ${up.size} of ${survey.members.length} hosts are in contact here.`],
       next: 'Each partition runs the VMs whose objects it can reach.',
       actions: [
@@ -55,23 +60,50 @@ export function absence(facts: HostFacts): Condition | null {
     });
     return { finding: unreachable, ...nothing };
   }
-  const delay =
-    facts.maintenance === null ? `${roughDuration(timings.repairDelayMs)} of` : 'a long';
-  const down = finding('down', `${name} is down: no host reaches it on either network`, {
-    ...common,
-    details: lockedVms.length === 0 ? [] : [`Not restarted elsewhere: ${named(lockedVms)}.`],
-    next: `Its protected VMs are restarted where possible. After ${delay} absence, its replicas are rebuilt on other hosts, if there are enough.`,
-    vms: lockedVms,
-    subjects: facts.lockedVms,
+  return { finding: down(facts, since), ...nothing };
+}
+
+/** Waiting is safe and a removal is final, so the removal comes last, and is a request only after a long absence. */
+function down(
+  { host: { name }, outage, maintenance, timings, at }: HostFacts,
+  since: number | null,
+) {
+  const vms = outage?.vms ?? [];
+  const left = vms.filter(({ fate }) => fate !== 'restarted');
+  const helped = left.filter(({ fate }) => fate !== 'restarting').slice(0, maxAdvised);
+  const isLong = since !== null && at - since >= timings.repairDelayMs;
+  const when =
+    maintenance !== null
+      ? 'after a long absence'
+      : isLong
+        ? 'now'
+        : `after ${roughDuration(timings.repairDelayMs)} of absence`;
+  const removal = run('Only if it will never come back, remove it', 'DELETE /v1/hosts/:host', {
+    host: name,
+  });
+  const restarted =
+    vms.length === 0
+      ? ''
+      : ` VMs restarted elsewhere: ${vms.length - left.length} of ${vms.length}.`;
+  return finding('down', `${name} is down: no other host reaches it.${restarted}`, {
+    since,
+    hosts: [name],
+    details: byFate(vms).map(
+      ([fate, some]) => `${capitalised(fate)}: ${named(some.map((vm) => vm.name))}.`,
+    ),
+    next: `When it is back, it rejoins and catches up by itself. Otherwise its replicas are rebuilt on other hosts ${when}, if there are enough hosts.`,
+    vms: left.map((vm) => vm.name),
+    subjects: vms.map(vmSubject),
     actions: [
-      byHand('Check its power, its networks and its daemon'),
-      ...lockedVms
-        .slice(0, 3)
-        .map((vm) => run(`See what holds up ${vm}`, 'GET /v1/vms/:vm/why', { vm })),
-      run('If it is lost permanently, remove it', 'DELETE /v1/hosts/:host', { host: name }),
+      byHand(`Bring ${name} back: check its power, its network cables and its daemon`),
+      ...helped.map(({ name: vm, fate }) =>
+        fate === 'off'
+          ? run(`Start ${vm} on another host`, 'POST /v1/vms/:vm/start', { vm })
+          : run(`See what holds up ${vm}`, 'GET /v1/vms/:vm/why', { vm }),
+      ),
+      isLong ? removal : { text: removal.text, command: removal.command },
     ],
   });
-  return { finding: down, ...nothing };
 }
 
 /** A gap counts against the host only if it is not on the larger side. */

@@ -7,6 +7,7 @@ import { maxDisarmMs } from '../ha/disarm.ts';
 import type { UpdateOrder, UpdateProgress } from '../ha/update.ts';
 import type { HostId } from '../ids.ts';
 import type { EmailNotification } from '../monitoring/email.ts';
+import type { SystemRecord } from '../monitoring/host-system.ts';
 import type { StandbyGaps, StandbyTag } from '../standby/standby.ts';
 import type { StorageDefinition } from '../storage/storage.ts';
 import type { ClusterRole, StoredToken } from './access.ts';
@@ -82,6 +83,8 @@ export interface SettingValues {
   readonly addressCertificate: { readonly certificate: string; readonly key: string };
   /** By host: where it serves HTTPS, if that is not the default. */
   readonly hostUrl: { readonly url: string };
+  /** By host: its software and its drives. Only shown. */
+  readonly hostSystem: SystemRecord;
   /** By the user's id, like the next two. */
   readonly user: {
     readonly name: string;
@@ -130,6 +133,7 @@ export const settingRules: Readonly<Partial<Record<SettingKind, SettingRule>>> =
   backupRepository: { mustBeSaved: true },
   addressClaim: { mustBeSaved: true },
   hostUrl: { isByHost: true },
+  hostSystem: { isByHost: true },
   user: { isRemovalFinal: true },
   userPassword: { isRemovalFinal: true },
   projectGrant: { isRemovalFinal: true },

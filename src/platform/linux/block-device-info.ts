@@ -33,6 +33,13 @@ export async function blockDeviceOf(folder: string, sys = '/sys'): Promise<Block
   return null;
 }
 
+/** The numbers (`8:1`) of the block devices that may hold the folder's file system. Some may not exist. */
+export async function deviceNumbersOf(folder: string): Promise<string[]> {
+  const source = await mountSource(folder);
+  if (await isOnZfs(folder)) return poolMembers(source);
+  return [(await stat(folder)).dev, await deviceAt(source)].map(numbersOf);
+}
+
 /** The members of a ZFS pool, by their numbers, as one device. Null if there are none. */
 export function poolOf(members: readonly string[], sys: string): BlockDeviceInfo | null {
   if (members.length === 0) return null;

@@ -31,6 +31,12 @@ import { CapabilitiesReply } from '../vm/devices.ts';
 import { MigrationSchema } from '../vm/migration.ts';
 import { VmInfoSchema } from '../vm/vm.ts';
 import { HostLoadSchema, ToleranceSchema } from './capacity.ts';
+import {
+  DeviceRepairSchema,
+  DriveSchema,
+  HostAddressesSchema,
+  HostSystemSchema,
+} from './host-system.ts';
 import { HostOutageSchema } from './outage.ts';
 import { ClusterCapacitySchema, SpaceForecastSchema, SpaceUsageSchema } from './space.ts';
 
@@ -40,6 +46,7 @@ export const HostParamsSchema = closed({
 
 export const HostQuerySchema = Type.Object({
   load: optional(QueryFlag, 'Ask the hosts for their load.', '`false`'),
+  repair: optional(QueryFlag, 'Add the repair of each device.', '`false`'),
 });
 
 export const HostRemovalSchema = closed({
@@ -88,6 +95,14 @@ const Device = closed({
   provisionedBytes: number('What its components may grow to.'),
   overcommitRatio: numberOrNull(
     'The multiple of its capacity up to which it takes thin disks that exceed its free space; null if it takes none.',
+  ),
+  drives: optional(
+    Type.Array(DriveSchema),
+    'The drives below it, as last seen; empty if they are unknown. Not in the cluster status.',
+  ),
+  repair: optional(
+    nullable(DeviceRepairSchema),
+    'Its part in repairs and moves; null if it has none. Only with `?repair=true`.',
   ),
 });
 
@@ -141,6 +156,13 @@ export const HostInfoSchema = closed({
     'Its storage link is down while those of other hosts work, so its VMs are migrated away.',
   ),
   site: textOrNull('Its failure domain.'),
+  addresses: forCluster(field(HostAddressesSchema, 'Its addresses. Not in the cluster status.')),
+  system: forCluster(
+    field(
+      nullable(HostSystemSchema),
+      'Its machine, as it last reported; null if it runs an older release. Not in the cluster status.',
+    ),
+  ),
   capabilities: field(nullable(CapabilitiesReply), 'What it offers to guests.'),
   vms: integer('Number of VMs on it; for the member of a project, of theirs.'),
   cpus: integer('CPUs for guests.'),

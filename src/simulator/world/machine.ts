@@ -16,6 +16,7 @@ import type { BackupRepositories } from '../../ports/backup-repositories.ts';
 import type { FloatingAddress } from '../../ports/floating-address.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
 import type { HostSoftware } from '../../ports/host-software.ts';
+import type { HostSystem } from '../../ports/host-system.ts';
 import type { LoadPort } from '../../ports/hypervisor/load.ts';
 import type { MailSender, WebhookSender } from '../../ports/notifications.ts';
 import type { Point } from '../../ports/probe.ts';
@@ -192,6 +193,8 @@ export class Machine {
   floatingAddress: ((process: Process, clock: MachineClock) => FloatingAddress) | null = null;
   /** The operating system of its next daemon; null: it cannot update itself. */
   software: (() => HostSoftware) | null = null;
+  /** What its next daemon tells of it; null: nothing. */
+  system: HostSystem | null = null;
   readonly #world: Surroundings;
   readonly cpus: number;
   /** Passed to its next daemon. */
@@ -526,6 +529,7 @@ export class Machine {
           floatingAddress: this.floatingAddress(process, this.#clock),
         }),
         ...(this.software && { software: this.software() }),
+        ...(this.system && { system: this.system }),
         ...(this.load && { load: this.load }),
         hostFaults: () => this.config.faults(),
         scratchFiles: virtualScratchFiles(this.disk),

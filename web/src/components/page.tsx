@@ -19,7 +19,7 @@ export function Page({ title, badges, subtitle, parent, actions, children }: Pag
   }, [title]);
   return (
     <div class="page">
-      <header class="page-header">
+      <header class="row page-header">
         <div class="page-heading">
           {parent && (
             <a class="page-parent" href={parent.href}>

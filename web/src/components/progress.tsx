@@ -10,9 +10,11 @@ interface ProgressProps {
   readonly tone?: Tone;
   /** Shown below the bar, such as `3 of 8 GiB`. */
   readonly text?: string;
+  /** Follows the text, in the bar's colour, such as `High`. */
+  readonly alarm?: string | undefined;
 }
 
-export function Progress({ label, fraction, tone = 'info', text }: ProgressProps) {
+export function Progress({ label, fraction, tone = 'info', text, alarm }: ProgressProps) {
   const percent = fraction === null ? undefined : Math.min(100, Math.max(0, 100 * fraction || 0));
   return (
     <div class={`progress tone-${tone}`}>
@@ -20,11 +22,21 @@ export function Progress({ label, fraction, tone = 'info', text }: ProgressProps
         role="progressbar"
         aria-label={label}
         aria-valuenow={percent === undefined ? undefined : Math.round(percent)}
-        aria-valuetext={text}
+        aria-valuetext={alarm === undefined ? text : `${text}, ${alarm}`}
       >
         <div style={{ width: `${percent ?? 35}%` }} />
       </div>
-      {text !== undefined && <small class="muted">{text}</small>}
+      {text !== undefined && (
+        <small class="muted">
+          {text}
+          {alarm !== undefined && (
+            <>
+              {' '}
+              <strong>{alarm}</strong>
+            </>
+          )}
+        </small>
+      )}
     </div>
   );
 }

@@ -1,15 +1,31 @@
-// How full something is.
+// How full or how busy something is. A high level has a word beside its colour.
 
+import { loadLevel } from '../../../src/model/monitoring/load-level.ts';
 import { roundSize } from '../../../src/model/quantities.ts';
+import type { Word } from './badge.tsx';
 import { Progress } from './progress.tsx';
 
-const [warningShare, dangerShare] = [0.8, 0.95];
+const levels = {
+  normal: null,
+  high: ['High', 'warning'],
+  'very high': ['Very high', 'danger'],
+} as const;
 
-export function Usage(props: { label: string; usedBytes: number; totalBytes: number }) {
-  const { label, usedBytes, totalBytes } = props;
+interface LoadProps {
+  readonly label: string;
+  /** In place of the level that follows from the share; null: normal. */
+  readonly level?: Word | null;
+}
+
+export function LoadBar(props: LoadProps & { share: number; text: string }) {
+  const { label, share, text, level = levels[loadLevel(share)] } = props;
+  const [word, tone] = level ?? [undefined, 'info'];
+  return <Progress label={label} fraction={share} tone={tone} text={text} alarm={word} />;
+}
+
+export function Usage(props: LoadProps & { usedBytes: number; totalBytes: number }) {
+  const { usedBytes, totalBytes, ...bar } = props;
   if (totalBytes <= 0) return <span class="muted">–</span>;
-  const share = usedBytes / totalBytes;
-  const tone = share >= dangerShare ? 'danger' : share >= warningShare ? 'warning' : 'info';
   const text = `${roundSize(usedBytes)} of ${roundSize(totalBytes)}`;
-  return <Progress label={label} fraction={share} tone={tone} text={text} />;
+  return <LoadBar {...bar} share={usedBytes / totalBytes} text={text} />;
 }

@@ -81,6 +81,7 @@ const pages: Readonly<Record<string, readonly ActionRoute[]>> = {
   '/events?vm=:vm': ['GET /v1/history'],
   '/tasks': ['GET /v1/tasks'],
   '/hosts/:host': ['GET /v1/hosts', 'GET /v1/hosts/:host/why', 'GET /v1/hosts/:host/maintenance'],
+  '/hosts/:host?replace=:device': ['PUT /v1/hosts/:host/devices/:device/drain'],
   '/hosts/:hosts': ['GET /v1/cluster/ok-to-stop'],
   '/hosts': ['GET /v1/hosts', 'POST /v1/hosts/tokens'],
   '/storage': ['GET /v1/objects'],

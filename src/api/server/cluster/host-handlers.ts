@@ -26,10 +26,12 @@ export function hostHandlers(
 ): Handlers<typeof hostRoutes> {
   return {
     'GET /v1/hosts': async ({ query }) => {
-      if (query.load !== 'true') return manager.health.hosts();
-      const loads = await manager.capacity.loads();
-      const hosts = await manager.health.hosts();
-      return hosts.map((host) => ({ ...host, load: loads.get(host.name) ?? null }));
+      const loads = query.load === 'true' ? await manager.capacity.loads() : null;
+      const hosts = await manager.hostDetails({ repair: query.repair === 'true' });
+      return hosts.map((host) => ({
+        ...host,
+        ...(loads && { load: loads.get(host.name) ?? null }),
+      }));
     },
     'POST /v1/hosts/tokens': async () => ({ token: await commands.createToken() }),
     'POST /v1/cluster/ca-key/share': ({ body }) => commands.shareCaKey(body.hosts ?? []),

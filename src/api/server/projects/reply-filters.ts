@@ -108,7 +108,17 @@ function plainHosts(hosts: readonly HostReply[], scope: Scope, vms = ownVms(scop
     }),
   });
   return hosts.map(
-    ({ problem, outage, load, diskTotalBytes, diskFreeBytes, devices, ...host }) => ({
+    ({
+      problem,
+      outage,
+      load,
+      diskTotalBytes,
+      diskFreeBytes,
+      devices,
+      addresses,
+      system,
+      ...host
+    }) => ({
       ...host,
       vms: vms.filter((vm) => vm.host === host.name).length,
       capabilities: host.capabilities && offered(host.capabilities),

@@ -82,6 +82,7 @@ it('tells a member nothing that differs from what an admin is told', async () =>
   const hosts = (await ann('GET /v1/hosts')).body;
   const io = { style: (_: string, text: string) => text } as never;
   expect(hostTable(io, hosts) + hostText(io, hosts[0])).not.toMatch(/DISK|\b0 B|devices/);
+  expect(JSON.stringify(hosts)).not.toMatch(/"(addresses|system|drives)"/);
 });
 
 it('names the roles in projects when it refuses a request', async () => {

@@ -9,6 +9,7 @@ import { Dialog, openDialog } from '../../components/dialog.tsx';
 import { CheckField, Field, TextField, useForm } from '../../components/fields.tsx';
 import { Notice } from '../../components/states.tsx';
 import { toast } from '../../components/toast.tsx';
+import { shellWord } from './command.tsx';
 
 const hostNames = () => cluster.value?.hosts.map(({ name }) => name) ?? [];
 
@@ -16,7 +17,7 @@ const hostNames = () => cluster.value?.hosts.map(({ name }) => name) ?? [];
 function option(flag: string, text: string): string {
   const value = text.trim();
   if (value === '') return '';
-  return ` ${flag} ${/^[\w.-]+$/.test(value) ? value : `'${value.replaceAll("'", `'\\''`)}'`}`;
+  return ` ${flag} ${shellWord(value)}`;
 }
 
 function JoinDialog({ token }: { token: string }) {

@@ -5,7 +5,7 @@ import { mainDeviceName } from '../../../../src/model/device.ts';
 import { roundSize } from '../../../../src/model/quantities.ts';
 import { capitalised } from '../../../../src/model/text/state-words.ts';
 import { afterDrainFix, unreadableText } from '../../../../src/model/text/unreadable-text.ts';
-import type { HostReply } from '../../../../src/schema/cluster/cluster.ts';
+import type { Device } from '../../../../src/schema/cluster/cluster.ts';
 import type { DeviceDrainReply } from '../../../../src/schema/cluster/devices.ts';
 import { call } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
@@ -16,7 +16,7 @@ import { Dialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
 import { CheckField } from '../../components/fields.tsx';
 import { Progress } from '../../components/progress.tsx';
-import { Loaded, LoadedCard, Notice, Sentence } from '../../components/states.tsx';
+import { Loaded, Notice, Sentence } from '../../components/states.tsx';
 import { formatTime, plural } from '../../format.ts';
 
 const route = '/v1/hosts/:host/devices/:device/drain';
@@ -25,7 +25,7 @@ const maxListed = 8;
 
 interface Props {
   readonly host: string;
-  readonly device: NonNullable<HostReply['devices']>[number];
+  readonly device: Device;
 }
 
 type Replica = DeviceDrainReply['replicas'][number];
@@ -105,39 +105,41 @@ function RemoveDialog(props: Props) {
   );
 }
 
-export function DeviceButtons(props: Props) {
-  const { name, drain, components, problem } = props.device;
-  const isInUse = components > 0 && problem === null;
+export function DrainButton(props: Props & { readonly variant?: 'primary' }) {
+  if (props.device.drain) {
+    return (
+      <Button
+        needs="DELETE /v1/hosts/:host/devices/:device/drain"
+        onClick={() => call(`DELETE ${route}`, targetOf(props))}
+      >
+        Cancel drain
+      </Button>
+    );
+  }
   return (
-    <>
-      {drain ? (
-        <Button
-          variant="quiet"
-          needs="DELETE /v1/hosts/:host/devices/:device/drain"
-          onClick={() => call(`DELETE ${route}`, targetOf(props))}
-        >
-          Cancel drain
-        </Button>
-      ) : (
-        <DialogButton
-          variant="quiet"
-          needs="PUT /v1/hosts/:host/devices/:device/drain"
-          dialog={<DrainDialog {...props} />}
-        >
-          Drain
-        </DialogButton>
-      )}
-      {name !== mainDeviceName && (
-        <DialogButton
-          variant="quiet"
-          needs="DELETE /v1/hosts/:host/devices/:device"
-          disabledReason={isInUse ? 'It holds replicas. Drain it first.' : null}
-          dialog={<RemoveDialog {...props} />}
-        >
-          Remove
-        </DialogButton>
-      )}
-    </>
+    <DialogButton
+      variant={props.variant ?? 'default'}
+      needs="PUT /v1/hosts/:host/devices/:device/drain"
+      dialog={<DrainDialog {...props} />}
+    >
+      Drain (empty)
+    </DialogButton>
+  );
+}
+
+export function RemoveButton(props: Props & { readonly variant?: 'primary' }) {
+  const { components, problem } = props.device;
+  return (
+    <DialogButton
+      variant={props.variant ?? 'default'}
+      needs="DELETE /v1/hosts/:host/devices/:device"
+      disabledReason={
+        components > 0 && problem === null ? 'It holds replicas. Drain it first.' : null
+      }
+      dialog={<RemoveDialog {...props} />}
+    >
+      Remove device
+    </DialogButton>
   );
 }
 
@@ -182,11 +184,7 @@ function DrainStatus({ device, replicas, bytesLeft, since, unreadable }: DeviceD
   );
 }
 
-export function DrainCard(props: Props) {
+export function DrainProgress(props: Props) {
   const status = useResource(`GET ${route}`, { ...targetOf(props), everyMs: progressPollMs });
-  return (
-    <LoadedCard title={`Drain of ${props.device.name}`} resource={status}>
-      {(found) => <DrainStatus {...found} />}
-    </LoadedCard>
-  );
+  return <Loaded resource={status}>{(found) => <DrainStatus {...found} />}</Loaded>;
 }

@@ -1,21 +1,42 @@
 // The storage devices of one host or of all.
 
 import { HardDrive } from 'lucide-preact';
+import { useLocation } from 'preact-iso';
+import { mainDeviceName } from '../../../../src/model/device.ts';
 import { roundSize } from '../../../../src/model/quantities.ts';
+import {
+  copyProgressText,
+  driveText,
+  repairRoles,
+  repairText,
+} from '../../../../src/model/text/device-text.ts';
 import {
   lastScrubText,
   scrubProblems,
   scrubProgressText,
 } from '../../../../src/model/text/scrub-text.ts';
-import type { HostReply } from '../../../../src/schema/cluster/cluster.ts';
+import { capitalised } from '../../../../src/model/text/state-words.ts';
+import type { Device, HostReply } from '../../../../src/schema/cluster/cluster.ts';
 import { path } from '../../api/client.ts';
 import { Badge, NotedBadge } from '../../components/badge.tsx';
-import { EmptyState } from '../../components/states.tsx';
+import { Card, Facts } from '../../components/card.tsx';
+import { Progress } from '../../components/progress.tsx';
+import { EmptyState, Loaded } from '../../components/states.tsx';
 import { type Column, Table } from '../../components/table.tsx';
 import { Usage } from '../../components/usage.tsx';
-import { DeviceButtons } from './device-drain.tsx';
+import { plural } from '../../format.ts';
+import { AddDeviceButton } from './add-device.tsx';
+import { DrainButton, DrainProgress, RemoveButton } from './device-drain.tsx';
+import { useHostDetails } from './host-details.ts';
 
-type Row = NonNullable<HostReply['devices']>[number] & { readonly host: HostReply };
+type Row = Device & { readonly host: HostReply };
+
+/** By the thresholds of the device's host, so that the bar agrees with the warnings. */
+export const fillLevels = {
+  ok: null,
+  nearFull: ['Nearly full', 'warning'],
+  full: ['Full', 'danger'],
+} as const;
 
 function Health({ host, problem, fill, slow, drain }: Row) {
   if (problem !== null) return <NotedBadge word={['Failed', 'danger']} note={problem} />;
@@ -32,7 +53,7 @@ function Scrub({ scrub, components }: Row) {
   const problems = scrubProblems(scrub);
   return (
     <>
-      {scrubProgressText(scrub)}{' '}
+      {scrubProgressText(scrub)} of this pass{' '}
       {problems.length > 0 && <Badge tone="warning">{scrub.overdue ? 'Overdue' : 'Failing'}</Badge>}
       <p class="muted">
         {problems.length > 0
@@ -43,25 +64,79 @@ function Scrub({ scrub, components }: Row) {
   );
 }
 
+function Drives({ host, problem, drives = [] }: Row) {
+  if (drives.length === 0) return <span class="muted">Unknown</span>;
+  const isInUse = problem === null && host.storage !== 'unreachable';
+  return (
+    <>
+      {drives.map((drive) => (
+        <p>{capitalised(driveText(drive, isInUse))}</p>
+      ))}
+    </>
+  );
+}
+
+function Repair({ host, name, repair }: Row) {
+  if (repair == null) return <span class="muted">{repair === null ? 'None needed' : '–'}</span>;
+  const text = copyProgressText(repair);
+  const fraction = repair.bytesDone / (repair.bytesDone + repair.bytesLeft);
+  return (
+    <>
+      <p>{capitalised(repairText(repair))}</p>
+      {text !== null && (
+        <Progress label={`Repair of ${name} of ${host.name}`} fraction={fraction} text={text} />
+      )}
+    </>
+  );
+}
+
+function RepairedDisks({ repair }: Row) {
+  return repair?.disks
+    .filter(({ role }) => role !== 'waiting')
+    .map((one) => (
+      <p key={one.disk} class="muted">
+        <a href={path`/storage?search=${one.disk}`}>{one.disk}</a>{' '}
+        {[repairRoles[one.role], copyProgressText(one)].filter(Boolean).join(': ')}
+      </p>
+    ));
+}
+
+function Used({ host, name, totalBytes, freeBytes, fill }: Row) {
+  return (
+    <Usage
+      label={`Used space on ${name} of ${host.name}`}
+      usedBytes={totalBytes - freeBytes}
+      totalBytes={totalBytes}
+      level={fillLevels[fill]}
+    />
+  );
+}
+
 const columns: readonly Column<Row>[] = [
   {
     header: 'Host',
     cell: ({ host }) => <a href={path`/hosts/${host.name}`}>{host.name}</a>,
     sortBy: ({ host }) => host.name,
   },
-  { header: 'Device', cell: ({ name }) => <span class="mono">{name}</span> },
-  { header: 'Class', secondary: true, cell: (device) => device.class },
+  {
+    header: 'Device',
+    width: '30%',
+    cell: (device) => (
+      <>
+        <span class="mono">{device.name}</span> <span class="muted">{device.class}</span>
+        {(device.drives ?? []).length > 0 && (
+          <small class="muted">
+            <Drives {...device} />
+          </small>
+        )}
+      </>
+    ),
+  },
   { header: 'Health', cell: (device) => <Health {...device} /> },
   {
     header: 'Used',
-    width: '24%',
-    cell: ({ host, name, totalBytes, freeBytes }) => (
-      <Usage
-        label={`Used space on ${name} of ${host.name}`}
-        usedBytes={totalBytes - freeBytes}
-        totalBytes={totalBytes}
-      />
-    ),
+    width: '17%',
+    cell: (device) => <Used {...device} />,
     sortBy: ({ totalBytes, freeBytes }) => 1 - freeBytes / (totalBytes || 1),
   },
   {
@@ -70,29 +145,94 @@ const columns: readonly Column<Row>[] = [
     secondary: true,
     cell: (device) => roundSize(device.provisionedBytes),
   },
-  { header: 'Components', align: 'end', secondary: true, cell: (device) => device.components },
-  { header: 'Scrub', secondary: true, cell: (device) => <Scrub {...device} /> },
   {
-    header: 'Latency',
-    align: 'end',
+    header: 'Repair',
+    width: '12%',
     secondary: true,
-    cell: ({ latencyMs }) => (latencyMs === null ? '–' : `${latencyMs.toFixed(1)} ms`),
+    cell: (device) => (device.repair ? <Repair {...device} /> : '–'),
   },
+  { header: 'Scrub', width: '18%', secondary: true, cell: (device) => <Scrub {...device} /> },
 ];
 
-const actions: Column<Row> = {
-  header: 'Actions',
-  cell: (device) => <DeviceButtons host={device.host.name} device={device} />,
-};
+const rowsOf = (host: HostReply): Row[] => (host.devices ?? []).map((one) => ({ ...one, host }));
+const noDevices = <EmptyState icon={HardDrive} title="No devices have been reported" />;
 
-export function Devices({ hosts }: { hosts: readonly HostReply[] }) {
+export function DeviceTable() {
   return (
-    <Table
-      label="Devices"
-      columns={hosts.length > 1 ? columns : [...columns.slice(1), actions]}
-      rows={hosts.flatMap((host) => (host.devices ?? []).map((device) => ({ ...device, host })))}
-      rowKey={({ host, name }) => `${host.name} ${name}`}
-      empty={<EmptyState icon={HardDrive} title="No devices have been reported" />}
-    />
+    <Loaded resource={useHostDetails({ repair: true })}>
+      {(hosts) => (
+        <Table
+          label="Devices"
+          columns={columns}
+          rows={hosts.flatMap(rowsOf)}
+          rowKey={({ host, name }) => `${host.name} ${name}`}
+          empty={noDevices}
+        />
+      )}
+    </Loaded>
+  );
+}
+
+function DeviceSection(device: Row) {
+  const { host, name, latencyMs } = device;
+  const target = { host: host.name, device };
+  // The guide shows a drain while it runs, but not its result, which may be that data is lost.
+  const isGuided = useLocation().query['replace'] === name && device.drain === 'draining';
+  return (
+    <section class="stack device" aria-label={`Device ${name}`}>
+      <header class="row">
+        <h3 class="mono">{name}</h3>
+        {host.storage !== 'unreachable' && (
+          <div class="row">
+            <DrainButton {...target} />
+            <a class="button" href={path`/hosts/${host.name}?replace=${name}`}>
+              Replace drive
+            </a>
+            {name !== mainDeviceName && <RemoveButton {...target} />}
+          </div>
+        )}
+      </header>
+      <div class="grid">
+        <Facts
+          items={[
+            ['Health', <Health {...device} />],
+            ['Drive', <Drives {...device} />],
+            [
+              'Repair',
+              <>
+                <Repair {...device} />
+                <RepairedDisks {...device} />
+              </>,
+            ],
+            ['Scrub', <Scrub {...device} />],
+          ]}
+        />
+        <Facts
+          items={[
+            ['Used', <Used {...device} />],
+            [
+              'Provisioned',
+              `${roundSize(device.provisionedBytes)} in ${plural(device.components, 'component')}`,
+            ],
+            ['Class', capitalised(device.class)],
+            ['Latency', latencyMs === null ? '–' : `${latencyMs.toFixed(1)} ms`],
+          ]}
+        />
+      </div>
+      {device.drain && !isGuided && <DrainProgress {...target} />}
+    </section>
+  );
+}
+
+export function HostDevices({ host }: { host: HostReply }) {
+  const rows = rowsOf(host);
+  return (
+    <Card
+      flush
+      title={host.outage ? 'Devices, as last reported' : 'Devices'}
+      actions={!host.outage && <AddDeviceButton host={host} />}
+    >
+      {rows.length === 0 ? noDevices : rows.map((row) => <DeviceSection key={row.name} {...row} />)}
+    </Card>
   );
 }

@@ -1,5 +1,6 @@
 // The answer of `host why`: each finding with its evidence, what happens next, and what a person can do.
 
+import { roughDuration } from '../../../../src/model/text/rough-duration.ts';
 import type { HostExplanationReply } from '../../../../src/schema/monitoring/why.ts';
 import { AdviceList, Evidence, Notice, Paragraph } from '../../components/states.tsx';
 import { formatTime } from '../../format.ts';
@@ -9,13 +10,20 @@ export function Findings({ explanation }: { explanation: HostExplanationReply })
     const isPlanned = ['maintenance', 'witness', 'cluster-shutdown', 'shutting-down'].includes(
       reason,
     );
-    const tone = reason === 'healthy' ? 'good' : isPlanned ? 'info' : 'warning';
+    const isGrave = ['down', 'isolated', 'store-failed', 'device-failed'].includes(reason);
+    const tone =
+      reason === 'healthy' ? 'good' : isPlanned ? 'info' : isGrave ? 'danger' : 'warning';
     return (
       <Notice key={text} tone={tone} title={text}>
-        {since !== null && <p>Since {formatTime(since)}.</p>}
+        {since !== null && (
+          <p>
+            Since {formatTime(since)} ({roughDuration(explanation.at - since)} ago).
+          </p>
+        )}
         {next !== null && <Paragraph text={next} />}
         <AdviceList actions={actions} />
-        <Evidence details={details} />
+        {/* The card of its VMs has the details of a dead host, with links. */}
+        {reason !== 'down' && <Evidence details={details} />}
       </Notice>
     );
   });

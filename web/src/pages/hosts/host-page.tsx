@@ -2,6 +2,7 @@
 
 import { ScrollText, Server } from 'lucide-preact';
 import { useRoute } from 'preact-iso';
+import type { ReplyOf } from '../../../../src/api/routes/call.ts';
 import { roundSize } from '../../../../src/model/quantities.ts';
 import { namesText } from '../../../../src/model/text/names-text.ts';
 import type { HostReply } from '../../../../src/schema/cluster/cluster.ts';
@@ -14,15 +15,19 @@ import { Badge, badge } from '../../components/badge.tsx';
 import { Card, Facts } from '../../components/card.tsx';
 import { Page } from '../../components/page.tsx';
 import { EmptyState, Loaded, Loading } from '../../components/states.tsx';
-import { Usage } from '../../components/usage.tsx';
 import { plural } from '../../format.ts';
 import { memoryByHost } from '../../picture/live-scene.ts';
-import { DrainCard } from './device-drain.tsx';
-import { Devices } from './devices.tsx';
+import { HostDevices } from './devices.tsx';
 import { Findings } from './findings.tsx';
+import { useHostDetails } from './host-details.ts';
 import { HostBadges } from './host-state.tsx';
+import { Machine, Resources, Software } from './machine.tsx';
 import { MaintenanceButton, MaintenanceCard } from './maintenance.tsx';
+import { LostVms, Removal } from './outage.tsx';
+import { Replacement } from './replacement.tsx';
 import { Outcome, useWhatIf } from './what-if.tsx';
+
+type Vm = ReplyOf<'GET /v1/vms'>[number];
 
 const whyPollMs = 4000;
 const maxVms = 60;
@@ -51,77 +56,70 @@ const intakes = {
   no: ['No', 'neutral'],
 } as const;
 
-function Details({ host }: { host: HostReply }) {
-  const { name, capabilities } = host;
+function Status({ host, answer }: { host: HostReply; answer: HostExplanationReply | undefined }) {
+  const whatIf = useWhatIf({ hosts: [host.name] });
+  return (
+    <Card title="Status">
+      <Facts
+        items={[
+          ['HA network', answer && <Contacts {...answer.haNetwork} />],
+          ['Storage network', answer && <Contacts {...answer.storageNetwork} />],
+          ['Takes VMs', answer && badge(intakes[answer.takesVms])],
+          ['Takes data', answer && badge(intakes[answer.takesData])],
+          host.state !== 'hostDown' && [
+            'If it fails now',
+            whatIf.error?.message ??
+              whatIf.data?.failures.map((failure) => <Outcome failure={failure} />),
+          ],
+        ]}
+      />
+    </Card>
+  );
+}
+
+function Vms({ vms }: { vms: readonly Vm[] }) {
+  return (
+    <Card title={vms.length === 0 ? 'VMs' : plural(vms.length, 'VM')}>
+      {vms.length === 0 && <p class="muted">No VM is known to run on this host.</p>}
+      <div class="row">
+        {vms.slice(0, maxVms).map((vm) => (
+          <a key={vm.id} class="button" href={path`/vms/${vm.name}`}>
+            {vm.name}
+            <small class="muted">
+              {vm.power === 'running' ? roundSize(vm.spec.memoryBytes) : vm.power}
+            </small>
+          </a>
+        ))}
+        {vms.length > maxVms && <span class="muted">and {vms.length - maxVms} more</span>}
+      </div>
+    </Card>
+  );
+}
+
+/** `polled` is from the status, which lacks the addresses, the versions and the drives. */
+function Details({ polled }: { polled: HostReply }) {
+  const { name, outage } = polled;
+  const host = useHostDetails({ repair: true }).data?.find((it) => it.name === name) ?? polled;
   const why = useResource('GET /v1/hosts/:host/why', { host: name, everyMs: whyPollMs });
   const vms = (useResource('GET /v1/vms', {}).data ?? []).filter(
     (vm) => vm.host === name && vm.power !== 'off',
   );
-  const whatIf = useWhatIf({ hosts: [name] });
-  const answer = why.data;
   return (
     <>
       <Loaded resource={why}>{(found) => <Findings explanation={found} />}</Loaded>
-      {host.maintenance && <MaintenanceCard host={name} />}
-      {(host.devices ?? [])
-        .filter(({ drain }) => drain)
-        .map((device) => (
-          <DrainCard key={device.store} host={name} device={device} />
-        ))}
-      <div class="grid">
-        <Card title="Status">
-          <Facts
-            items={[
-              ['HA network', answer && <Contacts {...answer.haNetwork} />],
-              ['Storage network', answer && <Contacts {...answer.storageNetwork} />],
-              ['Takes VMs', answer && badge(intakes[answer.takesVms])],
-              ['Takes data', answer && badge(intakes[answer.takesData])],
-              host.state !== 'hostDown' && [
-                'If it fails now',
-                whatIf.error?.message ??
-                  whatIf.data?.failures.map((failure) => <Outcome failure={failure} />),
-              ],
-            ]}
-          />
-        </Card>
-        <Card title="Resources">
-          <Facts
-            items={[
-              [
-                'Memory for VMs',
-                <Usage
-                  label="Memory of its VMs"
-                  usedBytes={memoryByHost(vms, [host]).get(name) ?? 0}
-                  totalBytes={host.memoryBytes}
-                />,
-              ],
-              ['CPUs', host.cpus],
-              capabilities !== null && ['Accelerator', capabilities.accelerator],
-              capabilities !== null && ['Bridges', capabilities.bridges.join(', ') || 'None'],
-              host.site !== null && ['Site', host.site],
-              ['Version', host.version ?? 'Unknown'],
-            ]}
-          />
-        </Card>
+      {outage && <LostVms outage={outage} />}
+      {host !== polled && <Replacement host={host} />}
+      {polled.maintenance && <MaintenanceCard host={name} />}
+      <div class="grid host-cards">
+        {!outage && <Status host={polled} answer={why.data} />}
+        {!outage && <Resources host={host} vmBytes={memoryByHost(vms, [host]).get(name) ?? 0} />}
+        <Machine host={host} />
+        <Software host={host} />
       </div>
-      {host.state !== 'hostDown' && <HostCharts host={name} />}
-      <Card title={vms.length === 0 ? 'VMs' : plural(vms.length, 'VM')}>
-        {vms.length === 0 && <p class="muted">No VM is known to run on this host.</p>}
-        <div class="row">
-          {vms.slice(0, maxVms).map((vm) => (
-            <a key={vm.id} class="button" href={path`/vms/${vm.name}`}>
-              {vm.name}
-              <small class="muted">
-                {vm.power === 'running' ? roundSize(vm.spec.memoryBytes) : vm.power}
-              </small>
-            </a>
-          ))}
-          {vms.length > maxVms && <span class="muted">and {vms.length - maxVms} more</span>}
-        </div>
-      </Card>
-      <Card flush title="Devices">
-        <Devices hosts={[host]} />
-      </Card>
+      {!outage && <Vms vms={vms} />}
+      <HostDevices host={host} />
+      {polled.state !== 'hostDown' && <HostCharts host={name} />}
+      {why.data?.reason === 'down' && <Removal host={name} />}
     </>
   );
 }
@@ -151,7 +149,7 @@ export function HostPage() {
   );
   return (
     <Page title={name} parent={parent} badges={<HostBadges host={host} />} actions={actions}>
-      <Details key={name} host={host} />
+      <Details key={name} polled={host} />
     </Page>
   );
 }

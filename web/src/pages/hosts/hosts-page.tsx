@@ -1,6 +1,8 @@
 // The hosts of the cluster, their devices, what their failure would cost, and their updates.
 
 import { useLocation } from 'preact-iso';
+import { parseAddress } from '../../../../src/model/address.ts';
+import { roughDuration } from '../../../../src/model/text/rough-duration.ts';
 import type { HostReply } from '../../../../src/schema/cluster/cluster.ts';
 import { path } from '../../api/client.ts';
 import { cluster } from '../../api/live.ts';
@@ -12,9 +14,11 @@ import { type Column, Table } from '../../components/table.tsx';
 import { Usage } from '../../components/usage.tsx';
 import { memoryByHost } from '../../picture/live-scene.ts';
 import { AddHostButton } from './add-host.tsx';
-import { Devices } from './devices.tsx';
+import { DeviceTable, fillLevels } from './devices.tsx';
+import { useHostDetails } from './host-details.ts';
 import { HostBadges, isConnected } from './host-state.tsx';
 import { useLoadColumns } from './load-columns.tsx';
+import { OutageNote } from './outage.tsx';
 import { Updates } from './updates.tsx';
 import { WhatIf } from './what-if.tsx';
 
@@ -26,18 +30,33 @@ function HostTable({ hosts }: { hosts: readonly HostReply[] }) {
     cluster.value?.hosts ?? [],
   );
   const loadColumns = useLoadColumns();
+  const details = useHostDetails().data;
+  const detailsOf = (name: string) => details?.find((it) => it.name === name);
   const columns: Column<HostReply>[] = [
     {
       header: 'Name',
       cell: ({ name, site }) => (
         <>
           <a href={path`/hosts/${name}`}>{name}</a>
-          {site !== null && <p class="muted">{site}</p>}
+          <p class="muted">
+            {[parseAddress(detailsOf(name)?.addresses?.ha ?? '')?.host, site]
+              .filter(Boolean)
+              .join(', ')}
+          </p>
         </>
       ),
       sortBy: ({ name }) => name,
     },
-    { header: 'State', cell: (host) => <HostBadges host={host} />, sortBy: ({ state }) => state },
+    {
+      header: 'State',
+      cell: (host) => (
+        <>
+          <HostBadges host={host} />
+          {host.outage && <OutageNote outage={host.outage} />}
+        </>
+      ),
+      sortBy: ({ state }) => state,
+    },
     {
       header: 'VMs',
       align: 'end',
@@ -62,15 +81,25 @@ function HostTable({ hosts }: { hosts: readonly HostReply[] }) {
       header: 'Devices',
       width: '16%',
       secondary: true,
-      cell: ({ name, diskTotalBytes = 0, diskFreeBytes = 0 }) => (
+      cell: ({ name, diskFill, diskTotalBytes = 0, diskFreeBytes = 0 }) => (
         <Usage
           label={`Used space on ${name}`}
           usedBytes={diskTotalBytes - diskFreeBytes}
           totalBytes={diskTotalBytes}
+          level={fillLevels[diskFill]}
         />
       ),
       sortBy: ({ diskTotalBytes = 0, diskFreeBytes = 0 }) =>
         1 - diskFreeBytes / (diskTotalBytes || 1),
+    },
+    {
+      header: 'Uptime',
+      secondary: true,
+      cell({ name }) {
+        const ms = detailsOf(name)?.system?.uptimeMs ?? null;
+        return <span class="nowrap">{ms === null ? '–' : roughDuration(ms)}</span>;
+      },
+      sortBy: ({ name }) => detailsOf(name)?.system?.uptimeMs ?? -1,
     },
     { header: 'Version', secondary: true, cell: ({ version }) => version ?? '–' },
   ];
@@ -97,11 +126,7 @@ export function HostsPage() {
         <Updates />
       ) : (
         <Card flush>
-          {view === 'devices' ? (
-            <Devices hosts={status.hosts} />
-          ) : (
-            <HostTable hosts={status.hosts} />
-          )}
+          {view === 'devices' ? <DeviceTable /> : <HostTable hosts={status.hosts} />}
         </Card>
       )}
     </Page>

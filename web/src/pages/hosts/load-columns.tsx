@@ -2,9 +2,8 @@
 
 import type { HostReply } from '../../../../src/schema/cluster/cluster.ts';
 import { useResource } from '../../api/resource.ts';
-import { Progress } from '../../components/progress.tsx';
 import type { Column } from '../../components/table.tsx';
-import { Usage } from '../../components/usage.tsx';
+import { LoadBar, Usage } from '../../components/usage.tsx';
 
 export function useLoadColumns(): Column<HostReply>[] {
   const load = useResource('GET /v1/cluster/load', { when: () => false }).data;
@@ -18,9 +17,9 @@ export function useLoadColumns(): Column<HostReply>[] {
         const percent = sampleOf(name)?.cpuPercent ?? null;
         if (percent === null) return <span class="muted">–</span>;
         return (
-          <Progress
+          <LoadBar
             label={`CPU load of ${name}`}
-            fraction={percent / 100}
+            share={percent / 100}
             text={`${Math.round(percent)}%`}
           />
         );

@@ -1,0 +1,64 @@
+// Adding a device. Only a command on the host itself can do that, so this shows the command.
+
+import { Plus } from 'lucide-preact';
+import { type DeviceClass, defaultDeviceClass } from '../../../../src/model/device.ts';
+import type { HostReply } from '../../../../src/schema/cluster/cluster.ts';
+import { Dialog } from '../../components/dialog.tsx';
+import { DialogButton } from '../../components/dialog-button.tsx';
+import { CheckField, TextField, useForm } from '../../components/fields.tsx';
+import { Commands, shellWord } from './command.tsx';
+
+/** A host of an older release does not tell its paths. */
+export function pathsOf({ system }: HostReply) {
+  return (
+    system ?? { configFile: '/var/lib/holdfast/config.yaml', dataDir: '/var/lib/holdfast/data' }
+  );
+}
+
+export function AddCommands(props: { host: HostReply; path: string; deviceClass: DeviceClass }) {
+  const config = shellWord(pathsOf(props.host).configFile);
+  const add = `holdfast host add-device ${shellWord(props.path)} --class ${props.deviceClass} --config ${config}`;
+  return <Commands lines={[add, 'holdfast host prepare-restart && systemctl restart holdfast']} />;
+}
+
+export function RebalanceNote() {
+  return (
+    <p>
+      The device gets new disks, and replicas that have no other place. To move existing ones onto
+      it, <a href="/settings/balancing">rebalance the disks</a>.
+    </p>
+  );
+}
+
+function AddDialog({ host }: { host: HostReply }) {
+  const [form, bind] = useForm({ path: '/mnt/disk1', isFast: false });
+  return (
+    <Dialog title={`Add a device to ${host.name}`}>
+      <TextField
+        label="Mount point"
+        hint="Make an empty ext4 or XFS file system on the drive, mount it here, and list it in /etc/fstab with nofail."
+        {...bind('path')}
+      />
+      <CheckField
+        label="Class fast"
+        hint="For SSDs, if the cluster also has slower drives."
+        {...bind('isFast')}
+      />
+      <p>Then run this on {host.name} as root. Its VMs keep running.</p>
+      <AddCommands
+        host={host}
+        path={form.path.trim()}
+        deviceClass={form.isFast ? 'fast' : defaultDeviceClass}
+      />
+      <RebalanceNote />
+    </Dialog>
+  );
+}
+
+export function AddDeviceButton({ host }: { host: HostReply }) {
+  return (
+    <DialogButton icon={Plus} dialog={<AddDialog host={host} />}>
+      Add device
+    </DialogButton>
+  );
+}

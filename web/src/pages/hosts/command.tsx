@@ -1,0 +1,21 @@
+// Commands that must be run on a host itself, ready to be copied.
+
+import { Copy } from 'lucide-preact';
+import { Button } from '../../components/button.tsx';
+import { toast } from '../../components/toast.tsx';
+
+/** The text as one word of a shell. */
+export function shellWord(text: string): string {
+  return /^[\w./-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`;
+}
+
+export function Commands({ lines }: { lines: readonly string[] }) {
+  const text = lines.join('\n');
+  const copy = () => navigator.clipboard.writeText(text).then(() => toast('Copied'));
+  return (
+    <div class="commands">
+      <code class="prewrap">{text}</code>
+      <Button icon={Copy} label="Copy the commands" onClick={copy} />
+    </div>
+  );
+}
