@@ -53,8 +53,11 @@ function workerFailed(cause: { readonly message: string }): HoldfastError {
   return new HoldfastError('repository-unusable', `The backup worker ${cause.message}`, options);
 }
 
-function stalled({ path }: RepositoryAddress, ms: number): HoldfastError {
-  const text = `The work on the repository ${path} has made no progress for ${ms / 1000} s`;
+/** A call that moves data may also be waiting for a disk. */
+function stalled({ path }: RepositoryAddress, ms: number, movesData: boolean): HoldfastError {
+  const text = movesData
+    ? `The work on the repository ${path} has made no progress for ${ms / 1000} s`
+    : `The repository ${path} does not respond (waited for ${ms / 1000} s)`;
   return new HoldfastError('timeout', text, { hint: 'Check that the share responds.' });
 }
 
@@ -86,7 +89,8 @@ class Workers {
     confirm = async (): Promise<void> => {},
   ): RepositoryJob<Calls[Name]['result']> {
     const { startMs, shortStallMs, longStallMs, cancelMs } = this.#times;
-    const stallMs = onProgress === undefined ? shortStallMs : longStallMs;
+    const movesData = onProgress !== undefined;
+    const stallMs = movesData ? longStallMs : shortStallMs;
     let cancel = (): void => {};
     const done = new Promise<Calls[Name]['result']>((resolve, reject) => {
       const child = this.#take();
@@ -115,7 +119,11 @@ class Workers {
       const onReply = (reply: Reply): void => {
         stopWaiting();
         // A backup that is open for its files must not delay the daemon's exit.
-        stopWaiting = afterSilence(stallMs, () => kill(stalled(at, stallMs)), name !== 'browse');
+        stopWaiting = afterSilence(
+          stallMs,
+          () => kill(stalled(at, stallMs, movesData)),
+          name !== 'browse',
+        );
         if ('hasBegun' in reply) return;
         if ('progress' in reply) return onProgress?.(reply.progress);
         if ('wantsConfirmation' in reply) return void confirm().then(onConfirmed, onRefused);

@@ -1,10 +1,11 @@
 // Backup jobs as text.
 
 import { selectionText, summaryText } from '../../model/backup/job-run.ts';
+import { isRepositoryName } from '../../model/backup/named-repository.ts';
 import { utcText } from '../../model/calendar/local-time.ts';
 import type { BackupJobReply } from '../../schema/backup/jobs.ts';
 import type { Io } from '../shell/io.ts';
-import { pairs, tableOf } from '../shell/tables.ts';
+import { pairs, tableOf, withNotes } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
 import { checksText, copiesText, keepText, stateText } from './schedule-text.ts';
 
@@ -62,5 +63,12 @@ export function jobText(io: Io, job: BackupJobReply): string {
     'NEXT BACKUP': state === 'paused' ? '-' : utcText(nextAt),
     ERROR: error ?? '-',
   }));
-  return `${facts}\n${table}`;
+  return `${facts}\n${withNotes(table, nextSteps(job))}`;
+}
+
+function nextSteps({ name, repository, state, vms }: BackupJobReply): string[] {
+  if (state === 'paused' || vms.every(({ error }) => error === null)) return [];
+  const check = `To try the repository from every host: \`holdfast backup repository check ${repository}\`.`;
+  const run = `When the cause is removed: \`holdfast backup job run ${name}\`.`;
+  return isRepositoryName(repository) ? [check, run] : [run];
 }

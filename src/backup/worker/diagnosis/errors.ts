@@ -5,6 +5,18 @@ import { Damage, errnoOf, Unreadable } from '../files.ts';
 import { unusable } from '../store/store.ts';
 import { shareHint } from './share.ts';
 
+/** What the errors of a share mean for its repository. */
+const causes: Readonly<Record<string, string>> = {
+  EROFS: 'is read-only',
+  EACCES: 'denies access',
+  EPERM: 'denies access',
+  ESTALE: 'has a stale NFS mount',
+  ETIMEDOUT: 'does not respond',
+  EHOSTDOWN: 'does not respond',
+  EHOSTUNREACH: 'does not respond',
+  ENOTCONN: 'does not respond',
+};
+
 export function explained(error: unknown, path: string): HoldfastError {
   if (isShortage(error)) return asHoldfastError(error, 'repository-unusable');
   if (error instanceof Unreadable) {
@@ -19,6 +31,10 @@ export function explained(error: unknown, path: string): HoldfastError {
     const hint = 'Free space there, for example with `holdfast backup prune`.';
     return new HoldfastError('disk-full', `The repository ${path} is full`, { hint });
   }
-  const text = `The repository ${path} cannot be used: ${(error as Error).message}`;
+  const cause = causes[errno];
+  const text =
+    cause === undefined
+      ? `The repository ${path} cannot be used: ${(error as Error).message}`
+      : `The repository ${path} ${cause} (${errno})`;
   return unusable(text, shareHint(errno, path));
 }

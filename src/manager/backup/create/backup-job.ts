@@ -1,9 +1,10 @@
 // One backup, on the host that can read its VM: open a capture, and have the repository's worker read it.
 
 import { type Backup, newBackupId } from '../../../model/backup/backup.ts';
+import { isBucket, isRepositoryName } from '../../../model/backup/named-repository.ts';
 import { withRepository } from '../../../model/backup/status.ts';
 import type { CapturedDisk, VmCapture } from '../../../model/capture/capture.ts';
-import { asHoldfastError, HoldfastError, reworded } from '../../../model/errors.ts';
+import { asHoldfastError, HoldfastError, isError, reworded } from '../../../model/errors.ts';
 import { hardDisks, isScratch } from '../../../model/vm/vm.ts';
 import type { OnProgress, RepositoryJob, SourceDisk } from '../../../ports/backup-repositories.ts';
 import type { CreatedBackupReply } from '../../../schema/backup/create.ts';
@@ -44,7 +45,7 @@ export class BackupJob {
     });
     const backup = await this.#write(capture, task).catch(async (error: unknown) => {
       await capture.close();
-      throw this.#reason ?? error;
+      throw this.#reason ?? (isError(error, 'stopped') ? error : this.#explained(error));
     });
     await capture.close(backup.id);
     await this.#record(backup);
@@ -86,15 +87,24 @@ export class BackupJob {
     try {
       await requireRepositories(this.#context).open(this.#address, { create: false });
     } catch (cause) {
-      const { self } = this.#context;
-      const { details, hint } = asHoldfastError(cause);
-      const mount = `The host that runs the VM writes the backup. Check that ${self} has mounted the share.`;
-      throw reworded(
-        cause,
-        (why) => `On ${self}: ${why}`,
-        details?.kind === 'no-repository' ? mount : hint,
-      );
+      throw this.#explained(cause);
     }
+  }
+
+  /** A schedule records only the message, so that names the host, the repository and the likely cause. */
+  #explained(cause: unknown): HoldfastError {
+    const { self, settings } = this.#context;
+    const { directory } = this.#order;
+    const isNamed = isRepositoryName(directory);
+    const where = isNamed ? `${self} could not back up to ${directory}` : `On ${self}`;
+    const path = (isNamed && settings.get('backupRepository', directory)?.path) || directory;
+    if (asHoldfastError(cause).details?.kind !== 'no-repository' || isBucket(path))
+      return reworded(cause, (why) => `${where}: ${why}`);
+    return reworded(
+      cause,
+      (why) => `${where}: ${why}, so the share is probably not mounted`,
+      `The host that runs the VM writes the backup. Check that ${self} has mounted the share.`,
+    );
   }
 
   async #write(capture: VmCapture, task: TaskControl): Promise<Backup> {
