@@ -185,7 +185,7 @@ function planText(io: Io, { vms: plans, missing }: PromotionPlans): string {
     ...plans.flatMap(({ name, notes }) => orNone(notes).map((note) => `${name}: ${note}.`)),
     ...orNone(missing).map(missingText),
   ];
-  const table = columns(io, ['NAME', 'DATA OF (UTC)', 'LOSES', 'PROMOTION'], rows);
+  const table = columns(io, ['NAME', 'DATA AS OF (UTC)', 'LOSES', 'PROMOTION'], rows);
   return withNotes(table, remarks);
 }
 
@@ -208,7 +208,7 @@ async function report(
       error ? `${name}: ${error.message}. ${error.todo}`.trim() : [],
     ),
   ];
-  const table = columns(io, ['NAME', 'RESULT', 'DATA OF (UTC)', 'AFTER'], rows);
+  const table = columns(io, ['NAME', 'RESULT', 'DATA AS OF (UTC)', 'DONE AFTER'], rows);
   session.print(result, () => withNotes(table, remarks));
   if (result.vms.some(({ error }) => error !== null)) throw new AlreadyReported();
 }

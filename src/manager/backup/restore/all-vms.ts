@@ -24,7 +24,7 @@ import type { BackupChecks, NewVmRestores } from './new-vm.ts';
 import { type Choice, newestBackups } from './newest-backups.ts';
 
 const twinWarning =
-  'The restored VMs stand in for those of the other cluster: start them only if that is off. Their first backups to this repository, also by a job, take over from those VMs. For a rehearsal, give --identity new.';
+  'Start the restored VMs only if their former cluster is off. Once they are backed up to this repository, even by a job, they count as the successors of the VMs there. To practise a restore, give --identity new.';
 
 interface Run {
   readonly context: ManagerContext;

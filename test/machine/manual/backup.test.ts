@@ -1,0 +1,104 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { it } from 'vitest';
+import { examplesOf } from '../../support/manual-examples.ts';
+import { testFolder } from '../cli/run-cli.ts';
+import { runnerOf } from './manual.ts';
+import { Repositories } from './repositories.ts';
+
+/** A cluster with the repository `nas`, and the VM `web`, which runs on h1. */
+async function withNas() {
+  const repositories = new Repositories();
+  const api = await repositories.serve();
+  await api.prepare(
+    'backup repository add nas /mnt/backup',
+    'vm create web --memory 2G --disk 20G --boot counter',
+    'vm start web --on h1',
+  );
+  return { ...api, repositories, runner: runnerOf(api) };
+}
+
+function secretFiles(): Record<string, string> {
+  const folder = testFolder();
+  const paths = { 'backup.key': join(folder, 'key'), 's3.env': join(folder, 'credentials') };
+  writeFileSync(paths['backup.key'], 'the key of the examples in the manual');
+  writeFileSync(paths['s3.env'], 'AWS_ACCESS_KEY_ID=example\nAWS_SECRET_ACCESS_KEY=example\n');
+  return paths;
+}
+
+it('operating/backup.md', async () => {
+  const { runner, prepare, cluster } = await withNas();
+  const { next, rest } = examplesOf('operating/backup.md', runner);
+  await next('backup create');
+  await cluster.run(5000);
+  await prepare('backup create web --to nas');
+  await rest();
+});
+
+it('operating/backup-repositories.md', async () => {
+  const repositories = new Repositories();
+  const runner = runnerOf(await repositories.serve());
+  const { next } = examplesOf('operating/backup-repositories.md', runner, { paths: secretFiles() });
+  await next('backup repository add');
+  await next('backup repository list');
+  repositories.unmounted.add('h3');
+  await next('backup repository check', { status: 1 });
+});
+
+it('operating/backup-s3.md', async () => {
+  const { runner } = await withNas();
+  await examplesOf('operating/backup-s3.md', runner, { paths: secretFiles() }).rest();
+});
+
+it('operating/backup-jobs.md', async () => {
+  const { runner, prepare, cluster, repositories } = await withNas();
+  await prepare(
+    'vm create db --memory 8G --disk 100G',
+    'vm create build --memory 4G --disk 40G',
+    'vm start db --on h2',
+  );
+  const { next, rest } = examplesOf('operating/backup-jobs.md', runner);
+  await next('backup job set');
+  await next('backup job run');
+  await cluster.run(30_000);
+  await next('backup job list');
+  repositories.unmounted.add('h2');
+  await prepare('backup job set nightly --retries 0', 'backup job run nightly');
+  await cluster.run(30_000);
+  await rest();
+});
+
+it('operating/backup-schedules.md', async () => {
+  const { runner, cluster } = await withNas();
+  const { next } = examplesOf('operating/backup-schedules.md', runner);
+  await next('backup schedule set');
+  await next('backup schedule run');
+  await cluster.run(15_000);
+  await next('backup schedule list');
+});
+
+it('operating/backup-restore.md', async () => {
+  const { runner, json, repositories } = await withNas();
+  const { id } = await json('backup create web --to nas');
+  const paths = { '20260101-000006-5f3a9c1e': id };
+  const { next } = examplesOf('operating/backup-restore.md', runner, { paths });
+  await next('backup list');
+  await next('backup restore');
+  await next('vm stop');
+  await next('backup restore');
+  const rebuilt = await repositories.serve({ seed: 2 });
+  await rebuilt.prepare('backup repository add nas /mnt/backup');
+  await next('backup restore --all', { on: runnerOf(rebuilt) });
+});
+
+it('operating/backup-files.md', async () => {
+  const { runner, prepare } = await withNas();
+  await prepare('backup create web --to nas');
+  await examplesOf('operating/backup-files.md', runner).rest();
+});
+
+it('operating/backup-tests.md', async () => {
+  const { runner, prepare } = await withNas();
+  await prepare('backup create web --to nas');
+  await examplesOf('operating/backup-tests.md', runner).rest();
+});
