@@ -3,6 +3,7 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { safetyWord, stateWord } from '../../../../src/model/text/vm-words.ts';
+import { WebOnCeph } from '../ceph/web-on-ceph.ts';
 import { GiB, MiB, WhyCluster } from './fixture.ts';
 
 /** The state, the protection and the answer of each VM. The list and the single VM must agree. */
@@ -88,4 +89,12 @@ it('calls no VM and no host down from the small side of a split', async () => {
   expect((await cluster.why('web', 3)).summary).toBe(
     'VM web is down, or runs out of sight of host-3: host-3 cannot reach host-1, host-2, so its configuration cannot be read.',
   );
+});
+
+it('leaves the redundancy of a disk on Ceph to Ceph', async () => {
+  const { cluster, manager } = await WebOnCeph.running();
+  expect((await cluster.wait(manager.showVm('web'))).survival).toMatchObject({
+    survives: true,
+    text: expect.stringMatching(/its disks survive if Ceph storage \w+ does$/),
+  });
 });
