@@ -17,6 +17,7 @@ import { Page } from '../../components/page.tsx';
 import { EmptyState, Loaded, Loading } from '../../components/states.tsx';
 import { plural } from '../../format.ts';
 import { memoryByHost } from '../../picture/live-scene.ts';
+import { stateOf } from '../vms/vm-state.tsx';
 import { HostDevices } from './devices.tsx';
 import { Findings } from './findings.tsx';
 import { useHostDetails } from './host-details.ts';
@@ -85,9 +86,11 @@ function Vms({ vms }: { vms: readonly Vm[] }) {
         {vms.slice(0, maxVms).map((vm) => (
           <a key={vm.id} class="button" href={path`/vms/${vm.name}`}>
             {vm.name}
-            <small class="muted">
-              {vm.power === 'running' ? roundSize(vm.spec.memoryBytes) : vm.power}
-            </small>
+            {stateOf(vm)[1] === 'good' ? (
+              <small class="muted">{roundSize(vm.spec.memoryBytes)}</small>
+            ) : (
+              badge(stateOf(vm))
+            )}
           </a>
         ))}
         {vms.length > maxVms && <span class="muted">and {vms.length - maxVms} more</span>}
