@@ -1,7 +1,14 @@
 // `holdfast report`: the uptime and downtime of each VM.
 
 import { Command } from '@commander-js/extra-typings';
-import { availabilityCsv, causesText, uptimeText } from '../../model/monitoring/availability.ts';
+import {
+  availabilityCsv,
+  causesText,
+  type Figures,
+  totalOf,
+  uptimeText,
+  worstFirst,
+} from '../../model/monitoring/availability.ts';
 import type { AvailabilityReply } from '../../schema/monitoring/availability.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
@@ -13,7 +20,7 @@ import { pointInTime, timesOf } from './time-argument.ts';
 
 export function reportCommand(session: Session): Command {
   return new Command('report')
-    .description("Report each VM's uptime, and its outages by cause")
+    .description("Report each VM's uptime, and its outages by cause, the worst first")
     .option(
       '--since <time>',
       'from a duration ago, or from a UTC time on (default: 30 days before the end)',
@@ -44,13 +51,15 @@ function reportText(io: Io, { since, until, vms }: AvailabilityReply): string {
   const period = `from ${timeText(since)} to ${timeText(until)} UTC`;
   if (vms.length === 0) return `There was no VM ${period}.\n`;
   const head = ['VM', 'UPTIME', 'UP', 'UNPLANNED', 'PLANNED', 'OFF', 'UNKNOWN', 'OUTAGES'];
-  const rows = vms.map((vm) => [
-    vm.isRemoved ? `${vm.name} (removed)` : vm.name,
+  const rowOf = (name: string, vm: Figures) => [
+    name,
     uptimeText(vm),
     ...[vm.upMs, vm.unplannedMs, vm.plannedMs, vm.offMs, vm.unknownMs].map((ms) =>
       ms === 0 ? '-' : spanText(ms),
     ),
     causesText(vm, spanText) || '-',
-  ]);
+  ];
+  const rows = worstFirst(vms).map((vm) => rowOf(vm.name + (vm.isRemoved ? ' (removed)' : ''), vm));
+  if (vms.length > 1) rows.push(rowOf(`Total (${vms.length} VMs)`, totalOf(vms)));
   return `Availability ${period}\n\n${columns(io, head, rows)}`;
 }

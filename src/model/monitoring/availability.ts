@@ -4,12 +4,23 @@ import { type OutageCause, outageCauseNames, outageCauses } from './outage-cause
 
 const times = ['up', 'unplanned', 'planned', 'off', 'unknown'] as const;
 
-interface Row extends Readonly<Record<`${(typeof times)[number]}Ms`, number>> {
+type Times = Readonly<Record<`${(typeof times)[number]}Ms`, number>>;
+
+/** The figures of one VM, or of all. */
+export interface Figures extends Times {
+  readonly uptimePercent: number | null;
+  readonly causes: readonly {
+    readonly cause: OutageCause;
+    readonly isPlanned: boolean;
+    readonly count: number;
+    readonly downMs: number;
+  }[];
+}
+
+interface Row extends Figures {
   readonly vm: string;
   readonly name: string;
   readonly isRemoved: boolean;
-  readonly uptimePercent: number | null;
-  readonly causes: readonly { cause: OutageCause; count: number; downMs: number }[];
 }
 
 interface Report {
@@ -18,11 +29,41 @@ interface Report {
   readonly vms: readonly Row[];
 }
 
-export function uptimeText({ uptimePercent }: Row): string {
+/** Rounded down to three decimals; null if the VM was never meant to run. */
+export function uptimePercentOf({ upMs, plannedMs, unplannedMs }: Times): number | null {
+  const wantedMs = upMs + plannedMs + unplannedMs;
+  // The sums of many VMs are too large for an exact product of numbers.
+  return wantedMs === 0 ? null : Number((100_000n * BigInt(upMs)) / BigInt(wantedMs)) / 1000;
+}
+
+/** The times and outages of the VMs, added up. */
+export function totalOf(vms: readonly Figures[]): Figures {
+  const sum = <Item>(items: readonly Item[], of: (item: Item) => number) =>
+    items.reduce((total, item) => total + of(item), 0);
+  const sums = Object.fromEntries(
+    times.map((time) => [`${time}Ms`, sum(vms, (vm) => vm[`${time}Ms`])]),
+  ) as Times;
+  const outages = vms.flatMap((vm) => vm.causes);
+  const causes = outageCauseNames.flatMap((cause) => {
+    const own = outages.filter((one) => one.cause === cause);
+    const [count, downMs] = [sum(own, (one) => one.count), sum(own, (one) => one.downMs)];
+    const { isPlanned } = outageCauses[cause];
+    return own.length === 0 ? [] : [{ cause, isPlanned, count, downMs }];
+  });
+  return { uptimePercent: uptimePercentOf(sums), ...sums, causes };
+}
+
+/** By uptime, then by unplanned downtime. VMs that were never meant to run come last. */
+export function worstFirst<Vm extends Figures>(vms: readonly Vm[]): Vm[] {
+  const uptime = (vm: Vm) => vm.uptimePercent ?? 101;
+  return vms.toSorted((a, b) => uptime(a) - uptime(b) || b.unplannedMs - a.unplannedMs);
+}
+
+export function uptimeText({ uptimePercent }: Figures): string {
   return uptimePercent === null ? '-' : `${uptimePercent.toFixed(3)}%`;
 }
 
-export function causesText({ causes }: Row, duration: (ms: number) => string): string {
+export function causesText({ causes }: Figures, duration: (ms: number) => string): string {
   return causes
     .map(
       ({ cause, count, downMs }) => `${outageCauses[cause].title}: ${count} (${duration(downMs)})`,

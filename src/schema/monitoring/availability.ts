@@ -33,9 +33,7 @@ const Outages = closed({
   downMs: number('Their downtime within the period.'),
 });
 
-const Vm = closed({
-  ...vmIdAndName,
-  isRemoved: boolean('The VM no longer exists.'),
+const figures = {
   uptimePercent: numberOrNull(
     'The share of `upMs` in uptime and downtime, rounded down to three decimals; null if it had neither.',
   ),
@@ -45,12 +43,19 @@ const Vm = closed({
   offMs: number('Time in which it was powered off or suspended on purpose.'),
   unknownMs: number('Time for which the history proves none of these.'),
   causes: field(Type.Array(Outages), 'Its outages, by cause.'),
+};
+
+const Vm = closed({
+  ...vmIdAndName,
+  isRemoved: boolean('The VM no longer exists.'),
+  ...figures,
 });
 
 export const AvailabilitySchema = closed({
   since: number('Start of the period, in milliseconds since 1970.'),
   until: number('End of the period.'),
   vms: field(Type.Array(Vm), 'The VMs that existed in the period, by name.'),
+  total: optional(closed(figures), 'The figures of these VMs, added up.'),
   gaps,
 });
 

@@ -3,6 +3,7 @@
 import type { FastifyRequest } from 'fastify';
 import type { Manager } from '../../../manager/api.ts';
 import type { ClusterEvent } from '../../../model/events.ts';
+import { totalOf } from '../../../model/monitoring/availability.ts';
 import type { EventFilter } from '../../../model/monitoring/history.ts';
 import type { historyRoutes } from '../../routes/monitoring/history.ts';
 import type { Handlers } from '../handlers.ts';
@@ -59,12 +60,14 @@ export function historyHandlers(
       const send = streams.open(reply.raw, unsubscribe);
       send(': live');
     },
-    'GET /v1/availability': ({ query }) =>
-      manager.history.availability(manager.vms(), {
+    'GET /v1/availability': async ({ query }) => {
+      const report = await manager.history.availability(manager.vms(), {
         ...filterOf(query),
         since: numberOf(query.since),
         until: numberOf(query.until),
-      }),
+      });
+      return { ...report, total: totalOf(report.vms) };
+    },
     'GET /v1/vms/:vm/timeline': ({ params }, { request }) =>
       manager.history.timeline(params.vm, (event) => scopes.get(request)?.shown(event) ?? event),
   };

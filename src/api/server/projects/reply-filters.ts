@@ -5,6 +5,7 @@ import { backupWarnings, jobWarnings } from '../../../manager/warnings/backups.t
 import { unreadableWarnings } from '../../../manager/warnings/unreadable.ts';
 import { vmWarnings } from '../../../manager/warnings/vms.ts';
 import type { NetworkFault } from '../../../model/ha/guest-networks.ts';
+import { totalOf } from '../../../model/monitoring/availability.ts';
 import { allowsVlan } from '../../../model/settings/projects.ts';
 import type { BackupJobReply } from '../../../schema/backup/jobs.ts';
 import type { ClusterReply, HostReply } from '../../../schema/cluster/cluster.ts';
@@ -43,7 +44,10 @@ export const replyFilters: { [Key in FilteredKey]: Filter<ReplyOf<Key>> | null }
   'GET /v1/backup-schedules': ofOwnVms,
   'GET /v1/backup-jobs': ownJobs,
   'POST /v1/vms/:vm/backup-jobs/:job/run': ownPartOf,
-  'GET /v1/availability': (report, scope) => ({ ...report, vms: ofOwnVms(report.vms, scope) }),
+  'GET /v1/availability': (report, scope) => {
+    const vms = ofOwnVms(report.vms, scope);
+    return { ...report, vms, total: totalOf(vms) };
+  },
   'GET /v1/images': (all, scope) => all.filter(({ name }) => scope.allows('images', name)),
   'GET /v1/policies': (all, scope) =>
     all.filter(({ name, isDefault }) => scope.allows('policies', name, isDefault)),

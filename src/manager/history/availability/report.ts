@@ -1,6 +1,7 @@
 // The availability report: adds up the phases of each VM, as far as somebody was observing them.
 
 import { forEachOf, type Work } from '../../../ha/capacity/slices.ts';
+import { uptimePercentOf } from '../../../model/monitoring/availability.ts';
 import type { HistoryEvent } from '../../../model/monitoring/history.ts';
 import { type OutageCause, outageCauses } from '../../../model/monitoring/outage-causes.ts';
 import type { VmAvailability } from '../../../schema/monitoring/availability.ts';
@@ -73,7 +74,5 @@ function totalsOf(phases: readonly Phase[], coverage: Coverage, period: Span, kn
     previous = state;
   }
   if (previous === null) return null;
-  const wantedMs = sums.upMs + sums.plannedMs + sums.unplannedMs;
-  const uptimePercent = wantedMs === 0 ? null : Math.floor((1e5 * sums.upMs) / wantedMs) / 1000;
-  return { uptimePercent, ...sums, causes: [...causes.values()] };
+  return { uptimePercent: uptimePercentOf(sums), ...sums, causes: [...causes.values()] };
 }

@@ -1,12 +1,15 @@
 // The uptime and downtime of each VM over a period.
 
+import './history.css';
 import { Activity, Download, Zap } from 'lucide-preact';
 import { useMemo, useState } from 'preact/hooks';
 import { useRoute } from 'preact-iso';
 import {
   availabilityCsv,
   causesText,
+  totalOf,
   uptimeText,
+  worstFirst,
 } from '../../../../src/model/monitoring/availability.ts';
 import type {
   AvailabilityReply,
@@ -16,6 +19,7 @@ import { path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
 import { isMember } from '../../api/session.ts';
 import { Button } from '../../components/button.tsx';
+import { Card } from '../../components/card.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
 import { SelectField } from '../../components/fields.tsx';
 import { Gaps } from '../../components/gaps.tsx';
@@ -49,11 +53,11 @@ const columns: readonly Column<VmAvailability>[] = [
     sortBy: (vm) => vm.uptimePercent ?? Infinity,
     align: 'end',
   },
-  timeColumn('Up', 'upMs'),
+  { ...timeColumn('Up', 'upMs'), secondary: true },
   timeColumn('Unplanned', 'unplannedMs'),
-  timeColumn('Planned', 'plannedMs'),
-  timeColumn('Off', 'offMs'),
-  timeColumn('Unknown', 'unknownMs'),
+  { ...timeColumn('Planned', 'plannedMs'), secondary: true },
+  { ...timeColumn('Off', 'offMs'), secondary: true },
+  { ...timeColumn('Unknown', 'unknownMs'), secondary: true },
   { header: 'Outages', cell: (vm) => causesText(vm, formatDuration) || '-', secondary: true },
 ];
 
@@ -62,6 +66,31 @@ function download(report: AvailabilityReply): void {
   const href = URL.createObjectURL(new Blob([csv], { type: 'text/csv' }));
   Object.assign(document.createElement('a'), { href, download: 'availability.csv' }).click();
   URL.revokeObjectURL(href);
+}
+
+function Total({ vms }: { vms: readonly VmAvailability[] }) {
+  const total = totalOf(vms);
+  const time = (ms: number) => (ms === 0 ? 'None' : formatDuration(ms));
+  const affected = vms.filter(({ unplannedMs }) => unplannedMs > 0).length;
+  const figures = {
+    Uptime: uptimeText(total),
+    'Unplanned downtime': time(total.unplannedMs),
+    'VMs affected by it': affected.toLocaleString('en'),
+    'Planned downtime': time(total.plannedMs),
+    'Unknown time': time(total.unknownMs),
+  };
+  return (
+    <Card title={`Total of ${plural(vms.length, 'VM')}`}>
+      <dl class="grid availability-total">
+        {Object.entries(figures).map(([name, value]) => (
+          <div key={name}>
+            <dt class="muted">{name}</dt>
+            <dd>{value}</dd>
+          </div>
+        ))}
+      </dl>
+    </Card>
+  );
 }
 
 function Report() {
@@ -88,10 +117,12 @@ function Report() {
         {({ vms, gaps }) => (
           <>
             <Gaps what="Events" gaps={gaps} />
+            {vms.length > 0 && <Total vms={vms} />}
             <TableCard
+              title="Each VM, the worst first"
               label="Availability of the VMs"
               columns={columns}
-              rows={vms}
+              rows={worstFirst(vms)}
               rowKey={({ vm }) => vm}
               empty={<EmptyState icon={Activity} title="There was no VM in this period" />}
             />
