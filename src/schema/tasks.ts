@@ -22,6 +22,7 @@ import {
   textUpTo,
   VmNameOrId,
 } from './common.ts';
+import { Time } from './monitoring/history.ts';
 import { pageQuery } from './paging.ts';
 
 export const TaskParamsSchema = closed({
@@ -30,6 +31,10 @@ export const TaskParamsSchema = closed({
 
 export const TaskQuerySchema = closed({
   active: optional(QueryFlag, '`true`: only tasks that are queued or running.', '`false`'),
+  failedSince: optional(
+    Time,
+    'With `active`: also the tasks that have failed at or after this time, in milliseconds since 1970.',
+  ),
   vm: optional(marked('vmFilter', VmNameOrId), 'Only tasks of this VM, by name or id.'),
   kind: optional(textUpTo(64, 'a kind of task'), 'Only tasks of this kind.'),
   ...pageQuery,

@@ -53,15 +53,22 @@ function addInspection(vm: Command, session: Session): void {
     )
     .addOption(watchOption())
     .option('--project <project>', 'only the VMs of this project')
-    .examples('holdfast vm list', 'holdfast vm list --tags prod', 'holdfast vm ls --watch')
-    .action(async ({ watch, tags, project }) => {
+    .option('--search <text>', 'only VMs with this in their name, id, tags, IP or MAC addresses')
+    .examples(
+      'holdfast vm list',
+      'holdfast vm list --tags prod',
+      'holdfast vm list --search 10.0.0.12',
+      'holdfast vm ls --watch',
+    )
+    .action(async ({ watch, tags, project, search }) => {
       await showView(session, {
         watch,
-        load: (client) => client.call('GET /v1/vms', { query: { tags, project } }),
-        text: (vms) =>
-          tags !== undefined && vms.length === 0
-            ? 'No VM has these tags.\n'
-            : vmTable(session.io, vms),
+        load: (client) => client.call('GET /v1/vms', { query: { tags, project, search } }),
+        text(vms) {
+          if (vms.length > 0 || (tags ?? search) === undefined) return vmTable(session.io, vms);
+          if (search === undefined) return 'No VM has these tags.\n';
+          return "No VM matches. A VM's IP addresses are known only from its guest agent or from `--ip`.\n";
+        },
       });
     });
 

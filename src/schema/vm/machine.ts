@@ -13,6 +13,10 @@ export const VmListQuerySchema = Type.Object({
     'Return only VMs that have all these tags, separated by commas.',
     'all VMs',
   ),
+  search: optional(
+    Type.String({ minLength: 1, maxLength: 200, description: 'a text of 1 to 200 characters' }),
+    'Return only VMs that have each word of this text in their name, id, tags, IP or MAC addresses.',
+  ),
 });
 
 export const Iops = between(1, maxIops);

@@ -29,7 +29,7 @@ function Pages() {
   if (isOutside)
     return (
       <LocationProvider>
-        <Layout>
+        <Layout isBare>
           <Page title="No access">
             <EmptyState icon={Compass} title="You have no role yet.">
               Ask an admin to add you to a project.

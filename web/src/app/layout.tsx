@@ -1,4 +1,4 @@
-// The frame around every page: the navigation, the user, and the state of the connection.
+// The frame around every page: the search, the navigation, the tasks, the user, and the state of the connection.
 
 import { LogOut, Menu, Moon, Sun } from 'lucide-preact';
 import type { ComponentChildren } from 'preact';
@@ -7,17 +7,38 @@ import { useLocation } from 'preact-iso';
 import { cluster } from '../api/live.ts';
 import { logOut, session } from '../api/session.ts';
 import { Button } from '../components/button.tsx';
+import { SearchButton } from '../search/search-button.tsx';
 import { Banner } from './banner.tsx';
-import { isOpenPage, navigation } from './routes.ts';
+import { openNavigation } from './routes.ts';
+import { TaskIndicator } from './task-indicator.tsx';
 import { isDark, toggleTheme } from './theme.ts';
 
-export function Layout({ children }: { children: ComponentChildren }) {
+function Navigation() {
+  const section = `/${useLocation().path.split('/')[1] ?? ''}`
+    .replace(/^\/(devices|what-if|updates)$/, '/hosts')
+    .replace(/^\/import$/, '/vms');
+  return (
+    <nav aria-label="Main">
+      {openNavigation().map(({ title, entries }) => (
+        <div key={title} role={title ? 'group' : undefined} aria-label={title}>
+          {title && <small aria-hidden="true">{title}</small>}
+          {entries.map(({ label, href, icon: Icon }) => (
+            <a key={href} href={href} aria-current={href === section ? 'page' : undefined}>
+              <Icon size={16} aria-hidden="true" />
+              {label}
+            </a>
+          ))}
+        </div>
+      ))}
+    </nav>
+  );
+}
+
+/** `isBare`: for a user without any role, who can open no page. */
+export function Layout({ children, isBare }: { children: ComponentChildren; isBare?: boolean }) {
   const { path } = useLocation();
   const [isMenuOpen, setMenuOpen] = useState(false);
   const main = useRef<HTMLElement>(null);
-  const section = `/${path.split('/')[1] ?? ''}`
-    .replace(/^\/(devices|what-if|updates)$/, '/hosts')
-    .replace(/^\/import$/, '/vms');
   useEffect(() => setMenuOpen(false), [path]);
 
   return (
@@ -34,26 +55,19 @@ export function Layout({ children }: { children: ComponentChildren }) {
               {cluster.value && `${cluster.value.cluster} · via ${cluster.value.answeredBy}`}
             </small>
           </div>
-          <button
-            type="button"
-            class="menu-toggle button button-quiet"
-            aria-label="Menu"
-            aria-expanded={isMenuOpen}
-            onClick={() => setMenuOpen(!isMenuOpen)}
-          >
-            <Menu size={20} aria-hidden="true" />
-          </button>
         </div>
-        <nav aria-label="Main">
-          {navigation
-            .filter(({ href }) => isOpenPage(href))
-            .map(({ label, href, icon: Icon }) => (
-              <a key={href} href={href} aria-current={href === section ? 'page' : undefined}>
-                <Icon size={18} aria-hidden="true" />
-                {label}
-              </a>
-            ))}
-        </nav>
+        {!isBare && <SearchButton />}
+        <button
+          type="button"
+          class="menu-toggle button button-quiet"
+          aria-label="Menu"
+          aria-expanded={isMenuOpen}
+          onClick={() => setMenuOpen(!isMenuOpen)}
+        >
+          <Menu size={20} aria-hidden="true" />
+        </button>
+        {!isBare && <Navigation />}
+        {!isBare && <TaskIndicator />}
         <div class="account">
           <div>
             <strong>{session.value?.user}</strong>

@@ -65,23 +65,49 @@ export const pages: Readonly<Record<string, ComponentType>> = {
   ),
 };
 
-export const navigation: readonly { label: string; href: string; icon: LucideIcon }[] = [
-  { label: 'Overview', href: '/', icon: LayoutDashboard },
-  { label: 'VMs', href: '/vms', icon: Monitor },
-  { label: 'Images', href: '/images', icon: Disc3 },
-  { label: 'Hosts', href: '/hosts', icon: Server },
-  { label: 'Storage', href: '/storage', icon: HardDrive },
-  { label: 'Backups', href: '/backups', icon: Archive },
-  { label: 'Standby', href: '/standby', icon: DatabaseBackup },
-  { label: 'Failovers', href: '/failovers', icon: LifeBuoy },
-  { label: 'Availability', href: '/availability', icon: Activity },
-  { label: 'Events', href: '/events', icon: ScrollText },
-  { label: 'Tasks', href: '/tasks', icon: ListChecks },
-  { label: 'Projects', href: '/projects', icon: FolderKanban },
-  { label: 'Users', href: '/users', icon: Users },
-  { label: 'Settings', href: '/settings', icon: Settings },
-  { label: 'Rehearsal', href: '/rehearsal', icon: ShieldCheck },
-  { label: 'Simulator', href: '/simulator', icon: FlaskConical },
+interface MenuGroup {
+  /** The first group has none. */
+  readonly title?: string;
+  readonly entries: readonly { label: string; href: string; icon: LucideIcon }[];
+}
+
+const navigation: readonly MenuGroup[] = [
+  { entries: [{ label: 'Overview', href: '/', icon: LayoutDashboard }] },
+  {
+    title: 'Resources',
+    entries: [
+      { label: 'VMs', href: '/vms', icon: Monitor },
+      { label: 'Images', href: '/images', icon: Disc3 },
+      { label: 'Hosts', href: '/hosts', icon: Server },
+      { label: 'Storage', href: '/storage', icon: HardDrive },
+    ],
+  },
+  {
+    title: 'Recovery',
+    entries: [
+      { label: 'Backups', href: '/backups', icon: Archive },
+      { label: 'Standby', href: '/standby', icon: DatabaseBackup },
+      { label: 'Rehearsal', href: '/rehearsal', icon: ShieldCheck },
+      { label: 'Simulator', href: '/simulator', icon: FlaskConical },
+    ],
+  },
+  {
+    title: 'Activity',
+    entries: [
+      { label: 'Tasks', href: '/tasks', icon: ListChecks },
+      { label: 'Events', href: '/events', icon: ScrollText },
+      { label: 'Failovers', href: '/failovers', icon: LifeBuoy },
+      { label: 'Availability', href: '/availability', icon: Activity },
+    ],
+  },
+  {
+    title: 'Administration',
+    entries: [
+      { label: 'Projects', href: '/projects', icon: FolderKanban },
+      { label: 'Users', href: '/users', icon: Users },
+      { label: 'Settings', href: '/settings', icon: Settings },
+    ],
+  },
 ];
 
 const memberPages =
@@ -89,3 +115,10 @@ const memberPages =
 
 /** The other pages need a role for the cluster. */
 export const isOpenPage = (path: string): boolean => !isMember() || memberPages.test(path);
+
+/** The menu without the pages that the user cannot open, and without the groups that this leaves empty. */
+export function openNavigation(): MenuGroup[] {
+  return navigation
+    .map((group) => ({ ...group, entries: group.entries.filter(({ href }) => isOpenPage(href)) }))
+    .filter(({ entries }) => entries.length > 0);
+}

@@ -38,8 +38,10 @@ export function taskHandlers(manager: Manager): Handlers<typeof taskRoutes> {
   };
 }
 
-function matches(task: Task, { active, vm, kind }: TaskQuery): boolean {
-  if (active === 'true' && hasTaskEnded(task)) return false;
+function matches(task: Task, { active, failedSince, vm, kind }: TaskQuery): boolean {
+  const isNewFailure =
+    task.state === 'failed' && (task.endedAt ?? 0) >= Number(failedSince ?? Infinity);
+  if (active === 'true' && hasTaskEnded(task) && !isNewFailure) return false;
   if (vm !== undefined && vm !== task.vm && vm !== task.vmName) return false;
   return kind === undefined || kind === task.kind;
 }

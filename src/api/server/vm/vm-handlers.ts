@@ -4,6 +4,7 @@ import type { Manager, VmRequest } from '../../../manager/api.ts';
 import { createVmTask } from '../../../manager/tasks/vm-tasks.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import { hostId } from '../../../model/ids.ts';
+import { matcherOf, vmTerms } from '../../../model/text/search.ts';
 import type { VmRequestBody } from '../../../schema/vm/vm-request.ts';
 import type { vmRoutes } from '../../routes/vm/vms.ts';
 import { replyAfterAction, replyAfterTask } from '../conventions/task-replies.ts';
@@ -14,9 +15,15 @@ export function vmHandlers(manager: Manager): Handlers<typeof vmRoutes> {
   return {
     'GET /v1/vms': async ({ query }) => {
       const all = await manager.listVms();
-      const vms = query.project ? all.filter(({ spec }) => spec.project === query.project) : all;
-      const tags = query.tags?.split(',');
-      return tags ? vms.filter(({ spec }) => tags.every((tag) => spec.tags?.includes(tag))) : vms;
+      const { project, search } = query;
+      const tags = query.tags?.split(',') ?? [];
+      const matchOf = search === undefined ? null : matcherOf(search);
+      return all.filter(
+        (vm) =>
+          (!project || vm.spec.project === project) &&
+          tags.every((tag) => vm.spec.tags?.includes(tag)) &&
+          matchOf?.(vmTerms(vm)) !== null,
+      );
     },
     'GET /v1/vms/:vm': ({ params }, reply) => tagged(reply, manager.showVm(params.vm)),
     'POST /v1/vms': (request, reply) => {

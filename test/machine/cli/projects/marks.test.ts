@@ -49,9 +49,9 @@ const plain: Readonly<Record<string, string>> = {
   'POST /v1/conversions': 'definition name vm networks.* disks.*',
 
   // These select from a reply that is filtered.
-  'GET /v1/vms': '?project ?tags',
+  'GET /v1/vms': '?project ?search ?tags',
   'GET /v1/backups': '?cluster',
-  'GET /v1/tasks': '?kind',
+  'GET /v1/tasks': '?failedSince ?kind',
   'GET /v1/history': '?since ?until ?host ?type',
   'GET /v1/history/stream': '?host ?type',
   'GET /v1/availability': '?since ?until',

@@ -191,6 +191,16 @@ it('does not name the VMs that are in the way', async () => {
     expect(text).toContain('memory');
     expect(text).not.toContain('secret');
   }
+
+  // Nor do the search, the failed tasks and the total of the report.
+  expect((await ann('GET /v1/vms?search=secret')).body).toEqual([]);
+  const failedSince = async (at: number) =>
+    (await ann(`GET /v1/tasks?active=true&failedSince=${at}`)).body.tasks;
+  const failed = await failedSince(0);
+  expect(failed).toMatchObject([{ vmName: 'web', state: 'failed' }]);
+  expect(await failedSince(Math.floor(failed[0].endedAt) + 1)).toEqual([]);
+  const { vms, total } = (await ann('GET /v1/availability')).body;
+  expect(vms).toMatchObject([{ name: 'web', ...total }]);
 });
 
 it('adds the roles of groups to that for the cluster, and narrows a token to one project', async () => {

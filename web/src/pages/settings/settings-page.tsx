@@ -14,7 +14,7 @@ import { SignIn } from './sign-in.tsx';
 const tabs = [
   {
     key: 'ha',
-    label: 'Availability',
+    label: 'High availability',
     cards: [HighAvailability, ClusterAddress, Admission, MigrationLimits],
   },
   { key: 'policies', label: 'Storage policies', cards: [Policies] },
