@@ -58,8 +58,7 @@ examples: node24 node_modules/.stamp ## rewrite the output of the manual's examp
 reference: node_modules/.stamp node24 ## generate docs/reference from the code
 	@$(TS_NODE) --no-warnings scripts/reference.ts
 
-screenshots: packages-test build guest ## take the README's pictures in the browser test; all are in build/screenshots
-	@SCREENSHOTS=$(CURDIR)/build/screenshots $(SANDBOX) $(NODE) $(VITEST) --project e2e test/e2e/web-ui.test.ts
+screenshots: test-screenshots ## picture and check every page of the web UI, in build/screenshots, and renew the README's pictures
 	@cp build/screenshots/overview.png build/screenshots/timeline.png docs/images
 
 clean: ## remove dist/ and build/

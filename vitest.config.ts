@@ -22,6 +22,7 @@
 // drill    Drills against their rehearsals, for `make test-drill`.
 // ceph     Faults of a real Ceph, for `make test-ceph`.
 // postgres  A database through a rolling update and a failover, for `make test-postgres`.
+// screenshots  Every page of the web UI in a browser, for `make screenshots`.
 // monitoring  Prometheus and real daemons, for `make test-monitoring`.
 
 import { readdirSync, readFileSync } from 'node:fs';
@@ -183,6 +184,13 @@ export default defineConfig({
           name: 'postgres',
           include: ['test/suites/postgres/*.run.ts'],
           testTimeout: 60 * MINUTE_MS,
+          hookTimeout: 2 * MINUTE_MS,
+        },
+      },
+      {
+        test: {
+          name: 'screenshots',
+          include: ['test/suites/screenshots/*.run.ts'],
           hookTimeout: 2 * MINUTE_MS,
         },
       },

@@ -1,4 +1,4 @@
-// Chromium drives three real hosts through the web UI. With SCREENSHOTS=DIR it also takes a picture at each step.
+// Chromium drives three real hosts through the web UI.
 
 import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
@@ -13,7 +13,6 @@ import { launchBrowser, violations } from './support/browser.ts';
 const timeout = Number(process.env['STEP_TIMEOUT_MS'] ?? 180_000);
 const password = 'correct horse battery';
 const markup = '<img src=x onerror=alert(1)>';
-const pictures = process.env['SCREENSHOTS'];
 
 it('manages a VM through a migration, a failover and a partition', { timeout: 900_000 }, async ({
   signal,
@@ -63,7 +62,6 @@ it('manages a VM through a migration, a failover and a partition', { timeout: 90
   const submit = () => page.locator('dialog [type=submit]').click();
   async function inspect(name: string): Promise<void> {
     await page.locator('.loading').first().waitFor({ state: 'detached' });
-    if (pictures !== undefined) await page.screenshot({ path: join(pictures, `${name}.png`) });
     expect.soft(await violations(page), name).toEqual([]);
     expect
       .soft(await page.evaluate('document.documentElement.scrollWidth <= innerWidth'), name)
@@ -260,7 +258,7 @@ it('manages a VM through a migration, a failover and a partition', { timeout: 90
   await open('Agent');
   await inspect('agent');
   await Promise.all([see('VM web runs no guest agent'), button('Ping').click()]);
-  // An error stays until it is dismissed, and would be in all later pictures.
+  // An error stays until it is dismissed.
   await page.locator('.toast', { hasText: 'no guest agent' }).getByLabel('Dismiss').click();
 
   // Migrate it, kill its host, and watch the timeline fill.
@@ -306,8 +304,8 @@ it('manages a VM through a migration, a failover and a partition', { timeout: 90
   }
 
   // Split the storage network, and read why the VM waits once its guest has ended.
-  await open('VMs');
-  await open('web');
+  await page.keyboard.type('/web\n');
+  await page.getByRole('heading', { name: 'web', level: 1 }).waitFor();
   const { id } = await h1.client.vm('web');
   cluster.linkFaults.partition('storage', [['h1'], ['h2'], ['h3']]);
   await cluster.filter();

@@ -14,7 +14,7 @@ import { readScenario } from '../../../src/scenario/read.ts';
 /** `losesUnsynced`: each host has a device of its own, which loses what was not synced when the host loses power. */
 export async function bridgedLab(
   signal: AbortSignal,
-  { ui = false, hosts: count = 3, losesUnsynced = false, settings = {} } = {},
+  { ui = false, hosts: count = 3, losesUnsynced = false, settings = {}, guest = 'qemu' } = {},
 ) {
   // The steps are never run. The lab gives a device to each host that a step crashes.
   const steps = Array.from(
@@ -22,7 +22,7 @@ export async function bridgedLab(
     (_, index) => `{at: 0s, crash: h${index + 1}}`,
   );
   const scenario = readScenario(
-    `{name: Bridged guests, duration: 1s, cluster: {hosts: ${count}}, vms: [], steps: [${steps.join()}]}`,
+    `{name: Bridged guests, duration: 1s, cluster: {hosts: ${count}, guest: ${guest}}, vms: [], steps: [${steps.join()}]}`,
   );
   const hosts = scenario.cluster.hosts.map(({ name }) => name);
   const lab = registerLab({ kind: 'run', scenario: scenario.name, hosts });
@@ -36,7 +36,7 @@ export async function bridgedLab(
     lab,
     scenario,
     signal,
-    guestIntervalMs: null,
+    guestIntervalMs: guest === 'process' ? 5000 : null,
     guestNetwork: true,
     ui,
     settings,

@@ -1,0 +1,160 @@
+// Takes a picture of every page and tab of the web UI, in both themes and at two widths: first of a healthy cluster, and
+// then with a dead host. It fails on what axe finds, on errors in a page, and on a page that is wider than its window.
+// The pictures are build/screenshots/STATE/PAGE.WIDTH-THEME.png. PAGES=REGEX limits the tour to matching paths.
+
+import { readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Page } from 'playwright-core';
+import { expect, it, onTestFinished } from 'vitest';
+import { launchBrowser, violations } from '../../e2e/support/browser.ts';
+import { doomed, estate, password } from './estate.ts';
+
+const root = join(import.meta.dirname, '../../..');
+const pictures = join(root, 'build/screenshots');
+const wanted = new RegExp(process.env['PAGES'] ?? '');
+const sizes = { wide: { width: 1280, height: 800 }, narrow: { width: 390, height: 844 } };
+const maxHeight = 2400;
+/** Each differs from the one before in one respect. Axe is slow, and two runs cover both themes and both widths. */
+const views = [
+  { size: 'wide', theme: 'dark', hasAxe: true },
+  { size: 'narrow', theme: 'dark', hasAxe: false },
+  { size: 'narrow', theme: 'light', hasAxe: true },
+  { size: 'wide', theme: 'light', hasAxe: false },
+] as const;
+const readmePictures = { '/': 'overview', [`/vms/${doomed.vm}/timeline`]: 'timeline' };
+
+/** The keys of `pages` in routes.ts, such as `/vms/:vm/:tab?`. */
+const routes = [
+  ...readFileSync(join(root, 'web/src/app/routes.ts'), 'utf8').matchAll(/^ {2}'(\/[^']*)':/gm),
+].map(([, route]) => route as string);
+
+class Tour {
+  readonly problems: string[] = [];
+  readonly #page: Page;
+  #shown = 'login';
+
+  constructor(page: Page) {
+    this.#page = page;
+    page.on('pageerror', ({ message }) => this.problems.push(`${this.#shown}: ${message}`));
+  }
+
+  /** Each route, and then the tabs that its page links to. */
+  async visitAll(state: string): Promise<void> {
+    const paths = new Set(
+      routes.map((route) =>
+        route
+          .replace(/\/:\w+\?/, '')
+          .replace(':vm', doomed.vm)
+          .replace(':host', doomed.host),
+      ),
+    );
+    for (const path of paths) {
+      await this.open(path);
+      for (const tab of await this.#page.locator('.tabs a').all())
+        paths.add((await tab.getAttribute('href')) as string);
+      if (wanted.test(path)) await this.inspect(state, path);
+    }
+  }
+
+  /** Without loading the application again. */
+  async open(path: string): Promise<void> {
+    this.#shown = path;
+    await this.#page.evaluate(`{
+      document.title = '';
+      history.pushState(null, '', '/nowhere');
+      dispatchEvent(new PopStateEvent('popstate'));
+    }`);
+    await expect.poll(() => this.#page.title(), { timeout: 60_000 }).toMatch(/^Not found/);
+    await this.#page.evaluate(`{
+      history.replaceState(null, '', ${JSON.stringify(path)});
+      dispatchEvent(new PopStateEvent('popstate'));
+    }`);
+    await expect.poll(() => this.#page.title(), { timeout: 60_000 }).not.toMatch(/^Not found/);
+    await this.#loaded();
+  }
+
+  /** `what` is the page's path, or a name for what lies over it. */
+  async inspect(state: string, what: string): Promise<void> {
+    const page = this.#page;
+    const name = what === '/' ? 'overview' : what.replace(/^\//, '').replaceAll('/', '-');
+    for (const { size, theme, hasAxe } of views) {
+      const file = `${state}/${name}.${size}-${theme}`;
+      await page.setViewportSize(sizes[size]);
+      await page.emulateMedia({ colorScheme: theme });
+      await this.#loaded();
+      const [width, height] = await page.evaluate<[number, number]>(
+        '[document.documentElement.scrollWidth, document.documentElement.scrollHeight]',
+      );
+      const clip = { x: 0, y: 0, width, height: Math.min(height, maxHeight) };
+      const area = what.startsWith('/') && height > sizes[size].height && { fullPage: true, clip };
+      await page.screenshot({ path: join(pictures, `${file}.png`), ...area });
+      const found = hasAxe ? await violations(page) : [];
+      if (width > sizes[size].width) found.push(`it is ${width} pixels wide`);
+      this.problems.push(...found.map((problem) => `${file}: ${problem}`));
+    }
+    if (state === 'dead-host' && what in readmePictures)
+      await page.screenshot({ path: join(pictures, `${readmePictures[what]}.png`) });
+  }
+
+  /** Also lets charts follow a new width. */
+  async #loaded(): Promise<void> {
+    await this.#page.locator('.loading').first().waitFor({ state: 'detached' });
+    await this.#page.evaluate(
+      'new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))',
+    );
+  }
+}
+
+async function logIn(page: Page, user: string): Promise<void> {
+  await page.getByLabel('User', { exact: true }).fill(user);
+  await page.getByLabel('Password').fill(password);
+  await page.keyboard.press('Enter');
+  await page.getByRole('button', { name: 'Log out' }).waitFor();
+}
+
+/** The search, the menu of a phone and the current tasks. */
+async function visitFrame(page: Page, tour: Tour, state: string): Promise<void> {
+  await tour.open('/events');
+  const isMenuWhole =
+    'document.querySelector("nav").scrollHeight <= document.querySelector("nav").clientHeight';
+  if (!(await page.evaluate(isMenuWhole))) tour.problems.push(`${state}: the menu does not fit`);
+  await page.keyboard.type('/st');
+  await page.getByRole('option', { name: /shop-staging/ }).waitFor();
+  await tour.inspect(state, 'search');
+  await page.keyboard.press('Escape');
+  await page.setViewportSize(sizes.narrow);
+  await page.getByRole('button', { name: 'Menu' }).click();
+  await tour.inspect(state, 'menu');
+  const tasks = page.locator('.task-indicator button');
+  if (!(await tasks.isVisible())) return;
+  await tasks.click();
+  await tour.inspect(state, 'current-tasks');
+  await page.keyboard.press('Escape');
+}
+
+it('shows every page without a flaw', { timeout: 3_600_000 }, async ({ signal }) => {
+  rmSync(pictures, { recursive: true, force: true });
+  const lab = await estate(signal);
+  const browser = await launchBrowser();
+  onTestFinished(() => browser.close());
+  const page = await browser.newPage({ viewport: sizes.wide, reducedMotion: 'reduce' });
+  page.setDefaultTimeout(120_000);
+  const tour = new Tour(page);
+  // Also if the tour ends early.
+  onTestFinished(() => console.log(tour.problems.join('\n')));
+
+  await page.goto(lab.url);
+  await page.getByLabel('Password').waitFor();
+  await tour.inspect('healthy', 'login');
+  await logIn(page, 'sam');
+  await visitFrame(page, tour, 'member');
+  await page.getByRole('button', { name: 'Log out' }).click();
+  await logIn(page, 'alice');
+  await tour.visitAll('healthy');
+  await lab.killHost();
+  await tour.visitAll('dead-host');
+  await lab.failBackup();
+  await page.getByRole('button', { name: /tasks? failed/ }).waitFor();
+  await visitFrame(page, tour, 'dead-host');
+  expect([...tour.problems, ...lab.daemonExits]).toEqual([]);
+});
