@@ -2,7 +2,6 @@
 
 import { renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect } from 'vitest';
 import { waitUntil } from '../../../src/lab/waiting.ts';
 import { mapInPool } from '../../../src/model/primitives/pool.ts';
 import { bridgedLab } from '../../e2e/support/bridged-lab.ts';
@@ -62,6 +61,10 @@ export async function estate(signal: AbortSignal) {
   await run(`backup repository add nas ${folder}/nas --new-repository`);
   await run('backup job set nightly --calendar 02:30 --to nas --keep-daily 7 --tag database');
   await run('backup job run nightly');
+  await until('waiting for the backups', async () => {
+    const [job] = await h1.client.call('GET /v1/backup-jobs');
+    return job?.state === 'ok';
+  });
   await inPool(({ name: vm }) => {
     const body = vm === doomed.vm ? { on: doomed.host } : {};
     return h1.client.call('POST /v1/vms/:vm/start', { vm, body });
@@ -75,7 +78,7 @@ export async function estate(signal: AbortSignal) {
     /** Leaves a failed task. */
     async failBackup(): Promise<void> {
       renameSync(join(folder, 'nas'), join(folder, 'nas.unmounted'));
-      await expect(run('backup job run nightly')).rejects.toThrow();
+      await run('backup job run nightly');
     },
     /** Resolves when the host's VMs run again. */
     async killHost(): Promise<void> {

@@ -71,6 +71,8 @@ class Tour {
     }`);
     await expect.poll(() => this.#page.title(), { timeout: 60_000 }).not.toMatch(/^Not found/);
     await this.#loaded();
+    if (path === '/simulator' && wanted.test(path))
+      await this.#page.getByRole('button', { name: 'Stop' }).waitFor({ state: 'detached' });
   }
 
   /** `what` is the page's path, or a name for what lies over it. */
@@ -129,6 +131,12 @@ async function visitFrame(page: Page, tour: Tour, state: string): Promise<void> 
   if (!(await tasks.isVisible())) return;
   await tasks.click();
   await tour.inspect(state, 'current-tasks');
+  await page.getByRole('button', { name: 'Dismiss the failed' }).click();
+  await page
+    .getByRole('dialog')
+    .getByText('Failed', { exact: true })
+    .first()
+    .waitFor({ state: 'detached' });
   await page.keyboard.press('Escape');
 }
 
@@ -155,6 +163,8 @@ it('shows every page without a flaw', { timeout: 3_600_000 }, async ({ signal })
   await tour.visitAll('dead-host');
   await lab.failBackup();
   await page.getByRole('button', { name: /tasks? failed/ }).waitFor();
-  await visitFrame(page, tour, 'dead-host');
+  await tour.open('/backups');
+  await tour.inspect('failed-backup', '/backups');
+  await visitFrame(page, tour, 'failed-backup');
   expect([...tour.problems, ...lab.daemonExits]).toEqual([]);
 });

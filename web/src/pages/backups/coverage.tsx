@@ -17,7 +17,7 @@ const rank = ({ backups, power }: VmReply): number =>
 const columns: readonly Column<VmReply>[] = [
   { header: 'VM', cell: ({ name }) => <a href={path`/vms/${name}/backups`}>{name}</a> },
   { header: 'Last good backup', cell: (vm) => <LastBackup vm={vm} /> },
-  { header: 'Last tested backup', cell: (vm) => <LastTested vm={vm} /> },
+  { header: 'Last tested backup', secondary: true, cell: (vm) => <LastTested vm={vm} /> },
 ];
 
 /** `plans`: the names of the jobs and schedules that are not paused, each with its VM. */

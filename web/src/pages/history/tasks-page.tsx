@@ -1,5 +1,6 @@
 // The long operations of all hosts, with their progress.
 
+import './history.css';
 import { ListChecks } from 'lucide-preact';
 import { useState } from 'preact/hooks';
 import type { TaskReply } from '../../../../src/schema/tasks.ts';
@@ -28,7 +29,16 @@ const columns: readonly Column<TaskReply>[] = [
       </>
     ),
   },
-  { header: 'State', width: '18%', cell: (task) => <TaskState task={task} /> },
+  {
+    header: 'State',
+    width: '22%',
+    cell: (task) => (
+      <div class="task-state">
+        <TaskState task={task} />
+        <CancelTask task={task} />
+      </div>
+    ),
+  },
   { header: 'Host', secondary: true, cell: ({ host }) => host },
   { header: 'User', secondary: true, cell: ({ user }) => user ?? '–' },
   {
@@ -41,11 +51,6 @@ const columns: readonly Column<TaskReply>[] = [
     secondary: true,
     cell: ({ startedAt, endedAt }) =>
       endedAt === null ? '–' : <span class="nowrap">{formatDuration(endedAt - startedAt)}</span>,
-  },
-  {
-    header: 'Actions',
-    align: 'end',
-    cell: (task) => <CancelTask task={task} />,
   },
 ];
 

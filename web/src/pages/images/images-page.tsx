@@ -120,7 +120,11 @@ export function ImagesPage() {
         columns={columns}
         rows={images}
         rowKey={({ id }) => id}
-        empty={<EmptyState icon={Disc3} title="No images yet" />}
+        empty={
+          <EmptyState icon={Disc3} title="No images yet">
+            Add a cloud image or an installer, and create VMs from it.
+          </EmptyState>
+        }
       />
     </Page>
   );

@@ -37,7 +37,11 @@ function AddressDialog({ now }: { now: ClusterAddressReply }) {
 
 function AddressFacts({ address, url, holder, hosts }: ClusterAddressReply) {
   if (address === null)
-    return <p class="muted">With a cluster address, this page carries on when its host fails.</p>;
+    return (
+      <p class="muted">
+        None is set. With a cluster address, this page carries on when its host fails.
+      </p>
+    );
   const ready = hosts.filter(({ name, problem }) => problem === null && name !== holder);
   return (
     <Facts

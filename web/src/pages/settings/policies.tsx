@@ -121,7 +121,7 @@ function Actions({ policy }: { policy: PolicyReply }) {
 const columns: readonly Column<PolicyReply>[] = [
   { header: 'Name', cell: ({ name }) => <strong>{name}</strong> },
   { header: 'Tolerates', cell: (policy) => plural(policy.failuresToTolerate, 'failure') },
-  { header: 'Replicas', cell: (policy) => policy.replicas },
+  { header: 'Replicas', secondary: true, cell: (policy) => policy.replicas },
   { header: 'Hosts needed', secondary: true, cell: (policy) => policy.hostsNeeded },
   { header: 'Stripes', secondary: true, cell: (policy) => policy.stripes },
   { header: 'Devices', secondary: true, cell: (policy) => classes[policy.deviceClass ?? ''] },

@@ -112,6 +112,10 @@ export function Objects() {
   const firstDisk = found.find(({ kind }) => kind === 'disk');
   return (
     <>
+      <p class="muted">
+        Each disk is an object with replicas on several hosts. A VM's namespace is a small object
+        that holds its definition.
+      </p>
       <div class="row object-filters">
         <input
           type="search"

@@ -61,6 +61,13 @@ function JobName({ job }: { job: Job }) {
 
 function JobState({ job: { state, vms, lastRun } }: { job: Job }) {
   const left = vms.filter((one) => one.state === 'waiting' || one.state === 'running').length;
+  const failed = vms.filter(({ error }) => error !== null);
+  // A run stays open while it waits to try its failed VMs again.
+  if (failed.length > 0 && state !== 'paused') {
+    const count = `${failed.length} of ${vms.length} failed`;
+    const rest = state === 'running' ? ', and the run goes on' : '';
+    return planState('failed', `${count}${rest}. ${failed[0]?.vmName}: ${failed[0]?.error}`);
+  }
   const note =
     state === 'running' ? `${left} of ${vms.length} to go` : lastRun && summaryText(lastRun);
   return planState(state, note);
@@ -126,7 +133,7 @@ export function Jobs({ jobs }: { jobs: readonly Job[] }) {
           <button type="button" class="backup-link" onClick={() => show(job.name)}>
             {job.vms.length} {job.vms.length === 1 ? 'VM' : 'VMs'}
           </button>
-          <p class="muted">
+          <p class="muted secondary">
             {selectionText(job)}
             {job.exclude.length > 0 && `, except ${job.exclude.length}`}
           </p>
