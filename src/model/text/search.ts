@@ -1,5 +1,7 @@
 // Finds VMs, hosts and pages by what a user types. The API and the web UI's search share these rules.
 
+import { addressesOf } from './vm-words.ts';
+
 /** `name` also stands for tags and titles. */
 export type TermKind = 'name' | 'id' | 'ip' | 'mac';
 
@@ -33,9 +35,7 @@ interface SearchedVm {
 
 /** The name comes first. The addresses are those that the guest agent reports and those that cloud-init sets. */
 export function vmTerms({ id, name, addresses, spec }: SearchedVm): Term[] {
-  const assigned = Object.values(spec.cloudInit?.ip ?? {}).flatMap((ip) =>
-    ip === 'dhcp' ? [] : [ip.address.replace(/\/.*/, '')],
-  );
+  const assigned = addressesOf({ spec });
   return [
     term('name', name),
     ...(spec.tags ?? []).map((tag) => term('name', tag)),

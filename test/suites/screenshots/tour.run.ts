@@ -116,6 +116,9 @@ async function logIn(page: Page, user: string): Promise<void> {
 
 /** The search, the menu of a phone and the current tasks. */
 async function visitFrame(page: Page, tour: Tour, state: string): Promise<void> {
+  // Faster than the search loads.
+  await page.keyboard.type('/shop-search\n');
+  await page.getByRole('heading', { name: 'shop-search', level: 1 }).waitFor();
   await tour.open('/events');
   const isMenuWhole =
     'document.querySelector("nav").scrollHeight <= document.querySelector("nav").clientHeight';

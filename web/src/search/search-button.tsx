@@ -38,8 +38,9 @@ export function SearchButton() {
 
   useEffect(() => {
     function onKey(event: KeyboardEvent): void {
+      const character = event.key === 'Enter' ? '\n' : event.key;
       if (isShortcut(event)) void open();
-      else if (typed.current !== null && event.key.length === 1) typed.current += event.key;
+      else if (typed.current !== null && character.length === 1) typed.current += character;
       else return;
       event.preventDefault();
     }

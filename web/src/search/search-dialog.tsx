@@ -62,10 +62,11 @@ export function SearchDialog(props: { takeTyped: () => string; onClose: () => vo
   const element = useRef<HTMLDialogElement>(null);
   const id = useId();
   const { route } = useLocation();
-  const [text, setText] = useState(props.takeTyped);
+  const [typed] = useState(props.takeTyped);
+  const [text, setText] = useState(typed.replaceAll('\n', ''));
   const [chosen, setChosen] = useState(0);
   /** Enter was pressed before the VMs had arrived. */
-  const [isEntered, setEntered] = useState(false);
+  const [isEntered, setEntered] = useState(typed.endsWith('\n'));
   const { found, status, isLoading } = useResults(text);
   const active = Math.min(chosen, found.length - 1);
   const close = () => element.current?.close();

@@ -95,7 +95,7 @@ function Parts({ scale }: { scale: Scale }) {
               </span>
               {part.note !== null && (
                 <small class="muted">
-                  <Sentence text={part.note} />
+                  At the time: <Sentence text={part.note} />
                 </small>
               )}
             </li>
