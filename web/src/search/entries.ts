@@ -31,8 +31,8 @@ export function vmEntries(vms: readonly VmReply[]): Entry[] {
 }
 
 /** Without scheme and port. */
-function addressTerms({ addresses }: HostReply & { addresses?: object }): Term[] {
-  return Object.values(addresses ?? {}).flatMap((address: string | null) =>
+function addressTerms({ addresses }: HostReply): Term[] {
+  return Object.values(addresses ?? {}).flatMap((address) =>
     address === null ? [] : term('ip', address.replace(/^https:\/\/|:\d+\/?$|[[\]]/g, '')),
   );
 }
