@@ -50,7 +50,7 @@ function Filters({
   });
   const hosts = ['', ...(cluster.value?.hosts.map(({ name }) => name) ?? []), filter.host];
   return (
-    <div class="grid" style={{ '--column': '160px' }}>
+    <div class="grid" style={{ '--column': '210px' }}>
       <SelectField
         label="Type"
         value={filter.type}
