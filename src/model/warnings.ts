@@ -63,6 +63,8 @@ export interface Warning {
   readonly code: WarningCode;
   /** What is wrong, and with which host, device or VM. */
   readonly text: string;
+  /** The first sentence of `text`, and the others; absent if it has only one. */
+  readonly parts?: { readonly title: string; readonly details: readonly string[] };
   /** What to do, with the commands of `actions` in backticks. */
   readonly fix: string;
   readonly actions: readonly Action[];
@@ -71,12 +73,22 @@ export interface Warning {
   readonly causes: readonly Subject[];
 }
 
+/** `text` is one sentence or several, each without its full stop. */
 export function warning(
   code: WarningCode,
-  text: string,
+  text: string | readonly string[],
   fix: Hint | string,
   ...subjects: Subject[]
 ): Warning {
   const { hint, actions } = advise`${fix}`;
-  return { code, text, fix: hint, actions, subjects, causes: [] };
+  const [title = '', ...details] = [text].flat();
+  return {
+    code,
+    text: [title, ...details].join('. '),
+    ...(details.length > 0 && { parts: { title, details } }),
+    fix: hint,
+    actions,
+    subjects,
+    causes: [],
+  };
 }

@@ -66,7 +66,7 @@ function problemText(io: Io, problem: ProblemReply, hasDetails: boolean): string
   const body = problemLines(problem)
     .map((line) => `  ${inline(line)}\n`)
     .join('');
-  const folded = warnings.filter(({ text }) => text !== title);
+  const folded = warnings.filter(({ text, parts }) => (parts?.title ?? text) !== title);
   const details = hasDetails ? warningsText(io, folded).replace(/^(?=.)/gm, '    ') : '';
   return head + body + details;
 }

@@ -8,6 +8,7 @@ import { namesText } from '../../model/text/names-text.ts';
 import type { WarningCode } from '../../model/warnings.ts';
 import type { ProblemReply, WarningReply } from '../../schema/cluster/cluster.ts';
 import { abridged } from '../warnings/vms.ts';
+import { sentence } from '../why/finding.ts';
 import {
   type Account,
   type Cause,
@@ -110,9 +111,10 @@ function problemOf(
   };
 }
 
-function ofWarning({ code, text, fix, actions = [], subjects = [] }: WarningReply): Account {
+function ofWarning({ code, text, parts, fix, actions = [], subjects = [] }: WarningReply): Account {
   const of = code in ofSeveralVms ? [] : subjects.slice(0, 1).map(({ name }) => name);
-  return { code, of, title: text, fix: { hint: fix, actions }, subjects };
+  const effects = parts?.details.map(sentence) ?? [];
+  return { code, of, title: parts?.title ?? text, effects, fix: { hint: fix, actions }, subjects };
 }
 
 /** The first warning is the worst, and stands for the others. */
@@ -125,12 +127,13 @@ function ofAlike(alike: readonly WarningReply[]): Account {
     state === undefined
       ? {
           effects: [
+            ...(first.effects ?? []),
             `There are ${alike.length} warnings of this kind${names.length > 1 ? `, for ${namesText(names, maxNamed)}` : ''}.`,
           ],
         }
       : {
           title: `${alike.length} VMs ${state}: ${namesText(names, maxNamed)}`,
-          effects: [`${first.title}.`],
+          effects: [sentence(first.title)],
         };
   return { ...first, ...told, of: [], subjects: subjects.slice(0, maxNamed) };
 }
@@ -146,6 +149,7 @@ function causeAt(now: Situation, root: WarningReply): Cause[] {
     return {
       ...own,
       effects: [
+        ...(own.effects ?? []),
         ...stoppedVms(now, warnings).effects,
         ...(cutOff > 0 ? [`The service checks of ${cutOff} of these VMs fail.`] : []),
       ],

@@ -39,7 +39,9 @@ function ofJobFailures({ name, vms }: BackupJobReply, isMember: boolean): Warnin
   const [first] = failed;
   if (first === undefined) return [];
   const isOne = failed.length === 1;
-  const text = `Backup job ${name} failed for ${vmsText(failed)}${isOne ? '' : `. VM ${first.vmName}`}: ${first.error}`;
+  const text = isOne
+    ? `Backup job ${name} failed for ${vmsText(failed)}: ${first.error}`
+    : [`Backup job ${name} failed for ${vmsText(failed)}`, `VM ${first.vmName}: ${first.error}`];
   const run =
     isOne || isMember
       ? action('POST /v1/vms/:vm/backup-jobs/:job/run', { vm: first.vmName, job: name })

@@ -21,7 +21,7 @@ export function detourWarnings(
     const why = action('GET /v1/hosts/:host/why', { host: host.name });
     const fix = advise`Check its storage cable, its switch port and their MTU. Its VMs are migrated away; ${why} has more.`;
     const stays = staysOn(host.name);
-    const text = `${host.name}: ${detourText(host)}${stays.text}`;
+    const text = [`${host.name}: ${detourText(host)}`, ...stays.sentences];
     return warning('storage-detour', text, fix, hostSubject(host.name), ...stays.subjects);
   });
   const others = hosts

@@ -26,7 +26,10 @@ export function spaceWarnings(host: string, device: DeviceView): Warning[] {
   const { fill, forecast, usage } = device;
   if (fill === 'ok' && !isFullSoon(forecast)) return [];
   const parts = usage === null ? [] : partsOf(usage);
-  const text = `Device ${device.name} of ${host} ${stateText(device)}${causeText(device, parts)}`;
+  const text = [
+    `Device ${device.name} of ${host} ${stateText(device)}`,
+    ...causeText(device, parts),
+  ];
   const subjects = parts.flatMap(({ subject }) => subject ?? []);
   const code = fill === 'ok' ? 'device-filling' : 'device-full';
   return [warning(code, text, fixOf(host, device), ...subjects)];
@@ -43,15 +46,15 @@ function stateText({ fill, freeBytes, forecast, usage }: DeviceView): string {
   return forecast?.fullInMs === null ? `${free}, and not filling up` : free;
 }
 
-function causeText({ forecast, usage }: DeviceView, parts: readonly Part[]): string {
-  if (usage === null || parts.length === 0) return '';
+function causeText({ forecast, usage }: DeviceView, parts: readonly Part[]): string[] {
+  if (usage === null || parts.length === 0) return [];
   const isGrowth = usage.rankedBy === 'growth';
   const amountText = (amount: number) =>
     isGrowth ? rateText(amount, forecast?.fullInMs ?? null) : roundSize(amount);
   const named = parts.map(({ label, amount }) => `${label} (${amountText(amount)})`);
   const last = named.pop();
   const list = named.length === 0 ? last : `${named.join(', ')} and ${last}`;
-  return `. ${isGrowth ? 'The growth comes from' : 'The space is taken by'} ${list}`;
+  return [`${isGrowth ? 'The growth comes from' : 'The space is taken by'} ${list}`];
 }
 
 function amountOf({ rankedBy }: SpaceUsage, user: SpaceUsage['replicas']): number {

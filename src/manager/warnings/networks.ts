@@ -72,15 +72,16 @@ function everywhere(fault: NetworkFault, hosts: readonly HostId[]): Warning {
 
 function ofHost({ host, fault }: HostFault, count: number, stays: Stays): Warning {
   const effect = count === 0 ? '' : `, which cuts off ${counted(count, 'VM')}`;
+  const none =
+    count === 0 ? [`No VM is cut off now, because none with this network runs on ${host}`] : [];
   const rest = count > vmsExplained ? ' `holdfast vm why` explains each of its VMs.' : '';
-  const text = `${capitalised(faultText(fault, host))}${effect}${stays.text}`;
+  const text = [`${capitalised(faultText(fault, host))}${effect}`, ...none, ...stays.sentences];
   const fix = `${faultRemedy(fault, host)}.${rest}`;
   return warning('network-faulty', text, fix, hostSubject(host), ...stays.subjects);
 }
 
-/** `text` continues the text of a warning with further sentences. */
 export interface Stays {
-  readonly text: string;
+  readonly sentences: readonly string[];
   readonly subjects: readonly Subject[];
 }
 
@@ -89,15 +90,16 @@ export function staysOf(
   vms: readonly VmInfo[],
   migrations: Pick<HaMigrations, 'networkStay'>,
 ): Stays {
-  let text = '';
+  const sentences: string[] = [];
   const subjects: Subject[] = [];
   for (const vm of vms.slice(0, vmsExplained)) {
     const stay = migrations.networkStay(vm.id);
     if (stay === null) continue;
     const yet = stay.cause === 'delay' || stay.cause === 'busy' ? ' yet' : '';
-    text += `. VM ${vm.name} is not migrated${yet}: ${stay.text}`;
-    if (stay.task !== undefined) text += `; \`holdfast task cancel ${stay.task}\` ends that`;
+    const cancel =
+      stay.task === undefined ? '' : `; \`holdfast task cancel ${stay.task}\` ends that`;
+    sentences.push(`VM ${vm.name} is not migrated${yet}: ${stay.text}${cancel}`);
     subjects.push(vmSubject(vm), ...(stay.cause === 'refused' ? [anyVm] : []));
   }
-  return { text, subjects };
+  return { sentences, subjects };
 }

@@ -180,6 +180,10 @@ export const HostInfoSchema = closed({
 const Warning = closed({
   code: text('The kind of warning. Scripts should branch on this; later releases add codes.'),
   text: text('What is wrong. The wording may change between releases.'),
+  parts: optional(
+    closed({ title: text('The first sentence.'), details: texts('The others.') }),
+    'The sentences of `text`, if it has several.',
+  ),
   fix: text('What to do, with the command.'),
   actions: optional(Type.Array(ActionSchema), 'The requests that `fix` suggests.'),
   subjects,

@@ -24,7 +24,7 @@ function Problem({ problem }: { problem: ProblemReply }) {
   const { severity, title, since, forMs, effects, risk, fix, actions } = problem;
   const isCritical = severity === 'critical';
   const Icon = isCritical ? CircleAlert : TriangleAlert;
-  const folded = problem.warnings.filter(({ text }) => text !== title);
+  const folded = problem.warnings.filter(({ text, parts }) => (parts?.title ?? text) !== title);
   const page = pageOf(problem);
   return (
     <li class={isCritical ? 'tone-danger' : 'tone-warning'}>
