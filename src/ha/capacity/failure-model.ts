@@ -165,14 +165,14 @@ export function isBroken({ hosts, spare }: Quorum, failed: ReadonlySet<HostId>):
 }
 
 export function lostQuorumText({ disk, of, hosts }: Quorum, failed: ReadonlySet<HostId>): string {
-  const object = disk ?? 'its namespace object';
+  const object = disk ?? 'its definition';
   const where = hosts
     .filter((host) => failed.has(host))
     .sort()
     .join(', ');
   return of === 'replicas'
-    ? `${object} would lose all its in-sync replicas (${where})`
-    : `${object} would lose the majority of its voters (${where})`;
+    ? `${object} would lose all its up-to-date copies (${where})`
+    : `${object} needs a majority of its hosts, and would lose ${where}`;
 }
 
 function causeOf(vm: SnapshotVm, refusal: Refusal, targets: readonly Target[]): LossCause {

@@ -1,5 +1,6 @@
 // Warnings about backup schedules and jobs whose last run has failed, or whose next run is overdue.
 
+import { isRepositoryName } from '../../model/backup/named-repository.ts';
 import { utcText } from '../../model/calendar/local-time.ts';
 import { action, advise } from '../../model/facts/action.ts';
 import { type Subject, vmSubject } from '../../model/facts/subject.ts';
@@ -34,7 +35,7 @@ function subjectsOf(job: string, vms: BackupJobReply['vms']): Subject[] {
   return [{ kind: 'backupJob', name: job }, ...named];
 }
 
-function ofJobFailures({ name, vms }: BackupJobReply, isMember: boolean): Warning[] {
+function ofJobFailures({ name, repository, vms }: BackupJobReply, isMember: boolean): Warning[] {
   const failed = vms.filter(({ error }) => error !== null);
   const [first] = failed;
   if (first === undefined) return [];
@@ -46,11 +47,15 @@ function ofJobFailures({ name, vms }: BackupJobReply, isMember: boolean): Warnin
     isOne || isMember
       ? action('POST /v1/vms/:vm/backup-jobs/:job/run', { vm: first.vmName, job: name })
       : action('POST /v1/backup-jobs/:job/run', { job: name });
+  const check =
+    isMember || !isRepositoryName(repository)
+      ? ''
+      : advise` ${action('POST /v1/backup-repositories/:repository/check', { repository })} tries the repository from every host.`;
   return [
     warning(
       'backup-failed',
       text,
-      advise`Remove the cause, then ${run}.`,
+      advise`Remove that cause, then run the job again: ${run}.${check}`,
       ...subjectsOf(name, failed),
     ),
   ];

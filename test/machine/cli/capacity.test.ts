@@ -28,7 +28,7 @@ it('shows what failures would cost, guards the reserve and balances', async () =
   });
   expect(await run('cluster what-if host-1 --check')).toMatchObject({ status: 0 });
   expect((await run('cluster what-if host-2 host-3')).out).toMatch(
-    /db +host-1 +storage +disk0 would lose the majority of its voters \(host-2, host-3\)/,
+    /db +host-1 +storage +disk0 needs a majority of its hosts, and would lose host-2, host-3/,
   );
   expect((await run('cluster what-if --site north')).err).toContain('The sites are east, west.');
   expect((await run('cluster what-if host-9')).err).toContain('There is no host host-9');

@@ -59,7 +59,7 @@ it('finds both replicas at one site, exports the case, and cures it', async () =
   const file = join(api.folder, 'east.yaml');
   const { status, out } = await api.run(`cluster rehearse site:east --check --export ${file}`);
   expect(out).toContain(
-    'db would stay down after site:east: disk0 would lose all its in-sync replicas',
+    'db would stay down after site:east: disk0 would lose all its up-to-date copies',
   );
   expect(status).toBe(1);
   expect(readFileSync(file, 'utf8')).toContain('disk0: [host-2, host-3, host-1]');

@@ -32,14 +32,6 @@ async function pageOn(cluster: Page['cluster'], page: string) {
   return { ...api, ...examplesOf(page, runnerOf(api)) };
 }
 
-/** Without the lines of progress, which a terminal erases, and whose number depends on the machine's speed. */
-function withoutProgress(api: Parameters<typeof runnerOf>[0]): Runner {
-  return async (args) => {
-    const { status, printed } = await runnerOf(api)(args);
-    return { status, printed: printed.replace(/^.* \.\.\.( .*)?\n/gm, '') };
-  };
-}
-
 it('getting-started.md', async () => {
   const { next, rest, crash, cluster } = await pageOn(kvmCluster(), 'getting-started.md');
   await next('host list');
@@ -73,7 +65,7 @@ it('operating/maintenance.md', async () => {
   const { next, prepare, crash } = page;
   await runVm(page, 'web', 'h1', '--storage-hosts h1,h2,h3');
   await runVm(page, 'db', 'h2', '--storage-hosts h1,h2,h3');
-  await next('host maintenance on', { on: withoutProgress(page) });
+  await next('host maintenance on');
   await next('host maintenance status');
   await prepare('host maintenance off h1');
   await crash('h3');
@@ -113,7 +105,7 @@ it('operating/drills.md', async () => {
   });
   await runVm(page, 'web', 'h2');
   await runVm(page, 'db', 'h2');
-  await page.next('drill host', { on: withoutProgress(page) });
+  await page.next('drill host');
 });
 
 it('operating/faulty-links.md', async () => {

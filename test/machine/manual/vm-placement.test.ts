@@ -4,8 +4,7 @@ import { it } from 'vitest';
 import { virtualSoftware } from '../../../src/simulator/world/software.ts';
 import { examplesOf } from '../../support/manual-examples.ts';
 import { served } from '../cli/served-cluster.ts';
-import { manualCluster, runnerOf } from './manual.ts';
-import { manualAtTerminal } from './terminal.ts';
+import { manual, manualCluster, runnerOf } from './manual.ts';
 import { addDebian } from './uploads.ts';
 
 async function runVms(prepare: (line: string) => Promise<string>, host: string, names: string[]) {
@@ -16,8 +15,7 @@ async function runVms(prepare: (line: string) => Promise<string>, host: string, 
 }
 
 it('operating/networking.md', async () => {
-  const { cluster, manager, prepare, next, rest } =
-    await manualAtTerminal('operating/networking.md');
+  const { cluster, manager, prepare, next, rest } = await manual('operating/networking.md');
   await addDebian({ cluster, manager });
   await next('vm create web');
   await prepare('vm start web --on h2');
@@ -29,7 +27,7 @@ it('operating/networking.md', async () => {
 });
 
 it('operating/service-checks.md', async () => {
-  const { cluster, prepare, next } = await manualAtTerminal('operating/service-checks.md');
+  const { cluster, prepare, next } = await manual('operating/service-checks.md');
   for (const name of ['db', 'web'])
     await prepare(`vm create ${name} --memory 2G --disk 20G --nic bridge=br0`);
   await next('vm set db');
@@ -41,7 +39,7 @@ it('operating/service-checks.md', async () => {
 });
 
 it('operating/rules.md', async () => {
-  const { cluster, prepare, next } = await manualAtTerminal('operating/rules.md');
+  const { cluster, prepare, next } = await manual('operating/rules.md');
   await runVms(prepare, 'h1', ['db1', 'db2']);
   await next('vm set db1');
   await next('vm set db2');
@@ -50,7 +48,7 @@ it('operating/rules.md', async () => {
 });
 
 it('operating/migration.md', async () => {
-  const { prepare, rest } = await manualAtTerminal('operating/migration.md');
+  const { prepare, rest } = await manual('operating/migration.md');
   await runVms(prepare, 'h1', ['web']);
   await rest();
 });

@@ -7,7 +7,7 @@ import { it } from 'vitest';
 import { MiB } from '../../support/cluster.ts';
 import { VmwareFolder } from '../../support/import/vmware-folder.ts';
 import { testFolder } from '../cli/run-cli.ts';
-import { manualAtTerminal } from './terminal.ts';
+import { manual } from './manual.ts';
 import { acceptUploads } from './uploads.ts';
 
 const small = '--memory 2G --disk 20G --nic bridge=br0';
@@ -21,7 +21,7 @@ function emptyImage(path: string, size: string): string {
 it('operating/images.md', async () => {
   const name = 'debian-13-generic-amd64.qcow2';
   const paths = { [name]: emptyImage(join(testFolder(), name), '3G') };
-  const page = await manualAtTerminal('operating/images.md', { paths });
+  const page = await manual('operating/images.md', { paths });
   acceptUploads(page);
   await page.rest();
   await page.prepare('disk set-policy image:debian-13/disk0 single');
@@ -44,7 +44,7 @@ it('operating/import.md', async () => {
   writeFileSync(join(definitions, '100.conf'), proxmoxVm);
   emptyImage(join(nas, 'images/100/vm-100-disk-0.qcow2'), '1G');
   const paths = { '/etc/pve/qemu-server': definitions, '/mnt/nas': nas };
-  const page = await manualAtTerminal('operating/import.md', { paths });
+  const page = await manual('operating/import.md', { paths });
   acceptUploads(page);
   await page.rest();
 });
@@ -60,7 +60,7 @@ it('operating/vmware.md', async () => {
     'ethernet0.generatedAddress': '00:50:56:80:00:07',
   };
   web.attach('web.vmdk');
-  const page = await manualAtTerminal('operating/vmware.md', {
+  const page = await manual('operating/vmware.md', {
     paths: { '/mnt/datastore': datastore },
   });
   acceptUploads(page);
@@ -68,19 +68,19 @@ it('operating/vmware.md', async () => {
 });
 
 it('operating/other-tools.md', async () => {
-  const { prepare, rest } = await manualAtTerminal('operating/other-tools.md');
+  const { prepare, rest } = await manual('operating/other-tools.md');
   await prepare('vm create debian --memory 2G --disk 1G --nic bridge=br0 --ip dhcp --template');
   await rest();
 });
 
 it('operating/command-line.md', async () => {
-  const { prepare, rest } = await manualAtTerminal('operating/command-line.md');
+  const { prepare, rest } = await manual('operating/command-line.md');
   for (const name of ['db', 'web1', 'web2']) await prepare(`vm create ${name} ${small}`);
   await rest();
 });
 
 it('operating/api.md', async () => {
-  const { prepare, rest } = await manualAtTerminal('operating/api.md');
+  const { prepare, rest } = await manual('operating/api.md');
   await prepare(`vm create web ${small}`);
   await prepare('vm start web --on h1');
   await prepare('vm migrate web --to h2');

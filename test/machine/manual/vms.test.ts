@@ -8,7 +8,7 @@ import { GuestHandle } from '../../../src/simulator/world/guest/guest-handle.ts'
 import type { Machine } from '../../support/cluster.ts';
 import { docsFolder } from '../../support/manual-examples.ts';
 import { testFolder } from '../cli/run-cli.ts';
-import { manualAtTerminal } from './terminal.ts';
+import { manual } from './manual.ts';
 import { addDebian } from './uploads.ts';
 
 const small = '--memory 2G --disk 20G --nic bridge=br0';
@@ -20,7 +20,7 @@ function offer({ virtual }: Machine, more: object): void {
 it('operating/vms.md', async () => {
   const key = join(testFolder(), 'key.pub');
   writeFileSync(key, `ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI${'A'.repeat(43)} alice\n`);
-  const page = await manualAtTerminal('operating/vms.md', {
+  const page = await manual('operating/vms.md', {
     paths: { '~/.ssh/id_ed25519.pub': key },
   });
   await addDebian(page);
@@ -28,7 +28,7 @@ it('operating/vms.md', async () => {
 });
 
 it('operating/clones.md', async () => {
-  const { prepare, rest } = await manualAtTerminal('operating/clones.md');
+  const { prepare, rest } = await manual('operating/clones.md');
   await prepare('vm create web --memory 2G --disk size=1G --nic bridge=br0');
   await prepare('vm start web');
   await rest();
@@ -38,7 +38,7 @@ it('operating/apply.md', async () => {
   const folder = join(testFolder(), 'vms/');
   const text = readFileSync(join(docsFolder, 'operating/apply.md'), 'utf8');
   const web = /```yaml\n(.*?)```/s.exec(text)?.[1] ?? '';
-  const page = await manualAtTerminal('operating/apply.md', { paths: { 'vms/': folder } });
+  const page = await manual('operating/apply.md', { paths: { 'vms/': folder } });
   await addDebian(page);
   mkdirSync(folder);
   writeFileSync(join(folder, 'web.yaml'), web.replace('4GiB', '2GiB'));
@@ -50,14 +50,14 @@ it('operating/apply.md', async () => {
 });
 
 it('operating/guest-hardware.md', async () => {
-  const { prepare, rest } = await manualAtTerminal('operating/guest-hardware.md');
+  const { prepare, rest } = await manual('operating/guest-hardware.md');
   await prepare('vm create db --memory 8G --cpus 4 --disk 100G');
   await prepare('vm start db');
   await rest();
 });
 
 it('operating/processors.md', async () => {
-  const { cluster, prepare, next } = await manualAtTerminal('operating/processors.md');
+  const { cluster, prepare, next } = await manual('operating/processors.md');
   const flags = ['ssbd', 'md-clear'];
   const intel = (...models: string[]) => ({
     accelerator: 'kvm',
@@ -74,7 +74,7 @@ it('operating/processors.md', async () => {
 });
 
 it('operating/firmware.md', async () => {
-  const page = await manualAtTerminal('operating/firmware.md');
+  const page = await manual('operating/firmware.md');
   for (const machine of page.cluster.machines)
     offer(machine, { firmwares: ['uefi', 'uefi-secure-boot'], hasTpm: true });
   await addDebian(page);
@@ -84,7 +84,7 @@ it('operating/firmware.md', async () => {
 
 it('operating/console.md', async () => {
   const paths = { 'web.png': join(testFolder(), 'display.png') };
-  const { manager, prepare, rest } = await manualAtTerminal('operating/console.md', { paths });
+  const { manager, prepare, rest } = await manual('operating/console.md', { paths });
   await prepare(`vm create web ${small}`);
   const png = Buffer.alloc(24);
   png.writeUInt32BE(1280, 16);
@@ -115,7 +115,7 @@ it('operating/console.md', async () => {
 });
 
 it('operating/guest-agent.md', async () => {
-  const { prepare, rest } = await manualAtTerminal('operating/guest-agent.md');
+  const { prepare, rest } = await manual('operating/guest-agent.md');
   await prepare(`vm create web ${small}`);
   await prepare('vm start web');
   const stream = (text: string) => ({ base64: btoa(text), isTruncated: false });
@@ -133,7 +133,7 @@ it('operating/guest-agent.md', async () => {
 });
 
 it('operating/snapshots.md', async () => {
-  const { prepare, rest } = await manualAtTerminal('operating/snapshots.md');
+  const { prepare, rest } = await manual('operating/snapshots.md');
   await prepare('vm create db --memory 64M --disk 64M');
   await prepare('vm start db --on h1');
   await rest();

@@ -76,6 +76,7 @@ const pages: Readonly<Record<string, readonly ActionRoute[]>> = {
     'GET /v1/backup-jobs',
     'GET /v1/backup-repositories',
     'PATCH /v1/backup-repositories/:repository',
+    'POST /v1/backup-repositories/:repository/check',
   ],
   '/failovers/migrations': ['GET /v1/migrations'],
   '/events?vm=:vm': ['GET /v1/history'],
