@@ -74,7 +74,8 @@ async function withAccess(cluster = manualCluster()) {
 it('operating/remote-access.md', async () => {
   const { examples, file } = await withAccess();
   const { prepare, rest } = examples('operating/remote-access.md', {
- 'root on': `${userInfo().username} on`});
+    'root on': `${userInfo().username} on`,
+  });
   await prepare(`user create alice --role admin --password-file ${file('password', password)}`);
   await rest();
 });
@@ -117,9 +118,12 @@ it('operating/second-factor.md', async () => {
 
 it('operating/security.md', async () => {
   // Simulated hosts have no certificates.
-  const certificateFingerprint = new X509Certificate((await hostCredentials()).chain).fingerprint256;
+  const certificateFingerprint = new X509Certificate((await hostCredentials()).chain)
+    .fingerprint256;
   const rotateCertificate = async (host) => ({ host, certificateFingerprint, oldRevoked: true });
-  const api = await served(manualCluster(), { hostCommands: { ...hostCommands, rotateCertificate } });
+  const api = await served(manualCluster(), {
+    hostCommands: { ...hostCommands, rotateCertificate },
+  });
   await examplesOf('operating/security.md', runnerOf(api)).rest();
 });
 
