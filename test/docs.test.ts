@@ -1,8 +1,10 @@
-// Keeps the manual in step with the repository: links, anchors and file paths in its pages must exist.
+// Keeps the manual in step with the repository: links, anchors and file paths in its pages must exist, and tests must
+// run its examples.
 
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, test } from 'vitest';
+import { examplesIn } from './support/manual-examples.ts';
 
 const root = join(import.meta.dirname, '..');
 const read = (page: string) => readFileSync(join(root, page), 'utf8');
@@ -87,4 +89,30 @@ test('every page is linked from another', () => {
       .filter((file) => file !== page),
   );
   expect(pages.filter((page) => page !== 'README.md' && !linked.includes(page))).toEqual([]);
+});
+
+describe("the manual's examples", () => {
+  const manual = pages.filter((page) => page.startsWith('docs/'));
+  const hasExample = (page: string) => examplesIn(read(page).split('\n')).length > 0;
+
+  test('are on every task page', () => {
+    const taskPages = manual.filter((page) => /^docs\/(operating\/|getting-started)/.test(page));
+    expect(taskPages).toContain('docs/getting-started.md');
+    expect(taskPages.filter((page) => !hasExample(page))).toEqual([]);
+  });
+
+  test('are all run by tests', () => {
+    const named = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8' })
+      .filter((file) => file.endsWith('.test.ts') && file !== 'docs.test.ts')
+      .map((file) => ({ file, text: read(join('test', file)) }))
+      .filter(({ file, text }) => file.startsWith('machine/manual/') || /\bexamplesOf\(/.test(text))
+      .flatMap(({ text }) => captures(text, /'([\w/-]+\.md)'/g))
+      .map((page) => join('docs', page));
+    expect(manual.filter((page) => hasExample(page) && !named.includes(page))).toEqual([]);
+  });
+
+  test('are all indented by four spaces, since no test would run others', () => {
+    const stray = (page: string) => read(page).match(/^(?! {4}\$) *\$ holdfast .*/gm) ?? [];
+    expect(manual.flatMap((page) => stray(page).map((line) => `${page}: ${line}`))).toEqual([]);
+  });
 });
