@@ -36,7 +36,7 @@ export function examplesIn(lines: readonly string[]): Example[] {
 }
 
 /** The words of each command of a pipeline. It knows quotes and comments, and nothing else of a shell. */
-export function pipelineOf(line: string): string[][] {
+function pipelineOf(line: string): string[][] {
   const commands: string[][] = [[]];
   for (const [word] of line.matchAll(/(?:'[^']*'|"[^"]*"|[^\s'"])+/g)) {
     if (word.startsWith('#')) break;
@@ -56,7 +56,7 @@ function filtered(lines: string[], [program, ...args]: string[]): string[] {
 }
 
 /** Without ids, times and durations, which an unrelated change may shift, and without the widths of columns. */
-export function stable(lines: readonly string[]): string[] {
+function stable(lines: readonly string[]): string[] {
   return lines.map((line) =>
     line
       .replace(/\b(?=[a-f]*\d)[0-9a-f]{8,}(-[0-9a-f]{4,})*\b|\b([0-9A-F]{2}:){7,}\w\w/g, 'ID')

@@ -59,7 +59,7 @@ export function vmOf({ vms }: Situation, { subjects = [] }: WarningReply): VmInf
   return subjects[0]?.kind === 'vm' ? vms.get(subjects[0].id ?? '') : undefined;
 }
 
-export function vmsWith(
+function vmsWith(
   now: Situation,
   warnings: readonly WarningReply[],
   code: WarningCode,
