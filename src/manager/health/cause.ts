@@ -13,6 +13,7 @@ export type Wait = ClusterReply['waiting'][number];
 export interface Situation {
   readonly answeredBy: string;
   readonly hosts: ClusterReply['hosts'];
+  readonly tolerance?: ClusterReply['tolerance'];
   /** All of them, without the abridgement of the status. */
   readonly warnings: readonly WarningReply[];
   /** By id. */
@@ -59,11 +60,7 @@ export function vmOf({ vms }: Situation, { subjects = [] }: WarningReply): VmInf
   return subjects[0]?.kind === 'vm' ? vms.get(subjects[0].id ?? '') : undefined;
 }
 
-function vmsWith(
-  now: Situation,
-  warnings: readonly WarningReply[],
-  code: WarningCode,
-): VmInfo[] {
+function vmsWith(now: Situation, warnings: readonly WarningReply[], code: WarningCode): VmInfo[] {
   return warnings.flatMap((one) => (one.code === code ? (vmOf(now, one) ?? []) : []));
 }
 

@@ -43,10 +43,9 @@ export class ClusterHealth {
 
   /** Names only VMs of `vms`, if the status does. */
   problemsOf(
-    status: Pick<ClusterReply, 'answeredBy' | 'hosts' | 'waiting' | 'warnings'>,
+    status: Pick<ClusterReply, 'answeredBy' | 'hosts' | 'waiting' | 'warnings' | 'tolerance'>,
     vms: readonly VmInfo[],
   ): ProblemReply[] {
-    if (status.warnings.length === 0) return [];
     const { storage, clock, timings } = this.#context;
     return problemsOf({
       ...status,

@@ -1,10 +1,12 @@
 // Groups the warnings of the status by their causes, so that one fault is one problem however many VMs it touches.
 // Each warning belongs to the first cause that explains it. The others are grouped by their code.
 
-import { type Subject } from '../../model/facts/subject.ts';
+import { action, advise } from '../../model/facts/action.ts';
+import { anyVm, type Subject } from '../../model/facts/subject.ts';
 import { append } from '../../model/primitives/multimap.ts';
 import { namedStorageOf } from '../../model/storage/backing.ts';
 import { namesText } from '../../model/text/names-text.ts';
+import { capitalised } from '../../model/text/state-words.ts';
 import type { WarningCode } from '../../model/warnings.ts';
 import type { ProblemReply, WarningReply } from '../../schema/cluster/cluster.ts';
 import { abridged } from '../warnings/vms.ts';
@@ -51,6 +53,37 @@ const ofSeveralVms: Readonly<Record<string, string>> = {
 /** More warnings of one code than this become one problem. */
 const maxAlike = 3;
 
+/** Each of these already says that a host failure is not tolerated, or why. */
+const intolerances: readonly WarningCode[] = [
+  'ha-disarmed',
+  'no-master',
+  'cluster-shutdown',
+  'host-maintenance',
+  'host-shutting-down',
+  'host-down',
+  'host-partitioned',
+  'store-failed',
+  'reserve-broken',
+  'vm-inaccessible',
+  'vm-degraded',
+  'vm-not-redundant',
+];
+
+/** A cluster that is too full for a failover has no fault, and so no warning. But its operator should know. */
+function lackOfFailover(now: Situation): ProblemReply[] {
+  const { tolerance, hosts, warnings } = now;
+  if (tolerance?.hostFailures !== 0 || tolerance.limit === null || hosts.length < 2) return [];
+  if (warnings.some((one) => hasCode(one, ...intolerances))) return [];
+  const account = {
+    code: 'no-failover',
+    title: 'The failure of one host would leave protected VMs down',
+    effects: [sentence(capitalised(tolerance.limit))],
+    fix: advise`${action('POST /v1/cluster/what-if')} lists these VMs, and what each lacks. Usually that is memory: add a host, or stop VMs.`,
+    subjects: [anyVm],
+  };
+  return [problemOf(now, account, [])];
+}
+
 /** The critical ones first. */
 export function problemsOf(now: Situation): ProblemReply[] {
   const causes = [
@@ -80,6 +113,7 @@ export function problemsOf(now: Situation): ProblemReply[] {
         ? problemOf(now, ofAlike(alike), alike)
         : alike.map((one) => problemOf(now, ofWarning(one), [one])),
     ),
+    ...lackOfFailover(now),
   ];
   const rank = ({ severity }: ProblemReply) => Number(severity !== 'critical');
   return problems.sort((a, b) => rank(a) - rank(b));

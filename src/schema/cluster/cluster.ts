@@ -192,7 +192,9 @@ const Warning = closed({
 
 const Problem = closed({
   key: text('Stays the same while the problem lasts, such as `host-down:h3`.'),
-  code: text('The kind of its cause, which is one of the codes of warnings.'),
+  code: text(
+    'The kind of its cause: the code of a warning, or `no-failover` if the cluster is only too full to survive the failure of a host.',
+  ),
   severity: field(
     Type.Enum(['critical', 'warning']),
     '`critical`: a VM is down or unusable, would not be restarted, or has lost data.',

@@ -64,6 +64,16 @@ it('tells of a dead host once, with the fate of each of its VMs', async () => {
   }
 });
 
+it('says when the cluster is too full for a failover, which is no warning', async () => {
+  const { cluster, run, status } = await running({ hosts: 3 }, []);
+  for (const n of [1, 2]) await run(`big${n}`, `host-${n}`, { memoryBytes: 5 * GiB });
+  await cluster.run(2000);
+  expect((await status()).problems).toEqual([]);
+  await run('big3', 'host-3', { memoryBytes: 5 * GiB });
+  await cluster.run(2000);
+  expect(await status()).toMatchObject({ warnings: [], problems: [{ code: 'no-failover' }] });
+});
+
 it('remembers the outage across a restart of the daemon, and not the outage before', async () => {
   const { cluster, run, problems } = await running({ hosts: 4 }, [0, 0, 0, 1]);
   const dying = cluster.machine('host-4');
