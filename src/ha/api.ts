@@ -46,6 +46,8 @@ export interface HaHostView {
   /** Milliseconds since its last heartbeat; null if never seen. */
   readonly silentForMs: number | null;
   readonly running: readonly RunningVm[];
+  /** Of a host that has failed: what it reported last. Only for people, since it may be out of date. */
+  readonly lastRunning?: readonly RunningVm[] | undefined;
   /** Undefined for a witness, a host that has not been seen, and a host of feature level 0. */
   readonly offer?: Offer | undefined;
   readonly cpus: number;

@@ -41,7 +41,8 @@ export const eventTypes = {
   'balancing.failed': 'A migration of automatic balancing was refused or failed.',
   'problem.began':
     'A problem of `cluster status` has lasted for 10 s. The master sends this only while a webhook or e-mail notification selects it.',
-  'problem.worsened': 'That problem has become critical.',
+  'problem.worsened':
+    'That problem has become critical, or has spread to another VM, host or device.',
   'problem.ended': 'That problem has been over for 10 s.',
   'webhook.created': 'A webhook was created.',
   'webhook.removed': 'A webhook was removed.',

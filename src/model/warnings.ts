@@ -69,6 +69,8 @@ export interface Warning {
   readonly fix: string;
   readonly actions: readonly Action[];
   readonly subjects: readonly Subject[];
+  /** Of its first subject, a host. */
+  readonly device?: string;
   /** The failed hosts that it follows from. */
   readonly causes: readonly Subject[];
 }

@@ -11,6 +11,7 @@ import { wordText } from './vm-word.ts';
 
 export function ageText(at: number): string {
   const minutes = Math.max(0, Math.floor((clusterTime() - at) / 60_000));
+  if (minutes === 0) return 'just now';
   if (minutes < 120) return `${minutes}min ago`;
   return minutes < 2880 ? `${Math.floor(minutes / 60)}h ago` : `${Math.floor(minutes / 1440)}d ago`;
 }

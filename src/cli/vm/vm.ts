@@ -3,6 +3,7 @@
 import { Command } from '@commander-js/extra-typings';
 import type { ApiClient } from '../../api/client/client.ts';
 import { roundSize } from '../../model/quantities.ts';
+import { matcherOf, vmTerms } from '../../model/text/search.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
 import { type CommandGroup, loadParts, type Parts } from '../loading/parts.ts';
 import { assertConfirmed } from '../shell/confirm.ts';
@@ -63,7 +64,13 @@ function addInspection(vm: Command, session: Session): void {
     .action(async ({ watch, tags, project, search }) => {
       await showView(session, {
         watch,
-        load: (client) => client.call('GET /v1/vms', { query: { tags, project, search } }),
+        async load(client) {
+          const vms = await client.call('GET /v1/vms', { query: { tags, project, search } });
+          if (search === undefined) return vms;
+          // A daemon of an older release ignores the search.
+          const match = matcherOf(search);
+          return vms.filter((one) => match(vmTerms(one)) !== null);
+        },
         text(vms) {
           if (vms.length > 0 || (tags ?? search) === undefined) return vmTable(session.io, vms);
           if (search === undefined) return 'No VM has these tags.\n';

@@ -31,6 +31,7 @@ export function viewOf(member: Member, state: HostState, nowMs: number): HaHostV
     state,
     silentForMs: lastHeartbeatAtMs === null ? null : nowMs - lastHeartbeatAtMs,
     running: member.condition === 'failed' ? [] : (list?.vms ?? []),
+    lastRunning: member.condition === 'failed' ? list?.vms : undefined,
     offer: list?.offer,
     link: member.condition === 'failed' ? undefined : beat?.link,
     drain: member.condition === 'failed' ? undefined : beat?.drain,

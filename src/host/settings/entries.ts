@@ -61,8 +61,21 @@ function sorted(entries: Entries): Entry[] {
   return [...entries].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, entry]) => entry);
 }
 
+/** Every host sends its digest after each change, and a change makes a new map. */
+const digests = new WeakMap<Entries, number>();
+
 export function digestOf(entries: Entries): number {
-  return checksumOf(sorted(entries));
+  const digest = digests.get(entries) ?? checksumOf(sorted(entries));
+  digests.set(entries, digest);
+  return digest;
+}
+
+const checksums = new WeakMap<Entry, number>();
+
+export function checksumOfEntry(entry: Entry): number {
+  const checksum = checksums.get(entry) ?? checksumOf(entry);
+  checksums.set(entry, checksum);
+  return checksum;
 }
 
 export function isEntry(value: unknown): value is Entry {

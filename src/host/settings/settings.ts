@@ -19,7 +19,7 @@ import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import { atTick, type Clock, inTime, type Timer } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
-import { checksumOf, digestOf, type Entry, idOf, isEntry, nextCounter } from './entries.ts';
+import { checksumOfEntry, digestOf, type Entry, idOf, isEntry, nextCounter } from './entries.ts';
 import { LocalCopy, type LocalCopyOptions } from './local-copy.ts';
 import type { SettingMessages } from './messages.ts';
 
@@ -197,7 +197,7 @@ export class GossipedSettings implements ClusterSettings {
   }
 
   async #fetch(peer: SettingsPeer, host: HostId): Promise<void> {
-    const known = [...this.#copy.entries.values()].map(checksumOf);
+    const known = [...this.#copy.entries.values()].map(checksumOfEntry);
     const { entries, incomplete } = await peer.ask(host, 'settings.fetch', known, fetchTimeoutMs);
     if (this.#isStopped) return;
     const wasDamaged = this.isDamaged();
@@ -212,7 +212,9 @@ export class GossipedSettings implements ClusterSettings {
     });
     peer.serve('settings.fetch', (checksums) => {
       const known = new Set(checksums);
-      const entries = [...this.#copy.entries.values()].filter((one) => !known.has(checksumOf(one)));
+      const entries = [...this.#copy.entries.values()].filter(
+        (one) => !known.has(checksumOfEntry(one)),
+      );
       return { entries, incomplete: this.isDamaged() };
     });
     peer.serve('settings.save', (entries) => {

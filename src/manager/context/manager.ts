@@ -2,6 +2,7 @@
 
 import { Listings } from '../backup/repository/listings.ts';
 import { AdmissionControl } from '../capacity/admission.ts';
+import { Survivals } from '../capacity/survival.ts';
 import { createCaptures } from '../capture/captures.ts';
 import { Forwarding } from '../forward/forwarding.ts';
 import { ImageSources } from '../images/sources.ts';
@@ -22,6 +23,7 @@ export function createManagerContext(host: HostContext) {
     ...context,
     ...createStatus(context),
     admission,
+    survivals: new Survivals(context),
     power: new VmPower(context, admission),
     creation: createVmCreation(context),
     changes: createVmChanges(context),

@@ -91,7 +91,9 @@ export function stoppedVms(now: Situation, warnings: readonly WarningReply[]) {
   const paused = vmsWith(now, warnings, 'vm-paused');
   const told = new Set([...waits.map(({ vm }) => vm), ...paused.map(({ id }) => id)]);
   const lost = vmsWith(now, warnings, 'vm-inaccessible').filter(({ id }) => !told.has(id));
+  const hasNoMaster = warnings.some((one) => hasCode(one, 'no-master'));
   const effects = [
+    ...(hasNoMaster ? ['No HA master is elected, so no VM is restarted.'] : []),
     ...Object.entries(awaited).flatMap(([reason, what]) =>
       vmsSentence(
         down.filter((it) => it.reason === reason),

@@ -50,8 +50,10 @@ export function deadHostCauses(now: Situation): Cause[] {
 export function explainedByAbsence(now: Situation, hosts: readonly HostReply[]): Cause['explains'] {
   const names = hosts.map(({ name }) => name);
   const had = new Set(hosts.flatMap(({ outage }) => outage?.vms.map(({ vm }) => vm) ?? []));
+  const isAlone = now.hosts.every((it) => it.name === now.answeredBy || isDown(it));
   return (one) =>
     (hasCode(one, 'host-down', 'host-maintenance') && isAbout(one, names)) ||
+    (isAlone && hasCode(one, 'host-partitioned') && isAbout(one, [now.answeredBy])) ||
     followsFrom(one, names) ||
     hasCode(one, 'reserve-broken', 'no-master') ||
     (hasCode(one, 'vm-waiting') && had.has(vmOf(now, one)?.id ?? ''));
@@ -95,6 +97,8 @@ function accountOf(
       ? ''
       : advise` To run ${off[0].name} on another host: ${action('POST /v1/vms/:vm/start', { vm: off[0].name })}.`;
   const isPlanned = hosts.every(({ maintenance }) => maintenance === true);
+  // Without a majority, the silent hosts may be saying the same about this one.
+  const isCertain = 2 * now.hosts.filter(isDown).length < now.hosts.length;
   const forMs = since === null ? null : now.wallTimeMs - since;
   const risks = [exposure(now, warnings), isPlanned ? null : repairOutlook(now, names, forMs)];
   const reserve = warnings.some((it) => hasCode(it, 'reserve-broken'))
@@ -104,21 +108,29 @@ function accountOf(
   return {
     code: 'host-down',
     of: names,
-    title: `${namesText(names)} ${names.length === 1 ? 'is' : 'are'} down${isPlanned ? ' for maintenance' : ''}`,
+    title: `${namesText(names)} ${names.length === 1 ? 'is' : 'are'} down${isPlanned ? ' for maintenance' : isCertain ? '' : `, or cut off from ${now.answeredBy}`}`,
     since,
     effects: [
       ...down,
       ...vmsSentence(restarted, ['was restarted on another host', 'were restarted on other hosts']),
-      ...(down.length === 0 ? ['No VM is down because of this.'] : []),
+      ...(down.length === 0 && !isAnyVmDown(now) ? ['No VM is down because of this.'] : []),
     ],
     risk: risk.length === 0 ? null : risk.join(' '),
-    fix: advise`${isPlanned ? finishMaintenance(names) : bringBack(now, names, forMs)}${stopped.step}${start}`,
+    fix: advise`${isPlanned ? finishMaintenance(names) : bringBack(now, names, forMs, isCertain)}${stopped.step}${start}`,
     subjects: [
       ...names.map(hostSubject),
       ...[...off, ...restarted].slice(0, maxNamed).map(vmSubject),
     ],
     isCritical: down.length > 0,
   };
+}
+
+/** Such a VM may have run on the dead host, although its record no longer says so. */
+function isAnyVmDown({ waits, warnings }: Situation): boolean {
+  return (
+    [...waits.values()].some(({ runsOn }) => runsOn === undefined) ||
+    warnings.some((one) => hasCode(one, 'vm-error'))
+  );
 }
 
 function repairOutlook(now: Situation, names: readonly string[], forMs: number | null): string {
@@ -143,6 +155,7 @@ function bringBack(
   { repairDelayMs }: Situation,
   names: readonly string[],
   forMs: number | null,
+  isCertain: boolean,
 ): Hint {
   const [host = ''] = names;
   if (names.length > 1) {
@@ -153,6 +166,6 @@ function bringBack(
     return advise`${shared}If they are up, the network between them and the others is split: repair it. Otherwise start them.`;
   }
   const check = advise`Bring ${host} back: check its power, its network cables and its daemon. It rejoins by itself.`;
-  if (forMs === null || forMs < repairDelayMs) return check;
+  if (!isCertain || forMs === null || forMs < repairDelayMs) return check;
   return advise`${check} If it is lost for good: ${action('DELETE /v1/hosts/:host', { host })}.`;
 }

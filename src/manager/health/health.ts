@@ -1,6 +1,7 @@
 // The status as people get it: that of `status.ts`, with the forecast of failures, the outages of dead hosts, and the
 // problems.
 
+import { getOrInsert } from '../../model/primitives/multimap.ts';
 import type { ClusterReply, HostReply, ProblemReply } from '../../schema/cluster/cluster.ts';
 import type { Capacity } from '../capacity/capacity.ts';
 import type { ManagerContext } from '../context/manager.ts';
@@ -47,16 +48,21 @@ export class ClusterHealth {
     vms: readonly VmInfo[],
   ): ProblemReply[] {
     const { storage, clock, timings } = this.#context;
+    const damaged = new Map<string, string[]>();
     return problemsOf({
       ...status,
       warnings: unabridged(status.warnings),
       vms: new Map(vms.map((vm) => [vm.id, vm])),
       waits: new Map(status.waiting.map((wait) => [wait.vm, wait])),
       damagedOn: ({ id }) =>
-        storage
-          .objects(id)
-          .flatMap(({ components, votes }) => [...components, ...votes])
-          .flatMap(({ host, state }) => (state === 'active' || state === 'reachable' ? [] : host)),
+        getOrInsert(damaged, id, () =>
+          storage
+            .objects(id)
+            .flatMap(({ components, votes }) => [...components, ...votes])
+            .flatMap(({ host, state }) =>
+              state === 'active' || state === 'reachable' ? [] : host,
+            ),
+        ),
       wallTimeMs: clock.wallTime(),
       repairDelayMs: timings.repairDelayMs,
     });

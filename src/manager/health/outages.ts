@@ -1,6 +1,7 @@
-// Since when each dead host is down, and what has become of its VMs. All of it is read from the VMs' records and the
-// history, so every host gives the same answer, also after its own daemon has restarted. It is only shown to people.
+// Since when each dead host is down, and what has become of its VMs. Nearly all of it is read from the VMs' records and
+// the history, so that a host can also tell after its own daemon has restarted. It is only shown to people.
 
+import type { HaHostView } from '../../ha/api.ts';
 import { readRestartReason, restartKey } from '../../model/ha/restart.ts';
 import type { HostId } from '../../model/ids.ts';
 import { isDown } from '../../model/monitoring/split.ts';
@@ -15,6 +16,7 @@ import type { VmInfo } from '../vm/info.ts';
 
 /** A status waits so long for the history. A later one has the result. */
 const searchMs = 500;
+const searchAgainMs = 60_000;
 const searchedEvents = 1000;
 /** The master's clock, which dates a restart, may be behind this host's. */
 const clockSlackMs = 2000;
@@ -22,77 +24,94 @@ const clockSlackMs = 2000;
 export class Outages {
   readonly #context: VmContext;
   readonly #history: Pick<ClusterHistory, 'search'>;
-  /** For hosts that this daemon has never heard. */
-  readonly #lastSeen = new Map<HostId, { at: number | null; search: Promise<unknown> }>();
+  /** When each host was last seen, by the history. Only for hosts that this daemon has never heard. */
+  #lastSeen = new Map<string, number>();
+  #searchedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(context: VmContext, history: Pick<ClusterHistory, 'search'>) {
     this.#context = context;
     this.#history = history;
   }
 
-  /** Looks up the failures that were before this daemon's start. Each is looked up once. */
+  /** Looks up the failures that were before this daemon's start. */
   async prepare(): Promise<void> {
     const { ha, clock, upSinceMs, timings } = this.#context;
     // Until then, hosts that are up have not been heard either.
     if (clock.now() - upSinceMs() < timings.failAfterMs) return;
-    for (const { host, silentForMs } of ha.hosts()) {
-      if (silentForMs !== null) this.#lastSeen.delete(host);
-      else if (!this.#lastSeen.has(host)) {
-        const entry = { at: null as number | null, search: this.#search(host) };
-        entry.search = entry.search.then((at) => (entry.at = at));
-        this.#lastSeen.set(host, entry);
-        await within(clock, searchMs, entry.search);
-      }
-    }
+    const isUnknown = ({ host, silentForMs }: HaHostView) =>
+      silentForMs === null && !this.#lastSeen.has(host);
+    if (clock.now() - this.#searchedAtMs < searchAgainMs || !ha.hosts().some(isUnknown)) return;
+    this.#searchedAtMs = clock.now();
+    await within(clock, searchMs, this.#search());
   }
 
   /** `vms` is asked only if a host is down. */
   addTo<Host extends HostInfo>(hosts: readonly Host[], vms: () => readonly VmInfo[]) {
-    const all = hosts.some(isDown) ? vms() : [];
-    return hosts.map((host) => ({
-      ...host,
-      outage: isDown(host) ? this.#outageOf(host.name, all) : null,
-    }));
+    const down = hosts.filter(isDown).map(({ name }) => name);
+    const outages = down.length === 0 ? null : this.#outagesOf(down, vms());
+    return hosts.map((host) => ({ ...host, outage: outages?.get(host.name) ?? null }));
   }
 
-  async #search(host: HostId): Promise<number | null> {
+  async #search(): Promise<void> {
     const query = { types: ['host.failed', 'host.up'], limit: searchedEvents };
     const page = await this.#history.search(query).catch(() => null);
-    const last = page?.events.find(({ details }) => details?.['host'] === host);
-    const at = last?.type === 'host.failed' ? last.details?.['lastSeenAt'] : null;
-    return typeof at === 'number' ? at : null;
+    if (page === null) return;
+    const lastSeen = new Map<string, number>();
+    for (const { type, details = {} } of page.events.toReversed()) {
+      const { host, lastSeenAt } = details;
+      if (typeof host !== 'string') continue;
+      if (type === 'host.failed' && typeof lastSeenAt === 'number') lastSeen.set(host, lastSeenAt);
+      else lastSeen.delete(host);
+    }
+    this.#lastSeen = lastSeen;
   }
 
-  #outageOf(host: HostId, vms: readonly VmInfo[]): HostOutage {
+  #outagesOf(down: readonly HostId[], vms: readonly VmInfo[]): Map<HostId, HostOutage> {
     const { ha, clock, storage } = this.#context;
-    const silentForMs = ha.hosts().find((it) => it.host === host)?.silentForMs ?? null;
-    const since =
-      silentForMs === null
-        ? (this.#lastSeen.get(host)?.at ?? null)
-        : Math.round(clock.wallTime() - silentForMs);
-    const ids = vms.map(({ id }) => id);
-    const restarted = new Set(
-      storage.getMetadata(runnerService, restartKey, ids).values.flatMap(({ vm, value }) => {
-        const restart = readRestartReason(value);
-        return restart?.host === host && since !== null && restart.at >= since - clockSlackMs
-          ? vm
-          : [];
+    const views = ha.hosts().filter(({ host }) => down.includes(host));
+    const outages = new Map(
+      views.map(({ host, silentForMs }) => {
+        const since =
+          silentForMs === null
+            ? (this.#lastSeen.get(host) ?? null)
+            : Math.round(clock.wallTime() - silentForMs);
+        return [host, { since, vms: [] as HostOutage['vms'][number][] }];
       }),
     );
+    const reported = new Map(
+      views.flatMap(({ host, lastRunning = [] }) => lastRunning.map(({ vm }) => [vm, host])),
+    );
+    const { values } = storage.getMetadata(
+      runnerService,
+      restartKey,
+      vms.map(({ id }) => id),
+    );
+    const restarts = new Map(values.map(({ vm, value }) => [vm, readRestartReason(value)]));
     const waiting = new Set(ha.waiting().flatMap((it) => (it.reason === 'lock' ? [] : it.vm)));
-    const own = vms.flatMap((vm) => {
+    for (const vm of vms.toSorted(byName)) {
+      const add = (from: HostId | null | undefined, isLeft: boolean): void => {
+        const outage = from == null ? undefined : outages.get(from);
+        if (outage === undefined) return;
+        const fate = fateOf(vm, isLeft, waiting.has(vm.id));
+        const host = fate === 'restarted' && vm.power !== 'off' ? vm.host : null;
+        outage.vms.push({ vm: vm.id, name: vm.name, fate, host });
+      };
       const lock = storage.vm(vm.id)?.lock;
-      const isLeft = lock?.holder === host && lock.use === undefined;
-      if (!isLeft && !restarted.has(vm.id)) return [];
-      const fate = fateOf(vm, isLeft, waiting.has(vm.id));
-      const runsOn = fate === 'restarted' && vm.power !== 'off' ? vm.host : null;
-      return { vm: vm.id, name: vm.name, fate, host: runsOn };
-    });
-    return { since, vms: own.sort(byName) };
+      // Repair takes the lock of a VM that has been down for long. A protected VM that a user has stopped is not missed.
+      const isMissed = !vm.spec.protected || vm.protection.status === 'protected';
+      const lastOn = vm.power === 'off' && isMissed ? reported.get(vm.id) : undefined;
+      const leftOn = lock?.use === undefined ? (lock?.holder ?? lastOn) : undefined;
+      add(leftOn, true);
+      const restart = restarts.get(vm.id);
+      if (restart?.host == null || restart.host === leftOn) continue;
+      const since = outages.get(restart.host)?.since ?? Number.POSITIVE_INFINITY;
+      if (restart.at >= since - clockSlackMs) add(restart.host, false);
+    }
+    return outages;
   }
 }
 
-/** `isLeft`: the dead host still has its lock. */
+/** `isLeft`: no other host has run it since. */
 function fateOf(
   { protection, power, accessible }: VmInfo,
   isLeft: boolean,

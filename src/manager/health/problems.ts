@@ -145,8 +145,17 @@ function problemOf(
   };
 }
 
-function ofWarning({ code, text, parts, fix, actions = [], subjects = [] }: WarningReply): Account {
-  const of = code in ofSeveralVms ? [] : subjects.slice(0, 1).map(({ name }) => name);
+/** What tells a warning from the others of its code. */
+export function placeOf({ subjects = [], device }: WarningReply): string[] {
+  return [
+    ...subjects.slice(0, 1).map(({ name }) => name),
+    ...(device === undefined ? [] : [device]),
+  ];
+}
+
+function ofWarning(warning: WarningReply): Account {
+  const { code, text, parts, fix, actions = [], subjects = [] } = warning;
+  const of = code in ofSeveralVms ? [] : placeOf(warning);
   const effects = parts?.details.map(sentence) ?? [];
   return { code, of, title: parts?.title ?? text, effects, fix: { hint: fix, actions }, subjects };
 }

@@ -1,5 +1,6 @@
 // The repair as each device sees it: which of its replicas are being written, are being copied, or wait.
 
+import { forEachOf, type Work } from '../../ha/capacity/slices.ts';
 import { mainDeviceName } from '../../model/device.ts';
 import { getOrInsert } from '../../model/primitives/multimap.ts';
 import { sum } from '../../model/primitives/totals.ts';
@@ -15,11 +16,11 @@ type Entry = { readonly disk: string; readonly role: Role; readonly resync: Obje
 const roles: readonly Role[] = ['incoming', 'outgoing', 'waiting'];
 
 /** Returns the repair of a device; null if it has no part in any. */
-export function deviceRepairs(
+export function* deviceRepairs(
   storage: Pick<Storage, 'vms' | 'objects'>,
-): (host: string, device: string) => DeviceRepair | null {
+): Work<(host: string, device: string) => DeviceRepair | null> {
   const byDevice = new Map<string, Entry[]>();
-  for (const { vm, name } of storage.vms()) {
+  yield* forEachOf(storage.vms(), ({ vm, name }) => {
     for (const object of storage.objects(vm)) {
       for (const [place, role] of rolesIn(object)) {
         const resync = role === 'waiting' ? null : object.resync;
@@ -30,7 +31,7 @@ export function deviceRepairs(
         });
       }
     }
-  }
+  });
   return (host, device) => {
     const entries = byDevice.get(`${host} ${device}`);
     return entries === undefined ? null : summary(entries);

@@ -1,5 +1,6 @@
 // The hosts as `GET /v1/hosts` lists them: with what the status, which is polled, leaves out.
 
+import { inSlices } from '../../ha/capacity/slices.ts';
 import { hostUrlOf } from '../../model/host.ts';
 import type { HostReply } from '../../schema/cluster/cluster.ts';
 import type { ManagerContext } from '../context/manager.ts';
@@ -47,7 +48,7 @@ export function createHostDetails(context: ManagerContext, health: Pick<ClusterH
 
   return async ({ repair = false } = {}): Promise<(HostReply & Pick<HostInfo, 'name'>)[]> => {
     const hosts = await health.hosts();
-    const repairOf = repair ? deviceRepairs(storage) : null;
+    const repairOf = repair ? await inSlices(clock, deviceRepairs(storage)) : null;
     return hosts.map((host) => ({
       ...host,
       ...addressesOf(host),

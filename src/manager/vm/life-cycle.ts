@@ -10,7 +10,6 @@ import { isDisarmed } from '../../model/settings/settings.ts';
 import { assertRemovable } from '../../model/vm/settings/removal-lock.ts';
 import { type Boot, runnerService, type VmSpec } from '../../model/vm/vm.ts';
 import type { VmView } from '../../storage/api/storage.ts';
-import { Survivals } from '../capacity/survival.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import { runThere } from '../forward/forwarding.ts';
 import { routedRemove, routedShow, routedStop } from '../forward/special-cases.ts';
@@ -36,7 +35,7 @@ export function createVmRequests(context: ManagerContext) {
   const live = createLiveChanges(context, control);
   const power = createSuspension(context);
   const detail = (vm: string) => detailOf(context, views.find(vm));
-  const survivals = new Survivals(context);
+  const { survivals } = context;
   servePowerRequests(context);
 
   /** Returns the VM as it is after the work. */

@@ -51,13 +51,17 @@ function ofHost(
 ): Warning[] {
   // What a host reported before it went down is out of date.
   if (isDown(host)) return [down(host, self)];
+  const ofEach = (find: (withOneDevice: HostInfo) => Warning[]): Warning[] =>
+    host.devices.flatMap((device) =>
+      find({ ...host, devices: [device] }).map((one) => ({ ...one, device: device.name })),
+    );
   return [
     ...partitioned(host, self, isAlone),
     ...faultyLink(host),
-    ...devices(host),
-    ...slowDevices(host),
-    ...scrubs(host),
-    ...drainedDevices(host, damaged),
+    ...(host.storage === 'failed' ? [failedStore(host)] : ofEach(devices)),
+    ...ofEach(slowDevices),
+    ...ofEach(scrubs),
+    ...ofEach((one) => drainedDevices(one, damaged)),
     ...emulating(host),
   ];
 }
@@ -99,13 +103,14 @@ function faultyLink({ name, quarantine, blackHoles }: HostInfo): Warning[] {
   return [warning('path-black-hole', `${name}: ${blackHoleText(blackHoles)}`, fix)];
 }
 
+function failedStore({ name, problem, vms }: HostInfo): Warning {
+  const text = `The store of ${name} has failed${problem === null ? '' : `: ${problem}`}`;
+  const fix = advise`Repair or replace its main device; ${action('GET /v1/objects', { query: { problems: true } })} shows the effect.`;
+  return warning('store-failed', text, vms > 0 ? advise`${emptyFirst(name)} ${fix}` : fix);
+}
+
 function devices(host: HostInfo): Warning[] {
-  const { name, storage, problem } = host;
-  if (storage === 'failed') {
-    const text = `The store of ${name} has failed${problem === null ? '' : `: ${problem}`}`;
-    const fix = advise`Repair or replace its main device; ${action('GET /v1/objects', { query: { problems: true } })} shows the effect.`;
-    return [warning('store-failed', text, host.vms > 0 ? advise`${emptyFirst(name)} ${fix}` : fix)];
-  }
+  const { name } = host;
   return host.devices.flatMap((device): Warning[] => {
     const which = `Device ${device.name} of ${name}`;
     if (device.problem !== null) {

@@ -10,7 +10,6 @@ import type {
   HostExplanationReply,
   VmExplanationReply,
 } from '../../schema/monitoring/why.ts';
-import { Survivals } from '../capacity/survival.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import type { ClusterHealth } from '../health/health.ts';
 import { explainHost } from './explain-host.ts';
@@ -26,7 +25,7 @@ const explainTimeoutMs = 6000;
 export function createExplainer(context: ManagerContext, health: Pick<ClusterHealth, 'hosts'>) {
   const { views, ha, storage, settings, clock, timings } = context;
   const surveyor = new Surveyor(context);
-  const survivals = new Survivals(context);
+  const { survivals } = context;
 
   async function explainHere(vm: VmId): Promise<VmExplanationReply> {
     const survey = await surveyor.survey({ vm });

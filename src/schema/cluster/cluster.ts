@@ -186,6 +186,7 @@ const Warning = closed({
   ),
   fix: text('What to do, with the command.'),
   actions: optional(Type.Array(ActionSchema), 'The requests that `fix` suggests.'),
+  device: optional(Type.String(), 'The device that it is about. Its host is the first subject.'),
   subjects,
   causes,
 });

@@ -11,6 +11,8 @@ type Users = Pick<SpaceUsage, 'vms'>;
 
 /** Plans are costly, so an answer is kept for this long, or until the devices or the first VM change. */
 const keptMs = 60_000;
+/** One host makes the plans for all devices, and these tend to fill together. So each of many devices asks less often. */
+const pauseMsPerDevice = { afterChange: 250, otherwise: 4000 };
 
 export class ReliefCheck {
   readonly #context: HostContext;
@@ -34,7 +36,11 @@ export class ReliefCheck {
       users.vms[0]?.vm,
       devices.map(({ store, problem, drain, fill }) => [store, problem === null, drain, fill]),
     ]);
-    if (about !== this.#asked.about || clock.now() - this.#asked.atMs >= keptMs) {
+    const pauseMs =
+      about === this.#asked.about
+        ? Math.max(keptMs, devices.length * pauseMsPerDevice.otherwise)
+        : devices.length * pauseMsPerDevice.afterChange;
+    if (clock.now() - this.#asked.atMs >= pauseMs) {
       const asked = { about, atMs: clock.now() };
       this.#asked = asked;
       void this.#plan(device, users)

@@ -110,6 +110,32 @@ it('offers the removal only once repair has given the host up', async () => {
   expect(await problems()).toMatchObject([{ actions: [{ route: 'DELETE /v1/hosts/:host' }] }]);
 });
 
+it('still names the VMs that are down once repair has taken their locks', async () => {
+  const { cluster, run, problems } = await running(
+    { hosts: 4, timings: { repairDelayMs: 30_000 } },
+    [],
+  );
+  for (const n of [1, 2, 4, 3]) await run(`big${n}`, `host-${n}`, { memoryBytes: 5 * GiB });
+  await run('toy', 'host-3', { protected: false, hosts: ['host-3', 'host-1', 'host-2'] });
+  await cluster.run(2000);
+  cluster.machine('host-3').crash();
+  await cluster.run(150_000);
+  expect(await problems()).toMatchObject([
+    {
+      effects: [expect.stringMatching(/^VM big3 is down/), expect.stringMatching(/^VM toy is not/)],
+    },
+  ]);
+});
+
+it('lets neither of two hosts call the other dead, or offer its removal', async () => {
+  const { cluster, problems } = await running({ hosts: 2, timings: { repairDelayMs: 30_000 } }, []);
+  cluster.world.isolate('both', 'host-2');
+  await cluster.run(40_000);
+  expect(await problems()).toMatchObject([
+    { title: 'host-2 is down, or cut off from host-1', actions: [] },
+  ]);
+});
+
 it('does not hide another fault behind a dead host', async () => {
   const { cluster, run, problems } = await running({ hosts: 3 }, [7]);
   for (const name of ['x', 'y']) await run(name, 'host-1', { policy: 'single', hosts: ['host-1'] });
@@ -185,11 +211,19 @@ it('posts one message when the master dies, and one when it is back', async () =
   await cluster.run(60_000);
   await master.boot();
   await cluster.run(60_000);
-  expect(posts).toMatchObject([
+  expect(posts.splice(0)).toMatchObject([
     {
       type: 'problem.began',
       text: expect.stringMatching(/is down \(since .*2 VMs were restarted.*At risk.*Next step/),
     },
     { type: 'problem.ended', text: `Over: ${master.name} is down` },
   ]);
+
+  // The second failure makes another problem of both, which is no all-clear for the first.
+  const others = cluster.machines.filter(({ name }) => name !== master.manager.status().master);
+  for (const one of others.slice(-2)) {
+    one.crash();
+    await cluster.run(45_000);
+  }
+  expect(posts.map(({ type }) => type)).toEqual(['problem.began', 'problem.began']);
 });
