@@ -53,7 +53,7 @@ export function nextCounter(entries: Entries): number {
   return highest + 1;
 }
 
-export function checksumOf(value: JsonValue): number {
+function checksumOf(value: JsonValue): number {
   return crc32(encoder.encode(JSON.stringify(value)));
 }
 

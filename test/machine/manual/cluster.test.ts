@@ -3,7 +3,7 @@
 import { it, vi } from 'vitest';
 import { thisBuild } from '../../../src/model/feature-level.ts';
 import { VirtualHistoryFiles } from '../../../src/simulator/world/disk/history-files.ts';
-import { examplesOf, type Runner } from '../../support/manual-examples.ts';
+import { examplesOf } from '../../support/manual-examples.ts';
 import { install } from '../../support/upgrades.ts';
 import { offer } from '../../virtual/cluster/vm/support.ts';
 import { served } from '../cli/served-cluster.ts';
