@@ -1,6 +1,6 @@
 // The status of the cluster and of its hosts: joins what HA, the store and the upgrade know of each host.
 
-import type { HaHostView } from '../ha/api.ts';
+import type { HaHostView, RunningVm } from '../ha/api.ts';
 import { ruleSubjects } from '../model/facts/rule-subjects.ts';
 import { hostSubject, type Subject } from '../model/facts/subject.ts';
 import { type VmId } from '../model/ids.ts';
@@ -10,6 +10,7 @@ import { addressStatus } from './address/status.ts';
 import { capacityTotals } from './capacity/totals.ts';
 import { hostAccess, stateOf } from './ceph/storage-views.ts';
 import type { VmContext } from './context/vm.ts';
+import { staleGuests } from './health/stale-guests.ts';
 import { byName } from './name-order.ts';
 import type { ClusterStatus, HostInfo } from './replies.ts';
 import type { VmInfo } from './vm/info.ts';
@@ -19,6 +20,7 @@ function hostInfo(
   context: VmContext,
   known: HaHostView,
   store: StorageHostView | undefined,
+  stale: ReadonlySet<RunningVm>,
 ): HostInfo {
   const { self, runner } = context;
   const storageState =
@@ -39,7 +41,8 @@ function hostInfo(
     clockOffsetMs: known.clockOffsetMs ?? null,
     site: store?.site ?? null,
     capabilities: known.offer ?? null,
-    vms: known.running.length,
+    vms:
+      known.running.length - (stale.size && known.running.filter((row) => stale.has(row)).length),
     cpus: known.cpus,
     memoryBytes: known.memoryBytes,
     diskTotalBytes: store?.totalBytes ?? 0,
@@ -54,10 +57,9 @@ export function createStatus(context: VmContext) {
 
   function hosts(): HostInfo[] {
     const stores = new Map(storage.hosts().map((store) => [store.host, store]));
-    return ha
-      .hosts()
-      .map((known) => hostInfo(context, known, stores.get(known.host)))
-      .sort(byName);
+    const all = ha.hosts();
+    const stale = staleGuests(all);
+    return all.map((known) => hostInfo(context, known, stores.get(known.host), stale)).sort(byName);
   }
 
   /** The hosts out of reach on which the VM last ran, or which have a replica or a vote of it. */

@@ -14,11 +14,14 @@ export interface Situation {
   readonly answeredBy: string;
   readonly hosts: ClusterReply['hosts'];
   readonly tolerance?: ClusterReply['tolerance'];
+  readonly migrations: ClusterReply['migrations'];
   /** All of them, without the abridgement of the status. */
   readonly warnings: readonly WarningReply[];
   /** By id. */
   readonly vms: ReadonlyMap<string, VmInfo>;
   readonly waits: ReadonlyMap<string, Wait>;
+  /** The ids of VMs that were restarted while their former guests are still paused. */
+  readonly displaced: ReadonlySet<string>;
   /** The hosts on which a replica or vote of the VM is not in order. */
   readonly damagedOn: (vm: VmInfo) => readonly string[];
   readonly wallTimeMs: number;
@@ -60,7 +63,11 @@ export function vmOf({ vms }: Situation, { subjects = [] }: WarningReply): VmInf
   return subjects[0]?.kind === 'vm' ? vms.get(subjects[0].id ?? '') : undefined;
 }
 
-function vmsWith(now: Situation, warnings: readonly WarningReply[], code: WarningCode): VmInfo[] {
+export function vmsWith(
+  now: Situation,
+  warnings: readonly WarningReply[],
+  code: WarningCode,
+): VmInfo[] {
   return warnings.flatMap((one) => (one.code === code ? (vmOf(now, one) ?? []) : []));
 }
 
@@ -84,23 +91,48 @@ const awaited: Readonly<Record<Wait['reason'], string>> = {
   disarmed: 'until HA is armed',
 };
 
+/** The warning is about a VM that works, on a host of which this one knows too little. */
+export function runsElsewhere(now: Situation, warning: WarningReply): boolean {
+  const vm = vmOf(now, warning);
+  // HA keeps a VM that runs in another partition on its wait list, in case it fails there.
+  if (hasCode(warning, 'vm-waiting')) return now.waits.get(vm?.id ?? '')?.runsOn !== undefined;
+  return (
+    hasCode(warning, 'vm-inaccessible') &&
+    vm?.power === 'running' &&
+    now.hosts.some(({ name, storage }) => name === vm.host && storage === 'unreachable')
+  );
+}
+
 /** The VMs of these warnings that are down, paused or without their disks, and the step that helps the first of them. */
-export function stoppedVms(now: Situation, warnings: readonly WarningReply[]) {
-  const waits = vmsWith(now, warnings, 'vm-waiting').flatMap(({ id }) => now.waits.get(id) ?? []);
-  const down = waits.filter(({ runsOn }) => runsOn === undefined);
+export function stoppedVms(now: Situation, all: readonly WarningReply[]) {
+  const warnings = all.filter((one) => !runsElsewhere(now, one));
+  const elsewhere = new Set(
+    all.flatMap((one) => (runsElsewhere(now, one) && vmOf(now, one)) || []),
+  );
+  const down = vmsWith(now, warnings, 'vm-waiting').flatMap(({ id }) => now.waits.get(id) ?? []);
   const paused = vmsWith(now, warnings, 'vm-paused');
-  const told = new Set([...waits.map(({ vm }) => vm), ...paused.map(({ id }) => id)]);
+  const told = new Set([
+    ...down.map(({ vm }) => vm),
+    ...[...paused, ...elsewhere].map(({ id }) => id),
+  ]);
   const lost = vmsWith(now, warnings, 'vm-inaccessible').filter(({ id }) => !told.has(id));
   const hasNoMaster = warnings.some((one) => hasCode(one, 'no-master'));
-  const effects = [
-    ...(hasNoMaster ? ['No HA master is elected, so no VM is restarted.'] : []),
-    ...Object.entries(awaited).flatMap(([reason, what]) =>
+  const waitsOf = (state: 'paused' | 'down') =>
+    Object.entries(awaited).flatMap(([reason, what]) =>
       vmsSentence(
-        down.filter((it) => it.reason === reason),
-        ['is down and waits', 'are down and wait'],
+        down.filter(
+          (it) =>
+            it.reason === reason &&
+            (now.vms.get(it.vm)?.power === 'paused') === (state === 'paused'),
+        ),
+        [`is ${state} and waits`, `are ${state} and wait`],
         ` ${what}`,
       ),
-    ),
+    );
+  const effects = [
+    ...(hasNoMaster ? ['No HA master is elected, so no VM is restarted.'] : []),
+    ...waitsOf('down'),
+    ...waitsOf('paused'),
     ...vmsSentence(paused, ['is paused', 'are paused']),
     ...vmsSentence(lost, ['has disks', 'have disks'], ` that ${now.answeredBy} cannot reach`),
   ];
@@ -110,7 +142,7 @@ export function stoppedVms(now: Situation, warnings: readonly WarningReply[]) {
     : first === undefined
       ? advise``
       : advise` ${action('GET /v1/vms/:vm/why', { vm: first.name })} says what would help ${first.name} meanwhile.`;
-  return { effects, step, elsewhere: waits.filter(({ runsOn }) => runsOn !== undefined) };
+  return { effects, step, elsewhere: [...elsewhere] };
 }
 
 /** What one more failure would do to the degraded VMs of these warnings; null if there are none. */

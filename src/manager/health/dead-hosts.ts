@@ -96,6 +96,7 @@ function accountOf(
     off[0] === undefined
       ? ''
       : advise` To run ${off[0].name} on another host: ${action('POST /v1/vms/:vm/start', { vm: off[0].name })}.`;
+  const mayRunThere = names.length > 1 && warnings.some((it) => hasCode(it, 'vm-inaccessible'));
   const isPlanned = hosts.every(({ maintenance }) => maintenance === true);
   // Without a majority, the silent hosts may be saying the same about this one.
   const isCertain = 2 * now.hosts.filter(isDown).length < now.hosts.length;
@@ -112,6 +113,9 @@ function accountOf(
     since,
     effects: [
       ...down,
+      ...(mayRunThere
+        ? ['If those hosts are only cut off, the VMs with disks there may be running.']
+        : []),
       ...vmsSentence(restarted, ['was restarted on another host', 'were restarted on other hosts']),
       ...(down.length === 0 && !isAnyVmDown(now) ? ['No VM is down because of this.'] : []),
     ],

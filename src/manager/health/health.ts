@@ -11,6 +11,7 @@ import type { VmInfo } from '../vm/info.ts';
 import { unabridged } from '../warnings/vms.ts';
 import { Outages } from './outages.ts';
 import { problemsOf } from './problems.ts';
+import { staleGuests } from './stale-guests.ts';
 
 export class ClusterHealth {
   readonly #context: ManagerContext;
@@ -44,16 +45,20 @@ export class ClusterHealth {
 
   /** Names only VMs of `vms`, if the status does. */
   problemsOf(
-    status: Pick<ClusterReply, 'answeredBy' | 'hosts' | 'waiting' | 'warnings' | 'tolerance'>,
+    status: Pick<
+      ClusterReply,
+      'answeredBy' | 'hosts' | 'waiting' | 'warnings' | 'tolerance' | 'migrations'
+    >,
     vms: readonly VmInfo[],
   ): ProblemReply[] {
-    const { storage, clock, timings } = this.#context;
+    const { storage, ha, clock, timings } = this.#context;
     const damaged = new Map<string, string[]>();
     return problemsOf({
       ...status,
       warnings: unabridged(status.warnings),
       vms: new Map(vms.map((vm) => [vm.id, vm])),
       waits: new Map(status.waiting.map((wait) => [wait.vm, wait])),
+      displaced: new Set([...staleGuests(ha.hosts())].map(({ vm }) => vm)),
       damagedOn: ({ id }) =>
         getOrInsert(damaged, id, () =>
           storage

@@ -4,7 +4,7 @@
 import type { HaHostView } from '../../ha/api.ts';
 import { readRestartReason, restartKey } from '../../model/ha/restart.ts';
 import type { HostId } from '../../model/ids.ts';
-import { isDown } from '../../model/monitoring/split.ts';
+import { isDown, mayBeSplit } from '../../model/monitoring/split.ts';
 import { runnerService } from '../../model/vm/vm.ts';
 import { within } from '../../ports/clock.ts';
 import type { HostOutage, VmFate } from '../../schema/cluster/outage.ts';
@@ -48,7 +48,7 @@ export class Outages {
   /** `vms` is asked only if a host is down. */
   addTo<Host extends HostInfo>(hosts: readonly Host[], vms: () => readonly VmInfo[]) {
     const down = hosts.filter(isDown).map(({ name }) => name);
-    const outages = down.length === 0 ? null : this.#outagesOf(down, vms());
+    const outages = down.length === 0 ? null : this.#outagesOf(down, vms(), mayBeSplit(hosts));
     return hosts.map((host) => ({ ...host, outage: outages?.get(host.name) ?? null }));
   }
 
@@ -66,7 +66,11 @@ export class Outages {
     this.#lastSeen = lastSeen;
   }
 
-  #outagesOf(down: readonly HostId[], vms: readonly VmInfo[]): Map<HostId, HostOutage> {
+  #outagesOf(
+    down: readonly HostId[],
+    vms: readonly VmInfo[],
+    isUnsure: boolean,
+  ): Map<HostId, HostOutage> {
     const { ha, clock, storage } = this.#context;
     const views = ha.hosts().filter(({ host }) => down.includes(host));
     const outages = new Map(
@@ -92,7 +96,8 @@ export class Outages {
       const add = (from: HostId | null | undefined, isLeft: boolean): void => {
         const outage = from == null ? undefined : outages.get(from);
         if (outage === undefined) return;
-        const fate = fateOf(vm, isLeft, waiting.has(vm.id));
+        const mayRunThere = isUnsure && isLeft && !vm.accessible;
+        const fate = mayRunThere ? 'unknown' : fateOf(vm, isLeft, waiting.has(vm.id));
         const host = fate === 'restarted' && vm.power !== 'off' ? vm.host : null;
         outage.vms.push({ vm: vm.id, name: vm.name, fate, host });
       };

@@ -17,6 +17,7 @@ import {
   exposure,
   hasCode,
   maxNamed,
+  runsElsewhere,
   type Situation,
   stoppedVms,
   vmOf,
@@ -73,7 +74,8 @@ const intolerances: readonly WarningCode[] = [
 function lackOfFailover(now: Situation): ProblemReply[] {
   const { tolerance, hosts, warnings } = now;
   if (tolerance?.hostFailures !== 0 || tolerance.limit === null || hosts.length < 2) return [];
-  if (warnings.some((one) => hasCode(one, ...intolerances))) return [];
+  // A VM that migrates has its memory on two hosts for a moment.
+  if (now.migrations.length > 0 || warnings.some((one) => hasCode(one, ...intolerances))) return [];
   const account = {
     code: 'no-failover',
     title: 'The failure of one host would leave protected VMs down',
@@ -125,10 +127,8 @@ function problemOf(
   warnings: readonly WarningReply[],
 ): ProblemReply {
   const { code, of = [], title, since = null, effects = [], risk = null, fix, subjects } = account;
-  // HA keeps a VM that runs in another partition on its wait list, in case it fails there.
   const isDown = (one: WarningReply): boolean =>
-    hasCode(one, ...criticalCodes) &&
-    !(hasCode(one, 'vm-waiting') && now.waits.get(vmOf(now, one)?.id ?? '')?.runsOn !== undefined);
+    hasCode(one, ...criticalCodes) && !runsElsewhere(now, one);
   return {
     key: [code, ...of].join(':'),
     code,

@@ -6,6 +6,7 @@ import { hostSubject } from '../../model/facts/subject.ts';
 import { isDown, mayBeSplit } from '../../model/monitoring/split.ts';
 import { namesText } from '../../model/text/names-text.ts';
 import type { HostReply, WarningReply } from '../../schema/cluster/cluster.ts';
+import { byName } from '../name-order.ts';
 import {
   type Account,
   type Cause,
@@ -17,6 +18,7 @@ import {
   stoppedVms,
   vmOf,
   vmsSentence,
+  vmsWith,
 } from './cause.ts';
 import { explainedByAbsence, silentSince, vmsOf } from './dead-hosts.ts';
 
@@ -41,7 +43,12 @@ function withoutMajority(now: Situation, silent: readonly HostReply[]): Cause {
   const [here, there] = [namesOf(hosts.filter((it) => !isDown(it))), namesOf(silent)];
   const isAlone = here.length === 1;
   function account(warnings: readonly WarningReply[]): Account {
-    const stopped = stoppedVms(now, warnings);
+    const beyond = new Set(
+      vmsWith(now, warnings, 'vm-inaccessible').filter(
+        ({ power, protection }) => power !== 'off' || protection.status === 'protected',
+      ),
+    );
+    const rest = warnings.filter((one) => vmOf(now, one)?.accessible !== false);
     const check = isAlone
       ? `If they are up, check the cables and switch ports of ${answeredBy}.`
       : 'If they are up, repair the switches or links between the two groups.';
@@ -53,9 +60,17 @@ function withoutMajority(now: Situation, silent: readonly HostReply[]): Cause {
         : `${namesText(here)} do not reach ${namesText(there)}: both networks are split, or those hosts are down`,
       since: silentSince(silent),
       effects: [
-        ...stopped.effects,
-        ...vmsSentence(vmsOf(silent, 'restarted'), ['was restarted here', 'were restarted here']),
-        'If the other hosts are up, they run the VMs whose disks they reach. No VM runs twice.',
+        'If those hosts are up, they run the VMs whose disks are on their side. No VM runs twice.',
+        ...vmsSentence(
+          [...beyond],
+          ['cannot run', 'cannot run'],
+          ' on this side, and may be running on the other',
+        ),
+        ...stoppedVms(now, rest).effects,
+        ...vmsSentence(vmsOf(silent, 'restarted'), [
+          'was restarted on this side',
+          'were restarted on this side',
+        ]),
       ],
       risk: exposure(now, warnings),
       fix: advise`Run \`holdfast cluster status\` on ${there[0] ?? ''}. ${check} If they are off, start them.`,
@@ -94,7 +109,8 @@ function accountOf(
     alone === undefined
       ? advise`Repair the switches or links of the ${network} network between the two groups.`
       : advise`Check the cable, the switch port and the interface of ${alone[0] ?? ''} on the ${network} network.`;
-  const harmless = network === 'HA' && stopped.effects.length === 0;
+  const displaced = [...now.displaced].flatMap((id) => now.vms.get(id) ?? []).sort(byName);
+  const harmless = network === 'HA' && stopped.effects.length + displaced.length === 0;
   return {
     code: 'host-partitioned',
     of: [network],
@@ -104,7 +120,12 @@ function accountOf(
         : `${alone[0]} is up, but cut off from the ${network} network`,
     effects: [
       ...stopped.effects,
-      ...vmsSentence(stopped.elsewhere, ['keeps running', 'keep running'], ' on the other side'),
+      ...vmsSentence(
+        displaced,
+        ['was restarted', 'were restarted'],
+        ' on the side that has the disks',
+      ),
+      ...vmsSentence(stopped.elsewhere, ['runs', 'run'], ` on ${namesText(missing)}`),
       ...(harmless ? ['No VM is stopped or restarted because of this.'] : []),
     ],
     risk:

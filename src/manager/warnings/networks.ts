@@ -72,10 +72,17 @@ function everywhere(fault: NetworkFault, hosts: readonly HostId[]): Warning {
 
 function ofHost({ host, fault }: HostFault, count: number, stays: Stays): Warning {
   const effect = count === 0 ? '' : `, which cuts off ${counted(count, 'VM')}`;
-  const none =
-    count === 0 ? [`No VM is cut off now, because none with this network runs on ${host}`] : [];
+  const now =
+    count === 0
+      ? [
+          `No VM is cut off now: HA migrates VMs on this network away from ${host}`,
+          'They do not move back by themselves',
+        ]
+      : stays.sentences.length === 0
+        ? ['HA migrates these VMs to other hosts']
+        : stays.sentences;
   const rest = count > vmsExplained ? ' `holdfast vm why` explains each of its VMs.' : '';
-  const text = [`${capitalised(faultText(fault, host))}${effect}`, ...none, ...stays.sentences];
+  const text = [`${capitalised(faultText(fault, host))}${effect}`, ...now];
   const fix = `${faultRemedy(fault, host)}.${rest}`;
   return warning('network-faulty', text, fix, hostSubject(host), ...stays.subjects);
 }

@@ -63,6 +63,8 @@ export interface RehearsalFinding {
   readonly ids: readonly string[];
   readonly outcome: RehearsedVm['outcome'];
   readonly weakness: Weakness;
+  /** Not each of the VMs has this outcome in each of the cases. */
+  readonly isSummary?: boolean;
 }
 
 const sufferings: Partial<Record<RehearsedVm['outcome'], string>> = {
@@ -72,16 +74,12 @@ const sufferings: Partial<Record<RehearsedVm['outcome'], string>> = {
 };
 
 /** Such as `web, db would stay down after host:h1`. */
-export function findingTitle({
-  vms,
-  ids,
-  outcome,
-  weakness: { downHosts },
-}: RehearsalFinding): string {
-  if (downHosts !== undefined) {
-    const who = vms.length === 1 ? vms.join() : `${vms.length} VMs (${namesText(vms, 5)})`;
-    return `${downText(downHosts)}, so another failure could stop ${who}`;
-  }
+export function findingTitle(finding: RehearsalFinding): string {
+  const { vms, ids, outcome, weakness, isSummary = false } = finding;
+  const who = vms.length === 1 ? vms.join() : `${vms.length} VMs (${namesText(vms, 5)})`;
+  if (weakness.downHosts !== undefined)
+    return `${downText(weakness.downHosts)}, so another failure could stop ${who}`;
+  if (isSummary) return `The cases ${namesText(ids)} would interrupt ${who}`;
   return `${vms.join(', ')} would ${sufferings[outcome] ?? 'be down during'} ${ids.join(', ')}`;
 }
 
@@ -92,21 +90,35 @@ export function findingsOf(cases: readonly RehearsedCase[]): RehearsalFinding[] 
     ),
   );
   const isConsequence = ({ weakness }: RehearsalFinding) => weakness.downHosts !== undefined;
-  const others = single.filter((one) => !isConsequence(one));
-  return [...ofDownHosts(single.filter(isConsequence)), ...merged(merged(others, 'vms'), 'ids')];
+  const lacksSecondPath = ({ weakness }: RehearsalFinding) =>
+    weakness.cures[0]?.action?.route === 'PUT /v1/ha/second-path';
+  const others = single.filter((one) => !isConsequence(one) && !lacksSecondPath(one));
+  return [
+    ...asOne(single.filter(isConsequence)).map(withCases),
+    ...asOne(single.filter(lacksSecondPath)),
+    ...merged(merged(others, 'vms'), 'ids'),
+  ];
 }
 
 function downText(hosts: readonly string[]): string {
   return `${namesText(hosts)} ${hosts.length === 1 ? 'is' : 'are'} down`;
 }
 
-/** All that follows from the hosts that are down is one finding. */
-function ofDownHosts(findings: readonly RehearsalFinding[]): RehearsalFinding[] {
-  const worst = findings.find(({ outcome }) => outcome === 'down') ?? findings[0];
-  if (worst === undefined) return [];
+/** Joins findings that have one cause in the cluster, and so one cure. */
+function asOne(findings: readonly RehearsalFinding[]): RehearsalFinding[] {
+  const [first] = findings;
+  if (first === undefined) return [];
   const all = (list: 'vms' | 'ids') => [...new Set(findings.flatMap((one) => one[list]))];
-  const text = `their remaining copies and votes would be too few in the cases ${namesText(all('ids'))}`;
-  return [{ ...worst, vms: all('vms'), ids: all('ids'), weakness: { ...worst.weakness, text } }];
+  const outcome = findings.every((one) => one.outcome === first.outcome) ? first.outcome : 'waits';
+  const isDown = findings.some((one) => one.outcome === 'down');
+  const [vms, ids] = [all('vms'), all('ids')];
+  const isExact = findings.length === vms.length * ids.length && outcome === first.outcome;
+  return [{ ...first, vms, ids, outcome: isDown ? 'down' : outcome, isSummary: !isExact }];
+}
+
+function withCases(one: RehearsalFinding): RehearsalFinding {
+  const text = `too few of their copies and votes would be left in the cases ${namesText(one.ids)}`;
+  return { ...one, weakness: { ...one.weakness, text } };
 }
 
 /** Joins the findings that differ only in this list. */

@@ -170,8 +170,37 @@ it('does not count the VMs beyond a split of the HA network as down', async () =
     {
       severity: 'warning',
       title: 'The HA network is split: host-1, host-2 cannot reach host-3, host-4',
-      effects: [expect.stringMatching(/^8 VMs keep running/), expect.stringMatching(/^No VM/)],
+      effects: [
+        expect.stringMatching(/^8 VMs run on host-3, host-4/),
+        expect.stringMatching(/^No VM/),
+      ],
     },
+  ]);
+});
+
+it('tells which VMs a split of the storage network has restarted, and counts each once', async () => {
+  const { cluster, run, status } = await running({ hosts: 4 }, []);
+  await run('moved', 'host-1', { hosts: ['host-3', 'host-4', 'host-1'] });
+  await run('stays', 'host-3', { hosts: ['host-3', 'host-4', 'host-1'] });
+  await cluster.run(2000);
+  cluster.world.partition('storage', [['host-3', 'host-4']]);
+  await cluster.run(20_000);
+  const { problems, hosts } = await status();
+  expect(problems).toMatchObject([
+    {
+      severity: 'warning',
+      effects: [
+        'VM moved was restarted on the side that has the disks.',
+        '2 VMs run on host-3, host-4: moved, stays.',
+      ],
+    },
+  ]);
+  expect(hosts.map(({ vms }) => vms).slice(0, 2)).toEqual([0, 0]);
+
+  cluster.world.partition('ha', [['host-3', 'host-4']]);
+  await cluster.run(20_000);
+  expect((await status()).problems?.[0]?.effects.slice(1)).toEqual([
+    '2 VMs cannot run on this side, and may be running on the other: moved, stays.',
   ]);
 });
 

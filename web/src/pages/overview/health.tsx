@@ -9,7 +9,6 @@ import {
   ShieldCheck,
   TriangleAlert,
 } from 'lucide-preact';
-import { capitalised } from '../../../../src/model/text/state-words.ts';
 import type { ClusterReply } from '../../../../src/schema/cluster/cluster.ts';
 import type { Tone } from '../../components/badge.tsx';
 import { plural } from '../../format.ts';
@@ -43,9 +42,8 @@ export function Tiles({ status }: { status: ClusterReply }) {
   const waiting = status.waiting.filter(({ runsOn }) => runsOn === undefined);
   const isCritical = problems.some(({ severity }) => severity === 'critical');
   const tone = isCritical ? 'danger' : problems.length > 0 ? 'warning' : 'good';
-  const connected = hosts.filter(isConnected).length;
+  const connected = hosts.filter((it) => isConnected(it) && it.storage !== 'unreachable').length;
   const vmNotes = [
-    `${vms.protected} protected`,
     elsewhere.length > 0 && `${elsewhere.length} on the other side`,
     waiting.length > 0 && `${waiting.length} waiting`,
     vms.degraded > 0 && `${vms.degraded} degraded`,
@@ -76,7 +74,7 @@ export function Tiles({ status }: { status: ClusterReply }) {
         tone={waiting.length > 0 ? 'danger' : vms.degraded > 0 ? 'warning' : 'good'}
         icon={Monitor}
         value={`${Math.min(vms.running + elsewhere.length, vms.total)} of ${vms.total}`}
-        note={vmNotes.filter(Boolean).join(', ')}
+        note={vmNotes.filter(Boolean).join(', ') || `${vms.protected} protected`}
         href="/vms"
       />
       {tolerance && (
@@ -88,7 +86,9 @@ export function Tiles({ status }: { status: ClusterReply }) {
           note={
             isDisarmed
               ? 'Only once HA is armed again'
-              : capitalised(tolerance.limit ?? 'with all protected VMs restarted')
+              : tolerance.hostFailures === 0
+                ? 'The next host failure could leave VMs down'
+                : 'With all protected VMs restarted'
           }
           href="/what-if"
         />
