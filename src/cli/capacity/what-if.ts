@@ -23,7 +23,10 @@ export function addWhatIf(cluster: Command, session: Session): void {
       accumulated((text) => text.split(',')),
     )
     .addOption(new Option('--pairs', 'check each pair of hosts').conflicts('site'))
-    .option('--check', 'exit with status 1 if a protected VM would be down')
+    .option(
+      '--check',
+      'exit with status 1 if a protected VM would be down, or a split hides the answer',
+    )
     .note('This changes nothing.')
     .examples(
       'holdfast cluster what-if',
@@ -39,22 +42,29 @@ export function addWhatIf(cluster: Command, session: Session): void {
       const isSurvey = hosts.length + sites.length === 0;
       session.print(result, () => whatIfText(session.io, result, isSurvey));
       const costsVm = result.failures.some(({ lost }) => lost.some((vm) => vm.isProtected));
-      if (check === true && costsVm) throw new AlreadyReported();
+      if (check === true && (costsVm || result.limitation !== undefined))
+        throw new AlreadyReported();
     });
 }
 
-function whatIfText(io: Io, { failures, isDisarmed }: WhatIfReply, isSurvey: boolean): string {
+function whatIfText(
+  io: Io,
+  { failures, isDisarmed, limitation }: WhatIfReply,
+  isSurvey: boolean,
+): string {
   const disarmed = isDisarmed
     ? `${io.style('red', 'HA is disarmed')} and restarts nothing. This is what it would do if it were armed.\n\n`
     : '';
   const text = isSurvey
     ? surveyText(io, failures)
     : failures.map((it) => failureText(io, it)).join('');
-  return disarmed + text;
+  const partial = limitation === undefined ? '' : `\n${io.style('yellow', inline(limitation))}\n`;
+  return disarmed + text + partial;
 }
 
 function failureText(io: Io, failure: Failure): string {
   const { restarted, lostCount, lost } = failure;
+  if (failure.unknown !== undefined) return `${inline(failure.unknown)}\n`;
   const down = lostCount === 0 ? 'none' : io.style('red', String(lostCount));
   const summary = `If ${inline(nameOf(failure, ' and '))} failed, HA would restart ${vms(restarted)}, and ${down} would be down.\n`;
   if (lostCount === 0) return summary;
@@ -66,6 +76,7 @@ function surveyText(io: Io, failures: readonly Failure[]): string {
   if (failures.length === 0) return 'There are no two hosts that could fail.\n';
   const rows = failures.map((failure) => {
     const { restarted, lostCount, lost } = failure;
+    if (failure.unknown !== undefined) return [nameOf(failure, '+'), '?', '?', 'unknown from here'];
     const shown = lost.slice(0, 3).map(({ name, cause }) => `${name} (${cause})`);
     const more = lostCount > shown.length ? [`${lostCount - shown.length} more`] : [];
     const down = lost[0]?.isProtected === true ? io.style('red', String(lostCount)) : lostCount;

@@ -85,7 +85,7 @@ function hostsText(
     subjects.some((it) => it.kind === 'host' && it.name === name),
   );
   const rest = hosts.length - named.length;
-  const table = named.length === 0 ? '' : hostTable(io, named);
+  const table = named.length === 0 ? '' : hostTable(io, named, hosts);
   const others = `Not listed: ${counted(rest, 'host')} without a problem. \`holdfast host list\` shows all.\n`;
   return rest === 0 ? table : table + others;
 }

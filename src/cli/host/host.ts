@@ -3,6 +3,7 @@
 import { Command, Option } from '@commander-js/extra-typings';
 import { deviceClasses } from '../../model/device.ts';
 import { HoldfastError } from '../../model/errors.ts';
+import type { HostReply } from '../../schema/cluster/cluster.ts';
 import { type CommandGroup, loadParts, type Parts } from '../loading/parts.ts';
 import type { Session } from '../shell/session.ts';
 import { showReply, showView, watchOption } from '../shell/watch.ts';
@@ -93,15 +94,16 @@ function addInspection(host: Command, session: Session): void {
     .examples('holdfast host show h1')
     .addOption(watchOption())
     .action(async (name, { watch }) => {
+      let all: readonly HostReply[] = [];
       await showView(session, {
         watch,
         async load(client) {
-          const all = await client.call('GET /v1/hosts', { query: { load: true, repair: true } });
+          all = await client.call('GET /v1/hosts', { query: { load: true, repair: true } });
           const found = all.find((one) => one.name === name);
           if (found !== undefined) return found;
           throw new HoldfastError('unknown-host', `The cluster has no host ${name}`);
         },
-        text: (found) => hostText(session.io, found),
+        text: (found) => hostText(session.io, found, all),
       });
     });
 }

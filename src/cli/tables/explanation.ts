@@ -22,7 +22,7 @@ export function hostExplanationText(
   details: boolean,
 ): string {
   const overview: Pair[] = [
-    ['State', hostStateText(answer.state)],
+    ['State', hostStateText(answer.state, answer.reason === 'unreachable')],
     ['HA network', details ? contactsText(answer.haNetwork) : null],
     ['Storage network', details ? contactsText(answer.storageNetwork) : null],
     ['Takes VMs', answer.takesVms],

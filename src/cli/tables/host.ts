@@ -3,6 +3,7 @@
 import { offeredModels } from '../../model/cpu/cpu.ts';
 import { faultText } from '../../model/ha/guest-networks.ts';
 import { blackHoleText, detourText } from '../../model/link-health.ts';
+import { mayBeSplit } from '../../model/monitoring/split.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { byFate } from '../../model/text/fate-text.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
@@ -14,7 +15,8 @@ import { timeText } from '../shell/texts.ts';
 import { loadCells, loadText } from './capacity.ts';
 import { devicesText, freeText, fullnessText } from './host-devices.ts';
 
-export function hostTable(io: Io, hosts: readonly HostReply[]): string {
+export function hostTable(io: Io, hosts: readonly HostReply[], all = hosts): string {
+  const lacksMajority = mayBeSplit(all);
   if (hosts.length === 0) return 'No host is known.\n';
   const hasLoad = hosts.some((host) => host.load != null);
   // The member of a project is not told.
@@ -25,7 +27,7 @@ export function hostTable(io: Io, hosts: readonly HostReply[]): string {
   return tableOf(io, hosts, (host) => ({
     NAME: host.name,
     ...(hasSites && { SITE: host.site ?? '-' }),
-    STATE: stateText(io, host),
+    STATE: stateText(io, host, lacksMajority),
     STORAGE: storageText(io, host),
     VMS: host.vms,
     CPUS: host.cpus,
@@ -39,16 +41,17 @@ export function hostTable(io: Io, hosts: readonly HostReply[]): string {
     ...(hasUptime && { UPTIME: uptimeOf(host, 'uptimeMs') ?? '-' }),
     VERSION: host.version ?? '-',
     ACCEL: host.capabilities?.accelerator ?? '-',
-    PROBLEM: problemText(io, host),
+    PROBLEM: problemText(io, host, lacksMajority),
   }));
 }
 
-export function hostText(io: Io, host: HostReply): string {
+export function hostText(io: Io, host: HostReply, all: readonly HostReply[] = []): string {
+  const lacksMajority = mayBeSplit(all);
   const overview = pairs(io, [
     ['Name', host.name],
     ['Site', host.site],
-    ['State', stateText(io, host)],
-    ...outageRows(host),
+    ['State', stateText(io, host, lacksMajority)],
+    ...outageRows(host, lacksMajority),
     ['Storage', storageText(io, host)],
     ...linkRows(io, host),
     ['VMs', host.outage ? null : host.vms],
@@ -73,14 +76,17 @@ export function hostText(io: Io, host: HostReply): string {
   return `${overview}\n${devices}${host.outage ? note : ''}`;
 }
 
-function outageRows({ outage }: HostReply): Pair[] {
+function outageRows({ outage }: HostReply, lacksMajority: boolean): Pair[] {
   if (outage == null) return [];
   const { since, vms } = outage;
   const fates = byFate(vms).map(
     ([fate, some]) => `${capitalised(fate)}: ${some.map(({ name }) => name).join(', ')}`,
   );
   return [
-    ['Down since', since === null ? 'unknown' : `${timeText(since)} UTC`],
+    [
+      lacksMajority ? 'Silent since' : 'Down since',
+      since === null ? 'unknown' : `${timeText(since)} UTC`,
+    ],
     ['Its VMs', fates.length === 0 ? 'none' : fates],
   ];
 }
@@ -157,9 +163,12 @@ export function waitingTable(io: Io, waiting: ClusterReply['waiting']): string {
   return rows.length === 0 ? '' : `\n${columns(io, ['WAITING', 'FOR', 'REASON'], rows)}`;
 }
 
-function problemText(io: Io, { devices = [], ...host }: HostReply): string {
+function problemText(io: Io, { devices = [], ...host }: HostReply, lacksMajority: boolean): string {
   if (host.outage?.since != null)
-    return io.style('red', `down since ${timeText(host.outage.since)} UTC`);
+    return io.style(
+      'red',
+      `${lacksMajority ? 'silent' : 'down'} since ${timeText(host.outage.since)} UTC`,
+    );
   if (host.problem) return host.problem;
   const link = linkProblem(host);
   if (link !== null) return io.style('red', link);
@@ -186,10 +195,10 @@ function problemText(io: Io, { devices = [], ...host }: HostReply): string {
     .join('; ');
 }
 
-function stateText(io: Io, host: HostReply): string {
+function stateText(io: Io, host: HostReply, lacksMajority: boolean): string {
   const downtime = downtimeText(host);
   const suffix = downtime === null ? '' : `, ${io.style('yellow', downtime)}`;
-  const text = hostStateText(host.state);
+  const text = hostStateText(host.state, lacksMajority);
   if (host.state === 'connectedToMaster') return text + suffix;
   if (host.state === 'hostDown') return io.style('red', text) + suffix;
   return io.style(host.state === 'master' ? 'green' : 'yellow', text) + suffix;

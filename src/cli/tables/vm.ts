@@ -36,7 +36,7 @@ export function vmTable(io: Io, vms: readonly VmReply[]): string {
     ...(hasProjects && { PROJECT: vm.spec.project ?? '-' }),
     STATE: wordText(io, stateWord(vm)),
     HOST: vm.host ?? '-',
-    READY: vm.ready ? 'yes' : 'no',
+    READY: readyText(vm),
     ...(hasChecks && { SERVICE: serviceCell(io, vm) }),
     PROTECTION: wordText(io, safetyWord(vm)),
     MEMORY: roundSize(vm.spec.memoryBytes),
@@ -52,14 +52,23 @@ export function vmTable(io: Io, vms: readonly VmReply[]): string {
   return withNotes(table, listNotes(vms));
 }
 
+const unheard = 'the guest sends no heartbeat, as when it boots or has no guest agent';
+
+function readyText({ power, ready, trouble }: VmReply): string {
+  if (power !== 'running' || trouble !== undefined)
+    return power === 'unknown' && !trouble ? '-' : 'no';
+  return ready ? 'yes' : 'unknown';
+}
+
 /** One failed host degrades many VMs alike, so that is said once, and the rows' notes are left to graver cases. */
 function listNotes(vms: readonly VmReply[]): string[] {
   const { length } = vms.filter((vm) => safetyWord(vm)[0] === 'degraded');
-  const degraded = `${counted(length, 'VM')} ${length === 1 ? 'is' : 'are'} degraded: a copy of a disk is missing, or a host that a disk relies on.`;
+  const degraded = `${counted(length, 'VM')} ${length === 1 ? 'is' : 'are'} degraded: one of the hosts or devices that a disk is spread over is missing.`;
   const isAmiss = (vm: VmReply) =>
     [stateWord(vm), safetyWord(vm)].some(([, tone]) => tone === 'warning' || tone === 'danger');
   return [
     ...(length === 0 ? [] : [degraded]),
+    ...(vms.some((vm) => readyText(vm) === 'unknown') ? [`READY is unknown if ${unheard}.`] : []),
     ...(vms.some(isAmiss) ? ['`holdfast vm why NAME` says why, and what you can do.'] : []),
   ];
 }
@@ -101,7 +110,7 @@ export function vmText(io: Io, vm: VmDetailReply, { memoryUse, details }: VmText
     ['Project', spec.project],
     ['Tags', spec.tags?.join(', ')],
     ['Description', spec.description?.trimEnd().split(/\r?\n/)],
-    ['Ready', vm.ready ? 'yes' : 'no'],
+    ['Ready', readyText(vm) === 'unknown' ? `unknown: ${unheard}` : readyText(vm)],
     ...serviceRows(io, vm),
     ['Memory used', memoryUse],
     ['Boot', spec.boot],
@@ -191,7 +200,7 @@ function noteText(vm: VmReply): string {
     migration && `migrating to ${migration.to}: ${phaseText(migration)}`,
     unreadable && `damaged: ${unreadableText(unreadable)}`,
     errorOf(vm) ?? vm.note ?? pending,
-    survival?.cause === 'no-host' && survival.text,
+    (survival?.cause === 'no-host' || survival?.cause === 'contested') && survival.text,
     safetyWord(vm)[0] === 'not redundant' && redundancy.text,
   ];
   return notes.filter(Boolean).join('; ');

@@ -5,6 +5,7 @@ import { whatIf } from '../../ha/capacity/what-if.ts';
 import { isDisarmed } from '../../model/settings/settings.ts';
 import type { WhatIfBody, WhatIfReply } from '../../schema/cluster/capacity.ts';
 import type { ManagerContext } from '../context/manager.ts';
+import { sightOf } from '../context/sight.ts';
 import { isOnline } from '../vm/views.ts';
 import { Balancing } from './balancing.ts';
 import { clusterModel } from './cluster-model.ts';
@@ -13,6 +14,21 @@ import { Loads } from './loads.ts';
 import { snapshotSource } from './snapshot-source.ts';
 
 export type Capacity = ReturnType<typeof createCapacity>;
+
+/** The model knows neither the VMs nor the room beyond a split. */
+function withinSight(reply: WhatIfReply, context: ManagerContext): WhatIfReply {
+  const { beyond } = sightOf(context);
+  if (beyond.length === 0) return reply;
+  const { self } = context.peer;
+  const failures = reply.failures.map((failure) => {
+    const hidden = beyond.filter((host) => failure.hosts.includes(host));
+    if (hidden.length === 0) return failure;
+    const unknown = `${self} is cut off from ${hidden.join(', ')}, and cannot tell what this failure would cost. Ask on ${hidden[0]}.`;
+    return { ...failure, unknown };
+  });
+  const limitation = `${self} is cut off from ${beyond.join(', ')}. VMs on that side, and VMs that are paused already, may be left out.`;
+  return { ...reply, failures, limitation };
+}
 
 export function createCapacity(context: ManagerContext) {
   const { storage, ha, settings, clock } = context;
@@ -32,7 +48,8 @@ export function createCapacity(context: ManagerContext) {
         .hosts()
         .map((it) => ({ host: it.host, site: sites.get(it.host) ?? null, isUp: isOnline(it) }));
       const failures = await inSlices(clock, whatIf(snapshotSource(context), members, request));
-      return { isDisarmed: isDisarmed(settings, clock.wallTime()), failures };
+      const reply = { isDisarmed: isDisarmed(settings, clock.wallTime()), failures };
+      return withinSight(reply, context);
     },
   };
 }

@@ -4,19 +4,24 @@
 import { FailureModel } from '../../ha/capacity/failure-model.ts';
 import { forEachOf, inSlices, type Work } from '../../ha/capacity/slices.ts';
 import { takeSnapshot } from '../../ha/capacity/snapshot.ts';
+import { fits } from '../../ha/placement/placement.ts';
 import type { LossCause } from '../../model/ha/capacity.ts';
 import type { Survival } from '../../model/ha/survival.ts';
 import type { HostId } from '../../model/ids.ts';
 import { isDisarmed } from '../../model/settings/settings.ts';
 import { counted } from '../../model/text/counted.ts';
 import { isDown } from '../../model/text/vm-words.ts';
-import { rbdDisks } from '../../model/vm/vm.ts';
+import { rbdDisks, restartPriorities } from '../../model/vm/vm.ts';
 import type { VmContext } from '../context/vm.ts';
 import type { VmInfo } from '../vm/info.ts';
 import { snapshotSource } from './snapshot-source.ts';
 
-/** By the id of each VM that HA could not restart if its host failed. */
-type Losses = ReadonlyMap<string, LossCause>;
+/** `crowded`: it would fit alone, but the plan gives the room to others. `contested`: the plan has room for it, but a
+ * crowded VM may come first. */
+type Loss = LossCause | 'crowded' | 'contested';
+
+/** By the id of each VM that HA could not, or might not, restart if its host failed. */
+type Losses = ReadonlyMap<string, Loss>;
 
 interface Prediction {
   readonly expiresAt: number;
@@ -57,7 +62,7 @@ export class Survivals {
 
   async #lossesOn(vms: readonly VmInfo[]): Promise<Losses> {
     const hosts = new Set(vms.flatMap(({ host, power }) => (power === 'off' ? [] : (host ?? []))));
-    const all = new Map<string, LossCause>();
+    const all = new Map<string, Loss>();
     if (hosts.size === 0) return all;
     const { clock } = this.#context;
     const { model, byHost } = this.#prediction();
@@ -93,7 +98,24 @@ function* lossesOf(model: FailureModel, host: HostId): Work<Losses> {
   const hides = lost.some((it) => it.host === host && it.cause === 'storage');
   const hidden = hides ? (yield* model.outcome([host], true)).lost : [];
   const all = [...lost, ...hidden.filter(({ cause }) => cause === 'rules' || cause === 'cpus')];
-  return new Map(all.filter((it) => it.host === host).map(({ vm, cause }) => [vm, cause]));
+  const own = all.filter((it) => it.host === host);
+  return withContest(model, host, new Map(own.map(({ vm, cause }) => [vm, cause])));
+}
+
+/** Within a priority, the last room goes to the VM whose lock is free first. */
+function withContest(model: FailureModel, host: HostId, losses: Map<string, Loss>): Losses {
+  const others = model.snapshot.targets.filter((it) => it.host !== host && it.isDraining !== true);
+  const vms = model.runningOn(host);
+  const crowded = vms.filter(
+    (one) => losses.get(one.vm) === 'memory' && others.some((target) => fits(one, target)),
+  );
+  const first = Math.min(...crowded.map(({ priority }) => restartPriorities.indexOf(priority)));
+  for (const { vm } of crowded) losses.set(vm, 'crowded');
+  for (const { vm, priority } of vms) {
+    if (!losses.has(vm) && restartPriorities.indexOf(priority) >= first)
+      losses.set(vm, 'contested');
+  }
+  return losses;
 }
 
 interface HaState {
@@ -101,7 +123,9 @@ interface HaState {
   readonly hasMaster: boolean;
 }
 
-const lacks: Readonly<Record<Exclude<LossCause, 'unprotected'>, string>> = {
+const lacks: Readonly<Record<Exclude<Loss, 'unprotected'>, string>> = {
+  crowded: 'not all of its VMs fit on the other hosts, and this one is likely to stay down',
+  contested: 'not all of its VMs fit on the other hosts, and this one may stay down',
   memory: 'no other host in service has enough free memory for it',
   cpus: 'no other host has enough CPUs for it',
   rules: 'its rules or its hardware allow no other host',
@@ -111,9 +135,15 @@ const lacks: Readonly<Record<Exclude<LossCause, 'unprotected'>, string>> = {
 const no = (cause: Survival['cause'], text: string): Survival => ({ survives: false, cause, text });
 const yes = (text: string): Survival => ({ survives: true, cause: null, text });
 
-function survivalOf(vm: VmInfo, ha: HaState, loss: LossCause | undefined): Survival {
+function survivalOf(vm: VmInfo, ha: HaState, loss: Loss | undefined): Survival {
   const { power, host, protection, redundancy } = vm;
   if (isDown(vm)) return no('down', 'it is down already');
+  if (vm.outOfSight)
+    return {
+      survives: null,
+      cause: null,
+      text: `its disks cannot be reached from here; ask on ${host}`,
+    };
   if (redundancy.state === 'inaccessible') return no('storage', `${redundancy.text}`);
   if (power === 'unknown') {
     const text = `${host ?? 'its host'} does not answer on the HA network`;
@@ -127,11 +157,13 @@ function survivalOf(vm: VmInfo, ha: HaState, loss: LossCause | undefined): Survi
   if (ha.isDisarmed) return no('disarmed', `HA is disarmed, so it stays down if ${host} fails`);
   // A restart that lacks a host outlasts the repair of a copy, so it is named first.
   const isByHost = fragile === null || (loss !== 'storage' && redundancy.state === 'degraded');
-  if (loss !== undefined && loss !== 'unprotected' && isByHost)
+  if (loss !== undefined && loss !== 'unprotected' && loss !== 'contested' && isByHost)
     return no('no-host', `if ${host} fails, ${lacks[loss]}`);
   if (fragile !== null) return fragile;
   if (protection.status !== 'protected') return no('pending', 'HA has not recorded its start yet');
   if (!ha.hasMaster) return no('pending', 'HA is electing a master, and restarts no VM until then');
+  if (loss === 'contested')
+    return { survives: null, cause: loss, text: `if ${host} fails, ${lacks[loss]}` };
   return yes(`if ${host} fails, HA restarts it on another host, and ${storageText(vm)}`);
 }
 

@@ -127,6 +127,8 @@ async function hostRefusals(
   { host }: Fault,
 ): Promise<string[]> {
   const { failures } = await capacity.whatIf({ hosts: [host] });
+  const unknown = failures.flatMap((it) => it.unknown ?? []);
+  if (unknown.length > 0) return unknown;
   const lost = failures.flatMap((it) => it.lost).filter(({ cause }) => cause !== 'unprotected');
   if (lost.length > 0)
     return lost.map(({ name, text }) => `VM ${name} would not come back: ${text}`);

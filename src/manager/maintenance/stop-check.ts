@@ -7,6 +7,7 @@ import { countHosts, type HostCount } from '../../model/storage/shrinking.ts';
 import type { StopBlocker } from '../../schema/cluster/maintenance.ts';
 import type { ObjectView, VmView } from '../../storage/api/storage.ts';
 import type { HostContext } from '../context/host.ts';
+import { sightOf } from '../context/sight.ts';
 import { type AbsentHosts, stopBlocker } from './stop-impact.ts';
 
 export function findHost({ ha }: HostContext, name: string): HostId {
@@ -47,14 +48,16 @@ function blockers(
     .sort((a, b) => (a.object < b.object ? -1 : 1));
 }
 
-export function absentHosts({ storage, ha, settings }: HostContext): AbsentHosts {
+export function absentHosts(context: HostContext): AbsentHosts {
+  const { storage, ha, settings } = context;
+  const { beyond } = sightOf(context);
   const absent = new Map<HostId, string>();
   for (const { host, drain } of ha.hosts()) {
     if (drain === 'shutdown') absent.set(host, drainText(drain));
     else if (settings.get('maintenance', host) !== null) absent.set(host, drainText('maintenance'));
   }
   for (const { host, reachable, store } of storage.hosts()) {
-    if (!reachable) absent.set(host, 'is down');
+    if (!reachable) absent.set(host, beyond.includes(host) ? 'cannot be reached' : 'is down');
     else if (store === 'failed') absent.set(host, 'has a failed store');
   }
   return absent;

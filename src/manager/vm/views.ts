@@ -21,6 +21,7 @@ import type { PendingChange } from '../../schema/vm/vm.ts';
 import type { Accessibility, VmView } from '../../storage/api/storage.ts';
 import { backupAges } from '../backup/status.ts';
 import type { HostContext } from '../context/host.ts';
+import { sightOf } from '../context/sight.ts';
 import type { DiskServices } from '../disk/export.ts';
 import type { VmInfo } from './info.ts';
 
@@ -101,18 +102,24 @@ export function createVmViews(context: HostContext, diskServices: DiskServices):
     const migration = now.migrations.get(view.vm);
     const suspended = suspensionOf(view);
     const redundancy = storage.redundancy(view.vm);
-    const note = noteOf(view, at, now, served, redundancy);
+    const power = powerOf(view, at, now);
+    const host = at?.host ?? holderOf(view, now)?.host ?? null;
+    const isHidden = isOutOfSight(context, view, power, host);
+    const note = isHidden
+      ? `its disks cannot be reached from here; ask on ${host}`
+      : noteOf(view, at, now, served, redundancy);
     const wait = now.waiting.get(view.vm);
     return {
       id: view.vm,
       name: view.name,
-      power: powerOf(view, at, now),
+      power,
       ...troubleOf(context, view, at, now),
-      host: at?.host ?? holderOf(view, now)?.host ?? null,
+      host,
       ready: at?.guest.ready ?? false,
       ...(at?.guest.state === 'running' && at.guest.service && { service: at.guest.service }),
       protection: protectionOf(context, view, at, served !== null),
       accessible: view.accessible.accessible,
+      ...(isHidden && { outOfSight: true }),
       redundancy,
       ...(view.unreadable.length === 0 ? {} : { unreadable: view.unreadable }),
       spec: view.spec,
@@ -260,6 +267,12 @@ function isLockKnown(context: HostContext, { vm, accessible }: VmView): boolean 
   return storage.accessibility([vm], 'namespace').get(vm)?.accessible === true;
 }
 
+function isOutOfSight(context: HostContext, view: VmView, power: PowerState, host: HostId | null) {
+  if (view.accessible.accessible || host === null || power === 'off' || power === 'paused')
+    return false;
+  return !context.storage.reachableHosts().includes(host) && sightOf(context).beyond.includes(host);
+}
+
 /** The lock names a failed host until another takes it. Only with the lock in view is it certain that none has. */
 function troubleOf(
   context: HostContext,
@@ -270,7 +283,8 @@ function troubleOf(
   if (at !== null) return at.guest.hung ? { trouble: 'hung' } : {};
   const isLeft = view.lock.use === undefined && holderOf(view, now)?.state === 'hostDown';
   const isElsewhere = now.waiting.get(view.vm)?.runsOn !== undefined;
-  return isLeft && !isElsewhere && isLockKnown(context, view) ? { trouble: 'down' } : {};
+  const isLost = isLeft && !isElsewhere && isLockKnown(context, view);
+  return isLost && !sightOf(context).lacksMajority ? { trouble: 'down' } : {};
 }
 
 function protectionOf(

@@ -10,7 +10,7 @@ const clauses: Readonly<Record<Fate, (names: string, isOne: boolean, self: strin
   down: (names, isOne) => `${names} ${isOne ? 'is' : 'are'} down`,
   removed: (names, isOne) => `${names} ${isOne ? 'was' : 'were'} removed`,
   unreached: (names, _, self) => `${self} cannot reach ${names}`,
-  cutOff: (names, _, self) => `${self} cannot reach ${names} on the storage network`,
+  cutOff: (names, _, self) => `the storage network is split between ${self} and ${names}`,
   device: (names) => `storage has failed on ${names}`,
 };
 

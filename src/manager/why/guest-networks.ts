@@ -27,7 +27,7 @@ export function faultyNetworks({ host, hosts, usedNetworks }: HostFacts): Condit
       return { finding: finding('network-down', text, more) };
     }
     const found = finding('network-faulty', text, {
-      next: 'It is the last choice for VMs on that network, and HA migrates them to other hosts.',
+      next: 'HA migrates the VMs that use that network to other hosts, and starts them here only if no other host can take them.',
       actions: [byHand(faultRemedy(fault, host.name))],
     });
     return { finding: found, vms: 'limited' };

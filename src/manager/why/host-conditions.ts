@@ -132,7 +132,9 @@ export function faultyLink(facts: HostFacts): Condition[] {
   }
   const cable = byHand('Check the cable, the bond and the switch port of its storage link');
   const quarantined = finding('quarantined', `${name} is quarantined: ${quarantine.reason}`, {
-    details: ['It is the last choice for VMs, and HA restarts its protected VMs on healthy hosts.'],
+    details: [
+      'VMs start here only if no other host can take them, and HA restarts its protected VMs on healthy hosts.',
+    ],
     since: loggedAt(facts, 'host.quarantined'),
     next: `The quarantine ends in ${roughDuration(quarantine.remainingMs)}, unless the fault recurs.`,
     hosts,
@@ -147,7 +149,7 @@ function detour(facts: HostFacts): Condition[] {
   if (text === null) return [];
   const found = finding('storage-detour', `${name}: ${text}`, {
     details: hasLostStorageLink
-      ? ['It is the last choice for VMs, and HA migrates its VMs away.']
+      ? ['VMs start here only if no other host can take them, and HA migrates its VMs away.']
       : [],
     since: loggedAt(facts, 'storage.detourBegan'),
     next: 'The traffic goes back when the storage network has worked for 10 s, or for longer after repeated faults.',

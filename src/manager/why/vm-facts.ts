@@ -16,6 +16,7 @@ import type { ObjectView, VmView } from '../../storage/api/storage.ts';
 import type { AdmissionPreview } from '../capacity/admission.ts';
 import type { Survivals } from '../capacity/survival.ts';
 import type { ManagerContext } from '../context/manager.ts';
+import { sightOf } from '../context/sight.ts';
 import { noteOf } from '../disk/export.ts';
 import { hostsInService } from '../maintenance/stop-check.ts';
 import { type Ownership, ownershipOf, successorOf } from '../standby/promotion/ownership.ts';
@@ -54,8 +55,10 @@ export interface VmFacts {
   readonly need: Need;
   /** What `--cpu-model auto` would give a VM that lacks the mitigation flags. */
   readonly betterCpu: GuestCpu | null;
-  /** The VMs that run on the targets. */
-  readonly rivals: ReadonlyMap<string, VmView>;
+  /** The VMs that run, each with the host of its current guest. */
+  readonly rivals: ReadonlyMap<string, VmView & { readonly host: HostId }>;
+  /** Too many hosts are silent to call them down. */
+  readonly lacksMajority: boolean;
   /** The VMs that a sentence of HA about its rules can name. */
   readonly bound: readonly Subject[];
   /** What a user's start would come to; null if no host would be found. */
@@ -84,7 +87,6 @@ export async function vmFacts(
   const hosts = ha.hosts();
   const targets = ha.targets();
   const needsHost = place === null || place.guest.state === 'paused';
-  const rivals = needsHost && start === null ? targets.flatMap(({ running }) => running) : [];
   const namesakes = storage.vmsNamed(view.name).filter(({ name }) => name === view.name);
   const at = clock.wallTime();
   return {
@@ -109,7 +111,8 @@ export async function vmFacts(
       hosts.some(({ host }) => host === name),
     ),
     betterCpu: suggestedCpu(view.spec, hypervisorsOf(hosts, context)),
-    rivals: new Map(rivals.flatMap((it) => storage.vm(it.vm) ?? []).map((it) => [it.vm, it])),
+    rivals: needsHost && start === null ? rivalsOf(context) : new Map(),
+    lacksMajority: sightOf(context).lacksMajority,
     bound: ruleSubjects(storage)(view),
     superseded:
       view.spec.standby || !successorOf(context, view.vm) ? null : ownershipOf(context, view.vm),
@@ -119,6 +122,20 @@ export async function vmFacts(
     disarmed: isDisarmed(settings, at) ? settings.get('disarmed') : null,
     shutdown: settings.get('shutdown'),
   };
+}
+
+/** A paused guest may have been superseded, and then a stop would hit the VM on another host. */
+function rivalsOf({ ha, storage }: ManagerContext): VmFacts['rivals'] {
+  const guests = ha.hosts().flatMap(({ host, running }) => running.map((it) => ({ ...it, host })));
+  const newest = new Map(guests.sort((a, b) => a.epoch - b.epoch).map((it) => [it.vm, it]));
+  return new Map(
+    [...newest.values()].flatMap(({ vm, host, state, epoch }) => {
+      const view = storage.vm(vm);
+      if (view === null || state === 'paused' || (epoch !== 0 && epoch < view.lock.epoch))
+        return [];
+      return [[vm, { ...view, host }] as const];
+    }),
+  );
 }
 
 async function leaseLeft({ storage, views }: ManagerContext, view: VmView): Promise<number | null> {

@@ -322,7 +322,7 @@ function evictionOn(
   const needed = footprintOf([need], offer);
   const candidates = running
     .flatMap(({ vm }) => rivals.get(vm) ?? [])
-    .filter(({ name }) => view.spec.after?.includes(name) !== true)
+    .filter((it) => it.host === host && view.spec.after?.includes(it.name) !== true)
     .map(({ vm, spec }) => ({ vm, spec, rank: restartPriorities.indexOf(spec.priority) }))
     .filter(({ rank }) => rank >= restartPriorities.indexOf(view.spec.priority))
     .sort((a, b) => b.rank - a.rank || b.spec.memoryBytes - a.spec.memoryBytes);

@@ -32,7 +32,8 @@ interface Risk {
 /** The gravest comes first. */
 export function risksOf(facts: VmFacts): Risk[] {
   const isRunning = facts.place?.guest.state === 'running';
-  if (!isRunning) return [...lostData(facts), ...redundancy(facts), ...basicCpu(facts)];
+  if (!isRunning)
+    return [...lostData(facts), ...redundancy(facts), ...backups(facts), ...basicCpu(facts)];
   return [
     ...lostData(facts),
     ...[networkRisk(facts) ?? []].flat(),
@@ -41,7 +42,9 @@ export function risksOf(facts: VmFacts): Risk[] {
     ...redundancy(facts),
     ...placement(facts),
     ...failover(facts),
+    ...contest(facts),
     ...detached(facts),
+    ...backups(facts),
     ...basicCpu(facts),
   ];
 }
@@ -169,6 +172,28 @@ function failover({ info: { survival, host }, hosts, survey }: VmFacts): Risk[] 
       run('See what the failure of each host would cost', 'POST /v1/cluster/what-if'),
       byHand('Add a host, stop other VMs, or change what this VM needs'),
     ],
+  });
+}
+
+function contest({ info: { survival, host } }: VmFacts): Risk[] {
+  if (survival?.cause !== 'contested') return [];
+  const text = `Its failover is not certain: ${survival.text}`;
+  return risk(`it might find no room if ${host} failed`, 'no-failover', text, {
+    next: 'VMs of a higher priority are restarted first. Within a priority, timing decides.',
+    actions: [
+      run('See what the failure of each host would cost', 'POST /v1/cluster/what-if'),
+      byHand('Add a host, stop other VMs, or give this VM a higher priority than the others'),
+    ],
+  });
+}
+
+function backups({ info, ref }: VmFacts): Risk[] {
+  const failure = info.backups?.failure;
+  if (failure === undefined) return [];
+  const state = failure.error === null ? 'overdue' : 'failing';
+  return risk(`its backups are ${state}`, 'backup-failing', `Its scheduled backups are ${state}`, {
+    next: 'This does not affect the running of the VM, or its failover.',
+    actions: [run('See the cause, and its last good backup', 'GET /v1/vms/:vm', { vm: ref })],
   });
 }
 

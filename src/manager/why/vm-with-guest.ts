@@ -98,6 +98,11 @@ function paused(facts: VmFacts, place: Place): Finding<VmReason> {
   }
   const resumes = `It resumes when ${host} reaches its storage again`;
   const isMoved = isProtected(facts) && blocked === null && disarmed === null;
+  const unseen = facts.survey.members.filter((it) => !facts.survey.own.ha.includes(it));
+  const mayRunElsewhere =
+    view.spec.protected && disarmed === null && blocked !== null && unseen.length > 0;
+  const doubt = `If ${named(unseen)} ${unseen.length === 1 ? 'is' : 'are'} only cut off, HA may have restarted it there. Otherwise it resumes when ${host} reaches its storage again.`;
+  const next = isMoved ? `${resumes}, unless HA has restarted it on another host.` : `${resumes}.`;
   const missing = blocked?.hosts ?? [];
   const members = facts.survey.members.filter((it) => missing.includes(it));
   const orReturn = members.length === 0 ? '' : `, or bring back ${named(members)}`;
@@ -118,7 +123,7 @@ function paused(facts: VmFacts, place: Place): Finding<VmReason> {
       ...(blocked?.details ?? []),
       ...(failover?.wait == null ? [] : [sentence(`HA's restart waits: ${failover.wait.text}`)]),
     ],
-    next: isMoved ? `${resumes}, unless HA has restarted it on another host.` : `${resumes}.`,
+    next: mayRunElsewhere ? doubt : next,
     hosts: blocked?.hosts ?? [host],
     subjects: failover?.wait == null ? [] : facts.bound,
     object: blocked?.object ?? null,

@@ -54,13 +54,34 @@ export function guestlessVerdict(facts: VmFacts): Verdict & { readonly wouldStar
   const main = awaitingRestart(facts);
   const { failure = null, downForMs = null } = facts.failover ?? {};
   // A guest that was shut down has not failed, and one whose lease is live may not have.
-  const isFailure = failure !== null && !['cluster-shutdown', 'lock'].includes(main.reason);
+  const isFailure =
+    failure !== null &&
+    silentHolder(facts) === null &&
+    !['cluster-shutdown', 'lock'].includes(main.reason);
   const details = [
     ...(isFailure ? [sentence(`It began with this: ${failure}`)] : []),
     ...main.details,
   ];
   const since = main.since ?? (downForMs === null ? null : facts.at - downForMs);
   return { state: 'waiting', main: { ...main, details, since } };
+}
+
+/** The host that ran the VM, if it is silent and this side has no majority to call it down. */
+function silentHolder({ view, survey, lacksMajority }: VmFacts): HostId | null {
+  const { holder } = view.lock;
+  if (!lacksMajority || holder === null) return null;
+  return survey.members.includes(holder) && !survey.own.ha.includes(holder) ? holder : null;
+}
+
+function downOrPaused({ view, ref, survey, start }: VmFacts, host: HostId): Verdict {
+  const text = `VM ${view.name} is down or paused: its host ${host} is down, or cut off from ${survey.own.by}`;
+  const startHere = run('Or boot it anew on this side', 'POST /v1/vms/:vm/start', { vm: ref });
+  const main = finding('host-silent', text, {
+    next: `HA does not restart it. If ${host} is only cut off, a paused guest resumes when the network is repaired.`,
+    hosts: [host],
+    actions: [...inspectHosts([host]), ...(start === null || start.isRefused ? [] : [startHere])],
+  });
+  return { state: 'unknown', main };
 }
 
 function blocked(
@@ -123,7 +144,7 @@ function readLogs(ref: string): Advice[] {
 
 function awaitingRestart(facts: VmFacts): Finding<VmReason> {
   const { view, ref, failover, survey, disarmed } = facts;
-  const down = `VM ${view.name} is down`;
+  const down = `VM ${view.name} is down${silentHolder(facts) === null ? '' : ' or paused'}`;
   const because = facts.info.trouble === 'down' ? ` because ${view.lock.holder} failed,` : '';
   const giveUp = run('Give up its restart', 'POST /v1/vms/:vm/stop', { vm: ref });
   const startNow = (text: string) =>
@@ -273,6 +294,8 @@ function off(facts: VmFacts, holder: HostId | null): Verdict & { readonly wouldS
     });
     return { state: 'unknown', main };
   }
+  const silent = silentHolder(facts);
+  if (silent !== null) return downOrPaused(facts, silent);
   const failed = facts.hosts.find(
     (it) => it.host === view.lock.holder && it.host !== survey.own.by,
   );

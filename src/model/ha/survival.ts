@@ -7,12 +7,13 @@ export const survivalCauses = [
   'disarmed',
   'storage',
   'no-host',
+  'contested',
 ] as const;
 
 export interface Survival {
   /** Null: the answering host cannot tell. */
   readonly survives: boolean | null;
-  /** Null unless the answer is no. */
+  /** Null unless the answer is no. `contested` is the exception: timing decides whether it gets the last room. */
   readonly cause: (typeof survivalCauses)[number] | null;
   /** The reason, as a clause. It names no other VM. */
   readonly text: string;

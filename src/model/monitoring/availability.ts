@@ -9,6 +9,7 @@ type Times = Readonly<Record<`${(typeof times)[number]}Ms`, number>>;
 /** The figures of one VM, or of all. */
 export interface Figures extends Times {
   readonly uptimePercent: number | null;
+  readonly ongoing?: 'down' | 'unknown';
   readonly causes: readonly {
     readonly cause: OutageCause;
     readonly isPlanned: boolean;
@@ -53,14 +54,19 @@ export function totalOf(vms: readonly Figures[]): Figures {
   return { uptimePercent: uptimePercentOf(sums), ...sums, causes };
 }
 
-/** By uptime, then by unplanned downtime. VMs that were never meant to run come last. */
+/** VMs that are or may be down now come first. Then by uptime, then by unplanned downtime. VMs that were never meant to run come last. */
 export function worstFirst<Vm extends Figures>(vms: readonly Vm[]): Vm[] {
   const uptime = (vm: Vm) => vm.uptimePercent ?? 101;
-  return vms.toSorted((a, b) => uptime(a) - uptime(b) || b.unplannedMs - a.unplannedMs);
+  const rank = ({ ongoing }: Vm) => ['down', 'unknown', undefined].indexOf(ongoing);
+  return vms.toSorted(
+    (a, b) => rank(a) - rank(b) || uptime(a) - uptime(b) || b.unplannedMs - a.unplannedMs,
+  );
 }
 
-export function uptimeText({ uptimePercent }: Figures): string {
-  return uptimePercent === null ? '-' : `${uptimePercent.toFixed(3)}%`;
+export function uptimeText({ uptimePercent, ongoing }: Figures): string {
+  const percent = uptimePercent === null ? '-' : `${uptimePercent.toFixed(3)}%`;
+  if (ongoing === undefined) return percent;
+  return `${percent} (${ongoing === 'down' ? 'down now' : 'may be down now'})`;
 }
 
 export function causesText({ causes }: Figures, duration: (ms: number) => string): string {

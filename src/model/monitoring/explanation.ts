@@ -50,6 +50,7 @@ export const vmReasons = [
   'degraded',
   'not-redundant',
   'no-failover',
+  'backup-failing',
   'unreadable',
   'disk-detached',
   'network-faulty',

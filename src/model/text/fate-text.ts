@@ -5,7 +5,7 @@ import { getOrInsert } from '../primitives/multimap.ts';
 /** The gravest comes first. */
 const fates = {
   failed: 'not restarted: HA has given up',
-  unknown: 'state unknown: disks out of reach',
+  unknown: 'unknown from here: may be running, paused or down',
   waiting: 'waiting for a restart',
   off: 'off, because not protected',
   restarting: 'being restarted',

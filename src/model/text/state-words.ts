@@ -17,7 +17,9 @@ export function capitalised(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1);
 }
 
-export function hostStateText(state: string): string {
+/** `lacksMajority`: too many hosts are silent to call them down. */
+export function hostStateText(state: string, lacksMajority = false): string {
+  if (state === 'hostDown' && lacksMajority) return 'down or cut off';
   return hostStates[state] ?? inWords(state);
 }
 

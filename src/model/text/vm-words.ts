@@ -24,6 +24,7 @@ interface Vm {
     readonly isOff?: true;
   };
   readonly accessible: boolean;
+  readonly outOfSight?: true;
   readonly redundancy?: Pick<Redundancy, 'state'>;
   readonly survival?: Survival;
   readonly service?: { readonly state: string };
@@ -46,7 +47,7 @@ export const powerWords: Readonly<Record<PowerState, VmWord>> = {
   off: ['powered off', 'neutral'],
   starting: ['starting', 'info'],
   stopping: ['stopping', 'info'],
-  paused: ['paused', 'warning'],
+  paused: ['paused', 'danger'],
   unknown: ['unknown', 'warning'],
 };
 
@@ -77,12 +78,14 @@ export function safetyWord(vm: Vm): VmWord {
   const { protection, spec } = vm;
   const storage = vm.redundancy?.state;
   const cause = vm.survival?.cause;
+  if (vm.outOfSight) return ['unknown from here', 'info'];
   if (!vm.accessible) return ['inaccessible', 'danger'];
   if (vm.unreadable !== undefined) return ['damaged', 'danger'];
   if (protection.error !== undefined) return ['HA gave up', 'danger'];
   if (isDown(vm) && protection.status === 'protected') return ['awaits restart', 'danger'];
   if (cause === 'no-host') return ['no failover', 'danger'];
   if (cause === 'disarmed') return ['HA disarmed', 'warning'];
+  if (cause === 'contested') return ['may lack room', 'warning'];
   if (storage === 'degraded') return ['degraded', 'warning'];
   const neverRuns = spec.template === true || spec.standby !== undefined;
   // Without HA, a single copy is a choice.
@@ -95,8 +98,8 @@ export function safetyWord(vm: Vm): VmWord {
 }
 
 /** The answer to "would it survive a host failure now?". A no has the colour of the VM's safety. */
-export function survivalWord(vm: Vm, { survives }: Survival): VmWord {
-  if (survives === null) return ['unknown', 'warning'];
+export function survivalWord(vm: Vm, { survives, cause }: Survival): VmWord {
+  if (survives === null) return [cause === 'contested' ? 'maybe' : 'unknown', 'warning'];
   if (survives) return ['yes', 'good'];
   const [, tone] = safetyWord(vm);
   return ['no', tone === 'good' ? 'warning' : tone];

@@ -47,7 +47,15 @@ const LostVm = closed({
 
 export const WhatIfSchema = closed({
   isDisarmed: boolean('HA is disarmed. The outcomes assume that it is armed.'),
+  limitation: optional(
+    Type.String(),
+    'The cluster is or may be split: what the outcomes leave out.',
+  ),
   failures: objects('The outcome of each failure.', {
+    unknown: optional(
+      Type.String(),
+      'Why the answering host cannot judge this failure. The numbers mean nothing then.',
+    ),
     hosts: field(Type.Array(HostIdText), 'The hosts that fail at once.'),
     site: textOrNull('The site that they make up, if they were chosen by it.'),
     restarted: integer('Number of VMs that HA would restart.'),

@@ -48,6 +48,10 @@ const figures = {
 const Vm = closed({
   ...vmIdAndName,
   isRemoved: boolean('The VM no longer exists.'),
+  ongoing: optional(
+    Type.Enum(['down', 'unknown']),
+    'If the period reaches the present: it has an unplanned outage now, or may have one because its host is silent.',
+  ),
   ...figures,
 });
 

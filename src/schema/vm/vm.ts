@@ -65,7 +65,7 @@ const Survival = closed({
   survives: field(nullable(Type.Boolean()), 'Null if the answering host cannot tell.'),
   cause: field(
     nullable(Type.Enum([...survivalCauses])),
-    'Why not. `down`: it is out of service already. `pending`: HA has not recorded it, or has no master. `storage`: it would lose a disk or its configuration. `no-host`: no other host could run it.',
+    'Why not. `down`: it is out of service already. `pending`: HA has not recorded it, or has no master. `storage`: it would lose a disk or its configuration. `no-host`: no other host could run it. `contested`, with `survives` null: not all VMs of its host would fit on the others.',
   ),
   text: text('The reason for the answer.'),
 });
@@ -191,6 +191,10 @@ export const VmInfoSchema = closed({
   spec: field(VmSpecSchema, 'Its definition, with pending changes applied.'),
   epoch: integer("Epoch of the VM's lock; it grows with each new holder."),
   note: textOrNull('What else there is to know, such as why it does not run.'),
+  outOfSight: optional(
+    Type.Literal(true),
+    'The answering host cannot reach its disks, but it runs, or may run, beyond a split of the cluster. `accessible` and `redundancy` say nothing about that side.',
+  ),
   runsOn: optional(
     Type.String(),
     'The host in another partition of the HA network that renews its lock.',

@@ -45,7 +45,7 @@ export function vmRedundancy(
       const text =
         access.hosts.length === 0
           ? 'one of its disks is on no host that answers'
-          : `${partName(disk)} cannot be read without ${access.hosts.join(' or ')}`;
+          : `${partName(disk)} cannot be read until the storage of ${access.hosts.toSorted().join(' or ')} is back`;
       return { state: 'inaccessible', tolerates: 0, text };
     }
   }
@@ -111,7 +111,7 @@ function shortfallOf(margin: Margin): string {
   if (margin.of === 'replicas') return `${has} ${replicaCount(policy)} copies`;
   const wanted = hostsNeeded(policy);
   return kind === 'disk'
-    ? `${has} the ${wanted} hosts that it relies on`
+    ? `${nameOf(margin)} is spread over ${wanted} hosts, of which only ${margin.hosts.length} can be used`
     : `${has} ${wanted} copies`;
 }
 

@@ -93,7 +93,15 @@ function Parts({ scale }: { scale: Scale }) {
                   }}
                 />
               </span>
-              {part.note !== null && (
+              {part.note !== null && part.name === 'retry' && (
+                <small class="muted">
+                  <details>
+                    <summary>A start failed, and HA tried again</summary>
+                    <Sentence text={part.note} />
+                  </details>
+                </small>
+              )}
+              {part.note !== null && part.name !== 'retry' && (
                 <small class="muted">
                   At the time: <Sentence text={part.note} />
                 </small>

@@ -21,7 +21,7 @@ export interface Phase {
   readonly host: string | null;
 }
 
-export type PresentVm = Pick<VmInfo, 'id' | 'name' | 'power' | 'host' | 'service'>;
+export type PresentVm = Pick<VmInfo, 'id' | 'name' | 'power' | 'host' | 'service' | 'trouble'>;
 
 /** Reports of one moment by different hosts or timers are at most this far apart. */
 const slackMs = 15_000;
@@ -122,10 +122,10 @@ class Replay {
 
   /** Where the present contradicts the last phase, events are missing. */
   finish(now: number): Phase[] {
-    const { power = 'off', host = null, service } = this.#present ?? {};
+    const { power = 'off', host = null, service, trouble } = this.#present ?? {};
     const isUp = power === 'running' && (service?.state ?? 'serving') === 'serving';
     this.#assume(isUp ? 'up' : power === 'off' ? 'off' : 'unknown', host);
-    if (power === 'off') this.#vanished(now);
+    if (power === 'off' || trouble === 'down') this.#vanished(now);
     else if (power === 'running' && host !== this.#last.host && now - this.#last.at > slackMs) {
       this.#enter(this.#seenAt, 'unknown', null);
     }

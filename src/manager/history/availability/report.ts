@@ -13,6 +13,9 @@ import { isOutage, type Phase, type PresentVm, phasesOf } from './phases.ts';
 /** The events of one VM are replayed without a break. The time before the newest so many is unknown. */
 const maxEventsOfVm = 3000;
 
+/** A period that ended at most this long ago reaches the present. */
+const presentMs = 1000;
+
 interface Evidence {
   /** Oldest first. */
   readonly events: readonly HistoryEvent[];
@@ -44,11 +47,20 @@ export function* availabilityOf(evidence: Evidence, period: Span): Work<VmAvaila
     const totals = totalsOf(phases, coverage, period, knownSince);
     const name = present.get(vm)?.name ?? events.at(-1)?.vmName ?? vm;
     const isRemoved = !present.has(vm);
+    const ongoing = period.to < now - presentMs ? null : ongoingOf(phases, present.get(vm));
     if (totals !== null && !(isRemoved && totals.uptimePercent === null))
-      rows.push({ vm, name, isRemoved, ...totals });
+      rows.push({ vm, name, isRemoved, ...totals, ...(ongoing && { ongoing }) });
     yield;
   }
   return rows.sort(byName);
+}
+
+function ongoingOf(phases: readonly Phase[], vm: PresentVm | undefined): 'down' | 'unknown' | null {
+  if (vm === undefined) return null;
+  if (vm.power === 'unknown')
+    return vm.trouble === 'down' ? 'down' : vm.host === null ? null : 'unknown';
+  const state = phases.at(-1)?.state ?? 'unknown';
+  return isOutage(state) && !outageCauses[state].isPlanned ? 'down' : null;
 }
 
 /** Null if the VM did not exist in the period. */

@@ -1,10 +1,21 @@
 // The timeline entries of live migrations, from the last event that each source has reported.
 
+import type { MigrationReason } from '../../../model/ha/migration.ts';
 import type { HistoryEvent, MigrationDetails } from '../../../model/monitoring/history.ts';
 import type { TimelineEntryReply } from '../../../schema/monitoring/history.ts';
 import { type Mark, type Present, partsOf } from './parts.ts';
 
 const outcomes = ['completed', 'failed', 'cancelled', 'lost'] as const;
+
+const reasons: Readonly<Record<string, string | null>> = {
+  user: null,
+  maintenance: 'its host was entering maintenance',
+  shutdown: 'its host was shutting down',
+  rule: 'it broke a placement rule there',
+  failback: 'a host that it prefers was available again',
+  balance: 'the load of the hosts was uneven',
+  network: 'a network that it needs was faulty on its host',
+} satisfies Record<MigrationReason, string | null>;
 
 export function migrationEntries(
   events: readonly HistoryEvent[],
@@ -16,7 +27,7 @@ export function migrationEntries(
     if (typeof id === 'string' && event.type.startsWith('vm.migrat')) latest.set(id, event);
   }
   return [...latest.values()].map(({ at, text, details }) => {
-    const { migration, from, to, phase, startedAt, copyingAt, switchingAt, downtimeMs } =
+    const { migration, from, to, reason, phase, startedAt, copyingAt, switchingAt, downtimeMs } =
       details as MigrationDetails;
     const marks: Mark[] = [{ name: 'prepare', at: startedAt }];
     if (copyingAt !== null) marks.push({ name: 'copy', at: copyingAt });
@@ -35,7 +46,7 @@ export function migrationEntries(
       downtimeMs,
       from,
       to,
-      text,
+      text: reasons[reason] ? `${text}. Reason for the move: ${reasons[reason]}` : text,
       restart: null,
     };
   });

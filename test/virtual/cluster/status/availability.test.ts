@@ -3,7 +3,11 @@
 import { expect, it } from 'vitest';
 import type { VmRequest } from '../../../../src/manager/api.ts';
 import { Coverage } from '../../../../src/manager/history/availability/coverage.ts';
-import { availabilityCsv } from '../../../../src/model/monitoring/availability.ts';
+import {
+  availabilityCsv,
+  uptimeText,
+  worstFirst,
+} from '../../../../src/model/monitoring/availability.ts';
 import { VirtualHistoryFiles } from '../../../../src/simulator/world/disk/history-files.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
 
@@ -120,9 +124,23 @@ it('counts an unprotected VM as down from the death of its host', async () => {
   await cluster.run(10_000);
   first.crash();
   await cluster.run(10_000);
+  expect(await report()).toMatchObject({
+    ongoing: 'down',
+    unplannedMs: about(10_000),
+    unknownMs: 0,
+  });
   await first.boot();
   await cluster.run(10_000);
   expect(await report()).toMatchObject({ upMs: about(10_000), unplannedMs: about(20_000) });
+});
+
+it('shows no clean uptime for a VM whose host is out of sight, and lists it first', async () => {
+  const { cluster, report } = await withWeb();
+  cluster.world.isolate('both', 'host-3');
+  await cluster.run(10_000);
+  const hidden = await report();
+  expect(uptimeText(hidden)).toContain('may be down now');
+  expect(worstFirst([{ ...hidden, ongoing: undefined, uptimePercent: 0 }, hidden])[0]).toBe(hidden);
 });
 
 it('does not know the time in which all hosts were off', async () => {

@@ -47,7 +47,7 @@ it('says that the next failure stops a VM that has lost only a vote', async () =
   cluster.machine('host-3').crash();
   await cluster.run(5000);
   expect(cluster.machine('host-1').manager.vm('web').redundancy.text).toBe(
-    'disk0 has 2 of the 3 hosts that it relies on; a failure of host-1 or host-2 would stop the VM',
+    'disk0 is spread over 3 hosts, of which only 2 can be used; a failure of host-1 or host-2 would stop the VM',
   );
 });
 

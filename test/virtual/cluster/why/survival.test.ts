@@ -85,10 +85,27 @@ it('calls no VM and no host down from the small side of a split', async () => {
   cluster.world.isolate('ha', 'host-3');
   cluster.world.isolate('storage', 'host-3');
   await cluster.run(8000);
-  expect((await glance(cluster, 3))['web']).toMatch(/^unknown \(warning\), inaccessible/);
+  expect((await glance(cluster, 3))['web']).toMatch(/^unknown \(warning\), unknown from here/);
   expect((await cluster.why('web', 3)).summary).toBe(
     'VM web is down, or runs out of sight of host-3: host-3 cannot reach host-1, host-2, so its configuration cannot be read.',
   );
+});
+
+it('promises no failover to a VM that competes for the last room', async () => {
+  const cluster = await WhyCluster.started({ hosts: 3 });
+  for (const number of [2, 3])
+    await cluster.addVm(`big${number}`, number, { memoryBytes: 5 * GiB });
+  for (const name of ['a', 'b', 'c']) await cluster.addVm(name, 1, { memoryBytes: 2 * GiB });
+  await cluster.addVm('first', 1, { priority: 'high' });
+  const { a, b, c, first } = await glance(cluster);
+  const fails = 'if host-1 fails, not all of its VMs fit on the other hosts, and this one';
+  const maybe = `running (good), may lack room (warning), null: ${fails} may stay down`;
+  expect([a, b, c].sort()).toEqual([
+    maybe,
+    maybe,
+    `running (good), no failover (danger), false: ${fails} is likely to stay down`,
+  ]);
+  expect(first).toContain('protected (good), true');
 });
 
 it('leaves the redundancy of a disk on Ceph to Ceph', async () => {

@@ -36,7 +36,8 @@ function timeColumn(
   header: string,
   key: keyof VmAvailability & `${string}Ms`,
 ): Column<VmAvailability> {
-  const cell = (vm: VmAvailability) => (vm[key] === 0 ? '-' : formatDuration(vm[key]));
+  const cell = (vm: VmAvailability) =>
+    vm[key] === 0 ? '-' : <span class="nowrap">{formatDuration(vm[key])}</span>;
   return { header, cell, sortBy: (vm) => vm[key], align: 'end' };
 }
 
@@ -71,7 +72,7 @@ function download(report: AvailabilityReply): void {
 function Total({ vms }: { vms: readonly VmAvailability[] }) {
   const total = totalOf(vms);
   const time = (ms: number) => (ms === 0 ? 'None' : formatDuration(ms));
-  const affected = vms.filter(({ unplannedMs }) => unplannedMs > 0).length;
+  const affected = vms.filter((vm) => vm.unplannedMs > 0 || vm.ongoing === 'down').length;
   const figures = {
     Uptime: uptimeText(total),
     'Unplanned downtime': time(total.unplannedMs),

@@ -70,7 +70,9 @@ function Status({ host, answer }: { host: HostReply; answer: HostExplanationRepl
           host.state !== 'hostDown' && [
             'If it fails now',
             whatIf.error?.message ??
-              whatIf.data?.failures.map((failure) => <Outcome failure={failure} />),
+              whatIf.data?.failures.map((failure) => (
+                <Outcome failure={failure} isPartial={whatIf.data?.limitation !== undefined} />
+              )),
           ],
         ]}
       />

@@ -2,8 +2,10 @@
 
 import { faultText } from '../../../../src/model/ha/guest-networks.ts';
 import { hasWrongClock, offsetText } from '../../../../src/model/monitoring/clocks.ts';
+import { mayBeSplit } from '../../../../src/model/monitoring/split.ts';
 import { capitalised, hostStateText } from '../../../../src/model/text/state-words.ts';
 import type { HostReply } from '../../../../src/schema/cluster/cluster.ts';
+import { cluster } from '../../api/live.ts';
 import { Badge, type Tone } from '../../components/badge.tsx';
 
 const tones: Readonly<Record<HostReply['state'], Tone>> = {
@@ -24,7 +26,9 @@ export function isConnected({ state }: HostReply): boolean {
 export function HostBadges({ host }: { host: HostReply }) {
   return (
     <span class="row">
-      <Badge tone={tones[host.state]}>{capitalised(hostStateText(host.state))}</Badge>
+      <Badge tone={tones[host.state]}>
+        {capitalised(hostStateText(host.state, mayBeSplit(cluster.value?.hosts ?? [])))}
+      </Badge>
       {host.maintenance && <Badge tone="info">Maintenance</Badge>}
       {host.drain === 'shutdown' && <Badge tone="info">Shutting down</Badge>}
       {host.quarantine && <Badge tone="warning">Quarantined</Badge>}

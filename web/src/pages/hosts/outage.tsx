@@ -15,7 +15,7 @@ const tones: Readonly<Record<VmFate, Tone>> = {
   restarting: 'info',
   waiting: 'danger',
   failed: 'danger',
-  unknown: 'danger',
+  unknown: 'warning',
   off: 'warning',
 };
 
@@ -25,7 +25,9 @@ export function OutageNote({ outage: { since, vms } }: { outage: HostOutage }) {
   return (
     <small class="muted nowrap">
       {since !== null && <p>Since {formatTime(since)}</p>}
-      {vms.length > 0 && <p>{`${restarted} of ${plural(vms.length, 'VM')} restarted`}</p>}
+      {vms.some(({ fate }) => fate !== 'unknown') && (
+        <p>{`${restarted} of ${plural(vms.length, 'VM')} restarted`}</p>
+      )}
     </small>
   );
 }

@@ -30,13 +30,25 @@ export function useWhatIf(request: WhatIfBody) {
   return useAnswer(JSON.stringify(request), ask, facts);
 }
 
-export function Outcome({ failure: { lost, lostCount, restarted } }: { failure: Failure }) {
+export function Outcome({ failure, isPartial }: { failure: Failure; isPartial: boolean }) {
+  const { lost, lostCount, restarted, unknown } = failure;
+  if (unknown !== undefined)
+    return (
+      <div class="outcome">
+        <div class="row">
+          <Badge tone="warning">Unknown from here</Badge>
+        </div>
+        <p>{unknown}</p>
+      </div>
+    );
   const shown = lost.slice(0, maxLost);
   return (
     <div class="outcome">
       <div class="row">
         {lostCount === 0 ? (
-          <Badge tone="good">No VM stays down</Badge>
+          <Badge tone={isPartial ? 'warning' : 'good'}>
+            {isPartial ? 'Uncertain during the split' : 'No VM stays down'}
+          </Badge>
         ) : (
           <Badge tone={lost.some((vm) => vm.isProtected) ? 'danger' : 'warning'}>
             {plural(lostCount, 'VM')} down
@@ -54,20 +66,25 @@ export function Outcome({ failure: { lost, lostCount, restarted } }: { failure: 
   );
 }
 
-const columns: readonly Column<Failure>[] = [
+const columnsOf = (isPartial: boolean): readonly Column<Failure>[] => [
   {
     header: 'If these fail',
     width: '22%',
     cell: ({ hosts, site }) => <strong>{site === null ? hosts.join(', ') : `Site ${site}`}</strong>,
   },
-  { header: 'Outcome', cell: (failure) => <Outcome failure={failure} /> },
+  { header: 'Outcome', cell: (failure) => <Outcome failure={failure} isPartial={isPartial} /> },
 ];
 
 function Outcomes({ request }: { request: WhatIfBody }) {
   return (
     <Loaded resource={useWhatIf(request)}>
-      {({ failures, isDisarmed }) => (
+      {({ failures, isDisarmed, limitation }) => (
         <>
+          {limitation && (
+            <Notice tone="warning" title="These outcomes are incomplete">
+              {limitation}
+            </Notice>
+          )}
           {isDisarmed && (
             <Notice tone="warning" title="HA is disarmed">
               These outcomes assume that it is armed.
@@ -75,7 +92,7 @@ function Outcomes({ request }: { request: WhatIfBody }) {
           )}
           <TableCard
             label="Outcomes"
-            columns={columns}
+            columns={columnsOf(limitation !== undefined)}
             rows={failures.toSorted((a, b) => b.lostCount - a.lostCount).slice(0, maxFailures)}
             rowKey={({ hosts, site }) => `${site} ${hosts.join()}`}
             empty={<EmptyState title="No such failure is possible now" />}
