@@ -7,7 +7,7 @@ const fates = {
   failed: 'not restarted: HA has given up',
   unknown: 'unknown from here: may be running, paused or down',
   waiting: 'waiting for a restart',
-  off: 'off, because not protected',
+  off: 'not restarted, because not protected',
   restarting: 'being restarted',
   restarted: 'restarted',
 } as const;

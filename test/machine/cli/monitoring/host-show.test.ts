@@ -67,7 +67,7 @@ it('shows what a dead host had, and offers its removal last', async () => {
   const { out } = await run('host show host-2');
   expect(out).toMatch(/^Down since +2026-01-01 00:00:\d\d UTC$/m);
   expect(out).toMatch(
-    /^Its VMs +Off, because not protected: scratch\n +Restarted on host-\d: web$/m,
+    /^Its VMs +Not restarted, because not protected: scratch\n +Restarted on host-\d: web$/m,
   );
   expect(out).toMatch(/^main +large +unreachable.*S64HNE0R200\n.*2 replicas wait for repair/ms);
   expect(out).not.toContain('Uptime');

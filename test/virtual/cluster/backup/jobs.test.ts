@@ -106,6 +106,8 @@ it('retries failed backups, and names in one event those that still fail', async
     error: 'The share is not mounted',
   };
   expect(failures()).toEqual([undefined, failure, failure, undefined]);
+  const { findings } = await jobs.cluster.wait(jobs.manager.why.vm('b'));
+  expect(findings.map(({ text }) => text)).toContain('Its scheduled backups are failing.');
 
   jobs.failingVms = [];
   for (const vm of ['b', 'c'])

@@ -21,7 +21,7 @@ it('judges neither VMs nor hosts beyond a split of the storage network', async (
   await cluster.addVm('moved', 1, { ...far, memoryBytes: 5 * GiB });
   await cluster.addVm('stays', 2, { memoryBytes: 4 * GiB });
   await cluster.addVm('near', 1, { memoryBytes: 2 * GiB, priority: 'high' });
-  await cluster.addVm('stuck', 3, { memoryBytes: 7 * GiB });
+  await cluster.addVm('stuck', 3, { memoryBytes: 5 * GiB });
   cluster.world.partition('storage', [['host-3', 'host-4']]);
   await cluster.run(20_000);
   expect(await words(cluster)).toMatchObject({
@@ -31,7 +31,7 @@ it('judges neither VMs nor hosts beyond a split of the storage network', async (
   expect(vmTable(io, await cluster.wait(cluster.at(1).listVms()))).toMatch(
     /stuck +paused +host-3 +no /,
   );
-  expect(commandsOf(await cluster.why('stuck', 1)).join()).not.toContain('moved');
+  expect(commandsOf(await cluster.why('stuck', 1))).toContain('holdfast vm stop stays');
   const { failures, limitation } = await cluster.wait(cluster.at(1).capacity.whatIf({}));
   expect(limitation).toContain('host-1 is cut off from host-3, host-4');
   expect(failures.flatMap((it) => (it.unknown ? it.hosts : []))).toEqual(['host-3', 'host-4']);
