@@ -84,14 +84,6 @@ export function createVmViews(context: HostContext, diskServices: DiskServices):
     }
   }
 
-  function powerOf(view: VmView, at: Place | null, now = haSnapshot()): PowerState {
-    if (at !== null) return at.guest.state;
-    const holder = holderOf(view, now);
-    const isKnown =
-      holder === null ? isLockKnown(context, view) : isOnHaNetwork(holder, context.timings);
-    return isKnown ? 'off' : 'unknown';
-  }
-
   function info(
     view: VmView,
     at: Place | null = running(view),
@@ -102,7 +94,7 @@ export function createVmViews(context: HostContext, diskServices: DiskServices):
     const migration = now.migrations.get(view.vm);
     const suspended = suspensionOf(view);
     const redundancy = storage.redundancy(view.vm);
-    const power = powerOf(view, at, now);
+    const power = powerOf(context, view, at, now);
     const host = at?.host ?? holderOf(view, now)?.host ?? null;
     const isHidden = isOutOfSight(context, view, power, host);
     const note = isHidden
@@ -161,9 +153,22 @@ export function createVmViews(context: HostContext, diskServices: DiskServices):
         .filter(({ name }) => isVmRecord(name))
         .map(infoOfMany()),
     eachInfo,
-    powerWhenNotRunning: (view) => powerOf(view, null),
+    powerWhenNotRunning: (view) => powerOf(context, view, null, haSnapshot()),
     servedBy,
   };
+}
+
+function powerOf(
+  context: HostContext,
+  view: VmView,
+  at: Place | null,
+  now: HaSnapshot,
+): PowerState {
+  if (at !== null) return at.guest.state;
+  const holder = holderOf(view, now);
+  const isKnown =
+    holder === null ? isLockKnown(context, view) : isOnHaNetwork(holder, context.timings);
+  return isKnown ? 'off' : 'unknown';
 }
 
 function reportedPlace({ ha }: HostContext, view: VmView): Place | null {

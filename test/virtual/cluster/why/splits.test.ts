@@ -13,7 +13,7 @@ const far = { hosts: [3, 4, 1].map((number) => hostId(`host-${number}`)) };
 
 async function words(cluster: WhyCluster): Promise<Record<string, string>> {
   const vms = await cluster.wait(cluster.at(1).listVms());
-  return Object.fromEntries(vms.map((vm) => [vm.name, `${stateWord(vm)} ${safetyWord(vm)}`]));
+  return Object.fromEntries(vms.map((vm) => [vm.name, [stateWord(vm), safetyWord(vm)].join(' ')]));
 }
 
 it('judges neither VMs nor hosts beyond a split of the storage network', async () => {

@@ -100,7 +100,7 @@ it('promises no failover to a VM that competes for the last room', async () => {
   const { a, b, c, first } = await glance(cluster);
   const fails = 'if host-1 fails, not all of its VMs fit on the other hosts, and this one';
   const maybe = `running (good), may lack room (warning), null: ${fails} may stay down`;
-  expect([a, b, c].sort()).toEqual([
+  expect([a, b, c].map(String).sort()).toEqual([
     maybe,
     maybe,
     `running (good), no failover (danger), false: ${fails} is likely to stay down`,
