@@ -33,7 +33,7 @@ export const TaskQuerySchema = closed({
   active: optional(QueryFlag, '`true`: only tasks that are queued or running.', '`false`'),
   failedSince: optional(
     Time,
-    'With `active`: also the tasks that have failed at or after this time, in milliseconds since 1970.',
+    'With `active`: also the tasks that have failed at or after this time, in milliseconds since 1970, unless the same work has succeeded since.',
   ),
   vm: optional(marked('vmFilter', VmNameOrId), 'Only tasks of this VM, by name or id.'),
   kind: optional(textUpTo(64, 'a kind of task'), 'Only tasks of this kind.'),

@@ -3,6 +3,7 @@
 import { selectionText, summaryText } from '../../model/backup/job-run.ts';
 import { isRepositoryName } from '../../model/backup/named-repository.ts';
 import { utcText } from '../../model/calendar/local-time.ts';
+import { nextBackupText, standingOf } from '../../model/text/job-standing.ts';
 import type { BackupJobReply } from '../../schema/backup/jobs.ts';
 import type { Io } from '../shell/io.ts';
 import { pairs, tableOf, withNotes } from '../shell/tables.ts';
@@ -30,8 +31,8 @@ export function jobTable(io: Io, jobs: readonly BackupJobReply[], vm?: string): 
     VMS: job.vms.length,
     CALENDAR: job.calendar,
     KEEP: keepText(job.keep),
-    STATE: stateText(io, job.state),
-    'LAST RUN': job.lastRun ? summaryText(job.lastRun) : '-',
+    STATE: stateText(io, standingOf(job, utcText).state),
+    'LAST RUN': standingOf(job, utcText).note ?? '-',
     'NEXT RUN': nextText(job),
     REPOSITORY: job.repository,
   }));
@@ -40,9 +41,14 @@ export function jobTable(io: Io, jobs: readonly BackupJobReply[], vm?: string): 
 export function jobText(io: Io, job: BackupJobReply): string {
   const { lastRun, exclude, excludedNames } = job;
   const excluded = exclude.map((id, at) => excludedNames[at] ?? `${id} (removed)`);
+  const { state, note } = standingOf(job, utcText);
+  const isOpen = job.state === 'running';
   const facts = pairs(io, [
     ['Job', job.name],
-    ['State', stateText(io, job.state)],
+    [
+      'State',
+      `${stateText(io, state)}${note !== null && (isOpen || state === 'failed') ? `: ${note}` : ''}`,
+    ],
     ['Covers', selectionText(job)],
     ['Excludes', excluded.join(', ') || '-'],
     ['Calendar', inline(job.calendar)],
@@ -52,16 +58,19 @@ export function jobText(io: Io, job: BackupJobReply): string {
     ['Checks', checksText(job) || '-'],
     ['Parallel', String(job.parallel)],
     ['Retries', String(job.retries)],
-    ['Last run', lastRun ? `${utcText(lastRun.dueAt)}: ${summaryText(lastRun)}` : '-'],
+    [
+      isOpen ? 'Run before' : 'Last run',
+      lastRun ? `${utcText(lastRun.dueAt)}: ${summaryText(lastRun)}` : '-',
+    ],
     ['Next run', nextText(job)],
   ]);
   if (job.vms.length === 0) return `${facts}\nIt covers no VM.\n`;
-  const table = tableOf(io, job.vms, ({ vmName, state, lastSuccessAt, nextAt, error }) => ({
-    VM: vmName,
-    STATE: stateText(io, state),
-    'LAST BACKUP': lastSuccessAt === null ? '-' : utcText(lastSuccessAt),
-    'NEXT BACKUP': state === 'paused' ? '-' : utcText(nextAt),
-    ERROR: error ?? '-',
+  const table = tableOf(io, job.vms, (vm) => ({
+    VM: vm.vmName,
+    STATE: stateText(io, vm.state),
+    'LAST BACKUP': vm.lastSuccessAt === null ? '-' : utcText(vm.lastSuccessAt),
+    'NEXT BACKUP': vm.state === 'paused' ? '-' : nextBackupText(job, vm, utcText),
+    ERROR: vm.error ?? '-',
   }));
   return `${facts}\n${withNotes(table, nextSteps(job))}`;
 }

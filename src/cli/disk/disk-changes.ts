@@ -33,9 +33,7 @@ export function addDiskChanges(disk: Command, session: Session): void {
     )
     .action(async (vm, source) => {
       const added = await add(session, vm, source);
-      const state = added.isAttached
-        ? 'Its guest has the disk.'
-        : 'Its guest does not have it yet.';
+      const state = added.isAttached ? 'Its guest has the disk.' : await laterText(session, vm);
       session.print({ vm, ...added }, () => `Added ${added.disk} to VM ${vm}. ${state}\n`);
     });
   disk
@@ -54,6 +52,14 @@ export function addDiskChanges(disk: Command, session: Session): void {
       await resultOf(session, begun);
       session.print(place, () => `Removed ${place.disk} from VM ${place.vm}.\n`);
     });
+}
+
+async function laterText(session: Session, vm: string): Promise<string> {
+  // The disk has been added, whatever becomes of this request.
+  const found = await session.call('GET /v1/vms/:vm', { vm }).catch(() => null);
+  return found?.power === 'off'
+    ? 'The VM is off, and has the disk when it starts.'
+    : 'Its guest does not have it yet.';
 }
 
 async function add(session: Session, vm: string, source: DiskSource): Promise<Added> {

@@ -3,7 +3,6 @@
 import { resolve } from 'node:path';
 import { Command, Option } from '@commander-js/extra-typings';
 import { ApiError } from '../../api/client/client.ts';
-import { policyText } from '../../model/policy.ts';
 import { formatOfName } from '../../platform/images/qemu-img.ts';
 import { exportDisk } from '../images/export.ts';
 import { formatOption } from '../images/image-file.ts';
@@ -71,9 +70,9 @@ function addSetPolicy(disk: Command, session: Session): void {
       session.print(object, () => {
         const state =
           object.problems.length === 0
-            ? 'It is compliant.'
-            : `Not compliant yet: ${object.problems.join('; ')}. \`holdfast object show ${name}\` shows the progress.`;
-        return `Set the policy of ${name} to ${policy} (${policyText(object.policy)}). ${state}\n`;
+            ? 'The disk meets it.'
+            : `The copies that it needs are being made in the background. \`holdfast object show ${name}\` shows the progress, and what is missing.`;
+        return `Set the policy of ${name} to ${policy}. ${state}\n`;
       });
     });
 }

@@ -1,6 +1,6 @@
 // Plans and reports of drills, for people.
 
-import { differenceText, subjectText } from '../../model/ha/drill.ts';
+import { differenceText, subjectText, untestedText } from '../../model/ha/drill.ts';
 import { formatDuration } from '../../model/quantities.ts';
 import type { DrillPlan, DrillReport } from '../../schema/cluster/drills.ts';
 import type { Io } from '../shell/io.ts';
@@ -31,7 +31,8 @@ export function reportText(io: Io, report: DrillReport): string {
     differenceText(vm, spanText),
     vm.outcome === 'running' ? 'no checks' : span(vm.servesAfterMs),
   ]);
-  const lines = textLines([title, ...problems]);
+  const untested = untestedText(report);
+  const lines = textLines([title, ...problems, ...(untested ? [untested] : [])]);
   return rows.length === 0 ? lines : `${lines}\n${columns(io, head, rows)}`;
 }
 

@@ -34,7 +34,7 @@ export function addMaintenance(host: Command, session: Session): void {
         host: name,
         body: { on: false },
       });
-      session.print(status, () => statusText(session.io, status));
+      session.print(status, () => statusText(session.io, status, 'is out of maintenance now'));
     });
 
   maintenance
@@ -111,10 +111,10 @@ async function untilSettled(
   return status;
 }
 
-function statusText(io: Io, status: MaintenanceReply): string {
+function statusText(io: Io, status: MaintenanceReply, offText = 'is not in maintenance'): string {
   const { host, on, vms, away, replicas, votes, estimate } = status;
   const lines = [];
-  if (!on) lines.push(`${host} is not in maintenance.`);
+  if (!on) lines.push(`${host} ${offText}.`);
   else if (vms.length === 0) lines.push(`${host} is in maintenance and runs no VMs.`);
   else lines.push(`${host} is in maintenance, but still runs ${counted(vms.length, 'VM')}.`);
   if (!status.confirmed)

@@ -2,7 +2,7 @@
 
 import { Command, InvalidArgumentError, Option } from '@commander-js/extra-typings';
 import { parseSize } from '../../model/quantities.ts';
-import { projectRoles } from '../../model/settings/projects.ts';
+import { idleGrantText, projectRoles } from '../../model/settings/projects.ts';
 import type { ProjectChangeBody } from '../../schema/access/projects.ts';
 import { changeText } from '../access/texts.ts';
 import { UsageError } from '../shell/failure.ts';
@@ -146,7 +146,9 @@ function addGrantCommands(group: Command, session: Session): void {
     .action(async (project, body) => {
       const text = `Granted ${granteeText(body)} the role ${body.role} in project ${project}.`;
       const saved = await session.call('POST /v1/projects/:project/grant', { project, body });
-      session.print(saved, () => changeText(session.io, text, saved));
+      const users = await session.call('GET /v1/users', {}).catch(() => []);
+      const note = body.user === undefined ? null : idleGrantText(users, body.user, body.role);
+      session.print(saved, () => changeText(session.io, note ? `${text}\n${note}` : text, saved));
     });
 
   command('revoke')

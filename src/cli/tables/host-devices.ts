@@ -1,4 +1,4 @@
-// The devices of a host as text: a table, and below it the drives, the repair and what is provisioned of each.
+// The devices of a host as text: a table, and below it the drives, the repair, the trend and what is provisioned of each.
 
 import { roundSize } from '../../model/quantities.ts';
 import {
@@ -7,6 +7,7 @@ import {
   repairRoles,
   repairText,
 } from '../../model/text/device-text.ts';
+import { forecastText } from '../../model/text/forecast-text.ts';
 import { lastScrubText, scrubProblems, scrubProgressText } from '../../model/text/scrub-text.ts';
 import type { Device, HostReply } from '../../schema/cluster/cluster.ts';
 import type { Io } from '../shell/io.ts';
@@ -38,15 +39,16 @@ export function freeText(io: Io, freeBytes: number, fill: Device['fill']): strin
 }
 
 export function fullnessText(io: Io, fill: Device['fill'], prefix = ''): string {
-  if (fill === 'full') return io.style('red', `${prefix}full: takes no new objects`);
+  if (fill === 'full') return io.style('red', `${prefix}full: takes no new disks`);
   return fill === 'nearFull' ? io.style('yellow', `${prefix}nearly full`) : '';
 }
 
 function detailRows(io: Io, device: Device, isHeard: boolean): Pair[] {
-  const { name, drives = [], problem } = device;
+  const { name, drives = [], problem, forecast } = device;
   return [
     [`Drive of ${name}`, drives.map((drive) => driveText(drive, isHeard && problem === null))],
     [`Repair of ${name}`, repairLines(io, device)],
+    [`Trend of ${name}`, isHeard && forecast ? [forecastText(forecast)] : []],
   ];
 }
 

@@ -13,6 +13,14 @@ import { progressText } from './task-text.ts';
 /** Between lines of progress, where they cannot be redrawn. */
 const linePauseMs = 2000;
 
+const lastWarnings = new WeakMap<Session, string>();
+
+/** A plan, and then the work itself, have the same warning. */
+function warnOnce(session: Session, text: string): void {
+  if (lastWarnings.get(session) !== text) session.io.err(`warning: ${inline(text)}\n`);
+  lastWarnings.set(session, text);
+}
+
 /** Resolves with the task's result, and rejects with its error. */
 export async function resultOf<Result>(
   session: Session,
@@ -66,6 +74,6 @@ export async function waitForTask<Result>(
     return task;
   } finally {
     if (!json && io.errIsTerminal) io.err(lineStart + eraseToEnd);
-    if (!json && task.warning !== undefined) io.err(`warning: ${inline(task.warning)}\n`);
+    if (!json && task.warning !== undefined) warnOnce(session, task.warning);
   }
 }

@@ -42,7 +42,10 @@ function ofJobFailures({ name, repository, vms }: BackupJobReply, isMember: bool
   const isOne = failed.length === 1;
   const text = isOne
     ? `Backup job ${name} failed for ${vmsText(failed)}: ${first.error}`
-    : [`Backup job ${name} failed for ${vmsText(failed)}`, `VM ${first.vmName}: ${first.error}`];
+    : [
+        `Backup job ${name} failed for ${vmsText(failed)}`,
+        `One of the ${failed.length} errors, that of VM ${first.vmName}: ${first.error}`,
+      ];
   const run =
     isOne || isMember
       ? action('POST /v1/vms/:vm/backup-jobs/:job/run', { vm: first.vmName, job: name })

@@ -15,6 +15,8 @@ import type { DeviceView } from '../../storage/api/storage.ts';
 const minNamedShare = 0.05;
 /** Other files are a cause from this share on. */
 const minOtherShare = 1 / 3;
+/** Below this share of the used space, moving or removing VMs frees next to nothing. */
+const minReplicaShare = 0.1;
 
 interface Part {
   readonly label: string;
@@ -29,6 +31,7 @@ export function spaceWarnings(host: string, device: DeviceView): Warning[] {
   const text = [
     `Device ${device.name} of ${host} ${stateText(device)}`,
     ...causeText(device, parts),
+    riskText(device),
   ];
   const subjects = parts.flatMap(({ subject }) => subject ?? []);
   const code = fill === 'ok' ? 'device-filling' : 'device-full';
@@ -39,15 +42,25 @@ function stateText({ fill, freeBytes, forecast, usage }: DeviceView): string {
   const left = forecast?.fullInMs ? timeLeftText(forecast.fullInMs) : null;
   if (fill === 'ok' && left !== null)
     return `will be full in ${left}: ${roundSize(forecast?.freeBytes ?? freeBytes)} free`;
-  const state = fill === 'full' ? 'full and takes no new objects' : 'nearly full';
+  const state = fill === 'full' ? 'full and takes no new disks' : 'nearly full';
   const free = `is ${state}: ${roundSize(freeBytes)} free`;
   if (usage?.rankedBy === 'provisioned') return `${free} of its configured capacity`;
   if (left !== null) return `${free}, enough for ${left} at the present rate`;
   return forecast?.fullInMs === null ? `${free}, and not filling up` : free;
 }
 
+function riskText({ fill, components }: DeviceView): string {
+  if (components === 0) return 'No VM has data on it';
+  const stall =
+    'its replicas fall out of sync, and a VM without another replica waits with its writes';
+  return fill === 'full'
+    ? `Without free space, ${stall}`
+    : `A full device takes no new disks. Without free space, ${stall}`;
+}
+
 function causeText({ forecast, usage }: DeviceView, parts: readonly Part[]): string[] {
-  if (usage === null || parts.length === 0) return [];
+  if (usage === null) return ['What takes the space is not known yet'];
+  if (parts.length === 0) return [];
   const isGrowth = usage.rankedBy === 'growth';
   const amountText = (amount: number) =>
     isGrowth ? rateText(amount, forecast?.fullInMs ?? null) : roundSize(amount);
@@ -91,6 +104,11 @@ function blamesOtherFiles(usage: SpaceUsage): boolean {
   return others > 0 && others >= minOtherShare * (others + amountOf(usage, usage.replicas));
 }
 
+function holdsLittle({ rankedBy, replicas, otherFiles }: SpaceUsage): boolean {
+  const usedBytes = replicas.bytes + otherFiles.bytes;
+  return rankedBy !== 'provisioned' && replicas.bytes < minReplicaShare * usedBytes;
+}
+
 export interface SpaceStep {
   /** A sentence without its full stop. */
   readonly text: string;
@@ -99,10 +117,19 @@ export interface SpaceStep {
 
 /** First what ends the cause, if there is such a step, and then what makes room. */
 export function spaceSteps(host: string, device: DeviceView): SpaceStep[] {
-  const { usage, components } = device;
-  const cause = usage && (blamesOtherFiles(usage) ? filesStep(host, usage) : guestStep(usage));
-  if (cause === null) return [roomStep(host, device, false)];
-  return components === 0 ? [cause] : [cause, roomStep(host, device, true)];
+  const { name, usage, components } = device;
+  if (usage === null) return [measuringStep(host)];
+  const isOfFiles = blamesOtherFiles(usage);
+  const cause = isOfFiles ? filesStep(host, usage) : guestStep(usage);
+  if (cause === null) return [roomStep(host, name, usage, false)];
+  const isOnlyStep = components === 0 || usage.relief === null || (isOfFiles && holdsLittle(usage));
+  return isOnlyStep ? [cause] : [cause, roomStep(host, name, usage, true)];
+}
+
+function measuringStep(host: string): SpaceStep {
+  return {
+    text: `Wait a few seconds while ${host} measures what takes the space. A host with a release before 0.5.0 cannot tell: look there with \`df\` and \`du\``,
+  };
 }
 
 function fixOf(host: string, device: DeviceView): Hint {
@@ -130,9 +157,9 @@ function guestStep({ rankedBy, vms: [first], replicas }: SpaceUsage): SpaceStep 
   };
 }
 
-function roomStep(host: string, { name: device, usage }: DeviceView, isSecond: boolean): SpaceStep {
+function roomStep(host: string, device: string, usage: SpaceUsage, isSecond: boolean): SpaceStep {
   const step = (text: string) => (isSecond ? `Otherwise ${text}` : capitalised(text));
-  switch (usage?.relief) {
+  switch (usage.relief) {
     case 'moving':
       return { text: step('wait: replicas are moving to other devices') };
     case 'balance':
@@ -146,9 +173,10 @@ function roomStep(host: string, { name: device, usage }: DeviceView, isSecond: b
         action: action('PUT /v1/hosts/:host/devices/:device/drain', { host, device }),
       };
     default: {
-      const why = usage?.relief === 'none' ? ': its replicas cannot all move elsewhere now' : '';
+      const why = usage.relief === 'none' ? ': its replicas cannot all move elsewhere now' : '';
       const add = `add a device to ${host} with \`holdfast host add-device\``;
-      return { text: step(`remove VMs or snapshots, or ${add}${why}`) };
+      const remove = holdsLittle(usage) ? '' : 'remove VMs or snapshots, or ';
+      return { text: step(`${remove}${add}${why}`) };
     }
   }
 }

@@ -205,8 +205,8 @@ export function devices(facts: HostFacts): Condition[] {
         return finding(device.fill === 'ok' ? 'device-filling' : 'device-full', text, {
           since: device.fill === 'ok' ? null : sinceIfSole(type, filled),
           next: isFull
-            ? 'It takes no new objects until it has space again.'
-            : 'When it is full, it takes no new objects.',
+            ? 'It takes no new disks until it has space again.'
+            : 'When it is full, it takes no new disks.',
           actions: spaceSteps(name, device).map(adviceOf),
           subjects,
         });

@@ -49,3 +49,12 @@ export function differenceText(
   const ms = vm.runsAfterMs - vm.predictedMs;
   return `${ms < 0 ? '-' : '+'}${duration(Math.abs(ms))}`;
 }
+
+/** Null unless the drill has passed without a VM. */
+export function untestedText(report: {
+  readonly outcome: string;
+  readonly vms: readonly unknown[];
+}): string | null {
+  const isEmpty = report.outcome === 'passed' && report.vms.length === 0;
+  return isEmpty ? 'No VM had to be restarted, so no failover was tested.' : null;
+}

@@ -31,3 +31,27 @@ export function mayMemberCancel(task: {
   if (task.cancelRole !== 'admin') return task.kind !== 'vm.migrate';
   return task.kind === 'backup.create' || task.kind === 'backup.restore';
 }
+
+interface Attempt {
+  readonly kind: string;
+  readonly title: string;
+  readonly project?: string;
+  readonly vmName: string | null;
+  readonly state: TaskState;
+  readonly endedAt: number | null;
+}
+
+/** Leaves out each failure after which the same work has succeeded. */
+export function withoutSuperseded<Task extends Attempt>(tasks: readonly Task[]): Task[] {
+  const workOf = ({ kind, title, project, vmName }: Task) =>
+    JSON.stringify([kind, title, project, vmName]);
+  const succeededAt = new Map<string, number>();
+  for (const task of tasks.filter(({ state }) => state === 'succeeded')) {
+    const work = workOf(task);
+    succeededAt.set(work, Math.max(succeededAt.get(work) ?? 0, task.endedAt ?? 0));
+  }
+  return tasks.filter(
+    (task) =>
+      task.state !== 'failed' || (succeededAt.get(workOf(task)) ?? 0) <= (task.endedAt ?? 0),
+  );
+}

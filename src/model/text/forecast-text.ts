@@ -26,6 +26,15 @@ export function rateText(bytesPerDay: number, fullInMs: number | null): string {
   return `${roundSize((bytesPerDay * ms) / dayMs)} ${name}`;
 }
 
+/** Of one device. It begins in lower case. */
+export function forecastText(forecast: SpaceForecast | null | undefined): string {
+  if (forecast == null) return 'no forecast yet';
+  const { fullInMs, bytesPerDay } = forecast;
+  if (fullInMs === null) return 'not filling up';
+  if (fullInMs === 0) return 'full now';
+  return `full in ${timeLeftText(fullInMs)}: it grows by ${rateText(bytesPerDay, fullInMs)}`;
+}
+
 interface Place {
   readonly host: string;
   readonly device: string;
@@ -55,7 +64,7 @@ export function trendOf({ fullest, forecast }: ClusterStorage): Trend {
   if (first?.fullInMs === 0)
     return { headline: 'full now', detail: `${deviceText(first)} has no free space`, isUrgent };
   if (fullest?.isFull === true && !isUrgent) {
-    const detail = `${deviceText(fullest)} takes no new objects`;
+    const detail = `${deviceText(fullest)} takes no new disks`;
     return { headline: 'full now', detail, isUrgent: true };
   }
   if (state === 'unknown')

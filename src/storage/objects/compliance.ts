@@ -4,6 +4,7 @@
 import { hostsNeeded, replicaCount } from '../../model/policy.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { type Blueprint, isOnClass } from '../../model/record.ts';
+import { counted } from '../../model/text/counted.ts';
 import type { ComponentView, ObjectView } from '../api/storage.ts';
 import type { Sites } from '../placement/sites.ts';
 
@@ -41,7 +42,7 @@ export function complianceProblems(
   const needed = hostsNeeded(object.policy);
   const distinct = new Set(object.votes.map((vote) => vote.host)).size;
   if (distinct < needed) {
-    problems.push(`Its voters are on ${distinct} hosts, and its policy needs ${needed}`);
+    problems.push(`Its voters are on ${counted(distinct, 'host')}, and its policy needs ${needed}`);
   }
   return problems;
 }

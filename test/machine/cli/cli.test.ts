@@ -179,7 +179,7 @@ describe('exit status 1', () => {
     const { run, json } = await served();
     await run(`${create},policy=single`);
     expect((await run('disk set-policy web/disk0 mirror')).out).toMatch(
-      /^Set the policy of web\/disk0 to mirror \(failuresToTolerate 1, stripes 1, thin\)\. Not compliant yet: .*`holdfast object show web\/disk0`/,
+      /^Set the policy of web\/disk0 to mirror\. The copies that it needs are being made .*`holdfast object show web\/disk0`/,
     );
     const again = await json('disk set-policy web/disk0 mirror');
     expect(again).toMatchObject({ vmName: 'web', label: 'disk0' });

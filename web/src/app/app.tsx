@@ -9,7 +9,7 @@ import { Dialogs } from '../components/dialog.tsx';
 import { Page } from '../components/page.tsx';
 import { ActionButtons, EmptyState } from '../components/states.tsx';
 import { Toasts } from '../components/toast.tsx';
-import { ActionButton } from '../suggestions/action-button.tsx';
+import { SuggestedActions } from '../suggestions/action-button.tsx';
 import { Layout } from './layout.tsx';
 import { LoginPage } from './login-page.tsx';
 import { isOpenPage, pages } from './routes.ts';
@@ -63,7 +63,7 @@ function Pages() {
 export function App() {
   if (session.value === undefined) return null;
   return (
-    <ActionButtons.Provider value={ActionButton}>
+    <ActionButtons.Provider value={SuggestedActions}>
       {session.value === null ? <LoginPage /> : <Pages />}
       <RecoveryCodes />
       <Toasts />

@@ -2,7 +2,7 @@
 
 import { signal } from '@preact/signals';
 import { CircleAlert } from 'lucide-preact';
-import { useEffect, useState } from 'preact/hooks';
+import { useEffect, useRef, useState } from 'preact/hooks';
 import { hasTaskEnded } from '../../../src/model/operations/task.ts';
 import type { TaskPageReply, TaskReply } from '../../../src/schema/tasks.ts';
 import { useResource } from '../api/resource.ts';
@@ -43,8 +43,18 @@ function Item({ task }: { task: TaskReply }) {
   );
 }
 
+/** A task that has left the list of current tasks. */
+function EndedItem({ id }: { id: string }) {
+  const { data } = useResource('GET /v1/tasks/:id', { id });
+  return data ? <Item task={data} /> : null;
+}
+
 function TasksDialog({ onDismiss }: { onDismiss: (until: number) => void }) {
   const { active, failed } = split(watched.value?.tasks);
+  // What was in progress stays, with its result, for as long as the dialog is open.
+  const seen = useRef(new Set<string>()).current;
+  for (const { id } of active) seen.add(id);
+  const ended = [...seen].filter((id) => !watched.value?.tasks.some((task) => task.id === id));
   const dismiss = () => onDismiss(Math.max(...failed.map(({ endedAt }) => endedAt ?? 0)));
   return (
     <Dialog title="Current tasks">
@@ -57,6 +67,9 @@ function TasksDialog({ onDismiss }: { onDismiss: (until: number) => void }) {
       <ul class="task-list">
         {[...active, ...failed].map((task) => (
           <Item key={task.id} task={task} />
+        ))}
+        {ended.map((id) => (
+          <EndedItem key={id} id={id} />
         ))}
       </ul>
     </Dialog>

@@ -65,8 +65,10 @@ export function Paragraphs(props: { texts: readonly string[]; most?: number; isM
   ));
 }
 
-/** The application provides the button, which is itself made of these components. */
-export const ActionButtons = createContext<ComponentType<{ action: Action }>>(() => null);
+/** The application provides the buttons, which are themselves made of these components. */
+export const ActionButtons = createContext<ComponentType<{ actions: readonly Action[] }>>(
+  () => null,
+);
 
 /** A `Sentence` that says what to do now, with a button for each action that the UI offers. An older host sends none. */
 export function Advice({
@@ -76,8 +78,8 @@ export function Advice({
   text: string;
   actions?: readonly Action[] | undefined;
 }) {
-  const ActionButton = useContext(ActionButtons);
-  return [<Sentence text={text} />, ...actions.map((action) => <ActionButton action={action} />)];
+  const Buttons = useContext(ActionButtons);
+  return [<Sentence text={text} />, <Buttons actions={actions} />];
 }
 
 /** One piece of a finding's advice. */

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { action } from '../../../src/model/facts/action.ts';
-import { suggestionFor } from './suggestion.ts';
+import { suggestionFor, suggestionsFor } from './suggestion.ts';
 
 const vm = 'DB-1';
 
@@ -25,5 +25,22 @@ it.each([
   [null, action('POST /v1/vms/:vm/start', { vm: undefined })],
   [null, { route: 'POST /v1/of-a-later-release' as never, params: {} }],
 ])('leads to the page %s', (page, given) => {
-  expect(suggestionFor(given)).toBe(page);
+  expect(suggestionFor(given)).toEqual(page && expect.objectContaining({ href: page }));
+});
+
+it('names where each link leads, and offers a page once', () => {
+  const actions = [
+    action('GET /v1/hosts/:host/why', { host: 'h3' }),
+    action('GET /v1/hosts/:host/maintenance', { host: 'h3' }),
+    action('GET /v1/vms/:vm/why', { vm }),
+    action('GET /v1/tasks'),
+    action('POST /v1/backup-repositories/:repository/check', { repository: 'nas' }),
+    action('POST /v1/backup-jobs/:job/run', { job: 'nightly' }),
+  ];
+  expect(suggestionsFor(actions, '/tasks').map(({ suggestion }) => suggestion)).toMatchObject([
+    { label: 'Open h3' },
+    { label: 'Open VM DB-1' },
+    { label: 'Check nas' },
+    { label: 'Run job nightly', goesOn: true },
+  ]);
 });

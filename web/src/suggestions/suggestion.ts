@@ -9,133 +9,229 @@ import { resultOf } from '../api/task.ts';
 
 export interface Offer {
   readonly label: string;
+  /** What will happen. */
+  readonly effect: string;
   /** What the user should know first. */
   readonly warning?: string;
   readonly typeToConfirm?: string;
+  /** The work goes on after the reply. */
+  readonly goesOn?: true;
+}
+
+export interface Link {
+  readonly label: string;
+  readonly href: string;
 }
 
 const unsaved = 'Data that the guest has not saved is lost.';
+const offer = (label: string, effect: string, more?: Partial<Offer>): Offer => ({
+  label,
+  effect,
+  ...more,
+});
+const goesOn = { goesOn: true } as const;
+const backUp = (label: string, whom: string) =>
+  offer(label, `It backs up ${whom} now, in the background.`, goesOn);
 
 /** `:vm` stands for that argument of the action. */
 const offers: Partial<Record<ActionRoute, Offer>> = {
-  'POST /v1/vms/:vm/start': { label: 'Start :vm' },
-  'POST /v1/vms/:vm/resume': { label: 'Resume :vm' },
-  'POST /v1/vms/:vm/stop': { label: 'Shut down :vm', warning: 'HA does not restart it.' },
-  'POST /v1/vms/:vm/reboot': { label: 'Reboot :vm', warning: 'The guest shuts down first.' },
-  'POST /v1/vms/:vm/reset': { label: 'Reset :vm', warning: unsaved },
-  'POST /v1/vms/:vm/migrate': { label: 'Migrate :vm' },
-  'POST /v1/vms/:vm/migrate/cancel': { label: 'Cancel the migration' },
-  'PATCH /v1/vms/:vm': { label: 'Change :vm' },
-  'POST /v1/vms/:vm/required': { label: 'Make :disk optional' },
-  'POST /v1/vms/:vm/disks/:disk/policy': { label: 'Set the policy' },
-  'POST /v1/vms/:vm/unpin': { label: 'Unpin :vm' },
-  'POST /v1/vms/:vm/backup-schedules/:schedule/run': { label: 'Run it now' },
-  'POST /v1/vms/:vm/backup-schedules/:schedule/resume': { label: 'Resume it' },
-  'POST /v1/backup-jobs/:job/run': { label: 'Run it now' },
-  'POST /v1/vms/:vm/backup-jobs/:job/run': { label: 'Run it now' },
-  'POST /v1/backup-jobs/:job/resume': { label: 'Resume it' },
-  'POST /v1/tasks/:id/cancel': { label: 'Cancel the task' },
-  'POST /v1/ha/arm': { label: 'Arm HA' },
-  'PUT /v1/ha/second-path': { label: 'Turn the second path on' },
-  'PUT /v1/hosts/:host/maintenance': { label: 'End the maintenance' },
-  'DELETE /v1/hosts/:host': {
-    label: 'Remove :host',
+  'POST /v1/vms/:vm/start': offer('Start :vm', 'VM :vm is powered on.'),
+  'POST /v1/vms/:vm/resume': offer('Resume :vm', 'The guest of :vm continues where it stopped.'),
+  'POST /v1/vms/:vm/stop': offer('Shut down :vm', 'The guest of :vm is asked to shut down.', {
+    warning: 'HA does not restart it.',
+  }),
+  'POST /v1/vms/:vm/reboot': offer('Reboot :vm', 'VM :vm restarts.', {
+    warning: 'The guest shuts down first.',
+  }),
+  'POST /v1/vms/:vm/reset': offer('Reset :vm', 'VM :vm restarts at once.', { warning: unsaved }),
+  'POST /v1/vms/:vm/migrate': offer('Migrate :vm', 'VM :vm moves to another host while it runs.'),
+  'POST /v1/vms/:vm/migrate/cancel': offer('Cancel the migration', 'VM :vm stays on its host.'),
+  'PATCH /v1/vms/:vm': offer('Change :vm', 'VM :vm gets the settings in the command below.'),
+  'POST /v1/vms/:vm/required': offer('Make :disk optional', 'VM :vm may then start without :disk.'),
+  'POST /v1/vms/:vm/disks/:disk/policy': offer(
+    'Set the policy',
+    'Disk :disk of :vm gets the policy in the command below. Its data moves in the background.',
+    goesOn,
+  ),
+  'POST /v1/vms/:vm/unpin': offer('Unpin :vm', 'The disks of :vm may then move to other hosts.'),
+  'POST /v1/vms/:vm/backup-schedules/:schedule/run': backUp('Run schedule :schedule', 'VM :vm'),
+  'POST /v1/vms/:vm/backup-schedules/:schedule/resume': offer(
+    'Resume schedule :schedule',
+    'It backs up VM :vm at its times again.',
+  ),
+  'POST /v1/backup-jobs/:job/run': backUp('Run job :job', 'all its VMs'),
+  'POST /v1/vms/:vm/backup-jobs/:job/run': backUp('Run job :job for :vm', 'VM :vm'),
+  'POST /v1/backup-jobs/:job/resume': offer(
+    'Resume job :job',
+    'It backs up its VMs at its times again.',
+  ),
+  'POST /v1/backup-repositories/:repository/check': offer(
+    'Check :repository',
+    'Every host tries the repository.',
+  ),
+  'POST /v1/tasks/:id/cancel': offer(
+    'Cancel the task',
+    'The task ends when it has cleaned up.',
+    goesOn,
+  ),
+  'POST /v1/ha/arm': offer('Arm HA', 'HA restarts protected VMs again, also those that wait now.'),
+  'PUT /v1/ha/second-path': offer(
+    'Turn the second path on',
+    'HA also uses the storage network to reach the hosts.',
+  ),
+  'PUT /v1/hosts/:host/maintenance': offer(
+    'End the maintenance',
+    ':host takes VMs again, and those that it gave away return.',
+  ),
+  'DELETE /v1/hosts/:host': offer('Remove :host', ':host leaves the cluster for good.', {
     warning: 'This installation can never join again.',
     typeToConfirm: ':host',
-  },
-  'PUT /v1/hosts/:host/devices/:device/drain': {
-    label: 'Drain the device',
-    warning: 'Its replicas move to other devices, and it takes no new ones.',
-  },
-  'POST /v1/cluster/balance/disks': { label: 'Rebalance the disks' },
-  'POST /v1/cluster/ca-key/share': { label: 'Share the CA key' },
-  'PATCH /v1/cluster/admission': { label: 'Only warn' },
-  'DELETE /v1/cluster/shutdown': { label: 'Cancel the shutdown' },
-  'POST /v1/cluster/upgrade/finish': {
-    label: 'Finish the upgrade',
-    warning: 'No host can run an earlier release afterwards.',
-  },
+  }),
+  'PUT /v1/hosts/:host/devices/:device/drain': offer(
+    'Drain the device',
+    'Device :device of :host is emptied while the VMs run.',
+    {
+      warning: 'Its replicas move to other devices, and it takes no new ones.',
+      ...goesOn,
+    },
+  ),
+  'POST /v1/cluster/balance/disks': offer(
+    'Rebalance the disks',
+    'Replicas move to emptier devices while the VMs run.',
+    goesOn,
+  ),
+  'POST /v1/cluster/ca-key/share': offer(
+    'Share the CA key',
+    "More hosts get a copy of the key that signs the hosts' certificates.",
+  ),
+  'PATCH /v1/cluster/admission': offer(
+    'Only warn',
+    'A VM may then start although it takes the memory that is reserved for failovers.',
+  ),
+  'DELETE /v1/cluster/shutdown': offer(
+    'Cancel the shutdown',
+    'The shutdown of the cluster ends, and VMs may run again.',
+  ),
+  'POST /v1/cluster/upgrade/finish': offer(
+    'Finish the upgrade',
+    'The features of the new release are turned on.',
+    {
+      warning: 'No host can run an earlier release afterwards.',
+    },
+  ),
 };
-const forcedStop: Offer = { label: 'Power off :vm', warning: unsaved };
+const forcedStop = offer('Power off :vm', 'VM :vm is turned off at once.', { warning: unsaved });
 
-/** An action leads to the first page that has its route, and whose arguments it gives. */
-const pages: Readonly<Record<string, readonly ActionRoute[]>> = {
-  '/vms': ['GET /v1/vms'],
-  '/vms/:vm': ['GET /v1/vms/:vm', 'GET /v1/vms/:vm/why'],
-  '/vms/:vm/console': ['GET /v1/vms/:vm/logs'],
+/** An action leads to the first page that has its route, and whose arguments it gives. Each page's name comes first. */
+const pages: Readonly<Record<string, readonly [string, ...ActionRoute[]]>> = {
+  '/vms': ['VMs', 'GET /v1/vms'],
+  '/vms/:vm': ['VM :vm', 'GET /v1/vms/:vm', 'GET /v1/vms/:vm/why'],
+  '/vms/:vm/console': ['the console of :vm', 'GET /v1/vms/:vm/logs'],
   '/vms/:vm/hardware': [
+    'the hardware of :vm',
     'GET /v1/objects',
     'POST /v1/vms/:vm/disks/:disk/move',
     'DELETE /v1/vms/:vm/disks/:disk',
   ],
-  '/vms/:vm/snapshots': ['GET /v1/vms/:vm/snapshots', 'DELETE /v1/vms/:vm/snapshots/:snapshot'],
-  '/vms/:vm/backups': ['GET /v1/backup-schedules'],
+  '/vms/:vm/snapshots': [
+    'the snapshots of :vm',
+    'GET /v1/vms/:vm/snapshots',
+    'DELETE /v1/vms/:vm/snapshots/:snapshot',
+  ],
+  '/vms/:vm/backups': ['the backups of :vm', 'GET /v1/backup-schedules'],
   '/backups': [
+    'Backups',
     'GET /v1/backups',
     'GET /v1/backup-schedules',
     'GET /v1/backup-jobs',
     'GET /v1/backup-repositories',
     'PATCH /v1/backup-repositories/:repository',
-    'POST /v1/backup-repositories/:repository/check',
   ],
-  '/failovers/migrations': ['GET /v1/migrations'],
-  '/events?vm=:vm': ['GET /v1/history'],
-  '/tasks': ['GET /v1/tasks'],
-  '/hosts/:host': ['GET /v1/hosts', 'GET /v1/hosts/:host/why', 'GET /v1/hosts/:host/maintenance'],
-  '/hosts/:host?replace=:device': ['PUT /v1/hosts/:host/devices/:device/drain'],
-  '/hosts/:hosts': ['GET /v1/cluster/ok-to-stop'],
-  '/hosts': ['GET /v1/hosts', 'POST /v1/hosts/tokens'],
-  '/storage': ['GET /v1/objects'],
-  '/storage?search=:object': ['GET /v1/objects/:object'],
+  '/failovers/migrations': ['Migrations', 'GET /v1/migrations'],
+  '/events?vm=:vm': ['the events of :vm', 'GET /v1/history'],
+  '/tasks': ['Tasks', 'GET /v1/tasks'],
+  '/hosts/:host': [
+    ':host',
+    'GET /v1/hosts',
+    'GET /v1/hosts/:host/why',
+    'GET /v1/hosts/:host/maintenance',
+  ],
+  '/hosts/:host?replace=:device': [
+    'the drive replacement on :host',
+    'PUT /v1/hosts/:host/devices/:device/drain',
+  ],
+  '/hosts/:hosts': [':hosts', 'GET /v1/cluster/ok-to-stop'],
+  '/hosts': ['Hosts', 'GET /v1/hosts', 'POST /v1/hosts/tokens'],
+  '/storage': ['Storage', 'GET /v1/objects'],
+  '/storage?search=:object': [':object', 'GET /v1/objects/:object'],
   '/storage/storages': [
+    'Storages',
     'GET /v1/storages',
     'GET /v1/storages/:storage',
     'POST /v1/storages/:storage/default',
   ],
-  '/': ['GET /v1/cluster'],
+  '/': ['the overview', 'GET /v1/cluster'],
   '/updates': [
+    'Updates',
     'POST /v1/cluster/update',
     'POST /v1/cluster/update/pause',
     'POST /v1/cluster/update/resume',
     'POST /v1/cluster/update/cancel',
     'GET /v1/hosts/:host/update-log',
   ],
-  '/what-if': ['POST /v1/cluster/what-if'],
-  '/settings/balancing': ['GET /v1/cluster/balance', 'GET /v1/cluster/balance/disks'],
-  '/settings/ha': ['GET /v1/cluster/admission', 'GET /v1/ha'],
+  '/what-if': ['What if', 'POST /v1/cluster/what-if'],
+  '/settings/balancing': ['Balancing', 'GET /v1/cluster/balance', 'GET /v1/cluster/balance/disks'],
+  '/settings/ha': ['the HA settings', 'GET /v1/cluster/admission', 'GET /v1/ha'],
   '/settings/policies': [
+    'Policies',
     'GET /v1/policies',
     'POST /v1/policies/:policy/default',
     'DELETE /v1/policies/:policy',
   ],
   '/images': [
+    'Images',
     'GET /v1/images',
     'GET /v1/images/:image',
     'POST /v1/images',
     'DELETE /v1/images/:image',
   ],
-  '/users': ['GET /v1/users', 'GET /v1/tokens'],
+  '/users': ['Users', 'GET /v1/users', 'GET /v1/tokens'],
 };
 
 const argument = /:(\w+)/g;
 
-/** A button, or the path of a page. Null if the UI has neither, or the user must choose an argument. */
-export function suggestionFor({ route, params, query, body }: Action): Offer | string | null {
+/** A button, or a link to a page. Null if the UI has neither, or the user must choose an argument. */
+export function suggestionFor({ route, params, query, body }: Action): Offer | Link | null {
   const values: Record<string, unknown> = { ...params, ...query, ...body };
   const isGiven = (form: string) =>
     [...form.matchAll(argument)].every(([, key = '']) => key in values);
-  const filled = (form: string) =>
-    form.replace(argument, (_, key: string) => encodeURIComponent(String(values[key])));
-  const offer: Offer | undefined =
-    route === 'POST /v1/vms/:vm/stop' && values['force'] ? forcedStop : offers[route];
-  if (offer === undefined) {
-    const page = Object.keys(pages).find((it) => pages[it]?.includes(route) && isGiven(it));
-    return page === undefined ? null : filled(page);
+  const filled = (form: string, encode = (text: string) => text) =>
+    form.replace(argument, (_, key: string) => encode(String(values[key])));
+  const found = route === 'POST /v1/vms/:vm/stop' && values['force'] ? forcedStop : offers[route];
+  if (found === undefined) {
+    const [page, [name] = ['']] =
+      Object.entries(pages).find(([it, routes]) => routes.includes(route) && isGiven(it)) ?? [];
+    if (page === undefined) return null;
+    return { label: `Open ${filled(name)}`, href: filled(page, encodeURIComponent) };
   }
-  const { label, typeToConfirm: word } = offer;
-  return isGiven(route)
-    ? { ...offer, label: filled(label), ...(word && { typeToConfirm: filled(word) }) }
-    : null;
+  if (!isGiven(route)) return null;
+  const { label, effect, typeToConfirm: word } = found;
+  const texts = { label: filled(label), effect: filled(effect) };
+  return { ...found, ...texts, ...(word && { typeToConfirm: filled(word) }) };
+}
+
+/** What is offered for the actions of one advice: each page once, and not the present one. */
+export function suggestionsFor(actions: readonly Action[], url: string) {
+  const seen = new Set([url]);
+  return actions.flatMap((action) => {
+    const suggestion = suggestionFor(action);
+    if (suggestion === null) return [];
+    if ('href' in suggestion) {
+      if (seen.has(suggestion.href)) return [];
+      seen.add(suggestion.href);
+    }
+    return { action, suggestion };
+  });
 }
 
 /** Waits for a resume and for migrations, which may still fail after the reply. */

@@ -2,7 +2,7 @@
 
 import type { Manager } from '../../../manager/api.ts';
 import { HoldfastError } from '../../../model/errors.ts';
-import { hasTaskEnded } from '../../../model/operations/task.ts';
+import { hasTaskEnded, withoutSuperseded } from '../../../model/operations/task.ts';
 import { includesRole } from '../../../model/settings/access.ts';
 import type { Task, TaskQuery } from '../../../schema/tasks.ts';
 import type { taskRoutes } from '../../routes/monitoring/tasks.ts';
@@ -17,7 +17,7 @@ export function taskHandlers(manager: Manager): Handlers<typeof taskRoutes> {
       const { query } = request;
       const scope = scopes.get(request);
       const { tasks, missing } = await manager.tasks.list();
-      const selected = tasks.filter(
+      const selected = (query.active === 'true' ? withoutSuperseded(tasks) : tasks).filter(
         (task) => matches(task, query) && (scope?.has(scope.projectOfTask(task)) ?? true),
       );
       const keyOf = ({ startedAt, id }: Task) => `${timeKey(startedAt, 'desc')} ${id}`;

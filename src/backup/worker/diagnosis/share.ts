@@ -48,7 +48,7 @@ export function describeShare(path: string): Omit<RepositoryProbe, 'backups'> {
     notes.push('The directory is in memory, so a reboot loses the backups.');
   } else if (statSync(path).dev === statSync('/').dev) {
     notes.push(
-      'The directory is on the root file system. If it should be a share, that is not mounted.',
+      "The directory works, but it is on this host's root file system and not on a mounted share, so the backups are lost with that disk.",
     );
   }
   return { freeBytes: bavail * bsize, notes };

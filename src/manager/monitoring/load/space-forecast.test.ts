@@ -117,6 +117,11 @@ it('forgets growth that has ended, and files that were deleted', () => {
   ).toBeNull();
 });
 
+it('takes no file for a rate that has stood still for two samples', () => {
+  const files = step(40 * GiB, -70_000, 50_000);
+  expect(estimate({ files, freeBytes: 5 * GiB })?.fullInMs).toBeNull();
+});
+
 const seeds = Array.from({ length: seedCount(40) }, (_, index) => index + 1);
 
 it.each(seeds)('finds slow growth among steps, office hours and an outage (seed %d)', (seed) => {

@@ -103,9 +103,16 @@ function ratesIn(window: Window, { now, rows }: SpaceHistory): Rates | null {
   }
   // Files that grew and were then deleted are no threat.
   const kept = sum(ofOthers) > (otherFiles * blocks.length) / 4 ? otherFiles : 0;
-  const newest = (ofGuests[0] ?? 0) + (ofOthers[0] ?? 0);
+  // A file that was written within a minute can touch three of the shortest blocks. Guests flush too seldom for this test.
+  const hasStopped = window === windows[0] && lastGrowthOf(blocks[0] ?? []) < kept * endedShare;
+  const newest = (ofGuests[0] ?? 0) + (hasStopped ? 0 : (ofOthers[0] ?? 0));
   const total = guests + kept;
   return { total, guests, otherFiles: kept, hasEnded: newest < total * endedShare };
+}
+
+/** The faster growth of other files in the last two samples, in bytes per day. */
+function lastGrowthOf(block: readonly Row[]): number {
+  return Math.max(...block.slice(-2).map((row) => row[columns.otherFiles] ?? 0)) * (dayMs / 1000);
 }
 
 function estimateOf(window: Window, history: SpaceHistory, rates: Rates): Estimate {

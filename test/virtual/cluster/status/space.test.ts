@@ -27,7 +27,7 @@ it('names the VM that fills a device, on another host, and is silent once the VM
     actions: [{ route: 'POST /v1/vms/:vm/stop', params: { vm: 'web' } }],
   });
   expect(filling?.text).toMatch(
-    /^Device main of host-2 will be full in about 25 min: 7\d(\.\d)? GiB free. The growth comes from VM web \(2.9 GiB a minute\)$/,
+    /^Device main of host-2 will be full in about 25 min: 7\d(\.\d)? GiB free. The growth comes from VM web \(2.9 GiB a minute\). A full device takes no new disks. Without free space, /,
   );
   expect(status().capacity?.storage).toMatchObject({
     fullest: { host: 'host-2' },
@@ -40,28 +40,41 @@ it('names the VM that fills a device, on another host, and is silent once the VM
 });
 
 it('blames other files, suggests a drain that works, and forgets a host that is down', async () => {
-  const { cluster, status, warnings } = await withWeb(4, GiB);
+  const { cluster, status, warnings } = await withWeb(4, 12 * GiB);
   // A replica that grows while its VM is off is being imported or repaired.
   await cluster.wait(cluster.machine('host-1').manager.stopVm('web', { force: true }));
   takeSpace(cluster, 'host-1', { vm: 'web', bytesPerSecond: 100 * MiB });
-  takeSpace(cluster, 'host-2', { bytes: 86 * GiB, bytesPerSecond: 10 * MiB });
+  takeSpace(cluster, 'host-2', { vm: 'web', bytes: 10 * GiB });
+  takeSpace(cluster, 'host-2', { bytes: 76 * GiB, bytesPerSecond: 10 * MiB });
   await cluster.run(130_000);
   expect(warnings()).toMatchObject([
     {
       code: 'device-full',
       text: expect.stringMatching(
-        /^Device main of host-2 is nearly full: 12.\d GiB free, enough for about 22 min at the present rate. The growth comes from files that are not VM disks \(60\d MiB a minute\)$/,
+        /^Device main of host-2 is nearly full: 12.\d GiB free, enough for about 22 min at the present rate. The growth comes from files that are not VM disks \(60\d MiB a minute\)\. /,
       ),
       fix: expect.stringMatching(/^Find these files on host-2 .* drain-device host-2 main`.$/),
     },
   ]);
   const { deviceDrains } = cluster.machine('host-3').manager;
   await cluster.wait(deviceDrains.start('host-2', 'main'));
-  await cluster.until(() => warnings()[0]?.actions.length === 0, 30_000, 1000);
+  await cluster.until(() => (warnings()[0]?.actions.length ?? 0) === 0, 30_000, 1000);
   await cluster.until(() => status().hosts[1]?.devices[0]?.drain === 'drained', 60_000, 1000);
   expect(status().capacity?.storage.forecast.state).toBe('unknown');
   cluster.machine('host-2').crash();
   await cluster.until(() => warnings().length === 0, 30_000, 1000);
+});
+
+it('never advises to remove or move VMs that take next to nothing', async () => {
+  const { cluster, warnings } = await withWeb(4, GiB);
+  takeSpace(cluster, 'host-2', { bytes: 91 * GiB });
+  const fixes = new Set<string>();
+  for (let second = 0; second < 40; second++) {
+    await cluster.run(1000);
+    for (const { fix } of warnings()) fixes.add(fix);
+  }
+  expect([...fixes].at(-1)).toMatch(/^Find these files on host-2 .* delete or move them\.$/);
+  for (const fix of fixes) expect(fix).toMatch(/^Wait a few seconds|delete or move them\.$/);
 });
 
 it('names the largest VMs of a full device, and asks for a device if no other has room', async () => {
@@ -72,7 +85,7 @@ it('names the largest VMs of a full device, and asks for a device if no other ha
   await cluster.run(25_000);
   expect(warnings()).toMatchObject([
     {
-      text: 'Device main of host-2 is full and takes no new objects: 4 GiB free. The space is taken by VM web (80 GiB) and files that are not VM disks (16 GiB)',
+      text: 'Device main of host-2 is full and takes no new disks: 4 GiB free. The space is taken by VM web (80 GiB) and files that are not VM disks (16 GiB). Without free space, its replicas fall out of sync, and a VM without another replica waits with its writes',
       fix: 'Remove VMs or snapshots, or add a device to host-2 with `holdfast host add-device`: its replicas cannot all move elsewhere now.',
     },
   ]);

@@ -37,11 +37,19 @@ export function BackupsPage() {
         .flatMap(({ name, vms }) => vms.map(({ vm }) => ({ vm, name: `job ${name}` }))),
       ...own.data.filter(({ paused }) => paused === undefined),
     ];
+  const failures = [
+    ...(jobs.data ?? [])
+      .filter(({ state }) => state !== 'paused')
+      .flatMap(({ repository, vms }) => vms.filter(({ error }) => error).map(() => repository)),
+    ...(own.data ?? [])
+      .filter(({ state }) => state === 'failed')
+      .map(({ repository }) => repository),
+  ];
   return (
     <Page title="Backups">
       <BackupTasks />
       <Loaded resource={useNamedRepositories()}>
-        {(named) => <NamedRepositories named={named} />}
+        {(named) => <NamedRepositories named={named} failures={failures} />}
       </Loaded>
       <Loaded resource={jobs}>{(all) => <Jobs jobs={all} />}</Loaded>
       <Loaded resource={own}>

@@ -1,7 +1,7 @@
 // The reports of drills.
 
 import { Zap } from 'lucide-preact';
-import { differenceText, subjectText } from '../../../../src/model/ha/drill.ts';
+import { differenceText, subjectText, untestedText } from '../../../../src/model/ha/drill.ts';
 import type { DrilledVmReply, DrillReport } from '../../../../src/schema/cluster/drills.ts';
 import { useResource } from '../../api/resource.ts';
 import { Badge, type Tone } from '../../components/badge.tsx';
@@ -55,6 +55,7 @@ function Running({ id }: { id: string }) {
 
 function Drill({ report }: { report: DrillReport }) {
   const { id, outcome, problems, vms } = report;
+  const untested = untestedText(report);
   const title = `Drill of ${subjectText(report)}, ${formatTime(report.startedAt)}`;
   return (
     <Card
@@ -64,6 +65,7 @@ function Drill({ report }: { report: DrillReport }) {
     >
       {outcome === 'running' && <Running id={id} />}
       {problems.length > 0 && <Notice tone={tones[outcome]}>{problems.join('. ')}.</Notice>}
+      {untested && <Notice tone="info">{untested}</Notice>}
       <Table label={title} columns={columns} rows={vms} rowKey={({ vm }) => vm} empty={null} />
     </Card>
   );

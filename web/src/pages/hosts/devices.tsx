@@ -10,6 +10,7 @@ import {
   repairRoles,
   repairText,
 } from '../../../../src/model/text/device-text.ts';
+import { forecastText } from '../../../../src/model/text/forecast-text.ts';
 import {
   lastScrubText,
   scrubProblems,
@@ -24,7 +25,6 @@ import { Progress } from '../../components/progress.tsx';
 import { EmptyState, Loaded } from '../../components/states.tsx';
 import { type Column, Table } from '../../components/table.tsx';
 import { Usage } from '../../components/usage.tsx';
-import { plural } from '../../format.ts';
 import { AddDeviceButton } from './add-device.tsx';
 import { DrainButton, DrainProgress, RemoveButton } from './device-drain.tsx';
 import { useHostDetails } from './host-details.ts';
@@ -176,6 +176,7 @@ export function DeviceTable() {
 function DeviceSection(device: Row) {
   const { host, name, latencyMs } = device;
   const target = { host: host.name, device };
+  const isMeasured = host.storage !== 'unreachable' && device.problem === null;
   // The guide shows a drain while it runs, but not its result, which may be that data is lost.
   const isGuided = useLocation().query['replace'] === name && device.drain === 'draining';
   return (
@@ -210,10 +211,8 @@ function DeviceSection(device: Row) {
         <Facts
           items={[
             ['Used', <Used {...device} />],
-            [
-              'Provisioned',
-              `${roundSize(device.provisionedBytes)} in ${plural(device.components, 'component')}`,
-            ],
+            ['Trend', isMeasured ? capitalised(forecastText(device.forecast)) : '–'],
+            ['Provisioned', `${roundSize(device.provisionedBytes)}, if all its disks fill up`],
             ['Class', capitalised(device.class)],
             ['Latency', latencyMs === null ? '–' : `${latencyMs.toFixed(1)} ms`],
           ]}

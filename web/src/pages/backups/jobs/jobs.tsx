@@ -2,7 +2,8 @@
 
 import { CalendarClock, Play, Plus } from 'lucide-preact';
 import { useState } from 'preact/hooks';
-import { selectionText, summaryText } from '../../../../../src/model/backup/job-run.ts';
+import { selectionText } from '../../../../../src/model/backup/job-run.ts';
+import { nextBackupText, standingOf } from '../../../../../src/model/text/job-standing.ts';
 import type { BackupJobReply as Job, JobVmReply } from '../../../../../src/schema/backup/jobs.ts';
 import { call } from '../../../api/client.ts';
 import { useResource } from '../../../api/resource.ts';
@@ -12,7 +13,7 @@ import { DialogButton } from '../../../components/dialog-button.tsx';
 import { EmptyState } from '../../../components/states.tsx';
 import { type Column, TableCard } from '../../../components/table.tsx';
 import { toast } from '../../../components/toast.tsx';
-import { timeOrDash } from '../../../format.ts';
+import { formatTime, timeOrDash } from '../../../format.ts';
 import {
   lastBackupColumn,
   PlanActions,
@@ -59,18 +60,14 @@ function JobName({ job }: { job: Job }) {
   );
 }
 
-function JobState({ job: { state, vms, lastRun } }: { job: Job }) {
-  const left = vms.filter((one) => one.state === 'waiting' || one.state === 'running').length;
-  const failed = vms.filter(({ error }) => error !== null);
-  // A run stays open while it waits to try its failed VMs again.
-  if (failed.length > 0 && state !== 'paused') {
-    const count = `${failed.length} of ${vms.length} failed`;
-    const rest = state === 'running' ? ', and the run goes on' : '';
-    return planState('failed', `${count}${rest}. ${failed[0]?.vmName}: ${failed[0]?.error}`);
-  }
-  const note =
-    state === 'running' ? `${left} of ${vms.length} to go` : lastRun && summaryText(lastRun);
-  return planState(state, note);
+function JobState({ job }: { job: Job }) {
+  const { state, note } = standingOf(job, formatTime);
+  const [first, second] = job.vms.filter(({ error }) => error !== null);
+  if (state !== 'failed' || first === undefined) return planState(state, note);
+  return planState(
+    state,
+    `${note}. ${second ? 'For example, ' : ''}${first.vmName}: ${first.error}`,
+  );
 }
 
 function RunOne({ member: { vm, vmName, job } }: { member: Member }) {
@@ -101,7 +98,7 @@ const memberColumns: readonly Column<Member>[] = [
   {
     header: 'Next backup',
     secondary: true,
-    cell: ({ state, nextAt }) => timeOrDash(state === 'paused' ? null : nextAt),
+    cell: (vm) => (vm.state === 'paused' ? '–' : nextBackupText(vm.job, vm, formatTime)),
   },
   { header: 'Actions', align: 'end', cell: (member) => <RunOne member={member} /> },
 ];

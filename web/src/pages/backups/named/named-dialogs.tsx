@@ -1,4 +1,4 @@
-// The dialogs that add or change a named repository, give it a new key, and show its check.
+// The dialogs that add or change a named repository, and give it a new key.
 
 import { useState } from 'preact/hooks';
 import {
@@ -7,13 +7,8 @@ import {
   keyBytes,
   maxLockDays,
 } from '../../../../../src/model/backup/named-repository.ts';
-import { roundSize } from '../../../../../src/model/quantities.ts';
-import type {
-  RepositoryCheckReply,
-  RepositoryReply,
-} from '../../../../../src/schema/backup/repositories.ts';
+import type { RepositoryReply } from '../../../../../src/schema/backup/repositories.ts';
 import { call } from '../../../api/client.ts';
-import { Badge } from '../../../components/badge.tsx';
 import { Dialog } from '../../../components/dialog.tsx';
 import {
   type Bound,
@@ -28,7 +23,6 @@ import {
 } from '../../../components/fields.tsx';
 import { Paragraph, Sentence } from '../../../components/states.tsx';
 import { toast } from '../../../components/toast.tsx';
-import { plural } from '../../../format.ts';
 import { type NamedForm, namedFormOf, settingsOf } from './repository-form.ts';
 
 const keepTheKey = 'Keep a copy outside the cluster: without the key, the backups are lost.';
@@ -165,31 +159,6 @@ export function KeyDialog({ name }: { name: string }) {
       <p class="muted">
         All its backups then need the new key, also in other clusters. No data is rewritten.
       </p>
-    </Dialog>
-  );
-}
-
-export function CheckDialog(props: {
-  name: string;
-  result: RepositoryCheckReply;
-  onClose: () => void;
-}) {
-  return (
-    <Dialog title={`Check of repository ${props.name}`} onClose={props.onClose}>
-      {props.result.hosts.map(({ host, problem, hint, backups, freeBytes, notes }) => (
-        <div key={host}>
-          <strong>{host}</strong>{' '}
-          <Badge tone={problem ? 'danger' : 'good'}>{problem ? 'Failed' : 'OK'}</Badge>{' '}
-          {backups !== null && plural(backups, 'backup')}
-          {freeBytes !== null && `, ${roundSize(freeBytes)} free`}
-          <Paragraph text={problem ? `${problem}. ${hint}` : notes.join(' ')} isMuted />
-        </div>
-      ))}
-      {props.result.warnings?.map((text) => (
-        <p key={text}>
-          <Badge tone="warning">Warning</Badge> <Sentence text={text} />
-        </p>
-      ))}
     </Dialog>
   );
 }

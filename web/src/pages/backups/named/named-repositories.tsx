@@ -6,6 +6,7 @@ import { useState } from 'preact/hooks';
 import { roundSize } from '../../../../../src/model/quantities.ts';
 import type { RepositoryReply } from '../../../../../src/schema/backup/repositories.ts';
 import { call } from '../../../api/client.ts';
+import { Badge } from '../../../components/badge.tsx';
 import { Button } from '../../../components/button.tsx';
 import { confirm, openDialog } from '../../../components/dialog.tsx';
 import { EmptyState } from '../../../components/states.tsx';
@@ -13,19 +14,36 @@ import { type Column, TableCard } from '../../../components/table.tsx';
 import { toast, toastError } from '../../../components/toast.tsx';
 import { plural } from '../../../format.ts';
 import { chooseRepository, forgetRepository } from '../chosen-repository.ts';
-import { CheckDialog, KeyDialog, SettingsDialog } from './named-dialogs.tsx';
+import { CheckDialog } from './check-dialog.tsx';
+import { KeyDialog, SettingsDialog } from './named-dialogs.tsx';
 
 const show = (repository: string): void => chooseRepository({ repository, keyFile: '' });
 
-const factColumns: readonly Column<RepositoryReply>[] = [
-  {
-    header: 'Name',
-    cell: ({ name }) => (
-      <button type="button" class="backup-link" title="Show its backups" onClick={() => show(name)}>
-        {name}
-      </button>
-    ),
+const nameColumn = (failures: readonly string[]): Column<RepositoryReply> => ({
+  header: 'Name',
+  cell({ name }) {
+    const count = failures.filter((one) => one === name).length;
+    return (
+      <>
+        <button
+          type="button"
+          class="backup-link"
+          title="Show its backups"
+          onClick={() => show(name)}
+        >
+          {name}
+        </button>
+        {count > 0 && (
+          <div>
+            <Badge tone="warning">{plural(count, 'backup')} to it failed</Badge>
+          </div>
+        )}
+      </>
+    );
   },
+});
+
+const factColumns: readonly Column<RepositoryReply>[] = [
   {
     header: 'Location',
     secondary: true,
@@ -63,7 +81,12 @@ function askToRemove(repository: string): void {
   });
 }
 
-export function NamedRepositories({ named }: { named: readonly RepositoryReply[] }) {
+/** `failures` has the repository of each job or schedule and VM whose last backup has failed. */
+export function NamedRepositories(props: {
+  named: readonly RepositoryReply[];
+  failures: readonly string[];
+}) {
+  const { named, failures } = props;
   const [report, setReport] = useState<ComponentChildren>(null);
   async function check(repository: string): Promise<void> {
     const result = await call('POST /v1/backup-repositories/:repository/check', { repository });
@@ -105,7 +128,11 @@ export function NamedRepositories({ named }: { named: readonly RepositoryReply[]
       <TableCard
         title="Repositories"
         actions={add}
-        columns={[...factColumns, { header: 'Actions', align: 'end', cell: actions }]}
+        columns={[
+          nameColumn(failures),
+          ...factColumns,
+          { header: 'Actions', align: 'end', cell: actions },
+        ]}
         rows={named}
         rowKey={({ name }) => name}
         empty={
