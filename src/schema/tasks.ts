@@ -50,7 +50,7 @@ export const TaskSchema = closed({
   vm: textOrNull('Id of the VM that it concerns, if that exists.'),
   vmName: textOrNull('Name of that VM.'),
   project: optional(Type.String(), 'The project of that VM when the task began.'),
-  user: textOrNull('Who has asked for it over HTTPS. Null for a migration.'),
+  user: textOrNull('Who has asked for it over HTTPS.'),
   state: field(
     Type.Enum([...taskStates]),
     '`queued`: it waits, and `progress.text` says for what. The last three are final.',

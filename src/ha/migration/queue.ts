@@ -369,6 +369,7 @@ export class MigrationQueue {
           from,
           to,
           reason,
+          ...(request.user && { user: request.user }),
           ...limits,
           phase: 'queued',
           progress: null,

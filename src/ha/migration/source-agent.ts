@@ -95,7 +95,7 @@ export class SourceAgent {
 
   async #migrate({ migration, moveReplicas }: MigrationOrder): Promise<void> {
     const { runner, clock } = this.#context;
-    const { id, vm, to, reason } = migration;
+    const { id, vm, to, reason, user } = migration;
     this.#unlisted.set(id, migration);
     try {
       const { phase } = await runner.migrations.start({
@@ -103,6 +103,7 @@ export class SourceAgent {
         vm,
         to,
         reason,
+        ...(user && { user }),
         ...limitsOf(migration),
       });
       this.#unlisted.delete(id);

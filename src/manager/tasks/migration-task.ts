@@ -32,7 +32,7 @@ export function migrationTask(migration: Migration): Task {
     host: from,
     vm,
     vmName: name,
-    user: null,
+    user: migration.user ?? null,
     state,
     progress: progressOf(migration),
     cancelRole: hasEnded(migration) || phase === 'switching' ? null : 'operator',

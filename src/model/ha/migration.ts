@@ -88,6 +88,8 @@ export interface MigrationOrder extends MigrationLimits {
   readonly vm: VmId;
   readonly to: HostId;
   readonly reason: MigrationReason;
+  /** Who has asked for it over HTTPS. An older host drops it. */
+  readonly user?: string;
 }
 
 export interface Migration extends MigrationOrder {
@@ -115,6 +117,7 @@ export interface MigrationRequest extends MigrationLimits {
   readonly to?: HostId;
   /** Afterwards, move a replica of each disk to the target, so that reads are local. */
   readonly moveReplicas?: boolean;
+  readonly user?: string;
 }
 
 export function hasEnded({ phase }: Pick<Migration, 'phase'>): boolean {

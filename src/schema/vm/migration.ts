@@ -81,6 +81,7 @@ export const MigrationSchema = closed({
   from: text('The source.'),
   to: text('The target.'),
   reason: field(Type.Enum([...migrationReasons]), 'Who or what has asked for it.'),
+  user: optional(Type.String(), 'Who has asked for it over HTTPS.'),
   phase: field(
     Type.Enum([...migrationPhases]),
     'The last four are final. After `failed` and `cancelled` the guest is still on its source. After `lost`, HA restarts the VM if it is protected.',

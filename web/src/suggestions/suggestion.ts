@@ -77,7 +77,7 @@ const offers: Partial<Record<ActionRoute, Offer>> = {
   'POST /v1/ha/arm': offer('Arm HA', 'HA restarts protected VMs again, also those that wait now.'),
   'PUT /v1/ha/second-path': offer(
     'Turn the second path on',
-    'HA also uses the storage network to reach the hosts.',
+    'Storage traffic takes the HA network when its own path fails.',
   ),
   'PUT /v1/hosts/:host/maintenance': offer(
     'End the maintenance',
@@ -110,7 +110,7 @@ const offers: Partial<Record<ActionRoute, Offer>> = {
   ),
   'DELETE /v1/cluster/shutdown': offer(
     'Cancel the shutdown',
-    'The shutdown of the cluster ends, and VMs may run again.',
+    'The shutdown of the cluster ends, and the guests start again.',
   ),
   'POST /v1/cluster/upgrade/finish': offer(
     'Finish the upgrade',

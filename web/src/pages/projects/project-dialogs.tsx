@@ -3,12 +3,14 @@
 import { useState } from 'preact/hooks';
 import {
   allowanceKinds,
+  idleGrantText,
   type ProjectRole,
   projectRoles,
   quotaKinds,
 } from '../../../../src/model/settings/projects.ts';
 import type { ProjectReply } from '../../../../src/schema/access/projects.ts';
 import { call } from '../../api/client.ts';
+import { useResource } from '../../api/resource.ts';
 import { Dialog } from '../../components/dialog.tsx';
 import { namedOptions, SelectField, TextField, useForm } from '../../components/fields.tsx';
 import { toastSaved } from '../../components/saved.ts';
@@ -88,6 +90,8 @@ export function ProjectDialog({ project }: { project?: ProjectReply }) {
 export function GrantDialog({ project }: { project: string }) {
   const [form, bind] = useForm({ kind: 'user', name: '', role: 'operator' as ProjectRole });
   const { kind, name, role } = form;
+  const users = useResource('GET /v1/users', {}).data ?? [];
+  const note = kind === 'user' ? idleGrantText(users, name, role) : null;
   const kinds = { user: 'User', group: 'Group of the identity provider' };
   const save = async () =>
     toastSaved(
@@ -98,6 +102,7 @@ export function GrantDialog({ project }: { project: string }) {
     <Dialog title={`Grant a role in ${project}`} submitLabel="Grant" onSubmit={save}>
       <SelectField label="Kind" options={kinds} {...bind('kind')} />
       <TextField label="Name" required {...bind('name')} />
+      {note && <p class="muted">{note}</p>}
       <SelectField
         label="Role"
         hint="A viewer reads. An operator also manages, backs up and restores the project's VMs."

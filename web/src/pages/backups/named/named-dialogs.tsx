@@ -21,7 +21,6 @@ import {
   TextField,
   useForm,
 } from '../../../components/fields.tsx';
-import { Paragraph, Sentence } from '../../../components/states.tsx';
 import { toast } from '../../../components/toast.tsx';
 import { type NamedForm, namedFormOf, settingsOf } from './repository-form.ts';
 
