@@ -10,7 +10,11 @@ export function migrationHandlers(manager: Manager): Handlers<typeof migrationRo
     'POST /v1/vms/:vm/migrate': async ({ params, body, user }, reply) => {
       const { to, ...rest } = body;
       const target = to === undefined ? {} : { to: hostId(to) };
-      const migrations = await manager.migrations.start(params.vm, { ...rest, ...target, ...(user && { user }) });
+      const migrations = await manager.migrations.start(params.vm, {
+        ...rest,
+        ...target,
+        ...(user && { user }),
+      });
       reply.header('holdfast-task', migrations[0]?.id);
       return migrations;
     },

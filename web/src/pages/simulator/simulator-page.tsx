@@ -8,8 +8,9 @@ import { Button } from '../../components/button.tsx';
 import { SelectField, TextAreaField } from '../../components/fields.tsx';
 import { Page } from '../../components/page.tsx';
 import { Paragraphs, Sentence } from '../../components/states.tsx';
+import { descriptionOf } from './description.ts';
 import { Run } from './run.tsx';
-import { descriptionOf, scenarios } from './scenarios.ts';
+import { scenarios } from './scenarios.ts';
 import './simulator.css';
 
 /** One that is quick to simulate. */
