@@ -139,7 +139,7 @@ it('moves a replica to the target afterwards, if asked', async () => {
 
 it('names the user in the task of a migration, also after its source has reported', async () => {
   const cluster = await MigrationCluster.with({ web: { on: 1 } });
-  await cluster.migrate('web', 2, { user: 'ann' });
+  await cluster.migrate('web', 2, { ...slowly, user: 'ann' });
   await cluster.run(10_000);
   const { tasks } = await cluster.wait(cluster.at(3).manager.tasks.list());
   expect(tasks.filter(({ kind }) => kind === 'vm.migrate')).toMatchObject([
