@@ -34,7 +34,8 @@ export function addMaintenance(host: Command, session: Session): void {
         host: name,
         body: { on: false },
       });
-      session.print(status, () => statusText(session.io, status, 'is out of maintenance now'));
+      const { estimate: _, ...ended } = status;
+      session.print(status, () => statusText(session.io, ended, 'is out of maintenance now'));
     });
 
   maintenance
