@@ -275,7 +275,7 @@ it('manages a VM through a migration, a failover and a partition', { timeout: 90
       .waitFor();
   }
   await cluster.host('h2').crash();
-  await see(/h1 does not reach h2/);
+  await page.locator('.banner', { hasText: 'h2 is down' }).waitFor();
   await entries(/guest ready/i)
     .first()
     .waitFor();
@@ -315,7 +315,7 @@ it('manages a VM through a migration, a failover and a partition', { timeout: 90
     if (guest !== null) process.kill(guest, 'SIGKILL');
   }
   await page
-    .locator('.page .notice', { hasText: /VM web .*(waits|cannot start)/ })
+    .locator('.page .notice', { hasText: /VM web .*(waits|cannot start|is down)/ })
     .first()
     .waitFor();
   await page.locator('.finding', { hasText: /h[23]/ }).first().waitFor();

@@ -20,6 +20,8 @@ export interface Situation {
   /** By id. */
   readonly vms: ReadonlyMap<string, VmInfo>;
   readonly waits: ReadonlyMap<string, Wait>;
+  /** The hosts whose heartbeats have just stopped on the HA network, or are missing there. */
+  readonly silentOnHa: ReadonlySet<string>;
   /** The ids of VMs that were restarted while their former guests are still paused. */
   readonly displaced: ReadonlySet<string>;
   /** The hosts on which a replica or vote of the VM is not in order. */

@@ -58,6 +58,13 @@ export class ClusterHealth {
       warnings: unabridged(status.warnings),
       vms: new Map(vms.map((vm) => [vm.id, vm])),
       waits: new Map(status.waiting.map((wait) => [wait.vm, wait])),
+      silentOnHa: new Set(
+        ha
+          .hosts()
+          .flatMap(({ host, silentForMs }) =>
+            (silentForMs ?? Infinity) < timings.suspectAfterMs ? [] : host,
+          ),
+      ),
       displaced: new Set([...staleGuests(ha.hosts())].map(({ vm }) => vm)),
       damagedOn: ({ id }) =>
         getOrInsert(damaged, id, () =>

@@ -28,8 +28,13 @@ const namesOf = (hosts: readonly HostReply[]): string[] => hosts.map(({ name }) 
 
 export function splitCauses(now: Situation): Cause[] {
   const up = now.hosts.filter((host) => !isDown(host) && host.name !== now.answeredBy);
-  const offStorage = up.filter(({ storage }) => storage === 'unreachable');
-  const offHa = up.filter(({ state }) => state === 'networkPartitionedFromMaster');
+  // A host that dies is missed on one network a moment before the other, and hosts disagree while they elect a master.
+  const offStorage = up.filter(
+    (it) => it.storage === 'unreachable' && !now.silentOnHa.has(it.name),
+  );
+  const offHa = up.filter(
+    (it) => it.state === 'networkPartitionedFromMaster' && now.silentOnHa.has(it.name),
+  );
   const silent = now.hosts.filter((host) => isDown(host) && host.maintenance !== true);
   return [
     ...(mayBeSplit(now.hosts) ? [withoutMajority(now, silent)] : []),
@@ -54,7 +59,7 @@ function withoutMajority(now: Situation, silent: readonly HostReply[]): Cause {
       : 'If they are up, repair the switches or links between the two groups.';
     return {
       code: 'host-partitioned',
-      of: ['both'],
+      of: ['both networks'],
       title: isAlone
         ? `${answeredBy} reaches no other host: it is cut off from both networks, or ${namesText(there)} are down`
         : `${namesText(here)} do not reach ${namesText(there)}: both networks are split, or those hosts are down`,
@@ -113,7 +118,7 @@ function accountOf(
   const harmless = network === 'HA' && stopped.effects.length + displaced.length === 0;
   return {
     code: 'host-partitioned',
-    of: [network],
+    of: [`${network} network`],
     title:
       alone === undefined
         ? `The ${network} network is split: ${namesText(here)} cannot reach ${namesText(missing)}`

@@ -7,6 +7,13 @@ interface SeenHost {
   readonly maintenance?: boolean;
 }
 
+/** The keys of the problems that are splits, and the networks that each concerns. No host's name has a space. */
+export const splitKeys: Readonly<Record<string, string>> = {
+  'host-partitioned:HA network': 'the HA network',
+  'host-partitioned:storage network': 'the storage network',
+  'host-partitioned:both networks': 'either network',
+};
+
 export function isDown({ state, storage }: SeenHost): boolean {
   return (state === 'hostDown' || state === 'unknown') && storage === 'unreachable';
 }

@@ -501,7 +501,8 @@ describe('cluster and hosts', () => {
     const status = (await run('cluster status')).out;
     expect(status).toMatch(/Master +host-1\n/);
     expect(status).toMatch(/host-2 +down +unreachable/);
-    expect(status).toMatch(/db +storage +.*host-2/);
+    expect(status).toContain('VM db is down and waits for disks that are out of reach.');
+    expect((await run('cluster status --details')).out).toMatch(/db +storage +.*host-2/);
     expect((await run('host list')).out).toMatch(
       /^NAME +STATE .*\nhost-1 +master +reachable +1 +8 +8 GiB/,
     );

@@ -2,9 +2,9 @@
 // down.
 
 import { useLocation } from 'preact-iso';
-import { isDown, mayBeSplit } from '../../../src/model/monitoring/split.ts';
+import { isDown, splitKeys } from '../../../src/model/monitoring/split.ts';
 import { namesText } from '../../../src/model/text/names-text.ts';
-import type { ClusterReply, HostReply } from '../../../src/schema/cluster/cluster.ts';
+import type { ClusterReply } from '../../../src/schema/cluster/cluster.ts';
 import { cluster, lostAt } from '../api/live.ts';
 import { session } from '../api/session.ts';
 import { Notice } from '../components/states.tsx';
@@ -12,21 +12,24 @@ import { formatTime } from '../format.ts';
 import { isOpenPage } from './routes.ts';
 
 /** What the answering host does not see of a split cluster, as sentences, and the hosts that are known to be up beyond it. */
-function splitOf({ answeredBy, hosts }: ClusterReply): { sentences: string[]; beyond: string[] } {
-  const others = hosts.filter(({ name }) => name !== answeredBy);
-  const named = (test: (host: HostReply) => boolean) => others.filter(test).map(({ name }) => name);
-  const offHa = named(({ state }) => state === 'networkPartitionedFromMaster');
-  const offStorage = named((host) => host.storage === 'unreachable' && !isDown(host));
-  const silent = mayBeSplit(hosts) ? named(isDown) : [];
-  const missing = (list: string[], where: string) =>
-    list.length === 0 ? [] : [`${answeredBy} does not reach ${namesText(list)} ${where}.`];
+function splitOf({ answeredBy, hosts, problems = [] }: ClusterReply): {
+  sentences: string[];
+  beyond: string[];
+} {
+  const splits = problems
+    .filter(({ key }) => key in splitKeys)
+    .map(({ key, subjects }) => ({
+      where: splitKeys[key],
+      names: subjects.map(({ name }) => name),
+    }));
+  const missing = splits.flatMap(({ names }) => names);
   return {
-    sentences: [
-      ...missing(silent, 'on either network'),
-      ...missing(offHa, 'on the HA network'),
-      ...missing(offStorage, 'on the storage network'),
-    ],
-    beyond: [...offHa, ...offStorage],
+    sentences: splits.map(
+      ({ where, names }) => `${answeredBy} does not reach ${namesText(names)} on ${where}.`,
+    ),
+    beyond: hosts
+      .filter((host) => missing.includes(host.name) && !isDown(host))
+      .map(({ name }) => name),
   };
 }
 

@@ -160,14 +160,14 @@ it('shows the same buttons after every sentence is reworded, and only text for a
   const buttonsOf = (html: string) => html.match(/<(button|a) .*?<\/\1>/g) ?? [];
 
   const plain = await page();
-  for (const part of ['Remove host-3', 'Shut down secret-cache', 'Change web', 'href="/vms/web"'])
+  for (const part of ['href="/hosts/host-3"', 'Shut down secret-cache', 'Change web', 'href="/vms/web"'])
     expect(buttonsOf(plain).join()).toContain(part);
   setEdit(reword);
   const reworded = await page();
-  expect(reworded).toContain(rot13('Bring it back'));
+  expect(reworded).toContain(rot13('Check its power'));
   expect(buttonsOf(reworded)).toEqual(buttonsOf(plain));
   setEdit(makeOlder);
   const older = await page();
-  expect(older).toContain('<code>holdfast host remove host-3</code>');
+  expect(older).toContain('<code>holdfast host why host-3</code>');
   expect(buttonsOf(older)).toEqual([]);
 });

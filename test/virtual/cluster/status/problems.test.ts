@@ -1,6 +1,7 @@
 // One fault is one problem of the status, with what it has done, what is at risk and the next step.
 
 import { expect, it } from 'vitest';
+import { splitKeys } from '../../../../src/model/monitoring/split.ts';
 import {
   Cluster,
   type ClusterOptions,
@@ -94,6 +95,18 @@ it('remembers the outage across a restart of the daemon, and not the outage befo
     since: expect.closeTo(before?.since ?? 0, -3),
     effects: before?.effects,
   });
+});
+
+it.each(['host-1', 'host-3'])('never takes the death of %s for a split', async (name) => {
+  const { cluster, problems } = await running({ hosts: 4 }, [0, 1]);
+  cluster.machine(name).crash();
+  const keys = new Set<string>();
+  for (let step = 0; step < 80; step++) {
+    await cluster.run(100);
+    for (const { key } of await problems('host-2')) keys.add(key);
+  }
+  expect([...keys]).toContain(`host-down:${name}`);
+  expect([...keys].filter((key) => key in splitKeys)).toEqual([]);
 });
 
 it('offers the removal only once repair has given the host up', async () => {
