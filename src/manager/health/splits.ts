@@ -130,7 +130,7 @@ function accountOf(
         ['was restarted', 'were restarted'],
         ' on the side that has the disks',
       ),
-      ...vmsSentence(stopped.elsewhere, ['runs', 'run'], ` on ${namesText(missing)}`),
+      ...vmsSentence(stopped.elsewhere, ['runs', 'run'], ` on the side of ${namesText(missing)}`),
       ...(harmless ? ['No VM is stopped or restarted because of this.'] : []),
     ],
     risk:

@@ -36,7 +36,13 @@ it('asks HA once for the list of all VMs, and not for each of them', () => {
     getMetadata: () => ({ values: [], lastKnown: [] }),
     redundancy: () => ({ state: 'redundant' }),
   };
-  const context = { storage, ha, timings } as unknown as HostContext;
+  const context = {
+    storage,
+    ha,
+    timings,
+    settings: { all: () => new Map() },
+    clock: { wallTime: () => 0 },
+  } as unknown as HostContext;
   const views = createVmViews(context, { servedBy: () => null } as unknown as DiskServices);
   const notes = views.infos().flatMap(({ name, note }) => (note === null ? [] : [[name, note]]));
   expect(notes).toEqual([['vm-7', 'no host has room for it']]);

@@ -7,6 +7,7 @@ import { expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster } from '../../../support/cluster.ts';
+import { takeSpace } from '../../../support/taken-space.ts';
 import { FollowedCluster } from '../../../virtual/cluster/standby/followed-cluster.ts';
 import { served } from '../served-cluster.ts';
 
@@ -67,6 +68,8 @@ async function scrapeSecondSite(): Promise<string> {
   await site.cluster.wait(site.nameRepository());
   site.backUp({ disk0: [1, 1, 1] });
   await run('standby add db --from offsite --rpo 5m');
+  takeSpace(site.cluster, 'host-1', { bytesPerSecond: 50 * 2 ** 20 });
+  await site.cluster.run(130_000);
   return (await send('GET /metrics')).body;
 }
 

@@ -9,7 +9,7 @@ import { routeList } from '../../../../src/api/routes/route-list.ts';
 import { withheld } from '../../../../src/api/server/projects/scope.ts';
 import { errorData, errorFrom } from '../../../../src/model/errors.ts';
 import { ActionButtons, Advice, FindingAdvice } from '../../../../web/src/components/states.tsx';
-import { ActionButton } from '../../../../web/src/suggestions/action-button.tsx';
+import { SuggestedActions } from '../../../../web/src/suggestions/action-button.tsx';
 import { twoProjects, type World } from './two-projects.ts';
 
 vi.stubGlobal('routePolicies', Object.fromEntries(routeList.map((route) => [route.key, route])));
@@ -154,13 +154,18 @@ it('shows the same buttons after every sentence is reworded, and only text for a
       ),
       ...findings.flatMap(({ actions }) => actions).map((one) => h(FindingAdvice, { advice: one })),
     ];
-    const content = h(ActionButtons.Provider, { value: ActionButton }, advice);
+    const content = h(ActionButtons.Provider, { value: SuggestedActions }, advice);
     return (await prerender(h(LocationProvider, null, content))).html;
   }
   const buttonsOf = (html: string) => html.match(/<(button|a) .*?<\/\1>/g) ?? [];
 
   const plain = await page();
-  for (const part of ['href="/hosts/host-3"', 'Shut down secret-cache', 'Change web', 'href="/vms/web"'])
+  for (const part of [
+    'href="/hosts/host-3"',
+    'Shut down secret-cache',
+    'Change web',
+    'href="/vms/web"',
+  ])
     expect(buttonsOf(plain).join()).toContain(part);
   setEdit(reword);
   const reworded = await page();

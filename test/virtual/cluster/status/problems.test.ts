@@ -184,7 +184,7 @@ it('does not count the VMs beyond a split of the HA network as down', async () =
       severity: 'warning',
       title: 'The HA network is split: host-1, host-2 cannot reach host-3, host-4',
       effects: [
-        expect.stringMatching(/^8 VMs run on host-3, host-4/),
+        expect.stringMatching(/^8 VMs run on the side of host-3, host-4/),
         expect.stringMatching(/^No VM/),
       ],
     },
@@ -204,7 +204,7 @@ it('tells which VMs a split of the storage network has restarted, and counts eac
       severity: 'warning',
       effects: [
         'VM moved was restarted on the side that has the disks.',
-        '2 VMs run on host-3, host-4: moved, stays.',
+        '2 VMs run on the side of host-3, host-4: moved, stays.',
       ],
     },
   ]);
