@@ -3,6 +3,7 @@
 import { action, advise, type Hint } from '../../model/facts/action.ts';
 import { hostSubject, vmSubject } from '../../model/facts/subject.ts';
 import { isDown } from '../../model/monitoring/split.ts';
+import { counted } from '../../model/text/counted.ts';
 import { namesText } from '../../model/text/names-text.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
 import type { HostReply, WarningReply } from '../../schema/cluster/cluster.ts';
@@ -105,7 +106,12 @@ function accountOf(
   const reserve = warnings.some((it) => hasCode(it, 'reserve-broken'))
     ? ['The memory that is reserved for a host failure is used up.']
     : [];
-  const risk = [...(risks[0] === null ? [] : risks), ...reserve].filter((it) => it !== null);
+  const { length: cramped } = [...now.vms.values()].filter(
+    ({ survival }) => survival?.cause === 'no-host' || survival?.cause === 'contested',
+  );
+  const room =
+    cramped === 0 ? reserve : [`${counted(cramped, 'VM')} might find no other host to run on.`];
+  const risk = [...(risks[0] === null ? [] : risks), ...room].filter((it) => it !== null);
   return {
     code: 'host-down',
     of: names,

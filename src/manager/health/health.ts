@@ -8,10 +8,13 @@ import type { ManagerContext } from '../context/manager.ts';
 import type { ClusterHistory } from '../history/history.ts';
 import type { HostInfo } from '../replies.ts';
 import type { VmInfo } from '../vm/info.ts';
+import { isOnline } from '../vm/views.ts';
 import { unabridged } from '../warnings/vms.ts';
 import { Outages } from './outages.ts';
 import { problemsOf } from './problems.ts';
 import { staleGuests } from './stale-guests.ts';
+
+const maxJudgedVms = 1000;
 
 export class ClusterHealth {
   readonly #context: ManagerContext;
@@ -32,11 +35,19 @@ export class ClusterHealth {
   async status(): Promise<ClusterReply> {
     await this.#outages.prepare();
     const { tolerance, warnings } = await this.#capacity.forecast();
-    const vms = this.#context.views.infos();
+    const vms = await this.#vms();
     const status = this.#context.status(vms);
     const hosts = this.#outages.addTo(status.hosts, () => vms);
     const whole = { ...status, hosts, tolerance, warnings: [...status.warnings, ...warnings] };
     return { ...whole, problems: this.problemsOf(whole, vms) };
+  }
+
+  /** While a host is down, with what another failure would do to each. That is too costly for each poll of a large cluster. */
+  async #vms(): Promise<VmInfo[]> {
+    const { views, survivals, ha } = this.#context;
+    const vms = views.infos();
+    const isWanted = vms.length <= maxJudgedVms && !ha.hosts().every(isOnline);
+    return isWanted ? survivals.addToAll(vms) : vms;
   }
 
   async problems(): Promise<readonly ProblemReply[]> {

@@ -196,7 +196,10 @@ function causeAt(now: Situation, root: WarningReply): Cause[] {
         ...stoppedVms(now, warnings).effects,
         ...(cutOff > 0 ? [`The service checks of ${cutOff} of these VMs fail.`] : []),
       ],
-      risk: exposure(now, warnings),
+      risk:
+        root.code === 'network-faulty'
+          ? `If another host fails and room is short, VMs are restarted on ${own.subjects[0]?.name} all the same, and are cut off there.`
+          : exposure(now, warnings),
       isCritical: root.code === 'network-faulty' && own.subjects.some(({ kind }) => kind === 'vm'),
     };
   }

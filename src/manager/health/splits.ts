@@ -50,9 +50,13 @@ function withoutMajority(now: Situation, silent: readonly HostReply[]): Cause {
   function account(warnings: readonly WarningReply[]): Account {
     const beyond = new Set(
       vmsWith(now, warnings, 'vm-inaccessible').filter(
-        ({ power, protection }) => power !== 'off' || protection.status === 'protected',
+        ({ power, protection, spec }) =>
+          spec.template !== true &&
+          spec.standby === undefined &&
+          (power !== 'off' || protection.status === 'protected'),
       ),
     );
+    const paused = [...beyond].filter(({ power }) => power === 'paused').length;
     const rest = warnings.filter((one) => vmOf(now, one)?.accessible !== false);
     const check = isAlone
       ? `If they are up, check the cables and switch ports of ${answeredBy}.`
@@ -71,6 +75,7 @@ function withoutMajority(now: Situation, silent: readonly HostReply[]): Cause {
           ['cannot run', 'cannot run'],
           ' on this side, and may be running on the other',
         ),
+        ...(paused > 0 ? [`The guests of ${paused} of them are paused here.`] : []),
         ...stoppedVms(now, rest).effects,
         ...vmsSentence(vmsOf(silent, 'restarted'), [
           'was restarted on this side',
@@ -78,7 +83,7 @@ function withoutMajority(now: Situation, silent: readonly HostReply[]): Cause {
         ]),
       ],
       risk: exposure(now, warnings),
-      fix: advise`Run \`holdfast cluster status\` on ${there[0] ?? ''}. ${check} If they are off, start them.`,
+      fix: advise`Try the web UI of ${there[0] ?? ''}, or run \`holdfast cluster status\` there. ${check} If they are off, start them.`,
       subjects: there.map(hostSubject),
     };
   }

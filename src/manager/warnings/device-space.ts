@@ -128,7 +128,7 @@ export function spaceSteps(host: string, device: DeviceView): SpaceStep[] {
 
 function measuringStep(host: string): SpaceStep {
   return {
-    text: `Wait a few seconds while ${host} measures what takes the space. A host with a release before 0.5.0 cannot tell: look there with \`df\` and \`du\``,
+    text: `Wait a few seconds while ${host} measures what takes the space. If it cannot tell, look there with \`df\` and \`du\``,
   };
 }
 

@@ -76,7 +76,7 @@ function ofHost({ host, fault }: HostFault, count: number, stays: Stays): Warnin
     count === 0
       ? [
           `No VM is cut off now: HA migrates VMs on this network away from ${host}`,
-          'They do not move back by themselves',
+          '`holdfast vm migrations` lists them. They do not move back by themselves',
         ]
       : stays.sentences.length === 0
         ? ['HA migrates these VMs to other hosts']

@@ -306,7 +306,7 @@ function withoutPages(facts: VmFacts): Advice[] {
 }
 
 function stopVms(host: HostId, subjects: readonly Subject[]): Advice {
-  const text = `Free memory on ${host} by stopping VMs`;
+  const text = `Free memory on ${host} by stopping VMs, but only if you can spare them`;
   const names = subjects.map(({ name }) => name);
   return names.length === 1
     ? { ...run(text, 'POST /v1/vms/:vm/stop', { vm: names[0] }), subjects }

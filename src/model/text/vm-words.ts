@@ -83,6 +83,7 @@ export function safetyWord(vm: Vm): VmWord {
   if (vm.unreadable !== undefined) return ['damaged', 'danger'];
   if (protection.error !== undefined) return ['HA gave up', 'danger'];
   if (isDown(vm) && protection.status === 'protected') return ['awaits restart', 'danger'];
+  if (isDown(vm) && !spec.protected) return ['unprotected', 'neutral'];
   if (cause === 'no-host') return ['no failover', 'danger'];
   if (cause === 'disarmed') return ['HA disarmed', 'warning'];
   if (cause === 'contested') return ['may lack room', 'warning'];

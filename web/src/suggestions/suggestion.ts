@@ -35,7 +35,7 @@ const backUp = (label: string, whom: string) =>
 
 /** `:vm` stands for that argument of the action. */
 const offers: Partial<Record<ActionRoute, Offer>> = {
-  'POST /v1/vms/:vm/start': offer('Start :vm', 'VM :vm is powered on.'),
+  'POST /v1/vms/:vm/start': offer('Start :vm', 'This powers VM :vm on.'),
   'POST /v1/vms/:vm/resume': offer('Resume :vm', 'The guest of :vm continues where it stopped.'),
   'POST /v1/vms/:vm/stop': offer('Shut down :vm', 'The guest of :vm is asked to shut down.', {
     warning: 'HA does not restart it.',

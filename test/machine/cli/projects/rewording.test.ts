@@ -45,6 +45,7 @@ function intercept({ manager }: World): (edit: Edit | null) => void {
   const rethrow = (error: unknown) => Promise.reject(errorFrom(edited(errorData(error))));
   for (const [part, names] of [
     [manager, ['status', 'vms', 'events', 'startVm', 'changeVm']],
+    [manager.health, ['status']],
     [manager.why, ['vm', 'host']],
     [manager.history, ['search']],
   ] as [object, string[]][]) {

@@ -53,7 +53,9 @@ it('tells of a dead host once, with the fate of each of its VMs', async () => {
           'VM toy is not protected, so it stays off.',
           '7 VMs were restarted on other hosts: c1, c2, c3, c4, c5 and 2 more.',
         ],
-        risk: expect.stringMatching(/^\d+ VMs are degraded.* back in 59 min/),
+        risk: expect.stringMatching(
+          /^\d+ VMs are degraded.* back in 59 min.* might find no other host/,
+        ),
         actions: [{ route: 'GET /v1/vms/:vm/why' }, { route: 'POST /v1/vms/:vm/start' }],
       },
     ]);
@@ -214,6 +216,7 @@ it('tells which VMs a split of the storage network has restarted, and counts eac
   await cluster.run(20_000);
   expect((await status()).problems?.[0]?.effects.slice(1)).toEqual([
     '2 VMs cannot run on this side, and may be running on the other: moved, stays.',
+    'The guests of 1 of them are paused here.',
   ]);
 });
 
