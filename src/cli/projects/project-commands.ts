@@ -2,7 +2,8 @@
 
 import { Command, InvalidArgumentError, Option } from '@commander-js/extra-typings';
 import { parseSize } from '../../model/quantities.ts';
-import { idleGrantText, projectRoles } from '../../model/settings/projects.ts';
+import { idleGrantText } from '../../model/settings/access.ts';
+import { projectRoles } from '../../model/settings/projects.ts';
 import type { ProjectChangeBody } from '../../schema/access/projects.ts';
 import { changeText } from '../access/texts.ts';
 import { UsageError } from '../shell/failure.ts';

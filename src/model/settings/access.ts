@@ -69,3 +69,14 @@ export type AuditRecord = {
   /** `ok`, `opened` for a console or stream, or the error code. */
   readonly result: string;
 };
+
+/** What to add when a user gets a role in a project; null unless the user has as much in the whole cluster. */
+export function idleGrantText(
+  users: readonly { readonly id: string; readonly name: string; readonly role: ClusterRole }[],
+  nameOrId: string,
+  granted: ProjectRole,
+): string | null {
+  const user = users.find(({ id, name }) => id === nameOrId || name === nameOrId);
+  if (user === undefined || !includesRole(user.role, granted)) return null;
+  return `The grant limits nothing: ${user.name} has the role ${user.role} in the whole cluster. Only the role none confines a user to projects.`;
+}

@@ -1,7 +1,8 @@
 // Which cards a project's list of networks allows.
 
 import { expect, it } from 'vitest';
-import { allowsNetwork, idleGrantText } from './projects.ts';
+import { idleGrantText } from './access.ts';
+import { allowsNetwork } from './projects.ts';
 
 it('does not take user networking for a bridge named user', () => {
   const nic = { bridge: 'user', mac: '52:54:00:00:00:01', model: 'virtio' } as const;

@@ -3,7 +3,6 @@
 import { HoldfastError } from '../errors.ts';
 import { roundSize } from '../quantities.ts';
 import { isBridged, type Nic } from '../vm/nic.ts';
-import { type ClusterRole, includesRole } from './access.ts';
 
 export const projectRoles = ['viewer', 'operator'] as const;
 export type ProjectRole = (typeof projectRoles)[number];
@@ -108,15 +107,4 @@ export function quotaExceeded(
   const excess = isClose ? `, which is ${amountText(kind, amount - limit)} too much` : '';
   const text = `Project ${project} would exceed its ${quotaNames[kind]} quota: ${amountText(kind, amount)} of ${amountText(kind, limit)}${excess}`;
   return new HoldfastError('quota-exceeded', text);
-}
-
-/** What to add when a user gets a role in a project; null unless the user has as much in the whole cluster. */
-export function idleGrantText(
-  users: readonly { readonly id: string; readonly name: string; readonly role: ClusterRole }[],
-  nameOrId: string,
-  granted: ProjectRole,
-): string | null {
-  const user = users.find(({ id, name }) => id === nameOrId || name === nameOrId);
-  if (user === undefined || !includesRole(user.role, granted)) return null;
-  return `The grant limits nothing: ${user.name} has the role ${user.role} in the whole cluster. Only the role none confines a user to projects.`;
 }

@@ -66,7 +66,7 @@ it('tells the VMs that are down or have no failover from those that only lack a 
     web: 'running (good), degraded (warning), false: disk0 has 1 of 2 copies; losing host-2 would lose its data',
     pinned: expect.stringContaining('running (good), no failover (danger)'),
     big1: 'down (danger), awaits restart (danger), false: it is down already',
-    bare: 'down (danger), degraded (warning), false: it is down already',
+    bare: 'down (danger), unprotected (neutral), false: it is down already',
   });
 });
 

@@ -1,9 +1,9 @@
 // The dialogs that create or change a project, and add a member.
 
 import { useState } from 'preact/hooks';
+import { idleGrantText } from '../../../../src/model/settings/access.ts';
 import {
   allowanceKinds,
-  idleGrantText,
   type ProjectRole,
   projectRoles,
   quotaKinds,
