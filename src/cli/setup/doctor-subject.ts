@@ -1,7 +1,7 @@
 // Finds the host that `holdfast doctor` examines, and checks its configuration, its daemon and its service.
 
 import { dirname, resolve } from 'node:path';
-import { createClient } from '../../api/client/client.ts';
+import { type ApiClient, createClient } from '../../api/client/client.ts';
 import { type HostConfig, readConfig } from '../../daemon/config.ts';
 import { type Finding, findingsOf, type Subject } from '../../daemon/doctor/finding.ts';
 import {
@@ -70,10 +70,33 @@ export async function findSubject(
   const isUnknown = config === null && (status !== null || host.kind !== 'none');
   // A daemon of an older release has no storages.
   const storages = status === null ? [] : await client.call('GET /v1/storages').catch(() => []);
+  const ofPools = status === null ? {} : await askForPools(client, status).catch(() => ({}));
   return {
-    subject: { dir, config, status, storages, kernel, isUnknown, isSilent: silent !== null },
+    subject: {
+      dir,
+      config,
+      status,
+      storages,
+      ...ofPools,
+      kernel,
+      isUnknown,
+      isSilent: silent !== null,
+    },
     findings,
   };
+}
+
+/** Rejects if the daemon is of an older release. */
+async function askForPools(
+  client: ApiClient,
+  { answeredBy: host }: ClusterReply,
+): Promise<Pick<Subject, 'passthrough'>> {
+  const pools = await client.call('GET /v1/device-pools');
+  const hasEmptyPciPool = pools.some(({ bus, devices }) => bus === 'pci' && devices.length === 0);
+  const hasMembers = pools.some(({ devices }) => devices.some((device) => device.host === host));
+  if (!hasMembers && !hasEmptyPciPool) return {};
+  const devices = await client.call('GET /v1/hosts/:host/passthrough-devices', { host });
+  return { passthrough: { devices, hasEmptyPciPool } };
 }
 
 /** Imported late, because it loads native code. */

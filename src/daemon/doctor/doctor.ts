@@ -20,6 +20,7 @@ import {
   checkVhost,
 } from './guest-checks.ts';
 import { checkMtu, checkPorts, checkRoundTrips } from './network-checks.ts';
+import { checkPassthrough } from './passthrough-checks.ts';
 import { checkStorage } from './storage-checks.ts';
 import { checkPanic, checkSmartd, checkWatchdog } from './system-checks.ts';
 import { SystemFiles } from './system-files.ts';
@@ -60,6 +61,11 @@ function guestChecks(subject: Subject): Check[] {
     { name: 'qemu', title: 'the jail', run: () => checkJail(subject) },
     { name: 'bridges', title: 'the bridges', run: bridges },
     { name: 'bridges', title: 'the packet filter', run: checkPacketFilter },
+    {
+      name: 'passthrough',
+      title: 'the device pools',
+      run: async () => checkPassthrough(subject, new SystemFiles()),
+    },
   ];
 }
 

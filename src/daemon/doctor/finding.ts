@@ -2,6 +2,7 @@
 
 import { installCommand } from '../../model/debian-packages.ts';
 import type { ClusterReply } from '../../schema/cluster/cluster.ts';
+import type { HostDeviceReply } from '../../schema/cluster/device-pools.ts';
 import type { ListedStorage } from '../../schema/storage/ceph.ts';
 import type { HostConfig } from '../config.ts';
 
@@ -10,6 +11,7 @@ export type CheckName =
   | 'kvm'
   | 'qemu'
   | 'bridges'
+  | 'passthrough'
   | 'file-system'
   | 'fsync'
   | 'encryption'
@@ -45,6 +47,11 @@ export interface Subject {
   readonly isSilent?: boolean;
   /** Absent if the daemon does not tell. */
   readonly storages?: readonly ListedStorage[];
+  /** Absent if the daemon does not tell, or no pool concerns this host. */
+  readonly passthrough?: {
+    readonly devices: readonly HostDeviceReply[];
+    readonly hasEmptyPciPool: boolean;
+  };
   /** The kernel for the test of KVM; null: the firmware. */
   readonly kernel: string | null;
 }

@@ -275,6 +275,10 @@ export const CapabilitiesReply = closed({
   ),
   hasTpm: optional(Type.Boolean(), 'It can give its guests a TPM.'),
   hasPacketFilter: optional(Type.Boolean(), 'It can enforce address filters and firewalls.'),
+  poolDevices: optional(
+    Type.Record(Type.String(), Type.Integer()),
+    'By device pool: how many devices its guests have or can get, without those of optional requests.',
+  ),
   hugepageBytes: optional(
     Type.Integer(),
     'Size of the huge pages that its guests have or can get.',
