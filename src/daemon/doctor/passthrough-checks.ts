@@ -11,8 +11,7 @@ const { ok, warning } = findingsOf('passthrough');
 const fixes: Readonly<Record<string, string>> = {
   'shared-group':
     "A guest gets a whole IOMMU group. Move the card to a slot that is wired to the processor, or enable ACS in the machine's firmware.",
-  'in-use':
-    'End that use. To keep a GPU from the programs of the host, add `vfio-pci.ids=IDS` to the kernel options.',
+  'in-use': 'End that use.',
   'host-storage':
     "If the host does not need it, end that use. If it has a guest's volumes, keep LVM and md from activating them, with `global_filter` in lvm.conf and `AUTO -all` in mdadm.conf.",
   'host-network':
@@ -43,10 +42,13 @@ export function checkPassthrough({ passthrough }: Subject, files: SystemFiles): 
   ];
 }
 
-function judge({ bus, address, vendor, product, pool, obstacle }: HostDeviceReply): Finding {
+function judge(device: HostDeviceReply): Finding {
+  const { bus, address, vendor, product, pool, obstacle } = device;
   const text = `No guest can get the ${bus.toUpperCase()} device ${address} of pool ${pool}: ${obstacle?.detail}`;
   const fix = fixes[obstacle?.kind ?? ''] ?? 'Look for its address in `dmesg`.';
-  return warning(printable(text), fix.replace('IDS', `${vendor}:${product}`));
+  const isBusyGpu = obstacle?.kind === 'in-use' && device.class === 'display';
+  const early = ` To keep every GPU of this model from the host, add \`vfio-pci.ids=${vendor}:${product}\` to the kernel options.`;
+  return warning(printable(text), isBusyGpu ? fix + early : fix);
 }
 
 function missingIommu(files: SystemFiles): Finding {

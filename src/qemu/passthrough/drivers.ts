@@ -44,8 +44,8 @@ export class HostDrivers {
   }
 
   /** The addresses of the devices and functions that were taken. */
-  async taken(): Promise<string[]> {
-    return (await readdir(this.#notes).catch(ifMissing([]))).sort();
+  taken(): Promise<string[]> {
+    return readdir(this.#notes).catch(ifMissing([]));
   }
 
   async giveBack(address: string): Promise<void> {

@@ -6,7 +6,14 @@ import { SystemFiles } from '../../../../src/daemon/doctor/system-files.ts';
 import { FakeSystem } from './fake-system.ts';
 
 const card = (pool: string | null, kind?: string, detail = '') => ({
-  ...{ bus: 'pci', address: '0000:01:00.0', vendor: '10de', product: '2204', pool },
+  ...{
+    bus: 'pci',
+    class: 'display',
+    address: '0000:01:00.0',
+    vendor: '10de',
+    product: '2204',
+    pool,
+  },
   obstacle: kind === undefined ? null : { kind, detail },
 });
 
