@@ -26,6 +26,9 @@ export function unsupportedFeatures(text: string, scenario: Scenario): string[] 
   if (vms.some((vm) => vm.networks !== undefined)) {
     problems.push('vms: networks: only the simulator has these cards');
   }
+  if (cluster.pools !== undefined) {
+    problems.push('cluster.pools: lab hosts have no PCI or USB devices of their own');
+  }
   if (vms.some((vm) => vm.suitableHosts !== undefined)) {
     problems.push('vms: suitableHosts: all lab hosts are equipped alike');
   }

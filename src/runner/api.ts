@@ -12,6 +12,7 @@ import type { JsonValue } from '../model/json.ts';
 import type { DiskIo } from '../model/monitoring/disk-io.ts';
 import type { OperationKind } from '../model/operations/conflicts.ts';
 import type { Control } from '../model/operations/control.ts';
+import type { PassedDevice } from '../model/passthrough/requests.ts';
 import type { SnapshotRequest } from '../model/snapshots/edits.ts';
 import type { Demotion } from '../model/standby/demotion.ts';
 import type { RecoveryPoint, Standby } from '../model/standby/standby.ts';
@@ -60,6 +61,10 @@ export interface RunningVm extends Sizing {
   readonly migratingTo?: HostId;
   /** A drill is about to kill the guest, so its exit is no failure of its own. */
   readonly isDrilled?: true;
+  /** See `Guest.passedDevices`. Absent: it asks for none. */
+  readonly passedDevices?: readonly PassedDevice[];
+  /** See `Guest.endsAtDeadline`. */
+  readonly endsAtDeadline?: true;
 }
 
 /** A VM that is migrating to this host. It is listed until it appears among the running VMs, and never in both. */

@@ -38,6 +38,12 @@ export class GuestEvents {
     });
   }
 
+  /** A request for a USB device may come, go or become optional without an event. */
+  #listDevices(entry: LocalVm): void {
+    const [listed, passed] = [entry.row?.passedDevices ?? [], entry.guest?.passedDevices ?? []];
+    if (JSON.stringify(listed) !== JSON.stringify(passed)) this.#parts.vms.changed(entry);
+  }
+
   /** Makes this the entry's guest, and handles its events for as long as it is. */
   attach(entry: LocalVm, guest: Guest): void {
     entry.guest = guest;
@@ -60,7 +66,8 @@ export class GuestEvents {
               entry.migratingTo !== null ||
               entry.operation?.copiesMemory === true ||
               entry.isSavingMemory,
-            track: (change) => changeHardware(entry, change),
+            track: (change) =>
+              changeHardware(entry, change).finally(() => this.#listDevices(entry)),
           });
     guest.handle((event) => {
       if (entry.guest === guest && !this.#parts.vms.isClosed) this.#handle(entry, guest, event);

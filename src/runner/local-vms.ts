@@ -5,6 +5,8 @@
 import { type Room, roomOf, type Sizing, sizingOf } from '../model/ha/footprint.ts';
 import type { Epoch, HostId, VmId } from '../model/ids.ts';
 import type { OperationRule } from '../model/operations/conflicts.ts';
+import { asksForDevices } from '../model/passthrough/counts.ts';
+import { settingsOf } from '../model/passthrough/requests.ts';
 import { Mutex } from '../model/primitives/mutex.ts';
 import { type GuestState, type VmSpec } from '../model/vm/vm.ts';
 import type { Timer } from '../ports/clock.ts';
@@ -301,9 +303,15 @@ export class LocalVms {
     return this.#isClosed || entry.life.is('stopping');
   }
 
-  /** A daemon that has adopted a guest may not have its definition yet. */
+  /** A daemon that has adopted a guest may not have its definition yet. Only a guest knows its present USB devices. */
   #sizeOf(entry: LocalVm): Sizing {
-    return this.spec(entry) ?? { cpus: 1, memoryBytes: entry.guest?.memoryBytes ?? 0 };
+    const size: Sizing = this.spec(entry) ?? {
+      cpus: 1,
+      memoryBytes: entry.guest?.memoryBytes ?? 0,
+    };
+    const passed = entry.guest?.passedDevices;
+    if (passed === undefined || (passed.length === 0 && !asksForDevices(size))) return size;
+    return { ...size, ...settingsOf(passed) };
   }
 
   #rowOf(entry: LocalVm): RunningVm {
@@ -322,6 +330,8 @@ export class LocalVms {
       ...(service.status === null ? {} : { service: service.status }),
       ...(service.failedForMs === null ? {} : { serviceFailedForMs: service.failedForMs }),
       ...(entry.addresses.length === 0 ? {} : { addresses: entry.addresses }),
+      ...(entry.guest?.passedDevices?.length && { passedDevices: entry.guest.passedDevices }),
+      ...(entry.guest?.endsAtDeadline === true && { endsAtDeadline: true }),
       ...(entry.isDrilled && { isDrilled: true }),
       ...(entry.migratingTo === null ? {} : { migratingTo: entry.migratingTo }),
     };

@@ -4,6 +4,8 @@ import type { DeviceClass } from '../model/device.ts';
 import type { Reserve } from '../model/ha/capacity.ts';
 import type { GuestNetwork } from '../model/ha/guest-networks.ts';
 import type { HostKind } from '../model/host.ts';
+import type { DeviceBus } from '../model/passthrough/host-device.ts';
+import type { DeviceSettings } from '../model/passthrough/requests.ts';
 import type { StoragePolicy } from '../model/policy.ts';
 import { type HaRules, type HostAffinity, type RestartPriority, rulesOf } from '../model/vm/vm.ts';
 import { present } from './values.ts';
@@ -24,7 +26,15 @@ export interface ScenarioHost {
   readonly diskClass?: DeviceClass;
   /** Devices beside the main one. */
   readonly devices?: readonly ScenarioDevice[];
+  /** How many PCI or USB devices it has in each pool. */
+  readonly poolDevices?: Readonly<Record<string, number>>;
 }
+
+/** What a pool's devices are. A `nic` stands for any PCI device that can reach the outside, a `gpu` for the others. */
+export const poolKinds = ['gpu', 'nic', 'usb'] as const;
+export type PoolKind = (typeof poolKinds)[number];
+
+export const busOfKind = (kind: PoolKind): DeviceBus => (kind === 'usb' ? 'usb' : 'pci');
 
 export interface ScenarioDevice {
   readonly name: string;
@@ -46,6 +56,8 @@ export interface ScenarioCluster {
   /** `ceph` adds the cluster that `scenarioCeph` describes. */
   readonly backend: 'builtin' | 'ceph';
   readonly guest: 'qemu' | 'process';
+  /** The device pools, by name. */
+  readonly pools?: Readonly<Record<string, PoolKind>>;
   /** The HA master at time 0; absent: the winner of the first election. */
   readonly master?: string;
   /** Automatic balancing of VMs is on. */
@@ -68,7 +80,7 @@ export const scenarioCeph = {
   minSize: 2,
 } as const;
 
-export interface ScenarioVm {
+export interface ScenarioVm extends DeviceSettings {
   readonly name: string;
   /** The host on which it runs at time 0; null: the VMs are spread. */
   readonly on: string | null;

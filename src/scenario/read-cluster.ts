@@ -2,9 +2,11 @@
 
 import { deviceClasses, mainDeviceName } from '../model/device.ts';
 import { limits, type Timings, timings, timingsProblem } from '../model/limits.ts';
+import { labelRule } from '../model/names.ts';
 import { unknownKey } from '../yaml/nearest.ts';
 import type { Place } from '../yaml/place.ts';
 import { sizeAt } from '../yaml/scalars.ts';
+import { poolKinds } from './cluster.ts';
 import { defaultCluster, defaultHost, gibibyte, mebibyte, numberedHosts } from './defaults.ts';
 import {
   amount,
@@ -53,6 +55,9 @@ const deviceEntry: Field<ScenarioDevice> = (place) => {
   return { ...device, diskBytes };
 };
 
+const poolName = (key: string): string | null =>
+  new RegExp(labelRule.pattern).test(key) ? null : 'expected the name of a pool, such as gpu';
+
 const hostShape = {
   name: required(hostName),
   kind: optional(oneOf('full', 'witness'), defaultHost.kind),
@@ -66,6 +71,7 @@ const hostShape = {
   workers: orNull(integer(0, limits.maxWorkers)),
   diskClass: orNull(oneOf(...deviceClasses)),
   devices: orNull(list(deviceEntry, 1, limits.maxDevices)),
+  poolDevices: orNull(table(poolName, integer(1, 200))),
 };
 
 /** A name, or a map. */
@@ -76,13 +82,13 @@ const hostEntry: Field<ScenarioHost> = (place) => {
   }
   const read = record(hostShape)(place);
   if (read === undefined) return undefined;
-  const { memory, diskGiB, diskClass, devices, workers, accelerator, ...host } = read;
+  const { memory, diskGiB, diskClass, devices, workers, accelerator, poolDevices, ...host } = read;
   const names = (devices ?? []).map(({ name }) => name);
   const twice = names.find((name, index) => name === mainDeviceName || names.indexOf(name) < index);
   if (twice !== undefined) {
     return place.child('devices').report(`duplicate device name ${twice}`);
   }
-  const extras = present({ diskClass, accelerator, workers, devices });
+  const extras = present({ diskClass, accelerator, workers, devices, poolDevices });
   return { ...host, memoryBytes: memory, diskBytes: diskGiB, ...extras };
 };
 
@@ -166,12 +172,13 @@ export function readCluster(place: Place | null): {
     secondPath: optional(boolean, false),
     master: orNull((inner) => names.fullHost(inner)),
     admission: orNull(reserve),
+    pools: orNull(table(poolName, oneOf(...poolKinds))),
   };
   const read = place === null ? {} : parts(place, shape);
   const known = { names, hasCeph: read.backend === 'ceph' };
   const whole = complete(read, shape);
   if (whole === undefined) return { cluster: undefined, ...known };
-  const { balance, secondPath, admission, master, ...rest } = whole;
+  const { balance, secondPath, admission, master, pools, ...rest } = whole;
   if (admission !== null && admission.hostFailures >= rest.hosts.length) {
     place?.child('admission').report(`needs at least ${admission.hostFailures + 1} hosts`);
   }
@@ -179,7 +186,7 @@ export function readCluster(place: Place | null): {
     ...rest,
     ...(balance && { balance }),
     ...(secondPath && { secondPath }),
-    ...present({ admission, master }),
+    ...present({ admission, master, pools }),
   };
   return { cluster, ...known };
 }

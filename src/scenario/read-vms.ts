@@ -3,6 +3,7 @@
 
 import type { GuestNetwork } from '../model/ha/guest-networks.ts';
 import { limits } from '../model/limits.ts';
+import { maxDevicesPerBus, requestPattern } from '../model/passthrough/requests.ts';
 import { maxNics } from '../model/vm/nic.ts';
 import type { HostAffinity } from '../model/vm/vm.ts';
 import type { Place } from '../yaml/place.ts';
@@ -90,6 +91,12 @@ const whenHung: Field<'restart' | 'leave'> = (place) => {
   return value === 'ignore' ? 'leave' : value;
 };
 
+const deviceRequest: Field<string> = (place) => {
+  const text = line(place);
+  if (text === undefined || new RegExp(requestPattern).test(text)) return text;
+  return place.report('expected a device pool, as POOL or POOL:optional');
+};
+
 function vmShape({ host, fullHost }: HostNames) {
   const pinned = distinctList(host, 1);
   return {
@@ -111,6 +118,8 @@ function vmShape({ host, fullHost }: HostNames) {
     suitableHosts: orNull(distinctList(fullHost, 1)),
     networks: orNull(list(network, 1, maxNics)),
     whenNetworkFails: orNull(oneOf('migrate', 'stay')),
+    pci: orNull(list(deviceRequest, 1, maxDevicesPerBus)),
+    usb: orNull(list(deviceRequest, 1, maxDevicesPerBus)),
     maxRestarts: orNull(integer(0)),
     readyWhen: orNull(readyWhen),
     affinity: orNull(affinityOf(pinned)),
@@ -254,7 +263,7 @@ function expand(
   const whole = complete(read, shape);
   if (whole === undefined || names === null || after === undefined) return undefined;
   const { on, cpus, memory, priority, readyWhen, affinity, isolationResponse, whenHung } = whole;
-  const { suitableHosts, together, maxRestarts, networks, whenNetworkFails } = whole;
+  const { suitableHosts, together, maxRestarts, networks, whenNetworkFails, pci, usb } = whole;
   const vm = {
     on,
     cpus,
@@ -267,7 +276,7 @@ function expand(
     readyWhen,
     affinity,
     ...(whole.separateRequired ? { separateRequired: true as const } : {}),
-    ...present({ suitableHosts, together, maxRestarts, networks, whenNetworkFails }),
+    ...present({ suitableHosts, together, maxRestarts, networks, whenNetworkFails, pci, usb }),
     isolationResponse,
     whenHung,
     powered: whole.powered,

@@ -2,6 +2,7 @@
 // keys, unknown hosts and VMs, times after the end. Otherwise a misspelt scenario would run, and pass falsely.
 
 import { YamlFile } from '../yaml/documents.ts';
+import { poolProblems } from './check-pools.ts';
 import { defaultSeed } from './defaults.ts';
 import {
   complete,
@@ -69,6 +70,9 @@ export function readScenario(
   const checks = (top.expect && each(top.expect, checkField(time, hosts, names, readOrNot))) ?? [];
   const expect = checks.filter((check) => check !== undefined);
 
+  if (cluster !== undefined && vms !== undefined) {
+    for (const problem of poolProblems(cluster, vms, steps)) top.cluster?.report(problem);
+  }
   const whole = complete(top, shape);
   yaml.assertValid();
   for (const one of yaml.notes()) note(one);

@@ -100,6 +100,7 @@ function writeHost(host: ScenarioHost): Plain {
     workers: host.workers,
     diskClass: host.diskClass,
     devices: host.devices?.map(writeDevice),
+    poolDevices: host.poolDevices,
   });
 }
 
@@ -150,6 +151,8 @@ function writeVm(vm: ScenarioVm, name: string, count: number, hasCeph: boolean):
     suitableHosts: vm.suitableHosts,
     networks: vm.networks?.map(({ bridge, vlan }) => (vlan === 0 ? bridge : `${bridge}:${vlan}`)),
     whenNetworkFails: vm.whenNetworkFails,
+    pci: vm.pci,
+    usb: vm.usb,
     maxRestarts: vm.maxRestarts,
     readyWhen: vm.readyWhen === 'heard' ? 'heartbeat' : vm.readyWhen,
     affinity: vm.affinity,

@@ -2,6 +2,7 @@
 // it. Neither is refused, because the hosts may be configured later. A processor that some hosts lack is
 // reported too.
 
+import { lackText } from '../../model/passthrough/counts.ts';
 import { betterCpu } from '../../model/cpu/baseline.ts';
 import { guestCpuOf } from '../../model/cpu/cpu.ts';
 import { footprintOf, hasRoom, roomOf } from '../../model/ha/footprint.ts';
@@ -79,7 +80,11 @@ function lackOf(host: HostReply, spec: VmReply['spec']): string | null {
   const unmet = unmetRequirement(isLasting ? requires : { ...requires, images: {} }, offer);
   if (unmet !== null) return `${name} has no ${unmet}`;
   if (lacksImage(host, spec.boot)) return `${name} has no boot image ${printable(spec.boot)}`;
-  return spec.cpus > cpus || !hasRoom(roomOf({ memoryBytes, offer }), footprintOf([spec], offer))
+  const footprint = footprintOf([spec], offer);
+  // Devices that guests have for a required request are counted, so this is no passing state.
+  const lack = lackText(offer?.poolDevices, footprint.devices);
+  if (lack !== null) return `${name} has ${lack}`;
+  return spec.cpus > cpus || !hasRoom(roomOf({ memoryBytes, offer }), footprint)
     ? `${name} is too small`
     : null;
 }

@@ -106,6 +106,7 @@ export function suitability(model: FailureModel, vm: SnapshotVm): (to: HostId) =
   return (to) => {
     const target = model.target(to);
     if (source === undefined || target === undefined || target === source) return false;
+    if (members.some(({ isImmovable }) => isImmovable)) return false;
     if (target.isQuarantined === true || !hasRoom(target, footprint)) return false;
     if (target.hasLostLink === true || cutOff(target.offer, networks).length > 0) return false;
     return (

@@ -5,6 +5,7 @@
 // has received more than f - s bytes of other VMs. That is impossible if these amounts add up to at least the memory of
 // all displaced VMs. The proof assumes the worst hosts to fail, and the best of the others to be taken by rivals.
 
+import { requiredDevices } from '../../model/passthrough/counts.ts';
 import { footprintOf, hypervisorOf } from '../../model/ha/footprint.ts';
 import type { HostId } from '../../model/ids.ts';
 import { sum } from '../../model/primitives/totals.ts';
@@ -18,7 +19,8 @@ import type { SnapshotVm } from './snapshot.ts';
 export function* provesFit(model: FailureModel, failures: number): Work<boolean> {
   if (model.inFailover.length > 0) return false;
   const vms = model.hosts.flatMap((host) => model.runningOn(host).filter((it) => it.isProtected));
-  if (vms.some(({ hugepages }) => hugepages)) return false; // the proof counts one kind of memory
+  // The proof counts one kind of memory, and nothing else.
+  if (vms.some(({ hugepages }) => hugepages) || requiredDevices(vms) !== undefined) return false;
   const byId = new Map(model.snapshot.vms.map((it) => [it.vm, it]));
   yield;
   const hypervisor = hypervisorOf(model.snapshot.targets);

@@ -1,5 +1,7 @@
 // A snapshot of the cluster as one host knows it: the input of what-if, admission control and balancing.
 
+import { append } from '../../model/primitives/multimap.ts';
+import { asksForDevices } from '../../model/passthrough/counts.ts';
 import {
   type Footprint,
   footprintOf,
@@ -23,7 +25,7 @@ import type {
   VmView,
 } from '../../storage/api/storage.ts';
 import type { HaHostView, RunningVm } from '../api.ts';
-import { lessMemory, placeable, type Taken, type Target } from '../placement/placement.ts';
+import { lessMemory, lessWishes, placeable, type Taken, type Target } from '../placement/placement.ts';
 import type { MissingVm } from '../placement/restarts.ts';
 import { forEachOf, type Work } from './slices.ts';
 
@@ -33,6 +35,10 @@ export interface SnapshotVm extends MissingVm {
   readonly host: HostId | null;
   /** The memory that it takes of that host, with QEMU's own. */
   readonly used: Footprint;
+  /** Its guest asks for PCI or USB devices, so it cannot migrate. */
+  readonly isImmovable?: true;
+  /** Its guest is killed, not paused, when its lease lapses. */
+  readonly endsAtDeadline?: true;
   readonly migratingTo?: HostId | undefined;
   /** HA keeps it running. Without a host, it waits for its restart. */
   readonly isProtected: boolean;
@@ -68,6 +74,7 @@ export function* takeSnapshot(source: SnapshotSource): Work<Snapshot> {
   const vms: SnapshotVm[] = [];
   const hypervisor = hypervisorOf(source.targets);
   const unlisted: Taken[] = [];
+  const wishing = new Map<HostId | null, Sizing[]>();
   yield* forEachOf(storage.vmIds(), (vm) => {
     const view = storage.vm(vm);
     if (view?.lifecycle !== 'ready') return;
@@ -77,10 +84,14 @@ export function* takeSnapshot(source: SnapshotSource): Work<Snapshot> {
     if (host === null && !isProtected && view.spec.together === undefined) return;
     const used = footprintOf([report?.row ?? view.spec], hypervisor);
     if (report === undefined) unlisted.push([host, used]);
+    const isImmovable = asksForDevices(report?.row ?? view.spec);
+    if (report === undefined && isImmovable) append(wishing, host, view.spec);
     vms.push({
       vm,
       host,
       used,
+      ...(isImmovable && { isImmovable }),
+      ...(report?.row.endsAtDeadline && { endsAtDeadline: true }),
       migratingTo: report?.row.migratingTo,
       isProtected,
       dataHosts: view.dataHosts,
@@ -88,7 +99,8 @@ export function* takeSnapshot(source: SnapshotSource): Work<Snapshot> {
       ...placeable(restartFacts(view.spec, view.needs), (name) => members.has(name)),
     });
   });
-  return { targets: lessMemory(source.targets, unlisted), vms };
+  const targets = lessMemory(source.targets, unlisted);
+  return { targets: targets.map((it) => lessWishes(it, wishing.get(it.host) ?? [])), vms };
 }
 
 function awaitsRestart(storage: SnapshotSource['storage'], { vm }: VmView): boolean {
@@ -110,10 +122,11 @@ export function relocated(snapshot: Snapshot, hosts: ReadonlyMap<VmId, HostId>):
 
 /** The snapshot after a running VM has grown to this size. */
 export function grown(snapshot: Snapshot, vm: VmId, size: Sizing): Snapshot {
-  const used = footprintOf([size], hypervisorOf(snapshot.targets));
+  const memory = footprintOf([size], hypervisorOf(snapshot.targets));
   const taken: Taken[] = [];
   const vms = snapshot.vms.map((one) => {
     if (one.vm !== vm || one.host === null) return one;
+    const used = { ...memory, devices: one.used.devices };
     if (used.bytes > one.used.bytes) taken.push([one.host, freed(one.used)], [one.host, used]);
     return { ...one, ...sizingOf(size), used };
   });

@@ -4,6 +4,7 @@
 
 import { sizingOf } from '../../model/ha/footprint.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
+import { asksForDevices } from '../../model/passthrough/counts.ts';
 import { backoffMs } from '../../model/primitives/backoff.ts';
 import { noAccessText } from '../../model/storage/problem.ts';
 import type { LockStatus } from '../../storage/api/storage.ts';
@@ -21,7 +22,7 @@ import {
 import type { FailoverContext } from './context.ts';
 import { displacedWait, type Entry, type Reach } from './entry.ts';
 import type { OrderedStart } from './io.ts';
-import { RestartPlan } from './restart-plan.ts';
+import { RestartPlan, yieldsDevices } from './restart-plan.ts';
 import type { StartThrottle } from './start-throttle.ts';
 import type { WaitList } from './wait-list.ts';
 
@@ -175,6 +176,7 @@ export class RestartList {
       ? planned
       : plan.alternative(entry.vm, this.#plan.allowedAmong(entry, open), !isFailing);
     if (target === null) return; // it keeps its turn and its `reach`
+    if (yieldsDevices(this.#context, entry, { plan, host: target, nowMs })) return;
     if (isFresh(entry.placement.reach, nowMs)) this.#orderStart(listed, target, round);
     else round.toAsk.push(listed);
   }
@@ -214,7 +216,8 @@ export class RestartList {
         return void round.toAsk.push(listed);
       if (able.length === 0) return this.#notReached(listed, reach, worthTrying, round);
     }
-    const reserved = 'the free memory is reserved for VMs that come before it in the restart order';
+    const room = asksForDevices(entry.candidate) ? 'memory and devices are' : 'memory is';
+    const reserved = `the free ${room} reserved for VMs that come before it in the restart order`;
     const isReserved = stage.name === 'restart' && isReservedLong;
     const text = round.plan.obstacle(entry.vm, capacities) ?? (isReserved ? reserved : null);
     if (text === null || (stage.name === 'waiting' && stage.wait.text === text)) return;

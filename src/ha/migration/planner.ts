@@ -8,6 +8,7 @@ import { footprintOf, hasRoom, shortageOf } from '../../model/ha/footprint.ts';
 import { networksOf } from '../../model/ha/guest-networks.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { withPresentSecurity } from '../../model/network/card-state.ts';
+import { asksForDevices } from '../../model/passthrough/counts.ts';
 import { formatSize, roundSize } from '../../model/quantities.ts';
 import { counted } from '../../model/text/counted.ts';
 import { unmetRequirement } from '../../model/vm/capabilities.ts';
@@ -55,6 +56,8 @@ interface Refusal {
 /** How many hosts' reasons an error names. */
 const reasonsShown = 4;
 
+const hasDevicesText = 'a guest with PCI or USB devices moves only by a stop and a start';
+
 export class MigrationPlanner {
   readonly #context: MigrationContext;
   readonly #orders: ReadonlyMap<VmId, MigrationOrder>;
@@ -97,6 +100,12 @@ export class MigrationPlanner {
     const cannot = `Cannot migrate VM ${own.view.name}`;
     if (to === own.from) {
       throw new HoldfastError('conflict', `VM ${own.view.name} is already running on ${to}`);
+    }
+    if (asksForDevices(own.row)) {
+      const hint = own.row.pci
+        ? 'Stop the VM, and start it on the other host.'
+        : 'Remove its USB devices first, or stop it.';
+      throw new HoldfastError('conflict', aboutVm(own.view.name, hasDevicesText, cannot), { hint });
     }
     const group = this.rules(vm)
       .migratingWith(vm)
@@ -255,6 +264,7 @@ export class MigrationPlanner {
   /** The guest migrates with the hardware that it was started with, whatever its definition says since. */
   #incompatibility({ view, from, row }: Migrant, target: Target): Refusal | null {
     const { host, offer, cpus } = target;
+    if (asksForDevices(row)) return { code: 'conflict', text: hasDevicesText };
     const guest = withPresentSecurity(view.activeSpec, view.spec);
     const unmet = unmetRequirement(requirementsOf(guest, view.needs), offer);
     if (unmet !== null) return { code: 'conflict', text: `${host} has no ${unmet}` };

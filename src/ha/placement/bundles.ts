@@ -1,6 +1,7 @@
 // Turns the VMs that need a host into what the planner places. The members of a `together` group become one bundle,
 // with the sum of their needs and the rules of all. If a member runs already, the others follow it one by one.
 
+import { optionalDevices, type PoolCounts } from '../../model/passthrough/counts.ts';
 import {
   type Footprint,
   footprintOf,
@@ -26,6 +27,8 @@ export interface Demand extends Omit<Preferences, 'antiAffinityCounts' | keyof S
 export interface Bundle extends Demand {
   readonly members: readonly Demand[];
   readonly footprint: Footprint;
+  /** The devices that it can do without. */
+  readonly wishes: PoolCounts | undefined;
   readonly labels: Labels;
   /** Those of `labels` that some VM requires. */
   readonly hardLabels: Labels;
@@ -56,6 +59,7 @@ export function bundlesOf(
       cpus,
       memoryBytes: footprint.bytes,
       footprint,
+      wishes: optionalDevices(members),
       prefer,
       failedHosts,
       dataHosts,

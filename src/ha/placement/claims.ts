@@ -1,46 +1,59 @@
-// What keeps an item out of a bin besides ordinary memory: a rival that is in it, or a lack of huge pages.
+// What keeps an item out of a bin besides ordinary memory: a rival that is in it, or a lack of huge pages or devices.
 
-import type { Footprint } from '../../model/ha/footprint.ts';
+import { added, grantedOf, missingCount, type PoolCounts, sharePool } from '../../model/passthrough/counts.ts';
+import { type Footprint, freeHuge, type Room } from '../../model/ha/footprint.ts';
 import { areRivals, LabelCounts, type Labels } from './label-counts.ts';
 
 export interface Claim extends Footprint {
   readonly labels: Labels;
 }
 
-export function hasClaims({ labels, hugeBytes }: Claim): boolean {
-  return labels.size > 0 || hugeBytes > 0;
+export function hasClaims({ labels, hugeBytes, devices }: Claim): boolean {
+  return labels.size > 0 || hugeBytes > 0 || devices !== undefined;
 }
 
 /** Whether one may be what keeps the other out of its bin. */
 export function compete(a: Claim, b: Claim): boolean {
-  return areRivals(a.labels, b.labels) || (a.hugeBytes > 0 && b.hugeBytes > 0);
+  return areRivals(a.labels, b.labels) || (a.hugeBytes > 0 && b.hugeBytes > 0) || sharePool(a.devices, b.devices);
 }
 
 export class Claims {
   readonly #labels = new LabelCounts<number>();
   readonly #freeHugeBytes: number[];
+  readonly #freeDevices: (PoolCounts | undefined)[];
 
-  /** `hugeBytes`: the huge pages of each bin. */
-  constructor(hugeBytes: readonly number[]) {
+  private constructor(hugeBytes: readonly number[], devices: readonly (PoolCounts | undefined)[]) {
     this.#freeHugeBytes = hugeBytes.map((bytes) => Math.max(0, bytes));
+    this.#freeDevices = [...devices];
   }
 
-  /** Claims on the huge pages that these have left, without their labels. */
+  /** Each room is a bin. */
+  static on(rooms: readonly Room[]): Claims {
+    return new Claims(rooms.map(freeHuge), rooms.map(({ freeDevices }) => freeDevices));
+  }
+
+  /** Claims on the huge pages and devices that these have left, without their labels. */
   remainder(): Claims {
-    return new Claims(this.#freeHugeBytes);
+    return new Claims(this.#freeHugeBytes, this.#freeDevices);
   }
 
-  count({ labels, hugeBytes }: Claim, bin: number, sign: 1 | -1): void {
+  count({ labels, hugeBytes, devices }: Claim, bin: number, sign: 1 | -1): void {
+    if (devices !== undefined) this.#freeDevices[bin] = added(this.#freeDevices[bin], devices, sign === 1 ? -1 : 1);
     this.#labels.count(labels, bin, sign);
     this.#freeHugeBytes[bin] = (this.#freeHugeBytes[bin] as number) - sign * hugeBytes;
   }
 
-  excludes({ labels, hugeBytes }: Claim, bin: number): boolean {
+  excludes({ labels, hugeBytes, devices }: Claim, bin: number): boolean {
+    if (devices !== undefined && missingCount(this.#freeDevices[bin], devices) > 0) return true;
     return hugeBytes > (this.#freeHugeBytes[bin] as number) || this.#labels.hasRival(labels, bin);
   }
 
   /** True if no rearrangement of the items makes a place for this one. */
-  isSaturated({ labels, hugeBytes }: Claim): boolean {
+  isSaturated({ labels, hugeBytes, devices }: Claim): boolean {
+    if (devices !== undefined) {
+      const usable = this.#freeDevices.map((one) => grantedOf(one, devices));
+      if (missingCount(usable.reduce((a, b) => added(a, b) ?? a, {}), devices) > 0) return true;
+    }
     const free = this.#freeHugeBytes;
     const lacksPages = hugeBytes > free.reduce((sum, bytes) => sum + bytes, 0);
     return lacksPages || this.#labels.isSaturated(labels, free.length);

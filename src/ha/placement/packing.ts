@@ -1,10 +1,10 @@
 // Bin packing for the planner: an arrangement of items in bins which proves that they all fit. An item that fits
 // nowhere gets its space by moving others out of one bin, or else by a backtracking search that begins with best fit
 // decreasing. The problem is NP-hard, so both have a budget, counted in bins examined. When it is spent, the answer
-// "does not fit" may be wrong; the arrangement is always valid. Rivals never share a bin, and the huge pages of a bin
-// are a second limit (`claims.ts`).
+// "does not fit" may be wrong; the arrangement is always valid. Rivals never share a bin, and the huge pages and devices of a
+// bin are further limits (`claims.ts`).
 
-import { freeHuge, type Room } from '../../model/ha/footprint.ts';
+import type { Room } from '../../model/ha/footprint.ts';
 import { sum } from '../../model/primitives/totals.ts';
 import { type Claim, Claims, compete, hasClaims } from './claims.ts';
 
@@ -35,7 +35,7 @@ export class Packing {
   constructor(rooms: readonly Room[]) {
     this.#sizes = rooms.map(({ freeMemoryBytes }) => Math.max(0, freeMemoryBytes));
     this.#free = [...this.#sizes];
-    this.#claims = new Claims(rooms.map(freeHuge));
+    this.#claims = Claims.on(rooms);
     this.#pinned = this.#claims.remainder();
     this.#contents = rooms.map(() => new Set());
   }
@@ -156,14 +156,15 @@ export class Packing {
   }
 }
 
-/** Depth-first search: the items with the fewest bins first, then the largest, each in the tightest bin first. */
+/** Depth-first search: the items with devices first, then those with the fewest bins, then the largest, each in the
+ * tightest bin first. */
 function search(
   unordered: readonly Item[],
   sizes: readonly number[],
   pinned: Claims,
 ): { readonly bins: ReadonlyMap<Item, number> | null; readonly steps: number } {
   const items = unordered.toSorted(
-    (a, b) => a.bins.length - b.bins.length || b.hugeBytes - a.hugeBytes || b.bytes - a.bytes,
+    (a, b) => Number(a.devices === undefined) - Number(b.devices === undefined) || a.bins.length - b.bins.length || b.hugeBytes - a.hugeBytes || b.bytes - a.bytes,
   );
   const smallest = Math.min(...items.map(({ bytes }) => bytes));
   const free = [...sizes];

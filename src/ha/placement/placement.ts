@@ -1,14 +1,15 @@
 // VM placement: chooses the host on which a VM starts, from what the hosts report about themselves. The hard
-// constraints are free memory, a required host affinity, and the VM's bridges, machine type and CPU model. CPUs are
+// constraints are free memory and devices, a required host affinity, and the VM's bridges, machine type and CPU model. CPUs are
 // shared, so a VM must only not have more than the host.
 //
 // Among the possible hosts, those where the VM has not failed come first, then the one where it failed longest ago, so
 // that each gets a turn. Ties are broken by: no quarantine, the fewest of the VM's networks cut off, a working
-// storage link, hardware acceleration, the host on which the guest exited,
+// storage link, hardware acceleration, the most of its optional devices, the host on which the guest exited,
 // the VM's host affinity by rank, the fewest VMs of its anti-affinity groups, data locality, the lowest load of memory
 // and CPUs after the start, and last the host's name. `plan.ts` applies this order to many VMs together, and
 // `rule-check.ts` has the hard rules between VMs.
 
+import { added, grantedOf, optionalDevices } from '../../model/passthrough/counts.ts';
 import {
   type Footprint,
   footprintOf,
@@ -64,6 +65,8 @@ export interface Preferences extends VmSize {
   readonly antiAffinityCounts: ReadonlyMap<HostId, number>;
   readonly dataHosts: readonly HostId[];
   readonly networks?: readonly GuestNetwork[];
+  /** How many of its optional devices it would not get there. Absent: it wants none. */
+  readonly lackedDevices?: ((target: Target) => number) | undefined;
 }
 
 export function targetOf(
@@ -93,7 +96,7 @@ export function jointSize(vms: readonly Sizing[], targets: readonly Target[]): V
   };
 }
 
-/** Whether the target has the free memory for all these VMs. */
+/** Whether the target has the free memory and devices for all these VMs. */
 export function holds(target: Target, vms: readonly Sizing[]): boolean {
   return hasRoom(target, footprintOf(vms, target.offer));
 }
@@ -114,7 +117,15 @@ export function lessMemory(targets: readonly Target[], taken: readonly Taken[]):
   return [...left.values()];
 }
 
-/** True if the target meets all hard constraints other than free memory. */
+/** The target once these VMs, which are about to start there, have taken their optional devices. */
+export function lessWishes(target: Target, vms: readonly Sizing[]): Target {
+  const wishes = optionalDevices(vms);
+  if (wishes === undefined) return target;
+  const { freeDevices } = target;
+  return { ...target, freeDevices: added(freeDevices, grantedOf(freeDevices, wishes), -1) };
+}
+
+/** True if the target meets all hard constraints other than free memory and devices. */
 export function isSuited(need: Need, target: Target): boolean {
   if (target.isDraining === true) return false;
   const { affinity } = need;
@@ -174,13 +185,14 @@ export function compareByRules(
   b: Target,
   preferences: Omit<Preferences, keyof VmSize>,
 ): number {
-  const { prefer, failedHosts, affinity, antiAffinityCounts, networks } = preferences;
+  const { prefer, failedHosts, affinity, antiAffinityCounts, networks, lackedDevices } = preferences;
   return (
     failedHosts.indexOf(a.host) - failedHosts.indexOf(b.host) || // -1: never failed there
     Number(a.isQuarantined === true) - Number(b.isQuarantined === true) ||
     cutOff(a.offer, networks).length - cutOff(b.offer, networks).length ||
     Number(a.hasLostLink === true) - Number(b.hasLostLink === true) ||
     Number(emulates(a)) - Number(emulates(b)) ||
+    (lackedDevices === undefined ? 0 : lackedDevices(a) - lackedDevices(b)) ||
     Number(b.host === prefer) - Number(a.host === prefer) ||
     affinityScore(affinity, b.host) - affinityScore(affinity, a.host) ||
     (antiAffinityCounts.get(a.host) ?? 0) - (antiAffinityCounts.get(b.host) ?? 0)

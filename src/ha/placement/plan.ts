@@ -4,11 +4,12 @@
 // 1. Admission. In the given order, a VM is admitted if there is any way to fit it together with those admitted before,
 //    within the hard rules.
 // 2. Assignment. Each admitted VM gets the host that it likes best, of those that leave a way to fit the others. VMs
-//    with placement rules choose first.
+//    with devices or placement rules choose first.
 //
 // So a preference never costs another VM its restart, and a VM never loses its memory to one that comes after it.
 
-import { freed, hasRoom, shortageOf, take } from '../../model/ha/footprint.ts';
+import { added, freeDevicesText, grantedOf, missingCount, type PoolCounts } from '../../model/passthrough/counts.ts';
+import { freed, hasMemory, hasRoom, shortageOf, take } from '../../model/ha/footprint.ts';
 import { cutOff } from '../../model/ha/guest-networks.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { formatSize } from '../../model/quantities.ts';
@@ -61,6 +62,9 @@ export class Plan {
   readonly #hardLabels = new LabelCounts<HostId>();
   /** By host: the planned bundles that have hard labels. */
   readonly #contenders = new Map<HostId, Set<Bundle>>();
+  /** By host: the devices that planned bundles require, and those that they wish for. */
+  readonly #required = new Map<HostId, PoolCounts | undefined>();
+  readonly #wished = new Map<HostId, PoolCounts | undefined>();
   readonly #bundles = new Map<VmId, Bundle>();
   readonly #assigned = new Map<Bundle, PlannedHost>();
 
@@ -196,6 +200,9 @@ export class Plan {
       return `it must run together with ${this.#rules.nameOf(unable.vm)}, which cannot run on ${target.host}`;
     }
     if (hasRoom(target, footprint)) return null;
+    if (footprint.devices !== undefined && hasMemory(target, footprint)) {
+      return `its group of ${members.length} VMs needs ${freeDevicesText(footprint.devices)} on one host`;
+    }
     const { kind, neededBytes } = shortageOf(target, footprint);
     return `its group of ${members.length} VMs needs ${formatSize(neededBytes)} of free ${kind} on one host`;
   }
@@ -232,7 +239,16 @@ export class Plan {
       dataHosts,
       networks,
       antiAffinityCounts,
+      lackedDevices: bundle.wishes && ((target) => this.#lackedDevices(bundle, target)),
     };
+  }
+
+  /** Of the hosts that have none to spare, those come last where it could take one that another VM requires. */
+  #lackedDevices({ wishes, footprint }: Bundle, { host, freeDevices }: Target): number {
+    const taken = added(this.#wished.get(host), footprint.devices);
+    const lacked = missingCount(added(freeDevices, taken, -1), wishes);
+    const required = grantedOf(this.#required.get(host), wishes ?? {});
+    return lacked > 0 && Object.values(required).some((count) => count > 0) ? lacked + 0.5 : lacked;
   }
 
   #countsOf(label: string): Map<HostId, number> {
@@ -262,6 +278,9 @@ export class Plan {
   #count(bundle: Bundle, host: PlannedHost, sign: 1 | -1): void {
     take(host, sign === 1 ? bundle.footprint : freed(bundle.footprint));
     host.usedCpus += sign * bundle.cpus;
+    const { wishes, footprint: { devices } } = bundle;
+    if (devices) this.#required.set(host.host, added(this.#required.get(host.host), devices, sign));
+    if (wishes) this.#wished.set(host.host, added(this.#wished.get(host.host), wishes, sign));
     this.#hardLabels.count(bundle.hardLabels, host.host, sign);
     for (const label of bundle.labels.keys()) {
       const counts = this.#countsOf(label);
@@ -280,11 +299,13 @@ function summed(
   return sums;
 }
 
-/** VMs that some host would cut off choose first, then those that want or avoid certain hosts, then those that only avoid
- * each other, then the rest. */
+/** VMs that require devices choose first, then those that some host would cut off, then those with optional devices, then
+ * those that want or avoid certain hosts, then those that only avoid each other, then the rest. */
 function turnOf(bundle: Bundle, faulty: readonly Target[]): number {
   const { prefer, failedHosts, affinity, labels, networks } = bundle;
-  if (faulty.some(({ offer }) => cutOff(offer, networks).length > 0)) return -1;
+  if (bundle.footprint.devices !== undefined) return -3;
+  if (faulty.some(({ offer }) => cutOff(offer, networks).length > 0)) return -2;
+  if (bundle.wishes !== undefined) return -1;
   if (prefer !== null || failedHosts.length > 0 || affinity !== undefined) return 0;
   return labels.size === 0 ? 2 : 1;
 }

@@ -1,6 +1,7 @@
 // Predicts which of a set of missing VMs HA cannot restart. It takes the steps that a failover takes
 // (`failover/restart-plan.ts`), for VMs without a history of failed starts, and yields wherever it may be interrupted.
 
+import { missingCount, requiredDevices } from '../../model/passthrough/counts.ts';
 import { sizingOf } from '../../model/ha/footprint.ts';
 import type { RestartFacts } from '../../model/ha/protection.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
@@ -22,6 +23,8 @@ export interface MissingVm extends RestartFacts {
 export interface Refusal {
   /** Rules between VMs would keep it waiting even if there were more memory. */
   readonly isByRules: boolean;
+  /** No host that suits it has its devices left. */
+  readonly lacksDevices: boolean;
   readonly text: string;
 }
 
@@ -67,7 +70,11 @@ export function* refusedRestarts(
     if (plan.hostOf(one.vm) !== null) continue;
     if (refused.size % 16 === 0) yield;
     const text = plan.obstacle(one.vm, after) ?? noHostText(one, after, () => false);
-    refused.set(one.vm, { isByRules: plan.isExcluded(one.vm), text });
+    // A group is placed whole, so one member's lack is that of all.
+    const group = one.together === undefined ? [one] : all.filter((it) => it.together === one.together);
+    const wanted = requiredDevices(group);
+    const lacksDevices = wanted !== undefined && suited(one).every(({ host }) => missingCount(plan.after(host)?.freeDevices, wanted) > 0);
+    refused.set(one.vm, { isByRules: plan.isExcluded(one.vm), lacksDevices, text });
   }
   return refused;
 }

@@ -1,6 +1,7 @@
 // The hosts on which a VM could be started now, with the capacity that they report. A user's VM that this host has just
 // placed counts on its target, with its memory, CPUs and rules, until that VM is reported.
 
+import { added, missingCount, optionalDevices, requiredDevices } from '../../model/passthrough/counts.ts';
 import { footprintOf, less, type Sizing, sizingOf } from '../../model/ha/footprint.ts';
 import { networksOf } from '../../model/ha/guest-networks.ts';
 import { restartFacts } from '../../model/ha/protection.ts';
@@ -22,6 +23,7 @@ import {
   fits,
   holds,
   jointSize,
+  lessWishes,
   type Need,
   placeable,
   type Target,
@@ -175,6 +177,7 @@ export class Targets {
     const forAll = allowed.filter(
       (target) => holds(target, specs) && members.every((it) => fits(this.#need(it), target)),
     );
+    const [required, wishes] = [requiredDevices(specs), optionalDevices(specs)];
     const host = choose(forAll.length > 0 ? forAll : allowed, {
       ...jointSize(specs, allowed),
       prefer: null,
@@ -183,6 +186,7 @@ export class Targets {
       antiAffinityCounts: rules.antiAffinityCounts(vm),
       dataHosts: members.flatMap(({ dataHosts }) => dataHosts),
       networks: networksOf(specs.flatMap(({ nics = [] }) => nics)),
+      lackedDevices: wishes && ((it) => missingCount(added(it.freeDevices, required, -1), wishes)),
     });
     if (host !== null) {
       const untilMs = nowMs + haLimits.placementKeptMs;
@@ -253,5 +257,5 @@ export function lessStarts(target: Target, starts: Iterable<Start>): Target {
     ({ vm, host }) => host === target.host && target.running.every((it) => it.vm !== vm),
   );
   const usedCpus = unlisted.reduce((sum, { cpus }) => sum + cpus, target.usedCpus);
-  return less({ ...target, usedCpus }, footprintOf(unlisted, target.offer));
+  return lessWishes(less({ ...target, usedCpus }, footprintOf(unlisted, target.offer)), unlisted);
 }

@@ -1,6 +1,7 @@
-// Admission control: keeps memory free for failovers. It checks the starts that users request through this host, one
+// Admission control: keeps memory and devices free for failovers. It checks the starts that users request through this host, one
 // at a time, and counts each admitted one until its host lists it. HA's restarts do not come here.
 
+import { added, optionalDevices, type PoolCounts, requiredDevices } from '../../model/passthrough/counts.ts';
 import { FailureModel } from '../../ha/capacity/failure-model.ts';
 import { inSlices, type Work } from '../../ha/capacity/slices.ts';
 import { grown, type Snapshot, takeSnapshot } from '../../ha/capacity/snapshot.ts';
@@ -63,7 +64,7 @@ export class AdmissionControl {
   async status(): Promise<AdmissionReply> {
     const reserve = this.#context.settings.get('admission');
     if (reserve === null) return { reserve, problem: null };
-    return { reserve, problem: await inSlices(this.#context.clock, this.#problem(reserve)) };
+    return { reserve, problem: await inSlices(this.#context.clock, this.#problem(reserve, 'all')) };
   }
 
   async set(change: Partial<Reserve>): Promise<AdmissionReply> {
@@ -104,7 +105,7 @@ export class AdmissionControl {
       const isLarger = size.cpus > view.spec.cpus || size.memoryBytes > view.spec.memoryBytes;
       const reserve = isLarger ? settings.get('admission') : null;
       const after = (snapshot: Snapshot) => grown(snapshot, view.vm, size);
-      const problem = reserve && (await inSlices(clock, this.#problem(reserve, undefined, after)));
+      const problem = reserve && (await inSlices(clock, this.#problem(reserve, undefined, undefined, after)));
       if (reserve === null || problem === null) return store().then(() => null);
       const breach = breachText(reserve, problem);
       if (reserve.action === 'refuse') {
@@ -172,13 +173,16 @@ export class AdmissionControl {
     reserve: Reserve,
     place: Placement | undefined,
   ): Work<{ readonly host: HostId; readonly problem: string | null }> {
-    const problem = yield* this.#problem(reserve, { vm, host: best });
-    if (problem === null || place === undefined || (yield* this.#problem(reserve)) !== null)
+    // A start does no harm to the reserve of pools that its VM does not use.
+    const specs = [this.#context.storage.vm(vm)?.spec ?? {}];
+    const pools = added(requiredDevices(specs), optionalDevices(specs));
+    const problem = yield* this.#problem(reserve, pools, { vm, host: best });
+    if (problem === null || place === undefined || (yield* this.#problem(reserve, pools)) !== null)
       return { host: best, problem };
     for (const tried = [best]; tried.length <= maxAlternatives; ) {
       const host = place(tried);
       if (host === null) break;
-      if ((yield* this.#problem(reserve, { vm, host })) === null) return { host, problem: null };
+      if ((yield* this.#problem(reserve, pools, { vm, host })) === null) return { host, problem: null };
       tried.push(host);
     }
     return { host: place([]) ?? best, problem };
@@ -186,6 +190,7 @@ export class AdmissionControl {
 
   *#problem(
     { hostFailures }: Reserve,
+    pools: PoolCounts | 'all' | undefined,
     extra?: Omit<PendingStart, 'untilMs'>,
     edit = (snapshot: Snapshot) => snapshot,
   ): Work<string | null> {
@@ -194,7 +199,7 @@ export class AdmissionControl {
     const all = extra === undefined ? [...this.#starts] : [...this.#starts, extra];
     const source = snapshotSource(this.#context, new Map(all.map(({ vm, host }) => [vm, host])));
     const snapshot = edit(yield* takeSnapshot(source));
-    return yield* reserveProblem(yield* FailureModel.of(snapshot), hostFailures);
+    return yield* reserveProblem(yield* FailureModel.of(snapshot), hostFailures, pools);
   }
 }
 

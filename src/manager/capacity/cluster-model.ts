@@ -1,11 +1,14 @@
 // Describes the cluster for a rehearsal, which runs outside the daemon. It extends the snapshot of what-if.
 
+import type { HaHostView, RunningVm } from '../../ha/api.ts';
 import { forEachOf, type Work } from '../../ha/capacity/slices.ts';
 import { type SnapshotVm, takeSnapshot } from '../../ha/capacity/snapshot.ts';
 import type { Target } from '../../ha/placement/placement.ts';
 import { roomOf, totalBytes } from '../../model/ha/footprint.ts';
 import { networksOf } from '../../model/ha/guest-networks.ts';
 import { timings as defaultTimings, timingNames } from '../../model/limits.ts';
+import { added, asksForDevices, type PoolCounts } from '../../model/passthrough/counts.ts';
+import { requestsOf } from '../../model/passthrough/requests.ts';
 import { hasSecondPath, isDisarmed } from '../../model/settings/settings.ts';
 import { timingProfileOf } from '../../model/settings/timing-profile.ts';
 import { unmetRequirement } from '../../model/vm/capabilities.ts';
@@ -23,8 +26,9 @@ export function* clusterModel(context: VmContext): Work<ClusterModel> {
   const up = new Set<string | null>(hosts.filter(({ isUp }) => isUp).map(({ name }) => name));
   const snapshot = yield* takeSnapshot(snapshotSource(context));
   const vms: ModelVm[] = [];
+  const guests = context.ha.hosts().flatMap(({ running }) => running.filter(asksForDevices));
   yield* forEachOf(snapshot.vms, (one) => {
-    const vm = vmOf(context, one, snapshot.targets);
+    const vm = vmOf(context, one, snapshot.targets, guests);
     if (vm !== null) vms.push(up.has(vm.host) ? vm : { ...vm, host: null });
   });
   const changed = timingNames.filter(
@@ -40,9 +44,33 @@ export function* clusterModel(context: VmContext): Work<ClusterModel> {
       secondPath: hasSecondPath(settings),
     }),
     timingsMs: Object.fromEntries(changed.map((name) => [name, timings[`${name}Ms`]])),
+    ...(vms.some(asksForDevices) && { pools: poolsOf(vms, guests) }),
     hosts: sortedByName(hosts),
     vms: sortedByName(vms),
   };
+}
+
+function poolsOf(
+  vms: readonly ModelVm[],
+  guests: readonly RunningVm[],
+): NonNullable<ClusterModel['pools']> {
+  const buses = new Map(vms.flatMap(requestsOf).map(({ pool, bus }) => [pool, bus]));
+  const pools = [...buses].map(([name, bus]) => {
+    const users = guests.filter(({ passedDevices = [] }) =>
+      passedDevices.some(({ pool, address }) => pool === name && address !== null),
+    );
+    const areKilled = users.length > 0 && users.every(({ endsAtDeadline }) => endsAtDeadline);
+    return { name, bus, reachesOutside: bus === 'pci' && areKilled };
+  });
+  return sortedByName(pools);
+}
+
+/** A host does not offer the devices that its guests have for optional requests. */
+function poolDevicesOf({ offer, running }: HaHostView): PoolCounts | undefined {
+  return running
+    .flatMap(({ passedDevices = [] }) => passedDevices)
+    .filter(({ isOptional, address }) => isOptional && address !== null)
+    .reduce((counts, { pool }) => added(counts, { [pool]: 1 }), offer?.poolDevices);
 }
 
 function hostsOf({ ha, storage, timings, isWitness }: VmContext): ModelHost[] {
@@ -50,6 +78,7 @@ function hostsOf({ ha, storage, timings, isWitness }: VmContext): ModelHost[] {
   return ha.hosts().map((view) => {
     const { host, cpus } = view;
     const store = stores.get(host);
+    const poolDevices = poolDevicesOf(view);
     return {
       name: host,
       kind: isWitness(host) ? 'witness' : 'full',
@@ -58,16 +87,23 @@ function hostsOf({ ha, storage, timings, isWitness }: VmContext): ModelHost[] {
       isDraining: view.drain !== undefined,
       capacity: { cpus, memoryBytes: totalBytes(roomOf(view)) },
       accelerator: view.offer?.accelerator ?? null,
+      ...(poolDevices && { poolDevices }),
     };
   });
 }
 
 /** Null if the VM has been removed since the snapshot. */
-function vmOf({ storage }: VmContext, one: SnapshotVm, targets: readonly Target[]): ModelVm | null {
+function vmOf(
+  { storage }: VmContext,
+  one: SnapshotVm,
+  targets: readonly Target[],
+  guests: readonly RunningVm[],
+): ModelVm | null {
   const { vm, name, host, isProtected, quorums, requires } = one;
   const view = storage.vm(vm);
   if (view === null) return null;
   const { cpus, memoryBytes } = view.activeSpec;
+  const { pci, usb } = (host !== null && guests.find((it) => it.vm === vm)) || one;
   const networks = networksOf(view.activeSpec.nics);
   const disks = objectDisks(view.spec.disks);
   const objects = storage.objects(vm).map((object) => ({
@@ -92,6 +128,8 @@ function vmOf({ storage }: VmContext, one: SnapshotVm, targets: readonly Target[
     }),
     ...(networks.length > 0 && { networks }),
     ...(settingValue(view.spec, 'whenNetworkFails') === 'stay' && { staysWhenNetworkFails: true }),
+    ...(pci && { pci: [...pci] }),
+    ...(usb && { usb: [...usb] }),
     usesCeph: requires?.images !== undefined,
     objects: objects.filter(({ disk }) => quorums.some((it) => it.disk === disk)),
     quorums,

@@ -1,9 +1,10 @@
 // Answers for each VM whether it would survive the failure of any one host now. Its protection and its redundancy decide
 // most cases; what-if says whether another host could take it.
 
+import { requiredDevices, sharePool } from '../../model/passthrough/counts.ts';
 import { FailureModel } from '../../ha/capacity/failure-model.ts';
 import { forEachOf, inSlices, type Work } from '../../ha/capacity/slices.ts';
-import { takeSnapshot } from '../../ha/capacity/snapshot.ts';
+import { type SnapshotVm, takeSnapshot } from '../../ha/capacity/snapshot.ts';
 import { fits } from '../../ha/placement/placement.ts';
 import type { LossCause } from '../../model/ha/capacity.ts';
 import type { Survival } from '../../model/ha/survival.ts';
@@ -97,7 +98,7 @@ function* lossesOf(model: FailureModel, host: HostId): Work<Losses> {
   // The loss of its storage must not hide that a VM could run nowhere else anyway.
   const hides = lost.some((it) => it.host === host && it.cause === 'storage');
   const hidden = hides ? (yield* model.outcome([host], true)).lost : [];
-  const all = [...lost, ...hidden.filter(({ cause }) => cause === 'rules' || cause === 'cpus')];
+  const all = [...lost, ...hidden.filter(({ cause }) => cause === 'rules' || cause === 'cpus' || cause === 'devices')];
   const own = all.filter((it) => it.host === host);
   return withContest(model, host, new Map(own.map(({ vm, cause }) => [vm, cause])));
 }
@@ -107,13 +108,16 @@ function withContest(model: FailureModel, host: HostId, losses: Map<string, Loss
   const others = model.snapshot.targets.filter((it) => it.host !== host && it.isDraining !== true);
   const vms = model.runningOn(host);
   const crowded = vms.filter(
-    (one) => losses.get(one.vm) === 'memory' && others.some((target) => fits(one, target)),
+    (one) => ['memory', 'devices'].includes(losses.get(one.vm) ?? '') && others.some((target) => fits(one, target)),
   );
-  const first = Math.min(...crowded.map(({ priority }) => restartPriorities.indexOf(priority)));
+  const rankOf = ({ priority }: SnapshotVm): number => restartPriorities.indexOf(priority);
+  const first = Math.min(...crowded.filter(({ vm }) => losses.get(vm) === 'memory').map(rankOf));
+  const forDevices = crowded.filter(({ vm }) => losses.get(vm) === 'devices');
+  const mayLoseDevice = (one: SnapshotVm): boolean =>
+    forDevices.some((rival) => rankOf(one) >= rankOf(rival) && sharePool(requiredDevices([one]), requiredDevices([rival])));
   for (const { vm } of crowded) losses.set(vm, 'crowded');
-  for (const { vm, priority } of vms) {
-    if (!losses.has(vm) && restartPriorities.indexOf(priority) >= first)
-      losses.set(vm, 'contested');
+  for (const one of vms) {
+    if (!losses.has(one.vm) && (rankOf(one) >= first || mayLoseDevice(one))) losses.set(one.vm, 'contested');
   }
   return losses;
 }
@@ -127,6 +131,7 @@ const lacks: Readonly<Record<Exclude<Loss, 'unprotected'>, string>> = {
   crowded: 'not all of its VMs fit on the other hosts, and this one is likely to stay down',
   contested: 'not all of its VMs fit on the other hosts, and this one may stay down',
   memory: 'no other host in service has enough free memory for it',
+  devices: 'no other host in service has the PCI or USB devices free that it requires',
   cpus: 'no other host has enough CPUs for it',
   rules: 'its rules or its hardware allow no other host',
   storage: 'no other host can use its Ceph storage',

@@ -7,7 +7,7 @@ import { action, advise } from '../../model/facts/action.ts';
 import {
   footprintOf,
   footprintText,
-  hasRoom,
+  hasMemory,
   hypervisorOf,
   roomOf,
 } from '../../model/ha/footprint.ts';
@@ -156,7 +156,7 @@ export function assertSomeHostIsLargeEnough(spec: VmSpec, hosts: readonly HaHost
   const allowed = bound.length > 0 ? bound : hosts;
   const mayFit = (host: HaHostView): boolean =>
     host.silentForMs === null ||
-    (cpus <= host.cpus && hasRoom(roomOf(host), footprintOf([spec], host.offer)));
+    (cpus <= host.cpus && hasMemory(roomOf(host), footprintOf([spec], host.offer)));
   if (allowed.some(mayFit)) return;
   const where = bound.length > 0 ? `none of ${only.join(', ')} has` : 'none has';
   const need = `${counted(cpus, 'CPU')} and ${footprintText(spec, hypervisorOf(hosts), 'of')}`;

@@ -59,7 +59,10 @@ export interface VmFacts {
   /** What `--cpu-model auto` would give a VM that lacks the mitigation flags. */
   readonly betterCpu: GuestCpu | null;
   /** The VMs that run, each with the host of its current guest. */
-  readonly rivals: ReadonlyMap<string, VmView & { readonly host: HostId }>;
+  readonly rivals: ReadonlyMap<
+    string,
+    VmView & { readonly host: HostId } & Pick<RunningVm, 'passedDevices'>
+  >;
   /** Too many hosts are silent to call them down. */
   readonly lacksMajority: boolean;
   /** The VMs that a sentence of HA about its rules can name. */
@@ -155,11 +158,11 @@ function rivalsOf({ ha, storage }: ManagerContext): VmFacts['rivals'] {
   const guests = ha.hosts().flatMap(({ host, running }) => running.map((it) => ({ ...it, host })));
   const newest = new Map(guests.sort((a, b) => a.epoch - b.epoch).map((it) => [it.vm, it]));
   return new Map(
-    [...newest.values()].flatMap(({ vm, host, state, epoch }) => {
+    [...newest.values()].flatMap(({ vm, host, state, epoch, passedDevices = [] }) => {
       const view = storage.vm(vm);
       if (view === null || state === 'paused' || (epoch !== 0 && epoch < view.lock.epoch))
         return [];
-      return [[vm, { ...view, host }] as const];
+      return [[vm, { ...view, host, passedDevices }] as const];
     }),
   );
 }

@@ -1,5 +1,8 @@
 // What keeps a VM from starting: its storage, or the lack of a host. The same obstacles stop HA and a user's start.
 
+import { withDevicesText } from '../../ha/placement/no-host.ts';
+import { deviceObstacle } from './device-obstacle.ts';
+import { lackText, missingCount, requiredDevices } from '../../model/passthrough/counts.ts';
 import { fits, holds, isSuited, type Target } from '../../ha/placement/placement.ts';
 import { type Subject, vmSubject } from '../../model/facts/subject.ts';
 import { drainText } from '../../model/ha/drain.ts';
@@ -168,12 +171,15 @@ export function hostObstacle(facts: VmFacts, masterText: string | null): Obstacl
     return { ...common, reason: 'capacity', awaited: 'capacity', cause, actions, subjects };
   }
   if (drained.length > 0) return { ...drainObstacle(facts, drained), details };
-  const suited = targets.filter((target) => isSuited(need, target));
+  const able = targets.filter((target) => isSuited(need, target));
+  const lack = deviceObstacle(facts, able);
+  if (lack !== null) return { ...common, ...lack, actions: [...bringBack, ...lack.actions] };
+  const suited = able.filter((it) => missingCount(it.freeDevices, requiredDevices([need])) === 0);
   const { affinity, ...anywhere } = need;
   if (affinity?.required === true && targets.some((target) => fits(anywhere, target))) {
     const isOne = affinity.hosts.length === 1;
-    const lack = suited.length === 0 ? 'cannot run it' : `${isOne ? 'lacks' : 'lack'} free memory`;
-    const cause = `its affinity allows only ${named(affinity.hosts)}, which ${lack}`;
+    const lacks = suited.length === 0 ? 'cannot run it' : `${isOne ? 'lacks' : 'lack'} free memory`;
+    const cause = `its affinity allows only ${named(affinity.hosts)}, which ${lacks}`;
     const lift = run('Let it run on any host', 'PATCH /v1/vms/:vm', {
       vm: ref,
       body: { affinity: null },
@@ -268,7 +274,7 @@ function memoryShortage(facts: VmFacts, suited: readonly Target[]): string {
   const best = mostFree(facts, suited);
   if (best === undefined) return 'no host is available';
   const { freeBytes } = shortageOf(best, footprintOf([facts.need], best.offer));
-  return `it needs ${footprintText(facts.need, best.offer, 'of free', roundSize)}, and the most is ${roundSize(freeBytes)} (${best.host})`;
+  return `it needs ${footprintText(facts.need, best.offer, 'of free', roundSize)}${withDevicesText(facts.need)}, and the most is ${roundSize(freeBytes)} (${best.host})`;
 }
 
 /** Proposes the least important VMs whose memory would suffice, or else less memory. */
@@ -353,6 +359,8 @@ function refusalOf({ hosts, targets, need }: VmFacts, host: HostId): string | nu
   if (unmet !== null) return `${host} has no ${unmet}.`;
   if (target.cpus < need.cpus) return `${host} has only ${target.cpus} CPUs.`;
   if (fits(need, target)) return null;
+  const lack = lackText(target.freeDevices, requiredDevices([need]));
+  if (lack !== null) return `${host} has ${lack}.`;
   const { kind, freeBytes } = shortageOf(target, footprintOf([need], target.offer));
   return `${host} has ${roundSize(freeBytes)} of free ${kind}.`;
 }

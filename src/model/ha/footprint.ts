@@ -2,22 +2,24 @@
 // count it, so that a full host does not meet the OOM killer. It is the same on every QEMU host, as packing requires.
 //
 // A host has two kinds of memory: its pool of huge pages, and the rest. A guest takes one or the other, and QEMU's own
-// is always ordinary. Only this file and the packing know what a footprint and a room consist of. Other code passes
-// them on whole.
+// is always ordinary. A guest also takes the PCI and USB devices that it requires. Only this file and the packing know
+// what a footprint and a room consist of. Other code passes them on whole.
 
+import { added, areSameCounts, missingCount, type PoolCounts, requiredDevices } from '../passthrough/counts.ts';
+import type { DeviceSettings } from '../passthrough/requests.ts';
 import { formatSize } from '../quantities.ts';
 import type { HostCapabilities } from '../vm/capabilities.ts';
 import type { VmSize } from '../vm/machine-settings.ts';
 
-type Hypervisor = Pick<HostCapabilities, 'accelerator' | 'hugepageBytes'> | null | undefined;
+type Hypervisor = Pick<HostCapabilities, 'accelerator' | 'hugepageBytes' | 'poolDevices'> | null | undefined;
 
 /** All that a VM's footprint depends on. */
-export interface Sizing extends VmSize {
+export interface Sizing extends VmSize, DeviceSettings {
   readonly hugepages?: boolean;
 }
 
-export function sizingOf({ cpus, memoryBytes, hugepages }: Sizing): Sizing {
-  return { cpus, memoryBytes, ...(hugepages && { hugepages }) };
+export function sizingOf({ cpus, memoryBytes, hugepages, pci, usb }: Sizing): Sizing {
+  return { cpus, memoryBytes, ...(hugepages && { hugepages }), ...(pci?.length && { pci }), ...(usb?.length && { usb }) };
 }
 
 /** What some VMs take of a host. */
@@ -25,6 +27,7 @@ export interface Footprint {
   /** Ordinary memory. */
   readonly bytes: number;
   readonly hugeBytes: number;
+  readonly devices?: PoolCounts | undefined;
 }
 
 /** What a host has left for guests. It is negative if the host is overcommitted. */
@@ -32,6 +35,7 @@ export interface Room {
   freeMemoryBytes: number;
   /** Absent: 0. */
   freeHugeBytes?: number;
+  freeDevices?: PoolCounts | undefined;
 }
 
 /** The kind of memory that a host lacks for a footprint. */
@@ -76,17 +80,22 @@ export function footprintOf(vms: readonly Sizing[], hypervisor: Hypervisor): Foo
     if (vm.hugepages) hugeBytes += vm.memoryBytes;
     else bytes += vm.memoryBytes;
   }
-  return { bytes, hugeBytes };
+  return withDevices({ bytes, hugeBytes }, requiredDevices(vms));
+}
+
+function withDevices(memory: Footprint, devices: PoolCounts | undefined): Footprint {
+  return devices === undefined ? memory : { ...memory, devices };
 }
 
 export function joint(footprints: readonly Footprint[]): Footprint {
-  const sum = (kind: keyof Footprint) => footprints.reduce((total, it) => total + it[kind], 0);
-  return { bytes: sum('bytes'), hugeBytes: sum('hugeBytes') };
+  const sum = (kind: 'bytes' | 'hugeBytes') => footprints.reduce((total, it) => total + it[kind], 0);
+  const devices = footprints.map((it) => it.devices).reduce((a, b) => added(a, b), undefined);
+  return withDevices({ bytes: sum('bytes'), hugeBytes: sum('hugeBytes') }, devices);
 }
 
 /** Taking this gives the footprint back. */
-export function freed({ bytes, hugeBytes }: Footprint): Footprint {
-  return { bytes: -bytes, hugeBytes: -hugeBytes };
+export function freed({ bytes, hugeBytes, devices }: Footprint): Footprint {
+  return withDevices({ bytes: -bytes, hugeBytes: -hugeBytes }, added(undefined, devices, -1));
 }
 
 /** What a host has left while it runs these VMs. */
@@ -95,10 +104,13 @@ export function roomOf(
   vms: readonly Sizing[] = [],
 ): Room {
   const freeHugeBytes = host.offer?.hugepageBytes ?? 0;
-  return less({ freeMemoryBytes: host.memoryBytes, freeHugeBytes }, footprintOf(vms, host.offer));
+  const freeDevices = host.offer?.poolDevices;
+  const whole = { freeMemoryBytes: host.memoryBytes, freeHugeBytes, ...(freeDevices && { freeDevices }) };
+  return less(whole, footprintOf(vms, host.offer));
 }
 
-export function take(room: Room, { bytes, hugeBytes }: Footprint): void {
+export function take(room: Room, { bytes, hugeBytes, devices }: Footprint): void {
+  if (devices !== undefined) room.freeDevices = added(room.freeDevices, devices, -1);
   room.freeMemoryBytes -= bytes;
   room.freeHugeBytes = freeHuge(room) - hugeBytes;
 }
@@ -110,6 +122,10 @@ export function less<Some extends Room>(room: Some, footprint: Footprint): Some 
 }
 
 export function hasRoom(room: Room, footprint: Footprint): boolean {
+  return hasMemory(room, footprint) && missingCount(room.freeDevices, footprint.devices) === 0;
+}
+
+export function hasMemory(room: Room, footprint: Footprint): boolean {
   return footprint.bytes <= room.freeMemoryBytes && !lacksPages(room, footprint);
 }
 
@@ -118,7 +134,7 @@ export function isOvercommitted(room: Room): boolean {
 }
 
 export function isSameRoom(a: Room, b: Room | undefined): boolean {
-  return a.freeMemoryBytes === b?.freeMemoryBytes && freeHuge(a) === freeHuge(b);
+  return a.freeMemoryBytes === b?.freeMemoryBytes && freeHuge(a) === freeHuge(b) && areSameCounts(a.freeDevices, b.freeDevices);
 }
 
 /** The free memory of all kinds. */
@@ -132,7 +148,7 @@ export function guestRoomBytes(room: Room, vm: Sizing, hypervisor: Hypervisor): 
   return vm.hugepages && ordinaryBytes >= 0 ? freeHuge(room) : ordinaryBytes;
 }
 
-/** For a footprint that the room cannot hold. */
+/** For a footprint whose memory the room cannot hold. */
 export function shortageOf(room: Room, footprint: Footprint): Shortage {
   const { bytes, hugeBytes } = footprint;
   return lacksPages(room, footprint)

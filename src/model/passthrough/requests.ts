@@ -31,6 +31,15 @@ export function requestsOf(vm: DeviceSettings): DeviceRequest[] {
   );
 }
 
+/** The reverse of `requestsOf`. */
+export function settingsOf(requests: readonly DeviceRequest[]): Required<DeviceSettings> {
+  const textsOf = (wanted: DeviceBus) =>
+    requests.flatMap(({ bus, pool, isOptional }) =>
+      bus === wanted ? pool + (isOptional ? optionalSuffix : '') : [],
+    );
+  return { pci: textsOf('pci'), usb: textsOf('usb') };
+}
+
 /** What a running guest has got for one of its requests. */
 export type PassedDevice = DeviceRequest & {
   /** Null: an optional device was not free. */

@@ -14,6 +14,8 @@ import {
   shortageOf,
 } from '../../model/ha/footprint.ts';
 import type { VmId } from '../../model/ids.ts';
+import { lackText } from '../../model/passthrough/counts.ts';
+import { settingsOf } from '../../model/passthrough/requests.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { savedMemoryOf } from '../../model/snapshots/saved-memory.ts';
 import { problemText } from '../../model/storage/problem.ts';
@@ -77,7 +79,7 @@ export class Admission {
     this.#assertNotDraining(view);
     const rule = runsWith === undefined ? null : this.ruleRefusal(vm);
     if (rule !== null) throw new HoldfastError('rule-violation', aboutVm(view.name, rule));
-    this.#assertMemory(view, []);
+    this.#assertRoom(view, []);
     if (!view.accessible.accessible) {
       throw new HoldfastError('inaccessible', aboutVm(view.name, view.accessible.text));
     }
@@ -123,8 +125,10 @@ export class Admission {
   /** Throws if this host could not start a running VM again, as it is defined now. */
   async assertRestartable(entry: LocalVm, view: VmView): Promise<void> {
     this.#assertNotDraining(view);
-    const active = this.#parts.vms.spec(entry);
-    this.#assertMemory(view, active === null ? [] : [active]);
+    const spec = this.#parts.vms.spec(entry);
+    const passed = entry.guest?.passedDevices;
+    const active = spec && passed ? { ...spec, ...settingsOf(passed) } : spec;
+    this.#assertRoom(view, active === null ? [] : [active]);
     await this.assertResources(view);
   }
 
@@ -135,12 +139,16 @@ export class Admission {
     throw new HoldfastError('no-capacity', text, { hint });
   }
 
-  /** `ending`: the guest that the VM has here now, which frees its memory before the start. */
-  #assertMemory({ name, spec }: VmView, ending: readonly Sizing[]): void {
+  /** `ending`: the guest that the VM has here now, which frees its memory and devices before the start. */
+  #assertRoom({ name, spec }: VmView, ending: readonly Sizing[]): void {
     const offer = this.#parts.offer();
     const room = less(this.#parts.vms.room(), freed(footprintOf(ending, offer)));
     const footprint = footprintOf([spec], offer);
     if (hasRoom(room, footprint)) return;
+    const lack = lackText(room.freeDevices, footprint.devices);
+    if (lack !== null) {
+      throw new HoldfastError('no-capacity', aboutVm(name, `${this.#context.self} has ${lack}`));
+    }
     const free = roundSize(shortageOf(room, footprint).freeBytes);
     const text = `VM ${name} needs ${footprintText(spec, offer, 'of')}, and this host has ${free} free`;
     throw new HoldfastError('no-capacity', text);

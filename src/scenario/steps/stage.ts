@@ -33,6 +33,7 @@ export interface SimulatedStage extends Stage {
   };
   host(name: string): StageHost & { freezeFor(ms: number): void; setClock(aheadMs: number): void };
   device(on: OnDevice): SimulatedDevice;
+  poolDevices(host: string, pool: string): { pullOne(): void; plugOne(): void };
   uplinks(host: string): {
     cut(bridge: string, vlan?: number): void;
     repair(bridge?: string): void;

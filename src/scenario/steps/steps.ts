@@ -16,6 +16,7 @@ import { haSteps } from './ha.ts';
 import { hostSteps, shutdownSteps } from './hosts.ts';
 import type { Names } from './keys.ts';
 import { networkSteps } from './network.ts';
+import { poolSteps } from './pools.ts';
 import { uplinkSteps } from './uplinks.ts';
 import { lifeCycleSteps, vmChangeSteps } from './vms.ts';
 
@@ -38,6 +39,7 @@ const definitions = {
   ...uplinkSteps,
   ...administrationSteps,
   ...firewallSteps,
+  ...poolSteps,
 };
 
 type Kind = keyof typeof definitions;
@@ -67,7 +69,10 @@ export function needsCephBackend(kind: Kind): boolean {
 export function keepsHostsInTouch(step: StepKind): boolean {
   if (
     'vm' in step ||
-    Object.hasOwn({ ...haSteps, ...capacitySteps, ...uplinkSteps, ...firewallSteps }, step.kind)
+    Object.hasOwn(
+      { ...haSteps, ...capacitySteps, ...uplinkSteps, ...firewallSteps, ...poolSteps },
+      step.kind,
+    )
   )
     return true;
   return ['fillDisk', 'freeDisk', 'heal', 'createProject', 'backupJob'].includes(step.kind);

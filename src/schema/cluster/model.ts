@@ -1,6 +1,7 @@
 // Schema of the cluster model: all that decides a failover, and no secrets, addresses or paths.
 
 import { Type } from 'typebox';
+import { deviceBuses } from '../../model/passthrough/host-device.ts';
 import { timingProfiles } from '../../model/settings/timing-profile.ts';
 import type { HaRules } from '../../model/vm/vm.ts';
 import {
@@ -29,6 +30,12 @@ const Host = closed({
   isDraining: boolean('It is in maintenance or is shutting down.'),
   capacity: field(Size, 'What it has for guests; 0 if that is unknown.'),
   accelerator: textOrNull('Such as `kvm`.'),
+  poolDevices: Type.Optional(
+    field(
+      Type.Record(Type.String(), Type.Number()),
+      'Its usable devices in each pool, free or not.',
+    ),
+  ),
 });
 
 const StoredObject = closed({
@@ -65,6 +72,8 @@ const Vm = closed({
     }),
   ),
   staysWhenNetworkFails: Type.Optional(boolean('It is not migrated when one of them is cut off.')),
+  pci: Type.Optional(texts('The pools of its PCI devices, as in its definition.')),
+  usb: Type.Optional(texts('The pools of its USB devices, likewise.')),
   usesCeph: boolean('It has a disk on Ceph.'),
   objects: field(Type.Array(StoredObject), 'The objects that it requires.'),
   quorums: field(Type.Array(Quorum), 'What must survive for these to be accessible.'),
@@ -85,6 +94,15 @@ export const ClusterModelSchema = closed({
   timingsMs: field(
     Type.Record(Type.String(), Type.Number()),
     'The configured timings of the answering host that are not the defaults.',
+  ),
+  pools: Type.Optional(
+    objects('The device pools that its VMs ask for. Absent: none.', {
+      name: text('Name of the pool.'),
+      bus: field(Type.Enum([...deviceBuses]), 'The bus of its devices.'),
+      reachesOutside: boolean(
+        'The guests that have its devices now are killed, not paused, when their leases end.',
+      ),
+    }),
   ),
   hosts: field(Type.Array(Host), 'All hosts.'),
   vms: field(Type.Array(Vm), 'The VMs that run, wait for a restart, or are in a `together` group.'),

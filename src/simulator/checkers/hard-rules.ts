@@ -6,7 +6,7 @@ import { separateLabels, specOf, type VmSpec } from '../../model/vm/vm.ts';
 import type { VirtualGuest } from '../world/guest/guest.ts';
 import type { Machine } from '../world/machine.ts';
 import type { Ledger } from './ledger.ts';
-import { freeBytesOf, neededBytesOf } from './memory.ts';
+import { freeBytesOf, hasRoomFor, startedWith } from './memory.ts';
 import type { Report } from './violation.ts';
 
 type Ruled = Partial<VmSpec> & { readonly vm: VmId };
@@ -43,14 +43,15 @@ export class HardRules {
     this.#report('hard-rules-kept', `${guest.name} was ${how} ${host}, although ${problem}`);
   }
 
-  /** Whether the rules and the free memory let the VM start on this host now. */
+  /** Whether the rules and the free memory and devices let the VM start on this host now. */
   allows(vm: VmId, host: HostId): boolean {
     const all = this.#all();
     const partnersOn = groupOf(all, vm).flatMap((one) =>
       one.vm === vm ? [] : this.#hostsOf(one.vm),
     );
     if (partnersOn.length > 0 && !partnersOn.includes(host)) return false;
-    if (!this.#hasFree(host, neededBytesOf(vm, this.#ledger, this.#machines))) return false;
+    const specs = startedWith(vm, this.#ledger, this.#machines);
+    if (!this.#machines.some((one) => one.name === host && hasRoomFor(one, specs))) return false;
     return this.#exclusion(all, vm, host) === null;
   }
 
@@ -58,6 +59,7 @@ export class HardRules {
   allowsMove(vm: VmId, host: HostId): boolean {
     const all = this.#all();
     const members = new Set([vm, ...groupOf(all, vm).map((one) => one.vm)]);
+    if (this.#isTied([...members], host)) return false;
     const bytes = this.#machines
       .flatMap(({ guests }) => [...members].flatMap((one) => guests.get(one) ?? []))
       .reduce((sum, guest) => sum + (guest.state === 'running' ? guest.memoryBytes : 0), 0);
@@ -76,7 +78,12 @@ export class HardRules {
           .flatMap(({ guests }) => running.flatMap((one) => guests.get(one.vm) ?? []))
           .reduce((sum, guest) => sum + (guest.state === 'running' ? guest.memoryBytes : 0), 0);
       const canJoin = (host: HostId) =>
-        this.#exclusion(all, vm, host) === null && this.#hasFree(host, awayBytes(host));
+        !this.#isTied(
+          running.map((one) => one.vm),
+          host,
+        ) &&
+        this.#exclusion(all, vm, host) === null &&
+        this.#hasFree(host, awayBytes(host));
       return hosts.length > 1 && hosts.some(canJoin)
         ? [`the group ${together} runs on ${hosts.join(' and ')}`]
         : [];
@@ -99,6 +106,14 @@ export class HardRules {
         areRivals(group, groupOf(all, other.vm)),
     );
     return rival === undefined ? null : `it must run apart from ${rival.name}, which runs there`;
+  }
+
+  /** Whether one of these VMs has a guest on another host that cannot migrate because of its devices. */
+  #isTied(vms: readonly VmId[], host: HostId): boolean {
+    return this.#machines
+      .filter(({ name }) => name !== host)
+      .flatMap(({ guests }) => vms.flatMap((vm) => guests.get(vm) ?? []))
+      .some(({ state, passed }) => state === 'running' && passed.slots.length > 0);
   }
 
   #hasFree(host: HostId, bytes: number): boolean {

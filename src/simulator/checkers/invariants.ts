@@ -21,6 +21,7 @@ import { Guests } from './guests.ts';
 import { HardRules } from './hard-rules.ts';
 import { Images } from './images.ts';
 import { Ledger } from './ledger.ts';
+import { Passthrough } from './passthrough.ts';
 import { PortRules } from './port-rules.ts';
 import { Protection } from './protection.ts';
 import { Quotas } from './quotas.ts';
@@ -46,6 +47,7 @@ export class Invariants implements Observer {
   readonly images: Images;
   readonly services: Services;
   readonly portRules: PortRules;
+  readonly #passthrough: Passthrough;
   readonly #quotas: Quotas;
   readonly #bystanders: Bystanders;
   readonly #disarm: Disarm;
@@ -74,6 +76,7 @@ export class Invariants implements Observer {
     this.images = new Images(world.ceph, ledger, report);
     this.services = new Services(world, ledger, report);
     this.portRules = new PortRules(world.machines, ledger, report);
+    this.#passthrough = new Passthrough(world.machines, ledger, report);
     this.#quotas = new Quotas(ledger, report);
     const { loss } = world.options;
     this.#bystanders = new Bystanders(ledger, loss.storage + loss.ha > 0, report);
@@ -168,6 +171,7 @@ export class Invariants implements Observer {
     this.#guests.changed(machine.name, guest);
     this.rules.guestChanged(machine, guest);
     this.portRules.guestChanged(machine, guest);
+    this.#passthrough.guestChanged(machine, guest);
   }
 
   resumedStale(machine: Machine, { name, epoch }: DiskWriter, problem: string): void {

@@ -42,6 +42,10 @@ export const invariantNames = [
   'quota-kept',
   /** A guest never begins to run without the rules that its cards need, and a copy of a firewall group never goes back. */
   'rules-kept',
+  /** No PCI or USB device has two guests, and no guest starts without one that its VM requires. */
+  'devices-given',
+  /** A guest whose device reaches the outside is never paused, and has exited before the next one runs. */
+  'devices-stopped',
   /** The record names the new in-sync set before a write is acknowledged without the other replicas. */
   'in-sync-before-acknowledge',
   /** When a write-through (FUA) is acknowledged, it is durable on each in-sync replica. So is a guest's last write

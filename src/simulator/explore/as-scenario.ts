@@ -1,6 +1,7 @@
 // Turns a plan and the faults that actually happened into a self-contained scenario: the budget's decisions are
 // applied, fault points become steps at the times when they fired, and the final healing is written out.
 
+import { requiredDevices } from '../../model/passthrough/counts.ts';
 import type { Scenario, ScenarioVm, Step, StepKind } from '../../scenario/scenario.ts';
 import { devicesOf } from './draw/choices.ts';
 import { cephEnds } from './ending/ceph.ts';
@@ -53,6 +54,7 @@ function isDue(plan: Plan, vm: ScenarioVm): boolean {
   const isAsked = (kind: 'setPolicy' | 'removeVm') =>
     plan.scenario.steps.some((step) => step.kind === kind && step.vm === name);
   if (!vm.powered || !vm.protected || isAsked('removeVm')) return false;
+  if (requiredDevices([vm]) !== undefined) return false; // others may have taken them
   const gone = goneIn(plan);
   // It is not known where objects are after a change of policy, nor where they are if nobody placed them.
   if (components === null || isAsked('setPolicy')) return gone.length === 0;

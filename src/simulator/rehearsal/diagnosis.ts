@@ -4,6 +4,7 @@
 import type { Manager } from '../../manager/api.ts';
 import { byHand, run } from '../../manager/why/finding.ts';
 import type { Remedy, Weakness } from '../../model/ha/rehearsal.ts';
+import { requiredDevices } from '../../model/passthrough/counts.ts';
 import { restartPriorities } from '../../model/vm/vm.ts';
 import type { StepKind } from '../../scenario/scenario.ts';
 import type { ModelVm } from '../../schema/cluster/model.ts';
@@ -157,9 +158,12 @@ const protect = ({ name }: ModelVm) =>
 /** Its cures are those for a VM that no command helps. */
 function* explain(copy: ClusterCopy, vm: ModelVm): Script<Weakness> {
   const lacking = vm.unsuitableHosts.map(({ host, lacks }) => `${host} has no ${lacks}`).join('; ');
-  const provide = byHand(
-    lacking === '' ? 'Add memory or a host' : `Equip another host to run it: ${lacking}`,
-  );
+  const pools = Object.keys(requiredDevices([vm]) ?? {}).join(' and ');
+  const room =
+    pools === ''
+      ? 'Add memory or a host'
+      : `Give another host the memory and a free device of pool ${pools}`;
+  const provide = byHand(lacking === '' ? room : `Equip another host to run it: ${lacking}`);
   if (!vm.isProtected)
     return { cause: 'unprotected', text: 'HA is disabled for it', cures: [protect(vm), provide] };
   const why = yield* copy.answer(managerFor(copy, vm)?.why.vm(vm.name));

@@ -3,8 +3,10 @@
 
 import { withoutRemovedHosts } from '../../model/ha/affinity.ts';
 import { limits } from '../../model/limits.ts';
+import { countOf, requiredDevices } from '../../model/passthrough/counts.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
 import { maxNics } from '../../model/vm/nic.ts';
+import type { PoolKind } from '../../scenario/cluster.ts';
 import {
   defaultCluster,
   defaultHost,
@@ -36,7 +38,10 @@ export function scenarioOf(model: ClusterModel): Scenario {
     durationMs: defaultDurationMs([], []),
     cluster: {
       ...defaultCluster,
-      hosts: model.hosts.map(hostOf),
+      hosts: model.hosts.map((host) => ({ ...hostOf(host), ...devicesOf(host, model) })),
+      ...(model.pools && {
+        pools: Object.fromEntries(model.pools.map((it) => [it.name, kindOf(it)])),
+      }),
       options: model.timingsMs,
       ...(model.secondPath === true && { secondPath: true }),
       backend: model.vms.some(({ usesCeph }) => usesCeph) ? 'ceph' : 'builtin',
@@ -80,6 +85,26 @@ function hostOf({ name, kind, site, capacity, accelerator }: ModelHost): Scenari
   };
 }
 
+function kindOf({ bus, reachesOutside }: NonNullable<ClusterModel['pools']>[number]): PoolKind {
+  if (bus === 'usb') return 'usb';
+  return reachesOutside ? 'nic' : 'gpu';
+}
+
+/** A host has at least what its VMs require: a running guest may still wait for a USB device. */
+function devicesOf(
+  { name, poolDevices }: ModelHost,
+  { pools = [], vms }: ClusterModel,
+): Pick<ScenarioHost, 'poolDevices'> {
+  const required = requiredDevices(vms.filter(({ host }) => host === name));
+  const counts = pools
+    .map(
+      (it) =>
+        [it.name, Math.max(countOf(poolDevices, it.name), countOf(required, it.name))] as const,
+    )
+    .filter(([, count]) => count > 0);
+  return counts.length === 0 ? {} : { poolDevices: Object.fromEntries(counts) };
+}
+
 function vmOf(vm: ModelVm, hosts: readonly ModelHost[], names: ReadonlySet<string>): ScenarioVm {
   const { after = [], affinity, separateRequired, ...rules } = vm.rules;
   const full = hosts.filter(({ kind }) => kind === 'full').map(({ name }) => name);
@@ -101,6 +126,8 @@ function vmOf(vm: ModelVm, hosts: readonly ModelHost[], names: ReadonlySet<strin
     // One card is kept free for `suitableHosts`.
     ...(vm.networks && { networks: vm.networks.slice(0, maxNics - 1) }),
     ...(vm.staysWhenNetworkFails === true && { whenNetworkFails: 'stay' }),
+    ...(vm.pci && { pci: vm.pci }),
+    ...(vm.usb && { usb: vm.usb }),
     ...storageOf(vm, hosts),
   };
 }

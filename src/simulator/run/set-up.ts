@@ -4,7 +4,14 @@
 import type { VmRequest } from '../../manager/api.ts';
 import { type HostId, hostId } from '../../model/ids.ts';
 import { type Timings, timings } from '../../model/limits.ts';
-import { basicRequestOf, isOnlyOnCeph, ownDisksOf, scenarioCeph } from '../../scenario/cluster.ts';
+import { countOf, optionalDevices, requiredDevices } from '../../model/passthrough/counts.ts';
+import {
+  basicRequestOf,
+  busOfKind,
+  isOnlyOnCeph,
+  ownDisksOf,
+  scenarioCeph,
+} from '../../scenario/cluster.ts';
 import { type Scenario, type ScenarioVm } from '../../scenario/scenario.ts';
 import { applySettings } from '../../scenario/steps/capacity.ts';
 import { hiddenVms } from '../strategies/hidden-vms.ts';
@@ -51,8 +58,12 @@ export function createWorld(scenario: Scenario, options: SetUpOptions): World {
   const common = [
     ...new Set(scenario.vms.flatMap((vm) => vm.networks?.map((it) => it.bridge) ?? [])),
   ];
-  for (const { name, accelerator = 'none' } of cluster.hosts) {
+  for (const { name, accelerator = 'none', poolDevices } of cluster.hosts) {
     const machine = world.machine(name);
+    for (const [pool, kind] of Object.entries(cluster.pools ?? {})) {
+      for (let left = countOf(poolDevices, pool); left > 0; left -= 1)
+        machine.passthrough.add(kind, { name: pool });
+    }
     machine.software = virtualSoftware(machine, world.time);
     const bridges = scenario.vms.flatMap(({ suitableHosts: hosts }) =>
       hosts?.includes(name) ? bridgeOf(hosts) : [],
@@ -103,6 +114,7 @@ export function* setUp(world: World, scenario: Scenario): Script<string[]> {
   if (master !== undefined && !(yield* elect(world, master)))
     problems.push(`${master} is not the master`);
   if (scenario.cluster.backend === 'ceph') yield* addCeph(world);
+  if (scenario.cluster.pools !== undefined) problems.push(...(yield* addPools(world, scenario)));
   const make = (vm: ScenarioVm, via: Machine) => makeVm(world, vm, via);
   const files = hiddenVms(scenario.strategies, scenario.cluster.hosts);
   problems.push(...(yield* inBatches(world, [...files, ...scenario.vms], 'made', make)));
@@ -110,7 +122,10 @@ export function* setUp(world: World, scenario: Scenario): Script<string[]> {
   const on = scenario.vms.filter(
     (vm) => vm.powered && !problems.some((it) => it.startsWith(`${vm.name} `)),
   );
-  problems.push(...(yield* inBatches(world, on, 'started', startVm)));
+  // A VM that only wishes for devices must leave those that others require.
+  const wishing = new Set(on.filter((vm) => optionalDevices([vm]) && !requiredDevices([vm])));
+  for (const batch of [on.filter((vm) => !wishing.has(vm)), [...wishing]])
+    problems.push(...(yield* inBatches(world, batch, 'started', startVm)));
   const shallBeProtected = on.filter((vm) => vm.protected).map((vm) => vm.name);
   if (!(yield* advanceUntil(time, () => areProtected(world, shallBeProtected), upWithinMs, 100))) {
     problems.push('not all VMs are protected');
@@ -129,6 +144,26 @@ function* configure(world: World, { cluster }: Scenario): Script<void> {
   )
     return;
   yield* fulfilled(world.time, applySettings(cluster, manager), callWithinMs);
+}
+
+function* addPools(world: World, { cluster }: Scenario): Script<string[]> {
+  const problems: string[] = [];
+  const add = async (): Promise<void> => {
+    const pools = world.manager(null)?.pools;
+    for (const [name, kind] of Object.entries(cluster.pools ?? {})) {
+      await pools?.create({ name, bus: busOfKind(kind) });
+      for (const { name: host, passthrough } of world.machines) {
+        for (const { address } of passthrough.named(name))
+          await pools?.add(name, { host, address });
+      }
+    }
+  };
+  const added = add().catch((error: unknown) =>
+    problems.push(`the pools are not made: ${String(error)}`),
+  );
+  yield* fulfilled(world.time, added, 10 * callWithinMs);
+  yield* advance(world.time, 2000); // all hosts know the pools, and offer their devices
+  return problems;
 }
 
 function* addCeph(world: World): Script<void> {
@@ -180,6 +215,8 @@ export function requestOf(vm: ScenarioVm): VmRequest {
     ...basicRequestOf(vm),
     ...(vm.storage === 'shared' ? { disks: shared } : ownDisksOf(vm)),
     ...(nics.length > 0 && { nics }),
+    ...(vm.pci && { pci: [...vm.pci] }),
+    ...(vm.usb && { usb: [...vm.usb] }),
     ...(vm.whenNetworkFails && { whenNetworkFails: vm.whenNetworkFails }),
     ...(hosts === null ? {} : { hosts: hosts.map(hostId) }),
     ...(named.length === 0

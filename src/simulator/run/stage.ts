@@ -26,6 +26,10 @@ export function simulatedStage(world: World, vms: readonly ScenarioVm[]): Simula
       });
     },
     device: (on) => deviceOf(world, on),
+    poolDevices: (host, pool) => ({
+      pullOne: () => world.machine(host).passthrough.setOnePulled(pool, true),
+      plugOne: () => world.machine(host).passthrough.setOnePulled(pool, false),
+    }),
     uplinks: (host) => ({
       cut: (bridge, vlan) => world.machine(host).uplinks.cut(world.time, bridge, vlan),
       repair: (bridge) => world.machine(host).uplinks.repair(bridge),

@@ -4,7 +4,8 @@
 import type { Ha } from '../../../ha/api.ts';
 import { haLimits } from '../../../ha/limits.ts';
 import { unknownOutcomes } from '../../../ha/messages.ts';
-import { placeable, type Target } from '../../../ha/placement/placement.ts';
+import { noDeviceText, withDevicesText } from '../../../ha/placement/no-host.ts';
+import { isSuited, placeable, type Target } from '../../../ha/placement/placement.ts';
 import {
   aboutVm,
   asHoldfastError,
@@ -16,7 +17,7 @@ import {
 import { action, advise } from '../../../model/facts/action.ts';
 import { ruleSubjects } from '../../../model/facts/rule-subjects.ts';
 import { drainText } from '../../../model/ha/drain.ts';
-import { footprintText, hypervisorOf } from '../../../model/ha/footprint.ts';
+import { footprintText, hypervisorOf, sizingOf } from '../../../model/ha/footprint.ts';
 import type { Epoch, HostId, VmId } from '../../../model/ids.ts';
 import { pinningMs } from '../../../model/passthrough/pinning.ts';
 import { nextStartSpec, savedMemoryOf } from '../../../model/snapshots/saved-memory.ts';
@@ -341,7 +342,17 @@ function noHost(view: VmView, { ha, storage }: VmContext): HoldfastError {
   const known = new Set<string>(ha.hosts().map(({ host }) => host));
   const { affinity } = placeable(spec, (host) => known.has(host));
   const cpus = spec.cpus > 1 ? ` and ${spec.cpus} CPUs` : '';
-  const fits = `that reaches its objects has ${footprintText(spec, hypervisorOf(online), 'of free')}${cpus}`;
+  const fits = `that reaches its objects has ${footprintText(spec, hypervisorOf(online), 'of free')}${cpus}${withDevicesText(spec)}`;
+  const need = { ...sizingOf(spec), requires, ...(affinity && { affinity }) };
+  const noDevice = noDeviceText(
+    need,
+    ha.targets().filter((it) => isSuited(need, it)),
+  );
+  if (noDevice !== null) {
+    const hint = advise`${action('GET /v1/vms/:vm/why', { vm: name })} says who has the devices, and what you can do.`;
+    const within = affinity?.required === true ? 'within its affinity, ' : but;
+    return new HoldfastError('no-capacity', aboutVm(name, within + noDevice), { hint });
+  }
   if (affinity?.required !== true) {
     const hint = advise`${action('GET /v1/vms/:vm/why', { vm: name })} says what you can do.`;
     return new HoldfastError('no-capacity', aboutVm(name, `${but}no host ${fits}`), { hint });

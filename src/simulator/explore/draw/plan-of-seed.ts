@@ -29,6 +29,7 @@ import { withWrongClocks } from './faults/clocks.ts';
 import { drawClasses, drawDeviceFaults, drawDevices } from './faults/devices.ts';
 import { drawFaultPoints, drawFaultPointsAtRequests } from './faults/fault-points.ts';
 import { withLinkFaults, withSecondPath } from './faults/links.ts';
+import { withPools } from './faults/pools.ts';
 import { drawSlowDevices } from './faults/slow-devices.ts';
 import { withUplinkFaults } from './faults/uplinks.ts';
 import { withFirewalls } from './firewall.ts';
@@ -49,10 +50,11 @@ export function planOf(seed: number): Plan {
   plan = withUplinkFaults(random.stream('uplinks'), plan);
   plan = withEncryption(random.stream('encryption'), plan);
   plan = withFirewalls(random.stream('firewalls'), plan);
+  plan = withPools(random.stream('pools'), plan);
   return withWrongClocks(random.stream('clocks'), plan);
 }
 
-/** The plan without the second path, faults of uplinks, encryption, firewalls and wrong clocks. */
+/** The plan without the second path, faults of uplinks, encryption, firewalls, device pools and wrong clocks. */
 export function operatedPlanOf(seed: number): Plan {
   const random = new SeededRandom(`plan ${seed}`);
   let plan = withAdministration(random.stream('administration'), roomyPlanOf(seed));

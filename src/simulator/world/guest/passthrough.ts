@@ -8,6 +8,7 @@ import { type DeviceRequest, requestsOf } from '../../../model/passthrough/reque
 import type { HostCapabilities } from '../../../model/vm/capabilities.ts';
 import type { GuestLaunch } from '../../../ports/guests.ts';
 import type { Passthrough } from '../../../ports/hypervisor/passthrough.ts';
+import type { PoolKind } from '../../../scenario/cluster.ts';
 import type { Process } from '../process.ts';
 import type { VirtualTime } from '../time.ts';
 
@@ -26,12 +27,11 @@ interface Holder {
 }
 
 /** What a simulated machine can have. */
-export const deviceKinds = {
+const deviceKinds = {
   gpu: { bus: 'pci', vendor: '10de', product: '27b8', deviceClass: 'display' },
   nic: { bus: 'pci', vendor: '8086', product: '1572', deviceClass: 'network' },
   usb: { bus: 'usb', vendor: '0529', product: '0001', deviceClass: 'vendor-specific' },
 } as const;
-export type DeviceKind = keyof typeof deviceKinds;
 
 /** A running guest gets a device for an optional request only after it has been free for so long. */
 const optionalAfterMs = 30_000;
@@ -40,7 +40,7 @@ export const requiredFirst = (a: DeviceRequest, b: DeviceRequest): number =>
   Number(a.isOptional) - Number(b.isOptional);
 
 /** The address that `add` gives to a machine's device with this number on its bus, counted from 1. */
-export function deviceAddress(bus: DeviceBus, number: number): string {
+function deviceAddress(bus: DeviceBus, number: number): string {
   return bus === 'usb' ? `1-${number}` : `0000:${number.toString(16).padStart(2, '0')}:00.0`;
 }
 
@@ -65,7 +65,7 @@ export class VirtualPassthrough {
   }
 
   /** Builds a device into the machine. Only a `nic` reaches the outside. */
-  add(kind: DeviceKind, differences: Partial<VirtualHostDevice> = {}): VirtualHostDevice {
+  add(kind: PoolKind, differences: Partial<VirtualHostDevice> = {}): VirtualHostDevice {
     const { bus } = deviceKinds[kind];
     const number = this.#devices.filter((one) => one.bus === bus).length + 1;
     const device = {
@@ -89,6 +89,17 @@ export class VirtualPassthrough {
     if (device === undefined) throw new Error(`no device has the address ${address}`);
     if (isPulled) this.#pulled.add(device);
     else this.#pulled.delete(device);
+  }
+
+  /** Pulls or returns the first of the devices with this name for which that makes a difference. */
+  setOnePulled(name: string, isPulled: boolean): void {
+    const device = this.named(name).find((one) => this.isPresent(one) === isPulled);
+    if (device !== undefined) this.setPulled(device.address, isPulled);
+  }
+
+  /** A scenario names each device after its pool. */
+  named(name: string): VirtualHostDevice[] {
+    return this.#devices.filter((one) => one.name === name);
   }
 
   get hasUsb(): boolean {
