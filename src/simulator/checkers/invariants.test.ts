@@ -130,7 +130,8 @@ it('passes on what a world shows, with its time, and at once', async () => {
 
     world.notify('misread', machine, guest, 'disk0 block 0: nonsense');
     // A guest that nobody has started, beside the one that runs.
-    const twin = { vm: guest.vm, name: 'web', epoch: guest.epoch, state: 'running', hasRead: true };
+    const { vm, epoch, passed } = guest;
+    const twin = { vm, name: 'web', epoch, state: 'running', hasRead: true, passed };
     world.notify('guestChanged', world.machine('h2'), twin as unknown as VirtualGuest);
     // A write that no copy was given.
     const stamp = { vm: 1, disk: 0, block: 0, serial: 10_000, epoch: guest.epoch };
