@@ -60,7 +60,6 @@ export async function openHostArtifacts(
       ...(driver.targetFiles && { targetFiles: driver.targetFiles }),
       ...(driver.layerFormat && { layerFormat: driver.layerFormat }),
       ...(driver.passthrough && { passthrough: driver.passthrough }),
-      ruleCounts: async () => (await driver.ruleCounts?.()) ?? {},
       bootProblem: (boot) => driver.bootProblem(boot),
       recover: () => driver.recover(),
       capabilities: () => driver.capabilities(),
