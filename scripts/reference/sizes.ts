@@ -2,6 +2,8 @@
 
 import { limits } from '../../src/model/limits.ts';
 import { firewallLimits } from '../../src/model/network/firewall-group.ts';
+import { poolLimits } from '../../src/model/passthrough/pool.ts';
+import { maxDevicesPerBus } from '../../src/model/passthrough/requests.ts';
 import { formatSize } from '../../src/model/quantities.ts';
 import { maxSnapshots } from '../../src/model/snapshots/snapshot.ts';
 import { maxTags } from '../../src/model/vm/machine-settings.ts';
@@ -20,6 +22,8 @@ const sizes = {
   'Firewall groups': `${firewallLimits.groupsPerCard} on a card, ${firewallLimits.groupsPerProject} in a project, ${firewallLimits.groups} in a cluster`,
   'Rules of a firewall group': firewallLimits.rulesPerGroup,
   'Firewall rules as JSON': `${formatSize(firewallLimits.groupBytes)} in a group, ${formatSize(firewallLimits.vmBytes)} in a VM`,
+  'PCI and USB devices of a VM': `${maxDevicesPerBus} of each`,
+  'Device pools': `${poolLimits.pools}, with ${poolLimits.membersPerHost} devices of one host in all of them`,
   'Tags of a VM': maxTags,
   'Failures to tolerate': limits.maxFailuresToTolerate,
   Stripes: limits.maxStripes,

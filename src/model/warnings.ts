@@ -51,6 +51,8 @@ export const warningCodes = [
   'vm-runs-twice',
   'vm-superseded',
   'firewall-behind',
+  'pool-device-unusable',
+  'pool-empty',
   'backup-failed',
   'backup-missed',
   'standby-failed',

@@ -2,7 +2,8 @@
 // and returns undefined. Nothing from a file with problems is ever used, so passing undefined on is enough.
 
 import { hostNameRule, labelRule, type NameRule, vmNameRule } from '../model/names.ts';
-import { meantKey, nearest, unknownKey } from '../yaml/nearest.ts';
+import { nearest } from '../model/text/nearest.ts';
+import { meantKey, unknownKey } from '../yaml/nearest.ts';
 import type { Place } from '../yaml/place.ts';
 import { booleanAt, durationAt, wordAt } from '../yaml/scalars.ts';
 

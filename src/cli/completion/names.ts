@@ -15,7 +15,6 @@ const listRoutes = {
   image: 'GET /v1/images',
   project: 'GET /v1/projects',
   firewallGroup: 'GET /v1/firewall-groups',
-  pool: 'GET /v1/device-pools',
   user: 'GET /v1/users',
   storage: 'GET /v1/storages',
   repository: 'GET /v1/backup-repositories',
@@ -24,7 +23,14 @@ const listRoutes = {
 } as const;
 
 /** Things that only the cluster knows. */
-export type NameKind = keyof typeof listRoutes | 'disk' | 'object' | 'snapshot' | 'case' | 'task';
+export type NameKind =
+  | keyof typeof listRoutes
+  | 'disk'
+  | 'object'
+  | 'snapshot'
+  | 'case'
+  | 'task'
+  | 'pool';
 
 export async function clusterNames(
   kind: NameKind,
@@ -56,6 +62,10 @@ async function namesOf(kind: NameKind, client: ApiClient, vm?: string): Promise<
     return (await client.call('GET /v1/tasks', { query: { limit: '50' } })).tasks.map(
       ({ id }) => id,
     );
+  if (kind === 'pool') {
+    const pools = await client.call('GET /v1/device-pools', { query: { states: false } });
+    return pools.map(({ name }) => name);
+  }
   if (kind === 'case') {
     const { chooseCases } = await import('../../simulator/rehearsal/cases.ts');
     return chooseCases(await client.call('GET /v1/cluster/model')).map(({ id }) => id);

@@ -46,8 +46,9 @@ export function argumentKind(command: CommandUnknownOpts, argument: Argument): V
   const placeholder = argument.name();
   if (pathPlaceholder.test(placeholder)) return 'file';
   const group = groupOf(command);
+  const creating = group === 'pool' ? ['create'] : ['create', 'add'];
   const isNew =
-    ['create', 'add'].includes(command.name()) && !['disk', 'snapshot', 'backup'].includes(group);
+    creating.includes(command.name()) && !['disk', 'snapshot', 'backup'].includes(group);
   if (group === 'lab' || isNew) return null; // not in this cluster, or not yet
   const names = placeholder === 'name' ? groupKinds[group] : argumentKinds[placeholder];
   return names === undefined ? null : { names };
@@ -65,6 +66,8 @@ export function optionKind({ argChoices, flags, long }: Option): ValueKind {
   if (placeholder === 'user') return { names: 'user' };
   if (placeholder === 'repository') return { names: 'repository' };
   if (placeholder === 'storage') return { names: 'storage' };
+  if (/^--(pools|(add-|remove-)?(pci|usb))$/.test(long ?? ''))
+    return { names: 'pool', isList: true };
   if (long === '--snapshot') return { names: 'snapshot' };
   if (long === '--vm') return { names: 'vm' };
   return long === '--policy' ? { names: 'policy' } : null;

@@ -4,6 +4,7 @@ import { busNames, idsText } from '../../model/passthrough/pool.ts';
 import { namesText } from '../../model/text/names-text.ts';
 import { printable } from '../../model/text/printable.ts';
 import type { DevicePoolReply, HostDeviceReply } from '../../schema/cluster/device-pools.ts';
+import type { VmReply } from '../../schema/vm/vm.ts';
 import type { Io } from '../shell/io.ts';
 import { pairs, tableOf, withNotes } from '../shell/tables.ts';
 
@@ -82,4 +83,26 @@ export function poolText(
     return problem ? `${address} of ${host}: ${printable(problem)}.` : [];
   });
   return `${head}\n${withNotes(table, [...new Set(notes)])}`;
+}
+
+/** For `vm show`: what the running guest has for each request. */
+export function passedLines(io: Io, { host, passedDevices = [] }: VmReply): string[] {
+  return passedDevices.map(({ pool, address, isPresent }) => {
+    if (address === null) return io.style('yellow', `${pool}: none was free, so it runs without`);
+    const text = `${pool}: ${address} of ${host}`;
+    return isPresent ? text : io.style('yellow', `${text}, which is pulled out`);
+  });
+}
+
+/** What the VM's other settings cannot do for a guest with these devices. */
+export function idleSettings({ name, spec }: VmReply): string[] {
+  const { pci, usb, affinity, isolationResponse } = spec;
+  return [
+    (pci ?? usb) && affinity?.failback
+      ? `${name} will not fail back, because a guest with a PCI or USB device cannot migrate`
+      : [],
+    pci && isolationResponse === 'pause'
+      ? `${name} is killed, not paused, if it has a PCI device that can reach the outside`
+      : [],
+  ].flat();
 }

@@ -30,7 +30,7 @@ export function projectText(project: ProjectReply): string {
     Policies: project.policies,
     Storages: project.storages,
     Repositories: project.repositories,
-    Pools: project.pools,
+    Pools: project.pools ?? [],
     Members: project.grants.map(({ kind, name, role }) => `${kind} ${name} (${role})`),
   };
   const lines = Object.entries(rows).map(

@@ -153,6 +153,7 @@ function capabilityRows({ capabilities }: HostReply): Pair[] {
     ['Firmware', ['bios', ...(capabilities.firmwares ?? [])].join(', ')],
     ['TPM', capabilities.hasTpm === true ? 'yes' : 'no'],
     ['Huge pages', capabilities.hugepageBytes ? roundSize(capabilities.hugepageBytes) : 'none'],
+    ['Device pools', Object.keys(capabilities.poolDevices ?? {}).join(', ') || null],
     ['Boot images', (capabilities.bootImages ?? ['unknown']).join(', ') || 'none'],
   ];
 }

@@ -13,6 +13,7 @@ import {
 } from '../../model/text/vm-words.ts';
 import { type HostAffinity, separateLabels } from '../../model/vm/vm.ts';
 import type { VmDetailReply, VmReply } from '../../schema/vm/vm.ts';
+import { passedLines } from '../pools/pool-text.ts';
 import type { Io } from '../shell/io.ts';
 import { columns, type Pair, pairs, tableOf, withNotes } from '../shell/tables.ts';
 import { counted, timeText } from '../shell/texts.ts';
@@ -115,6 +116,7 @@ export function vmText(io: Io, vm: VmDetailReply, { memoryUse, details }: VmText
     ['Memory used', memoryUse],
     ['Boot', spec.boot],
     ...deviceRows(vm),
+    ['Passed devices', passedLines(io, vm)],
     ['Snapshots', snapshotNames(spec)],
     ['Pending', pendingLines(vm).map((line) => io.style('yellow', line))],
     ['Priority', spec.priority],

@@ -4,6 +4,7 @@ import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-
 import { cpuModelPattern } from '../../model/cpu/cpu.ts';
 import { cpuFlagPattern } from '../../model/cpu/flags.ts';
 import { limits } from '../../model/limits.ts';
+import { requestPattern } from '../../model/passthrough/requests.ts';
 import { type Topology, tagPattern } from '../../model/vm/machine-settings.ts';
 import { parseCheck } from '../../model/vm/service-checks.ts';
 import type { AnyValue, SettingType } from '../../model/vm/settings/setting.ts';
@@ -28,6 +29,8 @@ const parsers: Partial<Record<SettingKey, Parser>> = {
   topology: topologyArgument,
   tags: tagsArgument,
   checks: each(checkArgument),
+  pci: poolsArgument,
+  usb: poolsArgument,
 };
 
 /** The command's options have each value under the key of the API. They stay out of the command's type: one chain of
@@ -93,6 +96,15 @@ export function tagsArgument(text: string, earlier: readonly string[] = []): str
   if (tags.every((tag) => new RegExp(tagPattern).test(tag))) return [...earlier, ...tags];
   throw new InvalidArgumentError(
     'Expected tags of at most 64 letters, digits and _ . : = + / -, each starting with a letter, digit or _.',
+  );
+}
+
+/** Repeatable, and separated by commas. */
+export function poolsArgument(text: string, earlier: readonly string[] = []): string[] {
+  const pools = text.split(',').map((pool) => pool.trim());
+  if (pools.every((pool) => new RegExp(requestPattern).test(pool))) return [...earlier, ...pools];
+  throw new InvalidArgumentError(
+    'Expected POOL or POOL:optional. A VM names a device pool, not an address: see `holdfast pool list`.',
   );
 }
 

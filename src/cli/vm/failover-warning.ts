@@ -12,10 +12,13 @@ import { type Offer, unmetRequirement, unmetText } from '../../model/vm/capabili
 import { requirementsOf, type VmSpec } from '../../model/vm/vm.ts';
 import type { HostReply } from '../../schema/cluster/cluster.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
+import { idleSettings } from '../pools/pool-text.ts';
 import type { Session } from '../shell/session.ts';
 
-export async function warnIfOneHost(session: Session, { name, spec }: VmReply): Promise<void> {
+export async function warnIfOneHost(session: Session, vm: VmReply): Promise<void> {
   if (session.json) return;
+  const { name, spec } = vm;
+  for (const text of idleSettings(vm)) session.io.err(`warning: ${text}.\n`);
   const all = await session.call('GET /v1/hosts').catch(() => []);
   const hosts = all.filter((host) => host.capabilities);
   if (hosts.length > 0 && hosts.every((host) => lacksImage(host, spec.boot))) {

@@ -22,7 +22,7 @@ import {
 } from '../values/device-arguments.ts';
 import { accumulated } from '../values/option-rules.ts';
 import { memorySize, yesOrNo } from '../values/quantity-arguments.ts';
-import { addSettingOptions, tagsArgument } from '../values/setting-options.ts';
+import { addSettingOptions, poolsArgument, tagsArgument } from '../values/setting-options.ts';
 import {
   addCloudInitOptions,
   type CloudInitOptions,
@@ -117,6 +117,20 @@ function setCommand(vm: Command) {
     .option('--remove-tags <tags>', 'remove tags', tagsArgument);
 }
 
+/** Like the options of the settings, they stay out of the command's type. */
+function addPoolOptions(command: Pick<Command<unknown[]>, 'addOption'>): void {
+  const options = {
+    '--add-pci': 'add a PCI device from this pool, as POOL or POOL:optional',
+    '--remove-pci': 'remove one PCI device of this pool',
+    '--add-usb': 'add a USB device from this pool, also to a running VM',
+    '--remove-usb': 'remove one USB device of this pool, also from a running VM',
+  };
+  for (const [flag, help] of Object.entries(options))
+    command.addOption(
+      new Option(`${flag} <pool>`, `${help} (repeatable)`).argParser(poolsArgument),
+    );
+}
+
 function withHaOptions(command: ReturnType<typeof setCommand>) {
   return command
     .option('--protected <yes|no>', 'whether HA restarts it after a failure', yesOrNo)
@@ -155,6 +169,7 @@ function withHaOptions(command: ReturnType<typeof setCommand>) {
 export function addSet(vm: Command, session: Session): void {
   const command = setCommand(vm);
   addSettingOptions(command, 'change');
+  addPoolOptions(command);
   addCloudInitOptions(command);
   withHaOptions(command)
     .option(
@@ -178,6 +193,7 @@ export function addSet(vm: Command, session: Session): void {
       'holdfast vm set web --set-nic nic0,filter=ip,ip=192.0.2.50',
       'holdfast vm set web --check http:8080/health --when-failing restart',
       'holdfast vm set web --watchdog yes --add-tags prod',
+      'holdfast vm set web --add-usb dongle --remove-pci gpu',
       'holdfast vm set web --priority high --after db --unset anti-affinity',
       'holdfast vm set db1 --anti-affinity db --separate-required yes --affinity h1:2,h2,failback=yes',
       'holdfast vm set web --secure-boot yes --reset-efivars --tpm yes',

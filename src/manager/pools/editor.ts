@@ -18,7 +18,7 @@ import type { SettingWrite } from '../../model/settings/settings.ts';
 import { namesText } from '../../model/text/names-text.ts';
 import { AnyNetwork } from '../../peer/any-network.ts';
 import type { HostContext } from '../context/host.ts';
-import { membersOf, membersOn, vmsNaming } from './members.ts';
+import { assertSettingsKnown, membersOf, membersOn, vmsNaming } from './members.ts';
 import type { PoolEdit, PoolMessages } from './messages.ts';
 
 const editTimeoutMs = 30_000;
@@ -122,16 +122,6 @@ export class PoolEditor {
     const members = membersOn(settings, host).filter((one) => !isDropped(one));
     return settings.set('poolMembers', { members }, host);
   }
-}
-
-export function assertSettingsKnown({
-  self,
-  settings,
-}: Pick<HostContext, 'self' | 'settings'>): void {
-  if (!settings.isDamaged()) return;
-  const text = `${self} does not know the device pools, because its settings file was damaged`;
-  const hint = 'It gets them back from the first other host that it reaches.';
-  throw new HoldfastError('unreachable', text, { hint });
 }
 
 function full(text: string): HoldfastError {

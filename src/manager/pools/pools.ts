@@ -28,19 +28,24 @@ import type {
 import type { HostContext } from '../context/host.ts';
 import { refused } from '../vm/refused.ts';
 import { additionNotes, admittedDevice, asMember } from './admission.ts';
-import { assertSettingsKnown, PoolEditor } from './editor.ts';
+import { PoolEditor } from './editor.ts';
+import { LocalDevices } from './local-devices.ts';
 import {
   allMembers,
-  followMembers,
+  assertSettingsKnown,
   type HostMember,
   membersOf,
   membersOn,
+  type PoolCount,
+  poolCounts,
   vmsNaming,
 } from './members.ts';
 import type { PoolMessages } from './messages.ts';
 
 /** For each of two networks. A client gives up on a question after 5 s. */
-const listTimeoutMs = 2000;
+const stateTimeoutMs = 2000;
+/** For a request that is of no use without the host's answer. */
+const listTimeoutMs = 25_000;
 
 /** Without the hosts that did not answer. */
 type Listings = ReadonlyMap<HostId, readonly HostDevice[]>;
@@ -49,17 +54,23 @@ export class DevicePools {
   readonly #context: HostContext;
   readonly #network: AnyNetwork<PoolMessages>;
   readonly #editor: PoolEditor;
+  readonly #local: LocalDevices;
 
   constructor(context: HostContext) {
     this.#context = context;
     this.#network = new AnyNetwork(context.peers);
     this.#editor = new PoolEditor(context);
-    this.#network.serve('pool.devices', () => this.#devicesOf(context.self));
-    followMembers(context);
+    this.#local = new LocalDevices(context);
+    this.#network.serve('pool.devices', () => this.#local.list());
+  }
+
+  counts(): PoolCount[] {
+    return poolCounts(this.#context);
   }
 
   async hostDevices(name: string, isAll = false): Promise<HostDeviceReply[]> {
     const host = this.#host(name);
+    assertSettingsKnown(this.#context);
     const devices = await this.#devicesOf(host);
     const members = membersOn(this.#context.settings, host);
     const pools = new Map(members.map((one) => [deviceOf(one, devices), one.pool]));
@@ -80,10 +91,10 @@ export class DevicePools {
       });
   }
 
-  async list(): Promise<DevicePoolReply[]> {
+  async list(asksHosts = true): Promise<DevicePoolReply[]> {
     const { settings } = this.#context;
     assertSettingsKnown(this.#context);
-    const listings = await this.#listings(allMembers(settings));
+    const listings = await this.#listings(asksHosts ? allMembers(settings) : []);
     return [...settings.all('devicePool')].map(([name, pool]) => this.#shown(name, pool, listings));
   }
 
@@ -166,21 +177,22 @@ export class DevicePools {
     throw new HoldfastError('unknown-host', `The cluster has no host ${name}`);
   }
 
-  async #devicesOf(host: HostId): Promise<readonly HostDevice[]> {
-    const { self, guests, clock, upgrade, isWitness } = this.#context;
+  async #devicesOf(host: HostId, timeoutMs = listTimeoutMs): Promise<readonly HostDevice[]> {
+    const { self, clock, upgrade, isWitness } = this.#context;
     if (isWitness(host)) return [];
     if (host !== self) {
       upgrade.require('passthrough');
-      return this.#network.ask(host, 'pool.devices', null, listTimeoutMs);
+      return this.#network.ask(host, 'pool.devices', null, timeoutMs);
     }
-    if (guests.passthrough === undefined) return [];
     const late = () => new HoldfastError('timeout', `${self} did not list its devices in time`);
-    return inTime(clock, listTimeoutMs, guests.passthrough.list(), late);
+    return inTime(clock, timeoutMs, this.#local.list(), late);
   }
 
   async #listings(members: readonly HostMember[]): Promise<Listings> {
     const hosts = [...new Set(members.map(({ host }) => host))];
-    const answers = await Promise.all(hosts.map((host) => this.#devicesOf(host).catch(() => null)));
+    const answers = await Promise.all(
+      hosts.map((host) => this.#devicesOf(host, stateTimeoutMs).catch(() => null)),
+    );
     return new Map(hosts.flatMap((host, at) => (answers[at] ? [[host, answers[at]]] : [])));
   }
 
@@ -255,7 +267,7 @@ function keptNote({ host, address, state, usedBy }: DevicePoolReply['devices'][n
     return [
       `${host} does not answer. A guest there may get ${address} until ${host} learns of this.`,
     ];
-  if (usedBy === undefined) return [];
+  if (state !== 'used' || usedBy === undefined) return [];
   return [
     `The guest of VM ${usedBy.name} keeps ${address} of ${host} until it stops. After that no guest gets the device.`,
   ];

@@ -28,6 +28,7 @@ import { assertFirmware } from '../firmware/request.ts';
 import { addressValuesOf } from '../identity/addresses.ts';
 import { identityOf, type Owners, ownersAmong } from '../identity/identity.ts';
 import type { Claim } from '../identity/messages.ts';
+import { assertPoolsExist, withChangedRequests } from '../pools/vm-requests.ts';
 import type { VmChange } from '../requests.ts';
 import { withChangedCloudInit } from './cloud-init.ts';
 import { specCheck, type VmCondition } from './condition.ts';
@@ -246,7 +247,14 @@ function editor(context: VmContext, vm: VmId, change: VmChange): (current: VmSpe
   const { nics, addNics, machineType, cpuModel, cpuFlags, skipRuleCheck: _skip, ...rest } = change;
   const { disks, addTags = [], removeTags = [], newGeneration, cloudInit, ...withFirmware } = rest;
   const { firmware: _f, secureBoot: _s, tpm: _t, resetEfivars: _r, ...withSecurity } = withFirmware;
-  const { nicSecurity, ...values } = withSecurity;
+  const {
+    nicSecurity,
+    addPci: _a,
+    removePci: _b,
+    addUsb: _c,
+    removeUsb: _d,
+    ...values
+  } = withSecurity;
   const plain = { ...(values.topology ? { cpus: cpusOf(values.topology) } : {}), ...values };
   const hosts = ha.hosts();
   const hypervisors = hypervisorsOf(hosts, context);
@@ -255,7 +263,7 @@ function editor(context: VmContext, vm: VmId, change: VmChange): (current: VmSpe
   return (current) => {
     // The flag goes with the groups that it applies to.
     const implied = plain.separate === null ? { separateRequired: null } : {};
-    let spec = merged(current, { ...implied, ...plain });
+    let spec = withChangedRequests(merged(current, { ...implied, ...plain }), change);
     const tags = [...(spec.tags ?? []), ...addTags].filter((tag) => !removeTags.includes(tag));
     spec = withStoredSettings({ ...withChangedDisks(spec, disks), tags });
     within('number of tags', spec.tags?.length ?? 0, 0, maxTags);
@@ -272,6 +280,7 @@ function editor(context: VmContext, vm: VmId, change: VmChange): (current: VmSpe
     if (touchesNics || nicSecurity) spec = withChangedCards(context, vm, spec, change, owners);
     if (cloudInit !== undefined) spec = withChangedCloudInit(spec, cloudInit);
     assertMachineLevel(spec, upgrade);
+    assertPoolsExist(context, spec, current);
     assertPlacementRules(spec, upgrade);
     const touchesHardware = touchesNics || (machineType ?? cpuModel ?? cpuFlags) !== undefined;
     if (touchesHardware) spec = withChangedHardware(spec, change, hosts);

@@ -17,6 +17,7 @@ import { withGroupCopies } from '../firewall/copies.ts';
 import { addressValuesOf } from '../identity/addresses.ts';
 import { externalDisksOf, identityOf, ownersAmong } from '../identity/identity.ts';
 import { knownFacts, sizedVm } from '../images/lookup.ts';
+import { assertPoolsExist } from '../pools/vm-requests.ts';
 import type { VmRequest } from '../requests.ts';
 import { announcing } from '../standby/records.ts';
 import { marking } from '../temporary/mark.ts';
@@ -154,6 +155,7 @@ async function define(
   if (base.disks.some(isFirmwareState)) upgrade.require('firmware');
   assertPlacementRules(base, upgrade);
   assertMachineLevel(base, upgrade);
+  if (!isCopy) assertPoolsExist(context, base);
   if (base.uuid !== undefined) {
     await storage.caughtUp();
     context.identities.check({ vm: origin.id ?? null, name: base.name, values: identityOf(base) });

@@ -17,6 +17,7 @@ import { routedRemove, routedShow, routedStop } from '../forward/special-cases.t
 import { beginWithImages, complete } from '../images/new-vm.ts';
 import type { ImageTask } from '../images/sources.ts';
 import { sortedByName } from '../name-order.ts';
+import { assertRequestLevel } from '../pools/vm-requests.ts';
 import type { VmDetail } from '../replies.ts';
 import type { VmRequest } from '../requests.ts';
 import { createSuspension } from '../saved-memory/suspension.ts';
@@ -67,6 +68,7 @@ export function createVmRequests(context: ManagerContext) {
     resetVm: routed('resetVm', (vm) => after(vm, (view) => control(view, 'reset'))),
     changeVm: async (...[vm, change, ...condition]: Parameters<typeof changeVm>) => {
       assertSecurityLevel(change, context.upgrade);
+      assertRequestLevel(change, context.upgrade);
       return changeVm(vm, change, ...condition);
     },
     setCdromEjected: routed('setCdromEjected', live.setCdromEjected),

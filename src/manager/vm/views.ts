@@ -123,6 +123,7 @@ export function createVmViews(context: HostContext, diskServices: DiskServices):
       ...(wait?.runsOn && { runsOn: wait.runsOn }),
       detached: at === null ? [] : view.detached,
       addresses: at?.guest.addresses ?? [],
+      ...(at?.guest.passedDevices && { passedDevices: at.guest.passedDevices }),
       pending: at === null && suspended === null ? [] : pendingOf(view),
       backups: agesOf(view.vm),
       ...(suspended === null ? {} : { suspended }),

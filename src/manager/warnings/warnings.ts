@@ -11,6 +11,7 @@ import { scheduleInfos } from '../backup/schedules/records.ts';
 import type { VmContext } from '../context/vm.ts';
 import { duplicateWarnings } from '../identity/duplicates.ts';
 import { hostsInService } from '../maintenance/stop-check.ts';
+import { poolWarnings } from '../pools/warnings.ts';
 import type { ClusterStatus } from '../replies.ts';
 import { followedTags } from '../standby/follow/gaps.ts';
 import { supersededWarnings } from '../standby/promotion/ownership.ts';
@@ -63,6 +64,7 @@ export function clusterWarnings(
     ...unreadableWarnings(damaged),
     ...processorWarnings(hosts, vms),
     ...storageWarnings(hosts),
+    ...poolWarnings(context, vms),
     ...vmWarnings(
       vms,
       waiting,

@@ -13,6 +13,9 @@ export type StoredMember = PoolMember & { readonly name: string };
 export const memberStates = ['free', 'used', 'missing', 'replaced', 'blocked', 'unknown'] as const;
 export type MemberState = (typeof memberStates)[number];
 
+/** A member that its host cannot pass. */
+export type MemberFault = StoredMember & { readonly state: MemberState; readonly detail: string };
+
 export const busNames = { pci: 'PCI', usb: 'USB' } as const;
 
 export function idsText({ vendor, product }: Pick<DeviceIdentity, 'vendor' | 'product'>): string {

@@ -9,7 +9,7 @@ import type { HostId } from '../ids.ts';
 import type { EmailNotification } from '../monitoring/email.ts';
 import type { SystemRecord } from '../monitoring/host-system.ts';
 import type { StoredGroup } from '../network/firewall-group.ts';
-import type { StoredMember, StoredPool } from '../passthrough/pool.ts';
+import type { MemberFault, StoredMember, StoredPool } from '../passthrough/pool.ts';
 import type { StandbyGaps, StandbyTag } from '../standby/standby.ts';
 import type { StorageDefinition } from '../storage/storage.ts';
 import type { ClusterRole, StoredToken } from './access.ts';
@@ -119,6 +119,8 @@ export interface SettingValues {
   readonly devicePool: StoredPool;
   /** By host: its devices in all pools. The entry stays when its last device goes. */
   readonly poolMembers: { readonly members: readonly StoredMember[] };
+  /** By host, which writes it. Only shown. */
+  readonly poolFaults: { readonly faults: readonly MemberFault[] };
 }
 
 export type SettingKind = keyof SettingValues;
@@ -145,6 +147,7 @@ export const settingRules: Readonly<Partial<Record<SettingKind, SettingRule>>> =
   hostUrl: { isByHost: true },
   hostSystem: { isByHost: true },
   poolMembers: { isByHost: true },
+  poolFaults: { isByHost: true },
   user: { isRemovalFinal: true },
   userPassword: { isRemovalFinal: true },
   projectGrant: { isRemovalFinal: true },

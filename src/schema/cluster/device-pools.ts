@@ -60,11 +60,27 @@ export const HostDeviceSchema = closed({
 });
 export type HostDeviceReply = Infer<typeof HostDeviceSchema>;
 
+export const PassedDeviceSchema = closed({
+  bus: field(Bus, 'The bus of the request.'),
+  pool: text('The pool that it names.'),
+  isOptional: boolean('Whether the VM starts without the device.'),
+  address: textOrNull("The device's address on the VM's host. Null: the guest runs without one."),
+  isPresent: boolean('False without a device, and while a USB device is pulled out.'),
+});
+
 export const HostDeviceQuerySchema = closed({
   all: optional(
     QueryFlag,
     'Also list bridges, hubs and other parts of the machine itself.',
     'false',
+  ),
+});
+
+export const DevicePoolQuerySchema = closed({
+  states: optional(
+    QueryFlag,
+    'Ask the hosts for the states of the devices. Otherwise each is `unknown`, and the reply comes at once.',
+    'true',
   ),
 });
 

@@ -49,6 +49,10 @@ export const VmChangeSchema = closed({
   cloudInit: optional(CloudInitChange, 'Changes that the guest applies at its next start.'),
   addTags: optional(settingSchemas.tags, 'Tags to add.'),
   removeTags: optional(settingSchemas.tags, 'Tags to remove.'),
+  addPci: optional(settingSchemas.pci, 'PCI devices to add.'),
+  removePci: optional(settingSchemas.pci, 'PCI devices to remove: one for each item.'),
+  addUsb: optional(settingSchemas.usb, 'USB devices to add.'),
+  removeUsb: optional(settingSchemas.usb, 'USB devices to remove: one for each item.'),
   newGeneration: optional(
     Flag,
     'Gives the guest a new VM generation id, or its first one, at the next start.',

@@ -5,6 +5,7 @@ import { Type } from 'typebox';
 import { survivalCauses } from '../../model/ha/survival.ts';
 import { redundancyStates } from '../../model/redundancy.ts';
 import { BackupAgesSchema } from '../backup/ages.ts';
+import { PassedDeviceSchema } from '../cluster/device-pools.ts';
 import {
   boolean,
   closed,
@@ -205,6 +206,10 @@ export const VmInfoSchema = closed({
   ),
   detached: texts('Optional disks that the running guest lacks.'),
   addresses: texts('IP addresses that the QEMU guest agent reports.'),
+  passedDevices: optional(
+    Type.Array(PassedDeviceSchema),
+    'What the running guest has got of its host, for each request in `pci` and `usb`.',
+  ),
   warning: optional(
     Type.String(),
     'In the reply to a start or a change: how it has broken the reserve of admission control, and what the running guest has not got.',

@@ -28,6 +28,8 @@ const samples: Partial<Record<SettingKey, Sample>> = {
   maxCpus: { option: '4', value: 4 },
   maxMemoryBytes: { option: '1GiB', file: '1GiB', value: 2 ** 30 },
   tags: { option: 'b,a', value: ['a', 'b'] },
+  pci: { option: 'cards,cards:optional', value: ['cards', 'cards:optional'] },
+  usb: { option: 'cards', value: ['cards'] },
   description: { option: 'notes', value: 'notes' },
   checks: { option: 'tcp:22', value: ['tcp:22'] },
   checkIntervalMs: { option: '5s', file: '5s', value: 5000 },
@@ -48,6 +50,7 @@ it.each(keys)('%s follows from its declaration', async (key) => {
   const cluster = new Cluster({ hosts: 3 });
   offer(cluster, 'host-1', { hugepageBytes: 2 ** 30 });
   const host = await served(cluster);
+  if (key === 'pci' || key === 'usb') await host.manager.pools.create({ name: 'cards', bus: key });
   const setting = settingOf(key);
   const { option, value, file = value } = sampleOf(key);
   const flag = setting.option.replace(/ .*/, '');

@@ -3,6 +3,7 @@
 import {
   DevicePoolChangeSchema,
   DevicePoolParamsSchema,
+  DevicePoolQuerySchema,
   DevicePoolRequestSchema,
   DevicePoolSavedSchema,
   DevicePoolSchema,
@@ -24,6 +25,7 @@ export const devicePoolRoutes = {
     role: 'viewer',
     summary: 'List the PCI and USB devices of a host.',
     details: 'The host must be reachable.',
+    isSlow: true,
     query: HostDeviceQuerySchema,
     reply: [HostDeviceSchema],
   },
@@ -31,6 +33,7 @@ export const devicePoolRoutes = {
     role: 'viewer',
     members: 'filtered',
     summary: 'List the device pools.',
+    query: DevicePoolQuerySchema,
     reply: [DevicePoolSchema],
   },
   'GET /v1/device-pools/:pool': {

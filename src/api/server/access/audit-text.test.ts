@@ -19,6 +19,11 @@ it.each<[RouteKey, Partial<AuditedRequest>, string]>([
   ['DELETE /v1/vms/:vm', { result: 'forbidden' }, 'was not allowed to remove VM db'],
   ['POST /v1/vms/:vm/backups', { isAccepted: true }, 'began to back up VM db'],
   ['POST /v1/policies', { fields: { name: 'gold' } }, 'created storage policy gold'],
+  [
+    'POST /v1/device-pools/:pool/devices',
+    { fields: { host: 'h1', address: '1-1' } },
+    'added a PCI or USB device to pool pool1 (host: h1, address: 1-1)',
+  ],
   ['POST /v1/tasks/:id/cancel', {}, 'cancelled task id1'],
   ['PUT /v1/hosts/:host/maintenance', { fields: { on: false } }, 'took host h2 out of maintenance'],
   [

@@ -8,7 +8,7 @@ export function devicePoolHandlers({ pools }: Manager): Handlers<typeof devicePo
   return {
     'GET /v1/hosts/:host/passthrough-devices': ({ params, query }) =>
       pools.hostDevices(params.host, query.all === 'true'),
-    'GET /v1/device-pools': () => pools.list(),
+    'GET /v1/device-pools': ({ query }) => pools.list(query.states !== 'false'),
     'GET /v1/device-pools/:pool': ({ params }) => pools.show(params.pool),
     'POST /v1/device-pools': ({ body }) => pools.create(body),
     'PATCH /v1/device-pools/:pool': ({ params, body }) =>

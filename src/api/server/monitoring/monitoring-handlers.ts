@@ -33,6 +33,7 @@ export function monitoringHandlers(manager: Manager, app: App): Handlers<typeof 
           jobs: manager.backupJobs.known(),
           backupAges: manager.backupAges(),
           standbys: manager.standbys.own(),
+          pools: manager.pools.counts(),
         },
         scopes.get(reply.request),
       );

@@ -5,6 +5,7 @@ import type { HostInfo, Snapshot } from '../../../manager/api.ts';
 import type { ScheduleInfo, VmAges } from '../../../manager/backup/schedules/api.ts';
 import type { Counts, GuestMeasurement } from '../../../manager/monitoring/api.ts';
 import type { DeliveryStatus } from '../../../manager/monitoring/delivery-queue.ts';
+import type { PoolCount } from '../../../manager/pools/members.ts';
 import { eventTypes } from '../../../model/events.ts';
 import type { DiskIo } from '../../../model/monitoring/disk-io.ts';
 import { tally } from '../../../model/primitives/totals.ts';
@@ -25,6 +26,7 @@ export interface State extends Snapshot {
   readonly schedules: readonly ScheduleInfo[];
   readonly backupAges: readonly VmAges[];
   readonly standbys: readonly StandbyReply[];
+  readonly pools: readonly PoolCount[];
   /** Only those on Ceph. */
   readonly storages: readonly StorageReply[];
 }
@@ -87,6 +89,9 @@ const perDisk = per<DiskIo>(['vm', 'vm_id', 'disk'], ({ guests }) =>
 );
 const perStorage = per<StorageReply>(['storage'], ({ storages }) =>
   storages.map((it) => [[it.name], it]),
+);
+const perPool = per<PoolCount>(['pool', 'host'], ({ pools }) =>
+  pools.map((it) => [[it.pool, it.host], it]),
 );
 const perSchedule = per<ScheduleInfo>(['vm', 'vm_id', 'schedule'], ({ schedules }) =>
   schedules.map((it) => [[it.vmName, it.vm, it.name], it]),
@@ -465,9 +470,24 @@ const processMetrics: readonly StateMetric[] = [
   ),
 ];
 
+const poolMetrics: readonly StateMetric[] = [
+  perPool('pool_devices', 'PCI or USB devices of the host in the pool.', (it) => it.total),
+  perPool(
+    'pool_devices_used',
+    'Devices of the pool that guests on the host have.',
+    (it) => it.used,
+  ),
+  perPool(
+    'pool_devices_unusable',
+    'Devices that are missing, replaced or blocked.',
+    (it) => it.faulty,
+  ),
+];
+
 export const stateMetrics: readonly StateMetric[] = [
   ...clusterMetrics,
   ...hostMetrics,
+  ...poolMetrics,
   ...vmMetrics,
   ...guestMetrics,
   ...storageMetrics,

@@ -127,6 +127,11 @@ function plainHosts(hosts: readonly HostReply[], scope: Scope, vms = ownVms(scop
     ...all,
     bridges: own(all.bridges),
     vlanBridges: own(all.vlanBridges),
+    ...(all.poolDevices && {
+      poolDevices: Object.fromEntries(
+        Object.entries(all.poolDevices).filter(([name]) => scope.allows('pools', name)),
+      ),
+    }),
     ...(all.networkFaults && {
       networkFaults: all.networkFaults.filter(isOwnFault),
     }),

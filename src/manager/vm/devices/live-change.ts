@@ -64,7 +64,8 @@ async function syncDevices(
   const canHotplug = view.activeSpec.hardware?.spareNicPorts !== undefined;
   const hasLimits = Object.values(disks).some(({ limits }) => limits !== undefined);
   const hasCards = canHotplug && (nics ?? addNics) !== undefined;
-  const isLive = hasRules || change.nicSecurity || change.usb || hasLimits || hasCards;
+  const hasUsb = (change.usb ?? change.addUsb ?? change.removeUsb) !== undefined;
+  const isLive = hasRules || change.nicSecurity || hasUsb || hasLimits || hasCards;
   if (!isLive && !mayGrow(view, change)) return [];
   return control(view, 'syncDevices').catch((error: unknown) => {
     if (isError(error, 'not-running')) return [];

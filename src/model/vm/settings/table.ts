@@ -235,6 +235,7 @@ export const vmSettings = {
     changeMeaning: 'Replaces all PCI devices.',
     option: '--pci <pool>',
     help: 'give it a PCI device from this pool, as POOL or POOL:optional (repeatable)',
+    changeHelp: 'replace all its PCI devices, as POOL or POOL:optional (repeatable)',
     shownAs: 'PCI devices',
   },
   usb: {
@@ -245,6 +246,7 @@ export const vmSettings = {
     changeMeaning: 'Replaces all USB devices. A running guest gets them at once.',
     option: '--usb <pool>',
     help: 'give it a USB device from this pool, as POOL or POOL:optional (repeatable)',
+    changeHelp: 'replace all its USB devices, as POOL or POOL:optional (repeatable)',
     shownAs: 'USB devices',
   },
   freeze: {

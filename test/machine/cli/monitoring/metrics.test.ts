@@ -44,6 +44,9 @@ async function scrape(): Promise<string> {
   for (const { virtual } of cluster.machines)
     virtual.capabilities = { ...virtual.capabilities, bridges: ['br0'] };
   cluster.machine('host-3').virtual.uplinks.cut(cluster.world.time, 'br0');
+  await manager.pools.create({ name: 'gpu', bus: 'pci' });
+  const { address } = cluster.machine('host-1').virtual.passthrough.add('gpu');
+  await manager.pools.add('gpu', { host: 'host-1', address });
   await cluster.addCeph();
   await runVm('web', 'host-2', {
     affinity: { hosts: [hostId('host-1')], required: false },
