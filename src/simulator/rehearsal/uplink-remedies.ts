@@ -3,6 +3,7 @@
 import { byHand, run } from '../../manager/why/finding.ts';
 import { faultsOn } from '../../model/ha/guest-networks.ts';
 import type { Weakness } from '../../model/ha/rehearsal.ts';
+import { asksForDevices } from '../../model/passthrough/counts.ts';
 import type { ModelVm } from '../../schema/cluster/model.ts';
 import type { ClusterCopy } from './cluster-copy.ts';
 
@@ -15,8 +16,13 @@ export function cutOffVms(copy: ClusterCopy): [ModelVm, Weakness][] {
   });
 }
 
-function weaknessOf({ name, staysWhenNetworkFails }: ModelVm): Weakness {
+function weaknessOf(vm: ModelVm): Weakness {
+  const { name, staysWhenNetworkFails } = vm;
   const cause = 'network-faulty';
+  if (asksForDevices(vm)) {
+    const text = 'its network would be cut off, and its PCI or USB devices keep it from migrating';
+    return { cause, text, cures: [byHand('Give its bridge a bond')] };
+  }
   if (staysWhenNetworkFails !== true) {
     const cure = byHand('Give its bridge a bond, or make room for it on another host');
     return {

@@ -2,9 +2,12 @@
 
 import { afterEach, expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
+import { inOwnTurn, settlePromises } from '../../../../src/platform/promises.ts';
 import { readScenario } from '../../../../src/scenario/read.ts';
 import { writeScenario } from '../../../../src/scenario/write.ts';
 import { scenarioOf } from '../../../../src/simulator/rehearsal/model-scenario.ts';
+import { rehearse } from '../../../../src/simulator/rehearsal/rehearse.ts';
+import { play } from '../../../../src/simulator/run/script.ts';
 import { type Cluster, GiB } from '../../../support/cluster.ts';
 import { disks, MiB, threeHosts } from '../vm/support.ts';
 
@@ -183,5 +186,61 @@ it('exports a model whose scenario has the pools', async () => {
       hosts: [{ poolDevices: { nic: 2 } }, { poolDevices: { nic: 1 } }, {}],
     },
     vms: [{ pci: ['nic', 'nic:optional'] }],
+  });
+});
+
+it('keeps the device of a VM that reboots or crashes from a less important one', async () => {
+  await withPool([1, 1]);
+  await run('waits', 'host-1', { pci: ['gpu'], priority: 'low' });
+  await run('holder', 'host-2');
+  await fail('host-1');
+  await cluster.wait(manager().rebootVm('holder', {}));
+  await cluster.run(3000);
+  cluster.machine('host-2').virtual.guest('holder').exit(false, 'it crashed');
+  await cluster.run(5000);
+  expect([cluster.running('holder'), cluster.running('waits')]).toEqual([['host-2'], []]);
+});
+
+it('counts the devices that a running VM has got since its start, or gets at its next', async () => {
+  await withPool([1, 0, 1], 'usb');
+  await run('web', 'host-1', {});
+  await cluster.wait(manager().changeVm('web', { usb: ['usb'] }));
+  await cluster.run(1000);
+  await create('other', { usb: ['usb'] });
+  await expect(start('other', 'host-1')).rejects.toThrow('host-1 has no free device of pool usb');
+  await fail('host-1');
+  expect(cluster.running('web')).toEqual(['host-3']);
+  await expect(start('other')).rejects.toThrow('no available host has a free device of pool usb');
+  await cluster.wait(manager().changeVm('web', { usb: [] }));
+  await cluster.run(1000);
+  await start('other');
+});
+
+it('predicts that a guest which is killed at its deadline frees its device', async () => {
+  await withPool([1, 1], 'nic');
+  const onHost1 = { policy: 'single', hosts: ['host-1'] };
+  await run('stranded', 'host-2', { pci: ['nic'], ...onHost1 });
+  await run('router', 'host-1', { pci: ['nic'] });
+  expect(await losses('host-1')).toMatchObject([{ name: 'stranded', cause: 'storage' }]);
+  await fail('host-1');
+  expect(cluster.running('router')).toEqual(['host-2']);
+});
+
+it('rehearses a failure that leaves too few devices, and finds the cure', async () => {
+  await withPool([1, 1]);
+  await run('web', 'host-1');
+  await run('batch', 'host-2', { pci: ['gpu'], priority: 'low' });
+  const web = await cluster.wait(manager().why.vm('web'));
+  expect(JSON.stringify(web)).toContain('no other host in service has the PCI or USB devices free');
+  const model = await cluster.wait(manager().capacity.model());
+  const { result } = await inOwnTurn(() =>
+    play(rehearse({ model, id: 'host:host-1' }, { settle: settlePromises() })),
+  );
+  expect(result).toMatchObject({
+    problems: [],
+    vms: [
+      { name: 'batch', outcome: 'unaffected' },
+      { outcome: 'down', weakness: { cures: [{ command: 'holdfast vm stop batch' }] } },
+    ],
   });
 });
