@@ -58,7 +58,17 @@ export function operationsPage(): string {
     ),
     'A merge, backup or clone that was ended in this way begins again by itself. An automatic migration waits where that of a user is refused.',
     'The migration of a guest that is [cut off from its network](../operating/networking.md#a-vm-that-is-busy) also ends a backup or clone, and goes before all that wait.',
-    'Where a device change is refused, `vm set` still records more vCPUs, more memory, cards and limits, and the guest gets them afterwards. cloud-init settings can change during every operation.',
+    'Where a device change is refused, `vm set` still records more vCPUs, more memory, cards, USB devices and limits, and the guest gets them afterwards. cloud-init settings can change during every operation.',
+    '## With a PCI or USB device',
+    'For a running VM with a [device of its host](../operating/passthrough.md#with-other-features), also an optional one:',
+    table(
+      ['operation', 'outcome'],
+      requested
+        .map((kind) => operationRules[kind])
+        .filter(({ power }) => power !== 'off')
+        .map(({ title, copiesMemory }) => [title, verbs[copiesMemory ? 'refuse' : 'overlap']]),
+    ),
+    'The restart by which such a VM leaves a host in maintenance waits for every operation but a merge. At the shutdown of its host it ends the operation, as a stop does.',
     '## Cancelling',
     '`holdfast task cancel` ends an operation that waits, or that has not reached its final step.',
     table(

@@ -23,6 +23,7 @@ import {
 import { readLibvirt } from './libvirt/domain.ts';
 import { type Attachment, Mapper, type Mapping } from './mappings.ts';
 import { readOvf } from './ovf/envelope.ts';
+import { convertDevices } from './passed-devices.ts';
 import { readProxmox } from './proxmox/vm.ts';
 import { guestUuid } from './smbios-uuid.ts';
 import { isVmx } from './vmware/dictionary.ts';
@@ -40,6 +41,7 @@ export interface ConversionOptions extends DriveOptions {
   readonly exists?: (path: string) => boolean;
   readonly networks?: Mapping | undefined;
   readonly disks?: Mapping | undefined;
+  readonly devices?: Mapping | undefined;
   readonly destination?: Destination | undefined;
 }
 
@@ -90,24 +92,10 @@ export function convertDefinition(text: string, options: ConversionOptions = {})
     new Mapper(options.disks, options.exists),
   ];
   const drives = new Drives(foreign, diskMapper, options, omissions);
-  const cards = foreign.nics.flatMap((nic) => {
-    const attachment = networkMapper.attachment(nic);
-    if (attachment === null)
-      omissions.add(`network card ${nic.label}`, 'not chosen for the import');
-    return attachment === null ? [] : [{ nic, attachment }];
-  });
-  if (cards.length > maxNics) {
-    throw invalid(
-      `The VM has ${cards.length} network cards; the most is ${maxNics}`,
-      'Map some of them to none.',
-    );
-  }
-  if (cards.length > 0) {
-    omissions.add(
-      'PCI addresses',
-      'a guest that names its network interfaces by address sees other names',
-    );
-  }
+  const { pools } = options.destination ?? {};
+  const passed = convertDevices(foreign.devices ?? [], options.devices, pools, omissions);
+  const nics = foreign.nics.filter(({ label }) => !passed.replacedNics.includes(label));
+  const cards = cardsOf(nics, networkMapper, omissions);
   const networks = cards.map(({ nic: { label, network }, attachment }, index) => ({
     nic: `nic${index}` as const,
     label,
@@ -125,14 +113,37 @@ export function convertDefinition(text: string, options: ConversionOptions = {})
     ...(foreign.template === true && { template: true }),
     ...machineOf(foreign, omissions),
     ...cpuOf(foreign, options.destination, omissions),
+    ...passed.settings,
     ...firmwareSettingsOf({ firmware: uefi ? 'uefi' : 'bios', secureBoot, tpm }),
     boot: 'disk',
     ...bootOrderOf(foreign.bootOrder, names),
     disks: drives.disks,
     nics: cards.map(({ nic, attachment }) => nicOf(nic, attachment, options.nicModel, omissions)),
   };
-  const unusedMappings = [...networkMapper.unused, ...diskMapper.unused];
+  const unusedMappings = [...networkMapper.unused, ...diskMapper.unused, ...passed.unusedMappings];
   return { format, vm, files: drives.files, networks, omissions: omissions.list, unusedMappings };
+}
+
+function cardsOf(nics: readonly ForeignNic[], mapper: Mapper, omissions: Omissions) {
+  const cards = nics.flatMap((nic) => {
+    const attachment = mapper.attachment(nic);
+    if (attachment === null)
+      omissions.add(`network card ${nic.label}`, 'not chosen for the import');
+    return attachment === null ? [] : [{ nic, attachment }];
+  });
+  if (cards.length > maxNics) {
+    throw invalid(
+      `The VM has ${cards.length} network cards; the most is ${maxNics}`,
+      'Map some of them to none.',
+    );
+  }
+  if (cards.length > 0) {
+    omissions.add(
+      'PCI addresses',
+      'a guest that names its network interfaces by address sees other names',
+    );
+  }
+  return cards;
 }
 
 function readDefinition(

@@ -10,11 +10,14 @@ import {
 import { canonicalFlags, cpuFlagPattern } from '../model/cpu/flags.ts';
 import { hasFeature } from '../model/older-releases.ts';
 import type { ForeignVm, Omissions } from './foreign-vm.ts';
+import type { KnownPool } from './passed-devices.ts';
 
 export interface Destination {
   /** The cluster's feature level. */
   readonly level: number;
   readonly hosts: readonly { readonly capabilities: CpuOffer | null }[];
+  /** The device pools that the user may name. */
+  readonly pools?: readonly KnownPool[];
 }
 
 /** Defaults, modes and private models of the other products. The default here is at least as good. */

@@ -2,6 +2,7 @@
 
 import { HoldfastError } from '../model/errors.ts';
 import type { CardSecurity } from '../model/network/card-security.ts';
+import type { DeviceBus } from '../model/passthrough/host-device.ts';
 import { printable } from '../model/text/printable.ts';
 import type { DiskLimits } from '../model/vm/disk-settings.ts';
 import type { GuestSystem, Topology } from '../model/vm/machine-settings.ts';
@@ -66,6 +67,35 @@ export interface ForeignNic {
   readonly security?: Pick<CardSecurity, 'filter' | 'addresses'> | undefined;
 }
 
+/** A PCI or USB device of the old host. */
+export interface ForeignDevice {
+  /** By which a mapping names it, such as `hostpci0`. */
+  readonly label: string;
+  /** How the list of omissions shows it. */
+  readonly item: string;
+  readonly bus: DeviceBus;
+  /** Of a Proxmox resource mapping, or VMware's hardware label. */
+  readonly name?: string | undefined;
+  /** Each as `vendor:product`. Any of them would do. */
+  readonly ids?: readonly string[];
+  /** `0000:01:00.0`, `0000:01:00` for a whole card, or a USB port. */
+  readonly address?: string | undefined;
+  readonly isOptional?: boolean;
+  /** It is a share of a device, such as a vGPU. */
+  readonly isMediated?: boolean;
+  /** The network card with this label stands in for it, unless it gets a pool. */
+  readonly isNic?: boolean;
+}
+
+/** `vendor:product` from two hexadecimal numbers, with or without `0x`; nothing if either is none. */
+export function deviceIds(vendor: string | undefined, product: string | undefined): string[] {
+  const parts = [vendor, product].map(
+    (text) => /^(?:0x)?([0-9a-f]{1,4})$/i.exec(text?.trim() ?? '')?.[1],
+  );
+  if (parts.includes(undefined)) return [];
+  return [parts.map((digits) => digits?.toLowerCase().padStart(4, '0')).join(':')];
+}
+
 /** A kind of device, or one device. */
 export type BootEntry = 'disk' | 'cdrom' | 'net' | { readonly label: string };
 
@@ -101,6 +131,7 @@ export interface ForeignVm {
   /** The drives that have a medium. */
   readonly cdroms: readonly Content[];
   readonly nics: readonly ForeignNic[];
+  readonly devices?: readonly ForeignDevice[];
   readonly bootOrder: readonly BootEntry[];
 }
 

@@ -46,4 +46,5 @@ export interface RecoveredVm {
   readonly vm: VmInfo;
   /** By their names in the original. */
   readonly disks: readonly SalvagedDisk[];
+  readonly notes?: readonly string[];
 }

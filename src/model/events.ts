@@ -72,6 +72,8 @@ export const eventTypes = {
   'vm.suspendFailed': 'A suspend failed or was cancelled.',
   'vm.checkpointDiscarded': 'The saved memory of a suspended VM was discarded.',
   'vm.shutDown': 'A guest was shut down with its host or the cluster; the VM stays protected.',
+  'vm.leavesByRestart':
+    'A VM with a PCI or USB device is shut down for the maintenance or shutdown of its host, and HA starts it again.',
   'vm.cannotLeave': 'A VM cannot migrate off a host that is in maintenance or is shutting down.',
   'vm.cannotReturn': 'A VM could not return to its host after maintenance, and stays where it is.',
   'vm.exited':

@@ -130,8 +130,10 @@ export class PowerOff {
   async #shutDownWithHost(entry: LocalVm, graceMs: number): Promise<void> {
     const canShutDown = entry.life.is('running') && entry.disks !== null;
     entry.life.become('stopping', 'its host is shutting down');
-    const ended = canShutDown ? this.#powerDown(entry, graceMs) : 'timedOut';
-    const [, how] = await Promise.all([this.#markReboot(entry, true), ended]);
+    // The mark comes first, or the next daemon could take the guest's exit for a power-off.
+    const marked = this.#markReboot(entry, true);
+    const ended = canShutDown ? this.#powerDown(entry, graceMs, marked) : 'timedOut';
+    const [, how] = await Promise.all([marked, ended]);
     if (!this.#reboots.has(entry)) return this.#finish(entry, how === 'timedOut');
     const text = how === 'exited' ? 'was shut down' : 'did not shut down in time and was killed';
     this.#context.emit('vm.shutDown', `VM ${entry.name} ${text}`, entry);
@@ -190,6 +192,7 @@ export class PowerOff {
   #powerDown(
     entry: LocalVm,
     graceMs = this.#context.timings.powerOffGraceMs,
+    after?: Promise<void>,
   ): Promise<'exited' | 'timedOut'> {
     const { clock, log } = this.#context;
     const guest = entry.guest;
@@ -203,7 +206,7 @@ export class PowerOff {
         grace.cancel();
         resolve('exited');
       };
-      guest.powerDown().catch((error: unknown) => {
+      (after?.then(() => guest.powerDown()) ?? guest.powerDown()).catch((error: unknown) => {
         log.warn(`cannot ask ${entry.name} to shut down: ${String(error)}`);
         grace.cancel();
         resolve('timedOut');

@@ -42,6 +42,7 @@ export async function prepareRestart(
     [...vms.all()].filter(hasGuest).map(async (entry) => ({
       vm: entry.vm,
       name: entry.name,
+      ...(entry.guest?.endsAtDeadline === true && { endsAtDeadline: true }),
       problem: await Promise.resolve(passed.get(entry.vm) ?? whyNot(entry)).then(
         (own) => storeProblem ?? own,
       ),

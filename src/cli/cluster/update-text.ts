@@ -1,6 +1,7 @@
 // The plan and the progress of a cluster update, as text.
 
-import { oldCodeTexts, stepTexts } from '../../model/ha/update.ts';
+import { restartText } from '../../model/ha/evacuation.ts';
+import { oldCodeTexts, secondRestartTexts, stepTexts } from '../../model/ha/update.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
 import type { HostSoftwareReply, UpdatePlan, UpdateReply } from '../../schema/cluster/update.ts';
 import type { Io } from '../shell/io.ts';
@@ -13,15 +14,18 @@ export function planText(io: Io, { hosts }: UpdatePlan): string {
     hosts.map(({ name, vms, migrationMs, script }) => [
       name,
       vms,
-      vms === 0 ? '-' : roughDuration(migrationMs),
+      migrationMs === 0 ? '-' : roughDuration(migrationMs),
       script ?? 'apt-get upgrade',
     ]),
   );
-  const notes = hosts.flatMap(({ name, stuck, blockers }) => {
+  const notes = hosts.flatMap(({ name, stuck, restarts = [], blockers }) => {
     const stays = stuck.map((vm) => `VM ${vm.name} stays. ${vm.reason}`);
-    return [...abridged(stays, 10), ...abridged(blockers, 2)].map((text) => `${name}: ${text}`);
+    const stops = restarts.map((vm) => restartText(name, vm));
+    return [...stops, ...abridged(stays, 10), ...abridged(blockers, 2)].map(
+      (text) => `${name}: ${text}`,
+    );
   });
-  return withNotes(table, notes);
+  return withNotes(table, [...notes, ...secondRestartTexts(hosts)]);
 }
 
 function abridged(texts: readonly string[], most: number): readonly string[] {

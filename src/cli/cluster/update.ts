@@ -1,12 +1,14 @@
 // `holdfast cluster update`: updates and reboots the hosts, one at a time.
 
+import { defined } from '../shell/settings.ts';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Command, type CommandUnknownOpts, Option } from '@commander-js/extra-typings';
 import { ApiError } from '../../api/client/client.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { isUpdating, rebootChoices, updateRefusal } from '../../model/ha/update.ts';
+import { namesText } from '../../model/text/names-text.ts';
 import { printableLines } from '../../model/text/printable.ts';
-import type { UpdateReply } from '../../schema/cluster/update.ts';
+import type { UpdatePlan, UpdateReply, UpdateRequest } from '../../schema/cluster/update.ts';
 import { withProgressLine } from '../maintenance/drain-progress.ts';
 import { assertConfirmed, isInteractive } from '../shell/confirm.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
@@ -21,6 +23,7 @@ const pollMs = 1000;
 const names = accumulated((text: string) => text.split(','));
 const allowDowntime =
   'go on although VMs cannot migrate or objects depend on one host; a reboot interrupts them';
+const allowRestart = 'restart the VMs with PCI or USB devices, which cannot migrate';
 const noWait = 'return at once';
 
 export function addUpdate(cluster: Command, session: Session): void {
@@ -35,6 +38,7 @@ export function addUpdate(cluster: Command, session: Session): void {
         .default('auto' as const),
     )
     .option('--allow-downtime', allowDowntime)
+    .option('--allow-restart', allowRestart)
     .option('-y, --yes', 'do not ask for confirmation')
     .option('--no-wait', noWait)
     .note(
@@ -44,20 +48,39 @@ export function addUpdate(cluster: Command, session: Session): void {
     .action(async (options) => {
       const { io } = session;
       const { hosts, reboot, dryRun, yes, wait } = options;
-      const body = { hosts, reboot, allowDowntime: options.allowDowntime };
-      const plan = await session.call('POST /v1/cluster/update/plan', { body });
+      const { allowDowntime, allowRestart } = options;
+      const wanted = defined({ hosts, reboot, allowDowntime, allowRestart });
+      const { body, plan } = await planned(session, wanted, !yes);
       if (dryRun) session.print(plan, () => planText(io, plan));
       else session.tell(planText(io, plan));
       if (plan.refusals.length > 0) throw updateRefusal(plan.refusals);
       if (dryRun) return;
-      const what = `${counted(plan.hosts.length, 'host')} will be updated${reboot === 'never' ? '' : ', and may reboot'}.`;
-      if (!yes && !isInteractive(io)) throw new UsageError(what, 'Add --yes to confirm.');
+      const restarted = restartedVms(plan);
+      const restarts = restarted.length === 0 ? '' : ` ${namesText(restarted)} will be restarted.`;
+      const what = `${counted(plan.hosts.length, 'host')} will be updated${reboot === 'never' ? '' : ', and may reboot'}.${restarts}`;
+      const hint = `Add --yes${restarts && ' --allow-restart'} to confirm.`;
+      if (!yes && !isInteractive(io)) throw new UsageError(what, hint);
       if (!yes) await assertConfirmed(io, `${what} Go on?`, 'The update', 'Nothing was changed.');
       await report(session, await session.call('POST /v1/cluster/update', { body }), wait);
     });
   update.hook('preAction', refuseForeignOptions);
   addControls(update, session);
   addViews(update, session);
+}
+
+function restartedVms({ hosts }: UpdatePlan): string[] {
+  return hosts.flatMap(({ restarts = [] }) => restarts.map(({ name }) => name));
+}
+
+/** A confirmation that names the restarts allows them, and `--yes` alone does not. */
+async function planned(session: Session, body: UpdateRequest, asks: boolean) {
+  const plan = await session.call('POST /v1/cluster/update/plan', { body });
+  if (!asks || body.allowRestart || restartedVms(plan).length === 0) return { body, plan };
+  const allowing = { ...body, allowRestart: true };
+  return {
+    body: allowing,
+    plan: await session.call('POST /v1/cluster/update/plan', { body: allowing }),
+  };
 }
 
 /** Commander gives `update` its options wherever they stand, so `cancel --dry-run` would cancel. */
@@ -89,11 +112,14 @@ function addControls(update: Command, session: Session): void {
     .description('Go on after a pause or a failure')
     .option('--skip <names>', 'leave out these hosts, separated by commas', names)
     .option('--allow-downtime', allowDowntime)
+    .option('--allow-restart', allowRestart)
     .option('--no-wait', noWait)
     .examples('holdfast cluster update resume', 'holdfast cluster update resume --skip h2')
     .action(async ({ skip }) => {
-      const { allowDowntime, wait } = update.opts() as { allowDowntime?: true; wait: boolean };
-      const body = { skip, allowDowntime };
+      const { allowDowntime, allowRestart, wait } = update.opts() as UpdateRequest & {
+        wait: boolean;
+      };
+      const body = { skip, allowDowntime, allowRestart };
       await report(session, await session.call('POST /v1/cluster/update/resume', { body }), wait);
     });
 }

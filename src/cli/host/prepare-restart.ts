@@ -50,7 +50,13 @@ function preparationText(io: Io, { host, forMs, leaseMs, vms }: RestartPreparati
   const summary =
     `${count} on ${host} can run without the daemon for the next ${formatDuration(forMs)}.\n` +
     `If ${host} fails in that time, failover waits up to ${Math.ceil(leaseMs / 1000)} s.\n`;
-  if (failed.length === 0) return summary;
+  const fragile = vms.filter(({ endsAtDeadline }) => endsAtDeadline);
+  const killed = (names: typeof vms, when: string): string =>
+    names.length === 0
+      ? ''
+      : `Because of their PCI devices, these are killed ${when}: ${names.map(({ name }) => name).join(', ')}\n`;
+  if (failed.length === 0) return summary + killed(fragile, 'if the restart takes longer');
+  const unprepared = fragile.filter(({ problem }) => problem !== null);
   const table = columns(io, ['VM', 'PROBLEM'], failed);
-  return `${summary}\nA restart may pause these, and HA may restart them elsewhere:\n${table}`;
+  return `${summary}\nA restart may pause these, and HA may restart them elsewhere:\n${table}${killed(unprepared, 'instead of paused')}`;
 }

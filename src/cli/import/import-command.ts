@@ -35,6 +35,11 @@ Mappings of networks (FROM is a bridge, a network, or a card such as net0):
 Mappings of disks (FROM is a disk such as vda or scsi0, a storage, or a folder):
   FROM=PATH               the disk is this file, or the volumes are in this folder
   FROM=ceph:STORAGE       adopt the RBD images of the same names in place
+  FROM=none               leave it out
+
+Mappings of PCI and USB devices (FROM is a device such as hostpci0, usb1, hostdev0 or
+pcipassthru0, its address, its ids as VENDOR:PRODUCT, or a Proxmox resource mapping):
+  FROM=POOL[:optional]    give the VM a device from this pool
   FROM=none               leave it out`;
 
 type Pair = readonly [from: string, to: string];
@@ -52,6 +57,11 @@ function importCommand(vm: Command) {
       each(networkPair),
     )
     .option('--map-disk <mapping>', 'where disks are; see below (repeatable)', each(diskPair))
+    .option(
+      '--map-device <mapping>',
+      'the pool for a PCI or USB device; see below (repeatable)',
+      each(devicePair),
+    )
     .option('--adopt', 'use the disks in place, on shared storage, instead of copying them')
     .option('--storage <storage>', 'copy the disks to this Ceph storage, or `builtin`', plainName)
     .option(
@@ -129,7 +139,15 @@ async function importAll(
     session,
     stop,
     datastores: new Datastores(session.io, flags, stop.signal),
-    options: { ...flags, networks, disks, isRemote, destination, backingFolders },
+    options: {
+      ...flags,
+      networks,
+      disks,
+      devices: mappingOf(flags.mapDevice),
+      isRemote,
+      destination,
+      backingFolders,
+    },
     settings: { ...settingsIn(flags), ...defined({ policy, allowDegraded }) },
     tempDir: flags.tempDir ?? (session.io.env['TMPDIR'] || '/var/tmp'),
     isWarm: flags.warm === true,
@@ -174,6 +192,13 @@ function diskPair(text: string): Pair {
     throw new InvalidArgumentError('Expected FROM=PATH, FROM=ceph:STORAGE or FROM=none.');
   }
   return [from, isSpecialTarget(to) ? to : resolve(withHome(to))];
+}
+
+function devicePair(text: string): Pair {
+  const [, from, to] = /^(.+)=([^=]+)$/s.exec(text) ?? [];
+  if (from === undefined || to === undefined)
+    throw new InvalidArgumentError('Expected FROM=POOL, FROM=POOL:optional or FROM=none.');
+  return [from, to];
 }
 
 function mappingOf(pairs: readonly Pair[] = []): Mapping {

@@ -3,6 +3,7 @@
 import type { Destination } from '../../import/cpu.ts';
 import { OfflineCheck } from '../../manager/vm/offline-check.ts';
 import { diskBytesFor } from '../../model/limits.ts';
+import { hasFeature } from '../../model/older-releases.ts';
 import { vmRequestProblem } from '../../schema/vm/vm-request-check.ts';
 import type { ImportPlan, VmSource } from '../images/import.ts';
 import { FileError, UsageError } from '../shell/failure.ts';
@@ -49,7 +50,8 @@ export async function destinationOf(session: Session): Promise<Destination> {
     client.call('GET /v1/cluster/upgrade'),
     client.hosts(),
   ]);
-  return { level, hosts };
+  const pools = hasFeature(level, 'passthrough') ? await client.call('GET /v1/device-pools') : [];
+  return { level, hosts, pools };
 }
 
 export async function examine(

@@ -1,7 +1,12 @@
 // Shows the progress of a host that is being emptied on standard error: one line that is rewritten on a terminal, and
 // otherwise a line for each change.
 
-import { estimateText, lateShutdownText, shutdownMigrateMs } from '../../model/ha/evacuation.ts';
+import {
+  estimateText,
+  lateShutdownText,
+  restartText,
+  shutdownMigrateMs,
+} from '../../model/ha/evacuation.ts';
 import type { MaintenanceReply } from '../../schema/cluster/maintenance.ts';
 import type { Session } from '../shell/session.ts';
 import { eraseToEnd, lineStart } from '../shell/terminal.ts';
@@ -39,13 +44,14 @@ export function remainingText({ io }: Session, vms: MaintenanceReply['vms']): st
   return [`${counted(vms.length, 'VM')} left`, ...moving, ...waiting].join(', ');
 }
 
-/** Warns if a shutdown of the host would not migrate all its guests in time. Never rejects. */
+/** Warns if a shutdown of the host would not migrate all its guests, or not in time. Never rejects. */
 export async function warnOfLateShutdown(
   session: Session,
   host: string,
   timeoutMs = shutdownMigrateMs,
 ): Promise<void> {
   const status = await session.call('GET /v1/hosts/:host/maintenance', { host }).catch(() => null);
+  for (const vm of status?.restarts ?? []) session.io.err(`Warning: ${restartText(host, vm)}\n`);
   if (status?.estimate === undefined || status.estimate.durationMs <= timeoutMs) return;
   session.io.err(
     `Warning: ${estimateText(host, status.estimate)} ${lateShutdownText(timeoutMs)}\n`,

@@ -2,8 +2,9 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from '@commander-js/extra-typings';
-import { estimateText, lateShutdownText } from '../../model/ha/evacuation.ts';
+import { estimateText, lateShutdownText, restartText } from '../../model/ha/evacuation.ts';
 import type { MaintenanceReply, StopVerdictReply } from '../../schema/cluster/maintenance.ts';
+import { assertConfirmed, isInteractive } from '../shell/confirm.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
@@ -34,7 +35,7 @@ export function addMaintenance(host: Command, session: Session): void {
         host: name,
         body: { on: false },
       });
-      const { estimate: _, ...ended } = status;
+      const { estimate: _, restarts: _restarts, ...ended } = status;
       session.print(status, () => statusText(session.io, ended, 'is out of maintenance now'));
     });
 
@@ -61,17 +62,21 @@ function addOn(maintenance: Command, session: Session): void {
     .argument('<host>', 'name of the host')
     .option('--evacuate-data', 'also move its replicas and votes to other hosts')
     .option('--force', 'begin even if objects would be inaccessible without the host')
+    .option('--allow-restart', 'restart its VMs with PCI or USB devices, which cannot migrate')
     .option('--no-wait', 'return at once, and empty the host in the background')
     .option('--timeout <duration>', 'stop waiting after this long', durationUpTo(maxWaitMs))
     .note(
       'The command waits until the host is empty. If VMs cannot move or the time is up, it names what is left and exits with status 1. The host stays in maintenance even then, and after Ctrl-C and reboots.',
     )
     .examples('holdfast host maintenance on h1', 'holdfast host maintenance on h1 --evacuate-data')
-    .action(async (name, { evacuateData, force = false, wait, timeout }) => {
+    .action(async (name, { evacuateData, force = false, allowRestart = false, wait, timeout }) => {
       if (!wait && timeout !== undefined) {
         throw new UsageError('--timeout and --no-wait exclude each other.');
       }
-      const request = { on: true, force, ...(evacuateData ? { evacuateData } : {}) };
+      const restarts = (await agreesToRestarts(session, name, allowRestart)) && {
+        allowRestart: true,
+      };
+      const request = { on: true, force, ...(evacuateData ? { evacuateData } : {}), ...restarts };
       const begun = await session.call('PUT /v1/hosts/:host/maintenance', {
         host: name,
         body: request,
@@ -80,6 +85,22 @@ function addOn(maintenance: Command, session: Session): void {
       session.print(status, () => statusText(session.io, status));
       if (wait && !(status.on && isEmpty(status))) throw new AlreadyReported();
     });
+}
+
+/** Names the VMs that would be restarted. Only the flag, or a yes at a terminal, allows that. */
+async function agreesToRestarts(
+  session: Session,
+  host: string,
+  isAllowed: boolean,
+): Promise<boolean> {
+  const { io } = session;
+  if (!isAllowed && !isInteractive(io)) return false;
+  const before = await session.call('GET /v1/hosts/:host/maintenance', { host });
+  if (before.restarts === undefined) return isAllowed;
+  for (const vm of before.restarts) io.err(`${restartText(host, vm)}\n`);
+  if (isAllowed || before.allowRestart === true) return true;
+  await assertConfirmed(io, 'Go on?', 'The maintenance', 'Nothing was changed.');
+  return true;
 }
 
 function isEmpty({ vms, evacuateData, replicas, votes }: MaintenanceReply): boolean {
@@ -113,7 +134,7 @@ async function untilSettled(
 }
 
 function statusText(io: Io, status: MaintenanceReply, offText = 'is not in maintenance'): string {
-  const { host, on, vms, away, replicas, votes, estimate } = status;
+  const { host, on, vms, away, replicas, votes, estimate, restarts = [] } = status;
   const lines = [];
   if (!on) lines.push(`${host} ${offText}.`);
   else if (vms.length === 0) lines.push(`${host} is in maintenance and runs no VMs.`);
@@ -124,6 +145,10 @@ function statusText(io: Io, status: MaintenanceReply, offText = 'is not in maint
     lines.push(estimateText(host, estimate));
     if (!estimate.fitsShutdown) lines.push(io.style('yellow', lateShutdownText()));
   }
+  if (restarts.length > 0 && (!on || status.allowRestart))
+    lines.push(
+      [`When ${host} is emptied:`, ...restarts.map((vm) => restartText(host, vm))].join('\n  '),
+    );
   if (status.evacuateData) {
     lines.push(`It stores ${counted(replicas, 'replica')} and ${counted(votes, 'vote')}.`);
   }
@@ -132,9 +157,14 @@ function statusText(io: Io, status: MaintenanceReply, offText = 'is not in maint
     lines.push(`${on ? 'VMs that return after the maintenance' : 'Returning'}: ${away.join(', ')}`);
   const summary = `${lines.join('\n')}\n`;
   if (vms.length === 0) return summary;
-  const hint = vms.some(({ state }) => state === 'blocked')
-    ? `\nRemove the cause or stop the VM, then run \`holdfast host maintenance on ${host}\` again.\n`
-    : '';
+  const again = `holdfast host maintenance on ${host}`;
+  const advice =
+    restarts.length > 0 && !status.allowRestart
+      ? [`With \`${again} --allow-restart\`:`, ...restarts.map((vm) => restartText(host, vm))].join(
+          '\n  ',
+        )
+      : `Remove the cause or stop the VM, then run \`${again}\` again.`;
+  const hint = vms.some(({ state }) => state === 'blocked') ? `\n${advice}\n` : '';
   return `${summary}\n${tableOf(io, vms, ({ name, state, to, percent, problem }) => ({
     VM: name,
     STATE: state === 'blocked' ? io.style('red', state) : state,

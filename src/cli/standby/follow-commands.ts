@@ -101,7 +101,9 @@ function addSetAndUpdate(group: Command, session: Session): void {
       const what =
         vm === undefined ? `the tag ${options.tag} and its standby VMs` : `standby VM ${vm}`;
       const when =
-        (body.bridges ?? body.vlans) ? ' It applies from the next recovery point on.' : '';
+        (body.bridges ?? body.vlans ?? body.pools)
+          ? ' It applies from the next recovery point on.'
+          : '';
       session.print(reply, () => `Changed ${what}.${when}\n`);
     });
   group

@@ -71,6 +71,7 @@ export function standbyDetail(io: Io, one: StandbyReply): string {
     'Points to keep': one.keep,
     Bridges: mappingText(one.bridges),
     VLANs: mappingText(one.vlans),
+    'Device pools': mappingText(one.pools),
     Policies: mappingText(one.policies, one.policy),
     Storage: one.storage ?? '',
     Differences: orNone(one.notes).join('. '),

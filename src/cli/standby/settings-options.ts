@@ -4,7 +4,12 @@ import { type Command, InvalidArgumentError } from '@commander-js/extra-typings'
 import { asHoldfastError } from '../../model/errors.ts';
 import { labelRule } from '../../model/names.ts';
 import { formatDuration } from '../../model/quantities.ts';
-import { parseBridges, parsePolicies, parseVlans } from '../../model/standby/mappings.ts';
+import {
+  parseBridges,
+  parsePolicies,
+  parsePools,
+  parseVlans,
+} from '../../model/standby/mappings.ts';
 import { maxRecoveryPoints, standbyDefaults } from '../../model/standby/standby.ts';
 import type { StandbyChange } from '../../schema/standby/standbys.ts';
 import { wholeNumber } from '../shell/arguments.ts';
@@ -54,6 +59,11 @@ export function withSettingsOptions<
       listOf(parseVlans),
     )
     .option(
+      '--pool <from=to>',
+      'use another device pool here; none does without the device (repeatable)',
+      listOf(parsePools),
+    )
+    .option(
       '--policy <[from=]to>',
       'use another storage policy here (repeatable)',
       listOf(parsePolicies),
@@ -61,7 +71,7 @@ export function withSettingsOptions<
     .option('--storage <storage>', 'put new disks into this storage');
 }
 
-interface SettingsOptions extends Partial<Record<'bridge' | 'vlan' | 'policy', string[]>> {
+interface SettingsOptions extends Partial<Record<'bridge' | 'vlan' | 'pool' | 'policy', string[]>> {
   readonly from?: string;
   readonly storage?: string;
   readonly rpo?: number;
@@ -74,6 +84,7 @@ export function changeOf({
   keep,
   bridge,
   vlan,
+  pool,
   policy,
   storage,
 }: SettingsOptions): StandbyChange {
@@ -81,6 +92,7 @@ export function changeOf({
     ...defined({ repository: from, rpoMs: rpo, keep, storage }),
     ...(bridge !== undefined && { bridges: parseBridges(bridge.join()) }),
     ...(vlan !== undefined && { vlans: parseVlans(vlan.join()) }),
+    ...(pool !== undefined && { pools: parsePools(pool.join()) }),
     ...(policy !== undefined && parsePolicies(policy.join())),
   };
 }

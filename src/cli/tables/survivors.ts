@@ -43,7 +43,10 @@ export function survivorsText(
   return table + lines.join('');
 }
 
-export function recoveredText(original: string, { vm, disks }: RecoveredVmReply): string {
+export function recoveredText(
+  original: string,
+  { vm, disks, notes = [] }: RecoveredVmReply,
+): string {
   const damage = disks.flatMap(({ name, unreadableBytes, unverifiedBytes }) => [
     unreadableBytes === 0
       ? ''
@@ -55,6 +58,7 @@ export function recoveredText(original: string, { vm, disks }: RecoveredVmReply)
   return (
     `Created VM ${vm.name} (id ${vm.id}) from what survives of ${original}. It is powered off.\n` +
     [...disks.filter(({ state }) => state !== 'current').map(verdictOf), ...damage].join('') +
+    notes.map((note) => `${note}.\n`).join('') +
     `${original} is unchanged. If its hosts are running or come back, it may run beside ${vm.name}.\n`
   );
 }

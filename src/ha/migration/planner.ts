@@ -9,6 +9,7 @@ import { networksOf } from '../../model/ha/guest-networks.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { withPresentSecurity } from '../../model/network/card-state.ts';
 import { asksForDevices } from '../../model/passthrough/counts.ts';
+import { immobilityError } from '../../model/passthrough/immobility.ts';
 import { formatSize, roundSize } from '../../model/quantities.ts';
 import { counted } from '../../model/text/counted.ts';
 import { unmetRequirement } from '../../model/vm/capabilities.ts';
@@ -101,11 +102,11 @@ export class MigrationPlanner {
     if (to === own.from) {
       throw new HoldfastError('conflict', `VM ${own.view.name} is already running on ${to}`);
     }
-    if (asksForDevices(own.row)) {
-      const hint = own.row.pci
-        ? 'Stop the VM, and start it on the other host.'
-        : 'Remove its USB devices first, or stop it.';
-      throw new HoldfastError('conflict', aboutVm(own.view.name, hasDevicesText, cannot), { hint });
+    const tie = immobilityError(own.view.activeSpec, 'migration');
+    if (tie !== null) {
+      throw new HoldfastError('conflict', aboutVm(own.view.name, tie.message, cannot), {
+        hint: tie,
+      });
     }
     const group = this.rules(vm)
       .migratingWith(vm)

@@ -1,6 +1,12 @@
-// The network cards of a libvirt domain, and its devices that an import leaves out.
+// The network cards of a libvirt domain, its PCI and USB devices, and the devices that an import leaves out.
 
-import { type ForeignNic, type Omissions, wholeNumber } from '../foreign-vm.ts';
+import {
+  deviceIds,
+  type ForeignDevice,
+  type ForeignNic,
+  type Omissions,
+  wholeNumber,
+} from '../foreign-vm.ts';
 import type { XmlNode } from '../xml.ts';
 import { readFilter } from './filters.ts';
 
@@ -23,7 +29,7 @@ const knownDevices = new Set([
   ...['panic', 'audio'],
 ]);
 const essentialDevices = new Map([
-  ['hostdev', 'a VM with a device of its host could not fail over'],
+  ['hostdev', 'only PCI and USB devices can be passed'],
   ['filesystem', 'a VM with a folder of its host could not fail over'],
   ['shmem', 'memory cannot be shared'],
 ]);
@@ -41,8 +47,6 @@ export function readNics(domain: XmlNode, omissions: Omissions): ForeignNic[] {
     }
     const isTrunk = tags.length > 1 || node.value('vlan@trunk') === 'yes';
     if (isTrunk) omissions.addEssential(`${label}: VLAN trunk`);
-    if (type === 'hostdev')
-      omissions.addEssential(`${label}: PCI passthrough`, 'it becomes a virtual card');
     const network = node.value('source@network') ?? bridge ?? node.value('source@dev') ?? type;
     return {
       label,
@@ -58,12 +62,68 @@ export function readNics(domain: XmlNode, omissions: Omissions): ForeignNic[] {
   });
 }
 
+const isPassable = (node: XmlNode): boolean =>
+  /^(pci|usb|mdev)$/.test(node.attribute('type') ?? '');
+
+/** A `<hostdev>` has the label that libvirt gives it as its alias. */
+export function readHostDevices(domain: XmlNode): ForeignDevice[] {
+  const devices = domain.all('devices/hostdev').flatMap((node, index): ForeignDevice | [] => {
+    if (!isPassable(node)) return [];
+    const [label, type] = [`hostdev${index}`, node.attribute('type')];
+    const bus = type === 'usb' ? 'usb' : 'pci';
+    const ids = deviceIds(
+      usbId(node.value('source/vendor@id')),
+      usbId(node.value('source/product@id')),
+    );
+    const address = type === 'pci' ? pciAddress(node) : undefined;
+    const detail = ids[0] ?? address ?? node.value('source/address@uuid') ?? detailOf(node);
+    const item = [`${label}:`, type, detail].filter(Boolean).join(' ');
+    const isOptional = node.value('source@startupPolicy') === 'optional';
+    return { label, item, bus, ids, address, isOptional, isMediated: type === 'mdev' };
+  });
+  const cards = domain.all('devices/interface').flatMap((node, index): ForeignDevice | [] => {
+    if (node.attribute('type') !== 'hostdev') return [];
+    const label = nicLabel(index);
+    return {
+      label,
+      item: `${label}: PCI passthrough`,
+      bus: 'pci',
+      address: pciAddress(node),
+      isNic: true,
+    };
+  });
+  return [...devices, ...cards];
+}
+
+/** libvirt reads these numbers as C does: hexadecimal only with `0x`, and octal with a leading zero. */
+function hexOf(text: string | undefined, digits: number): string | undefined {
+  if (text === undefined || !/^(0x[0-9a-f]{1,8}|0[0-7]{0,8}|[1-9]\d{0,8})$/i.test(text))
+    return undefined;
+  const value = /^0\d/.test(text) ? Number.parseInt(text, 8) : Number(text);
+  return value.toString(16).padStart(digits, '0');
+}
+
+const usbId = (text: string | undefined): string | undefined => hexOf(text, 4);
+
+function pciAddress(node: XmlNode): string | undefined {
+  const part = (key: string, digits: number) =>
+    hexOf(node.value(`source/address@${key}`) ?? '0', digits);
+  const [domain, bus, slot, fn] = [
+    part('domain', 4),
+    part('bus', 2),
+    part('slot', 2),
+    part('function', 1),
+  ];
+  if (node.one('source/address') === undefined || !(domain && bus && slot && fn)) return undefined;
+  return `${domain}:${bus}:${slot}.${fn}`;
+}
+
 export function reportOtherDevices(domain: XmlNode, omissions: Omissions): void {
   const firstSerial = domain.one('devices/serial');
   for (const node of domain.one('devices')?.children ?? []) {
     const { name } = node;
     const type = node.attribute('type');
-    if (knownDevices.has(name)) continue;
+    if (knownDevices.has(name) || (name === 'hostdev' && isPassable(node))) continue;
     if (name === 'input' && type !== 'passthrough' && type !== 'evdev') continue;
     if (node === firstSerial && type === 'pty') continue;
     if (name === 'console') {

@@ -10,7 +10,7 @@ import {
   wholeNumber,
 } from '../foreign-vm.ts';
 import type { XmlNode } from '../xml.ts';
-import { nicLabel, readNics, reportOtherDevices } from './devices.ts';
+import { nicLabel, readHostDevices, readNics, reportOtherDevices } from './devices.ts';
 import { readDrives } from './drives.ts';
 import { readFirmware } from './firmware.ts';
 
@@ -68,6 +68,7 @@ function readDomain(domain: XmlNode, omissions: Omissions): ForeignVm {
     ...readDrives(domain, omissions),
     bootOrder: bootOrderOf(domain),
     nics: readNics(domain, omissions),
+    devices: readHostDevices(domain),
     balloon: balloon !== undefined && balloon !== 'none',
     // libvirt lists q35's built-in iTCO watchdog for every VM.
     watchdog: domain.all('devices/watchdog').some((one) => one.attribute('model') !== 'itco'),

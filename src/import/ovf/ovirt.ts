@@ -191,7 +191,7 @@ function reportDevices(items: readonly XmlNode[], omissions: Omissions): void {
       const iso = item.value('SpecParams/path');
       omissions.add('CD-ROM drive', iso ? `${iso} is not in the package` : 'it is empty');
     } else if (type === 'hostdev' || type === 'mdev') {
-      omissions.addEssential(name, 'a VM with a device of its host could not fail over');
+      omissions.addEssential(name, 'give the VM a device pool with `vm set --pci` or `--usb`');
     } else if (!knownDevices.test(name) && item.value('UsbPolicy')?.toUpperCase() !== 'DISABLED') {
       omissions.add(name, replacements.get(type));
     }

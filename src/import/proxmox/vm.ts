@@ -11,6 +11,7 @@ import {
 } from '../foreign-vm.ts';
 import { isOn, type ProxmoxConfig, parseConfig, properties } from './config.ts';
 import { driveKey, readDrives, readVolume } from './drives.ts';
+import { hostDeviceKey, readHostDevices } from './host-devices.ts';
 
 type Keys = ProxmoxConfig['current'];
 
@@ -57,11 +58,7 @@ const offByDefault = new Set(['numa', 'onboot', 'protection', 'freeze']);
 /** What every Holdfast guest has. */
 const keptSettings = new Set(['acpi: 1', 'kvm: 1', 'reboot: 1', 'serial0: socket', 'vga: std']);
 const reasons: readonly (readonly [RegExp, string, essential: boolean])[] = [
-  [
-    /^(hostpci|usb|virtiofs|parallel)\d+$/,
-    'a VM with a device of its host could not fail over',
-    true,
-  ],
+  [/^(virtiofs|parallel)\d+$/, 'a VM with a folder or port of its host could not fail over', true],
   [/^(amd-sev|intel-tdx)$/, 'encrypted memory is not supported', true],
   [/^args$/, 'arguments for QEMU are not passed on', true],
   [/^vmstate$/, 'the VM is hibernated, and starts as after a power cut', true],
@@ -112,6 +109,7 @@ export function readProxmox(text: string, omissions: Omissions): ForeignVm {
       .filter((key) => nicKey.test(key))
       .sort((a, b) => Number(a.slice(3)) - Number(b.slice(3)))
       .map((key) => readNic(key, keys.get(key), omissions)),
+    devices: readHostDevices(keys, omissions),
     balloon: keys.get('balloon') !== '0',
     watchdog: keys.has('watchdog'),
   };
@@ -237,10 +235,10 @@ function reportMachine(keys: Keys, omissions: Omissions): void {
 function reportOtherKeys(keys: Keys, omissions: Omissions): void {
   for (const [key, value] of keys) {
     if (knownKeys.has(key) || driveKey.test(key) || nicKey.test(key)) continue;
+    if (hostDeviceKey.test(key)) continue;
     if ((offByDefault.has(key) && !isOn(value)) || keptSettings.has(`${key}: ${value}`)) continue;
     // Their values hold passwords.
     if (cloudInitKey.test(key)) omissions.add(key, 'cloud-init settings are not imported');
-    else if (key.startsWith('usb') && value.includes('spice')) omissions.add(`${key}: ${value}`);
     else {
       const [, reason, essential] = reasons.find(([pattern]) => pattern.test(key)) ?? [];
       omissions.add(`${key}: ${value}`, reason, essential);

@@ -13,6 +13,7 @@ import {
 } from '../foreign-vm.ts';
 import { vmwareTable } from '../smbios-uuid.ts';
 import { Dictionary, posixPath } from './dictionary.ts';
+import { readHostDevices } from './host-devices.ts';
 
 const buses = ['ide', 'scsi', 'sata', 'nvme'];
 const linux =
@@ -58,6 +59,7 @@ export function readVmx(text: string, omissions: Omissions): ForeignVm {
     watchdog: false,
     ...readDrives(keys, omissions),
     nics: keys.devices(/^ethernet\d+$/).map((label) => readNic(keys, label, omissions)),
+    devices: readHostDevices(keys),
     bootOrder: bootOrderOf(keys),
   };
   reportOthers(keys, omissions);
@@ -177,13 +179,11 @@ function bootOrderOf(keys: Dictionary): BootEntry[] {
 function reportOthers(keys: Dictionary, omissions: Omissions): void {
   if (isSuspended(keys))
     omissions.addEssential('memory of the suspended VM', 'the guest starts as after a power cut');
-  for (const device of keys.devices(/^(pcipassthru|sharedfolder|nvdimm)\d+$/))
+  for (const device of keys.devices(/^(sharedfolder|nvdimm)\d+$/))
     omissions.addEssential(`device ${device}`);
   for (const device of keys.devices(/^((serial|parallel|floppy)\d+|sound|usb|ehci|usb_xhci)$/))
     omissions.add(`device ${device}`);
   const unread = keys.unread.filter(([, value]) => !/^(false|0|normal|all|off|mhz|)$/i.test(value));
-  for (const [key] of unread)
-    if (/^usb[^.]*\.autoconnect\.device/.test(key)) omissions.addEssential(`USB device ${key}`);
   // Only the keys: values may be passwords.
   const others = unread.map(([key]) => key).filter((key) => !silentKey.test(key));
   omissions.addNames('VMware settings', others);

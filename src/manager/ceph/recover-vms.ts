@@ -3,6 +3,7 @@
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { foldName } from '../../model/names.ts';
+import { requestsOf } from '../../model/passthrough/requests.ts';
 import { mapInPool } from '../../model/primitives/pool.ts';
 import { ownerLabel } from '../../model/storage/image-metadata.ts';
 import { builtInStorage } from '../../model/storage/storage.ts';
@@ -15,6 +16,7 @@ import type {
 } from '../../schema/storage/ceph.ts';
 import type { RequestCheck } from '../../schema/vm/vm-request-check.ts';
 import type { ManagerContext } from '../context/manager.ts';
+import { deviceCounts, withKnownPools } from '../pools/copies.ts';
 import type { VmRequest } from '../requests.ts';
 import { refused } from '../vm/refused.ts';
 import {
@@ -119,8 +121,15 @@ class Recovery {
     if (images.length === 0) throw new HoldfastError('conflict', 'none of its disks is left');
     await assertUnused(runner.cephPools, images);
     this.#assertNameFree(scanned);
-    const { request, notes } = rebuiltRequest(scanned, disks, hosts(), check);
-    vm.notes = notes;
+    const rebuilt = rebuiltRequest(scanned, disks, hosts(), check);
+    const notes: string[] = [];
+    const request = withKnownPools(rebuilt.request, deviceCounts(this.#context.settings), notes);
+    // A note keeps the VM from being started, so devices that it still has get none.
+    const hasLostDevices = requestsOf(request).length < requestsOf(rebuilt.request).length;
+    vm.notes = [
+      ...rebuilt.notes,
+      ...(hasLostDevices ? notes.map((it) => it.replace('It', 'it')) : []),
+    ];
     await creation.check(request, { isTakeOver: true });
     if (lacksDisk(vm) && wanted.acceptDataLoss !== true) {
       const text = 'it would lack a disk; add --accept-data-loss to recover it all the same';

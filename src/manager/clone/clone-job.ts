@@ -10,6 +10,7 @@ import type { CloneRequestBody, CloneResult } from '../../schema/vm/clone.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import { blockedCards } from '../cards/changes.ts';
 import type { ManagerContext } from '../context/manager.ts';
+import { copyWithKnownPools } from '../pools/copies.ts';
 import { cancellableFill } from '../tasks/cancellable-fill.ts';
 import type { TaskControl } from '../tasks/registry.ts';
 import type { VmImport } from '../vm/import.ts';
@@ -65,7 +66,8 @@ export class CloneJob {
 
   async #create(capture: VmCapture) {
     const spec = withAffinityAmong(capture.spec, this.#context.members());
-    const copy = this.#adapt(planClone({ ...capture, spec }, this.#request));
+    const planned = planClone({ ...capture, spec }, this.#request);
+    const copy = this.#adapt(copyWithKnownPools(planned, this.#context.settings));
     this.#task.progress('Creating the disks');
     const fill = cancellableFill(copy.request.name, this.#task.control, (work) =>
       this.#fill(capture, work),

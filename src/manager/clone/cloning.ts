@@ -9,6 +9,7 @@ import { definitionAt } from '../../model/snapshots/disk-history.ts';
 import type { CloneRequestBody, CloneResult } from '../../schema/vm/clone.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { ManagerContext } from '../context/manager.ts';
+import { copyWithKnownPools } from '../pools/copies.ts';
 import { assertAccessible } from '../vm/in-use.ts';
 import { CloneJob } from './clone-job.ts';
 import { planClone } from './clone-plan.ts';
@@ -31,7 +32,7 @@ export function createCloning(context: ManagerContext) {
 
 /** Refuses a mistake before the source is frozen or waited for. The creation checks again. */
 async function check(
-  { storage, creation, members }: ManagerContext,
+  { storage, creation, members, settings }: ManagerContext,
   view: VmView,
   request: CloneRequestBody,
 ): Promise<void> {
@@ -53,6 +54,6 @@ async function check(
     return { sizeBytes: limits.minDiskBytes, ...disk };
   });
   const source = { vm: view.vm, spec: withAffinityAmong(spec, members()), disks };
-  const { request: wanted, layout } = planClone(source, request);
+  const { request: wanted, layout } = copyWithKnownPools(planClone(source, request), settings);
   await creation.check({ ...wanted, layout });
 }

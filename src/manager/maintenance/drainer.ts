@@ -1,5 +1,6 @@
 // Empties this host by live migration. The host drives that itself and derives the work from its list of guests, so a
 // new master or a restarted daemon needs nothing from its predecessor. The master chooses the targets and limits the migrations.
+// Guests with PCI or USB devices are left to restarts.ts.
 
 import { hasEnded, type Migration } from '../../model/ha/migration.ts';
 import type { VmId } from '../../model/ids.ts';
@@ -8,6 +9,7 @@ import type { RemainingVm } from '../../schema/cluster/maintenance.ts';
 import type { HostContext } from '../context/host.ts';
 import { keepsFailing, MoveAttempts } from './move-attempts.ts';
 import type { LeaveReason, Origins } from './origins.ts';
+import type { Restarts } from './restarts.ts';
 
 /** A shorter refusal may only be a heartbeat that has yet to arrive. */
 const blockedAfterMs = 3000;
@@ -15,6 +17,7 @@ const blockedAfterMs = 3000;
 export class Drainer {
   readonly #context: HostContext;
   readonly #origins: Origins;
+  readonly #restarts: Restarts;
   readonly #attempts: MoveAttempts;
   /** VMs that were reported as blocked. */
   readonly #reported = new Set<VmId>();
@@ -23,7 +26,8 @@ export class Drainer {
   #reason: LeaveReason | null = null;
   #isRequesting = false;
 
-  constructor(context: HostContext, origins: Origins) {
+  constructor(context: HostContext, origins: Origins, restarts: Restarts) {
+    this.#restarts = restarts;
     this.#context = context;
     this.#origins = origins;
     this.#attempts = new MoveAttempts(context);
@@ -33,6 +37,7 @@ export class Drainer {
   advance(reason: LeaveReason | null): boolean {
     if (reason !== this.#reason) this.retry();
     this.#reason = reason;
+    this.#restarts.advance(reason);
     if (reason === null) return this.#callOff();
     const guests = this.#context.runner.running();
     this.#attempts.forget(new Set(guests.map(({ vm }) => vm)));
@@ -58,6 +63,10 @@ export class Drainer {
     const here = runner.running().map((row): RemainingVm => {
       const { vm, name } = row;
       const migration = active.find((it) => it.vm === vm);
+      if (migration === undefined && row.state === 'running' && this.#restarts.devicesOf(vm)) {
+        const delay = this.#restarts.delayOf(vm) ?? { state: 'pending', problem: null };
+        return { vm, name, ...delay, to: null, percent: null };
+      }
       const problem =
         migration?.waitReason ?? this.#attempts.get(vm)?.problem ?? pausedProblem(row);
       const where = { to: migration?.to ?? null, percent: percentOf(migration) };
@@ -74,12 +83,25 @@ export class Drainer {
     if (state === 'stopping') return 'stopping';
     if (state === 'paused') return 'blocked';
     const attempt = this.#attempts.get(vm);
-    if (attempt === undefined) return 'pending';
+    if (attempt === undefined || this.#awaitsRestartOfGroup(vm)) return 'pending';
     const refusedMs = this.#context.clock.now() - (attempt.refusedSinceMs ?? Infinity);
     return keepsFailing(attempt) || refusedMs >= blockedAfterMs ? 'blocked' : 'pending';
   }
 
+  /** A VM cannot migrate while a member of its `together` group with PCI or USB devices is still here. */
+  #awaitsRestartOfGroup(vm: VmId): boolean {
+    const { storage, runner } = this.#context;
+    const group = storage.vm(vm)?.spec.together;
+    if (group === undefined) return false;
+    return runner.running().some(({ vm: other, state }) => {
+      if (storage.vm(other)?.spec.together !== group || !this.#restarts.devicesOf(other))
+        return false;
+      return state === 'stopping' || this.#restarts.delayOf(other)?.state !== 'blocked';
+    });
+  }
+
   #isDue({ vm, state, migratingTo }: RunningVm): boolean {
+    if (this.#restarts.devicesOf(vm) !== null) return false;
     return state === 'running' && migratingTo === undefined && this.#attempts.isDue(vm);
   }
 

@@ -5,6 +5,7 @@ import { migrationLimits } from '../../ha/migration/limits.ts';
 import { shutdownMigrateMs } from '../../model/ha/evacuation.ts';
 import { hasEnded, type Migration } from '../../model/ha/migration.ts';
 import type { VmId } from '../../model/ids.ts';
+import { asksForDevices } from '../../model/passthrough/counts.ts';
 import { settlesWithin } from '../../ports/clock.ts';
 import type { EvacuationEstimate } from '../../schema/cluster/maintenance.ts';
 import type { HostContext } from '../context/host.ts';
@@ -37,11 +38,13 @@ export class EvacuationEstimator {
     context.runner.migrations.onChange((migration) => this.#measure(migration));
   }
 
-  /** Null without guests. */
+  /** Null without guests that can migrate. */
   async estimate(): Promise<EvacuationEstimate | null> {
-    const { runner, settings } = this.#context;
+    const { runner, settings, storage } = this.#context;
     const resident = await this.#residentBytes();
-    const guests = runner.running();
+    const guests = runner
+      .running()
+      .filter(({ vm }) => !asksForDevices(storage.vm(vm)?.activeSpec ?? {}));
     if (guests.length === 0) return null;
     const left = new Map(
       [...this.#sending.values()].map(({ vm, progress }) => [vm, progress?.remainingBytes]),

@@ -4,6 +4,7 @@
 import { HoldfastError } from '../../model/errors.ts';
 import { shutdownMigrateMs } from '../../model/ha/evacuation.ts';
 import type { VmId } from '../../model/ids.ts';
+import { passedDevicesText } from '../../model/passthrough/immobility.ts';
 import type { HostShutdownReply } from '../../schema/cluster/maintenance.ts';
 import type { HostContext } from '../context/host.ts';
 import { isOnHaNetwork } from '../vm/views.ts';
@@ -108,10 +109,14 @@ export class HostShutdown {
 
   /** Returns whether work is left. */
   advance(): boolean {
-    const { self, runner, emit } = this.#context;
+    const { self, runner, storage, emit } = this.#context;
     const run = this.#run;
     if (run === null || run.phase.name === 'done') return false;
-    for (const { vm, name } of runner.running()) run.guests.set(vm, name);
+    for (const { vm, name } of runner.running()) {
+      run.guests.set(vm, name);
+      const devices = passedDevicesText(storage.vm(vm)?.activeSpec ?? {});
+      if (devices !== null) run.problems.set(vm, devices);
+    }
     run.phase = this.#next(run, run.phase);
     if (run.phase.name !== 'done') return true;
     const status = this.status();

@@ -11,6 +11,7 @@ import type { Maintenance } from './api.ts';
 import { evacuationRefusal } from './evacuation-check.ts';
 import type { MaintenanceMessages } from './messages.ts';
 import type { Origins } from './origins.ts';
+import { restartForecast } from './restart-forecast.ts';
 import { absentHosts, findHost, stopBlockers } from './stop-check.ts';
 
 /** Objects that a refusal names. */
@@ -29,12 +30,15 @@ export function createMaintenance(context: HostContext, origins: Origins): Maint
     const unknown = { state: 'pending', to: null, percent: null, problem: null } as const;
     const vms = report?.vms ?? listed.map(({ vm, name }) => ({ vm, name, ...unknown }));
     const here = new Set(vms.map(({ vm }) => vm));
-    const away = origins.boundFor(host).filter(([vm]) => !here.has(vm));
+    const away = origins.boundFor(host).filter(([vm]) => !here.has(vm) && !origins.isTied(vm));
+    const restarts = restartForecast(context, host);
     return {
       host,
       on: setting !== null,
       since: setting?.since ?? null,
       evacuateData: setting?.evacuateData ?? false,
+      ...(setting?.allowRestart && { allowRestart: true }),
+      ...(restarts.length > 0 && { restarts }),
       confirmed: report?.isInMaintenance === (setting !== null),
       vms: setting === null ? [] : vms,
       away: away.flatMap(([vm]) => storage.vm(vm)?.name ?? []).sort(),
@@ -54,7 +58,9 @@ export function createMaintenance(context: HostContext, origins: Origins): Maint
     await storage.caughtUp();
     const early = check();
     if (early !== null) throw early;
-    await settings.set('maintenance', { since: clock.wallTime(), evacuateData }, host);
+    const allowRestart = request.allowRestart ?? before?.allowRestart;
+    const order = { since: clock.wallTime(), evacuateData, ...(allowRestart && { allowRestart }) };
+    await settings.set('maintenance', order, host);
     // Settings have no quorum. Of two users who each take a host at once, at least one sees the other's by now.
     const late = check();
     if (late === null) return;

@@ -12,6 +12,8 @@ interface OrderedStopOptions {
   readonly totalMs: number;
   /** The guests whose order counts: those of this host, or of the cluster. */
   readonly guests: () => readonly RunningVm[];
+  /** Whether this guest of the host is to stop now; absent: all are. */
+  readonly covers?: (vm: VmId) => boolean;
   /** Runs before a guest is asked to shut down. */
   readonly prepare: (row: RunningVm) => Promise<void>;
 }
@@ -36,9 +38,9 @@ export class OrderedStop {
   /** Begins the shutdowns that are due. */
   advance(): void {
     const { runner, clock, log } = this.#context;
-    const { guests, totalMs } = this.#options;
+    const { guests, totalMs, covers } = this.#options;
     const open = runner.running().filter(({ vm, state }) => {
-      return state !== 'stopping' && !this.#busy.has(vm);
+      return state !== 'stopping' && !this.#busy.has(vm) && covers?.(vm) !== false;
     });
     if (open.length === 0) return;
     const elapsedMs = clock.now() - this.#beganAtMs;
@@ -59,6 +61,7 @@ export class OrderedStop {
     // Past its commit point a migration cannot be cancelled, and the VM is then the target's to stop.
     if (row.migratingTo !== undefined) return runner.migrations.cancel(row.vm);
     await this.#options.prepare(row);
+    if (this.#options.covers?.(row.vm) === false) return;
     const graceMs = Math.min(timings.powerOffGraceMs, Math.max(minGraceMs, endAtMs - clock.now()));
     await runner.shutDownProtected(row.vm, graceMs);
   }

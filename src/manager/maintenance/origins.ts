@@ -4,6 +4,7 @@
 import { haService } from '../../model/ha/protection.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
+import { asksForDevices } from '../../model/passthrough/counts.ts';
 import type { HostContext } from '../context/host.ts';
 
 const originKey = 'origin';
@@ -39,6 +40,19 @@ export class Origins {
   /** The VMs that are to return to this host. */
   boundFor(host: HostId): [VmId, Origin][] {
     return [...this.read()].filter(([, origin]) => origin.host === host);
+  }
+
+  /** Whether the VM runs, and PCI or USB devices tie it or its `together` group to that host. It does not return, because
+   * that would take another restart. */
+  isTied(vm: VmId): boolean {
+    const { ha, storage } = this.#context;
+    const group = storage.vm(vm)?.spec.together;
+    const rows = ha.hosts().find(({ running }) => running.some((it) => it.vm === vm))?.running;
+    return (rows ?? []).some(({ vm: other }) => {
+      const view = storage.vm(other);
+      const isOwn = other === vm || (group !== undefined && view?.spec.together === group);
+      return isOwn && asksForDevices(view?.activeSpec ?? {});
+    });
   }
 
   /** Makes this host the origin of those of the VMs that are not away from another. A VM for which that fails must

@@ -14,6 +14,7 @@ import { createMaintenance } from './maintenance.ts';
 import type { MaintenanceMessages } from './messages.ts';
 import { type LeaveReason, Origins } from './origins.ts';
 import { Poller } from './poller.ts';
+import { Restarts } from './restarts.ts';
 import { Returns } from './returns.ts';
 import { TemporaryProtection } from './temporary-protection.ts';
 
@@ -34,9 +35,10 @@ export class PlannedDowntime {
   constructor(context: HostContext) {
     this.#context = context;
     this.#origins = new Origins(context);
-    this.#drainer = new Drainer(context, this.#origins);
-    this.#returns = new Returns(context, this.#origins, this.#drainer);
     this.#protection = new TemporaryProtection(context);
+    const restarts = new Restarts(context, this.#origins, this.#protection);
+    this.#drainer = new Drainer(context, this.#origins, restarts);
+    this.#returns = new Returns(context, this.#origins, this.#drainer);
     this.#host = new HostShutdown(context, this.#drainer, this.#protection);
     this.#cluster = new ClusterShutdown(context, this.#protection);
     this.#poller = new Poller(context, () => this.#step());

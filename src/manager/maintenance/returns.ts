@@ -67,6 +67,10 @@ export class Returns {
       if (isHome) this.#origins.clear(vm);
       return false;
     }
+    if (this.#origins.isTied(vm)) {
+      this.#origins.clear(vm);
+      return false;
+    }
     if (this.#abandons(vm, at.host, at.row.name)) return false;
     if (origin.reason === 'maintenance') return this.#attempts.isDue(vm);
     // Nobody has ordered the return after a reboot, so it is one of HA's own moves.

@@ -98,6 +98,16 @@ export class DevicePools {
     return [...settings.all('devicePool')].map(([name, pool]) => this.#shown(name, pool, listings));
   }
 
+  /** As the settings have them. It asks no host. */
+  stored() {
+    const { settings } = this.#context;
+    return [...settings.all('devicePool')].map(([name, { bus }]) => ({
+      name,
+      bus,
+      devices: membersOf(settings, name),
+    }));
+  }
+
   async show(name: string): Promise<DevicePoolReply> {
     const pool = this.#find(name);
     return this.#shown(name, pool, await this.#listings(membersOf(this.#context.settings, name)));

@@ -1,7 +1,8 @@
 // `snapshot list`, and the tasks of `snapshot create|revert|remove`.
 
-import { HoldfastError, reworded } from '../../model/errors.ts';
+import { aboutVm, HoldfastError, reworded } from '../../model/errors.ts';
 import { vmNameRule } from '../../model/names.ts';
+import { immobilityError } from '../../model/passthrough/immobility.ts';
 import { snapshotNamed, withHardwareOf } from '../../model/snapshots/chain.ts';
 import {
   assertMayRevert,
@@ -11,6 +12,7 @@ import {
 import { maxDescriptionLength } from '../../model/snapshots/snapshot.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import { IdentityInUse, identityOf } from '../identity/identity.ts';
+import { assertPoolsHaveDevices } from '../pools/copies.ts';
 import type { TaskDefinition } from '../tasks/definition.ts';
 import { assertSomeHostIsLargeEnough } from '../vm/hardware.ts';
 import { refused } from '../vm/refused.ts';
@@ -70,6 +72,10 @@ function createTask({ runner }: ManagerContext): SnapshotTask<{ create: Snapshot
         const text = `VM ${view.name} is not running, so it has no memory to save`;
         throw new HoldfastError('not-running', text, { hint: 'Leave out `--memory`.' });
       }
+      const tie = memory === true ? immobilityError(view.activeSpec, 'memorySnapshot') : null;
+      if (tie === null) return;
+      const text = aboutVm(view.name, tie.message, `Cannot save the memory of VM ${view.name}`);
+      throw new HoldfastError('conflict', text, { hint: tie });
     },
     async work({ vm }, { change }, { control }) {
       const { name } = await runner.snapshots.create(vm, change.create, control);
@@ -82,6 +88,7 @@ function revertTask({
   ha,
   runner,
   identities,
+  settings,
 }: ManagerContext): SnapshotTask<{ revert: string; removeLater: boolean }> {
   return {
     ...common,
@@ -95,7 +102,10 @@ function revertTask({
     check({ spec }, { change }, isRunning) {
       const target = assertMayRevert(spec, change.revert, change.removeLater);
       // A guest is not ended for hardware that cannot start.
-      if (isRunning) assertSomeHostIsLargeEnough(withHardwareOf(spec, target), ha.hosts());
+      if (!isRunning) return;
+      const reverted = withHardwareOf(spec, target);
+      assertSomeHostIsLargeEnough(reverted, ha.hosts());
+      assertPoolsHaveDevices(reverted, settings);
     },
     async work({ vm, name, spec }, { change }, { control }) {
       const values = identityOf(snapshotNamed(spec, change.revert).settings, vm);

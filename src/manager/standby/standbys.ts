@@ -3,7 +3,9 @@
 import type { LabelledBackup } from '../../model/backup/backup.ts';
 import { asHoldfastError, HoldfastError, reworded } from '../../model/errors.ts';
 import { advise } from '../../model/facts/action.ts';
+import { labelRule } from '../../model/names.ts';
 import { Control } from '../../model/operations/control.ts';
+import { unknownPool } from '../../model/passthrough/pool.ts';
 import {
   originOf,
   type StandbyTag,
@@ -214,6 +216,7 @@ export class StandbyVms {
     policies = {},
     vlans = {},
     bridges = {},
+    pools = {},
   }: StandbyChange): Promise<void> {
     const context = this.#context;
     if (repository !== undefined) repositoryNamed(context.settings, repository);
@@ -225,5 +228,10 @@ export class StandbyVms {
       throw refused('vlans', 'expected VLAN ids or `none` as keys');
     if (Object.keys(bridges).some((bridge) => !/^[\w.-]{1,15}$/.test(bridge)))
       throw refused('bridges', 'expected names of bridges as keys');
+    for (const [from, to] of Object.entries(pools)) {
+      context.upgrade.require('passthrough');
+      if (!labelRule.allows(from)) throw refused('pools', 'expected names of pools as keys');
+      if (to !== null && context.settings.get('devicePool', to) === null) throw unknownPool(to);
+    }
   }
 }

@@ -6,7 +6,7 @@ import type { VmCopy } from '../clone/vm-copy.ts';
 import type { VmRequest } from '../requests.ts';
 import type { TemporaryMark } from './mark.ts';
 
-/** Identity, the rules that bind other VMs, and the tags by which users' tools find the original. */
+/** Identity, the rules that bind other VMs, the devices that production needs, and the tags by which users' tools find the original. */
 const dropped: readonly string[] = [
   'uuid',
   'tags',
@@ -18,6 +18,8 @@ const dropped: readonly string[] = [
   'separateRequired',
   'together',
   'bootOrder',
+  'pci',
+  'usb',
 ] satisfies (keyof VmRequest)[];
 
 export function isolated({ request, layout, ...rest }: VmCopy, temporary: TemporaryMark): VmCopy {

@@ -77,6 +77,7 @@ export class ClusterUpdate {
       resumedAt: since,
       reboot: request.reboot ?? 'auto',
       allowDowntime: request.allowDowntime ?? false,
+      ...(request.allowRestart === true && { allowRestart: true }),
     });
     return this.status();
   }
@@ -89,7 +90,7 @@ export class ClusterUpdate {
     return this.#change({ ...this.#open().order, state: 'cancelled' });
   }
 
-  async resume({ skip = [], allowDowntime }: UpdateResume): Promise<UpdateReply> {
+  async resume({ skip = [], allowDowntime, allowRestart }: UpdateResume): Promise<UpdateReply> {
     const { order, hosts, state, current } = this.#open();
     const skipped = new Set<string>(skip.map((name) => findHost(this.#context, name)));
     const isAtWork = current !== null && isUpdating(state) && !faultOf(this.#context, current);
@@ -104,6 +105,7 @@ export class ClusterUpdate {
       attempt: order.attempt + 1,
       resumedAt: this.#context.clock.wallTime(),
       allowDowntime: allowDowntime ?? order.allowDowntime,
+      ...(allowRestart !== undefined && { allowRestart }),
     });
   }
 

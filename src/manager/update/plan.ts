@@ -2,13 +2,18 @@
 
 import { asHoldfastError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
+import { allowsRestarts } from '../../model/ha/update.ts';
 import type { HostId } from '../../model/ids.ts';
+import { isDisarmed } from '../../model/settings/settings.ts';
+import { namesText } from '../../model/text/names-text.ts';
 import type { AnyNetwork } from '../../peer/any-network.ts';
+import type { PlannedRestart } from '../../schema/cluster/maintenance.ts';
 import type { UpdatePlan, UpdateRequest } from '../../schema/cluster/update.ts';
 import type { ObjectView } from '../../storage/api/storage.ts';
 import type { Capacity } from '../capacity/capacity.ts';
 import type { HostContext } from '../context/host.ts';
 import type { Maintenance } from '../maintenance/api.ts';
+import { Origins } from '../maintenance/origins.ts';
 import { findHost, stopBlockers } from '../maintenance/stop-check.ts';
 import { dependsOn } from '../maintenance/stop-impact.ts';
 import { byName } from '../name-order.ts';
@@ -76,8 +81,9 @@ function turnsOf(context: PlanContext, { hosts }: UpdateRequest): HostId[] {
 async function planHost(
   context: PlanContext,
   name: HostId,
-  { reboot, allowDowntime = false }: UpdateRequest,
+  request: UpdateRequest,
 ): Promise<{ plan: HostPlan; refusals: string[] }> {
+  const { reboot, allowDowntime = false } = request;
   const means = await context.network
     .ask(name, 'update.means', null, requestTimeoutMs)
     .catch((error: unknown) => ({
@@ -85,7 +91,7 @@ async function planHost(
       canReboot: true,
       problem: asHoldfastError(error).message,
     }));
-  const { estimate } = await context.maintenance.status(name);
+  const { estimate, restarts } = await context.maintenance.status(name);
   const { vms, stuck } = await guestsOf(context, name);
   const lasting = (isInherent: boolean): string[] =>
     stopBlockers(context, [name], (object) => dependsOn(object, name) !== isInherent)
@@ -101,17 +107,35 @@ async function planHost(
     faults.length > 0 && `without ${name}, ${more(faults)}`,
     !allowDowntime && inherent.length > 0 && `without ${name}, ${more(inherent)} (${allowIt})`,
     !allowDowntime && names.length > 0 && `${more(names)} cannot leave ${name} (${allowIt})`,
+    restartRefusal(context, name, restarts, request),
   ].filter((text) => text !== false);
   const migrationMs = estimate?.durationMs ?? 0;
   const blockers = [...faults, ...inherent];
-  return { plan: { name, script: means.script, vms, migrationMs, stuck, blockers }, refusals };
+  const plan = { name, script: means.script, vms, migrationMs, stuck, blockers };
+  return { plan: { ...plan, ...(restarts && { restarts }) }, refusals };
 }
 
-/** Each VM must have a target, and all together must fit the other hosts. */
+function restartRefusal(
+  { settings, clock }: PlanContext,
+  host: HostId,
+  restarts: readonly PlannedRestart[] | undefined,
+  request: UpdateRequest,
+): string | false {
+  if (restarts === undefined) return false;
+  const text = `${namesText(restarts.map(({ name }) => name))} can leave ${host} only by a restart`;
+  if (!allowsRestarts(request)) return `${text} (--allow-restart accepts that)`;
+  const isIdle = request.allowDowntime !== true && isDisarmed(settings, clock.wallTime());
+  return isIdle && `${text}, and HA is disarmed`;
+}
+
+/** Each VM must have a target, and all together must fit the other hosts. One that is tied to a VM with PCI or USB devices
+ * can migrate only after that has stopped, so it is not judged now. */
 async function guestsOf(
-  { ha, capacity }: PlanContext,
+  context: PlanContext,
   host: HostId,
 ): Promise<Pick<HostPlan, 'vms' | 'stuck'>> {
+  const { ha, capacity } = context;
+  const origins = new Origins(context);
   const rows = ha.hosts().find((it) => it.host === host)?.running ?? [];
   if (rows.length === 0) return { vms: 0, stuck: [] };
   const { failures } = await capacity.whatIf({ hosts: [host] });
@@ -120,6 +144,7 @@ async function guestsOf(
   );
   const stuck = rows.flatMap(({ vm, name, state, migratingTo }) => {
     if (migratingTo !== undefined || state === 'starting' || state === 'stopping') return [];
+    if (origins.isTied(vm)) return [];
     const reason = ha.migrations.refusal(vm) ?? crowded.get(vm);
     return reason ? [{ name, reason }] : [];
   });

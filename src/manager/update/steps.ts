@@ -2,11 +2,14 @@
 // safe to repeat in a new daemon. It throws if the step has failed.
 
 import {
+  allowsRestarts,
   type UpdateOrder,
   type UpdateProgress,
   type UpdateStep,
   updateLimits,
 } from '../../model/ha/update.ts';
+import type { VmId } from '../../model/ids.ts';
+import { asksForDevices } from '../../model/passthrough/counts.ts';
 import { formatDuration } from '../../model/quantities.ts';
 import type { HostSoftware } from '../../ports/host-software.ts';
 import type { HostContext } from '../context/host.ts';
@@ -62,8 +65,8 @@ export class StepRun {
 
   async #empty(order: UpdateOrder): Promise<Outcome> {
     // The check follows the setting, as that of `maintenance on` does, and knows `allowDowntime`.
-    if (!this.#hasActed)
-      await this.#downtime.maintenance.set(this.#context.self, { on: true, force: true });
+    const request = { on: true, force: true, ...(allowsRestarts(order) && { allowRestart: true }) };
+    if (!this.#hasActed) await this.#downtime.maintenance.set(this.#context.self, request);
     this.#hasActed = true;
     return (await this.#obstacle(order)) ?? 'installing';
   }
@@ -143,7 +146,20 @@ export class StepRun {
     const [first] = away;
     if (ha.migrations.active().some(({ to }) => to === self))
       return progress(`${away.length} left`);
-    if (first === undefined) return 'done';
+    if (first === undefined) return this.#unstarted([...origins.keys()]) ?? 'done';
     return fault(ha.migrations.refusal(first.vm, self) ?? `VM ${first.name} has not returned`);
+  }
+
+  /** A VM that was shut down because of its PCI or USB devices must run again before the next host's turn. */
+  #unstarted(vms: readonly VmId[]): Obstacle | null {
+    const { ha, storage } = this.#context;
+    const rows = ha.hosts().flatMap(({ running }) => running);
+    const view = vms
+      .filter((vm) => !rows.some((it) => it.vm === vm && it.state === 'running'))
+      .flatMap((vm) => storage.vm(vm) ?? [])
+      .find(
+        ({ vm, spec }) => asksForDevices(spec) && ha.protectionStatus(vm).status === 'protected',
+      );
+    return view === undefined ? null : fault(`VM ${view.name} has not started again`);
   }
 }

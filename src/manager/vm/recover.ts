@@ -21,6 +21,7 @@ import type { SalvagedDisk, VmSurvey, VmView } from '../../storage/api/storage.t
 import { keptCard, renewedCard } from '../cards/copies.ts';
 import { sameRequest } from '../clone/same-request.ts';
 import type { ManagerContext } from '../context/manager.ts';
+import { deviceCounts, withKnownPools } from '../pools/copies.ts';
 import type { RecoveredVm } from '../replies.ts';
 import type { VmRequest } from '../requests.ts';
 import { cancellableFill } from '../tasks/cancellable-fill.ts';
@@ -83,7 +84,9 @@ export function createVmRecoverer(context: ManagerContext) {
       throw new HoldfastError('bad-request', text);
     }
     const spec = withAffinityAmong(views.find(vm).spec, context.members());
-    const request = requestLike(spec, survey, wanted);
+    const notes: string[] = [];
+    const counts = deviceCounts(context.settings);
+    const request = withKnownPools(requestLike(spec, survey, wanted), counts, notes);
     const work = await imports.begin((fill) =>
       creation.create({ ...request, isCopy: true }, fill, survey.overcommitted),
     );
@@ -105,7 +108,7 @@ export function createVmRecoverer(context: ManagerContext) {
     await work.done.finally(() => {
       isOver = true;
     });
-    return { vm: views.again(work.vm), disks };
+    return { vm: views.again(work.vm), disks, ...(notes.length > 0 && { notes }) };
   }
 
   return { survivors: async (nameOrId: string) => (await examine(nameOrId)).survivors, recoverVm };

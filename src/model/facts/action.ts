@@ -123,7 +123,7 @@ type VmChange = Partial<
   Record<'protected' | 'template' | 'removalLock' | 'hugepages' | 'separateRequired', boolean> &
     Record<'cpus' | 'memoryBytes', number> &
     Record<'affinity' | 'together' | 'separate', null> &
-    Record<'checks' | 'cpuFlags', []> & {
+    Record<'checks' | 'cpuFlags' | 'pci' | 'usb', []> & {
       boot: 'disk' | 'counter';
       cpuModel: string;
       whenNetworkFails: 'migrate';

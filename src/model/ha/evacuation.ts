@@ -22,6 +22,18 @@ export function estimateText(host: string, estimate: Estimate): string {
   return `Emptying ${host} takes about ${roundTime(durationMs)} (${roundSize(bytes)} of memory at ${rate}).`;
 }
 
+/** What becomes of a VM with a PCI or USB device when its host is emptied. */
+export function restartText(
+  host: string,
+  { name, reason, to }: { name: string; reason: string; to: string | null },
+): string {
+  const then =
+    to === null
+      ? `stays off until ${host} is back, because no other host can run it now`
+      : `starts again on ${to}`;
+  return `VM ${name} cannot migrate: ${reason}. It is shut down, and ${then}.`;
+}
+
 export function lateShutdownText(timeoutMs = shutdownMigrateMs): string {
   return `A shutdown migrates for only ${roundTime(timeoutMs)}, and then shuts the remaining guests down.`;
 }

@@ -20,7 +20,16 @@ export type UpdateOrder = {
   readonly resumedAt: number;
   readonly reboot: RebootChoice;
   readonly allowDowntime: boolean;
+  /** VMs with PCI or USB devices leave their hosts by a restart. `allowDowntime` implies it. */
+  readonly allowRestart?: boolean;
 };
+
+export function allowsRestarts(order: {
+  allowDowntime?: boolean;
+  allowRestart?: boolean;
+}): boolean {
+  return order.allowDowntime === true || order.allowRestart === true;
+}
 
 /** In their order. A host is `pending` before its turn. */
 export const updateSteps = [
@@ -94,6 +103,20 @@ export function isUpdating(state: UpdateState): boolean {
 export function updateRefusal(refusals: readonly string[]): HoldfastError {
   const text = `The update cannot begin: ${refusals.join('; ')}`;
   return new HoldfastError('conflict', text, { hint: '' });
+}
+
+/** The VMs with PCI or USB devices that start on a host whose turn is still to come. */
+export function secondRestartTexts(
+  hosts: readonly {
+    readonly name: string;
+    readonly restarts?: readonly { readonly name: string; readonly to: string | null }[];
+  }[],
+): string[] {
+  return hosts.flatMap(({ restarts = [] }, turn) =>
+    restarts
+      .filter(({ to }) => hosts.slice(turn + 1).some(({ name }) => name === to))
+      .map(({ name, to }) => `VM ${name} is restarted again in the turn of ${to}.`),
+  );
 }
 
 /** What a host runs that has since been replaced on its disk; empty if nothing. */

@@ -19,7 +19,8 @@ export interface OperationRule {
   readonly drains?: 'ceph' | 'all';
   /** It copies the VM as a whole, so no other operation may be left half done. */
   readonly copiesVm?: true;
-  /** It copies the guest's memory, so the guest's devices must stay as they are. */
+  /** It copies the guest's memory, so the guest's devices must stay as they are, and none may be a PCI or USB device of
+   * the host. */
   readonly copiesMemory?: true;
   /** It gives way to every other operation, and continues afterwards. */
   readonly yields?: true;
@@ -238,9 +239,12 @@ const rules = {
 
 export type OperationKind = keyof typeof rules;
 export const operationRules: Readonly<Record<OperationKind, OperationRule>> = rules;
+export type MemoryOperation = {
+  [Kind in OperationKind]: (typeof rules)[Kind] extends { copiesMemory: true } ? Kind : never;
+}[OperationKind];
 
 /** What a user asks of the guest itself. It takes no turn, and does not keep the VM busy. `devices`: a reset, or a change
- * of vCPUs, memory, network cards, CD-ROMs or I/O limits. */
+ * of vCPUs, memory, network cards, USB devices, CD-ROMs or I/O limits. */
 export type GuestRequest = 'start' | 'stop' | 'reboot' | 'devices' | 'drill';
 
 /** `cancel`: the active operation is ended in favour of the new one. */

@@ -40,6 +40,13 @@ export function settingsOf(requests: readonly DeviceRequest[]): Required<DeviceS
   return { pci: textsOf('pci'), usb: textsOf('usb') };
 }
 
+/** As a definition stores them: a bus without requests is absent. */
+export function storedRequests(requests: readonly DeviceRequest[]): DeviceSettings {
+  return Object.fromEntries(
+    Object.entries(settingsOf(requests)).filter(([, list]) => list.length > 0),
+  );
+}
+
 /** What a running guest has got for one of its requests. */
 export type PassedDevice = DeviceRequest & {
   /** Null: an optional device was not free. */

@@ -23,6 +23,8 @@ export interface SettingValues {
     readonly since: number;
     /** Replicas and votes leave it too. */
     readonly evacuateData: boolean;
+    /** VMs with PCI or USB devices leave it by a restart. */
+    readonly allowRestart?: true;
   };
   /** By the id of a device. Replicas leave it and avoid it. */
   readonly deviceDrain: { readonly host: HostId; readonly since: number };

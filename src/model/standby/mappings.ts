@@ -1,6 +1,7 @@
 // The mappings of a standby VM as users write them: `FROM=TO`, separated by commas.
 
 import { HoldfastError } from '../errors.ts';
+import { labelRule } from '../names.ts';
 import type { StandbySettings } from './standby.ts';
 
 function pairsIn(text: string, syntax: RegExp, example: string): [string, string][] {
@@ -23,6 +24,11 @@ export function parseBridges(text: string): Record<string, string> {
 export function parseVlans(text: string): Record<string, number | null> {
   const pairs = pairsIn(text, /^(none|[1-9]\d{0,3})$/, '10=110 or 10=none');
   return Object.fromEntries(pairs.map(([from, to]) => [from, to === 'none' ? null : Number(to)]));
+}
+
+export function parsePools(text: string): Record<string, string | null> {
+  const pairs = pairsIn(text, new RegExp(labelRule.pattern), 'gpu=gpu-b or gpu=none');
+  return Object.fromEntries(pairs.map(([from, to]) => [from, to === 'none' ? null : to]));
 }
 
 /** A name without `=` is for all other disks. */

@@ -27,6 +27,8 @@ export type StandbySettings = {
   readonly bridges?: Readonly<Record<string, string>>;
   /** Null: untagged. */
   readonly vlans?: Readonly<Record<string, number | null>>;
+  /** Of PCI and USB devices. Null: the VM does without the device. */
+  readonly pools?: Readonly<Record<string, string | null>>;
   readonly policies?: Readonly<Record<string, string>>;
   /** For the disks that `policies` does not cover. */
   readonly policy?: string;
@@ -61,6 +63,7 @@ const settingKeys: readonly string[] = [
   'keep',
   'bridges',
   'vlans',
+  'pools',
   'policies',
   'policy',
   'storage',

@@ -2,6 +2,7 @@
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
+import { immobilityError } from '../../model/passthrough/immobility.ts';
 import { efivarsName } from '../../model/vm/firmware.ts';
 import { hardDisks, isPathDisk, isScratch, type VmSpec } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
@@ -24,6 +25,8 @@ interface Saving {
 
 /** Throws unless Holdfast can tell that the guest's disks are, at its resume, as it has left them. */
 export function assertMaySaveMemory(spec: VmSpec, purpose: 'suspend' | 'snapshot'): void {
+  const tie = immobilityError(spec, purpose === 'suspend' ? purpose : 'memorySnapshot');
+  if (tie !== null) throw tie;
   for (const disk of hardDisks(spec.disks)) {
     if (isPathDisk(disk)) {
       const why = `${disk.name} is at a path, where it could change unnoticed`;

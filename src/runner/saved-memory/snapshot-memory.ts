@@ -21,9 +21,9 @@ export function memoryParticipant(context: RunnerContext): SnapshotParticipant {
         const hint = 'Leave out `--memory`.';
         throw new HoldfastError('not-running', 'it is not running, so it has no memory', { hint });
       }
-      assertMaySaveMemory(objects.spec, 'snapshot');
       const name = partName(memoryName, snapshot.id);
       const active = withHardwareOf(objects.spec, snapshot);
+      assertMaySaveMemory(active, 'snapshot');
       const object = memoryObject(name, active, namespaceOf(context, held.vm).policy);
       await objects.add(
         { ...object, snapshot: snapshot.id },

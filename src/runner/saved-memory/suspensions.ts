@@ -57,7 +57,7 @@ export class Suspensions implements Suspender {
   check(vm: VmId): void {
     const view = viewOf(this.#context, vm);
     try {
-      assertMaySaveMemory(view.spec, 'suspend');
+      assertMaySaveMemory(view.activeSpec, 'suspend');
     } catch (error) {
       throw failureOf(error, view.name);
     }

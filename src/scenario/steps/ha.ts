@@ -46,15 +46,20 @@ export const haSteps = {
     request: ({ vm }, { migrations }) => migrations.cancel(vm).then(() => 'it is cancelled'),
   }),
   maintenance: step({
-    keys: { host, on: key(boolean), evacuateData: flag, force: flag, via },
+    keys: { host, on: key(boolean), evacuateData: flag, force: flag, allowRestart: flag, via },
     problem: ({ on, evacuateData, force }) =>
       !on && (evacuateData || force)
         ? { key: force ? 'force' : 'evacuateData', text: 'applies only with on: true' }
         : null,
     text: ({ host, on, via }) =>
       `an administrator ${on ? 'begins' : 'ends'} maintenance of ${host}${at(via)}`,
-    async request({ host, on, evacuateData, force }, { maintenance }) {
-      const request = { on, ...(evacuateData && { evacuateData }), ...(force && { force }) };
+    async request({ host, on, evacuateData, force, allowRestart }, { maintenance }) {
+      const request = {
+        on,
+        ...(evacuateData && { evacuateData }),
+        ...(force && { force }),
+        ...(allowRestart && { allowRestart }),
+      };
       const reply = await maintenance.set(host, request);
       return `${reply.host} is ${reply.on ? 'in' : 'out of'} maintenance`;
     },

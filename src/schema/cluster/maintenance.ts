@@ -36,10 +36,25 @@ const RemainingVms = Type.Array(
   }),
 );
 
+export const PlannedRestarts = Type.Array(
+  closed({
+    vm: field(VmIdText, 'Id of the VM.'),
+    name: text('Name of the VM.'),
+    reason: text('The devices that keep it from migrating.'),
+    to: textOrNull('The host on which it would start now. Null: none can run it, so it stays off.'),
+  }),
+);
+export type PlannedRestart = Infer<typeof PlannedRestarts>[number];
+
 export const MaintenanceRequestSchema = closed({
   on: field(Flag, 'Begin or end the maintenance.'),
   evacuateData: optional(Flag, 'Also move its replicas and votes to other hosts.', 'unchanged'),
   force: optional(Flag, 'Begin it even if objects depend on the host.', '`false`'),
+  allowRestart: optional(
+    Flag,
+    'Shut down the VMs with PCI or USB devices, so that HA starts them elsewhere or afterwards. Otherwise they stay, as `blocked`.',
+    'unchanged',
+  ),
 });
 export type MaintenanceRequestBody = Infer<typeof MaintenanceRequestSchema>;
 
@@ -57,6 +72,11 @@ export const MaintenanceStatusSchema = closed({
   on: boolean('It is in maintenance.'),
   since: numberOrNull('When that was last ordered, in milliseconds since 1970.'),
   evacuateData: boolean('Its replicas and votes are moved away too.'),
+  allowRestart: optional(Flag, 'Present if the VMs in `restarts` may be shut down.'),
+  restarts: optional(
+    PlannedRestarts,
+    'Its VMs with PCI or USB devices, also before a maintenance. They leave only by a restart, which a shutdown of the host always makes. Absent if it has none.',
+  ),
   confirmed: boolean('The host has answered, and agrees with `on`.'),
   vms: field(RemainingVms, 'The VMs that have yet to leave.'),
   away: texts('Names of the VMs that have left, and will return.'),
@@ -65,7 +85,7 @@ export const MaintenanceStatusSchema = closed({
   dataProblem: textOrNull('Why its data cannot be evacuated now.'),
   estimate: optional(
     EvacuationEstimateSchema,
-    'How long its VMs take to leave, also before a maintenance. Absent if it has none, or does not say.',
+    'How long its VMs take to migrate, also before a maintenance. Absent if it has none that can, or does not say.',
   ),
 });
 export type MaintenanceReply = Infer<typeof MaintenanceStatusSchema>;

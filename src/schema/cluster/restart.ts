@@ -4,6 +4,7 @@ import { limits } from '../../model/limits.ts';
 import {
   between,
   closed,
+  Flag,
   type Infer,
   integer,
   objects,
@@ -28,6 +29,10 @@ export const RestartPreparationSchema = closed({
   vms: objects('The VMs of this host.', {
     ...vmIdAndName,
     problem: textOrNull('Why it did not get the longer lease; null if it did.'),
+    endsAtDeadline: optional(
+      Flag,
+      'Present if its guest is killed, not paused, when its lease ends: it has a PCI device that can reach the outside.',
+    ),
   }),
 });
 

@@ -17,6 +17,7 @@ import {
   textOrNull,
   texts,
 } from '../common.ts';
+import { PlannedRestarts } from './maintenance.ts';
 
 const HostNames = Type.Array(HostName, {
   minItems: 1,
@@ -38,12 +39,18 @@ export const UpdateRequestSchema = closed({
     'Go on although VMs cannot migrate, or objects are inaccessible without a host. A reboot shuts such guests down or pauses them.',
     '`false`',
   ),
+  allowRestart: optional(
+    Flag,
+    'Shut down each VM with a PCI or USB device in the turn of its host, so that HA starts it elsewhere or afterwards.',
+    '`allowDowntime`',
+  ),
 });
 export type UpdateRequest = Infer<typeof UpdateRequestSchema>;
 
 export const UpdateResumeSchema = closed({
   skip: optional(HostNames, 'Hosts to leave out. One that is in maintenance stays so.'),
   allowDowntime: optional(Flag, 'As for the start.', 'unchanged'),
+  allowRestart: optional(Flag, 'As for the start.', 'unchanged'),
 });
 export type UpdateResume = Infer<typeof UpdateResumeSchema>;
 
@@ -53,10 +60,14 @@ export const UpdatePlanSchema = closed({
     script: textOrNull("The path of its own script. Null: the distribution's upgrade."),
     vms: integer('Number of its guests.'),
     migrationMs: integer('How long they are expected to take to leave.'),
-    stuck: objects('Its VMs that cannot migrate.', {
+    stuck: objects('Its other VMs that cannot migrate.', {
       name: text('Name of the VM.'),
       reason: text('Why not.'),
     }),
+    restarts: optional(
+      PlannedRestarts,
+      'Its VMs with PCI or USB devices, which leave by a restart. Absent if it has none.',
+    ),
     blockers: texts('What would be inaccessible without it.'),
   }),
   refusals: texts('Why the update would be refused. Empty if it can begin.'),

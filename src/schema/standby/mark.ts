@@ -41,6 +41,10 @@ export const standbySettings = {
     Type.Record(Type.String(), nullable(between(1, 4094)), mapping),
     "This cluster's VLAN for each of the other's. The key `none` and the value null mean untagged.",
   ),
+  pools: optional(
+    Type.Record(Type.String(), nullable(Name), mapping),
+    "This cluster's device pool for each of the other's. With null the VM does without the device.",
+  ),
   policies: optional(
     Type.Record(Type.String(), Name, mapping),
     "This cluster's storage policy for each of the other's. It applies when a disk is created.",

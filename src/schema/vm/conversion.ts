@@ -42,6 +42,10 @@ export const ConversionRequestSchema = closed({
     Mapping,
     'From the label of a disk, a storage or a folder, to a path, `ceph:STORAGE[/IMAGE]` or `none`.',
   ),
+  devices: optional(
+    Mapping,
+    'From the label, address, mapping name or `VENDOR:PRODUCT` of a PCI or USB device, to `POOL[:optional]` or `none`.',
+  ),
   adopt: optional(Flag, 'Use the files of the disks in place.', '`false`'),
   diskBus: optional(
     diskSettings.bus,
@@ -87,7 +91,7 @@ export const ConversionSchema = closed({
     reason: text('Why it is left out, or what replaces it.'),
     essential: boolean('The guest may not start, or may lack data or a device that it works with.'),
   }),
-  unusedMappings: texts('Keys of `networks` and `disks` that match nothing.'),
+  unusedMappings: texts('Keys of `networks`, `disks` and `devices` that match nothing.'),
 });
 export type ConversionReply = Infer<typeof ConversionSchema>;
 export type NeededFile = Infer<typeof NeededFile>;

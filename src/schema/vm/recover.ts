@@ -70,6 +70,7 @@ export const RecoveredVmSchema = closed({
       'Bytes that were copied although their checksums could not confirm them.',
     ),
   }),
+  notes: optional(Type.Array(Type.String()), 'What has become of its PCI and USB devices.'),
 });
 
 export type SurvivorsReply = Infer<typeof VmSurvivorsSchema>;

@@ -1,5 +1,6 @@
 // `holdfast host prepare-restart`.
 
+import { spawnSync } from 'node:child_process';
 import { expect, it } from 'vitest';
 import { runCaptured } from './run-cli.ts';
 import { served } from './served-cluster.ts';
@@ -25,3 +26,15 @@ it('asks one daemon for the duration, and fails if a VM is left out', async () =
   const { status, err } = await runCaptured(['host', 'prepare-restart', '--context', context]);
   expect([status, err]).toEqual([2, expect.stringContaining('names 2 hosts')]);
 });
+
+it.each([
+  ['true', 'echo /proc/7/fd/9', 0],
+  ['false', 'true', 0],
+  ['false', 'echo /proc/7/fd/9', 1],
+])(
+  'lets the package restart the daemon unless that could kill a guest (%s, %s)',
+  (prepare, find, status) => {
+    const script = `. packaging/debian/postinst; timeout() { ${prepare}; }; find() { ${find}; }; prepare_restart`;
+    expect(spawnSync('sh', ['-c', script, 'postinst', 'none']).status).toBe(status);
+  },
+);

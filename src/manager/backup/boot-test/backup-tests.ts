@@ -10,6 +10,7 @@ import type { TestRequestBody, TestTaskResult } from '../../../schema/backup/boo
 import type { Task } from '../../../schema/tasks.ts';
 import type { RequestCheck } from '../../../schema/vm/vm-request-check.ts';
 import type { ManagerContext } from '../../context/manager.ts';
+import { testNotes } from '../../pools/copies.ts';
 import type { TaskControl } from '../../tasks/registry.ts';
 import type { TemporaryVms } from '../../temporary/temporary-vms.ts';
 import { refused } from '../../vm/refused.ts';
@@ -44,6 +45,7 @@ export class BackupTests {
     const spec = { kind: 'backup.test', title, user, bytesVerb: 'restored' };
     return tasks.begin(spec, async (task) => {
       if (problem !== null) task.warn(`${problem}. The test takes ${id}.`);
+      for (const note of testNotes(order.copy.request)) task.warn(`${note}.`);
       try {
         const result = await this.#test(order, task, request.timeoutMs ?? defaultTimeoutMs);
         await this.#report(at, backup, null);

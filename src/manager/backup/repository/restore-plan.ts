@@ -13,6 +13,12 @@ import type { RequestCheck } from '../../../schema/vm/vm-request-check.ts';
 import { withAddresses } from '../../cards/copies.ts';
 import { planCopy, type VmCopy } from '../../clone/vm-copy.ts';
 import type { HostContext } from '../../context/host.ts';
+import {
+  type DeviceCount,
+  deviceCounts,
+  type PoolMapping,
+  withKnownPools,
+} from '../../pools/copies.ts';
 import type { VmRequest } from '../../requests.ts';
 import { withOfferedHardware } from '../../vm/hardware.ts';
 import { refused } from '../../vm/refused.ts';
@@ -22,16 +28,26 @@ const maxNoteLength = 200;
 export interface Destination {
   readonly hosts: readonly Pick<HaHostView, 'host' | 'offer'>[];
   readonly hasStorage: (name: string) => boolean;
+  readonly countDevices: DeviceCount;
+  readonly pools?: PoolMapping | undefined;
 }
 
-export function destinationOf({ ha, runner }: Pick<HostContext, 'ha' | 'runner'>): Destination {
-  return { hosts: ha.hosts(), hasStorage: (name) => !runner.cephPools.isUndefined(name) };
+export function destinationOf({
+  ha,
+  runner,
+  settings,
+}: Pick<HostContext, 'ha' | 'runner' | 'settings'>): Destination {
+  return {
+    hosts: ha.hosts(),
+    hasStorage: (name) => !runner.cephPools.isUndefined(name),
+    countDevices: deviceCounts(settings),
+  };
 }
 
 export function planRestore(
   { backup, definition }: BackupDetail,
   wanted: RestoreRequestBody,
-  { hosts, hasStorage }: Destination,
+  { hosts, hasStorage, countDevices, pools }: Destination,
   check: RequestCheck,
 ): VmCopy {
   const { name = backup.vmName, storage, policy, bridge, allowDegraded } = wanted;
@@ -49,7 +65,7 @@ export function planRestore(
   const notes = storageNotes(source.spec, copy, wanted, hasStorage);
   const offers = hosts.flatMap(({ offer }) => offer ?? []);
   let request = withOfferedHardware(
-    withKnownHosts(copy.request, hosts, notes),
+    withKnownHosts(withKnownPools(copy.request, countDevices, notes, pools), hosts, notes),
     offers,
     (what, value) => notes.push(`It has the default ${what}, because no host offers ${value}`),
   );

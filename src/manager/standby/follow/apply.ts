@@ -33,7 +33,9 @@ export async function applyBackup(
   const whole = { ...detail, backup: { ...backup, disks: [...backup.disks, ...present] } };
   // Without mappings, a VM that has run here stays on its networks.
   const ownNics = mark.demotion === undefined || (mark.bridges ?? mark.vlans) ? [] : spec.nics;
-  const copy = await planStandby(context, whole, mark, nameFor(context, view, detail), ownNics);
+  const ownDevices = mark.demotion === undefined ? {} : spec;
+  const name = nameFor(context, view, detail);
+  const copy = await planStandby(context, whole, mark, name, ownNics, ownDevices);
   const planned = await definitionOf(context, copy, vm);
   // Its project stays, and decides which of this cluster's firewall groups it follows.
   const definition = withGroupCopies(

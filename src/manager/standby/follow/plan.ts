@@ -6,6 +6,8 @@ import { asHoldfastError, withHint } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
 import type { JsonValue } from '../../../model/json.ts';
 import { meetsFilter } from '../../../model/network/card-security.ts';
+import { asksForDevices } from '../../../model/passthrough/counts.ts';
+import type { DeviceSettings } from '../../../model/passthrough/requests.ts';
 import { policyText } from '../../../model/policy.ts';
 import type { StandbySettings } from '../../../model/standby/standby.ts';
 import { builtInStorage } from '../../../model/storage/storage.ts';
@@ -15,6 +17,7 @@ import type { RequestCheck } from '../../../schema/vm/vm-request-check.ts';
 import { destinationOf, planRestore } from '../../backup/repository/restore-plan.ts';
 import type { VmCopy } from '../../clone/vm-copy.ts';
 import type { ManagerContext } from '../../context/manager.ts';
+import { withDevices } from '../../pools/copies.ts';
 import type { VmRequest } from '../../requests.ts';
 import type { NicRequest } from '../../vm/nics.ts';
 
@@ -23,18 +26,25 @@ const maxSchedulesLength = 8192;
 export type StandbyContext = ManagerContext & { readonly checkVmRequest: RequestCheck };
 
 export async function planStandby(
-  { ha, runner, policies, checkVmRequest }: StandbyContext,
+  context: StandbyContext,
   detail: BackupDetail,
   settings: StandbySettings,
   name: string,
   ownNics: readonly NicRequest[] = [],
+  ownDevices: DeviceSettings = {},
 ): Promise<VmCopy> {
-  const { repository, storage } = settings;
+  const { policies, checkVmRequest } = context;
+  const { repository, storage, pools } = settings;
+  // Without a mapping, a VM that has run here keeps its devices, which the other site may have had to do without.
+  const keepsDevices = asksForDevices(ownDevices) && Object.keys(pools ?? {}).length === 0;
+  const definition = keepsDevices
+    ? withDevices(detail.definition as DeviceSettings, ownDevices)
+    : detail.definition;
   const wanted = { repository, name, ...(storage && { storage }) };
   const { request, ...copy } = planRestore(
-    detail,
+    { ...detail, definition },
     wanted,
-    destinationOf({ ha, runner }),
+    { ...destinationOf(context), pools },
     checkVmRequest,
   );
   // A disk has the values of its policy, and not the name.

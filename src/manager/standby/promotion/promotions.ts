@@ -23,6 +23,7 @@ import type { VmView } from '../../../storage/api/storage.ts';
 import { requireRepositories } from '../../backup/repository/access.ts';
 import type { ReadOnce } from '../../backup/repository/listings.ts';
 import type { ManagerContext } from '../../context/manager.ts';
+import { emptyPoolHint } from '../../pools/copies.ts';
 import type { DefinedTask } from '../../tasks/definition.ts';
 import { assertAccessible } from '../../vm/in-use.ts';
 import { leftBehind } from '../follow/gaps.ts';
@@ -329,7 +330,7 @@ export class Promotions {
   }
 
   async #boot(group: Group, view: VmView): Promise<void> {
-    const { views, power } = this.#context;
+    const { views, power, settings } = this.#context;
     await group.awaitDependencies(view, (vm) => {
       const other = views.find(vm);
       const guest = views.running(other)?.guest;
@@ -340,7 +341,8 @@ export class Promotions {
     group.step(`Starting ${view.name}`);
     await power.start(view.vm).catch((cause: unknown) => {
       if (isError(cause, 'already-running')) return;
-      const hint = `Solve that, and run \`holdfast standby promote ${view.name}\` again.`;
+      const cure = emptyPoolHint(views.find(view.vm).spec, settings);
+      const hint = `${cure === null ? 'Solve that, and run' : `${cure} Then run`} \`holdfast standby promote ${view.name}\` again.`;
       throw reworded(cause, (why) => `VM ${view.name} was promoted, but not started: ${why}`, hint);
     });
   }

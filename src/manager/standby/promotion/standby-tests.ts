@@ -14,6 +14,7 @@ import { CloneJob } from '../../clone/clone-job.ts';
 import type { VmCopy } from '../../clone/vm-copy.ts';
 import type { ManagerContext } from '../../context/manager.ts';
 import { importedCopies } from '../../firewall/copies.ts';
+import { testNotes } from '../../pools/copies.ts';
 import type { DefinedTask } from '../../tasks/definition.ts';
 import { isolated } from '../../temporary/isolation.ts';
 import type { TemporaryMark } from '../../temporary/mark.ts';
@@ -116,6 +117,7 @@ export class StandbyTests {
         this.#copy.startHere(view.vm, { snapshot: point.snapshot, mark, bridge }),
       );
     });
+    report.notes.push(...testNotes(view.spec));
     await group.until(() => storage.vm(vm)?.lifecycle === 'ready', timings.changeTimeoutMs);
     await group.awaitDependencies(view, () => true);
     const bootMs = await this.#temporaryVms.boot(vm, group.task, timeoutMs);

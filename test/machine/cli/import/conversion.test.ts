@@ -69,7 +69,7 @@ it("reads libvirt's boot order by device, its networks and RBD images, and names
   ]);
   expect(conversion.networks.map(({ attached }) => attached)).toEqual([true, false]);
   expect(conversion.unusedMappings).toEqual(['/var/lib', '/var/li']);
-  expect(items(conversion, true)).toEqual(['hostdev usb 1234:beef', 'hda: <shareable>']);
+  expect(items(conversion, true)).toEqual(['hda: <shareable>', 'hostdev0: usb 1234:beef']);
   expect(items(conversion, false)).toEqual(
     expect.arrayContaining(['sound ich9', '<unheard-of>', 'net1: MAC address']),
   );

@@ -1,6 +1,7 @@
 // The test of a backup: its temporary VM is isolated, and goes whatever happens.
 
 import { expect, it } from 'vitest';
+import { addPool } from '../../../support/device-pools.ts';
 import { ListedCluster, repository } from './listed-cluster.ts';
 
 const names = (site: ListedCluster) => site.manager.vms().map(({ name }) => name);
@@ -12,9 +13,10 @@ function started(): Promise<ListedCluster> {
   return site.start();
 }
 
-/** A test on host-1 whose guest runs there and never answers. The original had a shared disk. */
+/** A test on host-1 whose guest runs there and never answers. The original had a shared disk and a GPU. */
 async function hangingTest(timeoutMs: number) {
   const site = await started();
+  await addPool(site.cluster, 'gpu', 'gpu', ['host-1']);
   const disks = [{ name: 'disk0', path: '/shared/web.raw', format: 'raw' }];
   const affinity = { hosts: ['host-1'] };
   site.definition = {
@@ -23,6 +25,7 @@ async function hangingTest(timeoutMs: number) {
     bootOrder: ['nic0', 'disk'],
     disks,
     affinity,
+    pci: ['gpu'],
   };
   site.manager.guestAgents.ping = () => Promise.reject(new Error('No agent'));
   const begun = site.manager.backupTests.start({ repository, vm: 'web', timeoutMs }, null);
@@ -31,9 +34,10 @@ async function hangingTest(timeoutMs: number) {
   return { site, begun, temporary: running()! };
 }
 
-it('has no network, shared disk or protection, and records that its guest did not answer', async () => {
+it('has no network, shared disk, PCI device or protection, and records that its guest did not answer', async () => {
   const { site, begun, temporary } = await hangingTest(5000);
   expect(temporary.spec.nics).toBeUndefined();
+  expect(temporary.spec.pci).toBeUndefined();
   expect(temporary.spec.disks[0]).not.toHaveProperty('path');
   expect(temporary.protection.status).toBe('unprotected');
   await expect(site.result(begun)).rejects.toThrow('has not answered');

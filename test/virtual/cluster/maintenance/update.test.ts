@@ -3,6 +3,7 @@
 import { expect, it } from 'vitest';
 import { updateLimits } from '../../../../src/model/ha/update.ts';
 import type { ScriptState } from '../../../../src/ports/host-software.ts';
+import { addPool } from '../../../support/device-pools.ts';
 import { SeededRandom } from '../../../support/seeded-random.ts';
 import { QuietCluster } from './fixture.ts';
 
@@ -116,6 +117,21 @@ it('takes each host through its script and a reboot, and no guest notices', asyn
   const types = cluster.machines.flatMap(({ events }) => events.map(({ type }) => type));
   expect(types.filter((type) => /paused|^update\.f/.test(type))).toEqual(['update.finished']);
   expect(inMaintenance()).toEqual([]);
+});
+
+it('restarts a VM with a PCI device only if that is allowed, and waits until it runs again', async () => {
+  const { cluster, systems, settled } = await started();
+  await addPool(cluster, 'nic', 'nic', ['host-1']);
+  await cluster.runVm('router', 1, { pci: ['nic'], protected: false });
+  const request = { hosts: ['host-1'], reboot: 'never' } as const;
+  expect(await cluster.wait(cluster.at(2).update.plan(request))).toMatchObject({
+    hosts: [{ stuck: [], restarts: [{ name: 'router', to: null }] }],
+    refusals: ['router can leave host-1 only by a restart (--allow-restart accepts that)'],
+  });
+  await cluster.wait(cluster.at(2).update.begin({ ...request, allowRestart: true }));
+  expect(await settled()).toMatchObject({ state: 'done' });
+  expect([cluster.running('router'), cluster.boots('router')]).toEqual([['host-1'], 2]);
+  expect(systems[0].guestsSeen).toEqual([]);
 });
 
 it('stops at a script that fails, keeps its host empty, and goes on when resumed', async () => {

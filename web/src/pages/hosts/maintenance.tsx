@@ -1,7 +1,11 @@
 // Entering and leaving maintenance, and the progress of emptying a host.
 
 import { Wrench } from 'lucide-preact';
-import { estimateText, lateShutdownText } from '../../../../src/model/ha/evacuation.ts';
+import {
+  estimateText,
+  lateShutdownText,
+  restartText,
+} from '../../../../src/model/ha/evacuation.ts';
 import { namesText } from '../../../../src/model/text/names-text.ts';
 import type { HostReply } from '../../../../src/schema/cluster/cluster.ts';
 import type {
@@ -62,23 +66,30 @@ function EnterDialog({ host }: { host: string }) {
   const verdict = useStopVerdict(host);
   const status = useResource('GET /v1/hosts/:host/maintenance', { host }).data;
   const [form, bind] = useForm({ evacuateData: false, force: false });
+  const restarts = status?.restarts ?? [];
+  const migrating = (verdict.data?.vms ?? []).filter(
+    (vm) => !restarts.some(({ name }) => name === vm),
+  );
+  const body = { on: true, ...form, ...(restarts.length > 0 && { allowRestart: true }) };
   return (
     <Dialog
       title={`Put ${host} in maintenance?`}
       submitLabel="Enter maintenance"
-      isDestructive={form.force}
-      onSubmit={() =>
-        call('PUT /v1/hosts/:host/maintenance', { host, body: { on: true, ...form } })
-      }
+      isDestructive={form.force || restarts.length > 0}
+      onSubmit={() => call('PUT /v1/hosts/:host/maintenance', { host, body })}
     >
       <Loaded resource={verdict}>
         {(found) => (
           <>
-            <p>
-              {found.vms.length === 0
-                ? 'No VM runs on it, and none will be placed there.'
-                : `${plural(found.vms.length, 'VM')} will migrate to other hosts, and return afterwards: ${namesText(found.vms)}.`}
-            </p>
+            {found.vms.length === 0 && <p>No VM runs on it, and none will be placed there.</p>}
+            {migrating.length > 0 && (
+              <p>{`${plural(migrating.length, 'VM')} will migrate to other hosts, and return afterwards: ${namesText(migrating)}.`}</p>
+            )}
+            {restarts.length > 0 && (
+              <Notice tone="warning" title={`${plural(restarts.length, 'VM')} will be restarted`}>
+                <Paragraphs texts={restarts.map((vm) => restartText(host, vm))} />
+              </Notice>
+            )}
             {status && <Estimate status={status} />}
             {!found.ok && <Blockers host={host} verdict={found} />}
             <CheckField

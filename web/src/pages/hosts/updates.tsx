@@ -16,14 +16,19 @@ import { Progress } from '../../components/progress.tsx';
 import { Loaded, Notice, Sentence } from '../../components/states.tsx';
 import { type Column, TableCard } from '../../components/table.tsx';
 import { formatTime, plural } from '../../format.ts';
-import { DowntimeField, UpdateDialog } from './update-dialog.tsx';
+import { DowntimeField, RestartField, UpdateDialog } from './update-dialog.tsx';
 
 const progressPollMs = 2000;
 
 function ResumeDialog({ status }: { status: UpdateReply }) {
   const [skip, setSkip] = useState<readonly string[]>([]);
   const [allows, setAllows] = useState(false);
-  const body = { ...(skip.length > 0 && { skip }), ...(allows && { allowDowntime: true }) };
+  const [allowRestart, setAllowRestart] = useState(false);
+  const body = {
+    ...(skip.length > 0 && { skip }),
+    ...(allowRestart && { allowRestart }),
+    ...(allows && { allowDowntime: true }),
+  };
   const left = status.hosts.filter(({ step }) => step !== 'done');
   return (
     <Dialog
@@ -40,6 +45,7 @@ function ResumeDialog({ status }: { status: UpdateReply }) {
         />
       ))}
       <DowntimeField value={allows} onChange={setAllows} />
+      <RestartField value={allowRestart} onChange={setAllowRestart} />
     </Dialog>
   );
 }

@@ -5,6 +5,7 @@ import {
   mappingText,
   parseBridges,
   parsePolicies,
+  parsePools,
   parseVlans,
 } from '../../../../src/model/standby/mappings.ts';
 import {
@@ -38,6 +39,7 @@ function useSettings(initial: StandbySettings) {
     keep: String(initial.keep),
     bridges: mappingText(initial.bridges),
     vlans: mappingText(initial.vlans),
+    pools: mappingText(initial.pools),
     policies: mappingText(initial.policies, initial.policy),
     storage: initial.storage ?? '',
   });
@@ -48,6 +50,7 @@ function useSettings(initial: StandbySettings) {
     const mappings = {
       bridges: parseBridges(form.bridges),
       vlans: parseVlans(form.vlans),
+      ...((form.pools !== '' || initial.pools) && { pools: parsePools(form.pools) }),
       ...parsePolicies(form.policies),
     };
     return { repository, rpoMs, keep: Number(form.keep), ...mappings, ...(storage && { storage }) };
@@ -84,6 +87,12 @@ function useSettings(initial: StandbySettings) {
         hint="Such as 10=110, 20=none."
         placeholder="The same"
         {...bind('vlans')}
+      />
+      <TextField
+        label="Device pools"
+        hint="Such as gpu=gpu-b, dongle=none."
+        placeholder="The same"
+        {...bind('pools')}
       />
       <TextField
         label="Policies of new disks"
