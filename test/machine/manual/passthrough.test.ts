@@ -16,5 +16,6 @@ it('operating/passthrough.md', async () => {
   for (const verb of ['vm create', 'vm start', 'vm set', 'pool show', 'pool remove-device'])
     await next(verb);
   await next('pool remove', { status: 1 });
+  await cluster.run(1000);
   await rest();
 });

@@ -53,7 +53,7 @@ const plain: Readonly<Record<string, string>> = {
   'PATCH /v1/firewall-groups/:group': `name ${rule('rules')} ${rule('addRule.rule')}`,
   'POST /v1/vms/:vm/firewall-orphans/:orphan/adopt': ':orphan group',
   // It only rewrites the text that it gets.
-  'POST /v1/conversions': 'definition name vm networks.* disks.*',
+  'POST /v1/conversions': 'definition name vm networks.* devices.* disks.*',
 
   // These select from a reply that is filtered.
   'GET /v1/vms': '?project ?search ?tags',
