@@ -111,7 +111,6 @@ int pass_file(const char *socket_path, const char *set, const char *path)
 	return add_to_set(socket_path, set, path, file);
 }
 
-/* QEMU would do this too, but it gives back what it has taken itself, and the host would scan what the guest has written. */
 static void detach_drivers(int device, const char *path)
 {
 	for (int number = 0; number < USB_INTERFACE_NUMBERS; number++) {
@@ -135,5 +134,10 @@ int pass_usb(const char *socket_path, const char *set, const char *path, const c
 	must(strcmp(found, ids) == 0, "find", ids);
 	detach_drivers(device, path);
 	(void)ioctl(device, USBDEVFS_RESET, 0); /* if the device does not come back, QEMU says so */
+	/* QEMU could otherwise attach the host's drivers as it closes the device, and they would scan what the guest has written.
+	 * A change of configuration attaches them too, and then QEMU must be able to detach them. */
+	unsigned all_interfaces = ~0U;
+	if (descriptor.bNumConfigurations == 1)
+		(void)ioctl(device, USBDEVFS_DROP_PRIVILEGES, &all_interfaces);
 	return add_to_set(socket_path, set, path, device);
 }
