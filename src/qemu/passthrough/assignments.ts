@@ -64,7 +64,7 @@ export function locate<Device extends DeviceIdentity & { readonly hasTwin?: bool
 }
 
 /** Whether one guest's having the first keeps the second from all others. */
-export function overlap(one: Claim, other: Claim): boolean {
+function overlap(one: Claim, other: Claim): boolean {
   const areNested = (a: string, b: string): boolean => isWithin(a, b) || isWithin(b, a);
   return (
     one.groups.some((group) => other.groups.includes(group)) ||

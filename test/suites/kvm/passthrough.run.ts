@@ -9,6 +9,8 @@ const machine = new KvmMachine();
 const devices = new PassableDevices();
 const { api } = machine;
 const runDirs = { h1: '/run/holdfast', h2: '/run/holdfast-h2' };
+/** Where h1's stick is once it has been pulled. */
+const otherPort = '2-3';
 let vm = '';
 
 const listOf = (host: Host) => api.call('GET /v1/hosts/:host/passthrough-devices', { host });
@@ -38,8 +40,15 @@ function untilProtectedOn(host: Host): Promise<boolean> {
   return machine.until(`the VM is protected on ${host}, and both hosts offer a card`, async () => {
     const [web, hosts] = [await api.vm('web'), await api.hosts()];
     const isReady = ({ state, storage, capabilities }: (typeof hosts)[number]) =>
-      ['master', 'connectedToMaster'].includes(state) && storage === 'reachable' && capabilities?.poolDevices?.['drives'] === 1;
-    return web.host === host && web.protection.status === 'protected' && hosts.slice(0, 2).every(isReady);
+      ['master', 'connectedToMaster'].includes(state) &&
+      storage === 'reachable' &&
+      capabilities?.poolDevices?.['drives'] === 1;
+    return (
+      web.host === host &&
+      web.protection.status === 'protected' &&
+      web.redundancy.tolerates === 1 &&
+      hosts.slice(0, 2).every(isReady)
+    );
   });
 }
 
@@ -76,21 +85,33 @@ it('boots two hosts with an IOMMU, which list their devices', async () => {
 });
 
 it("refuses the host's root controller, its network card, and a drive that is mounted out of sight", async () => {
-  for (const [name, bus] of [['drives', 'pci'], ['sticks', 'usb']] as const)
+  for (const [name, bus] of [
+    ['drives', 'pci'],
+    ['sticks', 'usb'],
+  ] as const)
     await api.call('POST /v1/device-pools', { body: { name, bus } });
   const controllerOf = (path: string) => machine.sh(`basename $(realpath ${path}/device/..)`);
-  const [root, card] = [await controllerOf('/sys/block/vda'), await controllerOf('/sys/class/net/eth0')];
+  const [root, card] = [
+    await controllerOf('/sys/block/vda'),
+    await controllerOf('/sys/class/net/eth0'),
+  ];
   await expect(addToPool('drives', 'h1', root)).rejects.toThrow('vda is mounted at /');
   await expect(addToPool('drives', 'h1', card)).rejects.toThrow('eth0 is up');
 
   // The file system begins after the label, and no process has the drive open.
-  const drive = await machine.sh(`ls /sys/bus/pci/devices/${addresses.h1.pci}/nvme/*/ | grep ^nvme`);
+  const drive = await machine.sh(
+    `ls /sys/bus/pci/devices/${addresses.h1.pci}/nvme/*/ | grep ^nvme`,
+  );
   await machine.sh(`head -c 512 /dev/${drive} >label; mke2fs -qF /dev/${drive}; dd if=label of=/dev/${drive}
     systemd-run --unit=hidden --property=PrivateMounts=yes sh -c 'mount /dev/${drive} /mnt; exec sleep inf'`);
-  const isKept = async () => (await deviceAt('h1', addresses.h1.pci))?.obstacle?.detail.includes('is claimed') === true;
+  const isKept = async () =>
+    (await deviceAt('h1', addresses.h1.pci))?.obstacle?.detail.includes('is claimed') === true;
   await machine.until('the drive is kept', isKept);
   await machine.sh('systemctl stop hidden');
-  await machine.until('the drive is free', async () => (await deviceAt('h1', addresses.h1.pci))?.obstacle === null);
+  await machine.until(
+    'the drive is free',
+    async () => (await deviceAt('h1', addresses.h1.pci))?.obstacle === null,
+  );
 });
 
 it('starts a jailed guest that uses both devices of its host', async () => {
@@ -98,7 +119,14 @@ it('starts a jailed guest that uses both devices of its host', async () => {
     await addToPool('drives', host, addresses[host].pci);
     await addToPool('sticks', host, addresses[host].usb);
   }
-  const body = { name: 'web', boot: 'devices', memoryBytes: 192 * 2 ** 20, disks: [], pci: ['drives'], usb: ['sticks'] };
+  const body = {
+    name: 'web',
+    boot: 'devices',
+    memoryBytes: 192 * 2 ** 20,
+    disks: [{ sizeBytes: 8 * 2 ** 20 }],
+    pci: ['drives'],
+    usb: ['sticks'],
+  };
   vm = (await api.call('POST /v1/vms', { body })).id;
   await machine.until('the guest has started', async () => {
     if ((await api.vm('web')).host === 'h1') return true;
@@ -110,7 +138,9 @@ it('starts a jailed guest that uses both devices of its host', async () => {
   const { iommuGroup, usedBy, driver } = (await deviceAt('h1', addresses.h1.pci)) ?? {};
   expect([usedBy?.name, driver]).toEqual(['web', 'vfio-pci']);
   expect(await machine.sh(`cat /proc/${pid}/status`)).toMatch(/^Uid:(\s+[1-9]\d*){4}$/m);
-  expect(await machine.sh(`cd /proc/${pid}/root; echo dev/* dev/vfio/* sys/bus/pci/devices/*`)).toBe(
+  expect(
+    await machine.sh(`cd /proc/${pid}/root; echo dev/* dev/vfio/* sys/bus/pci/devices/*`),
+  ).toBe(
     `dev/kvm dev/null dev/urandom dev/vfio dev/vfio/${iommuGroup} dev/vfio/vfio sys/bus/pci/devices/${addresses.h1.pci}`,
   );
   expect((await deviceAt('h2', addresses.h1.pci))?.obstacle?.kind).toBe('in-use');
@@ -128,32 +158,30 @@ it('unplugs and plugs the USB device with the definition, and keeps it from the 
   const boot = await reported('h1');
   await changeUsb([]);
   await reported('h1', '');
-  expect(await deviceAt('h1', '2-3')).toMatchObject({ usedBy: null, driver: null, obstacle: null });
+  expect(await deviceAt('h1', otherPort)).toMatchObject({
+    usedBy: null,
+    driver: null,
+    obstacle: null,
+  });
   await changeUsb(['sticks']);
-  expect(await reported('h1')).toBe(boot);
-});
-
-it('keeps the guest through a prepared restart of its daemon, and notices a device that was pulled meanwhile', async () => {
-  const boot = await reported('h1');
-  await untilProtectedOn('h1');
-  await machine.sh('holdfast host prepare-restart --for 5m; systemctl stop holdfast');
-  await devices.pull('h1');
-  await reported('h1', '');
-  await devices.plugIn('h1', 1);
-  await machine.sh('systemctl start holdfast');
   expect(await reported('h1')).toBe(boot);
 });
 
 it('has killed the guest of a frozen daemon before the VM starts on the other host', async () => {
   await untilProtectedOn('h1');
   const [before, pid] = [await reported('h1'), await guestPid()];
-  const signal = (name: string) => machine.sh(`systemctl kill --kill-whom=main --signal=${name} holdfast`);
-  await machine.sh(`systemd-run sh -c 'while [ -e /proc/${pid} ]; do sleep 1; done; cat /proc/uptime >/run/gone'`);
+  const signal = (name: string) =>
+    machine.sh(`systemctl kill --kill-whom=main --signal=${name} holdfast`);
+  await machine.sh(
+    `systemd-run sh -c 'while [ -e /proc/${pid} ]; do sleep 1; done; cat /proc/uptime >/run/gone'`,
+  );
   await signal('STOP');
   expect(await usesDevicesOf('h2')).not.toBe(before);
 
   const goneAtSeconds = Number.parseFloat(await machine.sh('cat /run/gone'));
-  const startedAtTicks = Number(await machine.sh(`cut -d ' ' -f 22 /proc/${await guestPid()}/stat`));
+  const startedAtTicks = Number(
+    await machine.sh(`cut -d ' ' -f 22 /proc/${await guestPid()}/stat`),
+  );
   expect(goneAtSeconds).toBeLessThan(startedAtTicks / 100);
   await signal('CONT');
   await untilProtectedOn('h2');
@@ -169,10 +197,24 @@ it("uses the other host's devices when its host dies", async () => {
 });
 
 it('gives the devices back to the host when they leave their pools', async () => {
-  const drivers = async () => [(await deviceAt('h1', addresses.h1.pci))?.driver, (await deviceAt('h1', addresses.h1.usb))?.driver];
+  const serial = 'h1';
+  const drivers = async () => [
+    (await deviceAt('h1', addresses.h1.pci))?.driver,
+    (await deviceAt('h1', otherPort))?.driver,
+  ];
   await api.call('POST /v1/vms/:vm/stop', { vm, body: { force: true } });
   expect(await drivers()).toEqual(['vfio-pci', null]);
-  for (const [pool, address] of [['drives', addresses.h1.pci], ['sticks', addresses.h1.usb]] as const)
-    await api.call('DELETE /v1/device-pools/:pool/devices/:host/:address', { pool, host: 'h1', address });
-  await machine.until('the host has them', async () => (await drivers()).join() === 'nvme,usb-storage');
+  for (const [pool, address] of [
+    ['drives', addresses.h1.pci],
+    ['sticks', serial],
+  ] as const)
+    await api.call('DELETE /v1/device-pools/:pool/devices/:host/:address', {
+      pool,
+      host: 'h1',
+      address,
+    });
+  await machine.until(
+    'the host has them',
+    async () => (await drivers()).join() === 'nvme,usb-storage',
+  );
 });

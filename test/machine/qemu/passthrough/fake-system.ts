@@ -13,7 +13,7 @@ import { basename, dirname, join } from 'node:path';
 import type { PoolMember } from '../../../../src/model/passthrough/host-device.ts';
 import { tempFolder } from '../support.ts';
 
-export const classes = {
+const classes = {
   nvme: '10802',
   ethernet: '20000',
   vga: '30000',
