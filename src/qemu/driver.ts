@@ -284,6 +284,7 @@ class QemuDriver implements GuestDriver {
   ): Footprint {
     const sizings = guests.map(({ memoryBytes, settings }) => ({
       ...settings,
+      pci: [], // the allocator decides, after a new scan
       cpus: 0,
       memoryBytes,
     }));
