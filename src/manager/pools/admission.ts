@@ -2,10 +2,11 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
-import type { DeviceBus, DeviceObstacle, HostDevice } from '../../model/passthrough/host-device.ts';
+import type { DeviceBus, HostDevice } from '../../model/passthrough/host-device.ts';
 import {
   busNames,
   canonicalAddress,
+  curableObstacles,
   idsText,
   isGone,
   type StoredMember,
@@ -13,15 +14,6 @@ import {
 import { namesText } from '../../model/text/names-text.ts';
 import type { PoolDeviceRequest } from '../../schema/cluster/device-pools.ts';
 import { refused } from '../vm/refused.ts';
-
-/** The admin can end these without taking anything from the host. */
-const curable: readonly DeviceObstacle['kind'][] = [
-  'no-iommu',
-  'no-driver',
-  'shared-group',
-  'in-use',
-  'no-reset',
-];
 
 export function admittedDevice(
   pool: { readonly name: string; readonly bus: DeviceBus },
@@ -42,7 +34,7 @@ export function admittedDevice(
   const { obstacle } = device;
   if (obstacle === null) return device;
   const card = devices.find((one) => one.address < address && one.functions.includes(address));
-  const isCurable = card === undefined && curable.includes(obstacle.kind);
+  const isCurable = card === undefined && curableObstacles.includes(obstacle.kind);
   if (isCurable && force) return device;
   const cure = 'With `--force` it joins the pool now, and guests get it once that is put right.';
   const whole = card && `A card is passed whole. Add its first function, ${card.address}.`;

@@ -9,6 +9,7 @@ import {
   canonicalAddress,
   deviceOf,
   idsText,
+  isGone,
   isSameMember,
   type StoredPool,
   stateOf,
@@ -219,6 +220,7 @@ export class DevicePools {
       address: (device ?? member).address,
       ...{ vendor, product, serial, name },
       state: devices === undefined ? 'unknown' : stateOf(device),
+      ...(device && !isGone(device) && { reachesOutside: device.reachesOutside }),
       problem: device?.obstacle?.detail ?? null,
       ...(device?.usedBy && { usedBy: this.#vm(device.usedBy) }),
     };

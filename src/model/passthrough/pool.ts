@@ -1,7 +1,13 @@
 // Device pools as the cluster settings keep them, and how a member is found among the devices of its host.
 
 import { HoldfastError } from '../errors.ts';
-import type { DeviceBus, DeviceIdentity, HostDevice, PoolMember } from './host-device.ts';
+import type {
+  DeviceBus,
+  DeviceIdentity,
+  DeviceObstacle,
+  HostDevice,
+  PoolMember,
+} from './host-device.ts';
 
 export const poolLimits = { pools: 200, membersPerHost: 256, descriptionLength: 200 } as const;
 
@@ -17,6 +23,15 @@ export type MemberState = (typeof memberStates)[number];
 export type MemberFault = StoredMember & { readonly state: MemberState; readonly detail: string };
 
 export const busNames = { pci: 'PCI', usb: 'USB' } as const;
+
+/** The admin can end these without taking anything from the host. */
+export const curableObstacles: readonly DeviceObstacle['kind'][] = [
+  'no-iommu',
+  'no-driver',
+  'shared-group',
+  'in-use',
+  'no-reset',
+];
 
 export function idsText({ vendor, product }: Pick<DeviceIdentity, 'vendor' | 'product'>): string {
   return `${vendor}:${product}`;
@@ -45,6 +60,20 @@ export function deviceOf(
   );
   const here = alike.find(({ address }) => address === member.address);
   return here ?? (member.serial === undefined ? undefined : alike[0]);
+}
+
+type ListedMember = {
+  readonly host: string;
+  readonly address: string;
+  readonly serial?: string | null;
+};
+
+/** What names a member in the request that removes it: its address, unless another member is listed there too. */
+export function removalKey(member: ListedMember, members: readonly ListedMember[]): string {
+  const here = members.filter(
+    ({ host, address }) => host === member.host && address === member.address,
+  );
+  return here.length > 1 && member.serial ? member.serial : member.address;
 }
 
 /** Whether the entry only stands for a member that is gone. */

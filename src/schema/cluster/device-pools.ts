@@ -96,6 +96,10 @@ export const DevicePoolSchema = closed({
       Type.Enum([...memberStates]),
       '`replaced`: another device has its address. `blocked`: it cannot be passed now. `unknown`: its host does not answer.',
     ),
+    reachesOutside: optional(
+      Type.Boolean(),
+      'Whether a guest that has it is killed, not paused, when its lease ends. Absent while the device cannot be seen.',
+    ),
     problem: forCluster(textOrNull('Why it cannot be passed.')),
     usedBy: optional(
       closed(vmIdAndName),
