@@ -83,6 +83,7 @@ const mayImport = {
     'api/routes/',
     'manager/cards/security.ts',
     'manager/firewall/rules.ts',
+    'manager/pools/admission.ts',
   ],
   cli: [
     'model',

@@ -1,23 +1,34 @@
 // The data sources. Each is a list route of the API, with that route's filters and reply.
 
 import type { ApiClient } from '../api/client/client.ts';
-import { type Attributes, adjusted, routeAttributes } from './schema/attributes.ts';
+import { type Attributes, adjusted, routeAttributes, textAttribute } from './schema/attributes.ts';
 import type { Values } from './schema/values.ts';
 
 export interface DataSource {
   readonly meaning: string;
-  readonly route: 'GET /v1/vms' | 'GET /v1/hosts' | 'GET /v1/images' | 'GET /v1/firewall-groups';
+  readonly route:
+    | 'GET /v1/vms'
+    | 'GET /v1/hosts'
+    | 'GET /v1/images'
+    | 'GET /v1/firewall-groups'
+    | 'GET /v1/device-pools'
+    | 'GET /v1/hosts/:host/passthrough-devices';
   readonly attributes: Attributes;
   read(client: ApiClient, config: Values): Promise<Values>;
 }
 
 type Changes = Parameters<typeof adjusted>[1];
 
-function listOf(route: DataSource['route'], meaning: string, changes: Changes = {}): DataSource {
-  const key = route.slice('GET /v1/'.length).replace('-', '_');
+function listOf(
+  route: DataSource['route'],
+  meaning: string,
+  changes: Changes = {},
+  inputs = adjusted(routeAttributes(route, 'query'), { limit: null, cursor: null }),
+): DataSource {
+  const key = route.slice(route.lastIndexOf('/') + 1).replace('-', '_');
   const item = { kind: 'object', attributes: reported(routeAttributes(route, 'reply')) } as const;
   const all: Attributes = {
-    ...adjusted(routeAttributes(route, 'query'), { limit: null, cursor: null }),
+    ...inputs,
     [key]: { shape: { kind: 'list', item }, use: 'reported', meaning },
   };
   return {
@@ -27,7 +38,11 @@ function listOf(route: DataSource['route'], meaning: string, changes: Changes = 
     async read(client, config) {
       // An empty list is no filter, but the route would refuse it.
       const filters = Object.entries(config).filter(([, value]) => String(value) !== '');
-      const input = { query: Object.fromEntries(filters) } as object;
+      const isInPath = ([name]: [string, unknown]): boolean => route.includes(`/:${name}/`);
+      const input = {
+        ...Object.fromEntries(filters.filter(isInPath)),
+        query: Object.fromEntries(filters.filter((one) => !isInPath(one))),
+      } as never;
       return { ...config, [key]: await client.call(route, input) };
     },
   };
@@ -69,5 +84,17 @@ export const dataSources: Readonly<Record<string, DataSource>> = {
   holdfast_firewall_groups: listOf(
     'GET /v1/firewall-groups',
     'The firewall groups, with their rules and VMs.',
+  ),
+  holdfast_device_pools: listOf(
+    'GET /v1/device-pools',
+    'The device pools, with their devices and VMs.',
+    {},
+    {},
+  ),
+  holdfast_passthrough_devices: listOf(
+    'GET /v1/hosts/:host/passthrough-devices',
+    'The PCI and USB devices of a host.',
+    {},
+    { host: textAttribute('required', 'The host, which must be reachable.') },
   ),
 };

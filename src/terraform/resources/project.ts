@@ -93,9 +93,10 @@ export const projectResource: Resource = {
     note({ id: (await client.call('POST /v1/projects', { body })).name });
   },
   async update({ client, planned }, prior) {
-    const { id, name: _, filter = null, addresses = [], ...lists } = planned;
-    const changed = changedKeys(prior, planned, ['filter', 'addresses']);
-    const demands = mapItems({ filter, addresses }, (value, key) =>
+    const { id, name: _, filter = null, addresses = [], pools, ...lists } = planned;
+    // Older releases refuse these keys.
+    const changed = changedKeys({ pools: [], ...prior }, planned, ['filter', 'addresses', 'pools']);
+    const demands = mapItems({ filter, addresses, pools }, (value, key) =>
       changed.includes(key) ? value : undefined,
     );
     // A limit that the request leaves out would stay.

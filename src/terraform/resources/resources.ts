@@ -1,5 +1,6 @@
 // The kinds of resource, by their name in a configuration.
 
+import { devicePoolResource } from './device-pool.ts';
 import { firewallGroupResource } from './firewall-group.ts';
 import { grantResource } from './grant.ts';
 import { imageResource } from './image.ts';
@@ -20,5 +21,6 @@ export const resources: Readonly<Record<string, Resource>> = Object.fromEntries(
     projectResource,
     grantResource,
     firewallGroupResource,
+    devicePoolResource,
   ].map((resource) => [resource.type, resource]),
 );

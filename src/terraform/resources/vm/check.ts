@@ -28,6 +28,7 @@ import { atCard, mapGroups, warnOfUnshownChanges, withUnmanagedSecurity } from '
 import { clonedCards, clonedDisks, sourceOf } from './clone.ts';
 import { exists, isUnfinished } from './create.ts';
 import { cardsOf, creationOf, levelOf } from './definition.ts';
+import { isBus, poolRefusals, withKnownPools, withoutNewPools } from './device-pools.ts';
 import { differenceOf } from './difference.ts';
 import { disksOf } from './disks.ts';
 import { ownPart } from './inheritance.ts';
@@ -52,7 +53,7 @@ export async function checkVm(
 ): Promise<unknown[]> {
   const open = independentKeys.filter((key) => hasUnknown(change.config[key]));
   const [config = {}, planned = {}] = [change.config, change.planned].map((values) =>
-    withKnownGroups(without(values, open)),
+    withKnownPools(withKnownGroups(without(values, open))),
   );
   if (hasUnknown(config)) return [];
   const prior = change.prior && without(change.prior, open);
@@ -74,7 +75,8 @@ export async function checkVm(
     run.gains.set((prior ?? replaced)?.['id'] ?? config['name'], { ...reply.gain, project: name });
     await assertQuota(context, name, reply.gain);
   }
-  if (project === undefined) return [];
+  const ofPools = await poolRefusals(context, name, prior ?? {}, config);
+  if (project === undefined || ofPools.length > 0) return ofPools;
   const outside = addressRefusals(project, prior ?? {}, config);
   return prior === null ? [...networkRefusals(project, config), ...outside] : outside;
 }
@@ -226,7 +228,7 @@ const isNewImage = (run: Run, from: unknown): boolean =>
   typeof from === 'string' &&
   run.pending('holdfast_image', from.slice(imagePrefix.length)) !== undefined;
 
-/** The request without the policies, images, projects, firewall groups and VMs that do not exist yet. */
+/** The request without the policies, images, projects, firewall groups, device pools and VMs that do not exist yet. */
 function existing<Request>(run: Run, request: Request): Request {
   const isNewProject = (name: unknown): boolean =>
     typeof (run.pending('holdfast_project', name) ?? { id: '' })['id'] !== 'string';
@@ -238,6 +240,7 @@ function existing<Request>(run: Run, request: Request): Request {
       return value.filter((vm) => !run.pending('holdfast_vm', vm));
     if (key === 'groups' && Array.isArray(value))
       return value.filter((name) => !run.pending('holdfast_firewall_group', name));
+    if (isBus(key) && Array.isArray(value)) return withoutNewPools(run, value);
     if (key.startsWith('cdrom') && isNewImage(run, value)) return undefined;
     if (!isObject(value) || !isNewImage(run, value['from'])) return mapItems(value, replace);
     return mapItems({ sizeBytes: limits.minDiskBytes, ...without(value, ['from']) }, replace);
