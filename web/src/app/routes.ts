@@ -18,6 +18,7 @@ import {
   Server,
   Settings,
   ShieldCheck,
+  Usb,
   Users,
 } from 'lucide-preact';
 import type { ComponentType } from 'preact';
@@ -48,6 +49,7 @@ export const pages: Readonly<Record<string, ComponentType>> = {
   '/firewall/:group': lazy(
     async () => (await import('../pages/firewall/group-page.tsx')).GroupPage,
   ),
+  '/pools/:pool?': lazy(async () => (await import('../pages/pools/pools-page.tsx')).PoolsPage),
   '/backups': lazy(async () => (await import('../pages/backups/backups-page.tsx')).BackupsPage),
   '/standby': lazy(async () => (await import('../pages/standby/standby-page.tsx')).StandbyPage),
   '/failovers': failovers,
@@ -86,6 +88,7 @@ const navigation: readonly MenuGroup[] = [
       { label: 'Hosts', href: '/hosts', icon: Server },
       { label: 'Storage', href: '/storage', icon: HardDrive },
       { label: 'Firewall', href: '/firewall', icon: BrickWall },
+      { label: 'Device pools', href: '/pools', icon: Usb },
     ],
   },
   {
@@ -117,7 +120,7 @@ const navigation: readonly MenuGroup[] = [
 ];
 
 const memberPages =
-  /^\/(vms|images|import|firewall|backups|failovers|availability|events|tasks|projects|users)(\/|$)/;
+  /^\/(vms|images|import|firewall|pools|backups|failovers|availability|events|tasks|projects|users)(\/|$)/;
 
 /** The other pages need a role for the cluster. */
 export const isOpenPage = (path: string): boolean => !isMember() || memberPages.test(path);

@@ -1,8 +1,10 @@
-// What the search can find: VMs, hosts, firewall groups and pages. The API gives the member of a project only that project's VMs.
+// What the search can find: VMs, hosts, firewall groups, device pools and pages. The API gives the member of a project only that project's VMs.
 
-import { BrickWall, type LucideIcon, Monitor, Server } from 'lucide-preact';
+import { BrickWall, type LucideIcon, Monitor, Server, Usb } from 'lucide-preact';
+import { busNames, idsText } from '../../../src/model/passthrough/pool.ts';
 import { matcherOf, type Term, term, vmTerms } from '../../../src/model/text/search.ts';
 import type { HostReply } from '../../../src/schema/cluster/cluster.ts';
+import type { DevicePoolReply } from '../../../src/schema/cluster/device-pools.ts';
 import type { FirewallGroupReply } from '../../../src/schema/network/firewall.ts';
 import type { VmReply } from '../../../src/schema/vm/vm.ts';
 import { path } from '../api/client.ts';
@@ -59,6 +61,18 @@ export function groupEntries(groups: readonly FirewallGroupReply[]): Entry[] {
   }));
 }
 
+export function poolEntries(pools: readonly DevicePoolReply[]): Entry[] {
+  return pools.map(({ name, bus, devices }) => ({
+    href: path`/pools/${name}`,
+    title: name,
+    note: `Pool of ${busNames[bus]} devices`,
+    icon: Usb,
+    terms: [...new Set([name, ...devices.flatMap((one) => [one.name, idsText(one)])])].map((text) =>
+      term('name', text),
+    ),
+  }));
+}
+
 type Part = readonly [title: string, href: string, ...subjects: string[]];
 
 /** For an entry of the menu, the tabs and pages below it, and what else a user may look for there. */
@@ -70,6 +84,7 @@ const parts: Readonly<Record<string, readonly Part[]>> = {
     ['Updates', '/updates', 'upgrade', 'versions'],
   ],
   Storage: [['Storages', '/storage/storages', 'Ceph']],
+  'Device pools': [['PCI and USB devices', '/pools', 'passthrough', 'GPU']],
   Failovers: [['Migrations', '/failovers/migrations']],
   Availability: [['Drills', '/availability/drills']],
   Users: [['API tokens', '/users', 'password', 'second factor']],

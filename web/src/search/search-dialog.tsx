@@ -11,7 +11,15 @@ import { Button } from '../components/button.tsx';
 import { plural } from '../format.ts';
 import { HostBadges } from '../pages/hosts/host-state.tsx';
 import { stateOf } from '../pages/vms/vm-state.tsx';
-import { type Found, find, groupEntries, hostEntries, pageEntries, vmEntries } from './entries.ts';
+import {
+  type Found,
+  find,
+  groupEntries,
+  hostEntries,
+  pageEntries,
+  poolEntries,
+  vmEntries,
+} from './entries.ts';
 
 const maxShown = 30;
 
@@ -19,12 +27,19 @@ function useResults(text: string) {
   const { data, error } = useResource('GET /v1/vms', once);
   const hosts = useResource('GET /v1/hosts', { ...once, isEnabled: !isMember() });
   const groups = useResource('GET /v1/firewall-groups', once);
+  // The pools may wait for a host that is down, so Enter does not wait for them.
+  const pools = useResource('GET /v1/device-pools', once).data;
   const vms = useMemo(() => vmEntries(data ?? []), [data]);
   const { found, count } = useMemo(() => {
-    const all = [...hostEntries(hosts.data ?? []), ...vms, ...groupEntries(groups.data ?? [])];
+    const all = [
+      ...hostEntries(hosts.data ?? []),
+      ...vms,
+      ...groupEntries(groups.data ?? []),
+      ...poolEntries(pools ?? []),
+    ];
     const things = text.trim() === '' ? [] : all;
     return find([...things, ...pageEntries()], text, maxShown);
-  }, [text, hosts.data, vms, groups.data]);
+  }, [text, hosts.data, vms, groups.data, pools]);
   const asked = [{ data, error }, groups, ...(isMember() ? [] : [hosts])];
   const isLoading = asked.some((one) => !(one.data ?? one.error));
   let status = count === 0 ? 'Nothing matches.' : plural(count, 'result');

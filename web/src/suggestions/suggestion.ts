@@ -152,12 +152,15 @@ const pages: Readonly<Record<string, readonly [string, ...ActionRoute[]]>> = {
   '/settings/encryption': ['Encryption', 'GET /v1/cluster/encryption'],
   '/firewall': ['Firewall', 'GET /v1/firewall-groups'],
   '/firewall/:group': ['firewall group :group', 'GET /v1/firewall-groups/:group'],
+  '/pools': ['Device pools', 'GET /v1/device-pools'],
+  '/pools/:pool': ['device pool :pool', 'GET /v1/device-pools/:pool'],
   '/tasks': ['Tasks', 'GET /v1/tasks'],
   '/hosts/:host': [
     ':host',
     'GET /v1/hosts',
     'GET /v1/hosts/:host/why',
     'GET /v1/hosts/:host/maintenance',
+    'GET /v1/hosts/:host/passthrough-devices',
   ],
   '/hosts/:host?replace=:device': [
     'the drive replacement on :host',

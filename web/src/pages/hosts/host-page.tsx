@@ -17,11 +17,12 @@ import { Page } from '../../components/page.tsx';
 import { EmptyState, Loaded, Loading } from '../../components/states.tsx';
 import { plural } from '../../format.ts';
 import { memoryByHost } from '../../picture/live-scene.ts';
+import { PassthroughDevices } from '../pools/host-devices.tsx';
 import { stateOf } from '../vms/vm-state.tsx';
 import { HostDevices } from './devices.tsx';
 import { Findings } from './findings.tsx';
 import { useHostDetails } from './host-details.ts';
-import { HostBadges } from './host-state.tsx';
+import { HostBadges, isConnected } from './host-state.tsx';
 import { Machine, Resources, Software } from './machine.tsx';
 import { MaintenanceButton, MaintenanceCard } from './maintenance.tsx';
 import { LostVms, Removal } from './outage.tsx';
@@ -123,6 +124,7 @@ function Details({ polled }: { polled: HostReply }) {
       </div>
       {!outage && <Vms vms={vms} />}
       <HostDevices host={host} />
+      {isConnected(polled) && <PassthroughDevices host={name} />}
       {polled.state !== 'hostDown' && <HostCharts host={name} />}
       {why.data?.reason === 'down' && <Removal host={name} />}
     </>

@@ -9,9 +9,10 @@ import {
   projectRoles,
   quotaKinds,
 } from '../../../../src/model/settings/projects.ts';
+import { namesText } from '../../../../src/model/text/names-text.ts';
 import type { ProjectReply } from '../../../../src/schema/access/projects.ts';
 import { call } from '../../api/client.ts';
-import { useResource } from '../../api/resource.ts';
+import { once, useResource } from '../../api/resource.ts';
 import { Dialog } from '../../components/dialog.tsx';
 import { namedOptions, SelectField, TextField, useForm } from '../../components/fields.tsx';
 import { toastSaved } from '../../components/saved.ts';
@@ -66,6 +67,8 @@ export function ProjectDialog({ project }: { project?: ProjectReply }) {
     value: form[key] ?? '',
     onChange: (text: string) => setForm((last) => ({ ...last, [key]: text })),
   });
+  const pools = (useResource('GET /v1/device-pools', once).data ?? []).map(({ name }) => name);
+  const poolHint = pools.length > 0 && `The cluster has ${namesText(pools)}.`;
   async function save(): Promise<void> {
     const { name = '' } = form;
     const saved = await (project
@@ -89,7 +92,12 @@ export function ProjectDialog({ project }: { project?: ProjectReply }) {
         br0:30-39.
       </p>
       {allowanceKinds.map((kind) => (
-        <TextField key={kind} label={labels[kind]} {...bind(kind)} />
+        <TextField
+          key={kind}
+          label={labels[kind]}
+          hint={kind === 'pools' && poolHint}
+          {...bind(kind)}
+        />
       ))}
       <SelectField
         label="Required address filter"

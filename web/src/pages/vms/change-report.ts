@@ -15,6 +15,7 @@ const fieldNames: Readonly<Record<string, string>> = {
   nics: 'network cards',
   bootOrder: 'boot order',
   disks: 'disk settings',
+  pci: 'PCI devices',
   os: 'operating system',
   uuid: 'UUID',
 };

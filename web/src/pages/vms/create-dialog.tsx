@@ -1,13 +1,17 @@
 // Creates a VM, with a disk image or an installer from the library or a file.
 
+import type { ComponentProps } from 'preact';
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import { useLocation } from 'preact-iso';
+import type { DeviceRequest } from '../../../../src/model/passthrough/requests.ts';
 import { roundSize } from '../../../../src/model/quantities.ts';
 import type { VmRequestBody } from '../../../../src/schema/vm/vm-request.ts';
 import { call, path } from '../../api/client.ts';
+import { useResource } from '../../api/resource.ts';
 import { Dialog } from '../../components/dialog.tsx';
 import {
   CheckField,
+  Folded,
   NumberField,
   SelectField,
   TextField,
@@ -22,6 +26,8 @@ import { UploadProgress } from '../../upload/upload-progress.tsx';
 import { useCardContext } from '../firewall/card/card-context.ts';
 import { type Demands, staticAddressOf } from '../firewall/card/security-values.ts';
 import { contentOf, type Source, SourceField } from '../images/source-field.tsx';
+import { Costs, RequestFields } from '../pools/request-fields.tsx';
+import { settingsOf } from '../pools/request-words.ts';
 import {
   type Card,
   cardRequests,
@@ -66,6 +72,7 @@ const emptyForm = {
   boot: 'disk',
   moreGiB: '',
   cards: [] as readonly Card[],
+  devices: [] as readonly DeviceRequest[],
   cloudInit: noCloudInit,
   rules: rulesOf({}),
   shouldStart: true,
@@ -104,12 +111,24 @@ function planCreation(form: typeof emptyForm, demands: Demands) {
     disks,
     ...given({ policy }),
     ...cardRequests(form.cards, demands),
+    ...settingsOf(form.devices),
     ...cloudInitRequest(form.cloudInit),
     ...ruleRequests(form.rules),
     ...(image?.kind === 'iso' ? { cdrom: image.request } : {}),
     ...(drivers === null ? {} : { cdrom2: drivers.request }),
   };
   return { body, images };
+}
+
+function DeviceFields(props: Omit<ComponentProps<typeof RequestFields>, 'pools'>) {
+  const pools = useResource('GET /v1/device-pools', {}).data ?? [];
+  if (pools.length + props.value.length === 0) return null;
+  return (
+    <Folded summary="PCI and USB devices">
+      <RequestFields pools={pools} {...props} />
+      <Costs requests={props.value} pools={pools} />
+    </Folded>
+  );
 }
 
 export function CreateDialog({ image: chosen = null }: { image?: Source }) {
@@ -202,6 +221,7 @@ export function CreateDialog({ image: chosen = null }: { image?: Source }) {
             {...bind('chosenDrivers')}
           />
         </MachineFields>
+        <DeviceFields project={context.project} {...bind('devices')} />
         <ServiceFields {...bind('machine')} />
         <LabelFields {...bind('machine')} />
         <CloudInitFields {...bind('cloudInit')} />

@@ -20,6 +20,7 @@ import { Button } from '../../components/button.tsx';
 import { confirm } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
 import { toast, toastError } from '../../components/toast.tsx';
+import { immobility } from '../pools/request-words.ts';
 import { reportTask } from './change-report.ts';
 import { CloneDialog } from './clone/clone-dialog.tsx';
 import { EditDialog, MigrateDialog } from './vm-dialogs.tsx';
@@ -159,7 +160,7 @@ export function VmActions({ vm }: { vm: VmReply }) {
         <Button
           icon={Pause}
           needs="POST /v1/vms/:vm/suspend"
-          disabledReason={notRunning}
+          disabledReason={notRunning ?? immobility(vm, 'saved')}
           onClick={() => askToSuspend(vm)}
         >
           Suspend
@@ -168,7 +169,7 @@ export function VmActions({ vm }: { vm: VmReply }) {
       <DialogButton
         icon={ArrowRightLeft}
         needs="POST /v1/vms/:vm/migrate"
-        disabledReason={notRunning}
+        disabledReason={notRunning ?? immobility(vm, 'migrated')}
         dialog={<MigrateDialog vm={vm} />}
       >
         Migrate

@@ -1,4 +1,4 @@
-// A VM's virtual hardware: its disks, its network cards and its machine.
+// A VM's virtual hardware: its disks, its network cards, its PCI and USB devices and its machine.
 
 import { Pencil } from 'lucide-preact';
 import { roundSize } from '../../../../../src/model/quantities.ts';
@@ -11,6 +11,7 @@ import { Notice } from '../../../components/states.tsx';
 import { ActiveTasks } from '../../../components/task-state.tsx';
 import { plural } from '../../../format.ts';
 import { CardSecurity } from '../../firewall/card/card-security.tsx';
+import { VmDevices } from '../../pools/vm-devices.tsx';
 import { pendingText } from '../change-report.ts';
 import { EditDialog } from '../vm-dialogs.tsx';
 import { CloudInitCard } from './cloud-init.tsx';
@@ -93,6 +94,7 @@ export function HardwareTab({ vm }: { vm: VmReply }) {
       <Disks vm={vm} />
       <NetworkCards vm={vm} />
       <CardSecurity vm={vm} />
+      <VmDevices vm={vm} />
       <Machine vm={vm} />
       <CloudInitCard vm={vm} />
     </>

@@ -22,6 +22,7 @@ import { binder, TextField } from '../../../components/fields.tsx';
 import { given } from '../../../given.ts';
 import { RepositoryFields } from '../../backups/backup-fields.tsx';
 import { type RepositoryForm, repositoryKeys } from '../../backups/backup-values.ts';
+import { immobility } from '../../pools/request-words.ts';
 import { TargetField } from '../migration-fields.tsx';
 import type { Work } from './batches.tsx';
 
@@ -112,7 +113,10 @@ export const batchActions: readonly BatchAction[] = [
     name: 'Migrate',
     icon: ArrowRightLeft,
     effect: 'The guests keep running while their memory is copied.',
-    skipReason: (vm, { to }) => unlessRunning(vm) || (vm.host === to && `Already on ${to}`),
+    skipReason: (vm, { to }) =>
+      unlessRunning(vm) ||
+      (vm.host === to && `Already on ${to}`) ||
+      (immobility(vm, 'migrated') !== null && 'Has a PCI or USB device'),
     fields: (form, onChange) => <TargetField from={null} {...binder(form, onChange)('to')} />,
     needs: 'POST /v1/vms/:vm/migrate',
     run: migrate,

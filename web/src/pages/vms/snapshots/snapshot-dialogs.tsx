@@ -9,18 +9,20 @@ import { confirm, Dialog } from '../../../components/dialog.tsx';
 import { CheckField, TextField, useForm } from '../../../components/fields.tsx';
 import { formatTime } from '../../../format.ts';
 import { given } from '../../../given.ts';
+import { immobility } from '../../pools/request-words.ts';
 import { reportTask } from '../change-report.ts';
 
 export function TakeSnapshotDialog({ vm }: { vm: VmReply }) {
   const [form, bind] = useForm({ name: '', description: '', memory: false });
   const isRunning = vm.power === 'running';
+  const canSave = isRunning && immobility(vm, 'saved') === null;
   async function take(): Promise<void> {
     const [name, description] = [form.name.trim(), form.description.trim()];
     const task = await call('POST /v1/vms/:vm/snapshots', {
       vm: vm.id,
       body: {
         ...given({ name, description }),
-        ...(isRunning && form.memory ? { memory: true } : {}),
+        ...(canSave && form.memory ? { memory: true } : {}),
       },
     });
     reportTask(task, (it) => `Created snapshot ${it.snapshot} of ${vm.name}`);
@@ -30,7 +32,13 @@ export function TakeSnapshotDialog({ vm }: { vm: VmReply }) {
       <p>A snapshot is on the same storage as the VM's disks, so it is not a backup.</p>
       <TextField label="Name" placeholder="Automatic" {...bind('name')} />
       <TextField label="Description" {...bind('description')} />
-      {isRunning && (
+      {isRunning && !canSave && (
+        <p class="muted">
+          It cannot include the guest's memory, because the state of a PCI or USB device cannot be
+          saved.
+        </p>
+      )}
+      {canSave && (
         <CheckField
           label="Include the guest's memory"
           hint={`A revert then resumes the guest instead of booting it. This saves up to ${roundSize(vm.spec.memoryBytes)}.`}
