@@ -17,7 +17,7 @@ import {
 import type { Problem } from '../../schema/problems.ts';
 import { AttributeError, nullFor } from '../diagnostics.ts';
 import type { Run } from '../run.ts';
-import { routeAttributes, textAttribute } from '../schema/attributes.ts';
+import { adjusted, routeAttributes, textAttribute } from '../schema/attributes.ts';
 import { isObject, mapItems, unknownValue, type Values } from '../schema/values.ts';
 import {
   type Change,
@@ -145,13 +145,19 @@ async function refusalOf(
     (one) => ({ ...one, deviceClass: one.class }) as unknown as HostDevice,
   );
   try {
-    const owner = listed[devices.indexOf(admittedDevice(pool, request, devices))]?.pool ?? null;
+    const device = admittedDevice(pool, { ...request, force: true }, devices);
+    if (device.obstacle !== null && request.force !== true) {
+      const cure =
+        'With `force = true` it joins the pool now, and guests get it once that is put right.';
+      return `Device ${placeOf(request)} cannot be passed: ${printable(device.obstacle.detail)}\n\n${cure}`;
+    }
+    const owner = listed[devices.indexOf(device)]?.pool ?? null;
     if (owner === null || owner === pool.name || mayRelease(run, owner, request)) return null;
     return `Device ${placeOf(request)} is in pool ${owner}, and a device is in one pool only.`;
   } catch (error) {
     if (!(error instanceof HoldfastError)) throw error;
     const { message, todo } = errorData(error);
-    return `${printable(message)}\n\n${todo.replace('`--force`', '`force = true`')}`.trim();
+    return `${printable(message)}\n\n${todo}`.trim();
   }
 }
 
@@ -209,7 +215,9 @@ export const devicePoolResource: Resource = {
     'A pool of PCI or USB devices. A new `name` or `bus` replaces it, so take it from all VMs first.',
   attributes: {
     id: textAttribute('reported', 'Its name.'),
-    ...routeAttributes('POST /v1/device-pools', 'body'),
+    ...adjusted(routeAttributes('POST /v1/device-pools', 'body'), {
+      bus: { meaning: '`pci` or `usb`.' },
+    }),
     devices: {
       shape: { kind: 'list', item: { kind: 'object', attributes: blockAttributes } },
       use: 'optional',
