@@ -21,7 +21,7 @@ export function settingsOf(requests: readonly DeviceRequest[]): { [Bus in Device
 /** Replaces only the lists that differ. */
 export function requestChanges(before: readonly DeviceRequest[], after: readonly DeviceRequest[]) {
   const [old, wanted] = [settingsOf(before), settingsOf(after)];
-  const changed = deviceBuses.filter((bus) => `${old[bus] ?? []}` !== `${wanted[bus] ?? []}`);
+  const changed = deviceBuses.filter((bus) => old[bus]?.join() !== wanted[bus]?.join());
   return Object.fromEntries(changed.map((bus) => [bus, wanted[bus] ?? []]));
 }
 
