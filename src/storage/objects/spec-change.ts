@@ -102,7 +102,7 @@ function edited(record: NamespaceRecord, change: SpecEditor): NamespaceRecord {
   const files = { ...record.files, 'vm.json': JSON.stringify(spec) };
   const noted = withNeeds(withAttachments(withStartedWith(record, before), before, spec), spec);
   const next = withSnapshotWork({ ...noted, name: spec.name, files }, spec);
-  return bootable(record, withProtection(withStandbyKey(next, spec), spec));
+  return bootable(record, withProtection(withStandbyKey(next, spec), before, spec));
 }
 
 /** A suspended guest resumes with the present filters and firewalls, or with the last ones of a card that is removed. */
@@ -176,13 +176,18 @@ function withAttachments(record: NamespaceRecord, before: VmSpec, spec: VmSpec):
 }
 
 /** Protection ends here, but it never begins here: only the host that runs the guest may ask for it. That host notices
- * the rewritten state and reports the VM to the master. */
-function withProtection(record: NamespaceRecord, spec: VmSpec): NamespaceRecord {
+ * the rewritten state and reports the VM to the master. A planned shutdown may have recorded more protection or
+ * restarts than the specification asks for. Only a change of that very setting takes them away. */
+function withProtection(record: NamespaceRecord, before: VmSpec, spec: VmSpec): NamespaceRecord {
   const state = protectionOf(record);
+  const isEnded = (before.protected && !spec.protected) || isSuspendedByUser(spec);
+  const isProtected = state?.protected === true && !isEnded;
+  const granted = isProtected && spec.maxRestarts === before.maxRestarts ? state.maxRestarts : 0;
   return withValue(record, haService, protectionKey, {
-    protected: state?.protected === true && spec.protected && !isSuspendedByUser(spec),
+    protected: isProtected,
     epoch: state?.epoch ?? record.lock.epoch,
     ...restartFacts(spec, record.needs),
+    ...((granted ?? 0) > (spec.maxRestarts ?? Infinity) && { maxRestarts: granted }),
   });
 }
 

@@ -103,3 +103,22 @@ it('restarts it at the shutdown of its host, without waiting for the migrations'
   });
   await cluster.untilOn('licence', 'host-3');
 });
+
+it('still starts a VM whose definition is changed while it waits, unless that turns HA off', async () => {
+  const cluster = await withGpus(1, 1, 1);
+  await cluster.runVm('batch', 1, { ...gpu, protected: false });
+  await cluster.runVm('once', 1, { ...gpu, maxRestarts: 0 });
+  await cluster.runVm('dropped', 1, gpu);
+  await set(cluster, allowed);
+  await cluster.until(() => cluster.vmsOf('vm.shutDown').length === 3, 30_000);
+  await cluster.run(1000);
+  const optional = { pci: ['gpu:optional'] };
+  await cluster.wait(cluster.at(3).changeVm('dropped', { ...optional, protected: false }));
+  for (const name of ['batch', 'once']) {
+    await cluster.wait(cluster.at(3).changeVm(name, optional));
+    await cluster.until(() => cluster.running(name).length === 1, 30_000);
+  }
+  await cluster.run(2000);
+  expect(cluster.running('dropped')).toEqual([]);
+  expect(cluster.at(3).vm('batch').protection.status).toBe('unprotected');
+});
