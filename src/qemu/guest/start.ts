@@ -12,7 +12,11 @@ import { hasNoListener } from '../line-socket.ts';
 import { type MachineLaunch } from '../machine-launch.ts';
 import { startedMachine } from '../migration/machine-state.ts';
 import { tapsOf } from '../network/taps.ts';
-import { passthroughGuardOptions } from '../passthrough/guest-arguments.ts';
+import {
+  passthroughGuardOptions,
+  passthroughRefusal,
+  refusedCards,
+} from '../passthrough/guest-arguments.ts';
 import { killProcessesOf } from '../processes.ts';
 import {
   deviceTimeout,
@@ -118,6 +122,12 @@ function followLease(table: GuestTable, { leaseDeadline }: GuestLaunch, guest: Q
   return { cancel: () => timer?.cancel() };
 }
 
+function noteRefusedCards({ passthrough }: GuestTable, launch: MachineLaunch, said: string): void {
+  const why = passthroughRefusal(said);
+  if (why === null) return;
+  for (const { address } of refusedCards(launch, why)) passthrough.refused(address, why);
+}
+
 export async function launchGuest(
   table: GuestTable,
   launch: MachineLaunch,
@@ -168,6 +178,7 @@ export async function launchGuest(
     await table.undo(guest);
     const cause = tooLong ?? error;
     const said = await tailOf(files.guestLog, clock, record.logOffset).catch(() => '');
+    noteRefusedCards(table, launch, said);
     throw startError({ host: table.options.host, launch, files, command }, said, cause);
   } finally {
     timer.cancel();

@@ -113,3 +113,12 @@ export function passthroughRefusal(said: string): string | null {
   const match = /: (vfio [\da-f:.]+: .*)$|^jail: (cannot .*\/dev\/vfio\/.*)$/m.exec(said);
   return match?.[1] ?? match?.[2] ?? null;
 }
+
+/** The cards that this line of the guest's log refuses: the one whose function or group it names, or else all. */
+export function refusedCards(launch: MachineLaunch, said: string): Claim[] {
+  const group = Number(/\/dev\/vfio\/(\d+)/.exec(said)?.[1]);
+  const isNamed = (card: Claim): boolean =>
+    card.groups.includes(group) || addressesOf(card).some((it) => said.includes(it));
+  const cards = cardsOf(launch);
+  return cards.some(isNamed) ? cards.filter(isNamed) : cards;
+}

@@ -44,7 +44,7 @@ type Holders = () => Iterable<{ readonly vm: VmId; readonly assignments: readonl
 
 const scanIntervalMs = 5000;
 const scanTimeoutMs = 20_000;
-/** How long a device that could not be taken is not offered, so that HA tries another host. */
+/** How long a device that could not be passed is not offered, so that HA tries another host. */
 const failureKeptMs = 60_000;
 /** A running guest's optional request waits this long for a free device, so that a VM that needs it comes first. */
 const idleBeforeOptionalMs = 30_000;
@@ -128,6 +128,12 @@ export class HostPassthrough implements Passthrough {
     return Object.keys(counts).length === 0 ? undefined : counts;
   }
 
+  async countsWithout(vm: VmId): Promise<Record<string, number>> {
+    await this.#scan(false).catch(() => undefined); // no device is free then
+    const others = [...this.#holders()].flatMap((it) => (it.vm === vm ? [] : it.assignments));
+    return countByPool(this.#members ?? [], this.#current(), others);
+  }
+
   /** Chooses and takes the devices of a start. They are claimed until `started`, also if this rejects. */
   async allocate(
     { vm, name }: { readonly vm: VmId; readonly name: string },
@@ -135,6 +141,7 @@ export class HostPassthrough implements Passthrough {
   ): Promise<readonly Assignment[]> {
     const { host } = this.#options;
     await this.#scan(false).catch((error: Error) => {
+      if (wanted.every(({ isOptional }) => isOptional)) return; // it starts without them
       throw new HoldfastError('path-unusable', aboutVm(name, error.message));
     });
     const taken = new Set<Claim>();
@@ -193,6 +200,12 @@ export class HostPassthrough implements Passthrough {
   /** Takes a claimed device from the host's drivers. */
   take(claim: Claim): Promise<void> {
     return this.#change(claim.address, this.#drivers.take(claim));
+  }
+
+  /** The device could not be passed. For a while it is not offered, and others are chosen. */
+  refused(address: string, detail: string): void {
+    if (this.#hasFailed(address)) return;
+    this.#failures.set(address, { detail, untilMs: this.#options.clock.now() + failureKeptMs });
   }
 
   async #change(address: string, work: Promise<void>): Promise<void> {
@@ -324,8 +337,10 @@ export class HostPassthrough implements Passthrough {
       // Unbinding would wait for another program's guest, and make it eject the device.
       const path = await this.tree.resolved(pciFolder(address));
       const uses = path === null ? [] : await findHostUses(this.#search, [path]);
-      const isOpen = uses.some((use) => use.kind === 'in-use' && use.path === path);
-      if (isOpen || this.#isNeeded(address)) continue;
+      const mayBeOpen = uses.some(
+        (use) => ['in-use', 'unknown'].includes(use.kind) && use.path === path,
+      );
+      if (mayBeOpen || this.#isNeeded(address)) continue;
       this.#failures.set(address, {
         detail: 'it is returning to the host',
         untilMs: Number.POSITIVE_INFINITY,

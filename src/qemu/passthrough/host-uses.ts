@@ -1,5 +1,5 @@
 // Finds what the host needs of some devices: the drives and network interfaces below them, and the nodes that programs have
-// open. It rejects if it cannot tell. See "What the host keeps" in docs/internals/protocols/passthrough.md.
+// open. If it cannot tell, it says `unknown` or rejects. See "What the host keeps" in docs/internals/protocols/passthrough.md.
 
 import { basename, dirname } from 'node:path';
 import type { DeviceObstacle } from '../../model/passthrough/host-device.ts';
@@ -52,7 +52,14 @@ export async function findHostUses(
   // The exclusive open would fail a `mount` or `mkfs` at the same instant, so it is made only where it is needed.
   const probed = drives.filter(({ name }) => !reasons.has(name));
   const nodes = probed.map(({ node }) => tree.path(node));
-  const output = await runTool(guardPath, ['--device-users', tree.path('/proc'), ...nodes]);
+  // A daemon that is not root cannot read the descriptors of others, but knows the mounts and interfaces.
+  const unknown: HostUse[] = [];
+  const output = await runTool(guardPath, ['--device-users', tree.path('/proc'), ...nodes]).catch(
+    (error: Error) => {
+      unknown.push(...unknownUses(folders, error));
+      return '';
+    },
+  );
   const lines = output.split('\n').map((line) => line.split('\t'));
   const open = lines
     .filter(([type]) => type === 'char' || type === 'block')
@@ -85,7 +92,13 @@ export async function findHostUses(
     ...usesOf(probed),
     ...(await networkUses(tree, folders, isWanted)),
     ...(await programUses(tree, open)),
+    ...unknown,
   ];
+}
+
+export function unknownUses(folders: readonly string[], { message }: Error): HostUse[] {
+  const detail = `it is unknown whether the host uses it: ${message}`;
+  return folders.map((path) => ({ path, kind: 'unknown', detail }));
 }
 
 async function readDrives(tree: SystemTree, isWanted: IsWanted): Promise<Drive[]> {

@@ -4,7 +4,7 @@ import { access, constants } from 'node:fs/promises';
 import type { DeviceIdentity, DeviceObstacle } from '../../model/passthrough/host-device.ts';
 import { runTool } from '../tool.ts';
 import { type Claim, type FoundDevice, locate, looksLike } from './assignments.ts';
-import { findHostUses, type HostUse, type UseSearch } from './host-uses.ts';
+import { findHostUses, type UseSearch, unknownUses } from './host-uses.ts';
 import {
   cardOf,
   isolationObstacle,
@@ -24,7 +24,7 @@ export interface Scan {
   readonly members: readonly DeviceIdentity[];
   /** The members, and the devices that guests have. */
   readonly wanted: readonly DeviceIdentity[];
-  /** Otherwise only the obstacles of `wanted` are complete, and few other devices are listed. */
+  /** Otherwise only `wanted` are examined, and few other devices are listed. */
   readonly isComplete: boolean;
   /** What guests have plugged in. Their own use of it is no obstacle. */
   readonly held: readonly Claim[];
@@ -37,6 +37,9 @@ interface Candidate {
   readonly lesser: DeviceObstacle | null;
 }
 
+/** Such a device may join a pool before the next scan. */
+const unexamined: DeviceObstacle = { kind: 'unknown', detail: 'it has not been examined yet' };
+
 export async function scanDevices(search: UseSearch, scan: Scan): Promise<FoundDevice[]> {
   const candidates = [...(await scanPci(search.tree, scan)), ...(await scanUsb(search.tree, scan))];
   const devices = candidates.map(({ device }) => device);
@@ -47,14 +50,18 @@ export async function scanDevices(search: UseSearch, scan: Scan): Promise<FoundD
     (device) => device.obstacle === null && !isHeld(device),
   );
   const folders = examined.flatMap(({ claim }) => claim.paths);
-  const uses = await findHostUses(search, folders).catch((error: Error): HostUse[] => {
-    const detail = `it is unknown whether the host uses it: ${error.message}`;
-    return folders.map((path) => ({ path, kind: 'unknown', detail }));
-  });
+  const uses = await findHostUses(search, folders).catch((error: Error) =>
+    unknownUses(folders, error),
+  );
   return candidates.map(({ device, lesser }) => {
-    if (!examined.includes(device)) return device;
+    if (device.obstacle !== null || isHeld(device)) return device;
+    if (!examined.includes(device)) return { ...device, obstacle: unexamined };
     const contains = (path: string) => device.claim.paths.some((own) => isWithin(path, own));
     const use = uses.find(({ path }) => contains(path));
+    if (use?.kind === 'unknown' && lesser === notRoot) {
+      const detail = `${notRoot.detail}; ${use.detail}`;
+      return { ...device, obstacle: { kind: 'unknown', detail } };
+    }
     if (use !== undefined) return { ...device, obstacle: { kind: use.kind, detail: use.detail } };
     const below = wanted.find(({ claim: { paths } }) =>
       paths.some((it) => contains(it) && !device.claim.paths.includes(it)),
@@ -98,10 +105,11 @@ async function scanPci(tree: SystemTree, { wanted, isComplete }: Scan): Promise<
       driver,
       iommuGroup: one.group,
       functions: card.filter((it) => it !== one).map((it) => it.address),
-      obstacle: natureObstacle(one) ?? (ofHost === notRoot ? notRoot : null),
+      obstacle: natureObstacle(one),
       claim: { ...shared, groups, paths: card.map(({ path }) => path) },
     };
-    return { device, lesser: isolationObstacle(one, card, surroundings) ?? ofHost };
+    const ofCard = ofHost === notRoot ? null : isolationObstacle(one, card, surroundings);
+    return { device, lesser: ofCard ?? ofHost };
   });
 }
 
@@ -119,13 +127,13 @@ async function scanUsb(tree: SystemTree, scan: Scan): Promise<Candidate[]> {
   return found.map(({ path, node, name, deviceClass, driver, ...identity }) => {
     const shared = { ...identity, bus: 'usb', reachesOutside: false } as const;
     const claim = { ...shared, node, groups: [], paths: [path] };
-    const obstacle = deviceClass === 'hub' ? hub : ofHost;
+    const obstacle = deviceClass === 'hub' ? hub : null;
     const facts = { name, deviceClass, driver, iommuGroup: null, functions: [] };
     const areSeveral = (all: readonly DeviceIdentity[]) =>
       all.filter((one) => looksLike(one, shared)).length > 1;
     const hadTwin = scan.earlier.some((one) => one.hasTwin === true && looksLike(one, shared));
     const hasTwin = hadTwin || areSeveral(scan.members) || areSeveral(present);
-    return { device: { ...shared, ...facts, obstacle, claim, hasTwin }, lesser: null };
+    return { device: { ...shared, ...facts, obstacle, claim, hasTwin }, lesser: ofHost };
   });
 }
 

@@ -198,7 +198,7 @@ export class LiveUsb {
 
   /** Returns why QEMU has not got the device, and records `otherwise` then. If the outcome is unknown, the claim stays. */
   async #plug(slot: Assignment, otherwise: Assignment): Promise<string | null> {
-    const { vm, clock, log } = this.#options;
+    const { vm, clock, log, passthrough } = this.#options;
     const claim = slot.claim as Claim;
     try {
       await this.#addDevice(slot, claim);
@@ -206,9 +206,11 @@ export class LiveUsb {
     } catch (error) {
       // QEMU runs commands in order, so this answer tells what became of one that has timed out.
       if (await this.#isInQemu(slot)) return null;
+      const { reason } = asHoldfastError(error);
+      passthrough.refused(claim.address, reason);
       this.#retryAtMs.set(slot.port, clock.now() + retryMs);
       await this.#save(slot.port, otherwise);
-      const text = `the USB device ${claim.address} of pool ${slot.pool} cannot be passed: ${asHoldfastError(error).reason}`;
+      const text = `the USB device ${claim.address} of pool ${slot.pool} cannot be passed: ${reason}`;
       log.warn(text, { vm });
       return text;
     }

@@ -14,7 +14,12 @@ import {
   shortageOf,
 } from '../../model/ha/footprint.ts';
 import type { VmId } from '../../model/ids.ts';
-import { lackText } from '../../model/passthrough/counts.ts';
+import {
+  added,
+  lackText,
+  type PoolCounts,
+  requiredDevices,
+} from '../../model/passthrough/counts.ts';
 import { settingsOf } from '../../model/passthrough/requests.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { savedMemoryOf } from '../../model/snapshots/saved-memory.ts';
@@ -125,11 +130,19 @@ export class Admission {
   /** Throws if this host could not start a running VM again, as it is defined now. */
   async assertRestartable(entry: LocalVm, view: VmView): Promise<void> {
     this.#assertNotDraining(view);
+    const gained = requiredDevices([view.spec]) && (await this.#offerGainedWithout(entry.vm));
     const spec = this.#parts.vms.spec(entry);
     const passed = entry.guest?.passedDevices;
     const active = spec && passed ? { ...spec, ...settingsOf(passed) } : spec;
-    this.#assertRoom(view, active === null ? [] : [active]);
+    this.#assertRoom(view, active === null ? [] : [active], gained);
     await this.assertResources(view);
+  }
+
+  /** The offer gains the devices of a guest's optional requests, and loses those that are gone or have left their pools. */
+  async #offerGainedWithout(vm: VmId): Promise<PoolCounts | undefined> {
+    const { guests } = this.#context;
+    const without = await guests.passthrough?.countsWithout(vm);
+    return without && added(without, guests.capabilities().poolDevices, -1);
   }
 
   #assertNotDraining({ name }: VmView): void {
@@ -140,9 +153,10 @@ export class Admission {
   }
 
   /** `ending`: the guest that the VM has here now, which frees its memory and devices before the start. */
-  #assertRoom({ name, spec }: VmView, ending: readonly Sizing[]): void {
+  #assertRoom({ name, spec }: VmView, ending: readonly Sizing[], gained?: PoolCounts): void {
     const offer = this.#parts.offer();
     const room = less(this.#parts.vms.room(), freed(footprintOf(ending, offer)));
+    room.freeDevices = added(room.freeDevices, gained);
     const footprint = footprintOf([spec], offer);
     if (hasRoom(room, footprint)) return;
     const lack = lackText(room.freeDevices, footprint.devices);

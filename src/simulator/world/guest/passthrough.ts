@@ -118,6 +118,7 @@ export class VirtualPassthrough {
     this.#members = [];
     return {
       list: async () => this.#list(),
+      countsWithout: async (vm) => this.#counts(vm),
       setMembers: (members) => {
         if (daemon.isAlive) this.#members = members;
       },
@@ -127,11 +128,7 @@ export class VirtualPassthrough {
   /** Adds `poolDevices`. Returns the same object until something has changed. */
   offer(base: HostCapabilities): HostCapabilities {
     if (this.#devices.length + this.#members.length === 0) return base;
-    const poolDevices: Record<string, number> = {};
-    for (const { pool } of this.#members) poolDevices[pool] ??= this.free(pool).length;
-    for (const { pool, device, isOptional } of this.#holders().flatMap(({ slots }) => slots)) {
-      if (device !== null && !isOptional) poolDevices[pool] = (poolDevices[pool] ?? 0) + 1;
-    }
+    const poolDevices = this.#counts(null);
     const counts = JSON.stringify(poolDevices);
     if (counts === '{}') return base;
     if (this.#offered?.base !== base || this.#offered.counts !== counts) {
@@ -140,13 +137,24 @@ export class VirtualPassthrough {
     return this.#offered.whole;
   }
 
-  free(pool: string): VirtualHostDevice[] {
+  /** `ended`: a VM whose guest counts as gone. */
+  #counts(ended: VmId | null): Record<string, number> {
+    const counts: Record<string, number> = {};
+    for (const { pool } of this.#members) counts[pool] ??= this.free(pool, ended).length;
+    const others = this.#holders().filter(({ vm }) => vm !== ended);
+    for (const { pool, device, isOptional } of others.flatMap(({ slots }) => slots)) {
+      if (device !== null && !isOptional) counts[pool] = (counts[pool] ?? 0) + 1;
+    }
+    return counts;
+  }
+
+  free(pool: string, ended: VmId | null = null): VirtualHostDevice[] {
     return this.#devices.filter(
       (device) =>
         device.obstacle === null &&
         this.isPresent(device) &&
         this.isInPool(device, pool) &&
-        this.#holderOf(device) === null,
+        (this.#holderOf(device) ?? ended) === ended,
     );
   }
 

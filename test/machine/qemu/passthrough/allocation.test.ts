@@ -105,6 +105,33 @@ test('a device that cannot be bound is passed over, and not offered for a while'
   await expect(start('b', ['cards'])).rejects.toMatchObject({ code: 'path-unusable' });
 });
 
+test('the offer without a guest has those of its devices that are still members', async () => {
+  const { start, passthrough } = twoCards();
+  await start('a', ['cards', 'cards:optional']);
+  expect(await passthrough.countsWithout(vmId('a'))).toEqual({ cards: 2 });
+  passthrough.setMembers([pciMember(second, 'others')]);
+  expect(await passthrough.countsWithout(vmId('a'))).toEqual({ others: 1 });
+});
+
+test('a scan that fails stops only a VM that requires a device', async () => {
+  const { system, paths, start } = twoCards();
+  system.remove(`${paths[1]}/uevent`);
+  system.write(`${paths[1]}/uevent/unreadable`, '');
+  expect(await start('a', ['cards:optional'])).toEqual([null]);
+  await expect(start('b', ['cards:optional', 'cards'])).rejects.toThrow('cannot be read');
+});
+
+test('a new member is not free until a scan has examined it', async () => {
+  const system = new FakeSystem();
+  for (const port of ['1-1', '1-2']) system.usb(port);
+  const { passthrough } = hostOf(system, [usbMember('1-1')]);
+  await passthrough.refresh();
+  passthrough.setMembers([usbMember('1-1'), usbMember('1-2')]);
+  expect(passthrough.counts()).toEqual({ dongles: 1 });
+  await passthrough.refresh();
+  expect(passthrough.counts()).toEqual({ dongles: 2 });
+});
+
 test('a later daemon gives a device back once it is in no pool, unless the admin had bound it', async () => {
   const { system, paths, start, runDir } = twoCards();
   system.pci(first, { kind: 'nvme', driver: 'nvme' });

@@ -120,14 +120,28 @@ test('a guest with a GPU is paused, and finds it on the same bus whatever else i
   expect([guest.endsAtDeadline, guest.state, config()]).toEqual([false, 'paused', busMasterOn]);
 });
 
-test('a jailed QEMU gets as far as opening a USB device, and a refusal frees it', async () => {
+test('a jailed QEMU gets as far as opening a USB device, and a refusal sets it aside', async () => {
   const { daemon, launch } = await hostWith('vga', { qemuPath: undefined, jail: {} });
   const driver = await daemon();
   await expect(driver.start(launch({ settings: {}, usb: ['dongles'] }))).rejects.toMatchObject({
     code: 'path-unusable',
     message: expect.stringContaining('failed to open host usb device'),
   });
-  expect(await driver.passthrough?.list()).toMatchObject([{}, { usedBy: null, obstacle: null }]);
+  expect(await driver.passthrough?.list()).toMatchObject([
+    {},
+    { usedBy: null, obstacle: { kind: 'unknown' } },
+  ]);
+});
+
+test('after QEMU has refused an optional card, the next start does without it', async () => {
+  const refusing = join(tempFolder(), 'qemu');
+  const refusal = `[[ $* = *vfio-pci* ]] && echo 'qemu: vfio ${card}: no group' >&2 && exit 1`;
+  writeFileSync(refusing, standIn.replace('shopt -s extglob', `$&\n${refusal}`), { mode: 0o755 });
+  const { daemon, launch } = await hostWith('vga', { qemuPath: refusing });
+  const driver = await daemon();
+  const wanted = launch({ settings: { pci: ['cards:optional'] } });
+  await expect(driver.start(wanted)).rejects.toThrow('cannot pass a PCI device');
+  expect((await driver.start(wanted)).passedDevices).toMatchObject([{ address: null }]);
 });
 
 test('a card with large BARs gets its functions, a window in OVMF, its group, and locked memory', async () => {

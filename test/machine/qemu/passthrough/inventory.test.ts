@@ -212,3 +212,17 @@ test('members that are gone or replaced are listed too', async () => {
     { address: '1-2', obstacle: { kind: 'missing' } },
   ]);
 });
+
+test('what the host needs is told before that the daemon may not change drivers', async () => {
+  const system = new FakeSystem();
+  system.remove('/sys/bus/pci/drivers_probe', '/sys/bus/usb/drivers_probe');
+  system.mount(system.drive(system.pci(card, { kind: 'nvme' }), 'nvme0n1'), '/');
+  system.pci('0000:02:00.0', { kind: 'vga' });
+  system.mount(system.drive(`${system.usb('1-1')}/1-1:1.0/host0/block`, 'sda'), '/boot');
+  system.usb('1-2');
+  const kinds = async () => (await list(system)).map(({ obstacle }) => obstacle?.kind);
+  expect(await kinds()).toEqual(['host-storage', 'no-driver', 'host-storage', 'no-driver']);
+  system.write('/proc/1/fd', ''); // it cannot be listed, like that of another user
+  expect(await kinds()).toEqual(['host-storage', 'unknown', 'host-storage', 'unknown']);
+  expect((await obstacles(system))['1-2']).toContain('it is not root');
+});

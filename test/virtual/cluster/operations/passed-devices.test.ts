@@ -45,3 +45,22 @@ it('takes snapshots, reverts, clones and drills, and neither migrates nor saves 
     cluster.wait(manager.snapshots.revert('router', 'with', false, null)),
   ).rejects.toThrow('could not start again');
 });
+
+it('reboots a guest only if the devices that it requires will be free', async () => {
+  const cluster = await QuietCluster.started({ hosts: 3 });
+  await addPool(cluster, 'gpu', 'gpu', ['host-1']);
+  await addPool(cluster, 'dongle', 'usb', ['host-1']);
+  await cluster.runVm('infer', 1, { pci: ['gpu:optional'], usb: ['dongle'] });
+  const manager = cluster.at(1);
+  const { passthrough } = cluster.machine('host-1').virtual;
+  const reboot = () => cluster.wait(manager.rebootVm('infer'));
+  await cluster.wait(manager.changeVm('infer', { pci: ['gpu'] }));
+  await reboot();
+
+  passthrough.setPulled('1-1', true);
+  await expect(reboot()).rejects.toThrow(/not rebooted.*no free device of pool dongle/);
+  passthrough.setPulled('1-1', false);
+  await cluster.wait(manager.pools.removeDevice('gpu', 'host-1', '0000:01:00.0'));
+  await expect(reboot()).rejects.toThrow(/not rebooted.*no free device of pool gpu/);
+  expect([cluster.running('infer'), cluster.boots('infer')]).toEqual([['host-1'], 2]);
+});
