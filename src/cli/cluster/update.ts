@@ -1,6 +1,5 @@
 // `holdfast cluster update`: updates and reboots the hosts, one at a time.
 
-import { defined } from '../shell/settings.ts';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Command, type CommandUnknownOpts, Option } from '@commander-js/extra-typings';
 import { ApiError } from '../../api/client/client.ts';
@@ -13,6 +12,7 @@ import { withProgressLine } from '../maintenance/drain-progress.ts';
 import { assertConfirmed, isInteractive } from '../shell/confirm.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
+import { defined } from '../shell/settings.ts';
 import { inline } from '../shell/terminal.ts';
 import { counted } from '../shell/texts.ts';
 import { showView, watchOption } from '../shell/watch.ts';

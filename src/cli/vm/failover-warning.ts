@@ -2,10 +2,10 @@
 // it. Neither is refused, because the hosts may be configured later. A processor that some hosts lack is
 // reported too.
 
-import { lackText } from '../../model/passthrough/counts.ts';
 import { betterCpu } from '../../model/cpu/baseline.ts';
 import { guestCpuOf } from '../../model/cpu/cpu.ts';
 import { footprintOf, hasRoom, roomOf } from '../../model/ha/footprint.ts';
+import { lackText } from '../../model/passthrough/counts.ts';
 import { imageProblem } from '../../model/storage/problem.ts';
 import { printable } from '../../model/text/printable.ts';
 import { type Offer, unmetRequirement, unmetText } from '../../model/vm/capabilities.ts';

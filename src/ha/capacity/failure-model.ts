@@ -1,10 +1,15 @@
 // Predicts what the simultaneous failure of some hosts would cost. Storage comes first: a VM whose objects lose a quorum
 // is down wherever it runs. The failover planner then places the other protected VMs of these hosts.
 
-import { added, missingCount, optionalDevices, requiredDevices } from '../../model/passthrough/counts.ts';
 import type { LossCause } from '../../model/ha/capacity.ts';
 import { freed } from '../../model/ha/footprint.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
+import {
+  added,
+  missingCount,
+  optionalDevices,
+  requiredDevices,
+} from '../../model/passthrough/counts.ts';
 import { append } from '../../model/primitives/multimap.ts';
 import type { Quorum } from '../../model/redundancy.ts';
 import { noAccessText } from '../../model/storage/problem.ts';
@@ -106,7 +111,12 @@ export class FailureModel {
       const refusal = refused.get(one.vm);
       if (refusal === undefined) restarted += 1;
       else if (targets.length === 0) lose(one, 'memory', 'no host would be left to run it');
-      else lose(one, this.#deviceCause(one, refusal, targets) ?? causeOf(one, refusal, targets), refusal.text);
+      else
+        lose(
+          one,
+          this.#deviceCause(one, refusal, targets) ?? causeOf(one, refusal, targets),
+          refusal.text,
+        );
     });
     return { restarted, lost: [...lost.values()] };
   }
@@ -130,12 +140,19 @@ export class FailureModel {
   #deviceCause(vm: SnapshotVm, refusal: Refusal, targets: readonly Target[]): LossCause | null {
     const suited = refusal.lacksDevices ? targets.filter((it) => isSuited(vm, it)) : [];
     if (suited.length === 0 || refusal.isByRules) return null;
-    const wanted = requiredDevices([...this.related([vm])].filter((it) => it === vm || (it.together !== undefined && it.together === vm.together)));
+    const wanted = requiredDevices(
+      [...this.related([vm])].filter(
+        (it) => it === vm || (it.together !== undefined && it.together === vm.together),
+      ),
+    );
     const isEquipped = ({ host, offer }: Target): boolean => {
       const offered = offer?.poolDevices ?? {};
       // A host does not offer the devices that its guests have for optional requests.
       const all = added(offered, optionalDevices(this.runningOn(host)));
-      return Object.keys(wanted ?? {}).every((pool) => Object.hasOwn(offered, pool)) && missingCount(all, wanted) === 0;
+      return (
+        Object.keys(wanted ?? {}).every((pool) => Object.hasOwn(offered, pool)) &&
+        missingCount(all, wanted) === 0
+      );
     };
     return suited.some(isEquipped) ? 'devices' : 'rules';
   }

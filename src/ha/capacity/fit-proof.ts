@@ -5,9 +5,9 @@
 // has received more than f - s bytes of other VMs. That is impossible if these amounts add up to at least the memory of
 // all displaced VMs. The proof assumes the worst hosts to fail, and the best of the others to be taken by rivals.
 
-import { requiredDevices } from '../../model/passthrough/counts.ts';
 import { footprintOf, hypervisorOf } from '../../model/ha/footprint.ts';
 import type { HostId } from '../../model/ids.ts';
+import { requiredDevices } from '../../model/passthrough/counts.ts';
 import { sum } from '../../model/primitives/totals.ts';
 import { suitedTargets, type Target } from '../placement/placement.ts';
 import type { RuleCheck } from '../placement/rule-check.ts';

@@ -1,7 +1,5 @@
 // A snapshot of the cluster as one host knows it: the input of what-if, admission control and balancing.
 
-import { append } from '../../model/primitives/multimap.ts';
-import { asksForDevices } from '../../model/passthrough/counts.ts';
 import {
   type Footprint,
   footprintOf,
@@ -17,6 +15,8 @@ import {
   restartFacts,
 } from '../../model/ha/protection.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
+import { asksForDevices } from '../../model/passthrough/counts.ts';
+import { append } from '../../model/primitives/multimap.ts';
 import type { Quorum } from '../../model/redundancy.ts';
 import type {
   StorageCatalog,
@@ -25,7 +25,13 @@ import type {
   VmView,
 } from '../../storage/api/storage.ts';
 import type { HaHostView, RunningVm } from '../api.ts';
-import { lessMemory, lessWishes, placeable, type Taken, type Target } from '../placement/placement.ts';
+import {
+  lessMemory,
+  lessWishes,
+  placeable,
+  type Taken,
+  type Target,
+} from '../placement/placement.ts';
 import type { MissingVm } from '../placement/restarts.ts';
 import { forEachOf, type Work } from './slices.ts';
 

@@ -1,8 +1,8 @@
 // How many simultaneous host failures the cluster tolerates, and whether it has the memory for a given number. The
 // number of combinations grows quickly, so a proof that all fit is tried first, and the search has a budget.
 
-import { type PoolCounts, requiredDevices, sharePool } from '../../model/passthrough/counts.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
+import { type PoolCounts, requiredDevices, sharePool } from '../../model/passthrough/counts.ts';
 import type { LostVm, Tolerance } from '../../schema/cluster/capacity.ts';
 import { type FailureModel, lostQuorumText } from './failure-model.ts';
 import { protectedBytes, provesFit } from './fit-proof.ts';
@@ -39,10 +39,16 @@ export function* toleranceOf(model: FailureModel): Work<Tolerance> {
 
 /** Describes a failure of up to this many hosts after which a protected VM would lack memory, or a device of these
  * pools; null if none was found. */
-export function* reserveProblem(model: FailureModel, hostFailures: number, pools?: PoolCounts | 'all'): Work<string | null> {
+export function* reserveProblem(
+  model: FailureModel,
+  hostFailures: number,
+  pools?: PoolCounts | 'all',
+): Work<string | null> {
   const isOfPools = (vm: VmId): boolean =>
-    pools === 'all' || sharePool(pools, requiredDevices(model.snapshot.vms.filter((it) => it.vm === vm)));
-  const matters = ({ vm, cause }: LostVm) => cause === 'memory' || (cause === 'devices' && isOfPools(vm));
+    pools === 'all' ||
+    sharePool(pools, requiredDevices(model.snapshot.vms.filter((it) => it.vm === vm)));
+  const matters = ({ vm, cause }: LostVm) =>
+    cause === 'memory' || (cause === 'devices' && isOfPools(vm));
   for (let count = 1; count <= hostFailures; count += 1) {
     const { problem } = yield* search(model, count, matters);
     if (problem !== null) return problem;

@@ -1,7 +1,6 @@
 // Turns the VMs that need a host into what the planner places. The members of a `together` group become one bundle,
 // with the sum of their needs and the rules of all. If a member runs already, the others follow it one by one.
 
-import { optionalDevices, type PoolCounts } from '../../model/passthrough/counts.ts';
 import {
   type Footprint,
   footprintOf,
@@ -10,6 +9,7 @@ import {
 } from '../../model/ha/footprint.ts';
 import { networksOf } from '../../model/ha/guest-networks.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
+import { optionalDevices, type PoolCounts } from '../../model/passthrough/counts.ts';
 import { append } from '../../model/primitives/multimap.ts';
 import { type Labels, noLabels } from './label-counts.ts';
 import type { Preferences, Target } from './placement.ts';

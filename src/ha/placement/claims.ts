@@ -1,7 +1,13 @@
 // What keeps an item out of a bin besides ordinary memory: a rival that is in it, or a lack of huge pages or devices.
 
-import { added, grantedOf, missingCount, type PoolCounts, sharePool } from '../../model/passthrough/counts.ts';
 import { type Footprint, freeHuge, type Room } from '../../model/ha/footprint.ts';
+import {
+  added,
+  grantedOf,
+  missingCount,
+  type PoolCounts,
+  sharePool,
+} from '../../model/passthrough/counts.ts';
 import { areRivals, LabelCounts, type Labels } from './label-counts.ts';
 
 export interface Claim extends Footprint {
@@ -14,7 +20,11 @@ export function hasClaims({ labels, hugeBytes, devices }: Claim): boolean {
 
 /** Whether one may be what keeps the other out of its bin. */
 export function compete(a: Claim, b: Claim): boolean {
-  return areRivals(a.labels, b.labels) || (a.hugeBytes > 0 && b.hugeBytes > 0) || sharePool(a.devices, b.devices);
+  return (
+    areRivals(a.labels, b.labels) ||
+    (a.hugeBytes > 0 && b.hugeBytes > 0) ||
+    sharePool(a.devices, b.devices)
+  );
 }
 
 export class Claims {
@@ -29,7 +39,10 @@ export class Claims {
 
   /** Each room is a bin. */
   static on(rooms: readonly Room[]): Claims {
-    return new Claims(rooms.map(freeHuge), rooms.map(({ freeDevices }) => freeDevices));
+    return new Claims(
+      rooms.map(freeHuge),
+      rooms.map(({ freeDevices }) => freeDevices),
+    );
   }
 
   /** Claims on the huge pages and devices that these have left, without their labels. */
@@ -38,7 +51,8 @@ export class Claims {
   }
 
   count({ labels, hugeBytes, devices }: Claim, bin: number, sign: 1 | -1): void {
-    if (devices !== undefined) this.#freeDevices[bin] = added(this.#freeDevices[bin], devices, sign === 1 ? -1 : 1);
+    if (devices !== undefined)
+      this.#freeDevices[bin] = added(this.#freeDevices[bin], devices, sign === 1 ? -1 : 1);
     this.#labels.count(labels, bin, sign);
     this.#freeHugeBytes[bin] = (this.#freeHugeBytes[bin] as number) - sign * hugeBytes;
   }
@@ -52,7 +66,13 @@ export class Claims {
   isSaturated({ labels, hugeBytes, devices }: Claim): boolean {
     if (devices !== undefined) {
       const usable = this.#freeDevices.map((one) => grantedOf(one, devices));
-      if (missingCount(usable.reduce((a, b) => added(a, b) ?? a, {}), devices) > 0) return true;
+      if (
+        missingCount(
+          usable.reduce((a, b) => added(a, b) ?? a, {}),
+          devices,
+        ) > 0
+      )
+        return true;
     }
     const free = this.#freeHugeBytes;
     const lacksPages = hugeBytes > free.reduce((sum, bytes) => sum + bytes, 0);

@@ -1,10 +1,15 @@
 // Says why no target has what a VM needs by itself: memory, devices, CPUs, capabilities and a host of its required affinity.
 
-import { namesText } from '../../model/text/names-text.ts';
-import { freeDevicesText, missingCount, requiredDevices, sharePool } from '../../model/passthrough/counts.ts';
 import { footprintText, hypervisorOf, type Sizing } from '../../model/ha/footprint.ts';
 import type { HostId } from '../../model/ids.ts';
+import {
+  freeDevicesText,
+  missingCount,
+  requiredDevices,
+  sharePool,
+} from '../../model/passthrough/counts.ts';
 import { counted } from '../../model/text/counted.ts';
+import { namesText } from '../../model/text/names-text.ts';
 import { unmetRequirement, unmetText } from '../../model/vm/capabilities.ts';
 import type { Need, Target } from './placement.ts';
 

@@ -164,7 +164,11 @@ function search(
   pinned: Claims,
 ): { readonly bins: ReadonlyMap<Item, number> | null; readonly steps: number } {
   const items = unordered.toSorted(
-    (a, b) => Number(a.devices === undefined) - Number(b.devices === undefined) || a.bins.length - b.bins.length || b.hugeBytes - a.hugeBytes || b.bytes - a.bytes,
+    (a, b) =>
+      Number(a.devices === undefined) - Number(b.devices === undefined) ||
+      a.bins.length - b.bins.length ||
+      b.hugeBytes - a.hugeBytes ||
+      b.bytes - a.bytes,
   );
   const smallest = Math.min(...items.map(({ bytes }) => bytes));
   const free = [...sizes];

@@ -9,7 +9,6 @@
 // and CPUs after the start, and last the host's name. `plan.ts` applies this order to many VMs together, and
 // `rule-check.ts` has the hard rules between VMs.
 
-import { added, grantedOf, optionalDevices } from '../../model/passthrough/counts.ts';
 import {
   type Footprint,
   footprintOf,
@@ -22,6 +21,7 @@ import {
 } from '../../model/ha/footprint.ts';
 import { cutOff, type GuestNetwork } from '../../model/ha/guest-networks.ts';
 import type { HostId } from '../../model/ids.ts';
+import { added, grantedOf, optionalDevices } from '../../model/passthrough/counts.ts';
 import { type Offer, type Requirements, unmetRequirement } from '../../model/vm/capabilities.ts';
 import type { VmSize } from '../../model/vm/machine-settings.ts';
 import { affinityScore, type HostAffinity } from '../../model/vm/vm.ts';
@@ -185,7 +185,8 @@ export function compareByRules(
   b: Target,
   preferences: Omit<Preferences, keyof VmSize>,
 ): number {
-  const { prefer, failedHosts, affinity, antiAffinityCounts, networks, lackedDevices } = preferences;
+  const { prefer, failedHosts, affinity, antiAffinityCounts, networks, lackedDevices } =
+    preferences;
   return (
     failedHosts.indexOf(a.host) - failedHosts.indexOf(b.host) || // -1: never failed there
     Number(a.isQuarantined === true) - Number(b.isQuarantined === true) ||

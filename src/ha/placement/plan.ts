@@ -8,10 +8,16 @@
 //
 // So a preference never costs another VM its restart, and a VM never loses its memory to one that comes after it.
 
-import { added, freeDevicesText, grantedOf, missingCount, type PoolCounts } from '../../model/passthrough/counts.ts';
 import { freed, hasMemory, hasRoom, shortageOf, take } from '../../model/ha/footprint.ts';
 import { cutOff } from '../../model/ha/guest-networks.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
+import {
+  added,
+  freeDevicesText,
+  grantedOf,
+  missingCount,
+  type PoolCounts,
+} from '../../model/passthrough/counts.ts';
 import { formatSize } from '../../model/quantities.ts';
 import { type Bundle, bundlesOf, type Demand } from './bundles.ts';
 import { areRivals, LabelCounts, noLabels } from './label-counts.ts';
@@ -278,7 +284,10 @@ export class Plan {
   #count(bundle: Bundle, host: PlannedHost, sign: 1 | -1): void {
     take(host, sign === 1 ? bundle.footprint : freed(bundle.footprint));
     host.usedCpus += sign * bundle.cpus;
-    const { wishes, footprint: { devices } } = bundle;
+    const {
+      wishes,
+      footprint: { devices },
+    } = bundle;
     if (devices) this.#required.set(host.host, added(this.#required.get(host.host), devices, sign));
     if (wishes) this.#wished.set(host.host, added(this.#wished.get(host.host), wishes, sign));
     this.#hardLabels.count(bundle.hardLabels, host.host, sign);

@@ -1,10 +1,10 @@
 // Predicts which of a set of missing VMs HA cannot restart. It takes the steps that a failover takes
 // (`failover/restart-plan.ts`), for VMs without a history of failed starts, and yields wherever it may be interrupted.
 
-import { missingCount, requiredDevices } from '../../model/passthrough/counts.ts';
 import { sizingOf } from '../../model/ha/footprint.ts';
 import type { RestartFacts } from '../../model/ha/protection.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
+import { missingCount, requiredDevices } from '../../model/passthrough/counts.ts';
 import { restartPriorities } from '../../model/vm/vm.ts';
 import type { Demand } from './bundles.ts';
 import { noHostText } from './no-host.ts';
@@ -71,9 +71,12 @@ export function* refusedRestarts(
     if (refused.size % 16 === 0) yield;
     const text = plan.obstacle(one.vm, after) ?? noHostText(one, after, () => false);
     // A group is placed whole, so one member's lack is that of all.
-    const group = one.together === undefined ? [one] : all.filter((it) => it.together === one.together);
+    const group =
+      one.together === undefined ? [one] : all.filter((it) => it.together === one.together);
     const wanted = requiredDevices(group);
-    const lacksDevices = wanted !== undefined && suited(one).every(({ host }) => missingCount(plan.after(host)?.freeDevices, wanted) > 0);
+    const lacksDevices =
+      wanted !== undefined &&
+      suited(one).every(({ host }) => missingCount(plan.after(host)?.freeDevices, wanted) > 0);
     refused.set(one.vm, { isByRules: plan.isExcluded(one.vm), lacksDevices, text });
   }
   return refused;

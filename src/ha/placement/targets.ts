@@ -1,12 +1,17 @@
 // The hosts on which a VM could be started now, with the capacity that they report. A user's VM that this host has just
 // placed counts on its target, with its memory, CPUs and rules, until that VM is reported.
 
-import { added, missingCount, optionalDevices, requiredDevices } from '../../model/passthrough/counts.ts';
 import { footprintOf, less, type Sizing, sizingOf } from '../../model/ha/footprint.ts';
 import { networksOf } from '../../model/ha/guest-networks.ts';
 import { restartFacts } from '../../model/ha/protection.ts';
 import type { HostKind } from '../../model/host.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
+import {
+  added,
+  missingCount,
+  optionalDevices,
+  requiredDevices,
+} from '../../model/passthrough/counts.ts';
 import { nextStartSpec } from '../../model/snapshots/saved-memory.ts';
 import type { VmRunner } from '../../runner/api.ts';
 import type {

@@ -1,7 +1,6 @@
 // Admission control: keeps memory and devices free for failovers. It checks the starts that users request through this host, one
 // at a time, and counts each admitted one until its host lists it. HA's restarts do not come here.
 
-import { added, optionalDevices, type PoolCounts, requiredDevices } from '../../model/passthrough/counts.ts';
 import { FailureModel } from '../../ha/capacity/failure-model.ts';
 import { inSlices, type Work } from '../../ha/capacity/slices.ts';
 import { grown, type Snapshot, takeSnapshot } from '../../ha/capacity/snapshot.ts';
@@ -11,6 +10,12 @@ import { action, advise } from '../../model/facts/action.ts';
 import { anyVm } from '../../model/facts/subject.ts';
 import { type Reserve, reserveText } from '../../model/ha/capacity.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
+import {
+  added,
+  optionalDevices,
+  type PoolCounts,
+  requiredDevices,
+} from '../../model/passthrough/counts.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
 import type { VmSize } from '../../model/vm/machine-settings.ts';
 import type { AdmissionReply } from '../../schema/cluster/capacity.ts';
@@ -105,7 +110,8 @@ export class AdmissionControl {
       const isLarger = size.cpus > view.spec.cpus || size.memoryBytes > view.spec.memoryBytes;
       const reserve = isLarger ? settings.get('admission') : null;
       const after = (snapshot: Snapshot) => grown(snapshot, view.vm, size);
-      const problem = reserve && (await inSlices(clock, this.#problem(reserve, undefined, undefined, after)));
+      const problem =
+        reserve && (await inSlices(clock, this.#problem(reserve, undefined, undefined, after)));
       if (reserve === null || problem === null) return store().then(() => null);
       const breach = breachText(reserve, problem);
       if (reserve.action === 'refuse') {
@@ -182,7 +188,8 @@ export class AdmissionControl {
     for (const tried = [best]; tried.length <= maxAlternatives; ) {
       const host = place(tried);
       if (host === null) break;
-      if ((yield* this.#problem(reserve, pools, { vm, host })) === null) return { host, problem: null };
+      if ((yield* this.#problem(reserve, pools, { vm, host })) === null)
+        return { host, problem: null };
       tried.push(host);
     }
     return { host: place([]) ?? best, problem };

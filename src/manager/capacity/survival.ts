@@ -1,7 +1,6 @@
 // Answers for each VM whether it would survive the failure of any one host now. Its protection and its redundancy decide
 // most cases; what-if says whether another host could take it.
 
-import { requiredDevices, sharePool } from '../../model/passthrough/counts.ts';
 import { FailureModel } from '../../ha/capacity/failure-model.ts';
 import { forEachOf, inSlices, type Work } from '../../ha/capacity/slices.ts';
 import { type SnapshotVm, takeSnapshot } from '../../ha/capacity/snapshot.ts';
@@ -9,6 +8,7 @@ import { fits } from '../../ha/placement/placement.ts';
 import type { LossCause } from '../../model/ha/capacity.ts';
 import type { Survival } from '../../model/ha/survival.ts';
 import type { HostId } from '../../model/ids.ts';
+import { requiredDevices, sharePool } from '../../model/passthrough/counts.ts';
 import { isDisarmed } from '../../model/settings/settings.ts';
 import { counted } from '../../model/text/counted.ts';
 import { isDown } from '../../model/text/vm-words.ts';
@@ -98,7 +98,10 @@ function* lossesOf(model: FailureModel, host: HostId): Work<Losses> {
   // The loss of its storage must not hide that a VM could run nowhere else anyway.
   const hides = lost.some((it) => it.host === host && it.cause === 'storage');
   const hidden = hides ? (yield* model.outcome([host], true)).lost : [];
-  const all = [...lost, ...hidden.filter(({ cause }) => cause === 'rules' || cause === 'cpus' || cause === 'devices')];
+  const all = [
+    ...lost,
+    ...hidden.filter(({ cause }) => cause === 'rules' || cause === 'cpus' || cause === 'devices'),
+  ];
   const own = all.filter((it) => it.host === host);
   return withContest(model, host, new Map(own.map(({ vm, cause }) => [vm, cause])));
 }
@@ -108,16 +111,22 @@ function withContest(model: FailureModel, host: HostId, losses: Map<string, Loss
   const others = model.snapshot.targets.filter((it) => it.host !== host && it.isDraining !== true);
   const vms = model.runningOn(host);
   const crowded = vms.filter(
-    (one) => ['memory', 'devices'].includes(losses.get(one.vm) ?? '') && others.some((target) => fits(one, target)),
+    (one) =>
+      ['memory', 'devices'].includes(losses.get(one.vm) ?? '') &&
+      others.some((target) => fits(one, target)),
   );
   const rankOf = ({ priority }: SnapshotVm): number => restartPriorities.indexOf(priority);
   const first = Math.min(...crowded.filter(({ vm }) => losses.get(vm) === 'memory').map(rankOf));
   const forDevices = crowded.filter(({ vm }) => losses.get(vm) === 'devices');
   const mayLoseDevice = (one: SnapshotVm): boolean =>
-    forDevices.some((rival) => rankOf(one) >= rankOf(rival) && sharePool(requiredDevices([one]), requiredDevices([rival])));
+    forDevices.some(
+      (rival) =>
+        rankOf(one) >= rankOf(rival) && sharePool(requiredDevices([one]), requiredDevices([rival])),
+    );
   for (const { vm } of crowded) losses.set(vm, 'crowded');
   for (const one of vms) {
-    if (!losses.has(one.vm) && (rankOf(one) >= first || mayLoseDevice(one))) losses.set(one.vm, 'contested');
+    if (!losses.has(one.vm) && (rankOf(one) >= first || mayLoseDevice(one)))
+      losses.set(one.vm, 'contested');
   }
   return losses;
 }

@@ -1,8 +1,6 @@
 // What keeps a VM from starting: its storage, or the lack of a host. The same obstacles stop HA and a user's start.
 
 import { withDevicesText } from '../../ha/placement/no-host.ts';
-import { deviceObstacle } from './device-obstacle.ts';
-import { lackText, missingCount, requiredDevices } from '../../model/passthrough/counts.ts';
 import { fits, holds, isSuited, type Target } from '../../ha/placement/placement.ts';
 import { type Subject, vmSubject } from '../../model/facts/subject.ts';
 import { drainText } from '../../model/ha/drain.ts';
@@ -16,6 +14,7 @@ import {
   shortageOf,
 } from '../../model/ha/footprint.ts';
 import type { HostId } from '../../model/ids.ts';
+import { lackText, missingCount, requiredDevices } from '../../model/passthrough/counts.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { partName } from '../../model/redundancy.ts';
 import { savedMemoryOf } from '../../model/snapshots/saved-memory.ts';
@@ -24,6 +23,7 @@ import { hardDisks, objectDisks, rbdDisks, restartPriorities } from '../../model
 import type { Advice } from '../../schema/monitoring/why.ts';
 import { isOnline } from '../vm/views.ts';
 import { becauseOf } from './absence.ts';
+import { deviceObstacle } from './device-obstacle.ts';
 import { byCommand, byHand, inspectHosts, named, type Obstacle, run, sentence } from './finding.ts';
 import type { VmFacts } from './vm-facts.ts';
 

@@ -5,13 +5,22 @@
 // is always ordinary. A guest also takes the PCI and USB devices that it requires. Only this file and the packing know
 // what a footprint and a room consist of. Other code passes them on whole.
 
-import { added, areSameCounts, missingCount, type PoolCounts, requiredDevices } from '../passthrough/counts.ts';
+import {
+  added,
+  areSameCounts,
+  missingCount,
+  type PoolCounts,
+  requiredDevices,
+} from '../passthrough/counts.ts';
 import type { DeviceSettings } from '../passthrough/requests.ts';
 import { formatSize } from '../quantities.ts';
 import type { HostCapabilities } from '../vm/capabilities.ts';
 import type { VmSize } from '../vm/machine-settings.ts';
 
-type Hypervisor = Pick<HostCapabilities, 'accelerator' | 'hugepageBytes' | 'poolDevices'> | null | undefined;
+type Hypervisor =
+  | Pick<HostCapabilities, 'accelerator' | 'hugepageBytes' | 'poolDevices'>
+  | null
+  | undefined;
 
 /** All that a VM's footprint depends on. */
 export interface Sizing extends VmSize, DeviceSettings {
@@ -19,7 +28,13 @@ export interface Sizing extends VmSize, DeviceSettings {
 }
 
 export function sizingOf({ cpus, memoryBytes, hugepages, pci, usb }: Sizing): Sizing {
-  return { cpus, memoryBytes, ...(hugepages && { hugepages }), ...(pci?.length && { pci }), ...(usb?.length && { usb }) };
+  return {
+    cpus,
+    memoryBytes,
+    ...(hugepages && { hugepages }),
+    ...(pci?.length && { pci }),
+    ...(usb?.length && { usb }),
+  };
 }
 
 /** What some VMs take of a host. */
@@ -88,7 +103,8 @@ function withDevices(memory: Footprint, devices: PoolCounts | undefined): Footpr
 }
 
 export function joint(footprints: readonly Footprint[]): Footprint {
-  const sum = (kind: 'bytes' | 'hugeBytes') => footprints.reduce((total, it) => total + it[kind], 0);
+  const sum = (kind: 'bytes' | 'hugeBytes') =>
+    footprints.reduce((total, it) => total + it[kind], 0);
   const devices = footprints.map((it) => it.devices).reduce((a, b) => added(a, b), undefined);
   return withDevices({ bytes: sum('bytes'), hugeBytes: sum('hugeBytes') }, devices);
 }
@@ -105,7 +121,11 @@ export function roomOf(
 ): Room {
   const freeHugeBytes = host.offer?.hugepageBytes ?? 0;
   const freeDevices = host.offer?.poolDevices;
-  const whole = { freeMemoryBytes: host.memoryBytes, freeHugeBytes, ...(freeDevices && { freeDevices }) };
+  const whole = {
+    freeMemoryBytes: host.memoryBytes,
+    freeHugeBytes,
+    ...(freeDevices && { freeDevices }),
+  };
   return less(whole, footprintOf(vms, host.offer));
 }
 
@@ -134,7 +154,11 @@ export function isOvercommitted(room: Room): boolean {
 }
 
 export function isSameRoom(a: Room, b: Room | undefined): boolean {
-  return a.freeMemoryBytes === b?.freeMemoryBytes && freeHuge(a) === freeHuge(b) && areSameCounts(a.freeDevices, b.freeDevices);
+  return (
+    a.freeMemoryBytes === b?.freeMemoryBytes &&
+    freeHuge(a) === freeHuge(b) &&
+    areSameCounts(a.freeDevices, b.freeDevices)
+  );
 }
 
 /** The free memory of all kinds. */

@@ -19,7 +19,9 @@ const pools = [
 function converted(text: string, devices = {}) {
   const destination = { level: 4, hosts: [], pools };
   const { vm, omissions, unusedMappings } = convertDefinition(text, { destination, devices });
-  const lost = omissions.filter(({ essential }) => essential).map((it) => `${it.item}: ${it.reason}`);
+  const lost = omissions
+    .filter(({ essential }) => essential)
+    .map((it) => `${it.item}: ${it.reason}`);
   return { pci: vm.pci, usb: vm.usb, nics: vm.nics.length, lost, unusedMappings };
 }
 
@@ -49,7 +51,14 @@ it('takes a pool by its name or by ids, and never by an address', () => {
 });
 
 it('follows the mappings, and refuses a wrong one', () => {
-  const devices = { '0000:01:00': 'gpu:optional', GPU: 'none', hostpci3: 'none', '0403:6001': 'serial-b', '1-1.2': 'serial-a', usb9: 'gpu' };
+  const devices = {
+    '0000:01:00': 'gpu:optional',
+    GPU: 'none',
+    hostpci3: 'none',
+    '0403:6001': 'serial-b',
+    '1-1.2': 'serial-a',
+    usb9: 'gpu',
+  };
   expect(converted(proxmox, devices)).toMatchObject({
     pci: ['gpu:optional'],
     usb: ['dongle', 'serial-b', 'serial-a'],
@@ -90,7 +99,9 @@ it("reads VMware's static and dynamic devices", () => {
     'pciPassthru3.allowedDevices': '0x8086:0x1572',
     'usb.autoConnect.device0': 'vid:0529 pid:0001 autoclean:1',
   };
-  const vmx = Object.entries(keys).map(([key, value]) => `${key} = "${value}"`).join('\n');
+  const vmx = Object.entries(keys)
+    .map(([key, value]) => `${key} = "${value}"`)
+    .join('\n');
   expect(converted(vmx)).toMatchObject({
     pci: ['gpu', 'gpu'],
     usb: ['dongle'],
