@@ -2,7 +2,8 @@
 
 import type { VmSize } from '../model/vm/machine-settings.ts';
 import type { GuestLaunch, ServedDisk } from '../ports/guests.ts';
-import type { PassedHardware } from './passthrough/guest-arguments.ts';
+import type { Assignment } from './passthrough/assignments.ts';
+import type { SystemTree } from './passthrough/system-tree.ts';
 
 /** How many controllers of each kind a guest has. They stay when its disks are removed. */
 export interface DiskControllers {
@@ -33,6 +34,13 @@ export interface AddedDevices {
   readonly cpus: readonly string[];
   /** The size of each in bytes. */
   readonly dimms: readonly number[];
+}
+
+export interface PassedHardware {
+  readonly assignments: readonly Assignment[];
+  /** By the number of the root port: what its card needs of the guest's address spaces. */
+  readonly windows: readonly { readonly memoryBytes: number; readonly hasIo: boolean }[];
+  readonly tree: Pick<SystemTree, 'path'>;
 }
 
 export interface MachineLaunch extends GuestLaunch {

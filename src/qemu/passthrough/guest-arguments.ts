@@ -6,18 +6,11 @@ import type { Accelerator } from '../devices/cpu.ts';
 import { firstNicLayout, nicNumber } from '../devices/nics.ts';
 import { device } from '../devices/options.ts';
 import { fixedAddresses, rootPort, slotId } from '../devices/pci.ts';
-import type { MachineLaunch } from '../machine-launch.ts';
+import type { MachineLaunch, PassedHardware } from '../machine-launch.ts';
 import type { Assignment, Claim } from './assignments.ts';
 import { addressesOf } from './drivers.ts';
 import { pciFolder, readWindows } from './pci-cards.ts';
 import type { SystemTree } from './system-tree.ts';
-
-export interface PassedHardware {
-  readonly assignments: readonly Assignment[];
-  /** By the number of the root port: what its card needs of the guest's address spaces. */
-  readonly windows: readonly { readonly memoryBytes: number; readonly hasIo: boolean }[];
-  readonly tree: Pick<SystemTree, 'path'>;
-}
 
 const gibibyte = 2 ** 30;
 const nicPorts = 8;
