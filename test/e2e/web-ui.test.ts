@@ -123,7 +123,7 @@ it('manages a VM through a migration, a failover and a partition', { timeout: 90
   await page.getByLabel('Network of net0').selectOption('br0');
   await page.getByLabel('Disk (scsi0)').setInputFiles(file('web.qcow2'));
   await see('qcow2, 8 MiB');
-  await page.getByRole('cell', { name: /usb0/ }).waitFor();
+  await page.getByRole('cell', { name: /^usb0/ }).waitFor();
   await inspect('import');
   await button('Import').click();
   await page.locator('.prewrap').getByText(markup).waitFor();
