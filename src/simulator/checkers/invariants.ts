@@ -16,22 +16,21 @@ import { type Machine, type Observer } from '../world/machine.ts';
 import type { World } from '../world/world.ts';
 import { Bystanders } from './bystanders.ts';
 import { Disarm } from './disarm.ts';
-import { Disks } from './disks.ts';
 import { Guests } from './guests.ts';
 import { HardRules } from './hard-rules.ts';
-import { Images } from './images.ts';
 import { Ledger } from './ledger.ts';
 import { Passthrough } from './passthrough.ts';
 import { PortRules } from './port-rules.ts';
 import { Protection } from './protection.ts';
 import { Quotas } from './quotas.ts';
-import { Registers } from './registers.ts';
 import { Removals } from './removals.ts';
-import { Replicas } from './replicas.ts';
 import { Services } from './services.ts';
+import { Disks } from './storage/disks.ts';
+import { Images } from './storage/images.ts';
+import { Registers } from './storage/registers.ts';
+import { Replicas } from './storage/replicas.ts';
+import { Votes } from './storage/votes.ts';
 import { type InvariantName, invariantNames, type Violation } from './violation.ts';
-
-import { Votes } from './votes.ts';
 
 export type { Violation };
 

@@ -9,7 +9,7 @@ import { rbdDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { ObjectView } from '../../storage/api/storage.ts';
 import type { Machine } from '../world/machine.ts';
 import type { World } from '../world/world.ts';
-import { fileOf } from './replicas.ts';
+import { fileOf } from './storage/replicas.ts';
 
 /** A machine with a daemon that works. */
 export interface Working {

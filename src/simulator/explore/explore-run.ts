@@ -6,9 +6,9 @@
 import type { VmId } from '../../model/ids.ts';
 import { specOf } from '../../model/vm/vm.ts';
 import { Invariants, type Violation } from '../checkers/invariants.ts';
-import { layoutProblems } from '../checkers/layouts.ts';
 import { liveness } from '../checkers/liveness.ts';
 import { canUseCeph } from '../checkers/reachability.ts';
+import { layoutProblems } from '../checkers/storage/layouts.ts';
 import { play } from '../run/script.ts';
 import { createWorld, setUp } from '../run/set-up.ts';
 import { applyUnannounced } from '../run/steps.ts';

@@ -1,7 +1,7 @@
 // The simulator's check of writes to an image counts a daemon's client from its first request.
 
 import { expect, it } from 'vitest';
-import { Images } from '../../../../src/simulator/checkers/images.ts';
+import { Images } from '../../../../src/simulator/checkers/storage/images.ts';
 import { Cluster } from '../../../support/cluster.ts';
 
 it('reports the first write of a client that was opened before the present user', () => {

@@ -2,7 +2,7 @@
 // the replicas are equal, and a guest checks every block on the one that was away.
 
 import { expect, it } from 'vitest';
-import { fileOf } from '../../../../src/simulator/checkers/replicas.ts';
+import { fileOf } from '../../../../src/simulator/checkers/storage/replicas.ts';
 import { MiB, webWithSnapshots } from './web-with-snapshots.ts';
 
 const sizeBytes = 32 * MiB;

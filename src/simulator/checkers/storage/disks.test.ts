@@ -1,13 +1,13 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { ballot, disk, diskId, h1, h2, namespace, vm } from '../../../test/support/records.ts';
-import { type ComponentId, componentId, epoch, type HostId } from '../../model/ids.ts';
-import type { DiskFile } from '../../ports/disk.ts';
-import { VirtualDisk } from '../world/disk/disk.ts';
-import { blockBytes, type Stamp, stampBlock } from '../world/guest/disk-truth.ts';
-import { SeededRandom } from '../world/random.ts';
-import { VirtualTime } from '../world/time.ts';
+import { ballot, disk, diskId, h1, h2, namespace, vm } from '../../../../test/support/records.ts';
+import { type ComponentId, componentId, epoch, type HostId } from '../../../model/ids.ts';
+import type { DiskFile } from '../../../ports/disk.ts';
+import { VirtualDisk } from '../../world/disk/disk.ts';
+import { blockBytes, type Stamp, stampBlock } from '../../world/guest/disk-truth.ts';
+import { SeededRandom } from '../../world/random.ts';
+import { VirtualTime } from '../../world/time.ts';
+import { Ledger } from '../ledger.ts';
 import { Disks } from './disks.ts';
-import { Ledger } from './ledger.ts';
 import { fileOf, Replicas } from './replicas.ts';
 
 const [on1, on2] = [componentId('on-h1'), componentId('on-h2')];

@@ -8,10 +8,10 @@ import {
   namespaceId as object,
   voter,
   voters,
-} from '../../../test/support/records.ts';
-import type { Ballot } from '../../model/ballot.ts';
-import type { HostId } from '../../model/ids.ts';
-import { type ObjectRecord, votersOf } from '../../model/record.ts';
+} from '../../../../test/support/records.ts';
+import type { Ballot } from '../../../model/ballot.ts';
+import type { HostId } from '../../../model/ids.ts';
+import { type ObjectRecord, votersOf } from '../../../model/record.ts';
 import { Votes } from './votes.ts';
 
 let said: string[];

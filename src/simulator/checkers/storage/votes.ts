@@ -2,9 +2,9 @@
 // below one that it has accepted. A voter is a host, a store and a join number. A host with a new store is a new voter,
 // so a replaced disk is a lost voter, not a broken promise.
 
-import { type Ballot, compareBallots, formatBallot } from '../../model/ballot.ts';
-import type { HostId, ObjectId } from '../../model/ids.ts';
-import { getOrInsert } from '../../model/primitives/multimap.ts';
+import { type Ballot, compareBallots, formatBallot } from '../../../model/ballot.ts';
+import type { HostId, ObjectId } from '../../../model/ids.ts';
+import { getOrInsert } from '../../../model/primitives/multimap.ts';
 import {
   groupsOf,
   majority,
@@ -15,8 +15,8 @@ import {
   type Voting,
   votersOf,
   votingOf,
-} from '../../model/record.ts';
-import type { Report } from './violation.ts';
+} from '../../../model/record.ts';
+import type { Report } from '../violation.ts';
 
 interface Ballots {
   /** The highest ballot that each voter says it has accepted. This includes voters that have left: a stalled proposer

@@ -1,9 +1,9 @@
 // Checks at the end of a run that each object complies with its policy: the right numbers of replicas, stripes and
 // voters, on enough hosts. It reads the committed records, and returns one sentence per deviation.
 
-import { replicaCount } from '../../model/policy.ts';
-import type { DiskRecord, NamespaceRecord } from '../../model/record.ts';
-import type { Ledger } from './ledger.ts';
+import { replicaCount } from '../../../model/policy.ts';
+import type { DiskRecord, NamespaceRecord } from '../../../model/record.ts';
+import type { Ledger } from '../ledger.ts';
 
 /** The problems of the named VMs. All hosts must be up, because the components of missing ones are not rebuilt soon. */
 export function layoutProblems(

@@ -1,10 +1,16 @@
 import { describe, expect, it } from 'vitest';
-import { linearize, type Operation } from '../../../test/support/linearizability.ts';
-import { ballot, h1, h2, namespace, namespaceId as object } from '../../../test/support/records.ts';
-import { type HostId, hostId } from '../../model/ids.ts';
-import type { NamespaceRecord } from '../../model/record.ts';
-import type { ChangeEnd } from '../../ports/probe.ts';
-import { SeededRandom } from '../world/random.ts';
+import { linearize, type Operation } from '../../../../test/support/linearizability.ts';
+import {
+  ballot,
+  h1,
+  h2,
+  namespace,
+  namespaceId as object,
+} from '../../../../test/support/records.ts';
+import { type HostId, hostId } from '../../../model/ids.ts';
+import type { NamespaceRecord } from '../../../model/record.ts';
+import type { ChangeEnd } from '../../../ports/probe.ts';
+import { SeededRandom } from '../../world/random.ts';
 import { Registers } from './registers.ts';
 
 /** The record whose content is that text, with a revision as long; null for the empty text. */

@@ -2,11 +2,11 @@
 // every write to a component's file, whether from a guest, a resync or a reconciliation. Where a replica may have lost
 // a write, it reads the device itself.
 
-import type { ComponentId, HostId } from '../../model/ids.ts';
-import { getOrInsert } from '../../model/primitives/multimap.ts';
-import { type Component, components, type DiskRecord } from '../../model/record.ts';
-import type { VirtualDisk } from '../world/disk/disk.ts';
-import { blockBytes, type Stamp, sectorBytes, stampAt } from '../world/guest/disk-truth.ts';
+import type { ComponentId, HostId } from '../../../model/ids.ts';
+import { getOrInsert } from '../../../model/primitives/multimap.ts';
+import { type Component, components, type DiskRecord } from '../../../model/record.ts';
+import type { VirtualDisk } from '../../world/disk/disk.ts';
+import { blockBytes, type Stamp, sectorBytes, stampAt } from '../../world/guest/disk-truth.ts';
 
 /** The latest write of one block that a replica has received. */
 export interface GivenBlock {

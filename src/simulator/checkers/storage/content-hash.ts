@@ -1,8 +1,8 @@
 // A hash of a record's content that ignores the order of keys. Hosts exchange patches of records, so the same record
 // may have its keys in a different order on each host.
 
-import { getOrInsert } from '../../model/primitives/multimap.ts';
-import type { ObjectRecord } from '../../model/record.ts';
+import { getOrInsert } from '../../../model/primitives/multimap.ts';
+import type { ObjectRecord } from '../../../model/record.ts';
 
 /** A record never changes, so each copy of it is hashed only once. */
 const hashes = new WeakMap<ObjectRecord, number>();

@@ -1,14 +1,14 @@
 // Checks the invariants of disk writes: which replicas may be written, and which must hold a write when it is
 // acknowledged to the guest. The newest committed record alone says which replicas are in sync.
 
-import type { ComponentId, Epoch, HostId, ObjectId, VmId } from '../../model/ids.ts';
-import { type Component, compareFences, type DiskRecord } from '../../model/record.ts';
-import { specOf } from '../../model/vm/vm.ts';
-import type { Point } from '../../ports/probe.ts';
-import { blockBytes, type Stamp } from '../world/guest/disk-truth.ts';
-import type { Ledger } from './ledger.ts';
+import type { ComponentId, Epoch, HostId, ObjectId, VmId } from '../../../model/ids.ts';
+import { type Component, compareFences, type DiskRecord } from '../../../model/record.ts';
+import { specOf } from '../../../model/vm/vm.ts';
+import type { Point } from '../../../ports/probe.ts';
+import { blockBytes, type Stamp } from '../../world/guest/disk-truth.ts';
+import type { Ledger } from '../ledger.ts';
+import type { Report } from '../violation.ts';
 import { Replicas } from './replicas.ts';
-import type { Report } from './violation.ts';
 
 type InSyncChanged = Extract<Point, { at: 'disk.inSyncChanged' }>;
 

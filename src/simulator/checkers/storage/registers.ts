@@ -17,14 +17,14 @@
 // Rule 3 uses the time of the commit if that is earlier than the return. That is stronger than linearizability: it says
 // that a committed record survives even if its writer dies.
 
-import type { Ballot } from '../../model/ballot.ts';
-import { compareBallots, formatBallot } from '../../model/ballot.ts';
-import type { HostId, ObjectId } from '../../model/ids.ts';
-import { getOrInsert } from '../../model/primitives/multimap.ts';
-import type { ObjectRecord } from '../../model/record.ts';
-import type { Point } from '../../ports/probe.ts';
+import type { Ballot } from '../../../model/ballot.ts';
+import { compareBallots, formatBallot } from '../../../model/ballot.ts';
+import type { HostId, ObjectId } from '../../../model/ids.ts';
+import { getOrInsert } from '../../../model/primitives/multimap.ts';
+import type { ObjectRecord } from '../../../model/record.ts';
+import type { Point } from '../../../ports/probe.ts';
+import type { Report } from '../violation.ts';
 import { contentHash } from './content-hash.ts';
-import type { Report } from './violation.ts';
 
 /** How many steps of a chain are kept. A returning call can refer to an older one only if its host was stalled for
  * longer than all these changes took; then only its time is checked. */

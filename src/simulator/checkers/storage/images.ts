@@ -1,12 +1,12 @@
 // Checks the invariants of disks on Ceph, which knows nothing of Holdfast's locks: a former instance's writes never land
 // once its successor uses the image, and fencing never hits the present owner.
 
-import type { VmId } from '../../model/ids.ts';
-import { isRbdDisk, specOf } from '../../model/vm/vm.ts';
-import type { CephObserver, VirtualCeph } from '../world/ceph/ceph.ts';
-import type { CephClient, Image } from '../world/ceph/image.ts';
-import type { Ledger } from './ledger.ts';
-import type { Report } from './violation.ts';
+import type { VmId } from '../../../model/ids.ts';
+import { isRbdDisk, specOf } from '../../../model/vm/vm.ts';
+import type { CephObserver, VirtualCeph } from '../../world/ceph/ceph.ts';
+import type { CephClient, Image } from '../../world/ceph/image.ts';
+import type { Ledger } from '../ledger.ts';
+import type { Report } from '../violation.ts';
 
 export class Images implements CephObserver {
   readonly #ceph: VirtualCeph;
