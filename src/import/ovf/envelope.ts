@@ -10,6 +10,7 @@ import {
   wholeNumber,
 } from '../foreign-vm.ts';
 import type { XmlNode } from '../xml.ts';
+import { isVsphereDevice, passedCard, vsphereDevices } from './host-devices.ts';
 import { byAddress, controllerOf, idOf, isFalse, ofType, titleOf, typeOf, types } from './items.ts';
 import { isOvirt, readOvirt } from './ovirt.ts';
 import { unitBytes } from './references.ts';
@@ -86,6 +87,12 @@ function readStandard({ node, hardware, items, references }: OvfSystem, omission
     disks,
     cdroms,
     nics,
+    devices: [
+      ...vsphereDevices(items),
+      ...nics
+        .filter(({ model }) => model === 'sriovethernetcard')
+        .map(({ label }) => passedCard(label)),
+    ],
     balloon: false,
     watchdog: false,
     description: node.value('AnnotationSection/Annotation'),
@@ -139,7 +146,8 @@ function reportOthers(system: XmlNode, items: readonly XmlNode[], omissions: Omi
   for (const item of items) {
     for (const key of ['Reservation', 'Limit'])
       if (Number(item.value(key)) > 0) omissions.add(`${titleOf(item)}: ${key}`);
-    if (Object.values(types).includes(typeOf(item)) || isTpm(item)) continue;
+    if (Object.values(types).includes(typeOf(item)) || isTpm(item) || isVsphereDevice(item))
+      continue;
     const model = item.value('ResourceSubType');
     omissions.add(
       `${titleOf(item)}${model ? ` (${model})` : ''}`,

@@ -12,6 +12,7 @@ import {
   wholeNumber,
 } from '../foreign-vm.ts';
 import type { XmlNode } from '../xml.ts';
+import { isOvirtDevice, isPlaceholder, ovirtDevices, passedCard } from './host-devices.ts';
 import { idOf, isFalse, isTrue, ofType, parentOf, titleOf, typeOf, types } from './items.ts';
 import type { OvfSystem } from './system.ts';
 
@@ -57,6 +58,8 @@ export function readOvirt(
   reportDevices(items, omissions);
   const sequence = node.value('DefaultBootSequence') ?? node.value('default_boot_sequence');
   const ids = [node.value('@id'), node.value('OperatingSystemSection@id')];
+  const nics = ofType(items, types.nic).map(readNic);
+  const cards = nics.filter(({ model }) => model === 'passthrough');
   return {
     uuid: ids.find((id) => uuidPattern.test(id ?? '')),
     description: [node.value('Description'), node.value('Comment')].filter(Boolean).join('\n'),
@@ -69,7 +72,8 @@ export function readOvirt(
     watchdog: has('watchdog'),
     disks: readDisks(system, omissions),
     cdroms: [],
-    nics: ofType(items, types.nic).map((item) => readNic(item, omissions)),
+    nics,
+    devices: [...ovirtDevices(items), ...cards.map(({ label }) => passedCard(label))],
     bootOrder: (bootSequences[Number(sequence)] ?? '')
       .split('')
       .flatMap((letter) => bootLetters[letter] ?? []),
@@ -147,13 +151,11 @@ function layersBelow({ items, references }: OvfSystem, top: XmlNode, folder: str
   return [...layers.values()];
 }
 
-function readNic(item: XmlNode, omissions: Omissions): ForeignNic {
+function readNic(item: XmlNode): ForeignNic {
   const label = titleOf(item);
   const network = item.value('Connection');
   const subtype = item.value('ResourceSubType') ?? 'unspecified';
   const model = nicModels[Number(subtype)] ?? subtype;
-  if (model === 'passthrough')
-    omissions.addEssential(`${label}: PCI passthrough`, 'it becomes a virtual card');
   return {
     label,
     model,
@@ -185,13 +187,16 @@ function reportSettings(system: XmlNode, omissions: Omissions): void {
 function reportDevices(items: readonly XmlNode[], omissions: Omissions): void {
   for (const item of items) {
     if ([types.cpu, types.memory, types.disk, types.nic].includes(typeOf(item))) continue;
+    if (isOvirtDevice(item) && !isPlaceholder(item)) continue;
     const type = item.value('Type') ?? titleOf(item);
     const name = `${type} ${item.value('Device') ?? ''}`.trim();
     if (typeOf(item) === types.cd) {
       const iso = item.value('SpecParams/path');
       omissions.add('CD-ROM drive', iso ? `${iso} is not in the package` : 'it is empty');
-    } else if (type === 'hostdev' || type === 'mdev') {
-      omissions.addEssential(name, 'give the VM a device pool with `vm set --pci` or `--usb`');
+    } else if (isPlaceholder(item)) {
+      omissions.add(name, 'it only shares an IOMMU group with a passed device');
+    } else if (type === 'hostdev') {
+      omissions.addEssential(name, 'only PCI and USB devices can be passed');
     } else if (!knownDevices.test(name) && item.value('UsbPolicy')?.toUpperCase() !== 'DISABLED') {
       omissions.add(name, replacements.get(type));
     }

@@ -1,5 +1,6 @@
 // The PCI and USB devices of other products become requests for device pools.
 
+import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
 import { convertDefinition } from '../../../../src/import/convert.ts';
 
@@ -108,4 +109,86 @@ it("reads VMware's static and dynamic devices", () => {
     lost: [expect.stringContaining('pool nics has other kinds of devices too')],
   });
   expect(converted(vmx, { '0d:00.0': 'none' }).pci).toEqual(['gpu']);
+});
+
+/** The fixture with more items. */
+function ovf(fixture: string, ...items: string[]): string {
+  const text = readFileSync(new URL(`fixtures/${fixture}.ovf`, import.meta.url), 'utf8');
+  return text.replace('</Item>', `</Item>${items.map((one) => `<Item>${one}</Item>`).join('')}`);
+}
+
+/** Without what the fixture loses by itself. */
+function convertedOvf(fixture: string, items: string[], devices = {}) {
+  const plain = converted(ovf(fixture));
+  const { lost, nics, ...rest } = converted(ovf(fixture, ...items), devices);
+  return { ...rest, nics: nics - plain.nics, lost: lost.filter((it) => !plain.lost.includes(it)) };
+}
+
+it("reads the devices of vSphere's OVF", () => {
+  const device = (suffix: string, backing: Record<string, string>) =>
+    `<rasd:ElementName>PCI device</rasd:ElementName><rasd:ResourceType>1</rasd:ResourceType>
+    <rasd:ResourceSubType>vmware.pci.passthrough${suffix}</rasd:ResourceSubType>
+    ${Object.entries(backing)
+      .map(([key, value]) => `<vmw:Config vmw:key="backing.${key}" vmw:value="${value}"/>`)
+      .join('')}`;
+  const items = [
+    device('', { id: '0000:1b:00.0', vendorId: '4318', deviceId: '1c82' }),
+    device('', { id: '0000:1b:00.1', vendorId: '4318', deviceId: 'fb9' }),
+    device('', { id: '0000:03:00.1', vendorId: '-32634', deviceId: '1572' }),
+    device('-ah', { allowedDevice: '0x10de:0x1c82:s=0x15ad:t=0x7d0:r=0x0' }),
+    device('-ah', { customLabel: 'NICs' }),
+    device('-vmiop', { vgpu: 'grid_a100-8c' }),
+    device('-dvx', {}),
+    `<rasd:ElementName>SR-IOV 1</rasd:ElementName><rasd:ResourceType>10</rasd:ResourceType>
+    <rasd:ResourceSubType>SriovEthernetCard</rasd:ResourceSubType>`,
+  ];
+  expect(convertedOvf('vmware', items)).toMatchObject({
+    pci: ['gpu', 'gpu', 'nics'],
+    nics: 1,
+    lost: [
+      expect.stringMatching(/^pcipassthru2: PCI device 8086:1572: pool nics has other kinds/),
+      expect.stringMatching(/^pcipassthru5.*grid_a100-8c.*share of a device/),
+      expect.stringContaining('--map-device pcipassthru6=POOL'),
+      expect.stringMatching(/^SR-IOV 1.*virtual card.*--map-device 'SR-IOV 1=POOL'/),
+    ],
+  });
+  const devices = { '1b:00.0': 'none', pcipassthru6: 'gpu:optional', 'SR-IOV 1': 'nics' };
+  expect(convertedOvf('vmware', items, devices)).toMatchObject({
+    pci: ['gpu', 'nics', 'gpu:optional', 'nics'],
+    nics: 0,
+    unusedMappings: [],
+  });
+});
+
+it("reads the devices of oVirt's OVF, except those that only fill an IOMMU group", () => {
+  const device = (type: string, name: string, params = '') =>
+    `<rasd:ResourceType>0</rasd:ResourceType><Type>${type}</Type><Device>${name}</Device>
+    <SpecParams>${params}</SpecParams>`;
+  const items = [
+    device('hostdev', 'pci_0000_00_01_0', '<iommuPlaceholder>true</iommuPlaceholder>'),
+    device('hostdev', 'pci_0000_0a_00_0', '<iommuPlaceholder>false</iommuPlaceholder>'),
+    device('hostdev', 'pci_0000_0a_00_1'),
+    device('hostdev', 'usb_1_1_4'),
+    device('hostdev', 'scsi_2_0_0_0'),
+    device('mdev', 'vgpu', '<mdevType>nvidia-22</mdevType>'),
+    `<rasd:Name>vf</rasd:Name><rasd:ResourceType>10</rasd:ResourceType>
+    <rasd:ResourceSubType>5</rasd:ResourceSubType><rasd:Connection>lan</rasd:Connection>`,
+  ];
+  expect(convertedOvf('ovirt', items)).toMatchObject({
+    pci: undefined,
+    nics: 1,
+    lost: [
+      'hostdev scsi_2_0_0_0: only PCI and USB devices can be passed',
+      expect.stringMatching(/^hostdev0: pci 0000:0a:00.0: .*--map-device hostdev0=POOL/),
+      expect.stringMatching(/^hostdev2: usb 1-1.4/),
+      expect.stringMatching(/^hostdev3: mdev nvidia-22.*share of a device/),
+      expect.stringMatching(/^vf: PCI passthrough: it becomes a virtual card/),
+    ],
+  });
+  const devices = { '0a:00.0': 'gpu', '1-1.4': 'dongle', vf: 'nics' };
+  expect(convertedOvf('ovirt', items, devices)).toMatchObject({
+    pci: ['gpu', 'nics'],
+    usb: ['dongle'],
+    nics: 0,
+  });
 });
