@@ -8,11 +8,13 @@ import type { VmReply } from '../../../src/schema/vm/vm.ts';
 import type { SeededRandom } from '../../support/seeded-random.ts';
 import type { Copies } from './copies.ts';
 import {
+  asksForUsb,
   clientOf,
   groupName,
   hardDisks,
   isoName,
   MiB,
+  poolName,
   type Testbed,
   usualIops,
   vmName,
@@ -50,6 +52,8 @@ export interface Operation {
   readonly isPossible?: (state: State) => boolean;
   /** The guest may boot afterwards. */
   readonly boots?: true;
+  /** It empties the VM's host, which restarts a guest that asks for a USB device. */
+  readonly evacuates?: true;
   /** It takes a host away, so no other one may be down. */
   readonly needsAllHosts?: true;
   /** The only operations that may share its step; absent: any. */
@@ -78,6 +82,11 @@ function sizeOf(vm: VmReply, name: string): number {
 async function takeSnapshot({ client, follow, name }: Context, memory: boolean): Promise<Effect> {
   await follow(client.call('POST /v1/vms/:vm/snapshots', { vm: vmName, body: { name, memory } }));
   return (after) => lists(after, name);
+}
+
+async function setUsb({ client }: Context, usb: string[]): Promise<Effect> {
+  await client.call('PATCH /v1/vms/:vm', { vm: vmName, body: { usb } });
+  return ({ spec }) => (spec.usb ?? []).join() === usb.join();
 }
 
 const table = {
@@ -234,12 +243,13 @@ const table = {
   /** The end of the step ends the maintenance. */
   maintenance: {
     weight: 1,
+    evacuates: true,
     isPossible: runs,
     needsAllHosts: true,
     async run({ client, testbed, vm }) {
       await client.call('PUT /v1/hosts/:host/maintenance', {
         host: vm.host as string,
-        body: { on: true },
+        body: { on: true, allowRestart: true },
       });
       await testbed.until('the host in maintenance is empty', async () => {
         const { host, note } = await testbed.client.vm(vmName);
@@ -278,6 +288,7 @@ const table = {
   /** Of the VM's host, without a reboot. After a failure, its user resumes it. */
   update: {
     weight: 1,
+    evacuates: true,
     isPossible: runs,
     needsAllHosts: true,
     get partners(): string[] {
@@ -301,6 +312,7 @@ const table = {
   /** As for a reboot. The end of the step calls the shutdown off. */
   drainHost: {
     weight: 1,
+    evacuates: true,
     isPossible: runs,
     needsAllHosts: true,
     run: async ({ testbed, vm }) =>
@@ -410,6 +422,16 @@ const table = {
       const body = { cpus: 2, memoryBytes: activeMemoryBytes(vm) + 128 * MiB };
       await client.call('PATCH /v1/vms/:vm', { vm: vmName, body });
     },
+  },
+  addUsb: {
+    weight: 3,
+    isPossible: (state) => isAwake(state) && !asksForUsb(state.vm),
+    run: (context) => setUsb(context, [`${poolName}:optional`]),
+  },
+  removeUsb: {
+    weight: 10,
+    isPossible: ({ vm }) => asksForUsb(vm),
+    run: (context) => setUsb(context, []),
   },
   firewall: {
     weight: 3,

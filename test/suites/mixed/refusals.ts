@@ -2,7 +2,7 @@
 
 import type { ApiError } from '../../../src/api/client/client.ts';
 import { faults } from './faults.ts';
-import type { OperationName } from './operations.ts';
+import { type OperationName, operations as table } from './operations.ts';
 import type { Step } from './steps.ts';
 
 interface Refusal {
@@ -55,8 +55,19 @@ const refusals: readonly Refusal[] = [
   { of: ['restore', 'prune'], beside: ['prune'], error: /^unknown-backup/ },
 ];
 
-/** `index` is that of the operation in its step. */
-export function isExpected({ code, message }: ApiError, step: Step, index: number): boolean {
+/** What the same table refuses while the VM asks for a USB device. */
+const ofUsb = {
+  of: ['migrate', 'suspend', 'memorySnapshot'],
+  error: /^(conflict|migration-failed).* has a USB device from pool/,
+} satisfies Refusal;
+
+/** `index` is that of the operation in its step. `hasUsb`: the VM asks for a USB device at some time of the step. */
+export function isExpected(
+  { code, message }: ApiError,
+  step: Step,
+  index: number,
+  hasUsb: boolean,
+): boolean {
   const { operations, fault } = step;
   if (fault !== undefined && faults[fault].errors.some((one) => one === code)) return true;
   // A drill needs an idle VM in a whole cluster. To work that begins too late for that check, it is a power cut.
@@ -66,7 +77,11 @@ export function isExpected({ code, message }: ApiError, step: Step, index: numbe
   // With a second host lost beside the drilled one, no new object gets a majority.
   const isAlone = operations[1 - index] === 'drill' && (fault === 'power' || fault === 'daemon');
   if (isAlone && code === 'policy-unsatisfiable') return true;
-  const causes = [operations[1 - index], fault];
+  const isTied = hasUsb && ofUsb.of.some((name) => name === operations[index]);
+  if (isTied && ofUsb.error.test(`${code}: ${message}`)) return true;
+  const other = operations[1 - index];
+  const causes = [other, fault];
+  if (hasUsb && other !== undefined && table[other].evacuates) causes.push('stop');
   return refusals.some(
     ({ of, beside, error }) =>
       (of?.some((name) => name === operations[index]) ?? true) &&

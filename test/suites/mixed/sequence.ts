@@ -15,7 +15,15 @@ import { expectSpaceBack, recover, usedBytes } from './recovery.ts';
 import { isExpected } from './refusals.ts';
 import { type StandbySite, withStandbySite } from './standby.ts';
 import { drawStep, type Step, stepText } from './steps.ts';
-import { clientOf, hardDisks, patienceMs, type Testbed, vmName, withTestbed } from './testbed.ts';
+import {
+  asksForUsb,
+  clientOf,
+  hardDisks,
+  patienceMs,
+  type Testbed,
+  vmName,
+  withTestbed,
+} from './testbed.ts';
 
 export interface SequenceOptions {
   readonly seed: number;
@@ -111,7 +119,7 @@ class Sequence {
     const stops = step.operations.some((name) => name === 'stop' || name === 'suspend');
     const after = await recover(testbed, stops || before.power === 'off');
     const period = testbed.guest.endPeriod();
-    checkGuest(period, step, outcomes);
+    checkGuest(period, step, outcomes, hasUsb(step, before));
     const disks = hardDisks(before)
       .filter(({ serial }) => hardDisks(after).some((disk) => disk.serial === serial))
       .filter((_, index) => index === 0 || !step.operations.includes('removeDisk'))
@@ -220,7 +228,7 @@ class Sequence {
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
       const text = `${operation}: ${error.code}: ${error.message}`;
-      if (isExpected(error, step, index)) print(`    as expected, ${text}`);
+      if (isExpected(error, step, index, hasUsb(step, vm))) print(`    as expected, ${text}`);
       else this.report(text);
       findings.count('operations that were refused or failed');
       return { operation, hasSucceeded: false, instant };
@@ -228,12 +236,24 @@ class Sequence {
   }
 }
 
+/** Whether the VM asks for a USB device at some time of the step. */
+function hasUsb(step: Step, before: VmReply): boolean {
+  return asksForUsb(before) || step.operations.includes('addUsb');
+}
+
 /** The guest has read what it wrote, has booted only for a reason, and has gone back only to a snapshot or backup. */
-function checkGuest({ errors, boots, rewinds }: Period, step: Step, outcomes: Outcome[]): void {
+function checkGuest(
+  { errors, boots, rewinds }: Period,
+  step: Step,
+  outcomes: Outcome[],
+  isTied = false,
+): void {
   assert(errors.length === 0, `no-lost-write: ${errors[0]}`);
   const mayBoot =
     step.power === 'off' ||
-    step.operations.some((name) => operations[name].boots) ||
+    step.operations.some(
+      (name) => operations[name].boots || (isTied && operations[name].evacuates),
+    ) ||
     (step.fault !== undefined && faults[step.fault].boots);
   assert(boots === 0 || mayBoot, 'The guest was restarted');
   const reverts = outcomes.filter(

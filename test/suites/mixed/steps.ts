@@ -3,6 +3,7 @@
 import type { SeededRandom } from '../../support/seeded-random.ts';
 import { type FaultName, faults } from './faults.ts';
 import { type OperationName, operations, type Power, type State } from './operations.ts';
+import { asksForUsb } from './testbed.ts';
 
 export interface Step {
   /** The second begins while the first is under way. */
@@ -15,7 +16,7 @@ export interface Step {
 }
 
 export function drawStep(random: SeededRandom, before: State, maxOperations: number): Step {
-  const canSuspend = operations.suspend.isPossible?.(before) === true;
+  const canSuspend = operations.suspend.isPossible?.(before) === true && !asksForUsb(before.vm);
   const stopped = canSuspend && random.chance(0.3) ? 'suspended' : 'off';
   const power = random.chance(0.18) ? stopped : 'running';
   const hasFault = random.chance(1 / 3);

@@ -24,6 +24,8 @@ import { buildGuest, GuestWatch } from './guest.ts';
 export const MiB = 2 ** 20;
 export const vmName = 'db';
 export const groupName = 'sql';
+/** A USB pool without devices. An optional request for it ties the guest to its host all the same. */
+export const poolName = 'dongle';
 /** Long, so that a busy machine causes no failover. */
 export const leaseMs = 10_000;
 /** Far beyond what anything needs: it only ends a hang. */
@@ -40,6 +42,8 @@ const scenario = readScenario(`{name: Mixed operations, duration: 1s, vms: [],
 export const isoName = 'image:blank';
 
 export const hardDisks = ({ spec }: VmReply) => spec.disks.filter((disk) => !('media' in disk));
+
+export const asksForUsb = ({ spec }: VmReply): boolean => (spec.usb?.length ?? 0) > 0;
 
 export class Testbed {
   readonly hosts: readonly LabHost[];
@@ -178,6 +182,9 @@ export async function withTestbed(
       disks,
     };
     await clientOf(cluster.hosts).call('POST /v1/firewall-groups', { body: { name: groupName } });
+    await clientOf(cluster.hosts).call('POST /v1/device-pools', {
+      body: { name: poolName, bus: 'usb' },
+    });
     ({ id: vm } = await clientOf(cluster.hosts).call('POST /v1/vms', { body: request }));
     const iso = { name: 'blank', kind: 'iso', sizeBytes: MiB, source: 'blank.iso' } as const;
     await importImage(cluster.host('h1').socket, iso, async () => {}, ended.signal);
