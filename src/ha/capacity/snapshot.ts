@@ -15,7 +15,12 @@ import {
   restartFacts,
 } from '../../model/ha/protection.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import { asksForDevices } from '../../model/passthrough/counts.ts';
+import {
+  added,
+  asksForDevices,
+  grantedOf,
+  type PoolCounts,
+} from '../../model/passthrough/counts.ts';
 import { append } from '../../model/primitives/multimap.ts';
 import type { Quorum } from '../../model/redundancy.ts';
 import type {
@@ -137,6 +142,22 @@ export function grown(snapshot: Snapshot, vm: VmId, size: Sizing): Snapshot {
     return { ...one, ...sizingOf(size), used };
   });
   return { targets: lessMemory(snapshot.targets, taken), vms };
+}
+
+/** The snapshot after a running VM has got these USB requests, for which it takes the `more` devices that its host has free. */
+export function withUsb(
+  snapshot: Snapshot,
+  vm: VmId,
+  usb: readonly string[],
+  more: PoolCounts,
+): Snapshot {
+  const host = snapshot.vms.find((one) => one.vm === vm)?.host;
+  const targets = snapshot.targets.map((it) =>
+    it.host === host
+      ? { ...it, freeDevices: added(it.freeDevices, grantedOf(it.freeDevices, more), -1) }
+      : it,
+  );
+  return { targets, vms: snapshot.vms.map((one) => (one.vm === vm ? { ...one, usb } : one)) };
 }
 
 /** Equal for two snapshots only if the same failures have the same outcomes in both. */

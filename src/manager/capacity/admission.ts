@@ -3,7 +3,7 @@
 
 import { FailureModel } from '../../ha/capacity/failure-model.ts';
 import { inSlices, type Work } from '../../ha/capacity/slices.ts';
-import { grown, type Snapshot, takeSnapshot } from '../../ha/capacity/snapshot.ts';
+import { grown, type Snapshot, takeSnapshot, withUsb } from '../../ha/capacity/snapshot.ts';
 import { reserveProblem } from '../../ha/capacity/tolerance.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
@@ -11,13 +11,14 @@ import { anyVm } from '../../model/facts/subject.ts';
 import { type Reserve, reserveText } from '../../model/ha/capacity.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import {
-  added,
-  optionalDevices,
+  allDevices,
+  excessOf,
   type PoolCounts,
   requiredDevices,
 } from '../../model/passthrough/counts.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
-import type { VmSize } from '../../model/vm/machine-settings.ts';
+import { canGrow } from '../../model/vm/machine-settings.ts';
+import type { VmSpec } from '../../model/vm/vm.ts';
 import type { AdmissionReply } from '../../schema/cluster/capacity.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { VmContext } from '../context/vm.ts';
@@ -55,6 +56,14 @@ interface PendingStart {
   readonly vm: VmId;
   readonly host: HostId;
   untilMs: number;
+}
+
+/** What a change of a running VM takes at once. */
+interface Growth {
+  readonly text: string;
+  /** The pools of which it takes or requires more. */
+  readonly pools: PoolCounts;
+  readonly after: (snapshot: Snapshot) => Snapshot;
 }
 
 export class AdmissionControl {
@@ -103,19 +112,21 @@ export class AdmissionControl {
     return this.#decisions.run(() => this.#decide(view, host, reserve, place));
   }
 
-  /** Calls `store`, which gives a running VM this size, or rejects with `no-capacity`. Returns the warning, if any. */
-  admitGrowth(view: VmView, size: VmSize, store: () => Promise<void>): Promise<string | null> {
+  /** Calls `store`, which gives a running VM this definition, or rejects with `no-capacity`. Returns the warning, if any. */
+  admitGrowth(view: VmView, spec: VmSpec, store: () => Promise<void>): Promise<string | null> {
     const { settings, clock, emit } = this.#context;
     return this.#decisions.run(async () => {
-      const isLarger = size.cpus > view.spec.cpus || size.memoryBytes > view.spec.memoryBytes;
-      const reserve = isLarger ? settings.get('admission') : null;
-      const after = (snapshot: Snapshot) => grown(snapshot, view.vm, size);
-      const problem =
-        reserve && (await inSlices(clock, this.#problem(reserve, undefined, undefined, after)));
-      if (reserve === null || problem === null) return store().then(() => null);
+      const growth = growthOf(view, spec);
+      const reserve = growth && settings.get('admission');
+      if (growth === null || reserve === null) return store().then(() => null);
+      const problem = await inSlices(
+        clock,
+        this.#problem(reserve, growth.pools, undefined, growth.after),
+      );
+      if (problem === null) return store().then(() => null);
       const breach = breachText(reserve, problem);
       if (reserve.action === 'refuse') {
-        throw new HoldfastError('no-capacity', `Growing VM ${view.name} would break ${breach}`, {
+        throw new HoldfastError('no-capacity', `${growth.text} would break ${breach}`, {
           hint,
           subjects,
         });
@@ -180,8 +191,7 @@ export class AdmissionControl {
     place: Placement | undefined,
   ): Work<{ readonly host: HostId; readonly problem: string | null }> {
     // A start does no harm to the reserve of pools that its VM does not use.
-    const specs = [this.#context.storage.vm(vm)?.spec ?? {}];
-    const pools = added(requiredDevices(specs), optionalDevices(specs));
+    const pools = allDevices([this.#context.storage.vm(vm)?.spec ?? {}]);
     const problem = yield* this.#problem(reserve, pools, { vm, host: best });
     if (problem === null || place === undefined || (yield* this.#problem(reserve, pools)) !== null)
       return { host: best, problem };
@@ -208,6 +218,22 @@ export class AdmissionControl {
     const snapshot = edit(yield* takeSnapshot(source));
     return yield* reserveProblem(yield* FailureModel.of(snapshot), hostFailures, pools);
   }
+}
+
+/** Null: the change takes nothing more before the VM's next start. */
+function growthOf({ vm, name, spec: old, activeSpec }: VmView, spec: VmSpec): Growth | null {
+  const isLarger =
+    canGrow(activeSpec) && (spec.cpus > old.cpus || spec.memoryBytes > old.memoryBytes);
+  const { usb = [] } = spec;
+  const [now, before] = [[{ usb }], [{ usb: old.usb ?? [] }]];
+  const taken = excessOf(allDevices(now), allDevices(before));
+  const pools = { ...taken, ...excessOf(requiredDevices(now), requiredDevices(before)) };
+  if (!isLarger && Object.keys(pools).length === 0) return null;
+  return {
+    text: isLarger ? `Growing VM ${name}` : `Adding a USB device to VM ${name}`,
+    pools,
+    after: (snapshot) => withUsb(isLarger ? grown(snapshot, vm, spec) : snapshot, vm, usb, taken),
+  };
 }
 
 function breachText({ hostFailures }: Reserve, problem: string | null): string {

@@ -41,6 +41,14 @@ function countsOf(vms: readonly DeviceSettings[], isOptional: boolean): PoolCoun
 export const requiredDevices = (vms: readonly DeviceSettings[]) => countsOf(vms, false);
 export const optionalDevices = (vms: readonly DeviceSettings[]) => countsOf(vms, true);
 
+export const allDevices = (vms: readonly DeviceSettings[]) =>
+  added(requiredDevices(vms), optionalDevices(vms));
+
+/** By how much `a` exceeds `b`, in the pools where it does. */
+export function excessOf(a: PoolCounts | undefined, b: PoolCounts | undefined): PoolCounts {
+  return Object.fromEntries(Object.entries(added(a, b, -1) ?? {}).filter(([, count]) => count > 0));
+}
+
 /** How many of the wanted devices are not free. A pool that has shrunk below its use concerns only those who want it. */
 export function missingCount(free: PoolCounts | undefined, wanted: PoolCounts | undefined): number {
   if (wanted === undefined) return 0;

@@ -20,7 +20,9 @@ export function createLiveChanges(context: ManagerContext, control: Control) {
       const view = views.find(nameOrId);
       const store = () => changes.change(view, change, condition);
       const breach =
-        admission.isOn && mayGrow(view, change) && views.running(view) !== null
+        admission.isOn &&
+        (mayGrow(view, change) || changesUsb(change)) &&
+        views.running(view) !== null
           ? await admission.admitGrowth(view, await changes.check(view, change), store)
           : await store().then(() => null);
       const changed = views.find(view.vm);
@@ -53,6 +55,10 @@ function mayGrow({ activeSpec }: VmView, { cpus, memoryBytes, topology }: VmChan
   return canGrow(activeSpec) && (cpus ?? memoryBytes ?? topology) !== undefined;
 }
 
+function changesUsb({ usb, addUsb, removeUsb }: VmChange): boolean {
+  return (usb ?? addUsb ?? removeUsb) !== undefined;
+}
+
 /** The definition has changed by now, and the guest's host keeps trying by itself, so a failure is only a warning. */
 async function syncDevices(
   view: VmView,
@@ -64,8 +70,7 @@ async function syncDevices(
   const canHotplug = view.activeSpec.hardware?.spareNicPorts !== undefined;
   const hasLimits = Object.values(disks).some(({ limits }) => limits !== undefined);
   const hasCards = canHotplug && (nics ?? addNics) !== undefined;
-  const hasUsb = (change.usb ?? change.addUsb ?? change.removeUsb) !== undefined;
-  const isLive = hasRules || change.nicSecurity || hasUsb || hasLimits || hasCards;
+  const isLive = hasRules || change.nicSecurity || changesUsb(change) || hasLimits || hasCards;
   if (!isLive && !mayGrow(view, change)) return [];
   return control(view, 'syncDevices').catch((error: unknown) => {
     if (isError(error, 'not-running')) return [];

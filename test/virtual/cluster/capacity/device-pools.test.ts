@@ -156,6 +156,32 @@ it('keeps a reserve of devices, which binds only the VMs of that pool', async ()
   expect(cluster.running('plain')).toEqual(['host-3']);
 });
 
+it('admits a USB device for a running VM as it admits a start', async () => {
+  await withPool([2, 1], 'usb');
+  await cluster.wait(manager().capacity.admission.set({ hostFailures: 1, action: 'refuse' }));
+  await run('licence', 'host-1', { usb: ['usb'] });
+  await run('beside', 'host-1', { usb: ['usb:optional'] });
+  await run('spare', 'host-2', {});
+  const change = (name: string, body: object) => cluster.wait(manager().changeVm(name, body));
+  const refusal = /Adding a USB device to VM \w+ would break the reserve .* pool usb/;
+  await expect(change('beside', { usb: ['usb'] })).rejects.toThrow(refusal);
+  await expect(change('spare', { addUsb: ['usb'] })).rejects.toThrow(refusal);
+  await expect(change('spare', { addUsb: ['usb:optional'] })).rejects.toThrow(refusal);
+  expect(passed('spare')).toEqual([]);
+
+  await cluster.wait(manager().capacity.admission.set({ action: 'warn' }));
+  expect(JSON.stringify(await change('spare', { addUsb: ['usb'] }))).toContain(
+    'breaks the reserve',
+  );
+  await cluster.wait(manager().capacity.admission.set({ action: 'refuse' }));
+  await change('beside', { usb: [] });
+  await addDevice('host-3', 'usb');
+  await addDevice('host-3', 'usb');
+  await cluster.run(1500);
+  await change('beside', { addUsb: ['usb'] });
+  expect(passed('beside')).toMatchObject([{ isPresent: true }]);
+});
+
 it('reserves nothing for a device that no other host has', async () => {
   await withPool([1], 'usb');
   await cluster.wait(manager().capacity.admission.set({ hostFailures: 1, action: 'refuse' }));
