@@ -8,6 +8,7 @@ import type { Attempts, RestartReason } from '../model/ha/restart.ts';
 import type { HostKind } from '../model/host.ts';
 import type { Epoch, HostId, Term, VmId } from '../model/ids.ts';
 import type { LinkHealth } from '../model/link-health.ts';
+import type { DeviceReservation } from '../model/passthrough/reservations.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
 import type { VmSize } from '../model/vm/machine-settings.ts';
 import type { Message } from '../peer/typed-peer.ts';
@@ -124,6 +125,8 @@ export interface StartOrder {
   readonly proof: RestartReason;
   /** The master has not seen the VM running lately. */
   readonly isAfterOutage?: boolean;
+  /** The devices that its optional requests must leave to other VMs of the failover. */
+  readonly reservations?: readonly DeviceReservation[];
 }
 
 export interface StartAnswer {

@@ -5,6 +5,7 @@ import type { MigrationLimits } from '../model/ha/migration.ts';
 import type { Epoch, VmId } from '../model/ids.ts';
 import type { PortRulesByCard, RuleCounts } from '../model/network/port-rules.ts';
 import type { PassedDevice } from '../model/passthrough/requests.ts';
+import type { DeviceReservation } from '../model/passthrough/reservations.ts';
 import type { CephAccess } from '../model/storage/storage.ts';
 import type { HostCapabilities } from '../model/vm/capabilities.ts';
 import type { CloudInit } from '../model/vm/cloud-init.ts';
@@ -75,6 +76,8 @@ export interface GuestLaunch {
   readonly diskLimits?: Readonly<Record<string, DiskLimits>>;
   /** The VM's setting of this name. Its `pci` is among the `settings`. */
   readonly usb?: readonly string[];
+  /** The devices that its optional requests must leave to other VMs of the failover. */
+  readonly reservations?: readonly DeviceReservation[] | undefined;
   readonly settings?: MachineSettings;
   /** They are in force before a card passes its first frame. */
   readonly portRules?: PortRulesByCard;

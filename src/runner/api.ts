@@ -13,6 +13,7 @@ import type { DiskIo } from '../model/monitoring/disk-io.ts';
 import type { OperationKind } from '../model/operations/conflicts.ts';
 import type { Control } from '../model/operations/control.ts';
 import type { PassedDevice } from '../model/passthrough/requests.ts';
+import type { DeviceReservation } from '../model/passthrough/reservations.ts';
 import type { SnapshotRequest } from '../model/snapshots/edits.ts';
 import type { Demotion } from '../model/standby/demotion.ts';
 import type { RecoveryPoint, Standby } from '../model/standby/standby.ts';
@@ -202,6 +203,8 @@ export interface StartOptions {
   readonly proof?: RestartReason;
   /** HA has not seen the VM running lately, so another cluster may have taken it over. */
   readonly isAfterOutage?: boolean;
+  /** The devices that its optional requests must leave to other VMs of the failover. */
+  readonly reservations?: readonly DeviceReservation[] | undefined;
 }
 
 /** Throws or rejects to refuse a start. Undefined: there is nothing to wait for. */

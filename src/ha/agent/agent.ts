@@ -39,11 +39,11 @@ export function serveMasterRequests(options: {
     if (admits(from, reply)) reply.ok(reachability.answer(from, question));
   });
 
-  forMaster('ha.start', async ({ vm, proof, isAfterOutage = false }, from) => {
+  forMaster('ha.start', async ({ vm, proof, isAfterOutage = false, reservations }, from) => {
     log.debug(`starting ${storage.vm(vm)?.name ?? vm} for ${from}`, { vm });
     const refusal = options.ruleRefusal(vm);
     if (refusal !== null) throw new HoldfastError('no-capacity', refusal);
-    return { epoch: await runner.start(vm, { byHa: true, proof, isAfterOutage }) };
+    return { epoch: await runner.start(vm, { byHa: true, proof, isAfterOutage, reservations }) };
   });
 
   peer.on('ha.standby', (from, { vm, forMs }) => {

@@ -5,6 +5,7 @@ import type { ErrorCode } from '../../model/errors.ts';
 import type { Sizing } from '../../model/ha/footprint.ts';
 import type { WaitReason } from '../../model/ha/recovery.ts';
 import type { Epoch, HostId, VmId } from '../../model/ids.ts';
+import type { DeviceReservation } from '../../model/passthrough/reservations.ts';
 import type { GuestState } from '../../model/vm/vm.ts';
 import type { Accessibility, LockStatus } from '../../storage/api/storage.ts';
 import type { Condition } from '../membership/membership.ts';
@@ -87,6 +88,7 @@ export type Action =
       readonly candidate: Candidate;
       /** The last answer of the voters: the lock is free. */
       readonly lock: LockStatus;
+      readonly reservations?: readonly DeviceReservation[];
     }
   /** `forMs` 0: discard it. */
   | { readonly kind: 'prestart'; readonly vm: VmId; readonly host: HostId; readonly forMs: number }

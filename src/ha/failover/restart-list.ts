@@ -22,7 +22,7 @@ import {
 import type { FailoverContext } from './context.ts';
 import { displacedWait, type Entry, type Reach } from './entry.ts';
 import type { OrderedStart } from './io.ts';
-import { RestartPlan, yieldsDevices } from './restart-plan.ts';
+import { RestartPlan, reservationsFor } from './restart-plan.ts';
 import type { StartThrottle } from './start-throttle.ts';
 import type { WaitList } from './wait-list.ts';
 
@@ -176,7 +176,6 @@ export class RestartList {
       ? planned
       : plan.alternative(entry.vm, this.#plan.allowedAmong(entry, open), !isFailing);
     if (target === null) return; // it keeps its turn and its `reach`
-    if (yieldsDevices(this.#context, entry, { plan, host: target, nowMs })) return;
     if (isFresh(entry.placement.reach, nowMs)) this.#orderStart(listed, target, round);
     else round.toAsk.push(listed);
   }
@@ -193,7 +192,9 @@ export class RestartList {
     entry.placement.reach = null; // an answer serves only one placement
     entry.enter({ name: 'starting', freeLock, target, orderedAtMs: nowMs }, `ordered on ${target}`);
     outbox.note(entry, 'placed', nowMs, `VM ${name} is placed on ${target}`);
-    outbox.push({ kind: 'start', vm, host: target, candidate, lock: freeLock });
+    const reservations = reservationsFor(this.#context, entry, plan, target);
+    const order = { vm, host: target, candidate, lock: freeLock };
+    outbox.push({ kind: 'start', ...order, ...(reservations.length > 0 && { reservations }) });
   }
 
   /** The plan has no host for the VM. If its memory is only reserved for VMs that are about to start, it keeps its turn

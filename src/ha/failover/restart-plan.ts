@@ -8,6 +8,7 @@
 import { footprintOf, hypervisorOf, isSameRoom, sizingOf } from '../../model/ha/footprint.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { optionalDevices, requiredDevices, sharePool } from '../../model/passthrough/counts.ts';
+import type { DeviceReservation } from '../../model/passthrough/reservations.ts';
 import { requiredNetworks } from '../../model/vm/capabilities.ts';
 import type { Demand } from '../placement/bundles.ts';
 import { hasSameFaults, lessMemory, suitedTargets, type Taken } from '../placement/placement.ts';
@@ -165,29 +166,20 @@ export class RestartPlan {
   }
 }
 
-/** A host gives a starting guest any free device, also for an optional request. So a VM with such a request lets the VMs
- * start first that require a device of the same pool on the same host. */
-export function yieldsDevices(
-  context: FailoverContext,
-  { candidate }: Entry,
-  { plan, host, nowMs }: { readonly plan: Plan; readonly host: HostId; readonly nowMs: number },
-): boolean {
-  const wished = optionalDevices([candidate]);
-  if (wished === undefined) return false;
-  const requiresAny = requiredDevices([candidate]) !== undefined;
-  const isAboutToStart = ({ vm, stage, target, createdMs }: Entry): boolean => {
-    if (target !== null) return target === host && stage.name === 'starting';
-    if (plan.hostOf(vm) !== host) return false;
-    if (stage.name !== 'waiting') return true;
-    return stage.wait.reason === 'lock' && nowMs - createdMs < 2 * context.leaseDurationMs();
-  };
-  return context.entries.inOrder().some(
-    (other) =>
-      sharePool(wished, requiredDevices([other.candidate])) &&
-      // Two VMs that both have required and optional requests would wait for each other.
-      !(requiresAny && optionalDevices([other.candidate]) !== undefined) &&
-      isAboutToStart(other),
-  );
+/** The VMs that are planned or starting on the host, and require devices that this one could take for optional requests. */
+export function reservationsFor(
+  { entries }: FailoverContext,
+  entry: Entry,
+  plan: Plan,
+  host: HostId,
+): DeviceReservation[] {
+  const wished = optionalDevices([entry.candidate]);
+  if (wished === undefined) return [];
+  return entries.inOrder().flatMap(({ vm, candidate, target }) => {
+    if (vm === entry.vm || (target ?? plan.hostOf(vm)) !== host) return [];
+    const devices = requiredDevices([candidate]);
+    return devices !== undefined && sharePool(wished, devices) ? { vm, devices } : [];
+  });
 }
 
 function needsHost({ lock, target }: Entry): boolean {

@@ -364,7 +364,7 @@ export class Master {
     };
   }
 
-  #start({ vm, host, candidate, lock }: Extract<Action, { kind: 'start' }>): void {
+  #start({ vm, host, candidate, lock, reservations }: Extract<Action, { kind: 'start' }>): void {
     const { probe, self, term, clock, membership } = this.#options;
     const evidence = candidate.from === null ? null : this.#evidence(candidate.from);
     const proof = proofOfDeath({
@@ -400,7 +400,7 @@ export class Master {
     this.#peer.request(
       host,
       'ha.start',
-      { vm, proof, ...(isAfterOutage && { isAfterOutage }) },
+      { vm, proof, ...(reservations && { reservations }), ...(isAfterOutage && { isAfterOutage }) },
       noPayload,
       haLimits.longestStartMs,
       onAnswer,

@@ -1,5 +1,6 @@
 // Which device a guest has for each of its requests, and the choice of free ones. Nothing here does I/O.
 
+import { countOf, type PoolCounts } from '../../model/passthrough/counts.ts';
 import type {
   DeviceIdentity,
   HostDevice,
@@ -106,16 +107,19 @@ export function freeDevices(
   });
 }
 
-/** Gives free devices to the assignments that have none: first to the required ones. */
+/** Gives free devices to the assignments that have none: first to the required ones. Optional ones leave `reserved` free. */
 export function assign(
   wanted: readonly Assignment[],
   free: ReturnType<typeof freeDevices>,
+  reserved?: PoolCounts,
 ): Assignment[] {
   const left = [...free];
   const assigned = [...wanted];
   for (const isOptional of [false, true]) {
     for (const [index, one] of wanted.entries()) {
       if (one.claim !== null || one.isOptional !== isOptional) continue;
+      const freeCount = left.filter(({ pool }) => pool === one.pool).length;
+      if (isOptional && freeCount <= countOf(reserved, one.pool)) continue;
       const at = left.findIndex(({ pool, bus }) => pool === one.pool && bus === one.bus);
       if (at >= 0) assigned[index] = { ...one, claim: left.splice(at, 1)[0]?.claim ?? null };
     }

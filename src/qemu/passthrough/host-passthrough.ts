@@ -4,13 +4,16 @@
 
 import { aboutVm, HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
+import type { PoolCounts } from '../../model/passthrough/counts.ts';
 import type {
   DeviceObstacle,
   HostDevice,
   PoolMember,
 } from '../../model/passthrough/host-device.ts';
+import { DeviceReservations } from '../../model/passthrough/reservations.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
 import { atTick, type Clock, inTime, type Timer } from '../../ports/clock.ts';
+import type { GuestLaunch } from '../../ports/guests.ts';
 import type { Passthrough } from '../../ports/hypervisor/passthrough.ts';
 import type { Log } from '../../ports/log.ts';
 import {
@@ -57,6 +60,7 @@ export class HostPassthrough implements Passthrough {
   readonly #names: DeviceNames;
   readonly #scans = new Mutex();
   readonly #starting = new Map<VmId, readonly Assignment[]>();
+  readonly #reservations = new DeviceReservations();
   /** By address. One without an end lasts until a driver responds. */
   readonly #failures = new Map<string, { readonly detail: string; readonly untilMs: number }>();
   /** By address: since when each free device is free. */
@@ -136,17 +140,18 @@ export class HostPassthrough implements Passthrough {
 
   /** Chooses and takes the devices of a start. They are claimed until `started`, also if this rejects. */
   async allocate(
-    { vm, name }: { readonly vm: VmId; readonly name: string },
+    { vm, name, reservations }: Pick<GuestLaunch, 'vm' | 'name' | 'reservations'>,
     wanted: readonly Assignment[],
   ): Promise<readonly Assignment[]> {
-    const { host } = this.#options;
+    const { host, clock } = this.#options;
+    this.#reservations.set(vm, reservations, clock.now());
     await this.#scan(false).catch((error: Error) => {
       if (wanted.every(({ isOptional }) => isOptional)) return; // it starts without them
       throw new HoldfastError('path-unusable', aboutVm(name, error.message));
     });
     const taken = new Set<Claim>();
     for (let chosen = wanted, failure: string | null = null; ; ) {
-      chosen = assign(chosen, this.#free());
+      chosen = assign(chosen, this.#free(), this.#reservedAgainst(vm));
       const unmet = chosen.find(({ claim, isOptional }) => claim === null && !isOptional);
       if (unmet !== undefined) {
         const text = `${host} has no free ${unmet.bus.toUpperCase()} device in pool ${unmet.pool}`;
@@ -194,7 +199,8 @@ export class HostPassthrough implements Passthrough {
     const isIdle = ({ address }: FoundDevice): boolean =>
       nowMs - (this.#freeSinceMs.get(address) ?? nowMs) >= idleBeforeOptionalMs;
     const free = this.#free().filter((device) => isNew || !one.isOptional || isIdle(device));
-    return assign([{ ...one, claim: null }], free)[0]?.claim ?? null;
+    const reserved = isNew ? undefined : this.#reservedAgainst(vm);
+    return assign([{ ...one, claim: null }], free, reserved)[0]?.claim ?? null;
   }
 
   /** Takes a claimed device from the host's drivers. */
@@ -231,6 +237,10 @@ export class HostPassthrough implements Passthrough {
   #holders(): ReturnType<Holders> {
     const starting = [...this.#starting].map(([vm, assignments]) => ({ vm, assignments }));
     return [...[...this.#guests()].filter(({ vm }) => !this.#starting.has(vm)), ...starting];
+  }
+
+  #reservedAgainst(vm: VmId): PoolCounts | undefined {
+    return this.#reservations.toLeave(vm, [...this.#holders()], this.#options.clock.now());
   }
 
   #held(): Assignment[] {

@@ -44,6 +44,7 @@ interface Start {
   /** The VM as it was at admission. */
   readonly view: VmView;
   readonly cancellation: StartCancellation;
+  readonly reservations: StartOptions['reservations'];
   /** Set under the lock, if the VM is suspended. */
   resume?: Resume;
 }
@@ -148,7 +149,7 @@ export class Starter {
   }
 
   /** Adds the VM's entry, which reserves its memory and keeps a second start out. */
-  #admit(vm: VmId, { isWanted = () => true }: StartOptions): Start {
+  #admit(vm: VmId, { isWanted = () => true, reservations }: StartOptions): Start {
     const { vms, admission } = this.#parts;
     const cancellation = new StartCancellation({
       vmName: () => vms.get(vm)?.name ?? this.#context.storage.vm(vm)?.name ?? vm,
@@ -162,7 +163,7 @@ export class Starter {
     entry.start = cancellation;
     vms.add(entry);
     vms.changed(entry);
-    return { entry, view, cancellation };
+    return { entry, view, cancellation, reservations };
   }
 
   /** Changes to disks and the CD-ROM drive take effect at once, so these come from the current record. */
@@ -224,7 +225,8 @@ export class Starter {
     const launch = { vm: start.view.vm, epoch, ...launchOf(spec, disks, backendOf), deadlineMs };
     const leaseDeadline = () => (start.entry.isLost ? null : storage.leaseDeadline(launch.vm));
     const hasDevices = requestsOf(spec).length > 0;
-    if (!start.resume) return guests.start(hasDevices ? { ...launch, leaseDeadline } : launch);
+    const forDevices = hasDevices && { leaseDeadline, reservations: start.reservations };
+    if (!start.resume) return guests.start({ ...launch, ...forDevices });
     // `spec` is as the guest was suspended, and its rules may have changed since. A removed card keeps its last ones.
     const present = presentRules(storage.vm(launch.vm) ?? start.view);
     const portRules = { ...launch.portRules, ...present };

@@ -3,8 +3,10 @@
 
 import { HoldfastError } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
+import { countOf } from '../../../model/passthrough/counts.ts';
 import type { DeviceBus, HostDevice, PoolMember } from '../../../model/passthrough/host-device.ts';
 import { type DeviceRequest, requestsOf } from '../../../model/passthrough/requests.ts';
+import { DeviceReservations } from '../../../model/passthrough/reservations.ts';
 import type { HostCapabilities } from '../../../model/vm/capabilities.ts';
 import type { GuestLaunch } from '../../../ports/guests.ts';
 import type { Passthrough } from '../../../ports/hypervisor/passthrough.ts';
@@ -57,6 +59,7 @@ export class VirtualPassthrough {
   readonly #pulled = new Set<VirtualHostDevice>();
   readonly #lastHeldMs = new Map<VirtualHostDevice, number>();
   #members: readonly PoolMember[] = [];
+  #reservations = new DeviceReservations();
   #offered: { base: HostCapabilities; counts: string; whole: HostCapabilities } | null = null;
 
   constructor(time: VirtualTime, holders: () => readonly Holder[]) {
@@ -116,6 +119,7 @@ export class VirtualPassthrough {
 
   port(daemon: Process): Passthrough {
     this.#members = [];
+    this.#reservations = new DeviceReservations();
     return {
       list: async () => this.#list(),
       countsWithout: async (vm) => this.#counts(vm),
@@ -159,14 +163,16 @@ export class VirtualPassthrough {
   }
 
   /** The devices for a guest that starts now. */
-  allocate({ name, settings, usb = [] }: GuestLaunch): DeviceSlot[] | HoldfastError {
+  allocate(launch: GuestLaunch): DeviceSlot[] | HoldfastError {
+    const { vm, name, settings, usb = [] } = launch;
+    this.#reservations.set(vm, launch.reservations, this.#time.now());
     const slots = requestsOf({ pci: settings?.pci ?? [], usb }).map(
       (request): DeviceSlot => ({ ...request, device: null, isPulled: false }),
     );
     for (const slot of slots.toSorted(requiredFirst)) {
       const isLeft = (device: VirtualHostDevice) =>
         device.bus === slot.bus && !slots.some((other) => other.device === device);
-      slot.device = this.free(slot.pool).find(isLeft) ?? null;
+      slot.device = this.#firstFor(vm, slot, this.free(slot.pool).filter(isLeft));
       if (slot.device === null && !slot.isOptional) {
         return new HoldfastError(
           'no-capacity',
@@ -178,10 +184,24 @@ export class VirtualPassthrough {
   }
 
   /** A free device for a running guest. `isNew`: the request has just been made. */
-  spareFor({ bus, pool, isOptional }: DeviceRequest, isNew: boolean): VirtualHostDevice | null {
+  spareFor(slot: DeviceSlot, isNew: boolean): VirtualHostDevice | null {
+    const { bus, pool, isOptional } = slot;
     const untilMs = this.#time.now() - (isOptional && !isNew ? optionalAfterMs : 0);
     const isDue = (one: VirtualHostDevice) => (this.#lastHeldMs.get(one) ?? untilMs) <= untilMs;
-    return this.free(pool).find((one) => one.bus === bus && isDue(one)) ?? null;
+    const due = this.free(pool).filter((one) => one.bus === bus && isDue(one));
+    const holder = isNew ? undefined : this.#holders().find(({ slots }) => slots.includes(slot));
+    return holder === undefined ? (due[0] ?? null) : this.#firstFor(holder.vm, slot, due);
+  }
+
+  #firstFor(
+    vm: VmId,
+    request: DeviceRequest,
+    free: readonly VirtualHostDevice[],
+  ): VirtualHostDevice | null {
+    const reserved = request.isOptional
+      ? this.#reservations.toLeave(vm, this.#holders(), this.#time.now())
+      : undefined;
+    return free.length > countOf(reserved, request.pool) ? (free[0] ?? null) : null;
   }
 
   released(slots: readonly DeviceSlot[]): void {

@@ -260,3 +260,30 @@ describe('a running guest', () => {
     expect(told).toEqual(['attached 1-1']);
   });
 });
+
+test('an optional request leaves the devices that are reserved for a VM which has none yet', async () => {
+  const system = new FakeSystem();
+  for (const address of [first, second]) system.pci(address, { kind: 'vga' });
+  system.usb('1-1');
+  const members = [pciMember(first), pciMember(second), usbMember('1-1')];
+  const { passthrough, start, tick } = hostOf(system, members);
+  const launch = launchOf(null, {
+    vm: vmId('wishes'),
+    settings: { pci: ['cards:optional', 'cards:optional'] },
+    usb: ['dongles:optional'],
+    reservations: [{ vm: vmId('needs'), devices: { cards: 1, dongles: 1 } }],
+  });
+  const allocated = async () => {
+    const assignments = await passthrough.allocate(launch, firstAssignments(launch));
+    passthrough.started(launch.vm);
+    return assignments.map(({ claim }) => claim?.address ?? null);
+  };
+  expect(await allocated()).toEqual([first, null, null]);
+  const later = () => passthrough.replacementFor(launch.vm, firstAssignments(launch)[2], false);
+  await tick(60_000);
+  expect(later()).toBeNull();
+  await tick(900_000);
+  expect(later()).toMatchObject({ address: '1-1' });
+  await start('needs', ['cards']);
+  expect(await allocated()).toEqual([second, null, '1-1']);
+});

@@ -130,6 +130,29 @@ it('lets a required request come before an optional one on the same host', async
   ]);
 });
 
+it.each([
+  ['pci', 'gpu', 1],
+  ['usb', 'usb', 1],
+  ['pci', 'gpu', 2],
+])('keeps a %s device (%s, 1 of %i) for a VM that starts later', async (bus, pool, count) => {
+  await withPool([2, count], pool);
+  const affinity = { hosts: ['host-1', 'host-2'], required: true };
+  await run('wishes', 'host-1', { [bus]: [`${pool}:optional`], affinity });
+  await run('slow', 'host-1', { after: ['wishes'], readyWhen: 'heard' });
+  await run('needs', 'host-1', { [bus]: [pool], after: ['slow'] });
+  await fail('host-1');
+  await cluster.run(5000);
+  expect(cluster.running('needs')).toEqual(['host-2']);
+  expect(passed('wishes')).toMatchObject([{ isPresent: count === 2 }]);
+});
+
+it('restarts two VMs that each require one device and wish for another', async () => {
+  await withPool([4, 2]);
+  for (const name of ['a', 'b']) await run(name, 'host-1', { pci: ['gpu', 'gpu:optional'] });
+  await fail('host-1');
+  expect([cluster.running('a'), cluster.running('b')]).toEqual([['host-2'], ['host-2']]);
+});
+
 it('spreads VMs with optional requests over the hosts that have a device', async () => {
   await withPool([0, 1, 1]);
   await run('filler', 'host-3', { memoryBytes: 6 * GiB });
