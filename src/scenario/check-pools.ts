@@ -16,7 +16,10 @@ export function poolProblems(
       return kinds.has(pool) ? [] : `${name} has devices of ${pool}, which is not in cluster.pools`;
     }),
   );
-  const ofVms = vms.flatMap((vm) =>
+  const changed = steps.flatMap((step) =>
+    step.kind === 'setVm' && step.pci ? { name: step.vm, pci: step.pci } : [],
+  );
+  const ofVms = [...vms, ...changed].flatMap((vm) =>
     requestsOf(vm).flatMap(({ bus, pool }) => {
       const kind = kinds.get(pool);
       if (kind === undefined) return `${vm.name} asks for ${pool}, which is not in cluster.pools`;

@@ -91,7 +91,7 @@ const whenHung: Field<'restart' | 'leave'> = (place) => {
   return value === 'ignore' ? 'leave' : value;
 };
 
-const deviceRequest: Field<string> = (place) => {
+export const deviceRequest: Field<string> = (place) => {
   const text = line(place);
   if (text === undefined || new RegExp(requestPattern).test(text)) return text;
   return place.report('expected a device pool, as POOL or POOL:optional');

@@ -31,6 +31,7 @@ export function* clusterModel(context: VmContext): Work<ClusterModel> {
     const vm = vmOf(context, one, snapshot.targets, guests);
     if (vm !== null) vms.push(up.has(vm.host) ? vm : { ...vm, host: null });
   });
+  const pools = poolsOf(vms, guests);
   const changed = timingNames.filter(
     (name) => timings[`${name}Ms`] !== defaultTimings[`${name}Ms`],
   );
@@ -44,7 +45,7 @@ export function* clusterModel(context: VmContext): Work<ClusterModel> {
       secondPath: hasSecondPath(settings),
     }),
     timingsMs: Object.fromEntries(changed.map((name) => [name, timings[`${name}Ms`]])),
-    ...(vms.some(asksForDevices) && { pools: poolsOf(vms, guests) }),
+    ...(pools.length > 0 && { pools }),
     hosts: sortedByName(hosts),
     vms: sortedByName(vms),
   };
@@ -54,7 +55,11 @@ function poolsOf(
   vms: readonly ModelVm[],
   guests: readonly RunningVm[],
 ): NonNullable<ClusterModel['pools']> {
-  const buses = new Map(vms.flatMap(requestsOf).map(({ pool, bus }) => [pool, bus]));
+  const requests = vms.flatMap((vm) => [
+    ...requestsOf(vm),
+    ...requestsOf({ pci: vm.nextPci ?? [] }),
+  ]);
+  const buses = new Map(requests.map(({ pool, bus }) => [pool, bus]));
   const pools = [...buses].map(([name, bus]) => {
     const users = guests.filter(({ passedDevices = [] }) =>
       passedDevices.some(({ pool, address }) => pool === name && address !== null),
@@ -103,7 +108,10 @@ function vmOf(
   const view = storage.vm(vm);
   if (view === null) return null;
   const { cpus, memoryBytes } = view.activeSpec;
-  const { pci, usb } = (host !== null && guests.find((it) => it.vm === vm)) || one;
+  const guest = guests.find((it) => it.vm === vm);
+  const { usb } = guest ?? one;
+  const nextPci = one.pci ?? [];
+  const pci = host === null ? nextPci : (guest?.pci ?? []);
   const networks = networksOf(view.activeSpec.nics);
   const disks = objectDisks(view.spec.disks);
   const objects = storage.objects(vm).map((object) => ({
@@ -128,7 +136,8 @@ function vmOf(
     }),
     ...(networks.length > 0 && { networks }),
     ...(settingValue(view.spec, 'whenNetworkFails') === 'stay' && { staysWhenNetworkFails: true }),
-    ...(pci && { pci: [...pci] }),
+    ...(pci.length > 0 && { pci: [...pci] }),
+    ...(pci.join() !== nextPci.join() && { nextPci: [...nextPci] }),
     ...(usb && { usb: [...usb] }),
     usesCeph: requires?.images !== undefined,
     objects: objects.filter(({ disk }) => quorums.some((it) => it.disk === disk)),

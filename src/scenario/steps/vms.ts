@@ -2,6 +2,7 @@
 
 import { hostId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
+import { maxDevicesPerBus } from '../../model/passthrough/requests.ts';
 import { formatSize } from '../../model/quantities.ts';
 import { checkLimits } from '../../model/vm/service-checks.ts';
 import { restartPriorities } from '../../model/vm/vm.ts';
@@ -12,11 +13,12 @@ import {
   integer,
   label,
   line,
+  list,
   oneOf,
   oneOrList,
   vmName,
 } from '../fields.ts';
-import { affinityOf, labels } from '../read-vms.ts';
+import { affinityOf, deviceRequest, labels } from '../read-vms.ts';
 import { at, simulatorStep, step } from './definition.ts';
 import { duration, flag, key, named, optional, reference, via, vm, word } from './keys.ts';
 
@@ -58,6 +60,7 @@ const settings = {
   together: optional(key(line)),
   affinity: optional(reference(({ host }) => affinityOf(distinctList(host, 1)))),
   maxRestarts: optional(key(integer(0))),
+  pci: optional(key<readonly string[]>(list(deviceRequest, 0, maxDevicesPerBus))),
   project: optional(key(label)),
   checks: optional(key<readonly string[]>(oneOrList(line))),
   checkIntervalMs: optional(named('checkInterval', duration(checkLimits.intervalMs.min))),

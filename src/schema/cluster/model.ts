@@ -72,8 +72,11 @@ const Vm = closed({
     }),
   ),
   staysWhenNetworkFails: Type.Optional(boolean('It is not migrated when one of them is cut off.')),
-  pci: Type.Optional(texts('The pools of its PCI devices, as in its definition.')),
-  usb: Type.Optional(texts('The pools of its USB devices, likewise.')),
+  pci: Type.Optional(
+    texts('The pools of the PCI devices that it runs with, as a definition lists them.'),
+  ),
+  nextPci: Type.Optional(texts('Those of its next start. Absent: the same.')),
+  usb: Type.Optional(texts('The pools of its USB devices, as in its definition.')),
   usesCeph: boolean('It has a disk on Ceph.'),
   objects: field(Type.Array(StoredObject), 'The objects that it requires.'),
   quorums: field(Type.Array(Quorum), 'What must survive for these to be accessible.'),

@@ -158,7 +158,9 @@ const protect = ({ name }: ModelVm) =>
 /** Its cures are those for a VM that no command helps. */
 function* explain(copy: ClusterCopy, vm: ModelVm): Script<Weakness> {
   const lacking = vm.unsuitableHosts.map(({ host, lacks }) => `${host} has no ${lacks}`).join('; ');
-  const pools = Object.keys(requiredDevices([vm]) ?? {}).join(' and ');
+  const pools = Object.keys(
+    requiredDevices([vm.nextPci ? { ...vm, pci: vm.nextPci } : vm]) ?? {},
+  ).join(' and ');
   const room =
     pools === ''
       ? 'Add memory or a host'

@@ -64,9 +64,10 @@ function initialSteps({ hosts, vms, isDisarmed, timingProfile }: ClusterModel): 
   }
   if (isDisarmed) steps.push({ kind: 'ha', armed: false, via });
   if (timingProfile !== 'default') steps.push({ kind: 'timing', profile: timingProfile, via });
-  for (const { name: vm, size, nextSize } of vms) {
-    if (size.cpus === nextSize.cpus && size.memoryBytes === nextSize.memoryBytes) continue;
-    steps.push({ kind: 'setVm', vm, ...nextSize, tag: null, via });
+  for (const { name: vm, size, nextSize, nextPci: pci } of vms) {
+    const isResized = size.cpus !== nextSize.cpus || size.memoryBytes !== nextSize.memoryBytes;
+    if (isResized) steps.push({ kind: 'setVm', vm, ...nextSize, tag: null, via });
+    if (pci) steps.push({ kind: 'setVm', vm, pci, memoryBytes: null, tag: null, via });
   }
   return steps;
 }

@@ -293,3 +293,22 @@ it('rehearses a failure that leaves too few devices, and finds the cure', async 
     ],
   });
 });
+
+it.each([
+  [[], ['gpu'], 'down'],
+  [['gpu:optional'], ['gpu'], 'down'],
+  [['gpu'], [], 'restarted'],
+])('rehearses a VM that runs with %j and restarts with %j', async (pci, next, outcome) => {
+  await withPool([1]);
+  await run('web', 'host-1', { pci });
+  await cluster.wait(manager().changeVm('web', { pci: next }));
+  await cluster.run(1000);
+  expect(await losses('host-1')).toHaveLength(outcome === 'down' ? 1 : 0);
+  const model = await cluster.wait(manager().capacity.model());
+  const { vms, steps } = readScenario(writeScenario(scenarioOf(model)));
+  expect([vms[0].pci ?? [], steps]).toMatchObject([pci, [{ kind: 'setVm', pci: next }]]);
+  const { result } = await inOwnTurn(() =>
+    play(rehearse({ model, id: 'host:host-1' }, { settle: settlePromises() })),
+  );
+  expect(result).toMatchObject({ problems: [], vms: [{ outcome }] });
+});
