@@ -35,8 +35,7 @@ import type { GuestMachine } from './guest-machine.ts';
 import { readHugepagePools } from './hugepages.ts';
 import { type MachineLaunch, servedObjects } from './machine-launch.ts';
 import { incomingLaunch, layerNamesOf, readMachineState } from './migration/machine-state.ts';
-import { passedHardware } from './passthrough/guest-arguments.ts';
-import { firstAssignments, usbPortsFor } from './passthrough/live-usb.ts';
+import { withDevices } from './passthrough/start-attempts.ts';
 import { pathHead } from './path-head.ts';
 import type { PathKind } from './path-kind.ts';
 import { PathProbes } from './path-probes.ts';
@@ -215,14 +214,15 @@ class QemuDriver implements GuestDriver {
     try {
       const image = await this.#bootImage(wanted);
       const kinds = await this.#pathKinds(wanted);
-      const launch = await this.#withDevices(wanted);
-      const jailed = (await this.#machine.jailedCommand?.(launch, files, image, kinds)) ?? null;
-      const command = jailed ?? {
-        jailOptions: [],
-        argv: await this.#machine.commandLine(launch, files, image, kinds),
-      };
-      const record = await prepareFiles(this.#table, launch, files, jailed !== null);
-      return await launchGuest(this.#table, launch, files, record, command);
+      return await withDevices(this.#table.passthrough, wanted, async (launch) => {
+        const jailed = (await this.#machine.jailedCommand?.(launch, files, image, kinds)) ?? null;
+        const command = jailed ?? {
+          jailOptions: [],
+          argv: await this.#machine.commandLine(launch, files, image, kinds),
+        };
+        const record = await prepareFiles(this.#table, launch, files, jailed !== null);
+        return launchGuest(this.#table, launch, files, record, command);
+      });
     } catch (error) {
       throw asHoldfastError(error, 'guest-failed');
     } finally {
@@ -238,18 +238,6 @@ class QemuDriver implements GuestDriver {
     this.#table.passthrough.adopted();
     this.#countedAtMs = Number.NEGATIVE_INFINITY; // their huge pages were taken for another program's
     return guests;
-  }
-
-  async #withDevices(launch: MachineLaunch): Promise<MachineLaunch> {
-    const wanted = firstAssignments(launch);
-    if (wanted.length === 0) return launch;
-    const { passthrough } = this.#table;
-    const passed = await passedHardware(
-      passthrough.tree,
-      await passthrough.allocate(launch, wanted),
-    );
-    const usbPorts = usbPortsFor(launch);
-    return { ...launch, passed, ...(usbPorts !== undefined && { usbPorts }) };
   }
 
   /** Throws if the guest cannot be started, before anything is created. */

@@ -167,12 +167,26 @@ export class HostPassthrough implements Passthrough {
         taken.add(claim);
       } catch (error) {
         failure = `${claim.address}: ${(error as Error).message}`;
-        // A required request may need the device that an optional one has got.
-        const isKept = (one: Assignment) => one.claim !== claim && !one.isOptional;
-        chosen = chosen.map((one) => (isKept(one) ? one : { ...one, claim: null }));
-        this.#starting.set(vm, chosen);
+        chosen = this.giveUp(vm, [claim]);
       }
     }
+  }
+
+  /** The devices of a start in progress that have been `refused`. */
+  refusedTo(vm: VmId): Claim[] {
+    const claims = (this.#starting.get(vm) ?? []).flatMap(({ claim }) => claim ?? []);
+    return claims.filter(({ address }) => this.#hasFailed(address));
+  }
+
+  /** Ends these claims of a start in progress, which no process may have. Returns what is to be allocated next. */
+  giveUp(vm: VmId, claims: readonly Claim[]): readonly Assignment[] {
+    // A required request may need the device that an optional one has got.
+    const isKept = (one: Assignment) => !one.isOptional && !claims.some((it) => it === one.claim);
+    const left = (this.#starting.get(vm) ?? []).map((one) =>
+      isKept(one) ? one : { ...one, claim: null },
+    );
+    this.#starting.set(vm, left);
+    return left;
   }
 
   /** The start has ended: its guest's launch record has the claims, or no process of it is left. */

@@ -1,7 +1,7 @@
 // Guests with devices of the host, as far as that goes without one: QEMU gets an emulated device in place of each passed one,
 // and the guard a plain file as its configuration space. `make test-kvm` has the rest.
 
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import type { GuestLaunch } from '../../../../src/ports/guests.ts';
@@ -42,7 +42,7 @@ async function hostWith(kind: 'nvme' | 'vga', other = {}) {
   const launch = (more: Partial<GuestLaunch> = {}) =>
     launchOf(null, { boot: 'disk', settings: { pci: ['cards'] }, ...more });
   const guardPid = () => processesWith(`${runDir}/${launch().vm}/guard.sock`)[0] as number;
-  return { daemon, launch, runDir, guardPid, config: () => system.read(`${path}/config`) };
+  return { system, daemon, launch, runDir, guardPid, config: () => system.read(`${path}/config`) };
 }
 
 const fenced = { type: 'exited', clean: false, isFenced: true };
@@ -133,15 +133,48 @@ test('a jailed QEMU gets as far as opening a USB device, and a refusal sets it a
   ]);
 });
 
-test('after QEMU has refused an optional card, the next start does without it', async () => {
-  const refusing = join(tempFolder(), 'qemu');
-  const refusal = `[[ $* = *vfio-pci* ]] && echo 'qemu: vfio ${card}: no group' >&2 && exit 1`;
-  writeFileSync(refusing, standIn.replace('shopt -s extglob', `$&\n${refusal}`), { mode: 0o755 });
-  const { daemon, launch } = await hostWith('vga', { qemuPath: refusing });
-  const driver = await daemon();
-  const wanted = launch({ settings: { pci: ['cards:optional'] } });
-  await expect(driver.start(wanted)).rejects.toThrow('cannot pass a PCI device');
-  expect((await driver.start(wanted)).passedDevices).toMatchObject([{ address: null }]);
+describe('a start in which QEMU refuses a card', () => {
+  const spare = '0000:02:00.0';
+  async function refusingHost(cards: readonly string[]) {
+    const [refusing, pidFile] = [join(tempFolder(), 'qemu'), join(tempFolder(), 'pids')];
+    const refuse = `echo $$ >>${pidFile} && echo 'qemu: vfio ${card}: no group' >&2 && exit 1`;
+    const script = standIn.replace('shopt', () => `[[ $* = *${card}* ]] && ${refuse}\nshopt`);
+    writeFileSync(refusing, script, { mode: 0o755 });
+    const { daemon, launch, system, runDir } = await hostWith('vga', { qemuPath: refusing });
+    system.pci(spare, { kind: 'vga' });
+    const driver = await daemon();
+    driver.passthrough?.setMembers(cards.map((address) => pciMember(address)));
+    writeFileSync(pidFile, '');
+    const refused = () => readFileSync(pidFile, 'utf8').split('\n').slice(0, -1).map(Number);
+    return { driver, launch, refused, runDir };
+  }
+
+  test.each([
+    ['cards:optional', [card], null],
+    ['cards', [card, spare], spare],
+  ])('goes on for %s of %j with %s', async (request, cards, address) => {
+    const { driver, launch, refused } = await refusingHost(cards);
+    const guest = await driver.start(launch({ settings: { pci: [request] } }));
+    expect(guest).toMatchObject({ state: 'running', passedDevices: [{ address }] });
+    expect(refused().map(stateOf)).toEqual([null]);
+  });
+
+  test("fails with QEMU's reason if a required card has no substitute", async () => {
+    const { driver, launch } = await refusingHost([card]);
+    await expect(driver.start(launch())).rejects.toMatchObject({
+      code: 'path-unusable',
+      message: expect.stringContaining('no group'),
+    });
+  });
+
+  test('launches nothing more once the lease has lapsed', async () => {
+    const { driver, launch, refused, runDir } = await refusingHost([card, spare]);
+    const leaseDeadline = () => (refused().length === 0 ? clock.now() + farMs : null);
+    await expect(driver.start(launch({ leaseDeadline }))).rejects.toMatchObject({
+      code: 'inaccessible',
+    });
+    expect(processesWith(runDir)).toEqual([]);
+  });
 });
 
 test('a card with large BARs gets its functions, a window in OVMF, its group, and locked memory', async () => {
