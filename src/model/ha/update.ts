@@ -113,9 +113,12 @@ export function secondRestartTexts(
   }[],
 ): string[] {
   return hosts.flatMap(({ restarts = [] }, turn) =>
-    restarts
-      .filter(({ to }) => hosts.slice(turn + 1).some(({ name }) => name === to))
-      .map(({ name, to }) => `VM ${name} is restarted again in the turn of ${to}.`),
+    restarts.flatMap(({ name, to }) => {
+      const next = hosts.findIndex((host) => host.name === to);
+      if (next <= turn) return [];
+      const more = next < hosts.length - 1 ? ', and may be in later turns too' : '';
+      return `VM ${name} is restarted again in the turn of ${to}${more}.`;
+    }),
   );
 }
 

@@ -1,7 +1,7 @@
 // `cluster update`, on machines whose script restarts the daemon, as the package does, and then asks for a reboot.
 
 import { expect, it } from 'vitest';
-import { updateLimits } from '../../../../src/model/ha/update.ts';
+import { secondRestartTexts, updateLimits } from '../../../../src/model/ha/update.ts';
 import type { ScriptState } from '../../../../src/ports/host-software.ts';
 import { addPool } from '../../../support/device-pools.ts';
 import { SeededRandom } from '../../../support/seeded-random.ts';
@@ -132,6 +132,25 @@ it('restarts a VM with a PCI device only if that is allowed, and waits until it 
   expect(await settled()).toMatchObject({ state: 'done' });
   expect([cluster.running('router'), cluster.boots('router')]).toEqual([['host-1'], 2]);
   expect(systems[0].guestsSeen).toEqual([]);
+});
+
+it('says which VMs with a device it restarts more than once', async () => {
+  const { cluster, settled } = await started();
+  await addPool(cluster, 'nic', 'nic', ['host-1', 'host-2']);
+  await cluster.runVm('router', 1, { pci: ['nic'] });
+  const { update } = cluster.at(3);
+  const told = async (...numbers: number[]) => {
+    const plan = await cluster.wait(update.plan({ hosts: numbers.map((it) => `host-${it}`) }));
+    return secondRestartTexts(plan.hosts);
+  };
+  const again = 'VM router is restarted again in the turn of host-2';
+  expect(await told(2, 1, 3)).toEqual([]);
+  expect(await told(1, 2, 3)).toEqual([`${again}, and may be in later turns too.`]);
+  expect(await told(1, 2)).toEqual([`${again}.`]);
+  const hosts = ['host-1', 'host-2'];
+  await cluster.wait(update.begin({ hosts, reboot: 'never', allowRestart: true }));
+  expect(await settled()).toMatchObject({ state: 'done' });
+  expect([cluster.running('router'), cluster.boots('router')]).toEqual([['host-1'], 3]);
 });
 
 it('stops at a script that fails, keeps its host empty, and goes on when resumed', async () => {
