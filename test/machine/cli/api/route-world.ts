@@ -27,6 +27,8 @@ const email = {
   from: 'a@mail.invalid',
   to: ['b@mail.invalid'],
 };
+const dongle = { name: 'dongle', bus: 'usb' };
+const dongleAddress = '1-1';
 /** A token of a few seconds may expire, and be swept away, during any request. */
 const isLasting = ([, value]) => !(value?.expiresAt - value?.createdAt < 60_000);
 export const fixedHints: Hints = {
@@ -105,6 +107,7 @@ export class RouteWorld {
   static async start(seed: number): Promise<RouteWorld> {
     const cluster = new Cluster({ hosts: hosts.length, seed, ceph: true });
     cluster.workload.intervalMs = 5000;
+    for (const { virtual } of cluster.machines) virtual.passthrough.add('usb');
     await cluster.start();
     const world = new RouteWorld(cluster, seed, await hostCredentials());
     await world.restore();
@@ -166,6 +169,8 @@ export class RouteWorld {
     if (path.startsWith('/v1/email')) {
       return { ...fixedHints, server: [email.server], from: [email.from], to: email.to };
     }
+    if (path.startsWith('/v1/device-pools/'))
+      return { ...fixedHints, pool: [dongle.name], host: ['host-1'], address: [dongleAddress] };
     if (path.endsWith('/serve')) return { ...fixedHints, vm: ['db'] };
     if (path.startsWith('/v1/imports/')) return { ...fixedHints, vm: [await this.#beginImport()] };
     if (path.endsWith('/cancel') || path === '/v1/migrations/{id}') {
@@ -246,11 +251,19 @@ export class RouteWorld {
       await local('POST', '/v1/projects', { name: 'shop' });
     if (manager.firewall.list().every(({ name }) => name !== 'http'))
       await local('POST', '/v1/firewall-groups', { name: 'http' });
+    const { settings } = this.cluster.machine('host-1').host!;
+    if (settings.get('devicePool', dongle.name) === null) {
+      await local('POST', '/v1/device-pools', dongle);
+      await local('POST', '/v1/device-pools/dongle/devices', {
+        host: 'host-1',
+        address: dongleAddress,
+      });
+    }
     const policies = await this.cluster.wait(manager.policies.list());
     if (!policies.some(({ name }) => name === 'gold')) {
       await local('POST', '/v1/policies', { name: 'gold', failuresToTolerate: 1, stripes: 1 });
     }
-    if (this.cluster.machine('host-1').host?.settings.get('storage', 'ceph') === null) {
+    if (settings.get('storage', 'ceph') === null) {
       await this.cluster.addCeph('ceph');
     }
     await this.#awaitTasks();
