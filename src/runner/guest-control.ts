@@ -51,9 +51,10 @@ export function createGuestControl(
       }
       await admission.assertRestartable(entry, view);
     } catch (error) {
-      const { code, reason } = asHoldfastError(error, 'internal');
-      const advice = 'To move it to another host, stop it and start it';
-      throw new HoldfastError(code, `VM ${view.name} was not rebooted: ${reason}. ${advice}`);
+      const cause = asHoldfastError(error, 'internal');
+      const advice = 'If another host can run it, stop it and start it';
+      const text = `VM ${view.name} was not rebooted: ${cause.reason}. ${advice}`;
+      throw new HoldfastError(cause.code, text, { hint: cause });
     }
   }
 

@@ -121,7 +121,9 @@ export class Cluster {
     this.world.observe({
       reached: (_, point) => this.points.push(point),
       emitted: (machine, { type, vmName, vm }) => {
-        if (type !== 'vm.created' || vmName === undefined) return;
+        if (vmName === undefined) return;
+        // The world knows VMs by their names, so a renamed one is new to it.
+        if (type !== 'vm.created' && (type !== 'vm.changed' || this.world.hasVm(vmName))) return;
         const disks = machine.host?.manager.vm(vm ?? vmName).spec.disks ?? [];
         this.world.addVm(
           vmName,

@@ -1,6 +1,7 @@
 // The plan of `apply` as text, with the keys and values of the VM file.
 
 import { hostSourcesOf, publicSource } from '../../model/images/image.ts';
+import { deviceBuses } from '../../model/passthrough/host-device.ts';
 import { policyText, type StoragePolicy } from '../../model/policy.ts';
 import { formatDuration, formatSize } from '../../model/quantities.ts';
 import { cpusOf } from '../../model/vm/machine-settings.ts';
@@ -65,6 +66,7 @@ function creationLines({ body, images }: ImportPlan): string[] {
       ];
       return `nic${index}: ${parts.join(', ')}`;
     }),
+    ...deviceBuses.flatMap((bus) => (body[bus]?.length ? `${bus}: ${body[bus].join(',')}` : [])),
     ...(body.cdrom === undefined ? [] : [`cdrom:${from('cdrom')}`]),
     ...(body.cdrom2 === undefined ? [] : [`cdrom2:${from('cdrom2')}`]),
   ];

@@ -75,6 +75,7 @@ const explained = ['no-capacity', 'rule-violation', 'inaccessible', 'lock-held']
 
 function withWhy(error: unknown, name: string): unknown {
   if (!(error instanceof ApiError) || !explained.includes(error.code)) return error;
+  if (error.reply.actions?.some(({ route }) => route === 'GET /v1/vms/:vm/why')) return error;
   const hint = `${error.hint} \`holdfast vm why ${name}\` says more.`.trimStart();
   return new ApiError({ ...error.reply, todo: hint }, { cause: error });
 }

@@ -82,8 +82,9 @@ function addRevertAndRemove(group: Command, session: Session): void {
         snapshot,
         body: { removeLater },
       });
-      await resultOf(session, begun);
+      const { notes = [] } = await resultOf(session, begun);
       session.print({ vm, snapshot }, () => `Reverted VM ${vm} to snapshot ${snapshot}.\n`);
+      for (const one of notes) session.tell(`note: ${one}.`);
     });
   group
     .command('remove')

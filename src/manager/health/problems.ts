@@ -80,7 +80,7 @@ function lackOfFailover(now: Situation): ProblemReply[] {
     code: 'no-failover',
     title: 'The failure of one host would leave protected VMs down',
     effects: [sentence(capitalised(tolerance.limit))],
-    fix: advise`${action('POST /v1/cluster/what-if')} lists these VMs, and what each lacks. Usually that is memory: add a host, or stop VMs.`,
+    fix: advise`${action('POST /v1/cluster/what-if')} lists these VMs, and what each lacks. Add a host or what they lack, or stop VMs.`,
     subjects: [anyVm],
   };
   return [problemOf(now, account, [])];

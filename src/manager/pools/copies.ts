@@ -21,6 +21,13 @@ type Copy = DeviceSettings & { readonly name: string; readonly template?: boolea
 /** Null if the cluster has no such pool on that bus. */
 export type DeviceCount = (bus: DeviceBus, pool: string) => number | null;
 
+export interface PoolLack {
+  readonly request: DeviceRequest;
+  /** False also if the pool of that name is on the other bus. */
+  readonly exists: boolean;
+  readonly text: string;
+}
+
 /** From the pool of the original to this cluster's; null leaves the device out. */
 export type PoolMapping = Readonly<Record<string, string | null>>;
 
@@ -88,6 +95,16 @@ export function copyWithKnownPools<Plan extends { request: Copy; notes: readonly
 function emptyPoolOf(spec: DeviceSettings, settings: Settings): DeviceRequest | undefined {
   const countOf = deviceCounts(settings);
   return requestsOf(spec).find(({ bus, pool, isOptional }) => !isOptional && !countOf(bus, pool));
+}
+
+/** Why no host could ever start the VM, with the text as a clause; null if its pools are no reason. */
+export function poolLackOf(spec: DeviceSettings, settings: Settings): PoolLack | null {
+  const request = emptyPoolOf(spec, settings);
+  if (request === undefined) return null;
+  const { bus, pool } = request;
+  const exists = deviceCounts(settings)(bus, pool) !== null;
+  const text = exists ? `pool ${pool} has no devices` : `there is no ${busNames[bus]} pool ${pool}`;
+  return { request, exists, text };
 }
 
 /** For a running VM that is about to be started again with this definition. */

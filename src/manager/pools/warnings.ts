@@ -17,7 +17,7 @@ const faultsNamed = 4;
 export function poolWarnings(context: HostContext, vms: readonly VmInfo[]): Warning[] {
   return context.settings.isDamaged()
     ? []
-    : [...memberWarnings(context), ...vmWarnings(context, vms)];
+    : [...memberWarnings(context), ...vmWarnings(context, vms), ...vms.flatMap(lackingGuest)];
 }
 
 function memberWarnings({ settings, ha }: HostContext): Warning[] {
@@ -61,4 +61,15 @@ function vmWarnings({ settings }: HostContext, vms: readonly VmInfo[]): Warning[
       ...users.map(({ id, name }) => vmSubject({ vm: id, name })),
     );
   });
+}
+
+/** A device that is pulled out has the warning of its host. */
+function lackingGuest({ id, name, host, passedDevices = [] }: VmInfo): Warning[] {
+  const pool = passedDevices.find(
+    ({ address, isOptional }) => address === null && !isOptional,
+  )?.pool;
+  if (pool === undefined) return [];
+  const text = `VM ${name} runs without the device of pool ${pool} that it requires, because ${host} has no free one`;
+  const fix = advise`Add a device of ${host ?? 'its host'} to the pool, or stop the VM and start it on another host. ${action('GET /v1/device-pools/:pool', { pool })} shows where the devices are.`;
+  return [warning('pool-empty', text, fix, vmSubject({ vm: id, name }))];
 }

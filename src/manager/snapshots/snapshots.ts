@@ -12,12 +12,16 @@ import {
 import { maxDescriptionLength } from '../../model/snapshots/snapshot.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import { IdentityInUse, identityOf } from '../identity/identity.ts';
-import { assertPoolsHaveDevices } from '../pools/copies.ts';
+import { assertPoolsHaveDevices, poolLackOf } from '../pools/copies.ts';
 import type { TaskDefinition } from '../tasks/definition.ts';
 import { assertSomeHostIsLargeEnough } from '../vm/hardware.ts';
 import { refused } from '../vm/refused.ts';
+import { assertRoomToRevert } from './revert-room.ts';
 
-type SnapshotTask<Change> = TaskDefinition<{ readonly change: Change }, { snapshot: string }>;
+type SnapshotTask<Change> = TaskDefinition<
+  { readonly change: Change },
+  { snapshot: string; notes?: string[] }
+>;
 
 const common = {
   feature: 'snapshot',
@@ -84,12 +88,10 @@ function createTask({ runner }: ManagerContext): SnapshotTask<{ create: Snapshot
   };
 }
 
-function revertTask({
-  ha,
-  runner,
-  identities,
-  settings,
-}: ManagerContext): SnapshotTask<{ revert: string; removeLater: boolean }> {
+function revertTask(
+  context: ManagerContext,
+): SnapshotTask<{ revert: string; removeLater: boolean }> {
+  const { ha, runner, identities, settings } = context;
   return {
     ...common,
     kind: 'snapshot.revert',
@@ -99,16 +101,19 @@ function revertTask({
       title: `Revert VM ${name} to ${change.revert}`,
       bytesVerb: 'restored',
     }),
-    check({ spec }, { change }, isRunning) {
+    check(view, { change }, isRunning) {
+      const { spec } = view;
       const target = assertMayRevert(spec, change.revert, change.removeLater);
       // A guest is not ended for hardware that cannot start.
       if (!isRunning) return;
       const reverted = withHardwareOf(spec, target);
       assertSomeHostIsLargeEnough(reverted, ha.hosts());
       assertPoolsHaveDevices(reverted, settings);
+      assertRoomToRevert(context, view, reverted);
     },
     async work({ vm, name, spec }, { change }, { control }) {
-      const values = identityOf(snapshotNamed(spec, change.revert).settings, vm);
+      const target = snapshotNamed(spec, change.revert);
+      const values = identityOf(target.settings, vm);
       const revert = () => runner.snapshots.revert(vm, change.revert, change.removeLater, control);
       await identities.holding({ vm, name, values }, revert).catch((cause: unknown) => {
         if (!(cause instanceof IdentityInUse)) throw cause;
@@ -116,7 +121,9 @@ function revertTask({
         const hint = `Change that VM with \`holdfast vm set\`, or copy the snapshot: \`holdfast vm clone ${name} NEW --snapshot ${change.revert}\`.`;
         throw reworded(cause, (why) => `${why}, ${more}`, hint);
       });
-      return { snapshot: change.revert };
+      const lack = poolLackOf(withHardwareOf(spec, target), settings);
+      const notes = lack === null ? {} : { notes: [`It cannot start while ${lack.text}`] };
+      return { snapshot: change.revert, ...notes };
     },
   };
 }

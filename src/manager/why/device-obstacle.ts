@@ -4,30 +4,62 @@
 import { noDeviceText } from '../../ha/placement/no-host.ts';
 import type { Target } from '../../ha/placement/placement.ts';
 import { vmSubject } from '../../model/facts/subject.ts';
-import { added, missingCount, requiredDevices } from '../../model/passthrough/counts.ts';
+import {
+  added,
+  countOf,
+  missingCount,
+  type PoolCounts,
+  requiredDevices,
+} from '../../model/passthrough/counts.ts';
 import { deviceBuses } from '../../model/passthrough/host-device.ts';
-import { requestsOf } from '../../model/passthrough/requests.ts';
+import { type DeviceRequest, requestsOf, settingsOf } from '../../model/passthrough/requests.ts';
 import { restartPriorities } from '../../model/vm/vm.ts';
 import type { Advice } from '../../schema/monitoring/why.ts';
+import type { PoolLack } from '../pools/copies.ts';
 import { byCommand, byHand, type Obstacle, run } from './finding.ts';
 import type { VmFacts } from './vm-facts.ts';
 
 const maxHolders = 4;
+const maxFaults = 2;
+
+type DeviceObstacle = Pick<Obstacle, 'reason' | 'awaited' | 'cause' | 'actions'>;
+
+const waiting = { reason: 'capacity', awaited: 'a device' } as const;
 
 /** `suited`: the targets that could run the VM if they had the room. Null if one of them has its devices. */
-export function deviceObstacle(
-  facts: VmFacts,
-  suited: readonly Target[],
-): Pick<Obstacle, 'reason' | 'awaited' | 'cause' | 'actions'> | null {
-  const cause = noDeviceText(facts.need, suited);
-  if (cause === null) return null;
-  const pools = Object.keys(requiredDevices([facts.need]) ?? {});
+export function deviceObstacle(facts: VmFacts, suited: readonly Target[]): DeviceObstacle | null {
+  const shortage = noDeviceText(facts.need, suited);
+  if (shortage === null) return null;
+  const pools = scarcePools(requiredDevices([facts.need]) ?? {}, suited);
+  const faults = facts.poolFaults
+    .filter(({ pool }) => pools.includes(pool))
+    .map(({ pool, host, state }) => `a device of pool ${pool} on ${host} is ${state}`);
   const actions = [
     ...suited.flatMap((target) => holdersOn(facts, target)).slice(0, maxHolders),
-    byHand(`Add a device to pool ${pools.join(' or ')}`),
-    makeOptional(facts),
+    ...pools.map((pool) => run(`See pool ${pool}`, 'GET /v1/device-pools/:pool', { pool })),
+    byHand(`Add a device to pool ${pools.join(' and ')}`),
+    makeOptional(facts, pools),
   ];
-  return { reason: 'capacity', awaited: 'a device', cause, actions };
+  const cause = [shortage, ...[...new Set(faults)].slice(0, maxFaults)].join('; ');
+  return { ...waiting, cause, actions };
+}
+
+export function missingPoolObstacle({ ref }: VmFacts, { request, text }: PoolLack): DeviceObstacle {
+  const { bus, pool } = request;
+  const actions = [
+    run('See which pools there are', 'GET /v1/device-pools'),
+    byCommand('Let it start without the device', `vm set ${ref} --remove-${bus} ${pool}`),
+  ];
+  return { ...waiting, cause: text, actions };
+}
+
+/** The pools that are short on the host that lacks the fewest devices. */
+function scarcePools(wanted: PoolCounts, suited: readonly Target[]): string[] {
+  const missing = ({ freeDevices }: Target): number => missingCount(freeDevices, wanted);
+  const [best] = suited.toSorted((a, b) => missing(a) - missing(b));
+  return Object.keys(wanted).filter(
+    (pool) => countOf(best?.freeDevices, pool) < countOf(wanted, pool),
+  );
 }
 
 /** A stop is proposed only if it suffices, and never of a VM that outranks this one or that it starts after. */
@@ -54,9 +86,14 @@ function holdersOn({ rivals, need, view }: VmFacts, target: Target): Advice[] {
   });
 }
 
-function makeOptional({ need, ref }: VmFacts): Advice {
-  const flags = deviceBuses.flatMap((bus) =>
-    requestsOf({ [bus]: need[bus] }).map(({ pool }) => `--${bus} ${pool}:optional`),
+function makeOptional({ need, ref }: VmFacts, pools: readonly string[]): Advice {
+  const requests = requestsOf(need);
+  const isScarce = ({ pool }: DeviceRequest): boolean => pools.includes(pool);
+  const changed = settingsOf(
+    requests.map((one) => (isScarce(one) ? { ...one, isOptional: true } : one)),
   );
+  const flags = deviceBuses
+    .filter((bus) => requests.some((one) => one.bus === bus && isScarce(one)))
+    .flatMap((bus) => changed[bus].map((text) => `--${bus} ${text}`));
   return byCommand('Let it start without the device', `vm set ${ref} ${flags.join(' ')}`);
 }

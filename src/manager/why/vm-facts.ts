@@ -10,6 +10,7 @@ import { type Subject } from '../../model/facts/subject.ts';
 import { restartFacts } from '../../model/ha/protection.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
+import type { MemberFault } from '../../model/passthrough/pool.ts';
 import { isDisarmed, type SettingValues } from '../../model/settings/settings.ts';
 import { nextStartSpec } from '../../model/snapshots/saved-memory.ts';
 import { countHosts, type HostCount } from '../../model/storage/shrinking.ts';
@@ -20,9 +21,12 @@ import type { ManagerContext } from '../context/manager.ts';
 import { sightOf } from '../context/sight.ts';
 import { noteOf } from '../disk/export.ts';
 import { hostsInService } from '../maintenance/stop-check.ts';
+import { type PoolLack, poolLackOf } from '../pools/copies.ts';
+import { faultsOn } from '../pools/members.ts';
 import { type Ownership, ownershipOf, successorOf } from '../standby/promotion/ownership.ts';
 import { hypervisorsOf, suggestedCpu } from '../vm/devices/cpu.ts';
 import type { VmInfo } from '../vm/info.ts';
+import { isOnline } from '../vm/views.ts';
 import type { Survey } from './survey.ts';
 
 /** `failure` and `downForMs` are null if the master could not be asked. */
@@ -63,6 +67,9 @@ export interface VmFacts {
     string,
     VmView & { readonly host: HostId } & Pick<RunningVm, 'passedDevices'>
   >;
+  readonly poolLack: PoolLack | null;
+  /** The members of all pools that cannot be passed. */
+  readonly poolFaults: readonly (MemberFault & { readonly host: HostId })[];
   /** Too many hosts are silent to call them down. */
   readonly lacksMajority: boolean;
   /** The VMs that a sentence of HA about its rules can name. */
@@ -86,7 +93,8 @@ export async function vmFacts(
 ): Promise<VmFacts> {
   const { storage, ha, views, settings, clock, timings } = context;
   const leaseLeftMs = await leaseLeft(context, vm);
-  const start = await tryStart(context, vm);
+  const poolLack = settings.isDamaged() ? null : poolLackOf(vm.spec, settings);
+  const start = poolLack?.exists === false ? null : await tryStart(context, vm);
   const { survival } = await survivals.addTo(views.info(views.find(vm.vm)));
   const view = views.find(vm.vm); // it may have changed meanwhile
   const place = views.running(view);
@@ -119,6 +127,10 @@ export async function vmFacts(
     ),
     betterCpu: suggestedCpu(view.spec, hypervisorsOf(hosts, context)),
     rivals: needsHost && start === null ? rivalsOf(context) : new Map(),
+    poolLack,
+    poolFaults: hosts
+      .filter(isOnline)
+      .flatMap(({ host }) => faultsOn(settings, host).map((it) => ({ ...it, host }))),
     lacksMajority: sightOf(context).lacksMajority,
     bound: ruleSubjects(storage)(view),
     superseded:

@@ -23,7 +23,7 @@ import { hardDisks, objectDisks, rbdDisks, restartPriorities } from '../../model
 import type { Advice } from '../../schema/monitoring/why.ts';
 import { isOnline } from '../vm/views.ts';
 import { becauseOf } from './absence.ts';
-import { deviceObstacle } from './device-obstacle.ts';
+import { deviceObstacle, missingPoolObstacle } from './device-obstacle.ts';
 import { byCommand, byHand, inspectHosts, named, type Obstacle, run, sentence } from './finding.ts';
 import type { VmFacts } from './vm-facts.ts';
 
@@ -150,7 +150,8 @@ export function shutdownObstacle({ shutdown, hosts }: VmFacts): Obstacle | null 
 
 /** Why placement finds no host. `masterText`: the master's words, if the VM is on its wait list. */
 export function hostObstacle(facts: VmFacts, masterText: string | null): Obstacle {
-  const { need, targets, ruleObstacle, ref } = facts;
+  const { need, targets, ruleObstacle, ref, poolLack } = facts;
+  if (poolLack?.exists === false) return missingPoolObstacle(facts, poolLack);
   const details = facts.hosts.flatMap(({ host }) => refusalOf(facts, host) ?? []);
   const absent = facts.hosts
     .filter((it) => !isOnline(it) || (it.memoryBytes > 0 && !targets.some(isOn(it.host))))

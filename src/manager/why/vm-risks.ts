@@ -5,6 +5,7 @@ import { anyVm } from '../../model/facts/subject.ts';
 import { disarmedText } from '../../model/ha/disarm.ts';
 import { drainText } from '../../model/ha/drain.ts';
 import type { VmReason } from '../../model/monitoring/explanation.ts';
+import { busNames } from '../../model/passthrough/pool.ts';
 import {
   fittingPolicy,
   hasHostsFor,
@@ -50,6 +51,7 @@ export function risksOf(facts: VmFacts): Risk[] {
     ...failover(facts),
     ...contest(facts),
     ...detached(facts),
+    ...absentDevices(facts),
     ...encryption(facts),
     ...backups(facts),
     ...basicCpu(facts),
@@ -338,4 +340,22 @@ function detached({ view, info }: VmFacts): Risk[] {
       ],
     }),
   );
+}
+
+function absentDevices({ place }: VmFacts): Risk[] {
+  const absent = (place?.guest.passedDevices ?? []).filter(({ isPresent }) => !isPresent);
+  return absent.flatMap(({ bus, pool, address, isOptional }) => {
+    const device = `${busNames[bus]} device of pool ${pool}`;
+    const text =
+      address === null
+        ? `It runs without its ${isOptional ? 'optional ' : ''}${device}, because none was free`
+        : `Its ${device} is pulled out`;
+    return risk(`it lacks its ${device}`, 'device-absent', text, {
+      next:
+        bus === 'usb'
+          ? `It gets the device as soon as ${place?.host} has it.`
+          : 'It can get one only at its next start.',
+      actions: [run(`See pool ${pool}`, 'GET /v1/device-pools/:pool', { pool })],
+    });
+  });
 }

@@ -53,6 +53,7 @@ export const vmReasons = [
   'backup-failing',
   'unreadable',
   'disk-detached',
+  'device-absent',
   'network-faulty',
   'storage-link-lost',
   'basic-cpu',

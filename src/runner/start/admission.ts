@@ -161,7 +161,9 @@ export class Admission {
     if (hasRoom(room, footprint)) return;
     const lack = lackText(room.freeDevices, footprint.devices);
     if (lack !== null) {
-      throw new HoldfastError('no-capacity', aboutVm(name, `${this.#context.self} has ${lack}`));
+      const text = aboutVm(name, `${this.#context.self} has ${lack}`);
+      const hint = advise`${action('GET /v1/device-pools')} shows where devices are free.`;
+      throw new HoldfastError('no-capacity', text, { hint });
     }
     const free = roundSize(shortageOf(room, footprint).freeBytes);
     const text = `VM ${name} needs ${footprintText(spec, offer, 'of')}, and this host has ${free} free`;

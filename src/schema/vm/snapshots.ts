@@ -52,4 +52,10 @@ export const RevertRequestSchema = closed({
 
 export type SnapshotReply = Infer<typeof SnapshotSchema>;
 
-export const SnapshotResultSchema = closed({ snapshot: text('Name of the snapshot.') });
+export const SnapshotResultSchema = closed({
+  snapshot: text('Name of the snapshot.'),
+  notes: optional(
+    Type.Array(Type.String()),
+    'What keeps a reverted VM from starting, as sentences without a full stop.',
+  ),
+});

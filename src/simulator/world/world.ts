@@ -150,6 +150,10 @@ export class World implements Surroundings {
     });
   }
 
+  hasVm(name: string): boolean {
+    return this.#vms.has(name);
+  }
+
   load(name: string): GuestLoad {
     return this.#vmNamed(name).load;
   }

@@ -33,6 +33,7 @@ import type { AdmissionControl, AdmittedStart, Placement } from '../../capacity/
 import type { VmContext } from '../../context/vm.ts';
 import type { ManagerMessages } from '../../messages.ts';
 import { faultyTargetText } from '../../migration/faulty-target.ts';
+import { poolLackOf } from '../../pools/copies.ts';
 import { assertAwakeSince } from '../../stalls.ts';
 import { assertAccessible } from '../in-use.ts';
 import { type VmInfo, warned } from '../info.ts';
@@ -74,6 +75,7 @@ export class VmPower {
         hint: advise`Run ${action('GET /v1/hosts')} to see the hosts.`,
       });
     }
+    assertHasPools(view, this.#context);
     await this.#awaitFirstProbes(view);
     if (on !== undefined)
       return this.#startOn(view.vm, on, this.#admission.isOn ? await this.#admit(view, on) : null);
@@ -319,6 +321,14 @@ function withDrains(error: HoldfastError, ha: Ha): HoldfastError {
 }
 
 /** Explains why placement has found no host for the VM. */
+/** Hosts count a pool's devices by its name, so placement would not notice a pool that is on the other bus now. */
+function assertHasPools({ name, spec }: VmView, { settings }: VmContext): void {
+  const lack = settings.isDamaged() ? null : poolLackOf(spec, settings);
+  if (lack === null || lack.exists) return;
+  const hint = advise`${action('GET /v1/vms/:vm/why', { vm: name })} says what you can do.`;
+  throw new HoldfastError('no-capacity', aboutVm(name, lack.text), { hint });
+}
+
 function noHost(view: VmView, { ha, storage }: VmContext): HoldfastError {
   const { vm, name, needs } = view;
   const spec = nextStartSpec(view);
