@@ -4,12 +4,19 @@ import { holds } from '../../ha/placement/placement.ts';
 import { lessStarts } from '../../ha/placement/targets.ts';
 import { type Sizing, sizingOf } from '../../model/ha/footprint.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
+import {
+  added,
+  countOf,
+  optionalDevices,
+  requiredDevices,
+} from '../../model/passthrough/counts.ts';
 import { passedDevicesText } from '../../model/passthrough/immobility.ts';
 import { restartPriorities } from '../../model/vm/vm.ts';
 import type { PlannedRestart } from '../../schema/cluster/maintenance.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { HostContext } from '../context/host.ts';
 import { byName } from '../name-order.ts';
+import { leavingLast } from './device-order.ts';
 
 export function restartForecast({ ha, storage }: HostContext, host: HostId): PlannedRestart[] {
   const rank = ({ spec }: VmView): number => restartPriorities.indexOf(spec.priority ?? 'medium');
@@ -35,13 +42,23 @@ export function restartForecast({ ha, storage }: HostContext, host: HostId): Pla
     return roomy.map((it) => it.host).find(isAllowed) ?? null;
   }
 
-  const restarts = views.flatMap((view) => {
+  function lackedOn(to: HostId | null, { spec }: VmView): string[] {
+    const target = ha.targets().find((it) => it.host === to);
+    if (target === undefined) return [];
+    const free = added(lessStarts(target, starts).freeDevices, requiredDevices([spec]), -1);
+    const wishes = Object.entries(optionalDevices([spec]) ?? {});
+    return wishes.flatMap(([pool, count]) => (countOf(free, pool) < count ? pool : []));
+  }
+
+  const last = leavingLast(views);
+  const restarts = [...views.filter((it) => !last.includes(it)), ...last].flatMap((view) => {
     const { vm, name, spec, activeSpec } = view;
     const reason = passedDevicesText(activeSpec);
     if (reason === null) return [];
     const to = hostFor(view);
+    const without = lackedOn(to, view);
     if (to !== null) starts.push({ vm, host: to, ...sizingOf(spec) });
-    return { vm, name, reason, to };
+    return { vm, name, reason, to, ...(without.length > 0 && { without }) };
   });
   return restarts.sort(byName);
 }

@@ -8,6 +8,7 @@ import { isDisarmed } from '../../model/settings/settings.ts';
 import type { RunningVm } from '../../runner/api.ts';
 import type { RemainingVm } from '../../schema/cluster/maintenance.ts';
 import type { HostContext } from '../context/host.ts';
+import { leavingLast } from './device-order.ts';
 import { OrderedStop } from './ordered-stop.ts';
 import type { LeaveReason, Origins } from './origins.ts';
 import type { TemporaryProtection } from './temporary-protection.ts';
@@ -46,7 +47,7 @@ export class Restarts {
       if (!unrecorded.some((row) => row.vm === vm)) this.#unrecordedSinceMs.delete(vm);
     for (const { vm } of unrecorded)
       if (!this.#unrecordedSinceMs.has(vm)) this.#unrecordedSinceMs.set(vm, clock.now());
-    const ready = due.filter((row) => !unrecorded.includes(row));
+    const ready = this.#nextOf(due.filter((row) => !unrecorded.includes(row)));
     if (!ready.some(({ vm }) => this.#batch?.vms.has(vm))) this.#batch = null;
     const isComplete = unrecorded.every(({ vm }) => this.#isUnrecordable(vm));
     if (this.#batch === null && ready.length > 0 && isComplete) {
@@ -85,6 +86,13 @@ export class Restarts {
     const work = runner.operations.busyWith(vm);
     if (work === null || operationRules[work.kind].yields) return null;
     return { state: 'pending', problem: work.text };
+  }
+
+  #nextOf(ready: readonly RunningVm[]): RunningVm[] {
+    const { runner, storage } = this.#context;
+    const stopping = runner.running().filter(({ state }) => state === 'stopping');
+    const last = leavingLast([...ready, ...stopping].flatMap(({ vm }) => storage.vm(vm) ?? []));
+    return ready.filter(({ vm }) => !last.some((it) => it.vm === vm));
   }
 
   #isDue({ vm, state, migratingTo }: RunningVm): boolean {

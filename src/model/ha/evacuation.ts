@@ -12,6 +12,13 @@ interface Estimate {
   readonly durationMs: number;
 }
 
+interface Restart {
+  readonly name: string;
+  readonly reason: string;
+  readonly to: string | null;
+  readonly without?: readonly string[];
+}
+
 function roundTime(ms: number): string {
   return ms < 120_000 ? `${Math.ceil(ms / 1000)} s` : `${Math.ceil(ms / 60_000)} min`;
 }
@@ -23,14 +30,12 @@ export function estimateText(host: string, estimate: Estimate): string {
 }
 
 /** What becomes of a VM with a PCI or USB device when its host is emptied. */
-export function restartText(
-  host: string,
-  { name, reason, to }: { name: string; reason: string; to: string | null },
-): string {
+export function restartText(host: string, { name, reason, to, without }: Restart): string {
+  const lack = without ? `, without its optional device of pool ${without.join(' and ')}` : '';
   const then =
     to === null
       ? `stays off until ${host} is back, because no other host can run it now`
-      : `starts again on ${to}`;
+      : `starts again on ${to}${lack}`;
   return `VM ${name} cannot migrate: ${reason}. It is shut down, and ${then}.`;
 }
 

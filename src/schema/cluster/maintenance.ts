@@ -42,6 +42,10 @@ export const PlannedRestarts = Type.Array(
     name: text('Name of the VM.'),
     reason: text('The devices that keep it from migrating.'),
     to: textOrNull('The host on which it would start now. Null: none can run it, so it stays off.'),
+    without: optional(
+      Type.Array(Type.String()),
+      'The pools whose optional device it would not get there.',
+    ),
   }),
 );
 export type PlannedRestart = Infer<typeof PlannedRestarts>[number];

@@ -122,3 +122,17 @@ it('still starts a VM whose definition is changed while it waits, unless that tu
   expect(cluster.running('dropped')).toEqual([]);
   expect(cluster.at(3).vm('batch').protection.status).toBe('unprotected');
 });
+
+it('gives the one free device to the VM that requires it, whatever its priority', async () => {
+  const cluster = await withGpus(1, 1, 2);
+  await cluster.runVm('any', 1, { pci: ['gpu:optional'], priority: 'high' });
+  await cluster.runVm('cad', 1, gpu);
+  expect((await status(cluster)).restarts).toMatchObject([
+    { name: 'any', without: ['gpu'] },
+    { name: 'cad', to: 'host-2' },
+  ]);
+  await set(cluster, allowed);
+  await cluster.untilOn('cad', 'host-2');
+  await cluster.until(() => cluster.boots('any') === 2, 30_000);
+  expect(cluster.vmsOf('vm.leavesByRestart')).toEqual(['cad', 'any']);
+});
