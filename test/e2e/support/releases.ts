@@ -3,16 +3,18 @@
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
 import {
   closeSync,
+  cpSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
   openSync,
   readFileSync,
+  realpathSync,
   renameSync,
   rmSync,
   symlinkSync,
 } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { type Ran, RealCluster, until } from './real-cluster.ts';
@@ -40,6 +42,37 @@ export async function buildRelease(commit: string): Promise<string> {
   return join(folder, 'bin/holdfast');
 }
 
+/** Builds a commit's Debian package as its own `make package` does, unless it is there already, and returns the file. */
+export async function buildReleasePackage(commit: string, version: string): Promise<string> {
+  const file = join(checkout, 'build/releases', `${commit}.deb`);
+  if (existsSync(file)) return file;
+  await assertInHistory(commit);
+  mkdirSync(dirname(file), { recursive: true });
+  const cwd = mkdtempSync(`${file}.`);
+  try {
+    await unpack(cwd, commit);
+    const maintainer = { DEBFULLNAME: 'Holdfast', DEBEMAIL: 'holdfast@example.org' };
+    const env = {
+      ...process.env,
+      ...maintainer,
+      DEB_VERSION: version,
+      SOURCE_DATE_EPOCH: '1700000000',
+    };
+    cpSync(join(checkout, 'build/guest'), join(cwd, 'build/guest'), { recursive: true });
+    await execute('make', ['-o', 'guest', 'package'], { cwd, env });
+    renameSync(realpathSync(join(cwd, 'build/package/holdfast.deb')), file);
+  } finally {
+    rmSync(cwd, { recursive: true, force: true });
+  }
+  return file;
+}
+
+async function unpack(folder: string, commit: string): Promise<void> {
+  const archive = join(folder, 'source.tar');
+  await execute('git', ['archive', '--output', archive, commit], { cwd: checkout });
+  await execute('tar', ['-xf', archive], { cwd: folder });
+}
+
 async function assertInHistory(commit: string): Promise<void> {
   try {
     await execute('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: checkout });
@@ -50,9 +83,7 @@ async function assertInHistory(commit: string): Promise<void> {
 }
 
 async function buildIn(folder: string, commit: string): Promise<void> {
-  const archive = join(folder, 'source.tar');
-  await execute('git', ['archive', '--output', archive, commit], { cwd: checkout });
-  await execute('tar', ['-xf', archive], { cwd: folder });
+  await unpack(folder, commit);
   if (hasSamePackages(folder)) symlinkSync('../../../node_modules', join(folder, 'node_modules'));
   else await execute('npm', ['ci', '--loglevel=error'], { cwd: folder });
   const skipped = ['packages', 'node_modules/.stamp', 'dist/web/index.html'];
