@@ -117,6 +117,7 @@ export class Hypervisor {
         const handle = this.#handle(guest, daemon);
         // The start resolves when the guest answers, or when its guard has stopped it.
         const look = (leftMs: number) => {
+          guest.extend(launch.leaseDeadline?.() ?? 0);
           if (leftMs <= 0 || guest.state !== 'running') resolve(handle);
           else time.after(Math.min(leftMs, 100), () => look(leftMs - 100), daemon);
         };

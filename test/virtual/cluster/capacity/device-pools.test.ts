@@ -312,3 +312,11 @@ it.each([
   );
   expect(result).toMatchObject({ problems: [], vms: [{ outcome }] });
 });
+
+it('lets a guest that would be killed at its deadline take longer than a lease to come up', async () => {
+  await withPool([1], 'nic');
+  cluster.machine('host-1').virtual.comesUpMs = 6000;
+  await run('router', 'host-1', { pci: ['nic'] });
+  await cluster.run(5000);
+  expect([cluster.running('router'), cluster.boots('router')]).toEqual([['host-1'], 1]);
+});
