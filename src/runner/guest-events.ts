@@ -65,7 +65,7 @@ export class GuestEvents {
               entry.disks === null ||
               entry.migratingTo !== null ||
               entry.operation?.copiesMemory === true ||
-              entry.isSavingMemory,
+              entry.areProcessorsHeld,
             track: (change) =>
               changeHardware(entry, change).finally(() => this.#listDevices(entry)),
           });

@@ -47,8 +47,8 @@ export interface LocalVm extends GuestWatch {
   migratingTo: HostId | null;
   /** What the guest is busy with. Only `Operations` sets it. */
   operation: OperationRule | null;
-  /** Its memory is being saved, so its silence is no hang. */
-  isSavingMemory: boolean;
+  /** Its memory is being saved, or a migration has stopped its processors, so its silence is no hang. */
+  areProcessorsHeld: boolean;
   isDrilled: boolean;
   /** The RBD images that this daemon serves to the guest, by the id of the move that has made each. */
   readonly relays: Map<string, { readonly disk: string; close(): Promise<void> }>;
@@ -137,7 +137,7 @@ export class LocalVms {
       changed,
       timings,
       vm: named,
-      isRunning: () => life.is('running') && !entry.isSavingMemory,
+      isRunning: () => life.is('running') && !entry.areProcessorsHeld,
       activity: () => this.#activity(entry),
     });
     const entry: LocalVm = {
@@ -160,7 +160,7 @@ export class LocalVms {
       isLost: false,
       migratingTo: null,
       operation: null,
-      isSavingMemory: false,
+      areProcessorsHeld: false,
       isDrilled: false,
       relays: new Map(),
       isYielded: false,
@@ -342,9 +342,9 @@ export class LocalVms {
 
   #watchService(entry: () => LocalVm, isBooting: boolean): ServiceWatch {
     const isHeld = (): boolean => {
-      const { guest, disks, isSavingMemory, isYielded } = entry();
+      const { guest, disks, areProcessorsHeld, isYielded } = entry();
       if (guest?.state !== 'running' || disks === null) return true;
-      return isSavingMemory || isYielded;
+      return areProcessorsHeld || isYielded;
     };
     const isExcused = (): boolean => {
       const { vm, guest, migratingTo, hang } = entry();
@@ -360,7 +360,7 @@ export class LocalVms {
   async #activity(entry: LocalVm): Promise<DiskActivity | null> {
     const { guest, disks, life } = entry;
     const spec = this.spec(entry);
-    if (entry.isSavingMemory) return null;
+    if (entry.areProcessorsHeld) return null;
     if (guest === null || disks === null || spec === null || !life.is('running')) return null;
     return activityOf(guest, disks, spec.disks, this.#context);
   }

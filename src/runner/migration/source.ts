@@ -135,6 +135,8 @@ export class MigrationSource {
       return { is: 'kept' };
     });
     entry.migratingTo = null;
+    if (entry.areProcessorsHeld) entry.heartbeat.resumed();
+    entry.areProcessorsHeld = false;
     if (vms.isCurrent(entry)) vms.changed(entry);
     return this.#ended(end);
   }
@@ -212,6 +214,7 @@ export class MigrationSource {
     this.#update({ phase: 'copying' });
     this.#reached('migration.copying');
     await this.#abort.unless(stream.converged());
+    this.#departure.entry.areProcessorsHeld = true;
     this.#stoppedAtMs = clock.now();
     this.#switchingAt = clock.wallTime();
     this.#copying = null;

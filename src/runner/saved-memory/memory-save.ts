@@ -64,7 +64,7 @@ export class MemorySave {
       throw new HoldfastError('conflict', `the guests of ${this.#context.self} cannot be saved`);
     }
     this.#reserveSpace(to);
-    this.#saving.entry.isSavingMemory = true;
+    this.#saving.entry.areProcessorsHeld = true;
     this.#variableWritesBefore = this.#variableWrites();
     this.#begun = guest.saveMemory(to);
     this.#stream = await this.#watched(this.#begun);
@@ -102,7 +102,7 @@ export class MemorySave {
         await pause(clock, timings.resyncRetryMs);
       }
     }
-    entry.isSavingMemory = false;
+    entry.areProcessorsHeld = false;
     entry.heartbeat.resumed();
   }
 

@@ -88,3 +88,21 @@ it('waits for a restarted daemon to reopen the disks of its guest', async () => 
   expect(await cluster.outcome(migration)).toMatchObject({ phase: 'completed' });
   expect(cluster.boots('a')).toBe(1);
 });
+
+it('does not take a guest for hung whose processors wait for a target that has died', async () => {
+  const timings = { guestSilentAfterMs: 600, guestHungAfterMs: 600 };
+  const cluster = await MigrationCluster.with(
+    { a: { on: 2 } },
+    { hosts: 3, timings, writeIntervalMs: 200 },
+  );
+  cluster.world.observe({
+    reached: (machine, { at }) => {
+      if (at === 'migration.taking') machine.cutPower();
+    },
+  });
+  const [migration] = await cluster.migrate('a', 3);
+  expect(await cluster.outcome(migration)).toMatchObject({ phase: 'failed' });
+  await cluster.run(3000);
+  expect([cluster.running('a'), cluster.boots('a')]).toEqual([['host-2'], 1]);
+  expect(cluster.at(2).events.filter(({ type }) => type === 'vm.silent')).toEqual([]);
+});

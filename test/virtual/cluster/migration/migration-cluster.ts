@@ -18,7 +18,7 @@ export class MigrationCluster extends Cluster {
     options: ClusterOptions = { hosts: 3 },
   ): Promise<MigrationCluster> {
     const cluster = new MigrationCluster(options);
-    cluster.workload.intervalMs = 5000;
+    cluster.workload.intervalMs = options.writeIntervalMs ?? 5000;
     await cluster.start();
     const { manager } = cluster.at(1);
     for (const [name, { on, ...rest }] of Object.entries(vms)) {
