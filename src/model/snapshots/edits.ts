@@ -58,7 +58,6 @@ function unusedName({ snapshots = [] }: VmSpec): string {
 /** Throws if the VM cannot get a snapshot of this name. */
 export function assertMaySnapshot(spec: VmSpec, name: string | undefined): void {
   const { name: vm, snapshots = [] } = spec;
-  assertNotReverting(spec);
   assertNotSuspended(spec);
   for (const disk of coveredDisks(spec)) {
     if (isPathDisk(disk)) {
@@ -81,6 +80,7 @@ export function assertMaySnapshot(spec: VmSpec, name: string | undefined): void 
 export function withNewSnapshot(spec: VmSpec, snapshot: VmSnapshot): VmSpec {
   const { snapshots = [] } = spec;
   if (snapshots.some(({ id }) => id === snapshot.id)) return spec;
+  assertNotReverting(spec);
   assertMaySnapshot(spec, snapshot.name);
   const settings = withPresentSecurity(snapshot.settings, spec);
   return { ...spec, snapshots: [...snapshots, { ...snapshot, settings }] };

@@ -128,3 +128,16 @@ it('refuses a disk at a path', async () => {
   await cluster.wait(owner.manager.createVm({ name: 'shared', memoryBytes, cpus, boot, disks }));
   await expect(cluster.wait(create('shared'))).rejects.toThrow('disk1 is at a path');
 });
+
+it.each([true, false])('lets a snapshot wait for a revert (running: %s)', async (isRunning) => {
+  const web = await webWithSnapshots(isRunning);
+  const { cluster } = web;
+  await web.create('a');
+  const reverted = web.snapshots().revert('web', 'a', false, null);
+  const isReverting = () => web.owner.manager.vm('web').spec.snapshots[0].state === 'reverting';
+  await cluster.until(isReverting, 5000, 0.1);
+  await web.create('b');
+  await web.done(reverted);
+  await cluster.run(1000);
+  expect(web.listed()).toEqual(['a ready', 'b ready']);
+});
