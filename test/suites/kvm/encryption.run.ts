@@ -76,7 +76,7 @@ it('moves the host onto LUKS2, and runs a guest there', async () => {
   await machine.sh('systemctl start holdfast; rm -r /var/lib/holdfast.plain');
   await untilMainIs('encrypted');
   await api.call('PUT /v1/cluster/encryption', { body: { required: true } });
-  await api.call('POST /v1/vms', {
+  await machine.createVm({
     body: {
       name: 'web',
       memoryBytes: 128 * MiB,

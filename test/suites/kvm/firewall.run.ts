@@ -132,7 +132,7 @@ it('drops foreign addresses and closed ports, with vhost-net on a VLAN', async (
   ];
   await api.call('POST /v1/firewall-groups', { body: { name: 'web', rules } });
   const firewall = { groups: ['web'], in: 'drop', out: 'drop' };
-  await api.call('POST /v1/vms', {
+  await machine.createVm({
     body: {
       name: 'web',
       memoryBytes: 128 * 2 ** 20,

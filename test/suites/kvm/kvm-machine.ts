@@ -16,9 +16,10 @@ import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type ApiClient, createClient } from '../../../src/api/client/client.ts';
+import { type ApiClient, type ApiError, createClient } from '../../../src/api/client/client.ts';
 import { createClock } from '../../../src/platform/clock.ts';
 import { probeAccelerator } from '../../../src/qemu/accelerator.ts';
+import type { VmReply } from '../../../src/schema/vm/vm.ts';
 import type { Ran } from '../../e2e/support/real-cluster.ts';
 import { execute, Machine } from '../package/support/machine.ts';
 
@@ -147,6 +148,18 @@ export class KvmMachine extends Machine {
 
   run(script: string): Promise<Ran> {
     return execute('ssh', '-n', ...this.#login(), `set -e; ${script}`);
+  }
+
+  /** Tries again if emulated hosts have missed the daemon's limit on a request. A failed creation leaves no VM. */
+  async createVm(request: { body: object }, attemptsLeft = 3): Promise<VmReply> {
+    try {
+      return await this.api.call('POST /v1/vms', request);
+    } catch (error) {
+      if (!this.isEmulated || attemptsLeft === 1 || (error as ApiError).code !== 'timeout')
+        throw error;
+      await sleep(30_000);
+      return this.createVm(request, attemptsLeft - 1);
+    }
   }
 
   console(): string {

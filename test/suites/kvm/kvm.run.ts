@@ -130,7 +130,7 @@ it('boots three hosts that use KVM', async () => {
 });
 
 it('starts a jailed guest with the default hardware, which answers on its VLAN', async () => {
-  const { spec } = await api.call('POST /v1/vms', {
+  const { spec } = await machine.createVm({
     body: {
       name: 'web',
       cpus: 2,

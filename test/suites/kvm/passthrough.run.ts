@@ -127,7 +127,7 @@ it('starts a jailed guest that uses both devices of its host', async () => {
     pci: ['drives'],
     usb: ['sticks'],
   };
-  vm = (await api.call('POST /v1/vms', { body })).id;
+  vm = (await machine.createVm({ body })).id;
   await machine.until('the guest has started', async () => {
     if ((await api.vm('web')).host === 'h1') return true;
     return api.call('POST /v1/vms/:vm/start', { vm, body: { on: 'h1' } });

@@ -53,7 +53,7 @@ it('boots three hosts on one switch', async () => {
 
 it("finds a VLAN that a bridge's own filter keeps from its uplink, before any guest runs", async () => {
   await machine.sh('bridge -netns h3 vlan del vid 20 dev eth1');
-  await api.call('POST /v1/vms', {
+  await machine.createVm({
     body: {
       name: 'web',
       memoryBytes: 128 * 2 ** 20,
