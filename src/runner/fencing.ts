@@ -130,13 +130,15 @@ export class Fencing implements LeaseEvents {
     const deadlineMs = this.#deadlineOf(entry);
     this.#confirmIfPaused(entry);
     if (deadlineMs === null || entry.guest === null || entry.disks === null) return;
-    if (entry.guest.state !== 'paused' || entry.isYielded) return;
+    // A guest that is listed as paused may run already, as after a resume whose answer was lost.
+    const isListedWrongly = entry.guest.state === 'running' && entry.life.is('paused');
+    if ((entry.guest.state !== 'paused' && !isListedWrongly) || entry.isYielded) return;
     try {
       assertMayRun(this.#context, entry, deadlineMs);
     } catch {
       return this.#teardown.kill(entry, 'an assertion failed');
     }
-    await entry.guest.resume(deadlineMs);
+    if (!isListedWrongly) await entry.guest.resume(deadlineMs);
     entry.heartbeat.resumed();
     if (entry.life.is('paused') && entry.life.become('running', 'its lease is valid again')) {
       this.#context.emit('vm.resumed', `VM ${entry.name} resumed: its lease is valid again`, entry);
