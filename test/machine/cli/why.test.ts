@@ -31,5 +31,6 @@ it('answers in the first line, and puts each command on a line of its own', asyn
 it('points to `vm why` when a start is refused', async () => {
   const { run, addVm } = await served();
   await addVm('web', { memoryBytes: 2 ** 36 });
-  expect((await run('vm start web')).err).toContain('`holdfast vm why web` says more.\n');
+  for (const line of ['vm start web', 'vm start web --on host-1'])
+    expect((await run(line)).err.match(/`holdfast vm why web` says/g)).toHaveLength(1);
 });
