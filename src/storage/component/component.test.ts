@@ -280,6 +280,33 @@ describe('a component', () => {
     expect(await clock.wait(component.verify(0, 65_536))).toEqual([4096, 12_288]);
   });
 
+  it.each(['before', 'during'])(
+    'finds no fault in a block whose write begins %s the check',
+    async (when) => {
+      // As on a real device, the data lands some time after the call.
+      const disk = device.attach();
+      const openFile = disk.open.bind(disk);
+      disk.open = async (path, options) => {
+        const file = await openFile(path, options);
+        const land = file.write.bind(file);
+        file.write = (...request) => void clock.after(100, () => land(...request));
+        return file;
+      };
+      const component = await clock.wait(openComponent(disk, name, () => 'token'));
+      const { token } = await take(component);
+      await clock.wait(write(component, token, 1));
+      device.damage(`components/${name}.data`, 4096);
+
+      const early = when === 'during' ? component.verify(0, 8192) : null;
+      const block = new Uint8Array(4096).fill(2);
+      const written = new Promise((resolve) => component.write(token, 0, block, false, resolve));
+      expect(await clock.wait(early ?? component.verify(0, 8192))).toEqual([4096]);
+      await clock.wait(written);
+      device.damage(`components/${name}.data`, 0);
+      expect(await clock.wait(component.verify(0, 8192))).toEqual([0, 4096]);
+    },
+  );
+
   it('writes through with FUA', async () => {
     const component = await open();
     await clock.wait(write(component, (await take(component)).token, 4, true));

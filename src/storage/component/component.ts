@@ -25,6 +25,7 @@ import type { ComponentMeta } from './meta.ts';
 import { CacheWindow } from './scrub/cache-window.ts';
 import { ComponentSyncs } from './syncs.ts';
 import { type WriteDone, WritePath } from './write-path.ts';
+import { WritesUnderWay } from './writes-under-way.ts';
 
 const { blockBytes } = limits;
 
@@ -65,7 +66,7 @@ export interface OpenComponent {
   /** See `WriteIntent.pieces`. Throws `fenced`. */
   pieces(token: string, first: number, count: number): Uint16Array;
   /** Returns the offsets of the blocks in a range (of whole blocks) that do not match their checksums or cannot be
-   * read. Needs no token, and may be called at any time: a write in flight may make a good block seem bad. */
+   * read. Needs no token, and may be called at any time: blocks that are being written meanwhile are left out. */
   verify(offset: number, length: number): Promise<number[]>;
   readonly hasWriter: boolean;
   /** One of the component's files accepts no more writes. The component has to be reopened, and then reports
@@ -138,6 +139,7 @@ class Component implements OpenComponent {
   private readonly inFlight = new InFlight();
   /** The writer's reads. A device may take minutes to fail one, so `close` does not wait for them. */
   private readonly reading = new InFlight();
+  private readonly writes = new WritesUnderWay();
   private readonly fences = new Mutex();
 
   constructor(parts: ComponentParts) {
@@ -290,7 +292,7 @@ class Component implements OpenComponent {
     await this.cacheWindow.moveTo(offset).catch(() => undefined);
     const first = Math.floor(offset / blockBytes);
     const last = Math.floor((Math.min(offset + length, this.meta.sizeBytes) - 1) / blockBytes);
-    return this.blocks.badOffsets(first, last);
+    return this.writes.untouched(() => this.blocks.badOffsets(first, last));
   }
 
   async close(isKept = false): Promise<void> {
@@ -353,8 +355,11 @@ class Component implements OpenComponent {
     } else {
       const { timeout } = this.parts;
       const beganMs = timeout?.clock.now() ?? 0;
+      const range = { offset, length };
       this.inFlight.began();
+      this.writes.began(range);
       return (error, translate = componentError) => {
+        this.writes.ended(range);
         this.inFlight.ended();
         if (error !== null) {
           // A writer that has timed out keeps its token until it opens the component again.

@@ -135,8 +135,7 @@ function badBlockReporter(
     const { component: id, object } = component.meta;
     const writer = open.writers.get(id);
     if (!component.hasWriter || writer === undefined) return report(id, object, offset);
-    // The mismatch may be a write in flight. The writer can tell, and it knows the other replicas. But it may have
-    // closed the disk since.
+    // The writer knows the other replicas. But it may have closed the disk since.
     peer.ask(writer, 'component.bad', { component: id, object, offset }, options.timeoutMs).then(
       (isOpen) => isOpen === true || report(id, object, offset),
       () => report(id, object, offset),
