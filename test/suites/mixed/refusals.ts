@@ -61,6 +61,9 @@ const ofUsb = {
   error: /^(conflict|migration-failed).* has a USB device from pool/,
 } satisfies Refusal;
 
+/** What a host's shutdown says to the operation that it ends, to restart such a VM elsewhere. */
+const ofRestart = /^stopped.* is shutting down$/;
+
 /** `index` is that of the operation in its step. `hasUsb`: the VM asks for a USB device at some time of the step. */
 export function isExpected(
   { code, message }: ApiError,
@@ -80,6 +83,9 @@ export function isExpected(
   const isTied = hasUsb && ofUsb.of.some((name) => name === operations[index]);
   if (isTied && ofUsb.error.test(`${code}: ${message}`)) return true;
   const other = operations[1 - index];
+  if (hasUsb && other === 'drainHost' && ofRestart.test(`${code}: ${message}`)) return true;
+  if (other === 'removeSnapshot' && fault === 'cancel' && /is partly removed$/.test(message))
+    return true;
   const causes = [other, fault];
   if (hasUsb && other !== undefined && table[other].evacuates) causes.push('stop');
   return refusals.some(
