@@ -84,7 +84,7 @@ export function isExpected(
   if (isTied && ofUsb.error.test(`${code}: ${message}`)) return true;
   const other = operations[1 - index];
   if (hasUsb && other === 'drainHost' && ofRestart.test(`${code}: ${message}`)) return true;
-  if (other === 'removeSnapshot' && fault === 'cancel' && /is partly removed$/.test(message))
+  if (other === 'removeSnapshot' && fault === 'cancel' && message.endsWith('is partly removed'))
     return true;
   const causes = [other, fault];
   if (hasUsb && other !== undefined && table[other].evacuates) causes.push('stop');
