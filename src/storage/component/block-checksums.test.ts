@@ -142,13 +142,21 @@ describe('a component', () => {
     expect((await wait(read(0, 4096))).error).toBe(null);
   });
 
-  it('that was made before there were checksums is taken as it is', async () => {
+  it.each([
+    ['data', () => 0],
+    ['data', () => sizeBytes],
+    ['data', (whole) => whole - 1],
+    ['head', () => 8192],
+  ])('whose .%s file has become shorter does not open, and stays as it is', async (ending, cut) => {
     await wait(write(4096, filled(4096, 7)));
     await settleDown();
-    const raw = await wait(device.attach().open(file, { create: false }));
-    await wait(raw.resize(sizeBytes));
-    expect(await reopen()).toEqual([0, 1, 2]);
-    expect(await wait(read(4096, 4096, true))).toEqual({ error: null, bytes: filled(4096, 7) });
+    const raw = await wait(device.attach().open(file.replace(/data$/, ending), { create: false }));
+    const shortBytes = cut(raw.sizeBytes);
+    await wait(raw.resize(shortBytes));
+    for (const _ of ['first', 'again']) {
+      await expect(reopen()).rejects.toMatchObject({ code: 'store-damaged' });
+    }
+    expect(raw.sizeBytes).toBe(shortBytes);
   });
 });
 

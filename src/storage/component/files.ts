@@ -1,6 +1,7 @@
 // The two files of a component. The `.head` file has the header (identity and fence) in two alternating slots, followed
 // by the write-intent bitmap and the piece log. The `.data` file has the data, followed by the checksum table.
 
+import { HoldfastError } from '../../model/errors.ts';
 import type { Fence } from '../../model/record.ts';
 import type { DiskFile, LocalDisk } from '../../ports/disk.ts';
 import { readFrom, syncFile, writeTo } from '../../ports/disk-calls.ts';
@@ -132,7 +133,7 @@ async function readHeader(
   }
   const data = await disk.open(dataPath(component), { create: false });
   try {
-    await addChecksumTable(data, meta.sizeBytes, intent);
+    assertWhole(meta, header, data);
   } catch (error) {
     await data.close();
     throw error;
@@ -140,17 +141,18 @@ async function readHeader(
   return { header, data: inUsualLayout(data, meta), meta, sequence, intent };
 }
 
-/** Adds the checksum table to a component from a release without checksums. Its data is accepted as it is, region by
- * region. */
-async function addChecksumTable(
-  data: DiskFile,
-  sizeBytes: number,
-  intent: WriteIntent,
-): Promise<void> {
-  if (data.sizeBytes >= BlockChecksums.fileBytes(sizeBytes)) return;
-  await new Promise<void>((resolve, reject) => {
-    intent.set(0, sizeBytes, (error) => (error === null ? resolve() : reject(error)));
-  });
-  await data.resize(BlockChecksums.fileBytes(sizeBytes));
-  await syncFile(data);
+/**
+ * Throws `store-damaged` if a file is shorter than the header says. Every release makes both files durably that long before
+ * it writes the header. What is missing would read as zeros: as data that matches its checksums, and as a clean bitmap.
+ */
+export function assertWhole(meta: ComponentMeta, header: DiskFile, data: DiskFile): void {
+  const files = [
+    [headerPath(meta.component), header, bitmapOffset + bitmapBytes(meta.sizeBytes)],
+    [dataPath(meta.component), data, BlockChecksums.fileBytes(meta.sizeBytes)],
+  ] as const;
+  for (const [name, { sizeBytes }, neededBytes] of files) {
+    if (sizeBytes >= neededBytes) continue;
+    const text = `The file ${name} is damaged: it has ${sizeBytes} of its ${neededBytes} bytes`;
+    throw new HoldfastError('store-damaged', text);
+  }
 }

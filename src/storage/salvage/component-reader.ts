@@ -11,7 +11,7 @@ import { BlockChecksums } from '../component/block-checksums.ts';
 import { BlockReads, UnreadableError } from '../component/block-reads.ts';
 import { PageCache } from '../component/checksum-cache.ts';
 import { EmptyRanges } from '../component/empty-ranges.ts';
-import { dataPath, headerPath } from '../component/files.ts';
+import { assertWhole, dataPath, headerPath } from '../component/files.ts';
 import { inUsualLayout } from '../component/growth/extents.ts';
 import type { WriteIntent } from '../component/intent/write-intent.ts';
 import { type ComponentMeta, decodeSlots, slotBytes } from '../component/meta.ts';
@@ -33,6 +33,7 @@ export async function withReader<T>(
     const { meta } = decodeSlots(slots, id);
     const data = await disk.open(dataPath(id), { create: false });
     try {
+      assertWhole(meta, header, data);
       return await use(new ComponentReader(disk, meta, header, inUsualLayout(data, meta)));
     } finally {
       await data.close();
