@@ -6,6 +6,7 @@ import { cliPage } from './cli.ts';
 import { configurationPage } from './configuration.ts';
 import { featureLevelsPage } from './feature-levels.ts';
 import { operationsPage } from './operations.ts';
+import { qemuPage } from './qemu.ts';
 import { sizesPage } from './sizes.ts';
 import { terraformPage } from './terraform.ts';
 import { timingsPage } from './timings.ts';
@@ -20,6 +21,7 @@ export const referencePages: Readonly<Record<string, () => string>> = {
   'events.md': eventsPage,
   'errors.md': errorsPage,
   'operations.md': operationsPage,
+  'qemu.md': qemuPage,
   'sizes.md': sizesPage,
   'timings.md': timingsPage,
   'feature-levels.md': featureLevelsPage,

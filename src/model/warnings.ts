@@ -23,6 +23,7 @@ export const warningCodes = [
   'clock-skew',
   'host-emulating',
   'host-lacks-cpu',
+  'qemu-defect',
   'directory-unwritable',
   'out-of-descriptors',
   'store-failed',

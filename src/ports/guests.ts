@@ -123,6 +123,8 @@ export type GuestEvent =
   | { readonly type: 'thawFailed'; readonly detail: string }
   /** The guest has let its watchdog device expire since its last reset. It keeps running. */
   | { readonly type: 'watchdog' }
+  /** `qemuVersion` has become known. */
+  | { readonly type: 'identified' }
   /** The guest has reset itself. */
   | { readonly type: 'reset' }
   /** The guest's agent has closed its port, so missing heartbeats no longer indicate a hang. */
@@ -220,6 +222,8 @@ export interface Guest {
   readonly passedDevices?: readonly PassedDevice[];
   /** It has a device that can reach the outside. Its deadline and `pause` kill it, and it exits uncleanly. */
   readonly endsAtDeadline?: boolean;
+  /** The version of the QEMU that it runs in, such as `10.0.2`. Null until that has answered, or if there is none. */
+  readonly qemuVersion?: string | null;
   /** Absent: it sees a new size only at its next start. */
   readonly diskSizes?: GuestDiskSizes;
   /** Absent: its disks cannot be moved. */

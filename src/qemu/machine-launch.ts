@@ -54,6 +54,8 @@ export interface MachineLaunch extends GuestLaunch {
   readonly passed?: PassedHardware;
   /** How many ports its USB controller has; absent: QEMU's default. */
   readonly usbPorts?: number;
+  /** Of the QEMU that is to run it; absent: unknown. */
+  readonly qemuVersion?: string | undefined;
   /** This host has vhost-net. A migration's source and target may differ. */
   readonly hasVhost?: boolean;
   /** For a guest that arrives with the CPU model `host`: what this host has, and it has not had. */

@@ -6,12 +6,14 @@ import { readFile, stat, writeFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import { type CpuOffer } from '../model/cpu/cpu.ts';
+import { compareVersions } from '../model/qemu/version.ts';
 import { version } from '../model/version.ts';
 import { bootId } from '../platform/linux/boot-id.ts';
 import { type Accelerator, cpuOffer, featuresOf } from './devices/cpu.ts';
-import { type QmpObject, textOf } from './qmp/qmp.ts';
+import { type QmpObject, textOf, versionIn } from './qmp/qmp.ts';
 
 export interface QemuFeatures extends CpuOffer {
+  readonly qemuVersion?: string;
   /** Newest first. */
   readonly machineTypes: readonly string[];
   /** All features of the CPU model `host`. They are not announced. */
@@ -25,6 +27,7 @@ const timeoutSeconds = 20;
 const noConf = '/dev/null/ceph.conf';
 const commands = [
   { execute: 'qmp_capabilities' },
+  { execute: 'query-version' },
   { execute: 'query-machines' },
   { execute: 'query-cpu-model-expansion', arguments: { type: 'static', model: { name: 'max' } } },
   { execute: 'query-cpu-definitions' },
@@ -65,8 +68,6 @@ async function query(qemu: string, accelerator: Accelerator): Promise<unknown[]>
   throw new Error(complaint.trim() || 'QEMU did not respond');
 }
 
-const byVersion = (a: string, b: string): number => a.localeCompare(b, 'en', { numeric: true });
-
 /** The widest physical address that a guest can use. */
 async function addressBitsOf(accelerator: Accelerator): Promise<number> {
   if (accelerator === 'tcg') return 52;
@@ -74,16 +75,23 @@ async function addressBitsOf(accelerator: Accelerator): Promise<number> {
 }
 
 async function askQemu(qemu: string, accelerator: Accelerator): Promise<QemuFeatures> {
-  const [, machines, expansion, definitions, rbdError] = await query(qemu, accelerator);
+  const [, release, machines, expansion, definitions, rbdError] = await query(qemu, accelerator);
   const machineTypes = (machines as readonly QmpObject[])
     .map(({ name }) => textOf(name, ''))
-    .filter((name) => /^pc-q35-\d+\.\d+$/.test(name) && byVersion(name, oldestMachine) >= 0)
-    .sort((a, b) => byVersion(b, a));
+    .filter((name) => /^pc-q35-\d+\.\d+$/.test(name) && compareVersions(name, oldestMachine) >= 0)
+    .sort((a, b) => compareVersions(b, a));
   const { props } = (expansion as { model: { props: QmpObject } }).model;
   const hasRbdDriver = textOf(rbdError, '').includes(noConf);
   const addressBits = await addressBitsOf(accelerator);
   const offer = cpuOffer(props, definitions as readonly QmpObject[], { accelerator, addressBits });
-  return { machineTypes, ...offer, hostCpuFeatures: featuresOf(props), hasRbdDriver };
+  const qemuVersion = versionIn(release);
+  return {
+    ...(qemuVersion !== null && { qemuVersion }),
+    machineTypes,
+    ...offer,
+    hostCpuFeatures: featuresOf(props),
+    hasRbdDriver,
+  };
 }
 
 /** Changes when the program is replaced. */

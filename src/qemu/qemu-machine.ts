@@ -151,7 +151,7 @@ export class QemuMachine implements GuestMachine {
     image: BootImage | null,
     kinds: ReadonlyMap<string, PathKind>,
   ): Promise<string[]> {
-    return commandLine(await this.#withVhost(launch), files, this.#accelerator, image, kinds);
+    return commandLine(await this.#onThisHost(launch), files, this.#accelerator, image, kinds);
   }
 
   async jailedCommand(
@@ -163,11 +163,12 @@ export class QemuMachine implements GuestMachine {
     if (!(await this.#jailer.isUsed())) return null;
     const { program, accelerator } = this;
     const machine = { ...this.#options, settings: this.#options.jail ?? {}, program, accelerator };
-    return jailedCommand(machine, await this.#withVhost(launch), files, image, kinds);
+    return jailedCommand(machine, await this.#onThisHost(launch), files, image, kinds);
   }
 
-  async #withVhost(launch: MachineLaunch): Promise<MachineLaunch> {
-    return { ...launch, hasVhost: await canUseVhost(this.#accelerator) };
+  async #onThisHost(launch: MachineLaunch): Promise<MachineLaunch> {
+    const { qemuVersion } = this.#features;
+    return { ...launch, qemuVersion, hasVhost: await canUseVhost(this.#accelerator) };
   }
 
   /** While the features are unknown, QEMU itself decides. */

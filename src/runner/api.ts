@@ -66,6 +66,8 @@ export interface RunningVm extends Sizing {
   readonly passedDevices?: readonly PassedDevice[];
   /** See `Guest.endsAtDeadline`. */
   readonly endsAtDeadline?: true;
+  /** See `Guest.qemuVersion`. Absent: unknown. */
+  readonly qemuVersion?: string;
 }
 
 /** A VM that is migrating to this host. It is listed until it appears among the running VMs, and never in both. */

@@ -48,6 +48,7 @@ export class GuestEvents {
   attach(entry: LocalVm, guest: Guest): void {
     entry.guest = guest;
     entry.service.followDefinition();
+    if (guest.qemuVersion) this.#parts.vms.changed(entry);
     const { devices } = guest;
     entry.deviceSync =
       devices === undefined
@@ -100,6 +101,9 @@ export class GuestEvents {
         return;
       case 'addresses':
         entry.addresses = event.addresses;
+        vms.changed(entry);
+        return;
+      case 'identified':
         vms.changed(entry);
         return;
       case 'paused':

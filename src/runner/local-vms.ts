@@ -332,6 +332,7 @@ export class LocalVms {
       ...(entry.addresses.length === 0 ? {} : { addresses: entry.addresses }),
       ...(entry.guest?.passedDevices?.length && { passedDevices: entry.guest.passedDevices }),
       ...(entry.guest?.endsAtDeadline === true && { endsAtDeadline: true }),
+      ...(entry.guest?.qemuVersion && { qemuVersion: entry.guest.qemuVersion }),
       ...(entry.isDrilled && { isDrilled: true }),
       ...(entry.migratingTo === null ? {} : { migratingTo: entry.migratingTo }),
     };

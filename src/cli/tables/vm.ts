@@ -115,6 +115,7 @@ export function vmText(io: Io, vm: VmDetailReply, { memoryUse, details }: VmText
     ...serviceRows(io, vm),
     ['Memory used', memoryUse],
     ['Boot', spec.boot],
+    ['QEMU', vm.qemuVersion],
     ...deviceRows(vm),
     ['Passed devices', passedLines(io, vm)],
     ['Snapshots', snapshotNames(spec)],

@@ -13,6 +13,7 @@ import { type CheckName, type Finding, findingsOf, installFix, type Subject } fr
 import { checkFirmware, checkTpm } from './firmware-checks.ts';
 import {
   checkBridges,
+  checkGuestsQemu,
   checkJail,
   checkKvm,
   checkPacketFilter,
@@ -55,6 +56,7 @@ function guestChecks(subject: Subject): Check[] {
   return [
     { name: 'kvm', title: 'KVM', limitMs: kvmLimitMs, run: () => checkKvm(subject) },
     { name: 'qemu', title: 'QEMU', run: checkQemu },
+    { name: 'qemu', title: "the guests' QEMU", run: () => checkGuestsQemu(subject) },
     { name: 'qemu', title: 'vhost-net', run: () => checkVhost(subject) },
     { name: 'qemu', title: 'the firmware', run: checkFirmware },
     { name: 'qemu', title: 'swtpm', run: () => checkTpm(subject) },

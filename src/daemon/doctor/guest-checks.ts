@@ -3,6 +3,7 @@
 import { devNull } from 'node:os';
 import { join } from 'node:path';
 import { HoldfastError } from '../../model/errors.ts';
+import { curedVersionAfter, warnedDefectsOf } from '../../model/qemu/defects.ts';
 import { createClock } from '../../platform/clock.ts';
 import { type ProbeResult, probeAccelerator } from '../../qemu/accelerator.ts';
 import { canUseVhost, vhostDevice } from '../../qemu/devices/vhost.ts';
@@ -86,6 +87,15 @@ export async function checkQemu(): Promise<Finding[]> {
   return [...findings, ...checkGuard()];
 }
 
+/** Guests keep their QEMU through an update, so the installed one says nothing about them. */
+export async function checkGuestsQemu({ status }: Subject): Promise<Finding[]> {
+  return (status?.warnings ?? [])
+    .filter(
+      ({ code, subjects }) => code === 'qemu-defect' && subjects?.[0]?.name === status?.answeredBy,
+    )
+    .map(({ text, fix }) => findingsOf('qemu').warning(text, fix));
+}
+
 /** An installation that ships no guard must be able to build it. */
 function checkGuard(): Finding[] {
   try {
@@ -115,13 +125,19 @@ export async function checkJail({ config }: Subject): Promise<Finding[]> {
 }
 
 async function checkEmulator(): Promise<Finding> {
-  const { ok, failed } = findingsOf('qemu');
+  const { ok, warning, failed } = findingsOf('qemu');
   const fix = installFix(qemu);
   if (!isInstalled(qemu)) return failed(`${qemu} is not installed`, fix);
   try {
     const version = /version (\S+)/.exec(await runTool(qemu, ['--version']))?.[1] ?? '';
-    const [newest] = (await qemuFeatures(qemu, 'tcg', devNull)).machineTypes;
+    const { machineTypes, qemuVersion = '' } = await qemuFeatures(qemu, 'tcg', devNull);
+    const [newest] = machineTypes;
     if (newest === undefined) return failed(`QEMU ${version} is older than 6.1`, fix);
+    const defects = warnedDefectsOf(qemuVersion);
+    if (defects.length > 0) {
+      const text = `QEMU ${version} has known defects, which endanger its guests: ${defects.join(', ')}`;
+      return warning(text, `Install QEMU ${curedVersionAfter(qemuVersion)} or later.`);
+    }
     return ok(`QEMU ${version}, machine types up to ${newest}`);
   } catch (error) {
     return failed((error as Error).message, fix);

@@ -124,6 +124,7 @@ export function createVmViews(context: HostContext, diskServices: DiskServices):
       detached: at === null ? [] : view.detached,
       addresses: at?.guest.addresses ?? [],
       ...(at?.guest.passedDevices && { passedDevices: at.guest.passedDevices }),
+      ...(at?.guest.qemuVersion && { qemuVersion: at.guest.qemuVersion }),
       pending: at === null && suspended === null ? [] : pendingOf(view),
       backups: agesOf(view.vm),
       ...(suspended === null ? {} : { suspended }),

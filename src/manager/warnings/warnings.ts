@@ -29,6 +29,7 @@ import { downtimeWarnings } from './maintenance.ts';
 import { networkWarnings, staysOf } from './networks.ts';
 import { processorWarnings } from './processors.ts';
 import { projectWarnings } from './projects.ts';
+import { qemuWarnings } from './qemu.ts';
 import { ruleWarnings } from './rules.ts';
 import { settingWarnings } from './settings.ts';
 import { standbyWarnings } from './standbys.ts';
@@ -63,6 +64,7 @@ export function clusterWarnings(
     ...clockWarnings(hosts),
     ...unreadableWarnings(damaged),
     ...processorWarnings(hosts, vms),
+    ...qemuWarnings(hosts, vms),
     ...storageWarnings(hosts),
     ...poolWarnings(context, vms),
     ...vmWarnings(

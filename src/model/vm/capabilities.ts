@@ -23,6 +23,8 @@ export type HostCapabilities = CpuOffer & {
   readonly bridgeMtus?: Readonly<Record<string, number>>;
   /** Absent: it knows of none. */
   readonly networkFaults?: readonly NetworkFault[];
+  /** Of the QEMU that is installed, such as `10.0.2`. Absent: unknown. */
+  readonly qemuVersion?: string;
   /** Versioned q35 machine types. Empty if the host's guests are not virtual machines. */
   readonly machineTypes: readonly string[];
   /** The names of its boot images. Only for warnings: release 0.2.0 does not announce them. */

@@ -2,6 +2,7 @@
 // target only in `settle`. The launch record names the block copy before QEMU is told, for a later daemon.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { hasDefect } from '../../model/qemu/defects.ts';
 import type { ServedDisk } from '../../ports/guests.ts';
 import type {
   BlockCopy,
@@ -18,7 +19,9 @@ import {
   findJob,
   healthyJob,
   stepTimeoutMs,
+  stopBesideJob,
 } from '../qmp/block-job.ts';
+import { MirrorScan } from '../qmp/mirror-scan.ts';
 import { ifRefused } from '../qmp/qmp.ts';
 import { insertedDisk } from '../qmp/queries.ts';
 import { guestFailed } from '../run-files.ts';
@@ -33,9 +36,11 @@ const nodeOf = ({ disk, id }: { disk: string; id: string }): string => `${disk}-
 
 export class QemuBlockCopy implements BlockCopy {
   readonly #options: GuestAccess;
+  readonly #scan: MirrorScan;
 
   constructor(options: GuestAccess) {
     this.#options = options;
+    this.#scan = new MirrorScan(options);
   }
 
   get last(): BlockCopy['last'] {
@@ -49,7 +54,7 @@ export class QemuBlockCopy implements BlockCopy {
   async start(disk: string, id: string, target: BlockCopyTarget): Promise<void> {
     const { qmp, record, save } = this.#options;
     if (record() === null) throw guestFailed('its launch record is lost; reboot it first');
-    const { node: source } = await insertedDisk(qmp(), disk);
+    const { node: source, driver } = await insertedDisk(qmp(), disk);
     await save({ mirror: { disk, id, source, isSettled: false } });
     const node = nodeOf({ disk, id });
     if ('path' in target) await this.#addFile(node, target.path);
@@ -60,11 +65,15 @@ export class QemuBlockCopy implements BlockCopy {
       );
     const job = { 'job-id': jobId, 'auto-finalize': false, 'auto-dismiss': false };
     // With `write-blocking` the job converges however fast the guest writes.
-    const copy = { device: source, target: node, sync: 'full', 'copy-mode': 'write-blocking' };
-    await qmp().execute('blockdev-mirror', { ...job, ...copy }, stepTimeoutMs);
+    const mode = hasDefect(qmp().version, 'mirror-zero') ? 'background' : 'write-blocking';
+    const copy = { device: source, target: node, sync: 'full', 'copy-mode': mode };
+    const start = async (): Promise<void> =>
+      void (await qmp().execute('blockdev-mirror', { ...job, ...copy }, stepTimeoutMs));
+    await this.#scan.start({ id: jobId, what, source: { node: source, driver }, start });
   }
 
   async progress(): Promise<BlockCopyProgress> {
+    if (!(await this.#scan.poll())) return { copiedBytes: 0, totalBytes: 0, isReady: false };
     const job = await healthyJob(this.#options.qmp(), jobId, what);
     return {
       copiedBytes: Number(job['current-progress']),
@@ -76,7 +85,8 @@ export class QemuBlockCopy implements BlockCopy {
   async hold(): Promise<void> {
     const { qmp, clock } = this.#options;
     const status = async () => (await healthyJob(qmp(), jobId, what))['status'];
-    await qmp().execute('stop', {}, stepTimeoutMs);
+    this.#scan.assertSound();
+    await stopBesideJob(qmp, clock, { id: jobId, what });
     await awaitStep(clock, what, async () => (await status()) === 'ready');
     await qmp().execute('job-complete', { id: jobId });
     // The job gets there only when nothing is left to copy and the target is flushed.
@@ -124,7 +134,11 @@ export class QemuBlockCopy implements BlockCopy {
     const removeSet = () => qmp().execute('remove-fd', { 'fdset-id': fdSet }).catch(ifRefused);
     await removeSet();
     await runTool(guardPath, ['--pass-file', files.screenSocket, String(fdSet), path]);
-    const node = pathNode({ name, path: `/dev/fdset/${fdSet}`, format: 'raw' }, 'file');
+    const node = pathNode(
+      { name, path: `/dev/fdset/${fdSet}`, format: 'raw' },
+      'file',
+      qmp().version,
+    );
     await qmp().execute('blockdev-add', { ...node }, stepTimeoutMs);
     await removeSet(); // the node has a duplicate
   }

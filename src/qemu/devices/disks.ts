@@ -12,11 +12,12 @@
 // Linux names disks in the order in which it finds them. So an absent virtio disk gets a zero-size placeholder, which keeps
 // the next disk from taking its name. The last disk needs none, and gets an empty root port.
 
+import { hasDefect } from '../../model/qemu/defects.ts';
 import { diskNames } from '../../model/vm/disk-list.ts';
 import { diskPortAddress } from '../../model/vm/hardware.ts';
 import type { PathDisk } from '../../model/vm/path-disk.ts';
 import type { GuestDisk, ServedDisk } from '../../ports/guests.ts';
-import { chainNodes } from '../layers/nodes.ts';
+import { chainNodes, withoutCacheTimer } from '../layers/nodes.ts';
 import type { MachineLaunch } from '../machine-launch.ts';
 import type { PathKind } from '../path-kind.ts';
 import type { RunFiles } from '../run-files.ts';
@@ -57,11 +58,14 @@ export interface ImageLayer extends ImageFile {
   readonly dataFile?: ImageFile;
 }
 
-export function imageNode(layer: ImageLayer, isReadOnly = false): object {
+/** `version` is that of the QEMU which opens it; null if unknown. */
+export function imageNode(layer: ImageLayer, version: string | null, isReadOnly = false): object {
   const { format, backing, dataFile } = layer;
+  const isQcow2 = format === 'qcow2';
+  const discard = isQcow2 && hasDefect(version, 'qcow2-discard') ? 'ignore' : 'unmap';
   const both = {
     cache: { direct: true },
-    ...(isReadOnly ? { 'read-only': true } : { discard: 'unmap' }),
+    ...(isReadOnly ? { 'read-only': true } : { discard }),
   };
   const fileNode = ({ path, kind }: ImageFile): object => {
     const driver = kind === 'device' ? 'host_device' : 'file';
@@ -70,8 +74,9 @@ export function imageNode(layer: ImageLayer, isReadOnly = false): object {
   return {
     driver: format,
     ...both,
+    ...(isQcow2 && withoutCacheTimer),
     file: fileNode(layer),
-    ...(backing === undefined ? {} : { backing: backing && imageNode(backing, true) }),
+    ...(backing === undefined ? {} : { backing: backing && imageNode(backing, version, true) }),
     ...(dataFile === undefined ? {} : { 'data-file': fileNode(dataFile) }),
   };
 }
@@ -79,9 +84,10 @@ export function imageNode(layer: ImageLayer, isReadOnly = false): object {
 export function pathNode(
   { name, path, format }: PathDisk,
   kind: PathKind,
+  version: string | null,
   image?: ImageLayer,
 ): object {
-  return { 'node-name': name, ...imageNode(image ?? { path, kind, format }) };
+  return { 'node-name': name, ...imageNode(image ?? { path, kind, format }, version) };
 }
 
 /** The node of a placeholder: it passes everything on to `child`, which can be exchanged while the guest runs. */
@@ -95,6 +101,7 @@ function nodeArguments(
   { cephFolder }: RunFiles,
   kinds: ReadonlyMap<string, PathKind>,
   layers: readonly ServedDisk[],
+  version: string | null,
   image?: ImageLayer,
 ): string[] {
   if (disk === undefined) {
@@ -103,7 +110,7 @@ function nodeArguments(
   }
   if ('socket' in disk) return chainNodes([disk, ...layers].map(nbdNode)).flatMap(blockdev);
   if ('image' in disk) return rbdArguments(disk, cephFolder);
-  return blockdev(pathNode(disk, kinds.get(disk.path) ?? 'file', image));
+  return blockdev(pathNode(disk, kinds.get(disk.path) ?? 'file', version, image));
 }
 
 /** Whether the disk is absent, and has only a root port. */
@@ -137,6 +144,7 @@ export function diskArguments(
 ): string[] {
   const { physicalBlockBytes } = hardwareOf(launch);
   const order = diskOrderOf(launch);
+  const version = launch.qemuVersion ?? null;
   return placesOf(launch).flatMap((name, number) => {
     if (!order.includes(name)) return rootPort(name, diskPortAddress(number));
     const place = placeOf(launch, name);
@@ -148,8 +156,11 @@ export function diskArguments(
     const [driver, common] = diskDevice(name, source, physicalBlockBytes, attachment);
     const layers = (disk && launch.layers?.[name]) ?? [];
     const drive = layers.at(-1)?.name ?? name;
-    const properties = { ...common, drive, bootindex: bootIndexes.get(name) };
-    const nodes = nodeArguments(name, disk, files, kinds, layers, images?.get(name));
+    // A guest that arrives keeps what it has learned at its boot.
+    const trim = driver === 'ide-hd' &&
+      hasDefect(version, 'ide-trim') && { discard_granularity: 0 };
+    const properties = { ...common, ...trim, drive, bootindex: bootIndexes.get(name) };
+    const nodes = nodeArguments(name, disk, files, kinds, layers, version, images?.get(name));
     if (attachment?.bus !== undefined) {
       // Its root port stays empty: the ports behind it keep their buses.
       const port = place.rootPort === true ? rootPort(name, place.address) : [];

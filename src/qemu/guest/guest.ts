@@ -92,6 +92,7 @@ export class QemuGuest implements Guest {
   readonly agent: AgentPort | undefined;
   readonly checker: Guest['checker'];
   readonly rules: GuestRules;
+  qemuVersion: string | null = null;
   readonly #firstEpoch: Epoch;
   readonly #context: GuestContext;
   readonly #launch: LaunchFile;
@@ -446,6 +447,13 @@ export class QemuGuest implements Guest {
     this.#monitor.ensureConnected();
   }
 
+  #identify(): void {
+    const version = this.#monitor.client?.version ?? null;
+    if (version === this.qemuVersion) return;
+    this.qemuVersion = version;
+    if (this.#events.hasHandler) this.#events.emit({ type: 'identified' });
+  }
+
   #onActivated(): void {
     this.#os.onMigrated();
     if (this.#isReleased || this.state === 'exited') return;
@@ -583,6 +591,7 @@ export class QemuGuest implements Guest {
       isWanted: () => !this.#isReleased && this.state === 'running',
       on: {
         connected: () => {
+          this.#identify();
           this.#hasResponded = true;
           this.#watchdog.isStarting = false;
           if (this.#launch.record?.comesUp === true) this.#save({ comesUp: false });

@@ -3,11 +3,11 @@
 
 import { type Clock } from '../../ports/clock.ts';
 import type { MergeProgress } from '../../ports/hypervisor/disk-layers.ts';
-import { awaitStep, findJob, healthyJob, stepTimeoutMs } from '../qmp/block-job.ts';
-import { ifRefused, type QmpClient } from '../qmp/qmp.ts';
+import { awaitStep, endJob, healthyJob, stepTimeoutMs } from '../qmp/block-job.ts';
+import { type QmpClient } from '../qmp/qmp.ts';
 
-const id = 'layer-merge';
-const what = 'the merge';
+export const mergeJob = { id: 'layer-merge', what: 'the merge' } as const;
+const { id, what } = mergeJob;
 /** A guest that keeps writing may never let the job catch up. This much is copied while its processors are stopped. */
 const lastBytes = 8 * 1024 * 1024;
 
@@ -54,13 +54,6 @@ export class CommitJob {
 
   /** Resolves when there is no job. Only a job that is `pending` can take the layer out. */
   async end(outcome: 'merged' | 'kept'): Promise<void> {
-    await awaitStep(this.#clock, what, async () => {
-      const status = (await findJob(this.#qmp(), id))?.['status'];
-      if (status === undefined) return true;
-      const ending = outcome === 'merged' && status === 'pending' ? 'job-finalize' : 'job-cancel';
-      const command = status === 'concluded' ? 'job-dismiss' : ending;
-      await this.#qmp().execute(command, { id }, stepTimeoutMs).catch(ifRefused);
-      return false;
-    });
+    await endJob(this.#qmp, this.#clock, id, what, outcome === 'merged' ? 'finalize' : 'cancel');
   }
 }

@@ -11,10 +11,11 @@ import type {
 import { nbdNode } from '../devices/disks.ts';
 import type { GuestAccess } from '../guest/access.ts';
 import { importDisk } from '../jail/sockets.ts';
-import { closeNode, continueGuest, stepTimeoutMs } from '../qmp/block-job.ts';
+import { closeNode, continueGuest, stepTimeoutMs, stopBesideJob } from '../qmp/block-job.ts';
+import { MirrorScan } from '../qmp/mirror-scan.ts';
 import { type QmpObject } from '../qmp/qmp.ts';
 import { guestFailed, type LaunchRecord } from '../run-files.ts';
-import { CommitJob } from './commit-job.ts';
+import { CommitJob, mergeJob } from './commit-job.ts';
 import { flushLayer, type GuestChain, guestChains, layerNames, layerNode } from './nodes.ts';
 
 type Work = NonNullable<LaunchRecord['layerWork']>;
@@ -22,10 +23,12 @@ type Work = NonNullable<LaunchRecord['layerWork']>;
 export class LiveLayers implements GuestLayers {
   readonly #options: GuestAccess;
   readonly #job: CommitJob;
+  readonly #scan: MirrorScan;
 
   constructor(options: GuestAccess) {
     this.#options = options;
     this.#job = new CommitJob(options.qmp, options.clock);
+    this.#scan = new MirrorScan(options);
   }
 
   get unsettled(): LayerWork | null {
@@ -100,17 +103,25 @@ export class LiveLayers implements GuestLayers {
       await this.#options.qmp().execute('human-monitor-command', read, stepTimeoutMs);
     }
     await this.#begin({ kind: 'merge', disk, layer, isTop: layer === root });
-    await this.#job.start({ root, layer, below: layers[index - 1] ?? base });
+    const start = () => this.#job.start({ root, layer, below: layers[index - 1] ?? base });
+    if (layer !== root) return start();
+    await this.#scan.start({ ...mergeJob, source: { node: layer, driver: 'qcow2' }, start });
   }
 
   async mergeProgress(): Promise<MergeProgress> {
-    return this.#job.progress(this.#merge().isTop);
+    const { isTop } = this.#merge();
+    if (isTop && !(await this.#scan.poll()))
+      return { copiedBytes: 0, totalBytes: 0, isReady: false };
+    return this.#job.progress(isTop);
   }
 
   async holdMerge(): Promise<void> {
-    const { qmp } = this.#options;
+    const { qmp, clock } = this.#options;
     const { disk, layer, isTop } = this.#merge();
-    if (isTop) await qmp().execute('stop', {}, stepTimeoutMs);
+    if (isTop) {
+      this.#scan.assertSound();
+      await stopBesideJob(qmp, clock, mergeJob);
+    }
     await this.#job.complete();
     if (isTop) return;
     const { base, layers } = await this.#chain(disk);

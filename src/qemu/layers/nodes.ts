@@ -9,6 +9,9 @@ const fileNodeName = (layer: string): string => `${layer}-file`;
 /** The L2 tables of 512 GiB. QEMU only takes the memory for those that are in use. */
 const l2CacheBytes = layerTableBytes(512 * 2 ** 30);
 
+/** For qcow2 nodes: see the defect `qcow2-cache-timer`. */
+export const withoutCacheTimer = { 'cache-clean-interval': 0 } as const;
+
 /**
  * `file` is the node of the layer's object, or its name. `backing` is null for a layer that is on no disk yet.
  *
@@ -28,6 +31,7 @@ export function layerNode(
     discard: 'ignore',
     'l2-cache-size': l2CacheBytes,
     'l2-cache-entry-size': 4096,
+    ...withoutCacheTimer,
   };
 }
 

@@ -53,7 +53,7 @@ export async function servePath(
     await qmp.execute('nbd-server-start', { addr });
     await chmod(join(own, 'nbd'), 0o600);
     await rename(join(own, 'nbd'), socket);
-    const added = { ...imageNode(image, !writable), 'node-name': node };
+    const added = { ...imageNode(image, tool.qmp().version, !writable), 'node-name': node };
     await qmp.execute('blockdev-add', added, stepTimeoutMs);
     if (access === 'readBesideGuest') await assertSmallClusters(qmp);
     const served = { type: 'nbd', id: 'export', 'node-name': node, name, writable };

@@ -44,10 +44,9 @@ export async function offerEncryption(
   qmp: QmpClient,
   { bandwidthBytesPerSecond = Number.POSITIVE_INFINITY }: MigrationLimits,
 ): Promise<EncryptionOffer | undefined> {
-  const id = 'tls-probe';
-  const probe = { 'qom-type': 'tls-creds-anon', id, endpoint: 'client' };
-  await qmp.execute('object-add', probe).catch(ifRefused);
-  if ((await qmp.execute('object-del', { id }).catch(ifRefused)) === undefined) return undefined;
+  // Only this type needs GnuTLS to exist. Credentials made as a probe would crash a QEMU with the defect `tls-probe`.
+  const types = (await qmp.execute('qom-list-types', { implements: 'tls-creds' })) as QmpObject[];
+  if (!types.some(({ name }) => name === 'tls-cipher-suites')) return undefined;
   const isFast = bandwidthBytesPerSecond >= minMultifdBytesPerSecond;
   return {
     qemuRelease: await qemuRelease(qmp),

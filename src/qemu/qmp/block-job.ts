@@ -30,6 +30,40 @@ export async function awaitStep(clock: Clock, what: string, isDone: () => Promis
   }
 }
 
+/** Resolves when there is no such job. Only a job that is `pending` can be finalised; any other is cancelled. */
+export async function endJob(
+  qmp: () => QmpClient,
+  clock: Clock,
+  id: string,
+  what: string,
+  how: 'finalize' | 'cancel',
+): Promise<void> {
+  await awaitStep(clock, what, async () => {
+    const status = (await findJob(qmp(), id))?.['status'];
+    if (status === undefined) return true;
+    const ending = how === 'finalize' && status === 'pending' ? 'job-finalize' : 'job-cancel';
+    const command = status === 'concluded' ? 'job-dismiss' : ending;
+    await qmp().execute(command, { id }, stepTimeoutMs).catch(ifRefused);
+    return false;
+  });
+}
+
+/** Stops the guest's processors beside a mirror job, which must not run meanwhile: see the defect `job-pause`. Cancelling
+ * the job ends its pause too. */
+export async function stopBesideJob(
+  qmp: () => QmpClient,
+  clock: Clock,
+  { id, what }: { readonly id: string; readonly what: string },
+): Promise<void> {
+  await qmp().execute('job-pause', { id }, stepTimeoutMs);
+  await awaitStep(clock, what, async () => {
+    const { status } = await healthyJob(qmp(), id, what);
+    return status === 'paused' || status === 'standby';
+  });
+  await qmp().execute('stop', {}, stepTimeoutMs);
+  await qmp().execute('job-resume', { id }, stepTimeoutMs);
+}
+
 /** Leaves a guest alone that has stopped for another reason, such as a panic. */
 export async function continueGuest(qmp: QmpClient, timeoutMs?: number): Promise<void> {
   const { status } = (await qmp.execute('query-status', {}, timeoutMs)) as QmpObject;

@@ -40,7 +40,16 @@ export function textOf(value: unknown, otherwise: string): string {
   return typeof value === 'string' ? value : otherwise;
 }
 
+/** Such as `10.0.2`, from the reply to `query-version`; null if it names none. */
+export function versionIn(reply: unknown): string | null {
+  const numbers = isObject(reply) && isObject(reply['qemu']) ? reply['qemu'] : {};
+  const parts = [numbers['major'], numbers['minor'], numbers['micro']];
+  return parts.every(Number.isInteger) ? parts.join('.') : null;
+}
+
 export class QmpClient {
+  /** Of the binary that the process runs, which an update may have replaced since. */
+  version: string | null = null;
   readonly #socket: LineSocket;
   readonly #clock: Clock;
   readonly #log: Log;
@@ -150,6 +159,7 @@ export class QmpClient {
     if (!isObject(message)) {
       this.#log.warn('QEMU sent a line that is not a QMP message', { text: text.slice(0, 200) });
     } else if ('QMP' in message) {
+      this.version = isObject(message['QMP']) ? versionIn(message['QMP']['version']) : null;
       this.#greeted?.();
     } else if (typeof message['event'] === 'string') {
       const data = message['data'];

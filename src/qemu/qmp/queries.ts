@@ -26,7 +26,7 @@ export async function nodeSizes(qmp: QmpClient): Promise<ReadonlyMap<string, num
 export async function insertedDisk(
   qmp: QmpClient,
   disk: string,
-): Promise<{ qdev: string; node: string; sizeBytes: number }> {
+): Promise<{ qdev: string; node: string; driver: string; sizeBytes: number }> {
   const devices = (await qmp.execute('query-block')) as readonly QmpObject[];
   const device = devices.find(({ qdev }) => textOf(qdev, '').split('/').includes(deviceId(disk)));
   const inserted = device?.['inserted'] as QmpObject | undefined;
@@ -34,6 +34,7 @@ export async function insertedDisk(
   return {
     qdev: textOf(device?.['qdev'], ''),
     node: textOf(inserted['node-name'], ''),
+    driver: textOf(inserted['drv'], ''),
     sizeBytes: Number((inserted['image'] as QmpObject)['virtual-size']),
   };
 }

@@ -255,6 +255,7 @@ export const CapabilitiesReply = closed({
     ),
     'Its guest networks that are cut off.',
   ),
+  qemuVersion: optional(Type.String(), 'The version of the QEMU in which it starts guests.'),
   machineTypes: texts('Machine types that its QEMU has.'),
   cpuModels: texts('Basic CPU models that it can run.'),
   cpu: optional(

@@ -210,6 +210,10 @@ export const VmInfoSchema = closed({
     Type.Array(PassedDeviceSchema),
     'What the running guest has got of its host, for each request in `pci` and `usb`.',
   ),
+  qemuVersion: optional(
+    Type.String(),
+    'The version of the QEMU that its guest runs in. It changes with a migration or a start, not with an update of the host.',
+  ),
   warning: optional(
     Type.String(),
     'In the reply to a start or a change: how it has broken the reserve of admission control, and what the running guest has not got.',

@@ -197,7 +197,9 @@ export class LiveDisks implements DiskHotplug {
     const { qmp, record, guardPath, files } = this.#options;
     const image = await this.#image(disk);
     const add = (path: string) =>
-      qmp().execute('blockdev-add', { ...pathNode(disk, image.kind, { ...image, path }) });
+      qmp().execute('blockdev-add', {
+        ...pathNode(disk, image.kind, qmp().version, { ...image, path }),
+      });
     if (record()?.jail === undefined) return void (await add(disk.path));
     const removeSet = () => qmp().execute('remove-fd', { 'fdset-id': fdSet }).catch(ifRefused);
     await removeSet();

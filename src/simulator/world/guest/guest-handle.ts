@@ -79,6 +79,10 @@ export class GuestHandle implements Guest {
     return this.#guest.passed.listed;
   }
 
+  get qemuVersion(): string | null {
+    return this.#guest.qemuVersion;
+  }
+
   get endsAtDeadline(): boolean {
     return this.#guest.passed.endsAtDeadline;
   }

@@ -37,6 +37,7 @@ import {
 export interface GuestSurroundings extends ProgramSurroundings {
   readonly host: HostId;
   readonly cpuVendor?: string | undefined;
+  readonly qemuVersion?: string | undefined;
   readonly ceph: VirtualCeph;
   readonly passthrough: VirtualPassthrough;
   /** What the guest starts with. */
@@ -100,11 +101,13 @@ export class VirtualGuest implements DiskWriter {
   readonly diskSizes: VirtualDiskSizes;
   /** The objects of its firmware and TPM. They are attached like disks, but the workload does not use them. */
   readonly firmwareObjects: readonly string[];
+  readonly qemuVersion: string | null;
 
   constructor(surroundings: GuestSurroundings, launch: GuestLaunch, isIncoming = false) {
     this.vm = launch.vm;
     this.name = launch.name;
     this.epoch = launch.epoch;
+    this.qemuVersion = surroundings.qemuVersion ?? null;
     this.passed = new PassedDevices(
       {
         ...surroundings,

@@ -152,10 +152,14 @@ export class Hypervisor {
     // The guard refuses a guest that it would have to stop at once.
     if (launch.deadlineMs <= surroundings.clock.now())
       return failure(launch, 'is past its deadline');
-    const cpuVendor = this.#host.capabilities.cpu?.vendor;
+    const { cpu, qemuVersion } = this.#host.capabilities;
     const slots = request === null ? this.#host.passthrough.allocate(launch) : [];
     if (slots instanceof HoldfastError) return slots;
-    const guest = new VirtualGuest({ ...surroundings, cpuVendor, slots }, launch, request !== null);
+    const guest = new VirtualGuest(
+      { ...surroundings, cpuVendor: cpu?.vendor, qemuVersion, slots },
+      launch,
+      request !== null,
+    );
     if (launch.isPrestarted === true) incoming.set(guest, null);
     else if (request === null) {
       guests.set(launch.vm, guest);

@@ -125,6 +125,7 @@ export function VmSummary({ vm }: { vm: VmReply }) {
               ['vCPUs', spec.cpus],
               ['Memory', roundSize(spec.memoryBytes)],
               ['Boot', spec.boot],
+              ['QEMU', vm.qemuVersion],
               ['Firmware', `${firmwareText(spec)}${spec.tpm ? ', TPM 2.0' : ''}`],
               ...spec.disks.filter(isDrive).map((disk) => [disk.name, diskText(disk)] as const),
               ...(spec.nics ?? []).map((nic) => [nic.name, cardText(nic)] as const),
