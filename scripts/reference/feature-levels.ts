@@ -30,7 +30,7 @@ function levelSection(level: number): string[] {
   const items = (Object.keys(features) as Feature[])
     .filter((feature) => features[feature].level === level)
     .map((feature) => `- ${titles[feature] ?? features[feature].subject}`);
-  return [`### Level ${level}`, items.join('\n')];
+  return [`### Level ${level}`, items.join('\n') || 'This level only keeps older releases out.'];
 }
 
 export function featureLevelsPage(): string {

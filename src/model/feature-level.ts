@@ -15,7 +15,7 @@ import { settingKeys, settingNeeds } from './vm/settings/values.ts';
 import { scratchNeed } from './vm/vm.ts';
 
 /** The highest level that this build supports. */
-export const supportedLevel = 4;
+export const supportedLevel = 5;
 
 /** The entries of a record's `needs` that this build understands. */
 export const knownNeeds: readonly string[] = [

@@ -74,7 +74,7 @@ it('operating/maintenance.md', async () => {
 
 it('operating/upgrade.md', async () => {
   const cluster = manualCluster({ isFirstRelease: true });
-  const older = { version: '0.4.0', supportedLevel: 3 };
+  const older = { version: '0.5.0', supportedLevel: 4 };
   for (const { virtual } of cluster.machines) virtual.build = older;
   await cluster.start();
   await cluster.run(3000);
