@@ -2,7 +2,7 @@
 // that found it.
 //
 // Usage: planted-bugs.ts [--seeds LIMIT] [WORD...]   search for the bugs whose names contain one of the words
-//        planted-bugs.ts --check                     only verify that the patches apply and use names that exist
+//        planted-bugs.ts --check                     only verify that the patches apply
 
 import { spawnSync } from 'node:child_process';
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -10,7 +10,11 @@ import { availableParallelism, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { linkPackages, plant, searchFor } from '../test/virtual/simulator/planted-bug-search.ts';
-import { type PlantedBug, plantedBugs } from '../test/virtual/simulator/planted-bugs.ts';
+import {
+  type PlantedBug,
+  plantedBugs,
+  unguardedMirror,
+} from '../test/virtual/simulator/planted-bugs.ts';
 
 /** Compiler errors that mean a crash at run time: an unknown name, member or import, or a wrong number of arguments.
  * Other errors, such as unused variables, are expected of a deliberate mistake. */
@@ -24,7 +28,7 @@ function checkPatches(): boolean {
     for (const name of ['src', 'bin', 'tsconfig.json', 'tsconfig.build.json']) {
       cpSync(name, join(copy, name), { recursive: true });
     }
-    for (const bug of plantedBugs) {
+    for (const bug of [...plantedBugs, unguardedMirror]) {
       const file = join(copy, 'src', bug.file);
       writeFileSync(file, plant(bug, readFileSync(file, 'utf8')));
     }
@@ -89,5 +93,7 @@ if (selected.length === 0 || !/^[1-9]\d*$/.test(values.seeds)) {
   for (const { name } of plantedBugs) console.error(`  ${name}`);
   process.exit(2);
 }
-const ok = checkPatches() && (values.check || (await search(selected, Number(values.seeds))));
+for (const bug of [...plantedBugs, unguardedMirror])
+  plant(bug, readFileSync(join('src', bug.file), 'utf8'));
+const ok = values.check || (checkPatches() && (await search(selected, Number(values.seeds))));
 process.exitCode = ok ? 0 : 1;

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Installs the Debian packages that are missing; silent if none is.
 #
-# Usage: scripts/setup.sh demo|ceph|debian|test|files|ansible|package|test-package|bench
+# Usage: scripts/setup.sh demo|ceph|debian|test|qemu|files|ansible|package|test-package|bench
 #
 # Root installs directly, other users through sudo. If neither is possible, the script prints the command to run.
 set -eu
@@ -18,6 +18,8 @@ debian="$demo mmdebstrap debian-archive-keyring e2fsprogs dosfstools mtools fdis
 test="$debian $ceph ovmf libnbd-bin nbdkit fio util-linux-extra iputils-ping btrfs-progs prometheus chromium openssl"
 # Imports are tested with lzop and an sshd of their own; its service is neither started nor enabled.
 test="$test lzop openssh-server"
+# To test the QEMU driver.
+qemu="$demo ovmf swtpm nbdkit libnbd-bin dosfstools mtools e2fsprogs util-linux-extra iputils-ping"
 # To read files from backups. libguestfs boots an installed kernel, which a container lacks.
 files="$demo guestfish libguestfs-xfs"
 ls /boot/vmlinuz-* >/dev/null 2>&1 || files="$files linux-image-cloud-amd64"
@@ -35,19 +37,20 @@ demo) packages=$demo ;;
 ceph) packages=$ceph ;;
 debian) packages=$debian ;;
 test) packages=$test ;;
+qemu) packages=$qemu ;;
 files) packages=$files ;;
 ansible) packages=$ansible ;;
 package) packages=$package ;;
 test-package) packages=$test_package ;;
 bench) packages=$bench ;;
 *)
-    echo 'usage: scripts/setup.sh demo|ceph|debian|test|files|ansible|package|test-package|bench' >&2
+    echo 'usage: scripts/setup.sh demo|ceph|debian|test|qemu|files|ansible|package|test-package|bench' >&2
     exit 2
     ;;
 esac
 
 if ! command -v dpkg-query >/dev/null || ! command -v apt-get >/dev/null; then
-    echo "Holdfast sets itself up on Debian 12 and its relatives only. It needs what Debian calls:" >&2
+    echo "Holdfast sets itself up on Debian and its relatives only. It needs what Debian calls:" >&2
     echo "    $packages" >&2
     exit 1
 fi

@@ -106,6 +106,7 @@ export interface ActionInputs {
   'PATCH /v1/vms/:vm': { body: VmChange };
   'POST /v1/vms/:vm/required': { body: { disk: string; required: false } };
   'POST /v1/vms/:vm/stop': { body?: { force: true } };
+  'POST /v1/vms/:vm/migrate': { body?: { to: string } };
   'POST /v1/vms/:vm/disks/:disk/policy': { body: { policy: string } };
   'GET /v1/objects': { query?: { vm?: string; problems?: true } };
   'POST /v1/images': { body?: { from: string } };

@@ -10,22 +10,13 @@ import { testKernelLine } from '../../../src/model/vm/test-kernel-line.ts';
 const root = join(import.meta.dirname, '../../..');
 
 /** Returns the boot image for a host's configuration. */
-export async function buildGuest(folder: string) {
+export async function buildGuest(folder: string, source = join(import.meta.dirname, 'guest.c')) {
   const program = join(folder, 'mixed');
   const initrd = join(folder, 'initrd');
   const shared = readdirSync(join(root, 'guest'))
     .filter((name) => name.endsWith('.c') && name !== 'init.c')
     .map((name) => join(root, 'guest', name));
-  await run([
-    'gcc',
-    '-static',
-    '-O1',
-    '-s',
-    '-o',
-    program,
-    join(import.meta.dirname, 'guest.c'),
-    ...shared,
-  ]);
+  await run(['gcc', '-static', '-O1', '-s', '-o', program, source, ...shared]);
   await run([process.execPath, join(root, 'guest/cpio.mjs'), initrd, `mixed=${program}`]);
   const archives = [join(root, 'build/guest/initrd'), initrd].map((file) => readFileSync(file));
   writeFileSync(initrd, Buffer.concat(archives));

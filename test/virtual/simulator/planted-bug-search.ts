@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import ts from 'typescript';
-import type { PlantedBug } from './planted-bugs.ts';
+import type { Patch, PlantedBug } from './planted-bugs.ts';
 
 export interface Finding {
   readonly seed: number;
@@ -66,10 +66,7 @@ export async function searchFor(bug: PlantedBug, options: SearchOptions): Promis
     linkPackages(copy);
     if (bug.failingTest !== undefined)
       return { found: await runFailingTest(copy, bug, bug.failingTest), ignored: [] };
-    const program = join(copy, 'dist');
-    const filter = (file: string) => !file.endsWith('.map') && file !== 'dist/program';
-    cpSync('dist', program, { recursive: true, filter });
-    writeFileSync(join(program, bug.file.replace(/\.ts$/, '.js')), compileWith(bug));
+    const program = copyCompiled(copy, bug);
     if (bug.test !== undefined) return { found: await runTest(copy, bug, bug.test), ignored: [] };
     if (bug.scenario !== undefined) {
       return { found: await searchScenario(program, bug, bug.scenario), ignored: [] };
@@ -90,6 +87,23 @@ export async function searchFor(bug: PlantedBug, options: SearchOptions): Promis
   } finally {
     rmSync(copy, { recursive: true, force: true });
   }
+}
+
+/** Returns the folder of the compiled program with the bug. */
+function copyCompiled(copy: string, bug: Patch): string {
+  const program = join(copy, 'dist');
+  const filter = (file: string) => !file.endsWith('.map') && file !== 'dist/program';
+  cpSync('dist', program, { recursive: true, filter });
+  writeFileSync(join(program, bug.file.replace(/\.ts$/, '.js')), compileWith(bug));
+  return program;
+}
+
+/** Returns the path of a `holdfast` that has the bug, in an empty folder. */
+export async function buildProgramWith(bug: Patch, folder: string): Promise<string> {
+  linkPackages(folder);
+  copyCompiled(folder, bug);
+  await checkOut(folder)('scripts/bundle.mjs');
+  return join(folder, 'bin/holdfast');
 }
 
 async function searchScenario(
@@ -157,13 +171,13 @@ export function linkPackages(folder: string): void {
 }
 
 /** Returns `source` with the bug in it. Throws unless the patch applies exactly once. */
-export function plant({ name, file, find, replace }: PlantedBug, source: string): string {
+export function plant({ name, file, find, replace }: Patch, source: string): string {
   const parts = source.split(find);
   if (parts.length === 2) return parts.join(replace);
   throw new Error(`The planted bug "${name}" matches ${parts.length - 1} times in src/${file}`);
 }
 
-function compileWith(bug: PlantedBug): string {
+function compileWith(bug: Patch): string {
   const compilerOptions = {
     module: ts.ModuleKind.ESNext,
     target: ts.ScriptTarget.ES2023,

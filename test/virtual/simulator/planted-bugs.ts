@@ -4,7 +4,7 @@
 
 import type { InvariantName } from '../../../src/simulator/checkers/violation.ts';
 
-export interface PlantedBug {
+export interface Patch {
   readonly name: string;
   /** What the mistake breaks. */
   readonly why: string;
@@ -13,6 +13,9 @@ export interface PlantedBug {
   /** Must occur exactly once in the file. */
   readonly find: string;
   readonly replace: string;
+}
+
+export interface PlantedBug extends Patch {
   /** Only a violation of one of these counts as found. A patch that merely throws proves nothing. */
   readonly foundBy: readonly InvariantName[];
   /** A file in scenarios/ that is run in place of random ones, because these rarely have the timing. */
@@ -50,6 +53,15 @@ function ofLineage(title: string): Pick<PlantedBug, 'foundBy' | 'failingTest'> {
     failingTest: { file: 'test/virtual/cluster/standby/history/lineage.test.ts', title },
   };
 }
+
+/** The control of `make test-qemu`. It needs a QEMU with the defect. */
+export const unguardedMirror: Patch = {
+  name: 'a mirror job is trusted on every QEMU',
+  why: 'writes during its first scan are lost',
+  file: 'qemu/qmp/mirror-scan.ts',
+  find: "!hasDefect(version, 'mirror-scan')",
+  replace: 'true',
+};
 
 export const plantedBugs: readonly PlantedBug[] = [
   {

@@ -1,4 +1,4 @@
-// The status names the guests whose QEMU has a known defect, and a step that cures it.
+// The status and `doctor` name the guests whose QEMU has a known defect, and a step that cures it.
 
 import { expect, it } from 'vitest';
 import { checkGuestsQemu } from '../../../../src/daemon/doctor/guest-checks.ts';
