@@ -4,7 +4,7 @@
 NODE := node
 # The machine's Node, for one TypeScript program.
 RUN := $(NODE) --require ./scripts/typescript/register.cjs
-# Node 24 where possible. It and every Node that it starts load TypeScript.
+# It and every Node that it starts load TypeScript.
 TS_NODE := scripts/node.sh
 VITEST := node_modules/vitest/vitest.mjs run
 # Removes the processes, mounts and temporary files of a test run, however it ends.
@@ -16,7 +16,7 @@ SUITES := $(sort unit e2e debian long $(notdir $(wildcard test/suites/*)))
 BENCHMARKS := $(basename $(notdir $(wildcard bench/*.ts)))
 
 .PHONY: build help setup demo package check test bench lint format golden examples reference screenshots clean
-.PHONY: explore fuzz soak planted-bugs crash-test packages node24 minio tofu terraform guest debian-image package-root
+.PHONY: explore fuzz soak planted-bugs release-check test-affected crash-test packages node24 minio tofu terraform guest debian-image package-root
 .DELETE_ON_ERROR:
 
 build: dist/.built dist/web/index.html dist/qemu/guard dist/process-guest/process-guest ## compile the program into dist/
@@ -25,13 +25,13 @@ help: ## list the targets
 	@sed -n 's/^\([a-z0-9-]*\):.* ## /\1|/p' Makefile | awk -F'|' '{ printf "  %-15s %s\n", $$1, $$2 }'
 	@printf '\n%s\n%s\n' 'Suites (docs/internals/testing.md): $(SUITES)' 'Benchmarks (bench/README.md): $(BENCHMARKS)'
 
-setup: packages-test node_modules/.stamp node24 ## install the Debian and npm packages, and Node 24 if micromamba is there
+setup: packages-test node_modules/.stamp ## install the Debian and npm packages
 
 demo: packages build guest $(if $(filter --debian,$(ARGS)),debian-image) ## show a failover with real daemons and guests; ARGS="--hosts 3 --vms 2", ARGS=--debian, ARGS=--ceph
 	@$(if $(filter --ceph,$(ARGS)),scripts/setup.sh ceph)
 	@bin/holdfast demo $(ARGS)
 
-package: node24 build guest ## build the Debian package into build/package/; NODE_DIR=DIR ships that Node
+package: build guest ## build the Debian package into build/package/; NODE_DIR=DIR ships that Node
 	@scripts/setup.sh package
 	@packaging/build.sh
 
@@ -49,13 +49,13 @@ lint: node_modules/.stamp ## the static checks: format, lint, types, import rule
 format: node_modules/.stamp ## format the code and sort the imports
 	@$(NODE) node_modules/@biomejs/biome/bin/biome check --write .
 
-golden: node24 node_modules/.stamp ## rewrite the golden logs in scenarios/; read the diff before you commit it
+golden: node_modules/.stamp ## rewrite the golden logs in scenarios/; read the diff before you commit it
 	@UPDATE_GOLDEN=1 $(TS_NODE) $(VITEST) --project virtual test/virtual/simulator/scenarios.test.ts $(ARGS)
 
-examples: node24 node_modules/.stamp ## rewrite the output of the manual's examples; read the diff before you commit it
+examples: node_modules/.stamp ## rewrite the output of the manual's examples; read the diff before you commit it
 	@UPDATE_GOLDEN=1 $(TS_NODE) $(VITEST) --project 'machine*' $(or $(ARGS),test/machine/manual)
 
-reference: node_modules/.stamp node24 ## generate docs/reference from the code
+reference: node_modules/.stamp ## generate docs/reference from the code
 	@$(TS_NODE) --no-warnings scripts/reference.ts
 
 screenshots: test-screenshots ## picture and check every page of the web UI, in build/screenshots, and renew the README's pictures
@@ -64,37 +64,41 @@ screenshots: test-screenshots ## picture and check every page of the web UI, in 
 clean: ## remove dist/ and build/
 	rm -rf dist build coverage
 
+release-check: node_modules/.stamp ## run every suite and search that has not passed on this commit; ARGS="s3 ceph", ARGS=--table
+	@$(RUN) scripts/release-check.ts $(ARGS)
+
+test-affected: node_modules/.stamp ## run the longer suites that a change touches; BASE=COMMIT, ARGS=--list
+	@$(RUN) scripts/test-affected.ts $(ARGS) $(BASE)
+
 # Searches for bugs
 
 explore: build ## random faults on virtual time; SEEDS=100000, ARGS="--minutes 60 --from 5000"
 	@bin/holdfast sim explore --seeds $(or $(SEEDS),1000) $(ARGS)
 
-fuzz: node24 node_modules/.stamp ## mutated input for the parsers; RUNS=100000 for each, SEED=7
+fuzz: node_modules/.stamp ## mutated input for the parsers; RUNS=100000 for each, SEED=7
 	@FUZZ_RUNS=$(or $(RUNS),30000) FUZZ_SEED=$(or $(SEED),$$(date +%s)) $(SANDBOX) $(TS_NODE) $(VITEST) --project machine test/machine/fuzz $(ARGS)
 
 soak: packages-test build guest ## random faults on real daemons, for hours; HOURS=0.1 SEED=7
 	@$(RUN) scripts/soak.ts $(if $(HOURS),--hours $(HOURS)) $(if $(SEED),--seed $(SEED)) $(ARGS)
 
-planted-bugs: packages-test node24 build guest ## check that the tests find each planted bug; ARGS="voter margin" selects by name
+planted-bugs: packages-test build guest ## check that the tests find each planted bug; ARGS="voter margin" selects by name
 	@$(SANDBOX) $(TS_NODE) scripts/planted-bugs.ts $(ARGS)
 
 # Suites. One runs the project of its name in vitest.config.ts, unless it sets TESTS. ARGS goes to Vitest.
 
 TEST_NODE := $(NODE)
 TESTS = --project $* --disableConsoleIntercept
-$(patsubst %,test-%,$(filter-out kvm long terraform,$(SUITES))): test-%: packages-test build guest
+$(patsubst %,test-%,$(filter-out kvm long qemu terraform,$(SUITES))): test-%: packages-test build guest
 	@$(SANDBOX) $(TEST_NODE) $(VITEST) $(TESTS) $(ARGS)
 
-test-unit test-ceph: node24
 test-unit test-ceph: TEST_NODE := $(TS_NODE)
 test-unit: TESTS = --project virtual --project 'machine*'
-test-e2e: TESTS = --project e2e --exclude='test/e2e/debian*' --exclude=test/e2e/backup.test.ts \
-	$(if $(wildcard build/node24/bin/node),,--exclude=test/e2e/older-node.test.ts)
+test-e2e: TESTS = --project e2e --exclude='test/e2e/debian*' --exclude=test/e2e/backup.test.ts --exclude=test/e2e/older-node.test.ts
 test-debian: debian-image
 test-debian: TESTS = --project e2e --maxWorkers=1 $(if $(ARGS),,test/e2e/debian test/e2e/backup.test.ts)
 test-package: $(if $(filter npm% checkout%,$(ARGS)),,package-root)
 test-package: TESTS = --project 'package*' --maxWorkers=1
-test-s3: node24 minio debian-image
+test-s3: minio debian-image
 test-s3: TEST_NODE := scripts/own-network.sh $(TS_NODE)
 test-postgres: build/debian-postgres/debian.qcow2
 test-ansible: packages-ansible debian-image $(if $(filter inventory%,$(ARGS)),,ansible-root)
@@ -112,17 +116,40 @@ test-kvm: packages-debian package
 	@test/suites/kvm/debian-root.sh
 	@$(SANDBOX) $(NODE) $(VITEST) --project kvm --bail 1 --reporter verbose $(ARGS)
 
+# Each QEMU is tested in a Debian root that has it. QEMUS=10.0.2 runs only one; `make test-installed-qemu` needs no root.
+QEMUS := 7.2 10.0.2 10.0
+root-of-qemu = $(if $(filter 7.2,$1),bookworm,$(if $(filter 10.0.2,$1),bookworm-backports,trixie))
+test-qemu: $(QEMUS:%=test-qemu-%)
+test-qemu-%:
+	@QEMU_VERSION=$* scripts/debian-root.sh $(call root-of-qemu,$*) make --no-print-directory test-installed-qemu ARGS="$(ARGS)"
+test-installed-qemu: packages-qemu build guest
+	@$(SANDBOX) $(TS_NODE) $(VITEST) --project qemu --project 'machine*' --disableConsoleIntercept $(or $(ARGS),test/suites/qemu test/machine/qemu)
+
+# What a new user does, on a Debian that has only git, make and Node.
+test-fresh-bookworm test-fresh-trixie: test-fresh-%:
+	@scripts/debian-root.sh --fresh $* make --no-print-directory demo test package
+
 # PROGRAMS=tofu or PROGRAMS=terraform runs only one.
 PROGRAMS := tofu terraform
-test-terraform: packages-test build guest node24 $(PROGRAMS)
+test-terraform: packages-test build guest $(PROGRAMS)
 	@for program in $(PROGRAMS); do echo "with $$program"; TERRAFORM=$$program \
 		$(SANDBOX) scripts/own-network.sh $(TS_NODE) $(VITEST) --project terraform $(ARGS) || exit; done
 
-test-long: packages-test node24 build guest
-	@SEEDS=200 $(TS_NODE) $(VITEST) --project virtual
+test-long: test-long-virtual test-long-machine
+test-long-virtual: node_modules/.stamp
+	@SEEDS=$(or $(SEEDS),200) $(SANDBOX) $(TS_NODE) $(VITEST) --project virtual $(ARGS)
+# What `make test` leaves out of the tests on the machine: whole files, and the variants that it only samples.
+test-long-machine: packages-test build guest
 	@SEEDS=20 $(TS_NODE) $(VITEST) --project machine routes.property.test
-	@SEEDS=500 $(TS_NODE) $(VITEST) --project machine plans.property.test
-	@SEEDS=1 $(SANDBOX) $(TS_NODE) $(VITEST) --project 'machine*' --project e2e $$(grep -rl --include='*.test.ts' support/effort.ts test/machine test/e2e)
+	@SEEDS=$(or $(SEEDS),500) $(TS_NODE) $(VITEST) --project machine plans.property.test
+	@SEEDS=1 $(SANDBOX) $(TS_NODE) $(VITEST) --project 'machine*' --project e2e \
+		$$(grep -rlE --include='*.test.ts' 'support/effort.ts|^// @coveredBy ' src/api test/machine test/e2e)
+
+# `make test` on the Node that the package ships, and a comparison of the simulator's traces on both.
+test-node24: node24 build
+	@test -x build/node24/bin/node || { echo 'This needs Node 24, or micromamba.' >&2; exit 1; }
+	@$(SANDBOX) $(NODE) $(VITEST) --project e2e test/e2e/older-node.test.ts
+	@PATH="$(CURDIR)/build/node24/bin:$$PATH" $(MAKE) --no-print-directory test
 
 test-%:
 	$(error SUITE must be one of: $(SUITES))

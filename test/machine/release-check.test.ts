@@ -1,0 +1,165 @@
+// `make release-check` and `make test-affected`, in a repository whose Makefile only pretends to test.
+
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { affectedBy, partsFrom } from '../../scripts/release/parts.ts';
+import { judge } from '../../scripts/release/results.ts';
+import { tempFolder, until } from './qemu/support.ts';
+
+const parts = partsFrom(1);
+const names = parts.map(({ name }) => name);
+const tracked = execFileSync('git', ['ls-files', '-co', '--exclude-standard'], {
+  encoding: 'utf8',
+}).split('\n');
+
+describe('the map', () => {
+  it('has each suite, and each file of a suite that it splits', () => {
+    const commands = parts.map(({ make }) => make.join(' '));
+    const suites = readdirSync('test/suites').map((name) => `test-${name}`);
+    const ofKvm = readdirSync('test/suites/kvm').filter((name) => name.endsWith('.run.ts'));
+    const wanted = [...suites, ...ofKvm.map((name) => `kvm/${name.replace(/\.ts$/, '')}`)];
+    expect(wanted.filter((one) => !commands.some((command) => command.includes(one)))).toEqual([]);
+  });
+
+  it('names only paths that exist', () => {
+    const paths = parts.flatMap((part) => part.paths);
+    expect(paths.filter((path) => !tracked.some((file) => file.startsWith(path)))).toEqual([]);
+  });
+
+  it('names only targets that exist', () => {
+    const targets = parts.map(({ make }) => make[0]);
+    const { status, stderr } = spawnSync('make', ['--question', '--keep-going', ...targets], {
+      encoding: 'utf8',
+    });
+    expect({ status, stderr }).toEqual({ status: 1, stderr: '' });
+  });
+
+  it('gives every source file a longer suite', () => {
+    const sources = tracked.filter((file) =>
+      /^(src|native|web|packaging)\/.*(?<!\.test\.ts)$/.test(file),
+    );
+    const covered = new Set([...affectedBy(sources, parts).values()].flat());
+    expect(sources.filter((file) => !covered.has(file))).toEqual([]);
+  });
+});
+
+it.each([
+  [0, '3 passed, 0 failed\n4 passed, 0 failed\n', 'passed', '7 passed, 0 failed'],
+  [0, '3 passed, 0 failed\ntotal: 5 passed, 0 failed\n', 'passed', '5 passed, 0 failed'],
+  [0, '3 passed, 1 failed\n', 'failed', '3 passed, 1 failed'],
+  [2, '3 passed, 0 failed\nThis needs terraform.\n', 'failed', '3 passed, 0 failed, exit status 2'],
+  [0, '3 passed, 0 failed, 2 skipped\n', 'incomplete', '3 passed, 0 failed, 2 skipped'],
+  [0, '0 passed, 0 failed, 2 skipped\n', 'could not run', 'no test has run, exit status 0'],
+  [2, 'This needs minio.\n', 'could not run', 'no test has run, exit status 2'],
+])('judges the exit status %i with %j', (status, output, verdict, detail) => {
+  expect(judge({}, status, output)).toEqual({ verdict, detail });
+});
+
+/** Each target passes, unless the file `build/TARGET` has other commands for it. */
+function repository() {
+  const cwd = tempFolder();
+  const write = (name: string, text: string) => {
+    mkdirSync(dirname(join(cwd, name)), { recursive: true });
+    writeFileSync(join(cwd, name), text);
+  };
+  const git = (...args: string[]) =>
+    execFileSync('git', ['-c', 'user.name=test', '-c', 'user.email=test@example.org', ...args], {
+      cwd,
+      encoding: 'utf8',
+    }).trim();
+  const commit = () => {
+    git('add', '.');
+    git('commit', '--quiet', '--allow-empty', '--message=change');
+    return git('rev-parse', '--short=8', 'HEAD');
+  };
+  write('.gitignore', 'build\n');
+  write('build/ran', '');
+  write(
+    'Makefile',
+    'Makefile: ;\n%:\n\t@echo $@ >>build/ran; if [ -f build/$@.sh ]; then sh build/$@.sh; else echo "1 passed, 0 failed"; fi\n',
+  );
+  git('init', '--quiet', '--initial-branch=main');
+  const command = (script: string, args: string[]) =>
+    [
+      process.execPath,
+      [resolve(`scripts/${script}.ts`), ...args],
+      { cwd, encoding: 'utf8' },
+    ] as const;
+  /** Also returns the targets that it has made. */
+  const run = (script: string, ...args: string[]) => {
+    write('build/ran', '');
+    const { status, stdout, stderr } = spawnSync(...command(script, args));
+    return {
+      status,
+      stdout,
+      stderr,
+      ran: readFileSync(join(cwd, 'build/ran'), 'utf8').split('\n').filter(Boolean),
+    };
+  };
+  return { cwd, write, commit, command, run, first: commit() };
+}
+
+const rowOf = (table: string, name: string) =>
+  table
+    .split('\n')
+    .find((line) => line.startsWith(`| ${name} |`))
+    ?.split(' | ');
+
+it('continues after an interruption, and passes only when all parts have passed on one commit', async () => {
+  const { cwd, write, commit, command, run, first } = repository();
+  write('build/test-ceph.sh', 'echo no Ceph; exit 1');
+  write('build/test-s3.sh', 'touch build/waiting; sleep 600');
+  const interrupted = spawn(...command('release-check', []));
+  await until(() => existsSync(join(cwd, 'build/waiting')));
+  interrupted.kill('SIGINT');
+  expect(await once(interrupted, 'exit')).toEqual([1, null]);
+
+  write('build/test-s3.sh', 'echo "2 passed, 0 failed"');
+  write('build/release-check/upgrade.json', '{"last": {"comm');
+  const continued = run('release-check');
+  expect(continued.status).toBe(1);
+  expect(continued.ran.slice(0, 4)).toEqual([
+    'test-upgrade',
+    'test-ceph',
+    'test-s3',
+    'test-terraform',
+  ]);
+  expect(continued.ran).not.toContain('test');
+  expect(rowOf(continued.stdout, 'ceph')).toEqual(
+    expect.arrayContaining(['could not run', 'never |']),
+  );
+
+  write('build/test-ceph.sh', 'echo "1 passed, 0 failed"');
+  const second = commit();
+  const { stdout } = run('release-check', '--table');
+  expect(rowOf(stdout, 's3')?.[2]).toBe(`passed on ${first}`);
+  expect(stdout).toContain(`0 of ${names.length} parts have passed on ${second}`);
+  const last = run('release-check');
+  expect([last.status, last.ran[0], last.ran.length]).toEqual([0, 'test-ceph', names.length]);
+});
+
+it('counts no result of a checkout that differs from its commit', () => {
+  const { write, run } = repository();
+  write('build/test-lab.sh', 'touch edited; echo "1 passed, 0 failed"');
+  const edited = run('release-check', 'lab', 'drill');
+  expect([edited.status, rowOf(edited.stdout, 'lab')?.[2]]).toEqual([1, 'incomplete']);
+  expect(run('release-check')).toMatchObject({ status: 2, ran: [] });
+});
+
+it('runs the suites that the committed and the uncommitted files touch', () => {
+  const { write, commit, run, first } = repository();
+  write('monitoring/alerts.yaml', '');
+  write('docs/README.md', '');
+  commit();
+  write('src/terraform/new.ts', '');
+  write('src/storage/new.test.ts', '');
+  write('build/test-monitoring.sh', 'echo "0 passed, 1 failed"; exit 1');
+  expect(run('test-affected', first)).toMatchObject({
+    status: 1,
+    ran: ['test-terraform', 'test-monitoring'],
+    stdout: expect.stringContaining('not passed: monitoring'),
+  });
+});
