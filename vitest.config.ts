@@ -1,9 +1,9 @@
-// The groups of tests. Use the make targets (`make help`): they pick the Node version and clean up afterwards.
+// The groups of tests. Use the make targets (`make help`): they let Node load TypeScript, and clean up afterwards.
 //
 // virtual  Unit tests on virtual time. Needs scripts/node.sh.
 // machine  Unit tests that use real sockets, files and processes. Needs scripts/node.sh.
 //          Those that mock a module or change the process get a worker each, in the group machine-mocks.
-// unit     Both of these on any supported Node, for editors and spot checks. Virtual time is much slower this way.
+// unit     Both of these without scripts/node.sh, for editors and spot checks. Virtual time is much slower this way.
 // e2e      Real daemons, guests and clients, against the output of `make build guest`.
 // package  Installs the Debian package and the npm package, and uses them. package-trixie repeats some on Debian 13.
 // kvm      The Debian package on KVM, for `make test-kvm`.
@@ -14,6 +14,7 @@
 // s3       Backups to a real S3 server, for `make test-s3`.
 // files    Files from a backup with libguestfs, for `make test-files`.
 // checks   Service checks of real guests, for `make test-checks`.
+// qemu     Operations under a writing guest on the installed QEMU, for `make test-qemu`.
 // mixed    The random sequences of `make test-mixed`.
 // teams    The cluster address, with a browser, for `make test-teams`.
 // terraform  The provider under OpenTofu and Terraform, for `make test-terraform`.
@@ -28,12 +29,16 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { defineConfig } from 'vitest/config';
 import { ClosingLine } from './scripts/closing-line.ts';
+import { CpuTimes } from './scripts/cpu-times.ts';
 import { LongestFirst } from './scripts/longest-first.ts';
 import { machineTests, packageTests } from './scripts/test-groups.ts';
 
 const MINUTE_MS = 60_000;
+/** The limits of `make test` only end a hang, so a slow machine must not reach them. */
+const patient = { testTimeout: 10 * MINUTE_MS, hookTimeout: 10 * MINUTE_MS };
 const unitTests = ['{src,test,web}/**/*.test.ts', '!test/e2e/**', `!${packageTests}**`];
-const setupFiles = ['test/support/setup.ts'];
+const cpuTime = 'test/support/cpu-time.ts';
+const setupFiles = [cpuTime, 'test/support/setup.ts'];
 /** V8's flags for workers that simulate one cluster after another. */
 const simulating = [
   // Nearly all that a simulation allocates is garbage at once, and every core has its own worker.
@@ -59,7 +64,7 @@ export default defineConfig({
     maxConcurrency: 2,
     maxWorkers: 2,
     sequence: { sequencer: LongestFirst },
-    reporters: ['default', new ClosingLine()],
+    reporters: ['default', new CpuTimes(), new ClosingLine()],
     projects: [
       {
         test: {
@@ -70,6 +75,7 @@ export default defineConfig({
           // The next file in a worker finds its modules loaded and optimised.
           isolate: false,
           execArgv: simulating,
+          setupFiles: [cpuTime],
           // Nothing here waits for real time, and `make test` lets these tests starve while the others need the CPUs.
           // So they have no limit of their own, and that of the whole step ends an endless loop.
           testTimeout: 0,
@@ -84,8 +90,7 @@ export default defineConfig({
           isolate: false,
           execArgv: simulating,
           setupFiles,
-          testTimeout: MINUTE_MS,
-          hookTimeout: 2 * MINUTE_MS,
+          ...patient,
         },
       },
       {
@@ -93,8 +98,7 @@ export default defineConfig({
           name: 'machine-mocks',
           include: machineFiles.filter(needsIsolation),
           setupFiles,
-          testTimeout: MINUTE_MS,
-          hookTimeout: 2 * MINUTE_MS,
+          ...patient,
         },
       },
       {
@@ -102,16 +106,15 @@ export default defineConfig({
           name: 'unit',
           include: unitTests,
           setupFiles,
-          testTimeout: MINUTE_MS,
-          hookTimeout: 2 * MINUTE_MS,
+          ...patient,
         },
       },
       {
         test: {
           name: 'e2e',
           include: ['test/e2e/**/*.test.ts'],
-          testTimeout: 5 * MINUTE_MS,
-          hookTimeout: 2 * MINUTE_MS,
+          setupFiles: [cpuTime],
+          ...patient,
         },
       },
       {
@@ -250,6 +253,14 @@ export default defineConfig({
           include: ['test/suites/upgrade/*.run.ts'],
           testTimeout: 5 * MINUTE_MS,
           hookTimeout: 2 * MINUTE_MS,
+        },
+      },
+      {
+        test: {
+          name: 'qemu',
+          include: ['test/suites/qemu/*.run.ts'],
+          setupFiles,
+          testTimeout: 15 * MINUTE_MS,
         },
       },
       { test: { name: 'crash', include: ['test/suites/crash/*.run.ts'] } },

@@ -121,7 +121,8 @@ await bundle.close();
 // A checkout also caches the large chunks, which saves a third of a daemon's start. A package would double in size.
 const isCached = (/** @type {import('rolldown').OutputChunk} */ { name, code, isEntry }) =>
   name === 'shell' || (target === undefined && !isEntry && code.length > 60_000);
-for (const chunk of output) if (chunk.type === 'chunk' && isCached(chunk)) addCodeCache(chunk.fileName);
+for (const chunk of output)
+  if (chunk.type === 'chunk' && isCached(chunk)) addCodeCache(chunk.fileName);
 // One file, because a daemon keeps it in memory (src/daemon/workers/io-threads.ts).
 const thread = await rolldown({
   ...common,

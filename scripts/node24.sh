@@ -1,6 +1,6 @@
 #!/bin/sh
 # Provides Node 24 at build/node24/bin/node: a link to the machine's Node if that is new enough, otherwise conda-forge's
-# build if micromamba is installed. Without either it does nothing, and node.sh uses the machine's Node.
+# build if micromamba is installed. Without either it does nothing.
 set -eu
 [ ! -x build/node24/bin/node ] || exit 0
 if [ "$(node -p 'parseInt(process.versions.node, 10) >= 24')" = true ]; then

@@ -10,7 +10,15 @@
 // It is JavaScript, because it runs before the command chooses its Node and loader.
 
 import { spawn, spawnSync } from 'node:child_process';
-import { chmodSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import {
+  chmodSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmdirSync,
+  rmSync,
+} from 'node:fs';
 import { constants } from 'node:os';
 import { basename, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -46,6 +54,34 @@ function read(path) {
     return '';
   }
 }
+
+/** A cgroup below this process's own, in which test/support/cpu-time.ts counts CPU time. Null if none can be made. */
+function makeCgroup() {
+  const mount = /^\S+ (\S+) cgroup2 /m.exec(read('/proc/self/mounts'))?.[1];
+  const own = /^0::(.*)$/m.exec(read('/proc/self/cgroup'))?.[1];
+  if (mount === undefined || own === undefined) return null;
+  const path = join(mount, own, basename(folder));
+  try {
+    mkdirSync(path);
+    return path;
+  } catch {
+    return null;
+  }
+}
+
+/** @param {string} path */
+function removeCgroup(path) {
+  for (const entry of readdirSync(path, { withFileTypes: true })) {
+    if (entry.isDirectory()) removeCgroup(join(path, entry.name));
+  }
+  try {
+    rmdirSync(path);
+  } catch {
+    // It holds a process that could not be killed, which is reported.
+  }
+}
+
+const cgroup = makeCgroup();
 
 /** The live processes. `id` stays unique when a pid is reused. */
 function listProcesses() {
@@ -116,6 +152,7 @@ async function cleanUp() {
   }
   detachLoopDevices();
   for (const one of foldersOfRun()) rmSync(one, { recursive: true, force: true });
+  if (cgroup !== null) removeCgroup(cgroup);
   return left;
 }
 
@@ -134,7 +171,8 @@ function run(command) {
     const caller = process.ppid;
     setInterval(() => process.ppid !== caller && resolve(1), 500);
     const [program = '', ...args] = withPrivateMounts(command);
-    const env = { ...process.env, TMPDIR: folder, [marker]: '1' };
+    const counted = cgroup === null ? {} : { HOLDFAST_TEST_CGROUP: cgroup };
+    const env = { ...process.env, ...counted, TMPDIR: folder, [marker]: '1' };
     spawn(program, args, { env, stdio: ['ignore', 'inherit', 'inherit'] })
       .on('exit', (code, signal) => resolve(signal === null ? Number(code) : statusOf(signal)))
       .on('error', (error) => {

@@ -3,28 +3,21 @@
 //
 // Usage: make test | check | lint
 //
-//   test   The whole suite, except for the tests that need the Debian image (`make test-debian`) and some slow
-//          ones (see test-groups.ts).
+//   test   The whole suite, except for the tests that need the Debian image (`make test-debian`) and slow ones
+//          that a quicker test covers (see covered-tests.ts).
 //   check  The static checks and the tests on virtual time. It leaves to `test` the slowest of those (see
 //          test-groups.ts), all tests that use the real machine, and the fault exploration.
 //   lint   The static checks alone.
 //
-// After the set-up, steps run in three lanes side by side. The lanes `daemons` and `machine` mostly wait, for guests to
-// boot and for timeouts. The lane `compute` runs at a low priority and takes the CPU time that they leave.
+// After the set-up, steps run in two lanes side by side. One has the tests on real time, never more than two files at once,
+// so that they do not starve each other. The other runs at a low priority, and takes the CPU time that those leave.
 
 import { spawn } from 'node:child_process';
-import { existsSync } from 'node:fs';
 import { resolve as absolute } from 'node:path';
-import {
-  olderNodeEndToEnd,
-  olderNodeSample,
-  simulatorSelfTests,
-  slowEndToEnd,
-  slowVirtualTests,
-} from './test-groups.ts';
+import { coveredTests } from './covered-tests.ts';
+import { slowVirtualTests } from './test-groups.ts';
 
 const MINUTE_MS = 60_000;
-/** The machine's own, which may be older than `tsNode`. */
 const node = process.execPath;
 const tsNode = 'scripts/node.sh';
 const exploreTest = 'test/e2e/explore.test.ts';
@@ -55,19 +48,13 @@ function check(name: string, ...command: string[]): Step {
   return { name, kind: 'check', command, needs: [] };
 }
 
-function tests(
-  name: string,
-  runtime: string,
-  project: string,
-  options: string[],
-  needs: string[] = [],
-): Step {
-  const vitest = [runtime, 'node_modules/vitest/vitest.mjs', 'run', '--project', project];
+function tests(name: string, project: string, options: string[], needs: string[] = []): Step {
+  const vitest = [tsNode, 'node_modules/vitest/vitest.mjs', 'run', '--project', project];
   return {
     name,
     kind: 'tests',
     command: [node, 'scripts/sandbox.mjs', ...vitest, ...options],
-    needs: [...(runtime === tsNode ? ['Node'] : []), ...needs],
+    needs,
   };
 }
 
@@ -77,7 +64,6 @@ const excluding = (patterns: string[]) => patterns.map((pattern) => `--exclude=$
 const live = (step: Step): Step => ({ ...step, isLive: true });
 const lowPriority = (step: Step): Step => ({ ...step, isLowPriority: true });
 
-const nodeSetUp = setUp('Node', 'node24');
 const built = ['build', 'guest image'];
 
 const cruiser = 'dependency-cruiser/bin/dependency-cruise.mjs';
@@ -87,62 +73,57 @@ const staticChecks = [
   // Where the packages are installed already, nothing else notices a lock file that `npm ci` refuses.
   check('lock file', 'npm', 'ci', '--dry-run', '--loglevel=error'),
   tool('format', '@biomejs/biome/bin/biome', 'ci', '--colors=off', '--reporter=summary', '.'),
-  tool('lint', 'oxlint/bin/oxlint', '--format=unix'),
+  check('lint', 'env', 'GOMAXPROCS=1', node, 'node_modules/oxlint/bin/oxlint', '--format=unix'),
   tool('types', 'typescript-native/bin/tsc', '-p', 'tsconfig.check.json', ...oneChecker),
   tool('types of the web UI', 'typescript-native/bin/tsc', '-p', 'web', ...oneChecker),
-  tool('import rules', cruiser, 'src', 'test'),
-  tool('import rules of the web UI', cruiser, '--config', 'web/.dependency-cruiser.mjs', 'web/src'),
+  // The web UI's rules include the others.
+  tool(
+    'import rules',
+    cruiser,
+    '--config',
+    'web/.dependency-cruiser.mjs',
+    'src',
+    'test',
+    'web/src',
+  ),
   tool('unused code', 'knip/bin/knip.js', '--no-progress', '--no-config-hints'),
   check('planted bugs apply', tsNode, 'scripts/planted-bugs.ts', '--check'),
 ];
 
+const covered = excluding([...coveredTests().keys()]);
 const virtualTests = (...options: string[]) =>
-  tests('unit tests on virtual time', tsNode, 'virtual', ['--maxWorkers=100%', ...options]);
+  tests('unit tests on virtual time', 'virtual', ['--maxWorkers=100%', ...covered, ...options]);
 
-function allLanes(): Step[][] {
-  const hasNode24 = existsSync('build/node24/bin/node');
-  const hasOlderNode = hasNode24 && Number.parseInt(process.versions.node, 10) < 24;
-  if (!hasNode24)
-    console.log('Without Node 24, the slowest tests on virtual time are left to `make test-unit`.');
-  const elsewhere = [
-    exploreTest,
-    'test/e2e/backup.test.ts',
-    'test/e2e/debian*',
-    ...slowEndToEnd,
-    ...(hasOlderNode ? olderNodeEndToEnd : ['test/e2e/older-node.test.ts']),
-  ];
-  const daemons = [live(tests('end-to-end tests', tsNode, 'e2e', excluding(elsewhere), built))];
-  const machine = [tests('unit tests on the machine', tsNode, 'machine*', [], built)];
-  const compute = [
-    ...staticChecks,
-    virtualTests(...excluding([...simulatorSelfTests, ...(hasNode24 ? [] : slowVirtualTests)])),
-    tests('fault exploration', tsNode, 'e2e', [exploreTest], ['build']),
-  ];
-  if (hasOlderNode) {
-    const on = `on Node ${process.version}`;
-    machine.push(
-      tests(`files and sockets ${on}`, node, 'unit', olderNodeSample, ['build']),
-      tests(`end-to-end tests ${on}`, node, 'e2e', olderNodeEndToEnd, built),
-    );
-  }
-  return [daemons, machine, compute.map(lowPriority)];
-}
+/** `make test-debian` and `make test-node24` run the last three. */
+const notEndToEnd = [
+  exploreTest,
+  'test/e2e/backup.test.ts',
+  'test/e2e/debian*',
+  'test/e2e/older-node.test.ts',
+];
+const onRealTime = [
+  tests('end-to-end tests', 'e2e', [...covered, ...excluding(notEndToEnd)], built),
+  tests('unit tests on the machine', 'machine*', covered, built),
+];
+const computing = [
+  ...staticChecks,
+  tests('fault exploration', 'e2e', [exploreTest], ['build']),
+  virtualTests(),
+];
 
-/** The lanes are chosen after the set-up, which may or may not provide Node 24. */
-const suites: Record<string, { first: (Step | Step[])[]; lanes: () => Step[][] }> = {
+const suites: Record<string, { first: (Step | Step[])[]; lanes: Step[][] }> = {
   test: {
     first: [
       setUp('Debian packages', 'packages-test'),
-      [nodeSetUp, setUp('guest image', 'guest', ['Debian packages'])],
-      setUp('build', 'build', ['Debian packages']),
+      [
+        setUp('guest image', 'guest', ['Debian packages']),
+        setUp('build', 'build', ['Debian packages']),
+      ],
     ],
-    lanes: allLanes,
+    lanes: [onRealTime.map(live), computing.map(lowPriority)],
   },
-  check: {
-    first: [nodeSetUp],
-    lanes: () => [staticChecks, [live(virtualTests(...excluding(slowVirtualTests)))]],
-  },
-  lint: { first: [nodeSetUp], lanes: () => [staticChecks] },
+  check: { first: [], lanes: [staticChecks, [live(virtualTests(...excluding(slowVirtualTests)))]] },
+  lint: { first: [], lanes: [staticChecks.slice(0, 3), staticChecks.slice(3)] },
 };
 
 /** For each running step, the function that stops it. */
@@ -170,6 +151,11 @@ function run({ kind, command, isLive, isLowPriority }: Step): Promise<Outcome> {
     NODE_COMPILE_CACHE: absolute('build/compile-cache'),
     // The compiler and the linter's type checker are Go programs. This trades memory for less garbage collection.
     GOGC: '400',
+    // Node reads these at each start, which can take a tenth of a second. Among the tests, only npm needs them.
+    ...(kind === 'tests' && {
+      NODE_EXTRA_CA_CERTS: undefined,
+      HOLDFAST_TEST_NPM_CA_CERTS: process.env['NODE_EXTRA_CA_CERTS'],
+    }),
   };
   const child = spawn(program, args, { detached, env, stdio: ['ignore', 'pipe', 'pipe'] });
   const stop = () => {
@@ -258,7 +244,7 @@ if (suite === undefined) {
   process.exit(2);
 }
 await inOrder(suite.first);
-await Promise.all(suite.lanes().map(inOrder));
+await Promise.all(suite.lanes.map(inOrder));
 
 if (isInterrupted) {
   total.failed += 1;
@@ -270,4 +256,4 @@ if (failures.size > 0) {
 }
 const skipped = total.skipped > 0 ? `, ${total.skipped} skipped` : '';
 process.exitCode = total.failed > 0 ? 1 : 0;
-console.log(`\n${total.passed} passed, ${total.failed} failed${skipped}`);
+console.log(`\ntotal: ${total.passed} passed, ${total.failed} failed${skipped}`);

@@ -13,6 +13,7 @@ const compiled =
 
 if (threads.isMainThread) threads.setEnvironmentData(key, !compiled.test(process.argv[1] ?? ''));
 const isHooksThread = !threads.isMainThread && threads.parentPort === null;
-if (threads.getEnvironmentData(key) && !isHooksThread) {
+const isNeeded = Number.parseInt(process.versions.node, 10) < 24;
+if (isNeeded && threads.getEnvironmentData(key) && !isHooksThread) {
   register('./hooks.mjs', pathToFileURL(__filename));
 }

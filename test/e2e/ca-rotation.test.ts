@@ -1,5 +1,7 @@
 // Real daemons replace their CA while a guest runs and a host is down. Afterwards hosts and `holdfast login` refuse what
 // the old key signs.
+//
+// @coveredBy test/machine/platform/ca-rotation.test.ts
 
 import { once } from 'node:events';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';

@@ -1,6 +1,9 @@
 // A host's further devices on real daemons: an operator adds them, a policy asks for them, and one that vanishes
 // under a running daemon takes with it what is on it and nothing else, while a client writes. A folder that
 // is moved away stands for a file system that was unmounted: files that are open still take writes.
+//
+// @coveredBy test/virtual/cluster/devices/devices.test.ts
+// @coveredBy test/machine/platform/devices.test.ts
 
 import { cpSync, mkdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,5 +1,8 @@
 // `holdfast disk serve` on real daemons, with NBD clients that we did not write: what they write is on all
 // copies, what they trim takes no space on any, and while one of them is served nobody else has the VM.
+//
+// @coveredBy test/machine/nbd/transmission.test.ts
+// @coveredBy test/e2e/crash.test.ts
 
 import { createHash } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';

@@ -2,6 +2,9 @@
 //
 // From the moment that its card exists, the guest sends three datagrams every 10 ms: one to a port that its rules open, one
 // to a port that they close, and one from a foreign address. So any gap in the rules shows at the client.
+//
+// @coveredBy test/machine/qemu/filter/firewall.test.ts
+// @coveredBy test/machine/qemu/filter/table.test.ts
 
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';

@@ -1,5 +1,8 @@
 // The built-in guest's network in a bare QEMU: how it gets its address, and what its HTTP service answers. QEMU's user
 // network is restricted, and forwards one loopback port.
+//
+// @coveredBy test/machine/qemu/seed.test.ts
+// @coveredBy test/e2e/demo.test.ts
 
 import { execFileSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';

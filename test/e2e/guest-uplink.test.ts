@@ -1,4 +1,8 @@
 // Real hosts lose the network of their guests, with and without losing its carrier.
+//
+// @coveredBy src/runner/network/network-probes.test.ts
+// @coveredBy test/machine/qemu/network.test.ts
+// @coveredBy test/machine/qemu/probe-taps.test.ts
 
 import { expect, test } from 'vitest';
 import { setGuestUplink } from '../../src/lab/infra/guest-network.ts';

@@ -1,4 +1,7 @@
 // Import and export on real daemons: every format arrives whole, and an import that fails leaves nothing.
+//
+// @coveredBy test/machine/cli/images.test.ts
+// @coveredBy test/e2e/vm-import.test.ts
 
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';

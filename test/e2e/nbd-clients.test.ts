@@ -1,5 +1,8 @@
 // NBD clients that we did not write, on a disk of which the other copy's host is killed and comes back
 // meanwhile: they see a pause, and nothing else. Afterwards both copies hold the same bytes.
+//
+// @coveredBy test/machine/nbd/clients.test.ts
+// @coveredBy test/e2e/crash.test.ts
 
 import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';

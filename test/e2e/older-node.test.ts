@@ -1,4 +1,4 @@
-// The simulator relies on how V8 settles promises (docs/internals/decisions/0007), and its own tests run on Node 24.
+// The simulator relies on how V8 settles promises (docs/internals/decisions/0007), which may differ between releases.
 
 import { execFileSync } from 'node:child_process';
 import { expect, test } from 'vitest';

@@ -1,6 +1,8 @@
 // Another policy for a disk that is in use, on real daemons: while a client writes, copies are added or the
 // data is spread over stripes, and in the middle of that a daemon is killed that has to do with it. Nothing that was
 // acknowledged is missing, whichever host serves it then, and nothing is left of what it was made of before.
+//
+// @coveredBy test/virtual/cluster/policy/policy.test.ts
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { ObjectReply } from '../../src/schema/storage/storage.ts';

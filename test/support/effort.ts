@@ -11,3 +11,9 @@ export function seedCount(byDefault: number): number {
 export function firstOf<Case>(count: number, cases: readonly Case[]): readonly Case[] {
   return isLongRun ? cases : cases.slice(0, count);
 }
+
+/** Declares tests only in a long run. `coveredBy` is the file with a quicker test of the same behaviour, which may be the
+ * caller's own; test/test-groups.test.ts checks that `make test` runs it. */
+export function inLongRun(_coveredBy: string, declare: () => void): void {
+  if (isLongRun) declare();
+}

@@ -44,7 +44,7 @@ import {
 } from './guests.ts';
 
 /** A guest takes seconds to boot under emulation, and many of them on a machine that does other work. */
-export const patience = 120_000;
+export const patience = 600_000;
 
 export type OpenDriver = (
   runDir: string,

@@ -1,6 +1,9 @@
 // Each strategy on whole virtual clusters, in the situation that shows its known weakness; and beside
 // it, where it is not obvious, that the product does not have it.
 // A test's body runs in its own turn: in a promise reaction, nothing could settle while it runs.
+//
+// @coveredBy test/virtual/simulator/scenarios.test.ts
+// @coveredBy test/e2e/explore.test.ts
 
 import { expect, test } from 'vitest';
 import { hostId, vmId } from '../../model/ids.ts';

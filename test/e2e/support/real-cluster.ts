@@ -118,14 +118,16 @@ export class RealCluster {
   }
 
   async boot(host: string): Promise<void> {
-    this.spawn(host);
+    const daemon = this.spawn(host);
     const client = this.api(host);
-    await until(`${host} answers`, () =>
-      client.cluster().then(
+    await until(`${host} answers`, () => {
+      if (daemon.exitCode !== null)
+        throw new Error(readFileSync(this.log(host), 'utf8').slice(-2000));
+      return client.cluster().then(
         () => true,
         () => false,
-      ),
-    );
+      );
+    });
   }
 
   /** Starts the daemon and does not wait for anything. */

@@ -22,6 +22,11 @@ import { type Ran, RealCluster, until } from './real-cluster.ts';
 const checkout = fileURLToPath(new URL('../../..', import.meta.url));
 const execute = promisify(execFile);
 
+const npmEnvironment = {
+  NODE_EXTRA_CA_CERTS: process.env['HOLDFAST_TEST_NPM_CA_CERTS'],
+  ...process.env,
+};
+
 export const currentProgram = join(checkout, 'bin/holdfast');
 
 /** Builds a commit under `build/releases/`, unless it is there already, and returns its `holdfast` program. */
@@ -85,7 +90,7 @@ async function assertInHistory(commit: string): Promise<void> {
 async function buildIn(folder: string, commit: string): Promise<void> {
   await unpack(folder, commit);
   if (hasSamePackages(folder)) symlinkSync('../../../node_modules', join(folder, 'node_modules'));
-  else await execute('npm', ['ci', '--loglevel=error'], { cwd: folder });
+  else await execute('npm', ['ci', '--loglevel=error'], { cwd: folder, env: npmEnvironment });
   const skipped = ['packages', 'node_modules/.stamp', 'dist/web/index.html'];
   await execute('make', [...skipped.flatMap((target) => ['-o', target]), 'build'], { cwd: folder });
   // The guest is only the workload, so that of this checkout will do.

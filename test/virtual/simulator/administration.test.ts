@@ -1,5 +1,8 @@
 // Exploration with projects, firewalls, service checks, drills, updates and backup jobs: each of them happens, and its check notices
 // a product that is broken on purpose.
+//
+// @coveredBy test/virtual/simulator/scenarios.test.ts
+// @coveredBy test/e2e/explore.test.ts
 
 import { crc32 } from 'node:zlib';
 import { afterEach, expect, it, vi } from 'vitest';

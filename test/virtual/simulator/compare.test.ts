@@ -1,5 +1,8 @@
 // Compares Holdfast's strategies with conventional ones on the patent's scenarios: Holdfast never does worse, and each
 // other strategy shows the weakness that it is known for.
+//
+// @coveredBy test/virtual/simulator/scenarios.test.ts
+// @coveredBy test/e2e/explore.test.ts
 
 import { readFileSync } from 'node:fs';
 import { crc32 } from 'node:zlib';

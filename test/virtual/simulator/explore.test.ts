@@ -1,5 +1,8 @@
 // The search for random faults, looked at from outside: the same seed gives the same run to the letter,
 // plans ask only for what can be had, budgets hold, and what is shrunk still fails.
+//
+// @coveredBy test/virtual/simulator/scenarios.test.ts
+// @coveredBy test/e2e/explore.test.ts
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
