@@ -123,7 +123,7 @@ test-qemu: $(QEMUS:%=test-qemu-%)
 test-qemu-%:
 	@QEMU_VERSION=$* scripts/debian-root.sh $(call root-of-qemu,$*) make --no-print-directory test-installed-qemu ARGS="$(ARGS)"
 test-installed-qemu: packages-qemu build guest
-	@$(SANDBOX) $(TS_NODE) $(VITEST) --project qemu --project 'machine*' --disableConsoleIntercept $(or $(ARGS),test/suites/qemu test/machine/qemu)
+	@SEEDS=1 $(SANDBOX) $(TS_NODE) $(VITEST) --project qemu --project 'machine*' --disableConsoleIntercept $(or $(ARGS),test/suites/qemu test/machine/qemu)
 
 # What a new user does, on a Debian that has only git, make and Node.
 test-fresh-bookworm test-fresh-trixie: test-fresh-%:

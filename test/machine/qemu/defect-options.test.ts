@@ -1,0 +1,36 @@
+// The options by which a guest's disks avoid the defects of the QEMU that runs it.
+
+import { expect, test } from 'vitest';
+import { commandLine } from '../../../src/qemu/command-line.ts';
+import { createDiskSizes } from '../../../src/qemu/qmp/disk-sizes.ts';
+import { runFiles } from '../../../src/qemu/run-files.ts';
+import { clock, launchOf } from '../../support/guests.ts';
+
+test.each([
+  ['7.2.22', 'ignore', true],
+  [undefined, 'ignore', true],
+  ['10.0.10', 'ignore', false],
+  ['10.0.13', 'unmap', false],
+])('on QEMU %s a qcow2 file has discard=%s', (qemuVersion, discard, lacksTrim) => {
+  const launch = launchOf(null, {
+    disks: [
+      { name: 'disk0', path: '/mnt/a', format: 'qcow2' },
+      { name: 'disk1', path: '/mnt/b', format: 'raw' },
+    ],
+    attachments: { disk0: { bus: 'sata' } },
+  });
+  const words = commandLine({ ...launch, qemuVersion }, runFiles('/run/a', launch.vm), 'tcg', null);
+  const nodes = words.filter((word) => word.includes('"filename"')).map((word) => JSON.parse(word));
+  expect(nodes).toMatchObject([{ discard, 'cache-clean-interval': 0 }, { discard: 'unmap' }]);
+  const withoutTrim = words.filter((word) => word.includes('discard_granularity'));
+  expect(withoutTrim).toEqual(lacksTrim ? [expect.stringContaining('ide-hd')] : []);
+});
+
+test('a QEMU that would hang is not told that a disk has grown', async () => {
+  const inserted = { 'node-name': 'disk0', image: { 'virtual-size': 512 } };
+  const commands: string[] = [];
+  const execute = async (command) => commands.push(command) && [{ qdev: 'virtio-disk0', inserted }];
+  const sizes = createDiskSizes(() => ({ version: '8.1.2', execute }), clock);
+  await expect(sizes.grow('disk0', 1024, false)).rejects.toMatchObject({ code: 'guest-failed' });
+  expect(commands).toEqual(['query-block']);
+});
