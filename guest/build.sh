@@ -77,7 +77,8 @@ fetch_kernel() {
     done
     # Some drivers are built in, or split up, in other kernels; without these no guest works.
     for name in virtio_blk virtio_console virtio_net; do
-        ls "$work"/out/*/*-$name.ko >/dev/null 2>&1 || fail "the kernel package lacks $name"
+        ls "$work"/out/*/*-$name.ko >/dev/null 2>&1 || grep -rqs --include=modules.builtin "/$name.ko" "$work/tree" ||
+            fail "the kernel package lacks $name"
     done
     echo "$(dpkg-deb -f "$deb" Package) $(dpkg-deb -f "$deb" Version)" >"$work/out/VERSION"
     echo "$modules" >"$work/out/MODULES"
