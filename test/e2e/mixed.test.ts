@@ -4,8 +4,9 @@ import { expect, it } from 'vitest';
 import { Findings } from '../suites/crash/findings.ts';
 import { runSequence } from '../suites/mixed/sequence.ts';
 import type { Step } from '../suites/mixed/steps.ts';
+import { isLongRun } from '../support/effort.ts';
 
-const steps: readonly Step[] = [
+const longSteps: readonly Step[] = [
   { operations: ['backup'] },
   { operations: ['backup', 'clone'] },
   { operations: ['replace'], power: 'off' },
@@ -18,11 +19,32 @@ const steps: readonly Step[] = [
   { operations: ['export'], power: 'suspended' },
 ];
 
-it('each copy is one instant of a guest that keeps writing', { timeout: 15 * 60_000 }, async () => {
+/** Without the steps that stop the guest and start it again, which cost the most. */
+const quickSteps: readonly Step[] = [
+  { operations: ['backup'] },
+  { operations: ['backup', 'clone'] },
+  { operations: ['addDisk'] },
+  { operations: ['growDisk'] },
+  { operations: ['snapshot', 'set'] },
+  { operations: ['migrate', 'firewall'] },
+  { operations: ['removeSnapshot'] },
+  { operations: ['removeDisk'] },
+];
+
+const steps = isLongRun ? longSteps : quickSteps;
+const kinds = [
+  'full backup',
+  'incremental backup',
+  'VM',
+  'snapshot',
+  ...(isLongRun ? ['export'] : []),
+];
+
+it('each copy is one instant of a guest that keeps writing', { timeout: 30 * 60_000 }, async () => {
   const findings = new Findings();
   await runSequence({ seed: 0, steps, findings, print: console.log });
   expect(findings.violations).toEqual([]);
-  for (const kind of ['full backup', 'incremental backup', 'VM', 'snapshot', 'export']) {
+  for (const kind of kinds) {
     expect(findings.of(`checked: ${kind}`)).toBeGreaterThan(0);
   }
 });

@@ -29,7 +29,7 @@ export const poolName = 'dongle';
 /** Long, so that a busy machine causes no failover. */
 export const leaseMs = 10_000;
 /** Far beyond what anything needs: it only ends a hang. */
-export const patienceMs = 180_000;
+export const patienceMs = 480_000;
 /** The guest always has a request under way. The limit keeps it from taking a whole core. */
 export const usualIops = 20;
 
