@@ -145,7 +145,7 @@ async function readHeader(
  * Throws `store-damaged` if a file is shorter than the header says. Every release makes both files durably that long before
  * it writes the header. What is missing would read as zeros: as data that matches its checksums, and as a clean bitmap.
  */
-export function assertWhole(meta: ComponentMeta, header: DiskFile, data: DiskFile): void {
+function assertWhole(meta: ComponentMeta, header: DiskFile, data: DiskFile): void {
   const files = [
     [headerPath(meta.component), header, bitmapOffset + bitmapBytes(meta.sizeBytes)],
     [dataPath(meta.component), data, BlockChecksums.fileBytes(meta.sizeBytes)],

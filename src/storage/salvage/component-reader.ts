@@ -1,6 +1,7 @@
 // Reads a component's files and writes nothing to them. Opening a component for a writer would rewrite its header, and
 // closing it its checksums.
 
+import { HoldfastError } from '../../model/errors.ts';
 import type { ComponentId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import { takeBuffer } from '../../ports/buffers.ts';
@@ -11,7 +12,7 @@ import { BlockChecksums } from '../component/block-checksums.ts';
 import { BlockReads, UnreadableError } from '../component/block-reads.ts';
 import { PageCache } from '../component/checksum-cache.ts';
 import { EmptyRanges } from '../component/empty-ranges.ts';
-import { assertWhole, dataPath, headerPath } from '../component/files.ts';
+import { dataPath, headerPath } from '../component/files.ts';
 import { inUsualLayout } from '../component/growth/extents.ts';
 import type { WriteIntent } from '../component/intent/write-intent.ts';
 import { type ComponentMeta, decodeSlots, slotBytes } from '../component/meta.ts';
@@ -33,7 +34,7 @@ export async function withReader<T>(
     const { meta } = decodeSlots(slots, id);
     const data = await disk.open(dataPath(id), { create: false });
     try {
-      assertWhole(meta, header, data);
+      assertHasData(meta, data);
       return await use(new ComponentReader(disk, meta, header, inUsualLayout(data, meta)));
     } finally {
       await data.close();
@@ -41,6 +42,15 @@ export async function withReader<T>(
   } finally {
     await header.close();
   }
+}
+
+/** A file that has lost only checksums is read: its blocks then fail their check, unless they are zeros. Missing data would
+ * pass for zeros. */
+function assertHasData({ component, sizeBytes, formerSizes }: ComponentMeta, data: DiskFile): void {
+  const tableBytes = (size: number): number => BlockChecksums.fileBytes(size) - size;
+  const endOfData = sizeBytes + tableBytes(formerSizes?.at(-1) ?? 0);
+  if (data.sizeBytes >= endOfData) return;
+  throw new HoldfastError('store-damaged', `The file ${dataPath(component)} has lost its end`);
 }
 
 class ComponentReader {
@@ -70,7 +80,7 @@ class ComponentReader {
   async facts(): Promise<ComponentFacts> {
     const { fence, sizeBytes } = this.#meta;
     const bits = new Uint8Array(bitmapBytes(sizeBytes));
-    await readFrom(this.#header, bitmapOffset, bits);
+    await this.#readBits(0, bits);
     const dirty = new RegionSet(bits);
     const regions = Math.ceil(sizeBytes / limits.regionBytes);
     let tailStart = regions;
@@ -148,12 +158,18 @@ class ComponentReader {
     });
   }
 
+  /** The bits that a shortened file has lost count as set. */
+  async #readBits(firstByte: number, bits: Uint8Array): Promise<void> {
+    await readFrom(this.#header, bitmapOffset + firstByte, bits);
+    bits.fill(0xff, Math.max(0, this.#header.sizeBytes - bitmapOffset - firstByte));
+  }
+
   /** Reads the part of the write-intent bitmap that covers a range. */
   async #dirtyIn(offset: number, length: number): Promise<(offset: number) => boolean> {
     const regionOf = (at: number) => Math.floor(at / limits.regionBytes);
     const firstByte = regionOf(offset) >>> 3;
     const bits = new Uint8Array((regionOf(offset + length - 1) >>> 3) - firstByte + 1);
-    await readFrom(this.#header, bitmapOffset + firstByte, bits);
+    await this.#readBits(firstByte, bits);
     const dirty = new RegionSet(bits);
     return (at) => dirty.has(regionOf(at) - 8 * firstByte);
   }
