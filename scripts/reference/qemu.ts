@@ -36,8 +36,8 @@ name the guests whose QEMU has a defect that is marked "warning" below, and the 
 the fix in its own series. A series that is not listed has no fix, unless it is later than all that are. 6.1.0 stands for
 "older, or unknown". The last column is QEMU's commit with the fix.`,
     table(['defect', 'what QEMU does', 'since', 'fixed in', 'what Holdfast does', 'fix'], defects),
-    `A defect without a remedy is a race that no option avoids, or lies in an outdated release. It crashes or hangs QEMU, and HA
-then restarts the VM. Only \`ide-reset\` can also damage data.`,
+    `A defect without a remedy lies in an outdated release, or is a narrow race that only further pauses of the guest could avoid. It
+crashes or hangs QEMU, and HA then restarts the VM. Only \`ide-reset\` can also damage data.`,
     '## Limits',
     `- Holdfast goes by QEMU's own version number. A distribution that has backported a fix still gets the remedy and the warning.
   A release candidate, or a QEMU that names no version, gets every remedy.

@@ -22,7 +22,7 @@ export const isInterrupted = (): boolean => interruption.signal.aborted;
 
 /** These would narrow a part down, or change its effort. */
 const settings =
-  /^(MAKEFLAGS|MAKELEVEL|MFLAGS|ARGS|SUITE|SEEDS?|FROM|RUNS|ROUNDS|OPERATIONS|HOURS|HOSTS|PAGES|PROGRAMS|QEMUS|UPDATE_GOLDEN)$/;
+  /^(MAKEFLAGS|MAKELEVEL|MFLAGS|ARGS|SUITE|SEEDS?|FROM|RUNS|ROUNDS|OPERATIONS|HOURS|HOSTS|STEPS|ADDRESS_SEEDS|DEBIAN_RELEASE|PAGES|PROGRAMS|QEMUS|UPDATE_GOLDEN)$/;
 
 /** Writes the part's output to `log`. */
 export async function runPart(part: Part, log: string): Promise<Omit<Run, 'commit'>> {

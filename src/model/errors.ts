@@ -267,6 +267,8 @@ export const plainErrorKinds = {
   'repository-gone': 'The cluster had a repository there. `newRepository` creates another.',
   'cancelled-by-user': 'A user has cancelled the task.',
   'import-cancelled': 'The import was cancelled, or its client has left.',
+  'pause-too-long':
+    "The guest's QEMU has a defect, and avoiding it would pause the guest for too long.",
   'unknown-route': "The host's release lacks the route.",
   'untrusted-certificate': "The client does not trust the host's certificate.",
 } as const;

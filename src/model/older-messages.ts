@@ -35,3 +35,7 @@ export const withoutDurations = (text: string): string => text.replace(/ [\d.]+ 
 /** A stored value: in a VM's record, all releases tell a cancelled removal of a snapshot by these words. */
 export const cancelledRemoval = 'it was cancelled';
 export const wasCancelled = (why: string): boolean => why === cancelledRemoval;
+/** Stored in the same place. Any other reason is a lack of space. */
+export const unsafeRemoval =
+  "the guest's QEMU would lose writes unless the guest were paused for too long";
+export const wasUnsafe = (why: string): boolean => why === unsafeRemoval;

@@ -3,7 +3,7 @@
 import { devNull } from 'node:os';
 import { join } from 'node:path';
 import { HoldfastError } from '../../model/errors.ts';
-import { curedVersionAfter, warnedDefectsOf } from '../../model/qemu/defects.ts';
+import { updateAdvice, warnedDefectsOf } from '../../model/qemu/defects.ts';
 import { createClock } from '../../platform/clock.ts';
 import { type ProbeResult, probeAccelerator } from '../../qemu/accelerator.ts';
 import { canUseVhost, vhostDevice } from '../../qemu/devices/vhost.ts';
@@ -136,7 +136,7 @@ async function checkEmulator(): Promise<Finding> {
     const defects = warnedDefectsOf(qemuVersion);
     if (defects.length > 0) {
       const text = `QEMU ${version} has known defects, which endanger its guests: ${defects.join(', ')}`;
-      return warning(text, `Install QEMU ${curedVersionAfter(qemuVersion)} or later.`);
+      return warning(text, updateAdvice(qemuVersion));
     }
     return ok(`QEMU ${version}, machine types up to ${newest}`);
   } catch (error) {

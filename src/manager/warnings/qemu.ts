@@ -5,7 +5,7 @@ import { guestCpuOf, unmetCpu } from '../../model/cpu/cpu.ts';
 import { action, advise, type Hint } from '../../model/facts/action.ts';
 import { hostSubject, vmSubject } from '../../model/facts/subject.ts';
 import { append } from '../../model/primitives/multimap.ts';
-import { curedVersionAfter, qemuDefects, warnedDefectsOf } from '../../model/qemu/defects.ts';
+import { qemuDefects, updateAdvice, warnedDefectsOf } from '../../model/qemu/defects.ts';
 import { compareVersions, isRelease } from '../../model/qemu/version.ts';
 import { namesText } from '../../model/text/names-text.ts';
 import { type Warning, warning } from '../../model/warnings.ts';
@@ -62,7 +62,7 @@ function cureOf(guests: readonly VmInfo[], version: string, cured: readonly Host
     const reboot = action('POST /v1/vms/:vm/reboot', { vm: name });
     return advise`${host ?? ''} has a newer QEMU, but no other host can take the guest into one. Update another host and migrate the VM there, or restart the guest with ${reboot}.${others}`;
   }
-  return advise`Install QEMU ${curedVersionAfter(version) ?? version} or later on the hosts. If their package sources have it, ${action('POST /v1/cluster/update')} installs it and migrates the guests.`;
+  return advise`${updateAdvice(version)} If the hosts' package sources have it, ${action('POST /v1/cluster/update')} installs it and migrates the guests.`;
 }
 
 /** QEMU migrates to the same or a later release. */

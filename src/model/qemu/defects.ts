@@ -29,7 +29,8 @@ const defects = {
     since: '8.0.0',
     fixedIn: ['10.0.9', '10.1.5', '10.2.2'],
     fix: '0f51f9c342',
-    remedy: 'Holdfast pauses a writing guest for a moment while such a copy starts.',
+    remedy:
+      'Holdfast pauses a writing guest while such a copy starts, and gives up if that takes more than 10 s.',
     isWarned: true,
   },
   'qcow2-discard': {
@@ -90,7 +91,8 @@ const defects = {
     since: '8.0.0',
     fixedIn: ['8.2.0'],
     fix: 'block: Fix AioContext locking in qmp_block_resize()',
-    remedy: 'A running guest is not told that its disk has grown.',
+    remedy:
+      '`disk resize` is refused while the guest runs. An optional disk that returns is not covered.',
     isWarned: true,
   },
   'multifd-set-up': {
@@ -194,10 +196,16 @@ export function warnedDefectsOf(version: string): QemuDefectId[] {
   return isRelease(version) ? defectsOf(version).filter((id) => qemuDefects[id].isWarned) : [];
 }
 
-/** The oldest release after this one that the status does not warn of. */
+/** The oldest release after this one that the status does not warn of. Early releases of a later series may be worse. */
 export function curedVersionAfter(version: string): string | undefined {
   return Object.values(qemuDefects)
     .flatMap(({ fixedIn }) => fixedIn)
     .sort(compareVersions)
     .find((one) => compareVersions(one, version) > 0 && warnedDefectsOf(one).length === 0);
+}
+
+/** A sentence for a version that the status warns of. */
+export function updateAdvice(version: string): string {
+  const cured = curedVersionAfter(version) ?? version;
+  return `Install QEMU ${cured}, or a later ${seriesOf(cured)}.x.`;
 }

@@ -54,7 +54,7 @@ export class QemuBlockCopy implements BlockCopy {
   async start(disk: string, id: string, target: BlockCopyTarget): Promise<void> {
     const { qmp, record, save } = this.#options;
     if (record() === null) throw guestFailed('its launch record is lost; reboot it first');
-    const { node: source, driver } = await insertedDisk(qmp(), disk);
+    const { node: source, driver, hasBacking } = await insertedDisk(qmp(), disk);
     await save({ mirror: { disk, id, source, isSettled: false } });
     const node = nodeOf({ disk, id });
     if ('path' in target) await this.#addFile(node, target.path);
@@ -66,9 +66,12 @@ export class QemuBlockCopy implements BlockCopy {
     const job = { 'job-id': jobId, 'auto-finalize': false, 'auto-dismiss': false };
     // With `write-blocking` the job converges however fast the guest writes.
     const mode = hasDefect(qmp().version, 'mirror-zero') ? 'background' : 'write-blocking';
-    const copy = { device: source, target: node, sync: 'full', 'copy-mode': mode };
-    const start = async (): Promise<void> =>
-      void (await qmp().execute('blockdev-mirror', { ...job, ...copy }, stepTimeoutMs));
+    const start = async (mayBeRepeated: boolean): Promise<void> => {
+      // Without a backing file `top` is all of the disk. Unlike `full`, it does not zero the target first.
+      const sync = mayBeRepeated && !hasBacking ? 'top' : 'full';
+      const copy = { device: source, target: node, sync, 'copy-mode': mode };
+      await qmp().execute('blockdev-mirror', { ...job, ...copy }, stepTimeoutMs);
+    };
     await this.#scan.start({ id: jobId, what, source: { node: source, driver }, start });
   }
 

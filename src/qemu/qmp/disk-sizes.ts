@@ -1,11 +1,8 @@
 // Makes a guest see that its disk has grown, with QEMU's `block_resize`, which also grows a file.
 
 import { HoldfastError, isError } from '../../model/errors.ts';
-import { hasDefect } from '../../model/qemu/defects.ts';
-import { isRelease } from '../../model/qemu/version.ts';
 import { type Clock, pause } from '../../ports/clock.ts';
 import type { GuestDiskSizes } from '../../ports/guests.ts';
-import { guestFailed } from '../run-files.ts';
 import type { QmpClient } from './qmp.ts';
 import { insertedDisk } from './queries.ts';
 
@@ -20,10 +17,6 @@ export function createDiskSizes(qmp: () => QmpClient, clock: Clock): GuestDiskSi
     async grow(disk, size, isServed) {
       const { qdev, node, sizeBytes } = await insertedDisk(qmp(), disk);
       if (size <= sizeBytes) return; // `block_resize` would cut the disk
-      const { version } = qmp();
-      if (isRelease(version) && hasDefect(version, 'resize-deadlock')) {
-        throw guestFailed(`QEMU ${version} would hang if it were told now`);
-      }
       const resize = () =>
         qmp().execute('block_resize', { 'node-name': node, size }, resizeTimeoutMs);
       if (!isServed) return void (await resize());

@@ -2,7 +2,7 @@
 //
 // Such a job records no write until it has scanned its source for allocated clusters. A dirty bitmap of our own tells
 // whether the guest wrote meanwhile. If so, the job is cancelled and started again while the processors are stopped. The
-// first scan has filled QEMU's cache of tables, so the second is short. See docs/internals/protocols/snapshots.md.
+// first scan has filled QEMU's cache of tables, so the second is usually short. See docs/internals/protocols/snapshots.md.
 
 import { HoldfastError, isError } from '../../model/errors.ts';
 import { hasDefect } from '../../model/qemu/defects.ts';
@@ -16,7 +16,7 @@ const name = 'mirror-scan';
 /** Only whether a bit is set matters. */
 const granularity = 2 ** 30;
 const pollMs = 5;
-/** The guest must not count as silent because of the pause (`guestSilentAfter`). */
+/** For the second scan. It is less than `guestSilentAfter`. */
 const maxPauseMs = 10_000;
 /** These drivers report every byte as allocated, so the scan marks all that was written during it. */
 const denseDrivers: readonly string[] = ['nbd', 'raw', 'rbd'];
@@ -27,7 +27,8 @@ export interface MirrorJob {
   readonly what: string;
   /** The node that the guest writes to, and its driver. */
   readonly source: { readonly node: string; readonly driver: string };
-  start(): Promise<void>;
+  /** `mayBeRepeated`: the guest may have to wait for all that the job does before it copies. */
+  start(mayBeRepeated: boolean): Promise<void>;
 }
 
 export class MirrorScan {
@@ -45,7 +46,7 @@ export class MirrorScan {
     const { version } = this.#guest.qmp();
     const isSafe = denseDrivers.includes(job.source.driver) || !hasDefect(version, 'mirror-scan');
     if (!isSafe) await this.#recordWrites(job);
-    await job.start();
+    await job.start(!isSafe);
     [this.#job, this.#isSound] = [job, isSafe];
   }
 
@@ -80,7 +81,7 @@ export class MirrorScan {
     try {
       await qmp().execute('stop', {}, stepTimeoutMs);
       await this.#recordWrites(job);
-      await job.start();
+      await job.start(true);
       while (!(await this.#hasScanned(job))) {
         if (clock.now() - stoppedAtMs > maxPauseMs) throw tooSlow(job);
         await pause(clock, pollMs);
@@ -126,5 +127,5 @@ export class MirrorScan {
 function tooSlow({ what }: MirrorJob): HoldfastError {
   const text = `its QEMU loses writes in ${what} unless the guest is paused, and the pause would exceed ${maxPauseMs / 1000} s`;
   const hint = 'Update QEMU and migrate the VM, or try again while the VM is off.';
-  return new HoldfastError('guest-failed', text, { hint });
+  return new HoldfastError('guest-failed', text, { hint, details: { kind: 'pause-too-long' } });
 }

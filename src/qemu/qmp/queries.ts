@@ -26,7 +26,7 @@ export async function nodeSizes(qmp: QmpClient): Promise<ReadonlyMap<string, num
 export async function insertedDisk(
   qmp: QmpClient,
   disk: string,
-): Promise<{ qdev: string; node: string; driver: string; sizeBytes: number }> {
+): Promise<{ qdev: string; node: string; driver: string; hasBacking: boolean; sizeBytes: number }> {
   const devices = (await qmp.execute('query-block')) as readonly QmpObject[];
   const device = devices.find(({ qdev }) => textOf(qdev, '').split('/').includes(deviceId(disk)));
   const inserted = device?.['inserted'] as QmpObject | undefined;
@@ -35,6 +35,7 @@ export async function insertedDisk(
     qdev: textOf(device?.['qdev'], ''),
     node: textOf(inserted['node-name'], ''),
     driver: textOf(inserted['drv'], ''),
+    hasBacking: inserted['backing_file_depth'] !== 0,
     sizeBytes: Number((inserted['image'] as QmpObject)['virtual-size']),
   };
 }

@@ -5,6 +5,8 @@ import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
 import type { VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
+import { hasDefect } from '../../model/qemu/defects.ts';
+import { isRelease } from '../../model/qemu/version.ts';
 import { formatSize } from '../../model/quantities.ts';
 import { assertNotReverting, layersOf } from '../../model/snapshots/chain.ts';
 import { withDisksNoted } from '../../model/snapshots/disk-history.ts';
@@ -62,6 +64,13 @@ export class Resizer {
     const disk = this.#disk(name);
     if (disk === undefined) throw this.#refused(name, 'there is no such disk');
     if (isRemovedDisk(disk)) throw this.#refused(name, 'it was removed meanwhile');
+    const version = this.#holder.guest?.qemuVersion;
+    if (isRelease(version) && hasDefect(version, 'resize-deadlock')) {
+      throw this.#refused(
+        name,
+        `its QEMU ${version} would hang. Migrate the VM into a newer one, or stop it`,
+      );
+    }
     const { spec } = locked.objects;
     if (spec.snapshots !== undefined && !isScratch(disk)) {
       this.#context.requireLevel('diskChangeWithSnapshots');

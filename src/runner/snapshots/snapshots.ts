@@ -2,10 +2,15 @@
 // holds the lock next carries it out. See docs/internals/protocols/snapshots.md.
 
 import type { SnapshotCaptureRequest, VmCapture } from '../../model/capture/capture.ts';
-import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
+import { asHoldfastError, type ErrorCode, HoldfastError, isError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
 import type { VmId } from '../../model/ids.ts';
-import { cancelledRemoval, wasCancelled } from '../../model/older-messages.ts';
+import {
+  cancelledRemoval,
+  unsafeRemoval,
+  wasCancelled,
+  wasUnsafe,
+} from '../../model/older-messages.ts';
 import { Control, hasVmMoved } from '../../model/operations/control.ts';
 import { Deferred } from '../../model/primitives/deferred.ts';
 import {
@@ -219,9 +224,8 @@ export class Snapshots implements Snapshotter {
     });
     const why = this.#find(vm, id)?.stopped;
     if (why === undefined) return;
-    const remedy = wasCancelled(why) ? 'To resume' : 'Free space or add a device, and resume';
+    const [code, remedy] = wayOutOf(why);
     const hint = advise`The VM's data is intact, but the snapshot can no longer be used. ${remedy}: ${action('DELETE /v1/vms/:vm/snapshots/:snapshot', { vm: spec.name, snapshot: name })}.`;
-    const code = wasCancelled(why) ? 'stopped' : 'no-capacity';
     throw new HoldfastError(code, stoppedText(spec.name, name, why), { hint });
   }
 
@@ -342,8 +346,11 @@ export class Snapshots implements Snapshotter {
       // From the bottom up, so that no data is copied twice.
       for (const one of this.#unsettled(vm, 'removing')) {
         await this.#steps.completeRemoval(held, one).catch(async (error: unknown) => {
-          const { code, message } = asHoldfastError(error);
+          const { code, message, details } = asHoldfastError(error);
           if (this.#find(vm, one.id)?.stopped !== undefined) return;
+          // Each further attempt would pause the guest again.
+          if (details?.kind === 'pause-too-long')
+            return this.#stopRemoval(vm, one.id, unsafeRemoval);
           if (code !== 'no-capacity' && code !== 'disk-full') throw error;
           await this.#stopRemoval(vm, one.id, message);
         });
@@ -369,6 +376,13 @@ export class Snapshots implements Snapshotter {
   #find(vm: VmId, id: number): VmSnapshot | undefined {
     return this.#context.storage.vm(vm)?.spec.snapshots?.find((one) => one.id === id);
   }
+}
+
+function wayOutOf(why: string): [ErrorCode, remedy: string] {
+  if (wasCancelled(why)) return ['stopped', 'To resume'];
+  if (wasUnsafe(why))
+    return ['guest-failed', 'Migrate the VM into a newer QEMU or stop it, and resume'];
+  return ['no-capacity', 'Free space or add a device, and resume'];
 }
 
 function stoppedText(vm: string, snapshot: string, why: string): string {

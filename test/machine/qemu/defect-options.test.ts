@@ -2,9 +2,8 @@
 
 import { expect, test } from 'vitest';
 import { commandLine } from '../../../src/qemu/command-line.ts';
-import { createDiskSizes } from '../../../src/qemu/qmp/disk-sizes.ts';
 import { runFiles } from '../../../src/qemu/run-files.ts';
-import { clock, launchOf } from '../../support/guests.ts';
+import { launchOf } from '../../support/guests.ts';
 
 test.each([
   ['7.2.22', 'ignore', true],
@@ -24,13 +23,4 @@ test.each([
   expect(nodes).toMatchObject([{ discard, 'cache-clean-interval': 0 }, { discard: 'unmap' }]);
   const withoutTrim = words.filter((word) => word.includes('discard_granularity'));
   expect(withoutTrim).toEqual(lacksTrim ? [expect.stringContaining('ide-hd')] : []);
-});
-
-test('a QEMU that would hang is not told that a disk has grown', async () => {
-  const inserted = { 'node-name': 'disk0', image: { 'virtual-size': 512 } };
-  const commands: string[] = [];
-  const execute = async (command) => commands.push(command) && [{ qdev: 'virtio-disk0', inserted }];
-  const sizes = createDiskSizes(() => ({ version: '8.1.2', execute }), clock);
-  await expect(sizes.grow('disk0', 1024, false)).rejects.toMatchObject({ code: 'guest-failed' });
-  expect(commands).toEqual(['query-block']);
 });

@@ -2,6 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { checkGuestsQemu } from '../../../../src/daemon/doctor/guest-checks.ts';
+import { HoldfastError } from '../../../../src/model/errors.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
 
 async function clusterOn(version: string) {
@@ -17,7 +18,16 @@ async function clusterOn(version: string) {
   await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }] });
   await cluster.run(3000);
   const { manager } = cluster.machine('host-2');
-  return { cluster, manager, install, warnings: () => manager.status().warnings };
+  /** Resolves with a task's result, and rejects with its error. */
+  const done = async (begun) => {
+    const { id } = await cluster.wait(begun);
+    for (; ; await cluster.run(200)) {
+      const { endedAt, error, result } = await cluster.wait(manager.tasks.get(id));
+      if (error !== null) throw error;
+      if (endedAt !== null) return result;
+    }
+  };
+  return { cluster, manager, done, install, warnings: () => manager.status().warnings };
 }
 
 it('goes by the binary of the guest, through an update of its host and a migration', async () => {
@@ -26,7 +36,7 @@ it('goes by the binary of the guest, through an update of its host and a migrati
     {
       code: 'qemu-defect',
       text: expect.stringMatching(/^web on host-1 runs in QEMU 10\.0\.2, .* loses writes/),
-      fix: expect.stringContaining('Install QEMU 10.0.10 or later'),
+      fix: expect.stringContaining('Install QEMU 10.0.10, or a later 10.0.x'),
     },
   ]);
 
@@ -55,4 +65,36 @@ it('offers no migration that a rule forbids', async () => {
   await cluster.wait(manager.changeVm('web', { affinity }));
   await install('10.0.13', 'host-3');
   expect(warnings()[0].fix).not.toContain('--to');
+});
+
+it('refuses to grow the disk of a guest whose QEMU would hang, and blocks nothing', async () => {
+  const { cluster, manager, done } = await clusterOn('8.1.2');
+  await done(manager.snapshots.create('web', { name: 'before' }, null));
+  const grow = () => done(manager.resizeDisk('web', 'disk0', { addBytes: MiB }, null));
+  await expect(grow()).rejects.toMatchObject({
+    message: expect.stringContaining('8.1.2 would hang'),
+  });
+  await cluster.wait(manager.stopVm('web', { force: true }));
+  expect(await grow()).toMatchObject({ sizeBytes: 5 * MiB });
+});
+
+it('does not repeat a merge that would pause the guest for too long', async () => {
+  const { cluster, manager, done } = await clusterOn('10.0.2');
+  await done(manager.snapshots.create('web', { name: 'before' }, null));
+  const { layers } = cluster.machine('host-1').guest('web');
+  const seenBy = layers.seenBy.bind(layers);
+  let attempts = 0;
+  const mergeProgress = async () => {
+    attempts += 1;
+    throw new HoldfastError('guest-failed', 'too slow', { details: { kind: 'pause-too-long' } });
+  };
+  layers.seenBy = (daemon) => Object.assign(seenBy(daemon), { mergeProgress });
+  const remove = () => done(manager.snapshots.remove('web', 'before', null));
+  await expect(remove()).rejects.toMatchObject({ todo: expect.stringContaining('newer QEMU') });
+  await cluster.run(45_000);
+  expect([attempts, cluster.boots('web')]).toEqual([1, 1]);
+
+  await cluster.wait(manager.stopVm('web', { force: true }));
+  await remove();
+  expect(manager.vm('web').spec.snapshots).toBeUndefined();
 });
