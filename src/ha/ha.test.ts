@@ -1,6 +1,7 @@
 // Tests failover in whole clusters of HA modules.
 
 import { describe, expect, test } from 'vitest';
+import { isLongRun } from '../../test/support/effort.ts';
 import { bootedCluster, type HaCluster, runningVms } from '../../test/support/ha-cluster.ts';
 import { SeededRandom } from '../../test/support/seeded-random.ts';
 import { hostId, type VmId } from '../model/ids.ts';
@@ -323,7 +324,7 @@ test('a guest that ends by itself is started again on its own host', async () =>
 
 test('what a voter calls switched off, and is not, is started a little later, whenever that was', async () => {
   const { it, vm } = await oneVmOn('h3');
-  for (let phaseMs = 0; phaseMs < 500; phaseMs += 20) {
+  for (let phaseMs = 0; phaseMs < 500; phaseMs += isLongRun ? 20 : 120) {
     await it.run(phaseMs);
     it.halfOff.add(vm);
     it.host('h3').runner.guestExits(vm);
@@ -370,7 +371,7 @@ describe('place', () => {
 });
 
 test('random deaths, returns, partitions and failed starts: never two starts, and all run in the end', async () => {
-  for (let seed = 1; seed <= 10; seed += 1) {
+  for (let seed = 1; seed <= (isLongRun ? 10 : 3); seed += 1) {
     const it = await cluster(5, seed);
     const random = new SeededRandom(seed).stream('faults');
     const vms: VmId[] = [];

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { isLongRun } from '../../test/support/effort.ts';
 import { fc } from '../../test/support/fast-check.ts';
 import { Pending } from './pending.ts';
 
@@ -29,6 +30,7 @@ describe('requests that wait for an answer', () => {
           for (const requestId of gone) expect(pending.take(requestId)).toBeNull();
         }
       }),
+      { numRuns: isLongRun ? 100 : 20 },
     );
   });
 

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { isLongRun } from '../../test/support/effort.ts';
 import { fc } from '../../test/support/fast-check.ts';
 import { limits } from '../model/limits.ts';
 import { hostsNeeded, type StoragePolicy } from '../model/policy.ts';
@@ -363,7 +364,7 @@ describe('writing', () => {
       const scenario = drawScenario((arbitrary) => gen(() => arbitrary));
       expect(readScenario(writeScenario(scenario, comment))).toEqual(scenario);
     });
-    fc.assert(property, { numRuns: 300, endOnFailure: true });
+    fc.assert(property, { numRuns: isLongRun ? 300 : 50, endOnFailure: true });
   });
 
   it('gives a file as people write it', () => {

@@ -1,6 +1,7 @@
 // Tests every arrow of the flow charts on the failover machine alone. The test gives the answers.
 
 import { describe, expect, test } from 'vitest';
+import { isLongRun } from '../../../test/support/effort.ts';
 import { fc } from '../../../test/support/fast-check.ts';
 import { h1, h2, h3 } from '../../../test/support/records.ts';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
@@ -857,7 +858,7 @@ test('property: each candidate is in one stage, no VM has two starts, and in the
       }
       expect(it.wanted).toEqual([]);
     }),
-    { numRuns: 100 },
+    { numRuns: isLongRun ? 100 : 20 },
   );
 });
 

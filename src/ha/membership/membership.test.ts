@@ -1,6 +1,7 @@
 // Compares what Membership keeps from list to list with the obvious way: everything computed anew from all lists.
 
 import { describe, expect, test, vi } from 'vitest';
+import { isLongRun } from '../../../test/support/effort.ts';
 import { fc } from '../../../test/support/fast-check.ts';
 import { runningVm } from '../../../test/support/records.ts';
 import { type HostId, hostId, term, type VmId, vmId } from '../../model/ids.ts';
@@ -88,7 +89,7 @@ describe('what a host lists', () => {
           ran = now;
         }
       }),
-      { numRuns: 1000 },
+      { numRuns: isLongRun ? 1000 : 200 },
     );
   });
 });

@@ -2,6 +2,7 @@
 
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { isLongRun } from '../../../test/support/effort.ts';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
 import { type HostId, hostId, vmId } from '../../model/ids.ts';
 import { separateLabels } from '../../model/vm/vm.ts';
@@ -179,6 +180,9 @@ function randomCase(random: SeededRandom) {
   return { targets, demands, others };
 }
 
+/** The part of the random cases that is tried. */
+const share = isLongRun ? 1 : 0.2;
+
 test('property: up to 6 VMs on up to 4 hosts are placed as brute force places them', () => {
   const seen = { allPlaced: 0, someLeft: 0, leftByRules: 0 };
   fc.assert(
@@ -191,10 +195,10 @@ test('property: up to 6 VMs on up to 4 hosts are placed as brute force places th
       if (hosts.includes(null) && demands.every(({ vm }) => withoutRules.hostOf(vm)))
         seen.leftByRules += 1;
     }),
-    { numRuns: 2000 },
+    { numRuns: 2000 * share },
   );
-  expect(Math.min(seen.allPlaced, seen.someLeft)).toBeGreaterThan(200);
-  expect(seen.leftByRules).toBeGreaterThan(50);
+  expect(Math.min(seen.allPlaced, seen.someLeft)).toBeGreaterThan(200 * share);
+  expect(seen.leftByRules).toBeGreaterThan(50 * share);
 });
 
 test('property: the same holds if some VMs need huge pages', () => {
@@ -210,9 +214,9 @@ test('property: the same holds if some VMs need huge pages', () => {
       for (const [index, { hugepages }] of demands.entries())
         if (hugepages) seen[hosts[index] === null ? 'left' : 'placed'] += 1;
     }),
-    { numRuns: 1000 },
+    { numRuns: 1000 * share },
   );
-  expect(Math.min(seen.placed, seen.left)).toBeGreaterThan(200);
+  expect(Math.min(seen.placed, seen.left)).toBeGreaterThan(200 * share);
 });
 
 test('it finds a packing that best fit decreasing misses', () => {

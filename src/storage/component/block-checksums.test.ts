@@ -1,6 +1,7 @@
 // The checksums of a component: what they find, and that no crash makes them refuse what was flushed.
 
 import { beforeEach, describe, expect, it } from 'vitest';
+import { isLongRun } from '../../../test/support/effort.ts';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
 import { haveRegionsOf } from '../../../test/support/small-regions.ts';
 import { TestDisk, VirtualClock } from '../../../test/support/virtual-ports.ts';
@@ -228,7 +229,7 @@ async function live(seed: string, cutAt: number): Promise<string | null> {
 describe('after a power cut at any write', () => {
   it('all that was flushed is served, and no block is refused', async () => {
     const problems: string[] = [];
-    for (let seed = 0; seed < 8; seed += 1) {
+    for (let seed = 0; seed < (isLongRun ? 8 : 2); seed += 1) {
       const random = new SeededRandom(`cuts ${seed}`);
       for (let cutAt = 0; cutAt < 60_000; cutAt += random.pick([1, 512, 700, 4096, 9000])) {
         const problem = await live(`life ${seed}`, cutAt);

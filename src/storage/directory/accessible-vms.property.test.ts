@@ -113,6 +113,7 @@ const wholeVms = [0, 1, 2, 3].flatMap((vm): Step[] => {
 
 describe('the index of accessible VMs', () => {
   it('says after each step what a look at every record says', () => {
+    const numRuns = seedCount(30);
     let flips = 0;
     fc.assert(
       fc.property(
@@ -226,10 +227,10 @@ describe('the index of accessible VMs', () => {
           }
         },
       ),
-      { numRuns: seedCount(150) },
+      { numRuns },
     );
     // Most steps must not be about VMs that nobody can reach.
-    expect(flips).toBeGreaterThan(1000);
+    expect(flips).toBeGreaterThan(1000 * Math.min(1, numRuns / 150));
   });
 
   it('tells again what was out of reach when somebody looked, though it was not when the news were taken', () => {

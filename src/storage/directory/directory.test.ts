@@ -2,6 +2,7 @@
 // equal.
 
 import { describe, expect, it } from 'vitest';
+import { isLongRun } from '../../../test/support/effort.ts';
 import { ballot, namespace as namespaceRecord } from '../../../test/support/records.ts';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
 import { SilentLog } from '../../../test/support/silent-log.ts';
@@ -71,7 +72,7 @@ describe('a directory', () => {
   it('has equal digests for equal contents only', () => {
     const random = new SeededRandom(1);
     const byDigest = new Map<string, string>();
-    for (let seed = 0; seed < 3000; seed += 1) {
+    for (let seed = 0; seed < (isLongRun ? 3000 : 500); seed += 1) {
       const directory = createDirectory();
       for (let step = random.below(6); step >= 0; step -= 1) {
         const record = namespace(random.pick(['x', 'y', 'z']));

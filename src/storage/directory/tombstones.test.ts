@@ -2,6 +2,7 @@
 // gets a former disk back.
 
 import { describe, expect, it } from 'vitest';
+import { isLongRun } from '../../../test/support/effort.ts';
 import { type LeaseHost, LeaseWorld } from '../../../test/support/lease-world.ts';
 import {
   ballot,
@@ -180,7 +181,7 @@ describe('tombstones', () => {
 
   it('let no VM come back, whichever hosts crash around them', async () => {
     const problems: string[] = [];
-    for (let seed = 0; seed < 50; seed += 1) {
+    for (let seed = 0; seed < (isLongRun ? 50 : 8); seed += 1) {
       const brisk = { tombstoneAgeMs: 2000, tombstoneIntervalMs: 300 };
       const { world } = await started({ seed, timings: brisk });
       const { random, hosts, clock } = world;

@@ -234,7 +234,7 @@ describe('loss of power', () => {
           bench.verify();
         }
       }),
-      { numRuns: 150 },
+      { numRuns: isLongRun ? 150 : 40 },
     );
   });
 
@@ -350,7 +350,7 @@ describe('damage', () => {
         // The damage was not noticed: it hit the padding, or the very last batch, which then looks torn.
         if (offset < size - 512) bench.verify();
       }),
-      { numRuns: 100 },
+      { numRuns: isLongRun ? 100 : 25 },
     );
   });
 

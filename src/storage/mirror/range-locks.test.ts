@@ -2,6 +2,7 @@
 // one that conflicts with it is still there.
 
 import { describe, expect, it } from 'vitest';
+import { isLongRun } from '../../../test/support/effort.ts';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
 import { createRangeLocks } from './range-locks.ts';
 
@@ -68,6 +69,6 @@ function live(seed: number): void {
 
 describe('range locks', () => {
   it('grant what they should, in the order of arrival, and lose nothing', () => {
-    for (let seed = 0; seed < 150; seed += 1) live(seed);
+    for (let seed = 0; seed < (isLongRun ? 150 : 25); seed += 1) live(seed);
   });
 });

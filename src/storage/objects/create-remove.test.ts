@@ -1,12 +1,12 @@
 // Making and removing VMs on a small cluster: whatever fails on the way, nothing is left half-created.
 
 import { beforeEach, describe, expect, it } from 'vitest';
+import { isLongRun } from '../../../test/support/effort.ts';
 import { LeaseWorld } from '../../../test/support/lease-world.ts';
 import { h1, h2, h3, h4, h5 } from '../../../test/support/numbered-hosts.ts';
 import { vmSpec } from '../../../test/support/records.ts';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
 import type { VmId } from '../../model/ids.ts';
-import { timings } from '../../model/limits.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
 import { DiskError } from '../../ports/disk.ts';
@@ -187,7 +187,7 @@ describe('making a VM', () => {
 
   it('is cleared away soon after the hosts are back, though their restarts broke off the cleanup', async () => {
     let cleanups = 0;
-    for (let seed = 0; seed < 40; seed += 1) {
+    for (let seed = 0; seed < (isLongRun ? 40 : 10); seed += 1) {
       await clusterOf(3, `restarts ${seed}`);
       const random = new SeededRandom(seed);
       store(1)
@@ -333,7 +333,9 @@ describe('removing a VM', () => {
   });
 
   it('does not wait for a disk whose only host is gone for good, and clears it away should that come back', async () => {
-    await clusterOf(4);
+    const repairDelayMs = 60_000;
+    world = new LeaseWorld({ seed: 1, hosts: 4, timings: { repairDelayMs } });
+    await world.boot();
     const placement = { objectHosts: { disk0: [h4], namespace: [h1, h2, h3] } };
     const single = spec('web', 1, { failuresToTolerate: 0, stripes: 1 });
     const vm = await world.clock.wait(store(1).createVm(single, placement));
@@ -343,7 +345,7 @@ describe('removing a VM', () => {
     await expect(world.clock.wait(store(1).removeVm(vm))).rejects.toThrow(
       /No quorum of the voters of object /,
     );
-    await world.clock.run(timings.repairDelayMs + 90_000);
+    await world.clock.run(repairDelayMs + 90_000);
     expect(names()).toEqual(['', '', '', '-']);
     await host(4).boot();
     await world.clock.run(30_000);

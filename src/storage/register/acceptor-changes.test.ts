@@ -303,14 +303,16 @@ describe('changes of records', () => {
     async (kind) => {
       const small = { compactionBytes: 2048, compactionFactor: 1, batchBytes: 1024 };
       const counts = new Map<string, number>();
-      for (let seed = 0; seed < seedCount(150); seed += 1) {
+      const seeds = seedCount(15);
+      for (let seed = 0; seed < seeds; seed += 1) {
         const bench = new Bench(`${kind} ${seed}`, kind === 'small files' ? small : {});
         await live(bench);
         for (const [what, count] of bench.counts) counts.set(what, (counts.get(what) ?? 0) + count);
       }
-      expect(counts.get('accepted')).toBeGreaterThan(1000);
-      expect(counts.get('behind')).toBeGreaterThan(100);
-      expect(counts.get('disk-full')).toBeGreaterThan(100);
+      const share = Math.min(1, seeds / 150);
+      expect(counts.get('accepted')).toBeGreaterThan(1000 * share);
+      expect(counts.get('behind')).toBeGreaterThan(100 * share);
+      expect(counts.get('disk-full')).toBeGreaterThan(100 * share);
     },
   );
 

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { isLongRun } from '../../../test/support/effort.ts';
 import { fc } from '../../../test/support/fast-check.ts';
 import { epoch, objectId, revision, vmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
@@ -48,7 +49,7 @@ test('a patch, sent as text, makes of a record just what it was made for', () =>
       expect(from).toEqual(before);
       expect(difference(to, structuredClone(to))).toEqual({});
     }),
-    { numRuns: 2000 },
+    { numRuns: isLongRun ? 2000 : 300 },
   );
 });
 

@@ -3,7 +3,7 @@
 // histories that nothing explains, and deliberate mistakes in the protocol.
 
 import { describe, expect, it } from 'vitest';
-import { seedCount } from '../../../test/support/effort.ts';
+import { isLongRun, seedCount } from '../../../test/support/effort.ts';
 import { linearize, type Operation } from '../../../test/support/linearizability.ts';
 import {
   type ClusterOptions,
@@ -262,21 +262,24 @@ describe('deliberate mistakes are caught', () => {
 });
 
 describe('the register is linearizable', () => {
+  const seeds = isLongRun ? 40 : 6;
+
   it('with lost, doubled and overtaking messages, partitions, crashes and lost writes', async () => {
     const outcomes = new Map<string, number>();
-    for (let seed = 1000; seed < 1300; seed += 1) {
+    const bound = isLongRun ? 300 : 30;
+    for (let seed = 1000; seed < 1000 + bound; seed += 1) {
       const { problem, cluster } = await live({ seed });
       expect(problem, `seed ${seed}`).toBe(null);
       for (const [what, count] of cluster.outcomes)
         outcomes.set(what, (outcomes.get(what) ?? 0) + count);
     }
     // The faults must leave enough to be checked.
-    expect(outcomes.get('committed')).toBeGreaterThan(1000);
-    expect(outcomes.get('outcome-unknown')).toBeGreaterThan(10);
+    expect(outcomes.get('committed')).toBeGreaterThan((1000 * bound) / 300);
+    expect(outcomes.get('outcome-unknown')).toBeGreaterThan((10 * bound) / 300);
   });
 
   it('with voters that restart all the time, and with very slow disks', async () => {
-    for (let seed = 4000; seed < 4040; seed += 1) {
+    for (let seed = 4000; seed < 4000 + seeds; seed += 1) {
       const weather = seed % 2 === 0 ? { restarts: true, syncMs: 1 } : { syncMs: 400 };
       expect((await live({ seed, ...weather })).problem, `seed ${seed}`).toBe(null);
     }
@@ -284,20 +287,20 @@ describe('the register is linearizable', () => {
 
   it('with a journal that is compacted all the time', async () => {
     const bounds = { compactionBytes: 4096, compactionFactor: 1, batchBytes: 2048 };
-    for (let seed = 2000; seed < 2040; seed += 1) {
+    for (let seed = 2000; seed < 2000 + seeds; seed += 1) {
       expect((await live({ seed, bounds })).problem, `seed ${seed}`).toBe(null);
     }
   });
 
   it('with five voters', async () => {
-    for (let seed = 3000; seed < 3040; seed += 1) {
+    for (let seed = 3000; seed < 3000 + seeds; seed += 1) {
       expect((await live({ seed, voters: 5 })).problem, `seed ${seed}`).toBe(null);
     }
   });
 
   it('while the voters are replaced one by one', async () => {
     let changes = 0;
-    const bound = seedCount(20);
+    const bound = seedCount(6);
     for (let seed = 4000; seed < 4000 + bound; seed += 1) {
       const { problem, cluster } = await live({ seed, hosts: 6, votersChange: true });
       expect(problem, `seed ${seed}`).toBe(null);

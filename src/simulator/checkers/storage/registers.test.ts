@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { isLongRun } from '../../../../test/support/effort.ts';
 import { linearize, type Operation } from '../../../../test/support/linearizability.ts';
 import {
   ballot,
@@ -243,7 +244,8 @@ function isAccepted(history: readonly Seen[]): boolean {
 describe('the clever against the dumb', () => {
   it('judges small histories, true and corrupted, as a search for an order does', () => {
     const counts = { good: 0, bad: 0 };
-    for (let seed = 0; seed < 6000; seed += 1) {
+    const seeds = isLongRun ? 6000 : 1200;
+    for (let seed = 0; seed < seeds; seed += 1) {
       const random = new SeededRandom(`history ${seed}`);
       let history = truth(random);
       expect(isAccepted(history), `true history ${seed}`).toBe(true);
@@ -252,6 +254,6 @@ describe('the clever against the dumb', () => {
       expect(isAccepted(history), `seed ${seed}: ${JSON.stringify(history, null, 1)}`).toBe(isGood);
       counts[isGood ? 'good' : 'bad'] += 1;
     }
-    expect(Math.min(counts.good, counts.bad)).toBeGreaterThan(500);
+    expect(Math.min(counts.good, counts.bad)).toBeGreaterThan(seeds / 12);
   });
 });

@@ -2,6 +2,7 @@
 // as a write is, and give their space back.
 
 import { describe, expect, it } from 'vitest';
+import { isLongRun } from '../../../../test/support/effort.ts';
 import { fc } from '../../../../test/support/fast-check.ts';
 import { DiskError, type DiskFile } from '../../../ports/disk.ts';
 import { SeededRandom } from '../random.ts';
@@ -80,7 +81,7 @@ describe('a discard of the virtual device', () => {
           expect(bytes.every((byte) => byte === bytes[0])).toBe(true);
         });
       }),
-      { numRuns: 150 },
+      { numRuns: isLongRun ? 150 : 40 },
     );
   });
 

@@ -32,6 +32,7 @@ async function addDevice(host: string, kind = 'gpu'): Promise<void> {
 /** The pool is named after the kind of its devices. */
 async function withPool(counts: number[], kind = 'gpu'): Promise<void> {
   cluster = await threeHosts();
+  cluster.workload.intervalMs = 2000;
   await cluster.wait(manager().pools.create({ name: kind, bus: kind === 'usb' ? 'usb' : 'pci' }));
   for (const [index, count] of counts.entries()) {
     for (let left = count; left > 0; left -= 1) await addDevice(`host-${index + 1}`, kind);

@@ -5,6 +5,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { hasTaskEnded } from '../../../../src/model/operations/task.ts';
 import { locationOf } from '../../../../src/model/storage/disk-move.ts';
 import { ImageSession } from '../../../../src/simulator/world/ceph/session.ts';
+import { everyOther } from '../../../support/every-other.ts';
 import { MiB, onCeph, storage, WebOnCeph } from './web-on-ceph.ts';
 
 const inStore = { sizeBytes: 4 * MiB };
@@ -109,13 +110,15 @@ it('a cancelled move, and one whose pool fills up, leave the guest on its disk',
 });
 
 describe.each([storage, 'builtin'])('a move to %s', (to) => {
-  it.each([
-    ['host', 'named'],
-    ['daemon', 'copying'],
-    ['daemon', 'held'],
-    ['network', 'held'],
-    ['host', 'settled'],
-  ])('survives the loss of its %s when %s', async (fault, step) => {
+  it.each(
+    everyOther(to === storage, [
+      ['host', 'named'],
+      ['daemon', 'copying'],
+      ['daemon', 'held'],
+      ['network', 'held'],
+      ['host', 'settled'],
+    ]),
+  )('survives the loss of its %s when %s', async (fault, step) => {
     const { cluster, owner, blockCopy, where, expectOneCompleteDisk } = await moving(to);
     const isAt = () => step === 'named' || blockCopy.state === step;
     await cluster.until(isAt, 5000, step === 'copying' ? 50 : 0.2);
@@ -143,22 +146,25 @@ describe.each([storage, 'builtin'])('a move to %s while the VM is off', (to) => 
     await expectOneCompleteDisk();
   });
 
-  it.each(['cancel', 'crash', 'partition'])('leaves the former disk after a %s', async (fault) => {
-    const { cluster, manager, owner, task, ended, where, expectOneCompleteDisk } = await moving(
-      to,
-      true,
-    );
-    if (fault === 'cancel') await cluster.wait(manager.tasks.cancel(task.id));
-    else if (fault === 'crash') owner.crash();
-    else cluster.world.isolate('both', owner.name);
-    await cluster.run(fault === 'partition' ? 30_000 : 1000);
-    cluster.world.heal('both');
-    if (fault === 'crash') await owner.boot();
-    await cluster.run(8000);
-    if (fault === 'cancel') expect((await ended(task.id)).state).toBe('cancelled');
-    await expectOneCompleteDisk();
-    expect(where()).not.toBe(to);
-  });
+  it.each(everyOther(to === storage, ['cancel', 'crash', 'partition']))(
+    'leaves the former disk after a %s',
+    async (fault) => {
+      const { cluster, manager, owner, task, ended, where, expectOneCompleteDisk } = await moving(
+        to,
+        true,
+      );
+      if (fault === 'cancel') await cluster.wait(manager.tasks.cancel(task.id));
+      else if (fault === 'crash') owner.crash();
+      else cluster.world.isolate('both', owner.name);
+      await cluster.run(fault === 'partition' ? 30_000 : 1000);
+      cluster.world.heal('both');
+      if (fault === 'crash') await owner.boot();
+      await cluster.run(8000);
+      if (fault === 'cancel') expect((await ended(task.id)).state).toBe('cancelled');
+      await expectOneCompleteDisk();
+      expect(where()).not.toBe(to);
+    },
+  );
 });
 
 it('moves into the store while a host is down, with a warning', async () => {

@@ -28,6 +28,7 @@ it.each([
   async (sort, fault) => {
     const cluster = await Cluster.started({
       hosts: 6,
+      writeIntervalMs: 1000,
       devices: fastDevices,
       timings: { repairDelayMs },
     });
@@ -55,7 +56,7 @@ it.each([
 );
 
 it('follows a policy soon after all devices for it had a bad moment', async () => {
-  const cluster = await Cluster.started({ hosts: 3, devices: fastDevices });
+  const cluster = await Cluster.started({ hosts: 3, writeIntervalMs: 1000, devices: fastDevices });
   const policy = { failuresToTolerate: 0, stripes: 1 } as const;
   await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }], policy, hosts: [hostId('host-1')] });
   const disks = cluster.machines.map(({ virtual }) => virtual.device('nvme').disk);

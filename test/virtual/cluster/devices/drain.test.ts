@@ -8,6 +8,7 @@ import { hasTaskEnded } from '../../../../src/model/operations/task.ts';
 import type { Task } from '../../../../src/schema/tasks.ts';
 import { defaultThresholds } from '../../../../src/storage/devices/fullness.ts';
 import { Cluster, type ClusterOptions, fastPolicy, GiB, MiB } from '../../../support/cluster.ts';
+import { firstOf } from '../../../support/effort.ts';
 import { FollowedCluster } from '../standby/followed-cluster.ts';
 
 const old = { name: 'old', class: 'fast', diskBytes: 2 * GiB } as const;
@@ -17,7 +18,12 @@ const triple = { ...fastPolicy, replicas: 3 };
 
 async function site(options: Partial<ClusterOptions> = {}, prepare?: (cluster: Cluster) => void) {
   const timings = { repairIntervalMs: 500 };
-  const cluster = new Cluster({ hosts: 3, devices: [old, spare], timings, ...options });
+  const cluster = new Cluster({
+    hosts: 3,
+    devices: [old, spare],
+    timings,
+    ...options,
+  });
   prepare?.(cluster);
   await cluster.start();
   await cluster.run(1000);
@@ -176,7 +182,7 @@ it('moves layers and saved memory, also what a running guest does not have open'
   const { cluster, asked, make, runWeb, drain, drained, done, status } = await site({
     workers: [2, 0, 0],
   });
-  await runWeb({ disks: [{ sizeBytes: MiB }] });
+  await runWeb({ disks: [{ sizeBytes: MiB }], memoryBytes: 32 * MiB });
   await done(asked().snapshots.create('web', { name: 'a', memory: true }, null));
   await make('asleep');
   await cluster.machine('host-2').startVm('asleep');
@@ -193,12 +199,12 @@ it('moves layers and saved memory, also what a running guest does not have open'
   await cluster.until(() => cluster.writes('web') > before + 3, 30_000);
 });
 
-it.each(['revert', 'remove', 'migrate'] as const)(
+it.each(firstOf(2, ['revert', 'remove', 'migrate'] as const))(
   "gives a snapshot's memory that is moving up to a %s",
   async (what) => {
     const { cluster, asked, runWeb, drain, drained, done, status } = await site();
     cluster.hideHoles();
-    await runWeb({ disks: [{ sizeBytes: MiB }] });
+    await runWeb({ disks: [{ sizeBytes: MiB }], memoryBytes: 32 * MiB });
     await done(asked().snapshots.create('web', { name: 'a', memory: true }, null));
     await drain();
     const isMoving = async () =>
@@ -309,6 +315,7 @@ it('keeps the replica of a host that fails during a move, and never two on one h
   const { cluster, beginSlowMove, drained, places, status } = await site();
   await beginSlowMove();
   cluster.machine('host-2').crash();
+  cluster.workload.intervalMs = 1000;
   await cluster.run(30_000);
   expect(places()).toEqual(['host-1 old', 'host-1 spare', 'host-2 old']);
   expect((await status()).replicas).toMatchObject([

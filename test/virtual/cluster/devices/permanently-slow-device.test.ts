@@ -8,6 +8,7 @@ it.each([1500, 5000])(
   async (slowerByMs) => {
     const cluster = await Cluster.started({
       hosts: 5,
+      writeIntervalMs: 1000,
       devices: fastDevices,
       timings: { repairDelayMs: 20_000 },
     });
@@ -16,7 +17,7 @@ it.each([1500, 5000])(
     cluster.machine('host-2').virtual.device('nvme').disk.slowerByMs = slowerByMs;
     await cluster.run(10_000);
     expect(manager.object('web/disk0').problems).not.toEqual([]);
-    await cluster.until(() => manager.object('web/disk0').problems.length === 0, 300_000);
+    await cluster.until(() => manager.object('web/disk0').problems.length === 0, 300_000, 250);
     expect(cluster.boots('web')).toBe(1);
   },
 );
@@ -25,6 +26,7 @@ it('leaves a copy where it is that has no other place', async () => {
   const timings = { repairDelayMs: 60_000 };
   const cluster = await Cluster.started({
     hosts: 3,
+    writeIntervalMs: 1000,
     witnesses: ['host-3'],
     devices: fastDevices,
     timings,
@@ -35,6 +37,6 @@ it('leaves a copy where it is that has no other place', async () => {
   await cluster.run(300_000);
   disk.slowerByMs = 0;
   const { manager } = cluster.machine('host-1');
-  await cluster.until(() => manager.object('web/disk0').problems.length === 0, 300_000);
+  await cluster.until(() => manager.object('web/disk0').problems.length === 0, 300_000, 250);
   expect(cluster.points.filter(({ at }) => at === 'copy.replaced')).toEqual([]);
 });

@@ -3,19 +3,23 @@
 import { expect, it } from 'vitest';
 import { DiskError } from '../../../../src/ports/disk.ts';
 import { Cluster, fastDevices, fastPolicy, MiB } from '../../../support/cluster.ts';
+import { firstOf } from '../../../support/effort.ts';
 import { mustFire } from '../../../support/must-happen.ts';
 import { settlesWithin } from '../../../support/settles-within.ts';
 
-it.each([
-  ['write', 0],
-  ['write', 10_000],
-  ['sync', 0],
-  ['sync', 10_000],
-] as const)(
+it.each(
+  firstOf(2, [
+    ['write', 10_000],
+    ['sync', 0],
+    ['write', 0],
+    ['sync', 10_000],
+  ] as const),
+)(
   'makes a copy anew elsewhere where its device fails each %s after %d ms',
   async (what, takesMs) => {
     const cluster = await Cluster.started({
       hosts: 5,
+      writeIntervalMs: 1000,
       devices: fastDevices,
       timings: { repairDelayMs: 100_000 },
     });

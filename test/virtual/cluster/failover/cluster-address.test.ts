@@ -4,6 +4,7 @@ import { expect, it } from 'vitest';
 import { readClusterAddress } from '../../../../src/model/cluster-address.ts';
 import { AddressSegment } from '../../../support/address-segment.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { firstOf, isLongRun } from '../../../support/effort.ts';
 
 const [address, other] = ['192.0.2.100/24', '192.0.2.101/24'];
 
@@ -109,7 +110,7 @@ it('is set while a host is down, and tolerates a failure once that is back', asy
   expect((await held(4500, holder.name)).name).not.toBe(holder.name);
 });
 
-it.each([0, 5000])(
+it.each(firstOf(1, [0, 5000]))(
   'gets one record if both sides set it %i ms after a partition',
   async (afterMs) => {
     const { cluster, at, held, set } = await started(7);
@@ -154,7 +155,10 @@ it('is set anew after most of its voters were lost and removed', async () => {
   await set(address, by);
 });
 
-const seeds = Array.from({ length: Number(process.env['ADDRESS_SEEDS'] ?? 2) }, (_, at) => at + 1);
+const seeds = Array.from(
+  { length: Number(process.env['ADDRESS_SEEDS'] ?? (isLongRun ? 2 : 1)) },
+  (_, at) => at + 1,
+);
 
 it.each(seeds)('has one holder under random faults and requests, seed %i', async (seed) => {
   const { cluster, segment, held, at } = await started(3 + (seed % 4), seed);

@@ -3,6 +3,7 @@
 import { beforeEach, expect, it } from 'vitest';
 import { type ErrorCode, HoldfastError } from '../../../../src/model/errors.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { firstOf } from '../../../support/effort.ts';
 
 let cluster: Cluster;
 
@@ -36,7 +37,7 @@ it.each(['guest-failed', 'timeout'] as const)('two hosts say %s', async (code) =
   expect(told().toSorted()).toEqual(['host-2', 'host-3', 'host-4']);
 });
 
-it.each([0, 30, 60])(
+it.each(firstOf(1, [30, 0, 60]))(
   'no host sees its path, and says so after %d ms: the pauses grow',
   async (ms) => {
     for (const { name, virtual } of cluster.machines) {

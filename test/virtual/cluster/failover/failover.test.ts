@@ -5,6 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { HoldfastError } from '../../../../src/model/errors.ts';
 import { type HostId, hostId } from '../../../../src/model/ids.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { firstOf } from '../../../support/effort.ts';
 
 let cluster: Cluster;
 
@@ -55,7 +56,7 @@ describe('a cluster of three hosts', () => {
     expect(seen.protection).toEqual({ status: 'protected' });
   });
 
-  it.each([1, 2, 3])(
+  it.each(firstOf(1, [1, 2, 3]))(
     'restarts a VM of a dead host with every acknowledged write (seed %i)',
     async (seed) => {
       await clusterOf(3, seed);

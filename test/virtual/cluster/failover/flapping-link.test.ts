@@ -5,7 +5,11 @@ import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
 
 it('makes copies of a dead host anew though the link of the host that does it fails again and again', async () => {
-  const cluster = await Cluster.started({ hosts: 5, timings: { repairDelayMs: 60_000 } });
+  const cluster = await Cluster.started({
+    hosts: 5,
+    writeIntervalMs: 2000,
+    timings: { repairDelayMs: 60_000 },
+  });
   await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }] });
   const { manager, name } = cluster.machine('host-1');
   const others = cluster.machines.flatMap((one) => (one.name === name ? [] : [one.name]));

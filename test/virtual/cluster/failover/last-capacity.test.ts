@@ -10,7 +10,7 @@ it.each([
 ] as const)(
   '%d VMs of priority %s are on shared storage that is dead, and there is room for one',
   async (count, priority) => {
-    const cluster = await Cluster.started({ hosts: 5 });
+    const cluster = await Cluster.started({ hosts: 5, writeIntervalMs: 5000 });
     const { manager } = cluster.machine('host-5');
     const on = hostId('host-1');
     const paths = Array.from({ length: count }, (_, i) => `path-${i}`);

@@ -24,7 +24,7 @@ async function runVm(
 
 /** `db` runs on host-3, and `batch`, whose host is dead, waits for room. */
 async function waitForRoom(db: RestartPriority, batch: RestartPriority): Promise<void> {
-  cluster = await Cluster.started({ hosts: 4 });
+  cluster = await Cluster.started({ hosts: 4, writeIntervalMs: 2000 });
   await runVm('other-1', 'host-1', 7000);
   await runVm('other-2', 'host-2', 7000);
   await runVm('db', 'host-3', 7000, db);
@@ -42,6 +42,7 @@ it.each([4, 12])('when a host dies whose VMs do not all fit elsewhere (seed %i)'
   await runVm('batch', 'host-4', 4000, 'lowest');
   await cluster.run(5000);
   cluster.machine('host-4').crash();
+  cluster.workload.intervalMs = 2000;
   await cluster.run(30_000);
   expect([cluster.running('db'), cluster.running('batch')]).toEqual([['host-3'], []]);
 });

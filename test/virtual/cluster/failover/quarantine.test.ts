@@ -9,7 +9,7 @@ const disks = [{ sizeBytes: 4 * MiB }];
 
 /** Three hosts. `web` runs on host-1, and has its replicas there and on host-2. */
 async function clusterWithWeb(request: Partial<VmRequest> = {}): Promise<Cluster> {
-  const cluster = await Cluster.started({ hosts: 3 });
+  const cluster = await Cluster.started({ hosts: 3, writeIntervalMs: 500 });
   await cluster.runWeb({ disks, ...request });
   return cluster;
 }

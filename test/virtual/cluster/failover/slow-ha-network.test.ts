@@ -3,17 +3,20 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { firstOf } from '../../../support/effort.ts';
 import { settlesWithin } from '../../../support/settles-within.ts';
 
-it.each([
-  [100, 'reaches', false],
-  [160, 'reaches', false],
-  [190, 'reaches', false],
-  [160, 'does not reach', true],
-])(
+it.each(
+  firstOf(2, [
+    [190, 'reaches', false],
+    [160, 'does not reach', true],
+    [100, 'reaches', false],
+    [160, 'reaches', false],
+  ]),
+)(
   'a VM is restarted on a host that is not the master (%d ms each way; the master %s its objects)',
   async (delayMs, _, isCutOff) => {
-    const cluster = await Cluster.started({ hosts: 4 });
+    const cluster = await Cluster.started({ hosts: 4, writeIntervalMs: 1000 });
     await cluster.makeWeb({
       disks: [{ sizeBytes: 4 * MiB }],
       hosts: ['host-2', 'host-3', 'host-4'].map(hostId),

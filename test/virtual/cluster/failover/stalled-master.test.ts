@@ -4,9 +4,10 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { firstOf } from '../../../support/effort.ts';
 import { settlesWithin } from '../../../support/settles-within.ts';
 
-it.each([0, 150, 350])(
+it.each(firstOf(1, [150, 0, 350]))(
   'a VM that was switched off and on again is protected (phase %i ms)',
   async (phaseMs) => {
     const cluster = await Cluster.started({ hosts: 3 });

@@ -4,6 +4,8 @@ import { beforeEach, expect, it } from 'vitest';
 import type { VmRequest } from '../../../../src/manager/api.ts';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { firstOf } from '../../../support/effort.ts';
+import { slowHeartbeats } from '../../../support/slow-heartbeats.ts';
 
 let cluster: Cluster;
 
@@ -49,10 +51,10 @@ it('a VM that must run on one host waits for it, and runs elsewhere when that is
   await cluster.wait(manager.startVm('web', {}));
 });
 
-it.each([30_000, 700_000])(
+it.each(firstOf(1, [700_000, 30_000]))(
   'a VM that waits for room starts after the one that it names, whose host died %i ms later',
   async (laterMs) => {
-    cluster.workload.intervalMs = 5000;
+    cluster = await Cluster.started({ hosts: 5, timings: slowHeartbeats, writeIntervalMs: 10_000 });
     const memoryBytes = 7000 * MiB;
     await runVm('db', 'host-5', { memoryBytes, readyWhen: 'heard' });
     await runVm('app', 'host-4', { memoryBytes, after: ['db'] });

@@ -4,6 +4,7 @@
 import { describe, expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { firstOf } from '../../../support/effort.ts';
 
 let cluster: Cluster;
 
@@ -39,7 +40,7 @@ async function lose(outageMs: number, groups: readonly (readonly string[])[]): P
 const outagesMs = [500, 1900, 2700, 3500, 10_000, 120_000];
 
 describe('while the storage network is gone, I/O waits; it goes on within a second of the return', () => {
-  it.each(outagesMs.flatMap((ms) => [1, 2, 3].map((seed) => [ms, seed] as const)))(
+  it.each(outagesMs.flatMap((ms) => firstOf(1, [1, 2, 3]).map((seed) => [ms, seed] as const)))(
     'of all hosts, for %i ms (seed %i)',
     async (outageMs, seed) => {
       await runningVm(3, seed);

@@ -3,6 +3,7 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { isLongRun } from '../../../support/effort.ts';
 
 const onPath = { disks: [{ path: '/mnt/nfs/web.img' }] };
 const onObjects = {
@@ -37,7 +38,7 @@ it.each([
     cluster.machine('host-1').crash();
     await cluster.run(20_000);
     const said = await cluster.wait(manager.removeHost('host-1').then(() => 'removed', String));
-    await cluster.run(600_000);
+    await cluster.run(isLongRun ? 600_000 : 20_000);
     const start = await cluster.wait(manager.startVm('web', {}).then(() => 'started', String));
     expect([said, start]).toEqual([expect.stringContaining('Without host-1'), expect.anything()]);
   },

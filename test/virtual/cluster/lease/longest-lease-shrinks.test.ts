@@ -6,7 +6,7 @@ import { hostId } from '../../../../src/model/ids.ts';
 import { type Timings, timingsProblem } from '../../../../src/model/limits.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
 
-const longMs = 120_000;
+const longMs = 60_000;
 
 /** Starts the host's daemon anew with this lease in its configuration. */
 async function configure(cluster: Cluster, name: string, leaseDurationMs: number): Promise<void> {
@@ -23,7 +23,7 @@ async function configure(cluster: Cluster, name: string, leaseDurationMs: number
 it.each(['restarted', 'cut off for a moment'])(
   'a VM is restarted in time long after a lease was too long (a voter was %s)',
   async (what) => {
-    const cluster = await Cluster.started({ hosts: 4 });
+    const cluster = await Cluster.started({ hosts: 4, writeIntervalMs: 5000 });
     await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }] });
     const { manager } = cluster.machine('host-2');
     await cluster.until(() => manager.vm('web').protection.status === 'protected', 10_000);

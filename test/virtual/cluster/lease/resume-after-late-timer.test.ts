@@ -4,6 +4,7 @@
 import { expect, it, vi } from 'vitest';
 import { Process } from '../../../../src/simulator/world/process.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { isLongRun } from '../../../support/effort.ts';
 
 const lateMs = 20;
 
@@ -32,7 +33,7 @@ it.each([0.2, 0.01])(`${inTime} (network: %d ms)`, async (minDelayMs) => {
   for (const { virtual } of others) virtual.freezeDaemon();
   await cluster.until(() => cluster.running('web').length === 0, 10_000, 0.02);
   for (const { virtual } of others) virtual.thawDaemon();
-  await cluster.run(600_000);
+  await cluster.run(isLongRun ? 600_000 : 20_000);
   spy.mockRestore();
   expect(cluster.points.filter(({ at }) => at === 'lease.lapsed')).toEqual([]);
   expect([manager.vm('web').power, manager.vm('web').note]).toEqual(['running', null]);

@@ -4,6 +4,7 @@
 import { expect, it } from 'vitest';
 import { DiskError } from '../../../../src/ports/disk.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { isLongRun } from '../../../support/effort.ts';
 
 it('a voter whose superblock could not be written once goes on to grant leases', async () => {
   const cluster = new Cluster({ hosts: 3 });
@@ -17,7 +18,7 @@ it('a voter whose superblock could not be written once goes on to grant leases',
   };
   await cluster.start();
   await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }] });
-  await cluster.run(600_000);
+  await cluster.run(isLongRun ? 600_000 : 60_000);
   expect(syncs).toBeGreaterThanOrEqual(6);
   const { manager } = cluster.machine('host-1');
   expect(manager.hosts().map(({ storage }) => storage)).toEqual([
@@ -27,6 +28,6 @@ it('a voter whose superblock could not be written once goes on to grant leases',
   ]);
   expect(cluster.running('web')).toEqual(['host-1']);
   cluster.machine('host-3').crash();
-  await cluster.run(120_000);
+  await cluster.run(isLongRun ? 120_000 : 30_000);
   expect(cluster.running('web')).toHaveLength(1);
 });

@@ -6,17 +6,20 @@ import { HoldfastError } from '../../../../src/model/errors.ts';
 import { hostId } from '../../../../src/model/ids.ts';
 import { GuestHandle } from '../../../../src/simulator/world/guest/guest-handle.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { firstOf } from '../../../support/effort.ts';
 import { mustBeCalled } from '../../../support/must-happen.ts';
 
-it.each([
-  [0, 100],
-  [4000, 0],
-  [4000, 300],
-  [2600, 100],
-])(
+it.each(
+  firstOf(2, [
+    [0, 100],
+    [4000, 300],
+    [4000, 0],
+    [2600, 100],
+  ]),
+)(
   'host-5 loses one voter of the two that are left (comes up in %d ms, cut after %d ms)',
   async (ms, cutMs) => {
-    const cluster = await Cluster.started({ hosts: 5 });
+    const cluster = await Cluster.started({ hosts: 5, writeIntervalMs: 1000 });
     await cluster.makeWeb(
       {
         disks: [{ sizeBytes: 4 * MiB }],
@@ -43,7 +46,7 @@ it.each([
 );
 
 it('its guard does not answer when the lease lapses, and stops it by itself', async () => {
-  const cluster = await Cluster.started({ hosts: 5 });
+  const cluster = await Cluster.started({ hosts: 5, writeIntervalMs: 1000 });
   await cluster.makeWeb({ disks: [{ sizeBytes: 4 * MiB }] }, 'host-4');
   const { manager } = cluster.machine('host-4');
   await cluster.wait(manager.startVm('web', { on: hostId('host-5') }));

@@ -4,10 +4,11 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { firstOf } from '../../../support/effort.ts';
 
 it.each(
   ['host-1', 'host-4'].flatMap((friend) =>
-    [6, 7, 8, 9, 10, 12, 15].map((s) => [friend, s] as const),
+    firstOf(2, [7, 12, 6, 8, 9, 10, 15]).map((s) => [friend, s] as const),
   ),
 )('its VM is restarted when its lease is over (still with %s, after %i s)', async (friend, s) => {
   const cluster = await Cluster.started({ hosts: 5 });

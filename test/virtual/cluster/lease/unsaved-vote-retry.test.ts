@@ -4,6 +4,7 @@
 import { expect, it } from 'vitest';
 import { DiskError } from '../../../../src/ports/disk.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { isLongRun } from '../../../support/effort.ts';
 import { mustFire } from '../../../support/must-happen.ts';
 
 for (const isProtected of [true, false]) {
@@ -20,12 +21,12 @@ for (const isProtected of [true, false]) {
     await cluster.wait(manager.startVm('web', { on: name }));
     await cluster.run(20_000);
     disk.fault = () => null;
-    await cluster.run(600_000);
+    await cluster.run(isLongRun ? 600_000 : 60_000);
     expect(manager.hosts().map(({ storage }) => storage)).toEqual(Array(4).fill('reachable'));
     expect(cluster.running('web')).toEqual(['host-1']);
     cluster.machine('host-3').crash();
     const before = cluster.writes('web');
-    await cluster.run(120_000);
+    await cluster.run(isLongRun ? 120_000 : 30_000);
     expect([cluster.running('web'), cluster.boots('web')]).toEqual([['host-1'], 1]);
     expect(cluster.writes('web')).toBeGreaterThan(before + 100);
   });

@@ -114,12 +114,26 @@ const matrix = Object.entries(faults).flatMap(([name, fault]) =>
   steps.map((step) => ({ name, fault, step, outcome: outcomeOf(fault, step) })),
 );
 
-/** One step for each fault, from those at which the lock is at stake. */
+/** Each kind of fault on one of the two sides. */
+const sampledFaults = [
+  'the source dies',
+  'the target dies',
+  "the source's daemon dies",
+  "the target's daemon is restarted",
+  "the source's daemon stalls",
+  'the target loses the storage network',
+  'the source loses the HA network',
+  'it is cancelled',
+];
+
+/** One step for each of those faults, from the steps at which the lock is at stake. */
 function slice(): typeof matrix {
   const random = new SeededRandom(1);
   const critical = steps.slice(steps.indexOf('migration.sent'), -1);
   const chosen = new Map(Object.keys(faults).map((name) => [name, random.pick(critical)]));
-  return matrix.filter(({ name, step }) => chosen.get(name) === step);
+  return matrix.filter(
+    ({ name, step }) => sampledFaults.includes(name) && chosen.get(name) === step,
+  );
 }
 
 it.each(isLongRun ? matrix : slice())(
@@ -130,6 +144,7 @@ it.each(isLongRun ? matrix : slice())(
     web.at(step, () => fault.inject(web));
     await web.begin();
     await cluster.until(() => web.hasReached(step), 2000);
+    cluster.workload.intervalMs = 800;
     await cluster.run(outcome === 'restarted' || fault.hidesOutcome !== true ? 14_000 : 7000);
 
     const on = { source, target, either: null, restarted: null }[outcome];
@@ -160,6 +175,7 @@ it.each(isLongRun ? revocations : revocations.slice(4, 5))(
     web.at(step, () => fault.inject(web));
     await web.begin();
     await cluster.until(() => web.hasReached(step), 5000);
+    cluster.workload.intervalMs = 800;
     await cluster.run(14_000);
     if (step === 'migration.revoked') expect(web.hasReached('migration.taken')).toBe(false);
     const mayRestart = /^the source (dies|loses the storage)/.test(name);

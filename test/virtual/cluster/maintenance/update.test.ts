@@ -4,7 +4,9 @@ import { expect, it } from 'vitest';
 import { secondRestartTexts, updateLimits } from '../../../../src/model/ha/update.ts';
 import type { ScriptState } from '../../../../src/ports/host-software.ts';
 import { addPool } from '../../../support/device-pools.ts';
+import { seedCount } from '../../../support/effort.ts';
 import { SeededRandom } from '../../../support/seeded-random.ts';
+import { slowHeartbeats } from '../../../support/slow-heartbeats.ts';
 import { QuietCluster } from './fixture.ts';
 
 /** The operating system of one machine. */
@@ -235,7 +237,9 @@ it('does not reboot while another host is down, even if downtime is allowed', as
 });
 
 it('fails when a host stays away, and does not go on by itself when it returns', async () => {
-  const { cluster, systems, settled, untilStep, failures } = await started();
+  const { cluster, systems, settled, untilStep, failures } = await started({
+    timings: slowHeartbeats,
+  });
   await cluster.wait(cluster.at(1).stopVm('web', { force: true }));
   await cluster.wait(cluster.at(1).stopVm('db', { force: true }));
   systems[2].comesBack = false;
@@ -290,7 +294,7 @@ it('lets one of two orders win that were given at the same moment', async () => 
   expect([systems[0].runs.length + systems[1].runs.length, inMaintenance()]).toEqual([1, []]);
 });
 
-const seeds = Array.from({ length: Number(process.env['SEEDS'] ?? 3) }, (_, index) => index + 1);
+const seeds = Array.from({ length: seedCount(1) }, (_, index) => index + 1);
 
 it.each(seeds)('ends well after killed daemons, power cuts and pauses (seed %i)', async (seed) => {
   const { cluster, systems, settled, inMaintenance } = await started({ seed });

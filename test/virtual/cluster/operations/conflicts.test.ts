@@ -7,6 +7,7 @@ import {
   operationRules,
   requestOutcome,
 } from '../../../../src/model/operations/conflicts.ts';
+import { isLongRun } from '../../../support/effort.ts';
 import { busyWeb } from './busy-web.ts';
 
 const textOf = (kind: OperationKind) => `${operationRules[kind].busy} (task ${kind})`;
@@ -20,8 +21,10 @@ it.each(['running', 'off'])(
       [power, 'any'].includes(operationRules[kind].power),
     );
     const until = (condition: () => boolean) => cluster.until(condition, 5000, 20);
-    for (const active of kinds) {
-      for (const wanted of kinds) {
+    for (const [row, active] of kinds.entries()) {
+      // A third of the pairs, in which each kind is both active and wanted.
+      const sample = kinds.filter((_, column) => (row + column) % 3 === 0);
+      for (const wanted of isLongRun ? kinds : sample) {
         const first = begin(active);
         await until(() => first.state === 'running');
         const second = begin(wanted);

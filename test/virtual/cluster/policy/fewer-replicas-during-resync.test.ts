@@ -3,12 +3,15 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { firstOf } from '../../../support/effort.ts';
 import { settlesWithin } from '../../../support/settles-within.ts';
 
-it.each([
-  ['host-2', 'host-3'],
-  ['host-3', 'host-2'],
-])('keeps the copy that returns (%s has a dead device, %s returns)', async (dead, returning) => {
+it.each(
+  firstOf(1, [
+    ['host-2', 'host-3'],
+    ['host-3', 'host-2'],
+  ]),
+)('keeps the copy that returns (%s has a dead device, %s returns)', async (dead, returning) => {
   const devices = [{ name: 'nvme', class: 'fast', diskBytes: 2 ** 30 }] as const;
   const cluster = new Cluster({ hosts: 5, devices });
   cluster.hideHoles();

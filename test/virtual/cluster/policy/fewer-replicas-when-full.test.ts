@@ -3,9 +3,10 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { firstOf } from '../../../support/effort.ts';
 import { settlesWithin } from '../../../support/settles-within.ts';
 
-it.each(['host-1', 'host-4'])(
+it.each(firstOf(1, ['host-4', 'host-1']))(
   'a copy can be taken away where the devices are full (runs on %s)',
   async (on) => {
     const devices = [{ name: 'nvme', class: 'fast', diskBytes: 2 ** 30 }] as const;

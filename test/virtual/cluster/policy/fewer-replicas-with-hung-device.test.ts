@@ -3,8 +3,9 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { firstOf } from '../../../support/effort.ts';
 
-it.each(['host-1', 'host-2', 'host-3', 'host-4', 'host-5'])(
+it.each(firstOf(2, ['host-1', 'host-3', 'host-2', 'host-4', 'host-5']))(
   'keeps both copies that are there (%s has failed)',
   async (failed) => {
     const devices = [{ name: 'nvme', class: 'fast', diskBytes: 2 ** 30 }] as const;

@@ -3,13 +3,16 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { firstOf } from '../../../support/effort.ts';
 
-it.each([
-  ['host-1', 'host-1'],
-  ['host-4', 'host-1'],
-  ['host-1', 'host-2'],
-  ['host-4', 'host-2'],
-])('keeps the copy that is there (runs on %s, the device of %s has failed)', async (on, failed) => {
+it.each(
+  firstOf(2, [
+    ['host-1', 'host-1'],
+    ['host-4', 'host-2'],
+    ['host-4', 'host-1'],
+    ['host-1', 'host-2'],
+  ]),
+)('keeps the copy that is there (runs on %s, the device of %s has failed)', async (on, failed) => {
   const devices = [{ name: 'nvme', class: 'fast', diskBytes: 2 ** 30 }] as const;
   const cluster = await Cluster.started({ hosts: 5, devices });
   const policy = { failuresToTolerate: 1, stripes: 1, deviceClass: 'fast' } as const;

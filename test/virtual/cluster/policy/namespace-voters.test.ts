@@ -18,7 +18,7 @@ async function assertSurvivesTwo(cluster: Cluster): Promise<void> {
 
 it('the VM survives them, too', async () => {
   const devices = [{ name: 'nvme', class: 'fast', diskBytes: 2 ** 30 }] as const;
-  const cluster = await Cluster.started({ hosts: 7, devices });
+  const cluster = await Cluster.started({ hosts: 7, writeIntervalMs: 1000, devices });
   await cluster.runWeb({
     disks: [{ sizeBytes: 4 * MiB }, { sizeBytes: 4 * MiB, required: false }],
   });
@@ -29,7 +29,7 @@ it('the VM survives them, too', async () => {
 });
 
 it('the VM survives them, too, where the other disk is lost', async () => {
-  const cluster = await Cluster.started({ hosts: 7 });
+  const cluster = await Cluster.started({ hosts: 7, writeIntervalMs: 1000 });
   const one = { failuresToTolerate: 0, stripes: 1 };
   await cluster.runWeb({
     disks: [{ sizeBytes: 4 * MiB }, { sizeBytes: 4 * MiB, required: false, policy: one }],
@@ -44,7 +44,12 @@ it('the VM survives them, too, where the other disk is lost', async () => {
 
 it('the VM survives them, too, where a host with a copy has lost its main device', async () => {
   const devices = [{ name: 'nvme', class: 'fast', diskBytes: 2 ** 30 }] as const;
-  const cluster = await Cluster.started({ hosts: 7, devices, timings: { repairDelayMs: 60_000 } });
+  const cluster = await Cluster.started({
+    hosts: 7,
+    writeIntervalMs: 1000,
+    devices,
+    timings: { repairDelayMs: 60_000 },
+  });
   const policy = { failuresToTolerate: 1, stripes: 1, deviceClass: 'fast' } as const;
   await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }], policy });
   const { manager } = cluster.machine('host-1');

@@ -6,12 +6,14 @@ import { DiskError } from '../../../../src/ports/disk.ts';
 import type { DiskOperation } from '../../../../src/simulator/world/disk/attached-disk.ts';
 import { Cluster, fastDevices, MiB } from '../../../support/cluster.ts';
 import { mustFire } from '../../../support/must-happen.ts';
+import { slowHeartbeats } from '../../../support/slow-heartbeats.ts';
 
 it('follows a policy that can be met within minutes after one that could not', async () => {
   const cluster = await Cluster.started({
     hosts: 3,
+    writeIntervalMs: 10_000,
     devices: fastDevices,
-    timings: { repairDelayMs: 20_000 },
+    timings: { ...slowHeartbeats, repairDelayMs: 20_000 },
   });
   const policy = { failuresToTolerate: 0, stripes: 1 } as const;
   await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }], policy, hosts: [hostId('host-1')] });

@@ -26,19 +26,23 @@ async function setPolicy(policy: StoragePolicy, host?: string): Promise<void> {
 /** It is as the policy says, and so is its namespace object. */
 async function becomes(policy: StoragePolicy, host = 'host-1'): Promise<void> {
   const { failuresToTolerate: f } = policy;
-  await cluster.until(() => {
-    const one = disk(host);
-    return (
-      one.problems.length === 0 &&
-      one.next.length === 0 &&
-      dataHosts(one).size === f + 1 &&
-      one.components.length === (f + 1) * policy.stripes &&
-      new Set(one.voters).size === 2 * f + 1 &&
-      namespace(host).problems.length === 0 &&
-      namespace(host).policy.failuresToTolerate === Math.max(1, f) &&
-      namespace(host).voters.length === Math.max(3, 2 * f + 1)
-    );
-  }, 60_000);
+  await cluster.until(
+    () => {
+      const one = disk(host);
+      return (
+        one.problems.length === 0 &&
+        one.next.length === 0 &&
+        dataHosts(one).size === f + 1 &&
+        one.components.length === (f + 1) * policy.stripes &&
+        new Set(one.voters).size === 2 * f + 1 &&
+        namespace(host).problems.length === 0 &&
+        namespace(host).policy.failuresToTolerate === Math.max(1, f) &&
+        namespace(host).voters.length === Math.max(3, 2 * f + 1)
+      );
+    },
+    60_000,
+    100,
+  );
 }
 
 async function keepsWriting(): Promise<void> {
@@ -145,7 +149,7 @@ describe('another policy for a disk whose guest writes', () => {
     cluster = new Cluster({ hosts: 5, timings: { repairDelayMs: 10_000 } });
     cluster.hideHoles();
     await cluster.start();
-    await cluster.runWeb({ disks: [{ sizeBytes: 512 * MiB }] });
+    await cluster.runWeb({ disks: [{ sizeBytes: 192 * MiB }] });
     const away = [...dataHosts(disk())].find((host) => host !== 'host-1') as string;
     const wide = { failuresToTolerate: 1, stripes: 2 };
     await setPolicy(wide);

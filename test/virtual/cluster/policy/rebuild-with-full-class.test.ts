@@ -10,6 +10,7 @@ const repairDelayMs = 20_000;
 it('a lost copy is made anew on devices like those that the disk is on', async () => {
   const cluster = await Cluster.started({
     hosts: 5,
+    writeIntervalMs: 1000,
     devices: fastDevices,
     timings: { repairDelayMs },
   });

@@ -4,12 +4,14 @@ import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { DiskError } from '../../../../src/ports/disk.ts';
 import { Cluster, fastDevices, MiB } from '../../../support/cluster.ts';
+import { firstOf } from '../../../support/effort.ts';
 import { mustFire } from '../../../support/must-happen.ts';
 import { settlesWithin } from '../../../support/settles-within.ts';
 
 it('moves a disk to devices that take it where one of them does not', async () => {
   const cluster = await Cluster.started({
     hosts: 4,
+    writeIntervalMs: 1000,
     devices: fastDevices,
     timings: { repairDelayMs: 20_000 },
   });
@@ -25,11 +27,12 @@ it('moves a disk to devices that take it where one of them does not', async () =
   });
 });
 
-it.each([false, true])(
+it.each(firstOf(1, [true, false]))(
   'repairs a disk beside four whose new devices do not take them: %s',
   async (isTheirs) => {
     const cluster = await Cluster.started({
       hosts: 5,
+      writeIntervalMs: 1000,
       devices: fastDevices,
       timings: { repairDelayMs: 20_000 },
     });

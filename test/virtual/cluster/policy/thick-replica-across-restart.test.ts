@@ -5,9 +5,10 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { firstOf } from '../../../support/effort.ts';
 import { settlesWithin } from '../../../support/settles-within.ts';
 
-it.each([4000, 4250, 4500])(
+it.each(firstOf(1, [4250, 4000, 4500]))(
   'leaves room for the next attempt (the daemon is away for %i ms)',
   async (awayMs) => {
     const cluster = new Cluster({ hosts: 3, timings: { repairDelayMs: 20_000 } });

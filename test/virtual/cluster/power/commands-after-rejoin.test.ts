@@ -4,6 +4,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster } from '../../../support/cluster.ts';
+import { firstOf } from '../../../support/effort.ts';
 
 const setMemory = (cluster: Cluster, bytes: number): void => {
   for (const { virtual } of cluster.machines) virtual.memoryBytes = bytes;
@@ -31,7 +32,7 @@ describe.each(['started', 'cut off'])('a host that was %s until just now', (how)
     await cluster.until(() => one.manager.vm('web').accessible, 10_000);
   });
 
-  it.each([0, 100])('removes no VM that HA is about to restart (%i ms)', async (ms) => {
+  it.each(firstOf(1, [0, 100]))('removes no VM that HA is about to restart (%i ms)', async (ms) => {
     await cluster.run(ms);
     const { manager } = cluster.machine('host-1');
     const said = await cluster.wait(manager.removeVm('web').then(() => 'removed', String));
@@ -40,14 +41,17 @@ describe.each(['started', 'cut off'])('a host that was %s until just now', (how)
     await cluster.until(() => cluster.running('web').length === 1, 60_000);
   });
 
-  it.each([0, 100])('does not say that such a VM is off, and leave it on (%i ms)', async (ms) => {
-    await cluster.run(ms);
-    const { manager } = cluster.machine('host-1');
-    await cluster.wait(manager.stopVm('web', { force: true }));
-    setMemory(cluster, 2 ** 33);
-    await cluster.run(60_000);
-    expect(cluster.running('web')).toEqual([]);
-  });
+  it.each(firstOf(1, [0, 100]))(
+    'does not say that such a VM is off, and leave it on (%i ms)',
+    async (ms) => {
+      await cluster.run(ms);
+      const { manager } = cluster.machine('host-1');
+      await cluster.wait(manager.stopVm('web', { force: true }));
+      setMemory(cluster, 2 ** 33);
+      await cluster.run(60_000);
+      expect(cluster.running('web')).toEqual([]);
+    },
+  );
 
   it('serves no disk of such a VM', async () => {
     const { manager } = cluster.machine('host-1');

@@ -3,6 +3,7 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster } from '../../../support/cluster.ts';
+import { firstOf, isLongRun } from '../../../support/effort.ts';
 
 const disks = [{ sizeBytes: 4 * 2 ** 20 }];
 
@@ -15,13 +16,13 @@ it('a VM that is not protected can be removed when it was switched off on a host
   cluster.world.partition('storage', [['host-5'], ['host-1', 'host-2', 'host-3', 'host-4']]);
   await cluster.run(500);
   expect((await cluster.wait(manager.stopVm('web', { force: true }))).power).toBe('off');
-  await cluster.run(600_000);
+  await cluster.run(isLongRun ? 600_000 : 30_000);
   const said = await cluster.wait(manager.removeVm('web').then(() => 'removed', String));
   expect(said).toBe('removed');
 });
 
 // The order waits in the socket of a daemon that stands still; who gave it was told that the host does not answer.
-it.each([300, 500, 1000])(
+it.each(firstOf(1, [500, 300, 1000]))(
   'a start that reached a frozen host is not carried out after a later stop (looks at paths take %i ms)',
   async (ms) => {
     const cluster = await Cluster.started({ hosts: 4 });
@@ -44,7 +45,7 @@ it.each([300, 500, 1000])(
   },
 );
 
-it.each([0, 200, 1000, 1800, 5000])(
+it.each(firstOf(2, [0, 1800, 200, 1000, 5000]))(
   'who is told that a VM is off may rely on it, where its host is heard on the storage network only (%i ms after)',
   async (ms) => {
     const cluster = await Cluster.started({ hosts: 5 });

@@ -37,6 +37,7 @@ async function giveUp(request: Partial<VmRequest>, wish: () => Promise<unknown>)
   });
   await expect(cluster.wait(wish())).rejects.toMatchObject({ code: 'outcome-unknown' });
   expect(isCut).toBe(true);
+  cluster.workload.intervalMs = 5000;
   await cluster.run(300_000);
   expect(cluster.running('web')).toEqual(['host-1']);
   one.crash();

@@ -7,6 +7,7 @@ import { hostId } from '../../../../src/model/ids.ts';
 import { timings } from '../../../../src/model/limits.ts';
 import { GuestHandle } from '../../../../src/simulator/world/guest/guest-handle.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { firstOf } from '../../../support/effort.ts';
 import { mustBeCalled } from '../../../support/must-happen.ts';
 
 afterEach(() => void vi.restoreAllMocks());
@@ -106,7 +107,7 @@ it('stays off though its host hears of a start in vain before it reaches the vot
   await staysOff();
 });
 
-it.each([0, 400, 600])(
+it.each(firstOf(1, [400, 0, 600]))(
   'is not kept off by a host that was away when its user has switched it on again (back after %i ms)',
   async (afterMs) => {
     const { cluster, cut } = await switchedOffBesideVainStarts();
@@ -132,7 +133,7 @@ it.each([0, 400, 600])(
   },
 );
 
-it.each([9000, 15_000])(
+it.each(firstOf(1, [9000, 15_000]))(
   'stays off though its host is cut off again for %i ms when it has taken the lock to record that',
   async (ms) => {
     const { cluster, cut, staysOff } = await switchedOffBesideVainStarts();
@@ -152,7 +153,7 @@ it.each([9000, 15_000])(
   },
 );
 
-it.each(['host-1', 'host-5'])(
+it.each(firstOf(1, ['host-5', 'host-1']))(
   'stays off though HA has tried in vain to start it before the daemon of %s is back, and has found its guests',
   async (on) => {
     const cluster = await clusterWithGuest(5, on);
@@ -205,7 +206,7 @@ it.each(['host-1', 'host-5'])(
   },
 );
 
-it.each(['host-1', 'host-5'])('and while it can not record that (%s)', async (on) => {
+it.each(firstOf(1, ['host-5', 'host-1']))('and while it can not record that (%s)', async (on) => {
   const cluster = await clusterWithGuest(5, on);
   const machine = cluster.machine(on);
   machine.killDaemon();
@@ -238,7 +239,7 @@ it('and where its daemon ends before that could be recorded', async () => {
   expect(cluster.boots('web')).toBe(1);
 });
 
-it.each([6000, 20_000])(
+it.each(firstOf(1, [6000, 20_000]))(
   'stays off when its guest did so on a host without its storage network, which is switched off %i ms later',
   async (ms) => {
     const cluster = await clusterWithGuest(5, 'host-5');
@@ -252,7 +253,7 @@ it.each([6000, 20_000])(
   },
 );
 
-it.each([1000, 3000, 3900, 4500])(
+it.each(firstOf(2, [1000, 3900, 3000, 4500]))(
   'can be switched off in the middle of its failover (%i ms after)',
   async (ms) => {
     const cluster = await clusterWithGuest(4, 'host-4');
@@ -409,7 +410,7 @@ it('can be switched off though HA has taken its lock before the end of its prote
   expect(two.manager.vm('web').protection.status).toBe('unprotected');
 });
 
-it.each([0, 10, 30])(
+it.each(firstOf(1, [10, 0, 30]))(
   'runs as its host knows when it is started while it is switched off (after %i ms)',
   async (ms) => {
     const cluster = await clusterWithGuest(4, 'host-4', { disks: [{ path: '/mnt/nfs/web.img' }] });
@@ -453,7 +454,7 @@ describe('what a cut-off host has of a VM that others have removed', () => {
   }
 
   // It may ask the voters before it hears that the VM is gone, or after.
-  it.each([0, 200, 400, 600, 800])(
+  it.each(firstOf(2, [0, 400, 200, 600, 800]))(
     'takes no room any more: one that was switched off (%i)',
     async (ms) => {
       const cluster = await clusterWithGuest(5, 'host-5', { protected: false });

@@ -6,6 +6,7 @@ import type { DiskRequest } from '../../../../src/manager/api.ts';
 import { HoldfastError } from '../../../../src/model/errors.ts';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster } from '../../../support/cluster.ts';
+import { firstOf } from '../../../support/effort.ts';
 
 const usual = [{ sizeBytes: 4 * 2 ** 20 }];
 
@@ -57,7 +58,7 @@ describe('at its own host', () => {
     await isTrue(cluster, said);
   });
 
-  it.each([4000, 6000, 10_000])('which is cut off for %i ms', async (ms) => {
+  it.each(firstOf(1, [6000, 4000, 10_000]))('which is cut off for %i ms', async (ms) => {
     const cluster = await clusterWithWeb(4);
     cutOff(cluster, 'host-4', 'both');
     await cluster.run(100);
@@ -70,7 +71,7 @@ describe('at its own host', () => {
 });
 
 describe('whose host has lost its storage network', () => {
-  it.each([0, 50, 100, 200])('%i ms after HA has placed it elsewhere', async (ms) => {
+  it.each(firstOf(2, [0, 100, 50, 200]))('%i ms after HA has placed it elsewhere', async (ms) => {
     const cluster = await clusterWithWeb(5, [{ path: '/mnt/nfs/web.img' }]);
     for (const machine of cluster.machines) machine.virtual.pathLookMs = 150;
     cutOff(cluster, 'host-5', 'storage');
@@ -121,7 +122,7 @@ it('which HA tries in vain to start, and the host that was asked fails in the mi
   expect(cluster.running('web')).toEqual([]);
 });
 
-it.each([5000, 30_000])(
+it.each(firstOf(1, [5000, 30_000]))(
   'stays off though its host dies while the guest shuts down (%i ms)',
   async (ms) => {
     const cluster = await Cluster.started({ hosts: 4 });

@@ -9,7 +9,12 @@ const policy = { failuresToTolerate: 0, stripes: 1, thick: true, deviceClass: 'f
 
 /** Only the device of host-4 has room, and not for two copies. */
 async function start(mayBeAnywhere: boolean) {
-  const cluster = new Cluster({ hosts: 4, devices, timings: { repairDelayMs: 20_000 } });
+  const cluster = new Cluster({
+    hosts: 4,
+    writeIntervalMs: 1000,
+    devices,
+    timings: { repairDelayMs: 20_000 },
+  });
   cluster.hideHoles();
   await cluster.start();
   for (const name of mayBeAnywhere ? ['host-1', 'host-2', 'host-3'] : ['host-2', 'host-3'])
@@ -19,7 +24,7 @@ async function start(mayBeAnywhere: boolean) {
   const isHalfMade = () => cluster.until(() => disk.usedBytes > 40 * MiB, 120_000);
   const isWhole = () => {
     const { manager } = cluster.machine('host-1');
-    return cluster.until(() => manager.object('web/disk0').problems.length === 0, 900_000);
+    return cluster.until(() => manager.object('web/disk0').problems.length === 0, 900_000, 250);
   };
   return { cluster, four, disk, isHalfMade, isWhole };
 }

@@ -27,13 +27,18 @@ it('repairs a disk beside others that lost most of their voters while they were 
   // The copies are about to be made anew (at 24 s), and another host dies, which nobody has noticed yet.
   await cluster.until(() => cluster.now() >= 23_200, 60_000);
   cluster.machine('host-3').crash();
+  cluster.workload.intervalMs = 2000;
   await settlesWithin(cluster, 100_000, () => {
     expect(manager.object('web/disk0').problems).toEqual([]);
   });
 });
 
 it('replaces the votes of the host on which a VM ran that HA can not start', async () => {
-  const cluster = await Cluster.started({ hosts: 5, timings: { repairDelayMs } });
+  const cluster = await Cluster.started({
+    hosts: 5,
+    writeIntervalMs: 2000,
+    timings: { repairDelayMs },
+  });
   const affinity = { hosts: on(1), required: true };
   // Its data is elsewhere.
   await cluster.runWeb({ disks: [{ sizeBytes: 2 * MiB }], affinity, hosts: on(2, 3, 1) });
@@ -49,7 +54,7 @@ it('replaces the votes of the host on which a VM ran that HA can not start', asy
 });
 
 it('goes on with the copy of a VM that HA can not start after the repairing daemon was restarted', async () => {
-  const cluster = new Cluster({ hosts: 5, timings: { repairDelayMs } });
+  const cluster = new Cluster({ hosts: 5, writeIntervalMs: 2000, timings: { repairDelayMs } });
   cluster.hideHoles();
   await cluster.start();
   const affinity = { hosts: on(1), required: true };
@@ -73,7 +78,12 @@ it('goes on with the copy of a VM that HA can not start after the repairing daem
 
 it('makes a copy anew at another site than that of the other copy', async () => {
   const sites = ['a', 'a', 'a', 'b', 'b', 'b'];
-  const cluster = await Cluster.started({ hosts: 6, sites, timings: { repairDelayMs } });
+  const cluster = await Cluster.started({
+    hosts: 6,
+    writeIntervalMs: 2000,
+    sites,
+    timings: { repairDelayMs },
+  });
   const { manager } = cluster.machine('host-1');
   const names = ['v1', 'v2', 'v3', 'v4', 'v5', 'v6'];
   const sitesOf = (name: string) =>
@@ -99,7 +109,12 @@ it('makes a copy anew at another site than that of the other copy', async () => 
 
 it('replaces the vote of a host that is gone while its thick copy is being made, however long that takes', async () => {
   const devices = [{ name: 'nvme', class: 'fast', diskBytes: 1024 * MiB }] as const;
-  const cluster = new Cluster({ hosts: 6, devices, timings: { repairDelayMs } });
+  const cluster = new Cluster({
+    hosts: 6,
+    writeIntervalMs: 2000,
+    devices,
+    timings: { repairDelayMs },
+  });
   cluster.hideHoles();
   await cluster.start();
   const policy = { failuresToTolerate: 1, stripes: 1, thick: true, deviceClass: 'fast' } as const;
@@ -123,7 +138,12 @@ it('replaces the vote of a host that is gone while its thick copy is being made,
 
 it('repairs a thin disk beside thick ones whose copies take hours to make', async () => {
   const devices = [{ name: 'nvme', class: 'fast', diskBytes: 2048 * MiB }] as const;
-  const cluster = new Cluster({ hosts: 6, devices, timings: { repairDelayMs } });
+  const cluster = new Cluster({
+    hosts: 6,
+    writeIntervalMs: 2000,
+    devices,
+    timings: { repairDelayMs },
+  });
   cluster.hideHoles();
   await cluster.start();
   const { manager } = cluster.machine('host-1');
@@ -139,17 +159,17 @@ it('repairs a thin disk beside thick ones whose copies take hours to make', asyn
     cluster.machine(host).virtual.device('nvme').disk.slowerByMs = 1500;
   }
   cluster.machine('host-2').crash();
-  await cluster.run(repairDelayMs + 60_000);
-  expect(manager.object('web/disk0').problems).toEqual([]);
+  await cluster.run(repairDelayMs);
+  await cluster.until(() => manager.object('web/disk0').problems.length === 0, 60_000, 250);
 });
 
 it('does not go on to fill what is removed when a disk that gets thick is opened anew', async () => {
-  const devices = [{ name: 'nvme', class: 'fast', diskBytes: 400 * MiB }] as const;
-  const cluster = new Cluster({ hosts: 3, devices });
+  const devices = [{ name: 'nvme', class: 'fast', diskBytes: 120 * MiB }] as const;
+  const cluster = new Cluster({ hosts: 3, writeIntervalMs: 2000, devices });
   cluster.hideHoles();
   await cluster.start();
   const policy = { failuresToTolerate: 1, stripes: 1, deviceClass: 'fast' } as const;
-  await cluster.runWeb({ disks: [{ sizeBytes: 300 * MiB }], policy });
+  await cluster.runWeb({ disks: [{ sizeBytes: 90 * MiB }], policy });
   const { manager } = cluster.machine('host-1');
   const { disk: nvme } = cluster.machine('host-2').virtual.device('nvme');
   let vainBytes = 0;

@@ -2,12 +2,13 @@
 
 import { expect, it } from 'vitest';
 import { Cluster } from '../../../support/cluster.ts';
+import { isLongRun } from '../../../support/effort.ts';
 
 const TiB = 2 ** 40;
 const single = { failuresToTolerate: 0, stripes: 1 };
 
 /** A running VM with one replica of a large disk, and the count of operations on the data files of all hosts. */
-async function largeDisk(timings = {}) {
+async function largeDisk(sizeBytes: number, timings = {}) {
   const cluster = new Cluster({ hosts: 3, timings });
   const work = { operations: 0 };
   for (const { disk } of cluster.machines) {
@@ -19,7 +20,7 @@ async function largeDisk(timings = {}) {
   }
   await cluster.start();
   const hosts = [cluster.machine('host-1').name];
-  await cluster.runWeb({ disks: [{ sizeBytes: 10 * TiB }], policy: single, hosts });
+  await cluster.runWeb({ disks: [{ sizeBytes }], policy: single, hosts });
   return { cluster, work, manager: cluster.machine('host-1').manager };
 }
 
@@ -27,7 +28,7 @@ it.each([
   ['gets a second replica', { failuresToTolerate: 1, stripes: 1 }, 'is in sync again'],
   ['is restriped', { failuresToTolerate: 0, stripes: 3 }, 'has 3 stripes now'],
 ])('a nearly empty disk %s without a visit to each region', async (_what, policy, text) => {
-  const { cluster, work, manager } = await largeDisk();
+  const { cluster, work, manager } = await largeDisk(isLongRun ? 10 * TiB : TiB);
   await cluster.wait(manager.setDiskPolicy('web', 'disk0', policy));
   const { events } = cluster.machine('host-1');
   await cluster.until(() => events.some((event) => event.text.includes(text)), 30_000);
@@ -42,7 +43,7 @@ it.each([
 });
 
 it('the scrub finds a corrupt block without a visit to each region', async () => {
-  const { cluster, work, manager } = await largeDisk({ scrubIntervalMs: 10_000 });
+  const { cluster, work, manager } = await largeDisk(10 * TiB, { scrubIntervalMs: 10_000 });
   await cluster.wait(manager.stopVm('web', { force: true }));
   await cluster.run(5000);
   const holder = cluster.machines.find(({ disk }) =>

@@ -2,14 +2,21 @@
 
 import { expect, it } from 'vitest';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { firstOf } from '../../../support/effort.ts';
 
-it.each([
-  ['running', 'host-2'],
-  ['running', 'host-3'],
-  ['off', 'host-2'],
-  ['off', 'host-3'],
-])('nothing of a VM that is %s is replaced where %s is the last', async (power, name) => {
-  const cluster = await Cluster.started({ hosts: 5, timings: { repairDelayMs: 60_000 } });
+it.each(
+  firstOf(2, [
+    ['running', 'host-2'],
+    ['off', 'host-3'],
+    ['running', 'host-3'],
+    ['off', 'host-2'],
+  ]),
+)('nothing of a VM that is %s is replaced where %s is the last', async (power, name) => {
+  const cluster = await Cluster.started({
+    hosts: 5,
+    writeIntervalMs: 1000,
+    timings: { repairDelayMs: 60_000 },
+  });
   await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }] });
   const { manager } = cluster.machine('host-1');
   if (power === 'off') await cluster.wait(manager.stopVm('web', { force: true }));

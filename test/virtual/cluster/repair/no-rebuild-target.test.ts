@@ -2,6 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { isLongRun } from '../../../support/effort.ts';
 
 const repairDelayMs = 20_000;
 
@@ -15,7 +16,8 @@ it.each(['host-2', 'host-4'])(
     });
     await cluster.makeWeb({ disks: [{ sizeBytes: 4 * MiB }] });
     for (const host of ['host-2', 'host-4']) cluster.machine(host).crash();
-    await cluster.run(3_600_000);
+    // After a quarter of an hour the next attempt is minutes away.
+    await cluster.run(isLongRun ? 3_600_000 : 900_000);
     const taken = cluster.points.filter(({ at }) => at === 'lock.taken').length;
     expect(taken).toBeLessThan(20);
     await cluster.machine(back).boot();

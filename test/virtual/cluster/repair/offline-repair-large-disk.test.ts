@@ -20,6 +20,7 @@ it('a small disk of a VM that is off gets its copy back while large ones are bei
   for (const { virtual } of cluster.machines) virtual.disk.slowerByMs = 300;
   cluster.machine('host-2').crash();
   const isWhole = (name: string) => manager.object(`${name}/disk0`).problems.length === 0;
-  await cluster.run(20_000 + 240_000);
+  await cluster.until(() => !isWhole('small'), 10_000, 250);
+  await cluster.until(() => isWhole('small'), 250_000, 1000);
   expect(['a', 'b', 'small'].map(isWhole)).toEqual([false, false, true]);
 });

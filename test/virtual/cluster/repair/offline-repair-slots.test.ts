@@ -4,10 +4,11 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { firstOf } from '../../../support/effort.ts';
 import { settlesWithin } from '../../../support/settles-within.ts';
 
 const ids = (...n: number[]) => n.map((i) => hostId(`host-${i}`));
-it.each([false, true])(
+it.each(firstOf(1, [true, false]))(
   'a VM that is off is repaired beside two others (which are lost meanwhile: %s)',
   async (strikes) => {
     const cluster = await Cluster.started({ hosts: 9 });

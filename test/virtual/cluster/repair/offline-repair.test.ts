@@ -14,17 +14,17 @@ const disk = (host?: string): ObjectInfo => manager(host).object('web/disk0');
 const holder = () => manager().vm('web').note ?? '';
 const isBeingRepaired = () => /is resyncing its disks/.test(holder());
 
-/** Switched off, and the copy on host-2 has missed something. */
-beforeEach(async () => {
-  cluster = await Cluster.started({ hosts: 5 });
-  await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }] });
-  cluster.machine('host-2').crash();
-  await cluster.run(5000);
-  await cluster.wait(manager().stopVm('web', { force: true }));
-  await cluster.run(1000);
-});
-
 describe('a VM that is switched off', () => {
+  /** Switched off, and the copy on host-2 has missed something. */
+  beforeEach(async () => {
+    cluster = await Cluster.started({ hosts: 5 });
+    await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }] });
+    cluster.machine('host-2').crash();
+    await cluster.run(5000);
+    await cluster.wait(manager().stopVm('web', { force: true }));
+    await cluster.run(1000);
+  });
+
   it('has its copies brought up to date, and is switched off for everybody meanwhile', async () => {
     expect(disk().inSync).toHaveLength(1);
     cluster.machine('host-1').virtual.disk.slowerByMs = 100;
@@ -34,7 +34,7 @@ describe('a VM that is switched off', () => {
       expect(manager(host).vm('web')).toMatchObject({ power: 'off', host: null });
     }
     cluster.machine('host-1').virtual.disk.slowerByMs = 0;
-    await cluster.until(() => disk().problems.length === 0, 30_000);
+    await cluster.until(() => disk().problems.length === 0, 30_000, 250);
     await cluster.until(() => !isBeingRepaired(), 30_000);
     expect(manager().vm('web').note).toBeNull();
   });
@@ -120,7 +120,12 @@ describe('a VM that is off, one of whose hosts is gone', () => {
   const repairDelayMs = 20_000;
 
   async function start(devices: readonly DeviceSize[] = []): Promise<void> {
-    cluster = await Cluster.started({ hosts: 5, devices, timings: { repairDelayMs } });
+    cluster = await Cluster.started({
+      hosts: 5,
+      writeIntervalMs: 1000,
+      devices,
+      timings: { repairDelayMs },
+    });
   }
 
   it('gets a thick copy anew however long it takes to make', async () => {
@@ -135,7 +140,7 @@ describe('a VM that is off, one of whose hosts is gone', () => {
     await cluster.run(repairDelayMs);
     await cluster.until(() => disk().components.every(({ host }) => host !== 'host-2'), 60_000);
     for (const one of slow) one.slowerByMs = 0;
-    await cluster.until(() => disk().problems.length === 0, 60_000);
+    await cluster.until(() => disk().problems.length === 0, 60_000, 250);
   });
 
   it('gets its copies anew but that of a disk that is lost, and that it can do without', async () => {
@@ -150,7 +155,7 @@ describe('a VM that is off, one of whose hosts is gone', () => {
     });
     cluster.machine('host-2').crash();
     await cluster.run(repairDelayMs);
-    await cluster.until(() => disk().problems.length === 0, 60_000);
+    await cluster.until(() => disk().problems.length === 0, 60_000, 250);
   });
 
   it('gets its copy anew though it is protected, where HA can not start it', async () => {
@@ -159,7 +164,7 @@ describe('a VM that is off, one of whose hosts is gone', () => {
     await cluster.runWeb({ disks: [{ sizeBytes: 2 * MiB }], affinity });
     cluster.machine('host-1').crash();
     await cluster.run(repairDelayMs);
-    await cluster.until(() => disk('host-2').problems.length === 0, 60_000);
+    await cluster.until(() => disk('host-2').problems.length === 0, 60_000, 250);
     expect(cluster.running('web')).toEqual([]);
     await cluster.machine('host-1').boot();
     await cluster.until(() => cluster.running('web').length === 1, 20_000);
@@ -178,6 +183,6 @@ describe('a VM that is off, one of whose hosts is gone', () => {
     expect(manager('host-2').vm('web')).toMatchObject({ power: 'off', host: null });
     const stopped = cluster.wait(manager('host-2').stopVm('web', { force: true }));
     await expect(stopped).rejects.toMatchObject({ code: 'not-running' });
-    await cluster.until(() => disk('host-2').problems.length === 0, 60_000);
+    await cluster.until(() => disk('host-2').problems.length === 0, 60_000, 250);
   });
 });

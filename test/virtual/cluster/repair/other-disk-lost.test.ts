@@ -3,6 +3,7 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { isLongRun } from '../../../support/effort.ts';
 import { settlesWithin } from '../../../support/settles-within.ts';
 
 const repairDelayMs = 20_000;
@@ -58,7 +59,7 @@ it('makes them anew though the daemon of the running VM was restarted meanwhile'
   await cluster.run(5000);
   cluster.machine('host-1').killDaemon();
   await cluster.machine('host-1').boot(); // finds a guest with a disk that nobody can open
-  await cluster.run(repairDelayMs + 600_000);
+  await cluster.run(repairDelayMs + (isLongRun ? 600_000 : 120_000));
   expect(cluster.running('web')).toEqual(['host-1']);
   expect(cluster.machine('host-1').manager.object('web/disk0').problems).toEqual([]);
   // The lost disk is back after all: the VM goes on with both.

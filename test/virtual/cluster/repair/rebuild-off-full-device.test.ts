@@ -6,6 +6,7 @@ import { DiskError } from '../../../../src/ports/disk.ts';
 import { Cluster, fastDevices, fastPolicy, MiB } from '../../../support/cluster.ts';
 import { mustFire } from '../../../support/must-happen.ts';
 import { settlesWithin } from '../../../support/settles-within.ts';
+import { slowHeartbeats } from '../../../support/slow-heartbeats.ts';
 
 const repairDelayMs = 20_000;
 
@@ -14,6 +15,7 @@ it.each(['running', 'off'])(
   async (power) => {
     const cluster = await Cluster.started({
       hosts: 5,
+      writeIntervalMs: 1000,
       devices: fastDevices,
       timings: { repairDelayMs },
     });
@@ -32,7 +34,11 @@ it.each(['running', 'off'])(
 );
 
 it('does not copy the same data again and again to a device on which it has no room', async () => {
-  const cluster = await Cluster.started({ hosts: 5, devices: fastDevices });
+  const cluster = await Cluster.started({
+    hosts: 5,
+    devices: fastDevices,
+    timings: slowHeartbeats,
+  });
   await cluster.makeWeb({ disks: [{ sizeBytes: 8 * MiB }], policy: fastPolicy });
   const { manager } = cluster.machine('host-1');
   const { disk: nvme } = cluster.machine('host-2').virtual.device('nvme');
@@ -48,7 +54,9 @@ it('does not copy the same data again and again to a device on which it has no r
       watcher?.wrote(file, offset, data);
     },
   };
-  await cluster.run(600_000);
+  await cluster.run(10_000);
+  cluster.workload.intervalMs = 5000;
+  await cluster.run(590_000);
   expect(bytes).toBeLessThan(10 * nvme.capacityBytes);
 });
 
@@ -81,6 +89,7 @@ it('moves a disk whose only device is full to another one while its guest waits 
 it('makes a copy anew elsewhere where its device works and does not take it, and does not try without pause', async () => {
   const cluster = await Cluster.started({
     hosts: 5,
+    writeIntervalMs: 1000,
     devices: fastDevices,
     timings: { repairDelayMs: 100_000 },
   });
@@ -91,5 +100,5 @@ it('makes a copy anew elsewhere where its device works and does not take it, and
   );
   await cluster.run(90_000);
   expect(events.filter(({ text }) => text.startsWith('Resyncing')).length).toBeLessThan(5);
-  await cluster.until(() => manager.object('web/disk0').problems.length === 0, 120_000);
+  await cluster.until(() => manager.object('web/disk0').problems.length === 0, 120_000, 250);
 });

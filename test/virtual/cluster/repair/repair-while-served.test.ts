@@ -3,11 +3,16 @@
 import { expect, it } from 'vitest';
 import { Cluster, MiB } from '../../../support/cluster.ts';
 import { settlesWithin } from '../../../support/settles-within.ts';
+import { slowHeartbeats } from '../../../support/slow-heartbeats.ts';
 
 const repairDelayMs = 60_000;
 
 async function serve(by: string) {
-  const cluster = await Cluster.started({ hosts: 6, timings: { repairDelayMs } });
+  const cluster = await Cluster.started({
+    hosts: 6,
+    writeIntervalMs: 2000,
+    timings: { ...slowHeartbeats, repairDelayMs },
+  });
   await cluster.makeWeb({ disks: [{ sizeBytes: 4 * MiB }, { sizeBytes: 4 * MiB }] });
   await cluster.wait(cluster.machine(by).virtual.useDisk('web', 'disk0', 400_000));
   await cluster.run(10_000);

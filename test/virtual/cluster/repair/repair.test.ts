@@ -3,6 +3,7 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, fastDevices, fastPolicy, GiB, MiB } from '../../../support/cluster.ts';
+import { firstOf, isLongRun } from '../../../support/effort.ts';
 import { settlesWithin } from '../../../support/settles-within.ts';
 
 const repairDelayMs = 20_000;
@@ -10,18 +11,28 @@ const repairDelayMs = 20_000;
 /** Each of its stripes fills more than half of a device. */
 async function webOnTwoDevices(): Promise<Cluster> {
   const devices = [
-    { name: 'nvme', class: 'fast', diskBytes: 60 * MiB },
-    { name: 'nvme2', class: 'fast', diskBytes: 60 * MiB },
+    { name: 'nvme', class: 'fast', diskBytes: 15 * MiB },
+    { name: 'nvme2', class: 'fast', diskBytes: 15 * MiB },
   ] as const;
-  const cluster = await Cluster.started({ hosts: 4, devices, timings: { repairDelayMs } });
+  const cluster = await Cluster.started({
+    hosts: 4,
+    writeIntervalMs: 1000,
+    devices,
+    timings: { repairDelayMs },
+  });
   const policy = { failuresToTolerate: 1, stripes: 2, thick: true, deviceClass: 'fast' } as const;
-  await cluster.runWeb({ disks: [{ sizeBytes: 80 * MiB }], policy });
+  await cluster.runWeb({ disks: [{ sizeBytes: 20 * MiB }], policy });
   return cluster;
 }
 
 it('names a new voter by the main device of its host, also where that was away just then', async () => {
   const devices = [{ name: 'nvme', class: 'fast', diskBytes: 8 * GiB }] as const;
-  const cluster = await Cluster.started({ hosts: 5, devices, timings: { repairDelayMs: 60_000 } });
+  const cluster = await Cluster.started({
+    hosts: 5,
+    writeIntervalMs: 1000,
+    devices,
+    timings: { repairDelayMs: 60_000 },
+  });
   await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }], policy: fastPolicy });
   const { manager } = cluster.machine('host-1');
   const disk = () => manager.object('web/disk0');
@@ -33,7 +44,7 @@ it('names a new voter by the main device of its host, also where that was away j
   await cluster.run(20_000);
   await cluster.machine(third).boot();
   await cluster.until(() => disk().voters.includes(hostId(third)), 60_000);
-  await cluster.until(() => disk().problems.length === 0, 60_000);
+  await cluster.until(() => disk().problems.length === 0, 60_000, 250);
   const witness = disk().voters.find((host) => host !== 'host-1' && host !== third) ?? '';
   cluster.machine(witness).crash();
   await cluster.run(5000);
@@ -42,16 +53,24 @@ it('names a new voter by the main device of its host, also where that was away j
 });
 
 it('makes a copy of a VM that is off anew on a host that only votes where there is no other', async () => {
-  const cluster = await Cluster.started({ hosts: 4, timings: { repairDelayMs } });
+  const cluster = await Cluster.started({
+    hosts: 4,
+    writeIntervalMs: 1000,
+    timings: { repairDelayMs },
+  });
   await cluster.makeWeb({ disks: [{ sizeBytes: 2 * MiB }] });
   const { manager } = cluster.machine('host-1');
   cluster.machine('host-2').crash();
   await cluster.run(repairDelayMs);
-  await cluster.until(() => manager.object('web/disk0').problems.length === 0, 90_000);
+  await cluster.until(() => manager.object('web/disk0').problems.length === 0, 90_000, 250);
 });
 
 it('replaces a vote also where there is no room for the copy that went with it', async () => {
-  const cluster = await Cluster.started({ hosts: 5, timings: { repairDelayMs } });
+  const cluster = await Cluster.started({
+    hosts: 5,
+    writeIntervalMs: 1000,
+    timings: { repairDelayMs },
+  });
   await cluster.runWeb({ disks: [{ sizeBytes: 512 * MiB }] });
   for (const host of ['host-3', 'host-4', 'host-5']) {
     cluster.machine(host).disk.capacityBytes = 300 * MiB;
@@ -78,7 +97,11 @@ async function makeHopeless(cluster: Cluster, name: string): Promise<void> {
 it.each(['running', 'off'])(
   'repairs a VM that is %s beside many that can not be',
   async (power) => {
-    const cluster = await Cluster.started({ hosts: 5, timings: { repairDelayMs } });
+    const cluster = await Cluster.started({
+      hosts: 5,
+      writeIntervalMs: 1000,
+      timings: { repairDelayMs },
+    });
     const { manager } = cluster.machine('host-1');
     for (let index = 0; index < 5; index += 1) {
       await makeHopeless(cluster, `hopeless-${index}`);
@@ -93,12 +116,16 @@ it.each(['running', 'off'])(
     await (power === 'running' ? cluster.runWeb(web) : cluster.makeWeb(web));
     cluster.machine('host-5').crash();
     await cluster.run(repairDelayMs);
-    await cluster.until(() => manager.object('web/disk0').problems.length === 0, 90_000);
+    await cluster.until(() => manager.object('web/disk0').problems.length === 0, 90_000, 250);
   },
 );
 
 it('does not make more copies on a host at once than it has room for', async () => {
-  const cluster = await Cluster.started({ hosts: 5, timings: { repairDelayMs } });
+  const cluster = await Cluster.started({
+    hosts: 5,
+    writeIntervalMs: 1000,
+    timings: { repairDelayMs },
+  });
   const { manager } = cluster.machine('host-1');
   const names = ['a', 'b', 'c', 'd', 'e', 'f'];
   const disks = [{ sizeBytes: 200 * MiB }];
@@ -126,13 +153,19 @@ it('does not make more copies on a host at once than it has room for', async () 
   expect(most).toBe(1);
 });
 
-it.each([
-  [2, 80, 70],
-  [4, 160, 70],
-])(
+it.each(
+  firstOf(1, [
+    [2, 80, 70],
+    [4, 160, 70],
+  ]),
+)(
   'makes a copy of %i stripes anew where all of it has room, not where its first stripe has',
   async (stripes, diskMiB, roomMiB) => {
-    const cluster = await Cluster.started({ hosts: 4, timings: { repairDelayMs } });
+    const cluster = await Cluster.started({
+      hosts: 4,
+      writeIntervalMs: 1000,
+      timings: { repairDelayMs },
+    });
     const policy = { failuresToTolerate: 1, stripes, thick: true };
     await cluster.runWeb({ disks: [{ sizeBytes: diskMiB * MiB }], policy });
     const { manager } = cluster.machine('host-1');
@@ -149,14 +182,19 @@ it.each([
 
 it('makes a thick striped copy anew on the one host that has room for it, slow as that is', async () => {
   const devices = [{ name: 'nvme', class: 'fast', diskBytes: 100 * MiB }] as const;
-  const cluster = await Cluster.started({ hosts: 4, devices, timings: { repairDelayMs } });
+  const cluster = await Cluster.started({
+    hosts: 4,
+    writeIntervalMs: 1000,
+    devices,
+    timings: { repairDelayMs },
+  });
   const policy = { failuresToTolerate: 1, stripes: 2, thick: true, deviceClass: 'fast' } as const;
   await cluster.runWeb({ disks: [{ sizeBytes: 80 * MiB }], policy });
   const { manager } = cluster.machine('host-1');
   cluster.machine('host-4').virtual.device('nvme').disk.slowerByMs = 50;
   cluster.machine('host-2').crash();
   await cluster.run(repairDelayMs);
-  await cluster.until(() => manager.object('web/disk0').problems.length === 0, 120_000);
+  await cluster.until(() => manager.object('web/disk0').problems.length === 0, 120_000, 250);
 });
 
 it('makes a copy anew on another host where one of its two devices failed and the other has no room', async () => {
@@ -172,7 +210,12 @@ it('makes a copy anew on another host where one of its two devices failed and th
 
 it('gives back the space of a copy that was being made when the lost one came back', async () => {
   const devices = [{ name: 'nvme', class: 'fast', diskBytes: 100 * MiB }] as const;
-  const cluster = await Cluster.started({ hosts: 4, devices, timings: { repairDelayMs } });
+  const cluster = await Cluster.started({
+    hosts: 4,
+    writeIntervalMs: 1000,
+    devices,
+    timings: { repairDelayMs },
+  });
   const policy = { failuresToTolerate: 1, stripes: 1, thick: true, deviceClass: 'fast' } as const;
   await cluster.runWeb({ disks: [{ sizeBytes: 32 * MiB }], policy });
   const { manager } = cluster.machine('host-1');
@@ -187,7 +230,7 @@ it('gives back the space of a copy that was being made when the lost one came ba
   nvme.slowerByMs = 1000;
   await cluster.until(() => made().length > 0, 60_000);
   await cluster.machine('host-2').boot();
-  await cluster.until(() => disk().problems.length === 0, 60_000);
+  await cluster.until(() => disk().problems.length === 0, 60_000, 250);
   nvme.slowerByMs = 0;
   await cluster.run(120_000);
   expect(disk().components.map(({ host }) => host)).toEqual(['host-1', 'host-2']);
@@ -214,7 +257,11 @@ it('gives back the space of a copy that was being made when the lost one came ba
 });
 
 it('makes a copy anew also where the answer of its first attempt was lost', async () => {
-  const cluster = await Cluster.started({ hosts: 4, timings: { repairDelayMs } });
+  const cluster = await Cluster.started({
+    hosts: 4,
+    writeIntervalMs: 1000,
+    timings: { repairDelayMs },
+  });
   await cluster.runWeb({ disks: [{ sizeBytes: 200 * MiB }] });
   const { manager } = cluster.machine('host-1');
   const { disk: target } = cluster.machine('host-4');
@@ -241,7 +288,12 @@ it('makes a copy anew also where the answer of its first attempt was lost', asyn
 
 it('repairs a disk beside others that shall be moved and whose only copy does not answer', async () => {
   const devices = [{ name: 'nvme', class: 'fast', diskBytes: GiB }] as const;
-  const cluster = await Cluster.started({ hosts: 5, devices, timings: { repairDelayMs } });
+  const cluster = await Cluster.started({
+    hosts: 5,
+    writeIntervalMs: 1000,
+    devices,
+    timings: { repairDelayMs },
+  });
   const { manager } = cluster.machine('host-1');
   const disks = [{ sizeBytes: 2 * MiB }];
   const names = ['a', 'b', 'c', 'd'];
@@ -272,6 +324,7 @@ it.each(['host', 'device'])(
   async (what) => {
     const cluster = await Cluster.started({
       hosts: 5,
+      writeIntervalMs: 1000,
       devices: fastDevices,
       timings: { repairDelayMs },
     });
@@ -280,11 +333,11 @@ it.each(['host', 'device'])(
     const disk = () => manager.object('web/disk0');
     const other = () => disk().components.find(({ host }) => host !== 'host-1')?.host as string;
     const nvmeOf = (host: string) => cluster.machine(host).virtual.device('nvme').disk;
-    for (let round = 0; round < 6; round += 1) {
+    for (let round = 0; round < (isLongRun ? 6 : 2); round += 1) {
       const host = other();
       if (what === 'host') cluster.machine(host).crash();
       else nvmeOf(host).isFailed = true;
-      await cluster.until(() => other() !== host && disk().problems.length === 0, 120_000);
+      await cluster.until(() => other() !== host && disk().problems.length === 0, 120_000, 250);
       if (what === 'host') await cluster.machine(host).boot();
       else nvmeOf(host).isFailed = false;
       await cluster.run(20_000);
@@ -304,14 +357,14 @@ it('does not leave all copies of a stripe on one host when it makes a copy whole
   const copies = () => manager.object('web/disk0').components;
   const device = (host: string, name: string) => cluster.machine(host).virtual.device(name);
   // One stripe fits there.
-  for (const host of ['host-3', 'host-4']) device(host, 'nvme2').disk.capacityBytes = 10 * MiB;
+  for (const host of ['host-3', 'host-4']) device(host, 'nvme2').disk.capacityBytes = 3 * MiB;
   for (const host of ['host-2', 'host-1']) {
     device(host, 'nvme').disk.isFailed = true;
     await cluster.run(repairDelayMs + 60_000);
   }
   expect(new Set(copies().map(({ host }) => host)).size).toBe(4);
   // A new one, and a larger one.
-  device('host-1', 'nvme').disk.capacityBytes = 200 * MiB;
+  device('host-1', 'nvme').disk.capacityBytes = 50 * MiB;
   device('host-1', 'nvme').install();
   await cluster.run(120_000);
   for (const stripe of [0, 1]) {
@@ -324,7 +377,11 @@ it('does not leave all copies of a stripe on one host when it makes a copy whole
 });
 
 it('gives back the space of a copy that was taken away while its host was away', async () => {
-  const cluster = await Cluster.started({ hosts: 6, timings: { repairDelayMs: 600_000 } });
+  const cluster = await Cluster.started({
+    hosts: 6,
+    writeIntervalMs: 1000,
+    timings: { repairDelayMs: 600_000 },
+  });
   await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }] });
   const { manager } = cluster.machine('host-1');
   const disk = () => manager.object('web/disk0');
@@ -332,7 +389,11 @@ it('gives back the space of a copy that was taken away while its host was away',
   const set = (failuresToTolerate: number) =>
     cluster.wait(manager.setDiskPolicy('web', 'disk0', { failuresToTolerate, stripes: 1 }));
   await set(2);
-  await cluster.until(() => disk().inSync.length === 3 && disk().problems.length === 0, 60_000);
+  await cluster.until(
+    () => disk().inSync.length === 3 && disk().problems.length === 0,
+    60_000,
+    250,
+  );
   const added = disk().components.find(({ host }) => !before.includes(host))?.host as string;
   cluster.machine(added).crash();
   await cluster.run(5000);

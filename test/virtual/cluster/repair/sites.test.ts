@@ -12,6 +12,7 @@ const siteOf = (host: string) => sites[Number(host.slice(5)) - 1] as string;
 it('has copies and votes at different sites again, once the other site is back', async () => {
   const cluster = await Cluster.started({
     hosts: 5,
+    writeIntervalMs: 2000,
     sites,
     witnesses: ['host-5'],
     timings: { repairDelayMs },
@@ -39,7 +40,12 @@ it('has copies and votes at different sites again, once the other site is back',
 });
 
 it('stays at the sites that its maker has chosen', async () => {
-  const cluster = await Cluster.started({ hosts: 5, sites, timings: { repairDelayMs } });
+  const cluster = await Cluster.started({
+    hosts: 5,
+    writeIntervalMs: 2000,
+    sites,
+    timings: { repairDelayMs },
+  });
   await cluster.run(60_000);
   const hosts = ['host-1', 'host-2', 'host-5'].map(hostId);
   await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }], hosts });

@@ -9,6 +9,7 @@ it.each([[[30_000, 160_000]]])(
   async (stallsAtMs) => {
     const cluster = new Cluster({
       hosts: 5,
+      writeIntervalMs: 2000,
       devices: fastDevices,
       timings: { repairDelayMs: 100_000 },
     });
@@ -19,7 +20,7 @@ it.each([[[30_000, 160_000]]])(
     const holders = () => manager.object('web/disk0').components.map(({ host }) => host);
     const inSync = () => manager.object('web/disk0').inSync.length;
     cluster.machine('host-2').virtual.device('nvme').disk.isFailed = true;
-    await cluster.until(() => !holders().includes(hostId('host-2')), 300_000);
+    await cluster.until(() => !holders().includes(hostId('host-2')), 300_000, 250);
     const beganAtMs = cluster.now();
     const second = holders().find((host) => host !== 'host-1') as string;
     const { disk } = cluster.machine(second).virtual.device('nvme');
@@ -30,7 +31,7 @@ it.each([[[30_000, 160_000]]])(
       await cluster.run(3000);
       disk.slowerByMs = 400;
     }
-    await cluster.until(() => inSync() === 2, 3_000_000);
+    await cluster.until(() => inSync() === 2, 3_000_000, 1000);
     const rebuilds = cluster
       .machine('host-1')
       .events.filter(({ text }) => text.startsWith('Rebuilding'));

@@ -9,6 +9,7 @@ const repairDelayMs = 20_000;
 it.each(['running', 'off'])('makes the one anew that can be (the VM is %s)', async (power) => {
   const cluster = await Cluster.started({
     hosts: 5,
+    writeIntervalMs: 1000,
     witnesses: ['host-4', 'host-5'],
     timings: { repairDelayMs },
   });

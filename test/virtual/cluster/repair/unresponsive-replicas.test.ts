@@ -2,6 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { Cluster, type Machine } from '../../../support/cluster.ts';
+import { firstOf } from '../../../support/effort.ts';
 
 const disks = [{ sizeBytes: 4 * 2 ** 20 }];
 
@@ -41,7 +42,7 @@ it.each([0, 1])(
   },
 );
 
-it.each([6, 11, 12])(
+it.each(firstOf(1, [6, 11, 12]))(
   'goes on with the copy that was silent first, where the other one dies soon after (seed %i)',
   async (seed) => {
     const cluster = await started(seed);
@@ -55,7 +56,7 @@ it.each([6, 11, 12])(
   },
 );
 
-it.each([100, 600, 1500])(
+it.each(firstOf(1, [600, 100, 1500]))(
   'restarts a VM elsewhere whose host dies %i ms after the storage switch is back',
   async (afterMs) => {
     const cluster = await started();
@@ -70,7 +71,7 @@ it.each([100, 600, 1500])(
   },
 );
 
-it.each([0, 100, 600])(
+it.each(firstOf(1, [600, 0, 100]))(
   'does not lose its copy on a host that a restarted daemon hears %i ms later than the other one',
   async (laterMs) => {
     const cluster = await started();

@@ -2,6 +2,7 @@
 // the VM runs or is suspended, as its record has decided, and no object is orphaned.
 
 import { expect, it } from 'vitest';
+import { everyOther } from '../../../support/every-other.ts';
 import { interrupter } from '../snapshots/web-with-snapshots.ts';
 import { suspendableWeb } from './suspendable-web.ts';
 
@@ -15,7 +16,7 @@ async function webWithFault(fault: (typeof faults)[number]) {
   return { ...web, interrupt, hasOnly };
 }
 
-it.each(faults)('suspend and resume: %s at each step', async (fault) => {
+it.each(everyOther(true, faults))('suspend and resume: %s at each step', async (fault) => {
   const web = await webWithFault(fault);
   const { cluster, owner, other } = web;
   const suspend = () => other().suspendVm('web', null);
@@ -45,26 +46,29 @@ it.each(faults)('suspend and resume: %s at each step', async (fault) => {
   expect(cluster.boots('web')).toBe(boots + 1);
 });
 
-it.each(faults)('snapshot with memory: %s at its instant, and during a revert', async (fault) => {
-  const web = await webWithFault(fault);
-  const { cluster, other } = web;
-  const create = () => other().snapshots.create('web', { name: 'a', memory: true }, null);
-  await web.interrupt('snapshot.switched', create);
-  await web.writes();
-  await cluster.until(() => web.listed().length === 0, 30_000, 200);
-  await web.hasOnly(1);
-  const boots = cluster.boots('web');
-  expect(boots).toBe(fault === 'crash' ? 2 : 1);
-
-  await web.createWithMemory('a');
-  for (const step of ['snapshot.revertBegun', 'checkpoint.loaded'] as const) {
-    const resumes = web.resumes();
-    await web.interrupt(step, () => other().snapshots.revert('web', 'a', false, null));
-    await cluster.until(() => web.resumes() > resumes, 30_000, 200);
+it.each(everyOther(false, faults))(
+  'snapshot with memory: %s at its instant, and during a revert',
+  async (fault) => {
+    const web = await webWithFault(fault);
+    const { cluster, other } = web;
+    const create = () => other().snapshots.create('web', { name: 'a', memory: true }, null);
+    await web.interrupt('snapshot.switched', create);
     await web.writes();
-  }
-  expect([cluster.boots('web'), web.resumes(), web.listed()]).toEqual([boots, 2, ['a ready']]);
-});
+    await cluster.until(() => web.listed().length === 0, 30_000, 200);
+    await web.hasOnly(1);
+    const boots = cluster.boots('web');
+    expect(boots).toBe(fault === 'crash' ? 2 : 1);
+
+    await web.createWithMemory('a');
+    for (const step of ['snapshot.revertBegun', 'checkpoint.loaded'] as const) {
+      const resumes = web.resumes();
+      await web.interrupt(step, () => other().snapshots.revert('web', 'a', false, null));
+      await cluster.until(() => web.resumes() > resumes, 30_000, 200);
+      await web.writes();
+    }
+    expect([cluster.boots('web'), web.resumes(), web.listed()]).toEqual([boots, 2, ['a ready']]);
+  },
+);
 
 it('keeps running after a cancelled suspend, but not after a commit whose replies are lost', async () => {
   const web = await suspendableWeb();

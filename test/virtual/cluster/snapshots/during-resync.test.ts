@@ -3,6 +3,7 @@
 
 import { expect, it } from 'vitest';
 import { fileOf } from '../../../../src/simulator/checkers/storage/replicas.ts';
+import { firstOf, inLongRun } from '../../../support/effort.ts';
 import { MiB, webWithSnapshots } from './web-with-snapshots.ts';
 
 const sizeBytes = 32 * MiB;
@@ -64,13 +65,15 @@ it('a backup is one instant of the disk', async () => {
   await expectEqualReplicas();
 });
 
-it('a snapshot that is created has the missed writes', async () => {
-  const { create, duringResync, expectEqualReplicas } = await web();
-  await duringResync(() => create('one'));
-  await expectEqualReplicas();
+inLongRun('test/virtual/cluster/snapshots/during-resync.test.ts', () => {
+  it('a snapshot that is created has the missed writes', async () => {
+    const { create, duringResync, expectEqualReplicas } = await web();
+    await duringResync(() => create('one'));
+    await expectEqualReplicas();
+  });
 });
 
-it.each(['old', 'new'])('the %s one of two snapshots is merged', async (name) => {
+it.each(firstOf(1, ['old', 'new']))('the %s one of two snapshots is merged', async (name) => {
   const { cluster, create, remove, listed, duringResync, expectEqualReplicas } = await web();
   await create('old');
   await cluster.run(3000);

@@ -3,6 +3,7 @@
 
 import { expect, it } from 'vitest';
 import { snapshotSteps } from '../../../../src/ports/probe.ts';
+import { isLongRun } from '../../../support/effort.ts';
 import { interrupter, MiB, webWithSnapshots } from './web-with-snapshots.ts';
 
 const onlyForGuests: readonly string[] = ['held', 'switched'];
@@ -16,7 +17,10 @@ const cases = (['create', 'revert', 'remove'] as const).flatMap(
     ] as const,
 );
 
-it.each(cases)(
+/** Each operation and each kind of fault once. */
+const diagonal = cases.filter((_, index) => index % 4 === 0);
+
+it.each(isLongRun ? cases : diagonal)(
   '$operation, VM $power: $fault at each step',
   async ({ operation, fault, power }) => {
     const web = await webWithSnapshots(true, { disks: [{ sizeBytes: MiB }, { sizeBytes: MiB }] });

@@ -3,6 +3,7 @@
 import { expect, it } from 'vitest';
 import { HoldfastError } from '../../../../src/model/errors.ts';
 import type { VmId } from '../../../../src/model/ids.ts';
+import { firstOf, isLongRun } from '../../../support/effort.ts';
 import { ended, MiB } from '../tasks/support.ts';
 import { FollowedCluster, policy } from './followed-cluster.ts';
 
@@ -211,7 +212,7 @@ it('is promoted while an update hangs', async () => {
 it('has only whole points after a power cut at any change of its record', async () => {
   const { site, cluster } = await following();
   let interrupted = 0;
-  for (let changes = 1; changes <= 24; changes += 1) {
+  for (let changes = 1; changes <= 24; changes += isLongRun ? 1 : 3) {
     const revision = () => site.modules.storage.vm(site.db.vm as VmId)!.revision;
     const before = revision();
     const mebibytes = 16 + changes;
@@ -262,27 +263,30 @@ it('adds the VMs that get a tag later, with their mappings, but not one that was
   expect(disks[0]).toMatchObject({ policy: { failuresToTolerate: 0 } });
 });
 
-it.each([0, 2])('takes turns with the rebuild of a replica, asked on host %i', async (index) => {
-  const site = await FollowedCluster.start({ hosts: 5 });
-  const { cluster } = site;
-  const scattered: number[] = [];
-  for (let mebibyte = 0; mebibyte < 256; mebibyte += 2) scattered[mebibyte * 256] = 1;
-  site.backUp({ disk0: scattered }, { mebibytes: 256 });
-  await site.add({ vm: 'db', rpoMs: 3_600_000 });
-  const replicas = () => site.manager.object('db/disk0').inSync.length;
-  await cluster.wait(site.manager.setDiskPolicy('db', 'disk0', 'mirror-3'));
-  for (const { virtual } of cluster.machines) virtual.disk.slowerByMs = 100;
-  await cluster.until(() => site.manager.object('db/disk0').components.length === 3, 30_000);
-  const before = site.writtenBlocks;
-  site.backUp({ disk0: all(2) }, { mebibytes: 256 });
-  const update = cluster.machines[index]!.manager.standbys.catchUp('db');
-  await cluster.until(() => site.writtenBlocks > before, 40_000);
-  expect(replicas()).toBe(2);
-  for (const { virtual } of cluster.machines) virtual.disk.slowerByMs = 0;
-  await cluster.wait(update);
-  await cluster.until(() => replicas() === 3, 90_000);
-  expect(await site.read(null)).toEqual({ disk0: all(2) });
-});
+it.each(firstOf(1, [2, 0]))(
+  'takes turns with the rebuild of a replica, asked on host %i',
+  async (index) => {
+    const site = await FollowedCluster.start({ hosts: 5 });
+    const { cluster } = site;
+    const scattered: number[] = [];
+    for (let mebibyte = 0; mebibyte < 256; mebibyte += 2) scattered[mebibyte * 256] = 1;
+    site.backUp({ disk0: scattered }, { mebibytes: 256 });
+    await site.add({ vm: 'db', rpoMs: 3_600_000 });
+    const replicas = () => site.manager.object('db/disk0').inSync.length;
+    await cluster.wait(site.manager.setDiskPolicy('db', 'disk0', 'mirror-3'));
+    for (const { virtual } of cluster.machines) virtual.disk.slowerByMs = 100;
+    await cluster.until(() => site.manager.object('db/disk0').components.length === 3, 30_000);
+    const before = site.writtenBlocks;
+    site.backUp({ disk0: all(2) }, { mebibytes: 256 });
+    const update = cluster.machines[index]!.manager.standbys.catchUp('db');
+    await cluster.until(() => site.writtenBlocks > before, 40_000);
+    expect(replicas()).toBe(2);
+    for (const { virtual } of cluster.machines) virtual.disk.slowerByMs = 0;
+    await cluster.wait(update);
+    await cluster.until(() => replicas() === 3, 90_000);
+    expect(await site.read(null)).toEqual({ disk0: all(2) });
+  },
+);
 
 /** Each backup is replaced by the next of `later` as soon as one of its blocks has been copied. */
 function pruneWhileCopying(site: FollowedCluster, later: (() => string)[]): void {

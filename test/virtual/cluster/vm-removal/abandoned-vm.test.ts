@@ -3,6 +3,7 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { firstOf } from '../../../support/effort.ts';
 
 const disks = [{ sizeBytes: 4 * MiB }];
 
@@ -83,7 +84,7 @@ it('a VM that has other voters by now is not taken for lost by who was cut off',
   expect(cluster.running('web')).toEqual(['host-6']);
 });
 
-it.each([300, 500, 700])(
+it.each(firstOf(1, [500, 300, 700]))(
   'a VM whose hosts were lost goes only where its user wants it: one host knows it as half-made (%i)',
   async (ms) => {
     const cluster = await Cluster.started({ hosts: 5 });

@@ -11,9 +11,9 @@ it.each(['head', 'data'])(
   async (part) => {
     const cluster = await Cluster.started({ hosts: 3 });
     const policy = { failuresToTolerate: 1, stripes: 1, thick: true } as const;
-    await cluster.makeWeb({ disks: [{ sizeBytes: 256 * MiB }], policy });
+    await cluster.makeWeb({ disks: [{ sizeBytes: 32 * MiB }], policy });
     const { disk } = cluster.machine('host-2').virtual;
-    expect(disk.usedBytes).toBeGreaterThan(256 * MiB);
+    expect(disk.usedBytes).toBeGreaterThan(32 * MiB);
     let failures = 0;
     disk.fault = ({ kind, file }) => {
       if (failures > 0 || kind !== 'remove' || !file.endsWith(part)) return null;

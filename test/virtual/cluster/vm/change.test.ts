@@ -3,10 +3,14 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import type { Cluster } from '../../../support/cluster.ts';
+import { firstOf } from '../../../support/effort.ts';
 import { SeededRandom } from '../../../support/seeded-random.ts';
 import { disks, MiB, threeHosts } from './support.ts';
 
-const seeds = Array.from({ length: 12 }, (_, index) => index + 1);
+const seeds = firstOf(
+  2,
+  Array.from({ length: 12 }, (_, index) => index + 1),
+);
 let cluster: Cluster;
 afterEach(() => cluster.assertSafe());
 

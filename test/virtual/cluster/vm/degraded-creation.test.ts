@@ -12,7 +12,11 @@ it.each([
   { down: ['host-2'], witnesses: ['host-3'], isRunning: true, replicas: 1 },
   { down: ['host-2', 'host-3'], witnesses: [], isRunning: false, replicas: 1 },
 ])('is repaired after $down returns (witnesses: $witnesses, running: $isRunning)', async (row) => {
-  const cluster = await Cluster.started({ hosts: 3, witnesses: row.witnesses });
+  const cluster = await Cluster.started({
+    hosts: 3,
+    writeIntervalMs: 1000,
+    witnesses: row.witnesses,
+  });
   for (const host of row.down) cluster.machine(host).crash();
   await cluster.run(8000);
   const { manager, name } = cluster.machine('host-1');
@@ -38,7 +42,7 @@ it.each([
 });
 
 it('changes nothing while all hosts are online', async () => {
-  const cluster = await Cluster.started({ hosts: 3 });
+  const cluster = await Cluster.started({ hosts: 3, writeIntervalMs: 1000 });
   const { manager } = cluster.machine('host-1');
   await cluster.wait(manager.createVm({ ...request, allowDegraded: true }));
   expect(manager.objects({ problems: true })).toEqual([]);

@@ -6,6 +6,7 @@ import type { DiskRequest } from '../../../../src/manager/api.ts';
 import { hasTaskEnded } from '../../../../src/model/operations/task.ts';
 import type { SizeChange } from '../../../../src/model/storage/disk-resize.ts';
 import { BlockChecksums } from '../../../../src/storage/component/block-checksums.ts';
+import { everyOther } from '../../../support/every-other.ts';
 import { MiB, onCeph, storage, WebOnCeph } from '../ceph/web-on-ceph.ts';
 
 const thin = { sizeBytes: 4 * MiB };
@@ -149,13 +150,15 @@ it('a start waits while a disk of the stopped VM grows', async () => {
 });
 
 describe.each([true, false])('with a guest: %s', (isRunning) => {
-  it.each([
-    ['daemon', 'growth.reserved', 4],
-    ['host', 'growth.reserved', 4],
-    ['daemon', 'growth.committed', 8],
-    ['host', 'growth.committed', 8],
-    ['replica', 'growth.committed', 8],
-  ])('a resize that loses its %s at %s ends at %i MiB', async (fault, step, size) => {
+  it.each(
+    everyOther(isRunning, [
+      ['daemon', 'growth.reserved', 4],
+      ['host', 'growth.reserved', 4],
+      ['daemon', 'growth.committed', 8],
+      ['host', 'growth.committed', 8],
+      ['replica', 'growth.committed', 8],
+    ]),
+  )('a resize that loses its %s at %s ends at %i MiB', async (fault, step, size) => {
     const { cluster, owner, other, begin, defined, actual, seen, fileSizes, isPending } =
       await webWith(thick, isRunning);
     const victim = fault === 'replica' ? cluster.machine('host-2') : owner;

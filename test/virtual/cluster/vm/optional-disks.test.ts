@@ -4,6 +4,7 @@
 import { describe, expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, type ClusterOptions, MiB } from '../../../support/cluster.ts';
+import { firstOf } from '../../../support/effort.ts';
 import { settlesWithin } from '../../../support/settles-within.ts';
 
 const near = ['host-1', 'host-2', 'host-3'];
@@ -26,20 +27,23 @@ async function clusterWithDiskOn(
 describe('the daemon is started anew, and learns of the disk only after it has opened the others', () => {
   const others = ['host-4', 'host-5', 'host-6'];
 
-  it.each([
-    ['nothing else happens', 0, 1],
-    ['nothing else happens', 0, 2],
-    ['nothing else happens', 0, 3],
-    ['nothing else happens', 0, 4],
-    ['the hosts of the disk can not be reached for a while', 20_000, 1],
-    ['the hosts of the disk can not be reached for a while', 20_000, 2],
-  ])('the guest goes on (%s, %i ms, seed %i)', async (_, awayMs, seed) => {
+  it.each(
+    firstOf(2, [
+      ['nothing else happens', 0, 1],
+      ['the hosts of the disk can not be reached for a while', 20_000, 1],
+      ['nothing else happens', 0, 2],
+      ['nothing else happens', 0, 3],
+      ['nothing else happens', 0, 4],
+      ['the hosts of the disk can not be reached for a while', 20_000, 2],
+    ]),
+  )('the guest goes on (%s, %i ms, seed %i)', async (_, awayMs, seed) => {
     const cluster = await clusterWithDiskOn(others, { seed });
     if (awayMs > 0) cluster.world.partition('storage', [near, others]);
     await cluster.run(awayMs / 4);
     cluster.machine('host-1').virtual.restartDaemon();
     await cluster.run(awayMs);
     cluster.world.heal('storage');
+    cluster.workload.intervalMs = 1000;
     await cluster.run(30_000);
     expect(cluster.boots('web')).toBe(1);
   });
@@ -60,13 +64,14 @@ describe('the daemon is started anew, and learns of the disk only after it has o
     await cluster.wait(manager.startVm('web', { on }));
     await cluster.run(10_000);
     cluster.machine(on).virtual.restartDaemon();
+    cluster.workload.intervalMs = 1000;
     await cluster.run(30_000);
     expect(cluster.boots('web')).toBe(1);
   });
 });
 
 describe('the only host of the disk is away', () => {
-  it.each([false, true])(
+  it.each(firstOf(1, [true, false]))(
     'a guest that waits for it is not ended (daemon restarted: %s)',
     async (isRestarted) => {
       const cluster = await clusterWithDiskOn(['host-4']);
@@ -83,7 +88,7 @@ describe('the only host of the disk is away', () => {
     },
   );
 
-  it.each([false, true])(
+  it.each(firstOf(1, [true, false]))(
     'a guest that hangs, and asks nothing of it, is started again (daemon restarted: %s)',
     async (isRestarted) => {
       const cluster = await clusterWithDiskOn(['host-4'], { timings: { repairDelayMs: 60_000 } });

@@ -6,6 +6,7 @@ import { HoldfastError } from '../../../../src/model/errors.ts';
 import { DiskError } from '../../../../src/ports/disk.ts';
 import { NbdClient } from '../../../../src/simulator/world/guest/nbd-client.ts';
 import { Cluster, type Machine } from '../../../support/cluster.ts';
+import { firstOf } from '../../../support/effort.ts';
 import { MiB, threeHosts } from './support.ts';
 
 const sizeBytes = 7 * MiB + 8192;
@@ -77,7 +78,7 @@ async function lose(cluster: Cluster, ...machines: Machine[]): Promise<void> {
   await cluster.run(8000);
 }
 
-it.each([1, 3])(
+it.each(firstOf(1, [3, 1]))(
   'copies a disk of %d stripes without a write to it, and the original can come back',
   async (stripes) => {
     const { cluster, one, two, three } = await written(stripes);

@@ -5,6 +5,7 @@ import { expect, it } from 'vitest';
 import { HoldfastError } from '../../../../src/model/errors.ts';
 import { hostId } from '../../../../src/model/ids.ts';
 import { vmReasons } from '../../../../src/model/monitoring/explanation.ts';
+import { isLongRun } from '../../../support/effort.ts';
 import { commandsOf, GiB, MiB, WhyCluster } from './fixture.ts';
 
 const on = (...numbers: number[]) => numbers.map((number) => hostId(`host-${number}`));
@@ -114,7 +115,15 @@ async function arrange({ vm = {}, first, fault = async (cluster) => crash(cluste
 const remediesIn = (answer) =>
   commandsOf(answer).filter((command) => !/ (why|list|logs|status|show)\b/.test(command));
 
-it.each(states)('when $name', async (state) => {
+/** vm.test.ts follows the advice for the reasons of the other states. */
+const sampled = [
+  'it is suspended',
+  'a disk with a snapshot is lost',
+  'it has a snapshot, and no quorum',
+];
+const sample = states.filter(({ name }) => sampled.includes(name));
+
+it.each(isLongRun ? states : sample)('when $name', async (state) => {
   for (let choice = 0, choices = 1; choice < choices; choice += 1) {
     const cluster = await arrange(state);
     let name = 'web';

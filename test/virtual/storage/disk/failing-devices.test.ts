@@ -4,6 +4,7 @@
 import { describe, expect, it } from 'vitest';
 import { DiskError } from '../../../../src/ports/disk.ts';
 import { DiskInHand } from '../../../support/disk-in-hand.ts';
+import { firstOf } from '../../../support/effort.ts';
 import { haveRegionsOf } from '../../../support/small-regions.ts';
 
 haveRegionsOf(4096);
@@ -100,13 +101,15 @@ describe('one device is dead, and the host of the other copy, which has everythi
 });
 
 describe('one device is full, and the host of the other copy is gone for good', () => {
-  it.each([
-    ['write', 1],
-    ['write', 2],
-    ['write, read', 1],
-    ['write, read', 2],
-    ['write, flush', 1],
-  ])('that copy leaves the record, so that it is made anew (%s, seed %i)', async (what, seed) => {
+  it.each(
+    firstOf(3, [
+      ['write', 1],
+      ['write, read', 1],
+      ['write, flush', 1],
+      ['write', 2],
+      ['write, read', 2],
+    ]),
+  )('that copy leaves the record, so that it is made anew (%s, seed %i)', async (what, seed) => {
     const disk = await DiskInHand.open({ seed });
     const { world } = disk;
     await disk.writeAndFlush(1, 0, block);
