@@ -8,10 +8,37 @@ import { inOwnTurn, settlePromises } from '../../../src/platform/promises.ts';
 import { readScenario } from '../../../src/scenario/read.ts';
 import { runScenario, scenarioScript } from '../../../src/simulator/run/run.ts';
 import { playInTurns } from '../../../src/simulator/run/script.ts';
+import { isLongRun } from '../../support/effort.ts';
 import { scenarioFiles } from './scenario-files.ts';
 import { Transitions } from './transitions.ts';
 
 const isUpdate = process.env['UPDATE_GOLDEN'] === '1';
+
+/** The dear scenarios that only `make test-long` and `make golden` run, each with a quicker test of the same behaviour. */
+const coveredBy: Record<string, string> = {
+  'ceph/ceph-fencing-needs-monitors': 'test/virtual/cluster/ceph/fencing.test.ts',
+  'ceph/ceph-host-cut-off': 'test/virtual/cluster/ceph/accessibility.test.ts',
+  'ceph/ceph-placement-groups-inactive': 'test/virtual/cluster/ceph/accessibility.test.ts',
+  'compare/access-is-news': 'src/ha/ha.test.ts',
+  'compare/both-sides-write': 'test/virtual/cluster/power/power-off.test.ts',
+  'compare/many-vms-and-a-new-master': 'test/virtual/cluster/failover/failover.test.ts',
+  'devices/device-fails': 'test/virtual/cluster/devices/devices.test.ts',
+  'devices/disk-replaced': 'test/virtual/cluster/repair/replaced-store.test.ts',
+  'guests/guest-hangs-again-and-again': 'src/ha/master/hung-guests.test.ts',
+  'maintenance/maintenance-outlives-reboot-and-master':
+    'test/virtual/cluster/maintenance/maintenance.test.ts',
+  'maintenance/shutdown-moves-the-guests': 'test/virtual/cluster/maintenance/shutdown.test.ts',
+  'networks/storage-network-down': 'test/virtual/cluster/failover/storage-network-loss.test.ts',
+  'placement/admission-and-balancing': 'test/virtual/cluster/capacity/balancing.test.ts',
+  'placement/device-pools': 'test/virtual/cluster/capacity/device-pools.test.ts',
+  'placement/separate-required-waits': 'test/virtual/cluster/rules/hard-rules.test.ts',
+  'placement/together-fails-over-as-one': 'test/virtual/cluster/rules/hard-rules.test.ts',
+  'replicas/policy-of-a-live-disk': 'test/virtual/cluster/policy/policy.test.ts',
+  'replicas/read-after-a-take-over': 'src/storage/disk/disk.test.ts',
+  'replicas/rebuild-after-a-permanent-loss': 'test/virtual/cluster/repair/repair.test.ts',
+};
+
+const selected = scenarioFiles().filter(([name]) => isLongRun || isUpdate || !(name in coveredBy));
 
 async function simulate(text: string) {
   const scenario = readScenario(text);
@@ -32,7 +59,15 @@ async function simulate(text: string) {
   return { scenario, run, trace, transitions: transitions.toString() };
 }
 
-test.each(scenarioFiles())('%s', async (_name, file) => {
+test('each scenario that is left to the long run exists, and `make test` runs its cover', () => {
+  const names = scenarioFiles().map(([name]) => name);
+  for (const [name, cover] of Object.entries(coveredBy)) {
+    expect(names).toContain(name);
+    expect(readFileSync(cover, 'utf8'), cover).not.toMatch(/^\/\/ @coveredBy /m);
+  }
+});
+
+test.each(selected)('%s', async (_name, file) => {
   const text = readFileSync(file, 'utf8');
   expect(text, 'a scenario opens with a comment on what it shows').toMatch(/^# \S/);
   const { scenario, run, trace, transitions } = await simulate(text);
