@@ -124,7 +124,7 @@ function expectSessionsKept(from, to) {
 
 it('keeps the promises of a transport under faults of both networks, and ends on the direct path', () => {
   let detours = 0;
-  for (let seed = 0; seed < seedCount(10); seed += 1) {
+  for (let seed = 0; seed < seedCount(10, 40); seed += 1) {
     const { time, random, storage, ha, ends } = pair(seed, { loss: seed % 3 === 0 ? 0.05 : 0 });
     const faults = [
       () => storage.cut(a, b),

@@ -113,7 +113,7 @@ const wholeVms = [0, 1, 2, 3].flatMap((vm): Step[] => {
 
 describe('the index of accessible VMs', () => {
   it('says after each step what a look at every record says', () => {
-    const numRuns = seedCount(30);
+    const numRuns = seedCount(30, 150);
     let flips = 0;
     fc.assert(
       fc.property(

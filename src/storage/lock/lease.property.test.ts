@@ -90,7 +90,7 @@ async function survey(seeds: number, name: string, plan: Plan): Promise<string[]
   return problems;
 }
 
-const seeds = seedCount(4);
+const seeds = seedCount(4, 15);
 
 describe('leases under random faults', () => {
   it('let one instance run at a time, with three voters', async () => {

@@ -303,7 +303,7 @@ describe('changes of records', () => {
     async (kind) => {
       const small = { compactionBytes: 2048, compactionFactor: 1, batchBytes: 1024 };
       const counts = new Map<string, number>();
-      const seeds = seedCount(15);
+      const seeds = seedCount(15, 150);
       for (let seed = 0; seed < seeds; seed += 1) {
         const bench = new Bench(`${kind} ${seed}`, kind === 'small files' ? small : {});
         await live(bench);

@@ -300,7 +300,7 @@ describe('the register is linearizable', () => {
 
   it('while the voters are replaced one by one', async () => {
     let changes = 0;
-    const bound = seedCount(6);
+    const bound = seedCount(6, 20);
     for (let seed = 4000; seed < 4000 + bound; seed += 1) {
       const { problem, cluster } = await live({ seed, hosts: 6, votersChange: true });
       expect(problem, `seed ${seed}`).toBe(null);

@@ -109,7 +109,7 @@ function counted(bytes: number) {
 describe('the write-intent records', () => {
   it('cover all data that was let through, after any crash', async () => {
     let narrowed = 0;
-    const seeds = seedCount(30);
+    const seeds = seedCount(30, 100);
     for (let seed = 0; seed < seeds; seed += 1) narrowed += await live(seed);
     expect(narrowed).toBeGreaterThan(Math.min(100, seeds));
   });

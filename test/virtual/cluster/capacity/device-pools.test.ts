@@ -9,6 +9,7 @@ import { scenarioOf } from '../../../../src/simulator/rehearsal/model-scenario.t
 import { rehearse } from '../../../../src/simulator/rehearsal/rehearse.ts';
 import { play } from '../../../../src/simulator/run/script.ts';
 import { type Cluster, GiB } from '../../../support/cluster.ts';
+import { slowWrites } from '../../../support/effort.ts';
 import { disks, MiB, threeHosts } from '../vm/support.ts';
 
 let cluster: Cluster;
@@ -32,7 +33,7 @@ async function addDevice(host: string, kind = 'gpu'): Promise<void> {
 /** The pool is named after the kind of its devices. */
 async function withPool(counts: number[], kind = 'gpu'): Promise<void> {
   cluster = await threeHosts();
-  cluster.workload.intervalMs = 2000;
+  cluster.workload.intervalMs = slowWrites(2000);
   await cluster.wait(manager().pools.create({ name: kind, bus: kind === 'usb' ? 'usb' : 'pci' }));
   for (const [index, count] of counts.entries()) {
     for (let left = count; left > 0; left -= 1) await addDevice(`host-${index + 1}`, kind);

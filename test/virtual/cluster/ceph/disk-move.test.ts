@@ -5,7 +5,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { hasTaskEnded } from '../../../../src/model/operations/task.ts';
 import { locationOf } from '../../../../src/model/storage/disk-move.ts';
 import { ImageSession } from '../../../../src/simulator/world/ceph/session.ts';
-import { everyOther } from '../../../support/every-other.ts';
+import { everyOther } from '../../../support/effort.ts';
 import { MiB, onCeph, storage, WebOnCeph } from './web-on-ceph.ts';
 
 const inStore = { sizeBytes: 4 * MiB };

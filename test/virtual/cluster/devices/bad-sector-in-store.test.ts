@@ -1,14 +1,14 @@
 import { expect, it } from 'vitest';
 import { DiskError } from '../../../../src/ports/disk.ts';
 import { Cluster, fastDevices, MiB } from '../../../support/cluster.ts';
-import { slowHeartbeats } from '../../../support/slow-heartbeats.ts';
+import { slowHeartbeats, slowWrites } from '../../../support/effort.ts';
 
 it.each(['registers/superblock.a', 'registers/journal.00000001'])(
   'a place in %s that can not be read does not make the daemon begin anew for ever',
   async (bad) => {
     const cluster = await Cluster.started({
       hosts: 3,
-      writeIntervalMs: 5000,
+      writeIntervalMs: slowWrites(5000),
       devices: fastDevices,
       timings: slowHeartbeats,
     });

@@ -5,6 +5,7 @@ import { hostId } from '../../../../src/model/ids.ts';
 import { DiskError } from '../../../../src/ports/disk.ts';
 import type { DiskOperation } from '../../../../src/simulator/world/disk/attached-disk.ts';
 import { Cluster, fastDevices, MiB } from '../../../support/cluster.ts';
+import { slowWrites } from '../../../support/effort.ts';
 import { settlesWithin } from '../../../support/settles-within.ts';
 
 const repairDelayMs = 20_000;
@@ -28,7 +29,7 @@ it.each([
   async (sort, fault) => {
     const cluster = await Cluster.started({
       hosts: 6,
-      writeIntervalMs: 1000,
+      writeIntervalMs: slowWrites(1000),
       devices: fastDevices,
       timings: { repairDelayMs },
     });
@@ -56,7 +57,11 @@ it.each([
 );
 
 it('follows a policy soon after all devices for it had a bad moment', async () => {
-  const cluster = await Cluster.started({ hosts: 3, writeIntervalMs: 1000, devices: fastDevices });
+  const cluster = await Cluster.started({
+    hosts: 3,
+    writeIntervalMs: slowWrites(1000),
+    devices: fastDevices,
+  });
   const policy = { failuresToTolerate: 0, stripes: 1 } as const;
   await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }], policy, hosts: [hostId('host-1')] });
   const disks = cluster.machines.map(({ virtual }) => virtual.device('nvme').disk);

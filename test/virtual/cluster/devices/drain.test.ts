@@ -8,7 +8,7 @@ import { hasTaskEnded } from '../../../../src/model/operations/task.ts';
 import type { Task } from '../../../../src/schema/tasks.ts';
 import { defaultThresholds } from '../../../../src/storage/devices/fullness.ts';
 import { Cluster, type ClusterOptions, fastPolicy, GiB, MiB } from '../../../support/cluster.ts';
-import { firstOf } from '../../../support/effort.ts';
+import { firstOf, slowWrites } from '../../../support/effort.ts';
 import { FollowedCluster } from '../standby/followed-cluster.ts';
 
 const old = { name: 'old', class: 'fast', diskBytes: 2 * GiB } as const;
@@ -315,7 +315,7 @@ it('keeps the replica of a host that fails during a move, and never two on one h
   const { cluster, beginSlowMove, drained, places, status } = await site();
   await beginSlowMove();
   cluster.machine('host-2').crash();
-  cluster.workload.intervalMs = 1000;
+  cluster.workload.intervalMs = slowWrites(1000);
   await cluster.run(30_000);
   expect(places()).toEqual(['host-1 old', 'host-1 spare', 'host-2 old']);
   expect((await status()).replicas).toMatchObject([

@@ -3,13 +3,13 @@
 import { expect, it } from 'vitest';
 import { DiskError } from '../../../../src/ports/disk.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { slowHeartbeats, slowWrites } from '../../../support/effort.ts';
 import { settlesWithin } from '../../../support/settles-within.ts';
-import { slowHeartbeats } from '../../../support/slow-heartbeats.ts';
 
 it('a store whose device has failed one sync is used again, also where the device is full', async () => {
   const cluster = await Cluster.started({
     hosts: 3,
-    writeIntervalMs: 5000,
+    writeIntervalMs: slowWrites(5000),
     timings: slowHeartbeats,
   });
   await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }] });

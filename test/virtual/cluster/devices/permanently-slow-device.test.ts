@@ -2,13 +2,14 @@
 
 import { expect, it } from 'vitest';
 import { Cluster, fastDevices, fastPolicy, MiB } from '../../../support/cluster.ts';
+import { slowWrites } from '../../../support/effort.ts';
 
 it.each([1500, 5000])(
   'makes a copy anew elsewhere whose device takes %i ms longer for each operation',
   async (slowerByMs) => {
     const cluster = await Cluster.started({
       hosts: 5,
-      writeIntervalMs: 1000,
+      writeIntervalMs: slowWrites(1000),
       devices: fastDevices,
       timings: { repairDelayMs: 20_000 },
     });
@@ -26,7 +27,7 @@ it('leaves a copy where it is that has no other place', async () => {
   const timings = { repairDelayMs: 60_000 };
   const cluster = await Cluster.started({
     hosts: 3,
-    writeIntervalMs: 1000,
+    writeIntervalMs: slowWrites(1000),
     witnesses: ['host-3'],
     devices: fastDevices,
     timings,

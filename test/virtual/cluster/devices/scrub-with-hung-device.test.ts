@@ -3,9 +3,8 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, fastDevices, MiB } from '../../../support/cluster.ts';
-import { firstOf } from '../../../support/effort.ts';
+import { firstOf, slowHeartbeats, slowWrites } from '../../../support/effort.ts';
 import { settlesWithin } from '../../../support/settles-within.ts';
-import { slowHeartbeats } from '../../../support/slow-heartbeats.ts';
 
 it.each(firstOf(1, [true, false]))(
   'rot is found on the main device (another one hangs: %s)',
@@ -27,7 +26,7 @@ it.each(firstOf(1, [true, false]))(
     expect(cluster.running('web')).toEqual([one]);
     const { virtual } = cluster.machine(two);
     if (hangs) virtual.device('nvme').disk.slowerByMs = 1e12;
-    cluster.workload.intervalMs = 5000;
+    cluster.workload.intervalMs = slowWrites(5000);
     await cluster.run(10 * 60_000); // by now the device is given up
     cluster.workload.intervalMs = 1e9; // from now on only the scrub reads
     await cluster.run(60_000);

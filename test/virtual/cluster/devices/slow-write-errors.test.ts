@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest';
 import { DiskError } from '../../../../src/ports/disk.ts';
 import { Cluster, fastDevices, fastPolicy, MiB } from '../../../support/cluster.ts';
-import { firstOf } from '../../../support/effort.ts';
+import { firstOf, slowWrites } from '../../../support/effort.ts';
 import { mustFire } from '../../../support/must-happen.ts';
 import { settlesWithin } from '../../../support/settles-within.ts';
 
@@ -19,7 +19,7 @@ it.each(
   async (what, takesMs) => {
     const cluster = await Cluster.started({
       hosts: 5,
-      writeIntervalMs: 1000,
+      writeIntervalMs: slowWrites(1000),
       devices: fastDevices,
       timings: { repairDelayMs: 100_000 },
     });

@@ -3,11 +3,12 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { slowWrites } from '../../../support/effort.ts';
 
 it('makes copies of a dead host anew though the link of the host that does it fails again and again', async () => {
   const cluster = await Cluster.started({
     hosts: 5,
-    writeIntervalMs: 2000,
+    writeIntervalMs: slowWrites(2000),
     timings: { repairDelayMs: 60_000 },
   });
   await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }] });

@@ -3,6 +3,7 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { slowWrites } from '../../../support/effort.ts';
 
 it.each([
   [12, 'medium'],
@@ -10,7 +11,7 @@ it.each([
 ] as const)(
   '%d VMs of priority %s are on shared storage that is dead, and there is room for one',
   async (count, priority) => {
-    const cluster = await Cluster.started({ hosts: 5, writeIntervalMs: 5000 });
+    const cluster = await Cluster.started({ hosts: 5, writeIntervalMs: slowWrites(5000) });
     const { manager } = cluster.machine('host-5');
     const on = hostId('host-1');
     const paths = Array.from({ length: count }, (_, i) => `path-${i}`);

@@ -4,6 +4,7 @@ import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import type { RestartPriority } from '../../../../src/model/vm/vm.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { slowWrites } from '../../../support/effort.ts';
 
 let cluster: Cluster;
 
@@ -24,7 +25,7 @@ async function runVm(
 
 /** `db` runs on host-3, and `batch`, whose host is dead, waits for room. */
 async function waitForRoom(db: RestartPriority, batch: RestartPriority): Promise<void> {
-  cluster = await Cluster.started({ hosts: 4, writeIntervalMs: 2000 });
+  cluster = await Cluster.started({ hosts: 4, writeIntervalMs: slowWrites(2000) });
   await runVm('other-1', 'host-1', 7000);
   await runVm('other-2', 'host-2', 7000);
   await runVm('db', 'host-3', 7000, db);
@@ -42,7 +43,7 @@ it.each([4, 12])('when a host dies whose VMs do not all fit elsewhere (seed %i)'
   await runVm('batch', 'host-4', 4000, 'lowest');
   await cluster.run(5000);
   cluster.machine('host-4').crash();
-  cluster.workload.intervalMs = 2000;
+  cluster.workload.intervalMs = slowWrites(2000);
   await cluster.run(30_000);
   expect([cluster.running('db'), cluster.running('batch')]).toEqual([['host-3'], []]);
 });

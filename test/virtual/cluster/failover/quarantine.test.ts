@@ -4,12 +4,13 @@ import { describe, expect, it } from 'vitest';
 import type { VmRequest } from '../../../../src/manager/api.ts';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { slowWrites } from '../../../support/effort.ts';
 
 const disks = [{ sizeBytes: 4 * MiB }];
 
 /** Three hosts. `web` runs on host-1, and has its replicas there and on host-2. */
 async function clusterWithWeb(request: Partial<VmRequest> = {}): Promise<Cluster> {
-  const cluster = await Cluster.started({ hosts: 3, writeIntervalMs: 500 });
+  const cluster = await Cluster.started({ hosts: 3, writeIntervalMs: slowWrites(500) });
   await cluster.runWeb({ disks, ...request });
   return cluster;
 }

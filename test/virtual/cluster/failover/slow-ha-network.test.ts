@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
-import { firstOf } from '../../../support/effort.ts';
+import { firstOf, slowWrites } from '../../../support/effort.ts';
 import { settlesWithin } from '../../../support/settles-within.ts';
 
 it.each(
@@ -16,7 +16,7 @@ it.each(
 )(
   'a VM is restarted on a host that is not the master (%d ms each way; the master %s its objects)',
   async (delayMs, _, isCutOff) => {
-    const cluster = await Cluster.started({ hosts: 4, writeIntervalMs: 1000 });
+    const cluster = await Cluster.started({ hosts: 4, writeIntervalMs: slowWrites(1000) });
     await cluster.makeWeb({
       disks: [{ sizeBytes: 4 * MiB }],
       hosts: ['host-2', 'host-3', 'host-4'].map(hostId),

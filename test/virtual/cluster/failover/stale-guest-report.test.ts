@@ -4,12 +4,13 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { slowWrites } from '../../../support/effort.ts';
 
 const others = ['host-1', 'host-2', 'host-3', 'host-4'];
 
 /** `web` was cut off on host-5, which still lists it, and runs on host-4. */
 async function webOnFour(): Promise<Cluster> {
-  const cluster = await Cluster.started({ hosts: 5, writeIntervalMs: 1000 });
+  const cluster = await Cluster.started({ hosts: 5, writeIntervalMs: slowWrites(1000) });
   const { manager } = cluster.machine('host-1');
   const hosts = ['host-1', 'host-2', 'host-3'].map(hostId);
   const disks = [{ sizeBytes: 4 * MiB }];

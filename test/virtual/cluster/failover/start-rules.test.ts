@@ -4,8 +4,7 @@ import { beforeEach, expect, it } from 'vitest';
 import type { VmRequest } from '../../../../src/manager/api.ts';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
-import { firstOf } from '../../../support/effort.ts';
-import { slowHeartbeats } from '../../../support/slow-heartbeats.ts';
+import { firstOf, slowHeartbeats, slowWrites } from '../../../support/effort.ts';
 
 let cluster: Cluster;
 
@@ -54,7 +53,11 @@ it('a VM that must run on one host waits for it, and runs elsewhere when that is
 it.each(firstOf(1, [700_000, 30_000]))(
   'a VM that waits for room starts after the one that it names, whose host died %i ms later',
   async (laterMs) => {
-    cluster = await Cluster.started({ hosts: 5, timings: slowHeartbeats, writeIntervalMs: 10_000 });
+    cluster = await Cluster.started({
+      hosts: 5,
+      timings: slowHeartbeats,
+      writeIntervalMs: slowWrites(10_000),
+    });
     const memoryBytes = 7000 * MiB;
     await runVm('db', 'host-5', { memoryBytes, readyWhen: 'heard' });
     await runVm('app', 'host-4', { memoryBytes, after: ['db'] });

@@ -1,9 +1,10 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster } from '../../../support/cluster.ts';
+import { slowWrites } from '../../../support/effort.ts';
 
 it('whatever host is asked says why a VM waits', async () => {
-  const cluster = await Cluster.started({ hosts: 4, writeIntervalMs: 2000 });
+  const cluster = await Cluster.started({ hosts: 4, writeIntervalMs: slowWrites(2000) });
   const { manager } = cluster.machine('host-1');
   for (const host of cluster.machines.map(({ name }) => name)) {
     const name = `vm-of-${host}`;

@@ -2,12 +2,12 @@
 
 import { expect, it } from 'vitest';
 import { Cluster } from '../../../support/cluster.ts';
-import { firstOf } from '../../../support/effort.ts';
+import { firstOf, slowWrites } from '../../../support/effort.ts';
 
 it.each(firstOf(2, ['host-1', 'host-2', 'host-3']))(
   '%s does not remove a host that others hear',
   async (asked) => {
-    const cluster = await Cluster.started({ hosts: 4, writeIntervalMs: 1000 });
+    const cluster = await Cluster.started({ hosts: 4, writeIntervalMs: slowWrites(1000) });
     await cluster.makeWeb({ disks: [{ sizeBytes: 4 * 2 ** 20 }] });
     await cluster.machine('host-1').startVm('web', 'host-4');
     await cluster.run(5000);

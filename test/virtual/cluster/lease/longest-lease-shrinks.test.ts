@@ -5,6 +5,7 @@ import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { type Timings, timingsProblem } from '../../../../src/model/limits.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { slowWrites } from '../../../support/effort.ts';
 
 const longMs = 60_000;
 
@@ -23,7 +24,7 @@ async function configure(cluster: Cluster, name: string, leaseDurationMs: number
 it.each(['restarted', 'cut off for a moment'])(
   'a VM is restarted in time long after a lease was too long (a voter was %s)',
   async (what) => {
-    const cluster = await Cluster.started({ hosts: 4, writeIntervalMs: 5000 });
+    const cluster = await Cluster.started({ hosts: 4, writeIntervalMs: slowWrites(5000) });
     await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }] });
     const { manager } = cluster.machine('host-2');
     await cluster.until(() => manager.vm('web').protection.status === 'protected', 10_000);

@@ -6,7 +6,7 @@ import { HoldfastError } from '../../../../src/model/errors.ts';
 import { hostId } from '../../../../src/model/ids.ts';
 import { GuestHandle } from '../../../../src/simulator/world/guest/guest-handle.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
-import { firstOf } from '../../../support/effort.ts';
+import { firstOf, slowWrites } from '../../../support/effort.ts';
 import { mustBeCalled } from '../../../support/must-happen.ts';
 
 it.each(
@@ -19,7 +19,7 @@ it.each(
 )(
   'host-5 loses one voter of the two that are left (comes up in %d ms, cut after %d ms)',
   async (ms, cutMs) => {
-    const cluster = await Cluster.started({ hosts: 5, writeIntervalMs: 1000 });
+    const cluster = await Cluster.started({ hosts: 5, writeIntervalMs: slowWrites(1000) });
     await cluster.makeWeb(
       {
         disks: [{ sizeBytes: 4 * MiB }],
@@ -46,7 +46,7 @@ it.each(
 );
 
 it('its guard does not answer when the lease lapses, and stops it by itself', async () => {
-  const cluster = await Cluster.started({ hosts: 5, writeIntervalMs: 1000 });
+  const cluster = await Cluster.started({ hosts: 5, writeIntervalMs: slowWrites(1000) });
   await cluster.makeWeb({ disks: [{ sizeBytes: 4 * MiB }] }, 'host-4');
   const { manager } = cluster.machine('host-4');
   await cluster.wait(manager.startVm('web', { on: hostId('host-5') }));

@@ -6,7 +6,7 @@ import { expect, it } from 'vitest';
 import { type MigrationStep, migrationSteps } from '../../../../src/ports/probe.ts';
 import { SeededRandom } from '../../../../src/simulator/world/random.ts';
 import type { Machine } from '../../../support/cluster.ts';
-import { isLongRun } from '../../../support/effort.ts';
+import { isLongRun, slowWrites } from '../../../support/effort.ts';
 import { Migrating } from './support.ts';
 
 const steps = Object.keys(migrationSteps) as MigrationStep[];
@@ -144,7 +144,7 @@ it.each(isLongRun ? matrix : slice())(
     web.at(step, () => fault.inject(web));
     await web.begin();
     await cluster.until(() => web.hasReached(step), 2000);
-    cluster.workload.intervalMs = 800;
+    cluster.workload.intervalMs = slowWrites(800);
     await cluster.run(outcome === 'restarted' || fault.hidesOutcome !== true ? 14_000 : 7000);
 
     const on = { source, target, either: null, restarted: null }[outcome];
@@ -175,7 +175,7 @@ it.each(isLongRun ? revocations : revocations.slice(4, 5))(
     web.at(step, () => fault.inject(web));
     await web.begin();
     await cluster.until(() => web.hasReached(step), 5000);
-    cluster.workload.intervalMs = 800;
+    cluster.workload.intervalMs = slowWrites(800);
     await cluster.run(14_000);
     if (step === 'migration.revoked') expect(web.hasReached('migration.taken')).toBe(false);
     const mayRestart = /^the source (dies|loses the storage)/.test(name);

@@ -4,9 +4,8 @@ import { expect, it } from 'vitest';
 import { secondRestartTexts, updateLimits } from '../../../../src/model/ha/update.ts';
 import type { ScriptState } from '../../../../src/ports/host-software.ts';
 import { addPool } from '../../../support/device-pools.ts';
-import { seedCount } from '../../../support/effort.ts';
+import { seedCount, slowHeartbeats } from '../../../support/effort.ts';
 import { SeededRandom } from '../../../support/seeded-random.ts';
-import { slowHeartbeats } from '../../../support/slow-heartbeats.ts';
 import { QuietCluster } from './fixture.ts';
 
 /** The operating system of one machine. */

@@ -3,6 +3,7 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, fastPolicy, MiB } from '../../../support/cluster.ts';
+import { slowWrites } from '../../../support/effort.ts';
 import { settlesWithin } from '../../../support/settles-within.ts';
 
 /** Its first disk, and so the VM, shall survive two failures, and does. */
@@ -18,7 +19,7 @@ async function assertSurvivesTwo(cluster: Cluster): Promise<void> {
 
 it('the VM survives them, too', async () => {
   const devices = [{ name: 'nvme', class: 'fast', diskBytes: 2 ** 30 }] as const;
-  const cluster = await Cluster.started({ hosts: 7, writeIntervalMs: 1000, devices });
+  const cluster = await Cluster.started({ hosts: 7, writeIntervalMs: slowWrites(1000), devices });
   await cluster.runWeb({
     disks: [{ sizeBytes: 4 * MiB }, { sizeBytes: 4 * MiB, required: false }],
   });
@@ -29,7 +30,7 @@ it('the VM survives them, too', async () => {
 });
 
 it('the VM survives them, too, where the other disk is lost', async () => {
-  const cluster = await Cluster.started({ hosts: 7, writeIntervalMs: 1000 });
+  const cluster = await Cluster.started({ hosts: 7, writeIntervalMs: slowWrites(1000) });
   const one = { failuresToTolerate: 0, stripes: 1 };
   await cluster.runWeb({
     disks: [{ sizeBytes: 4 * MiB }, { sizeBytes: 4 * MiB, required: false, policy: one }],
@@ -46,7 +47,7 @@ it('the VM survives them, too, where a host with a copy has lost its main device
   const devices = [{ name: 'nvme', class: 'fast', diskBytes: 2 ** 30 }] as const;
   const cluster = await Cluster.started({
     hosts: 7,
-    writeIntervalMs: 1000,
+    writeIntervalMs: slowWrites(1000),
     devices,
     timings: { repairDelayMs: 60_000 },
   });

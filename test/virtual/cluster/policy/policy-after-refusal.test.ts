@@ -5,13 +5,13 @@ import { hostId } from '../../../../src/model/ids.ts';
 import { DiskError } from '../../../../src/ports/disk.ts';
 import type { DiskOperation } from '../../../../src/simulator/world/disk/attached-disk.ts';
 import { Cluster, fastDevices, MiB } from '../../../support/cluster.ts';
+import { slowHeartbeats, slowWrites } from '../../../support/effort.ts';
 import { mustFire } from '../../../support/must-happen.ts';
-import { slowHeartbeats } from '../../../support/slow-heartbeats.ts';
 
 it('follows a policy that can be met within minutes after one that could not', async () => {
   const cluster = await Cluster.started({
     hosts: 3,
-    writeIntervalMs: 10_000,
+    writeIntervalMs: slowWrites(10_000),
     devices: fastDevices,
     timings: { ...slowHeartbeats, repairDelayMs: 20_000 },
   });

@@ -3,6 +3,7 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, fastDevices, fastPolicy, MiB } from '../../../support/cluster.ts';
+import { slowWrites } from '../../../support/effort.ts';
 import { settlesWithin } from '../../../support/settles-within.ts';
 
 const repairDelayMs = 20_000;
@@ -10,7 +11,7 @@ const repairDelayMs = 20_000;
 it('a lost copy is made anew on devices like those that the disk is on', async () => {
   const cluster = await Cluster.started({
     hosts: 5,
-    writeIntervalMs: 1000,
+    writeIntervalMs: slowWrites(1000),
     devices: fastDevices,
     timings: { repairDelayMs },
   });

@@ -4,14 +4,14 @@ import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { DiskError } from '../../../../src/ports/disk.ts';
 import { Cluster, fastDevices, MiB } from '../../../support/cluster.ts';
-import { firstOf } from '../../../support/effort.ts';
+import { firstOf, slowWrites } from '../../../support/effort.ts';
 import { mustFire } from '../../../support/must-happen.ts';
 import { settlesWithin } from '../../../support/settles-within.ts';
 
 it('moves a disk to devices that take it where one of them does not', async () => {
   const cluster = await Cluster.started({
     hosts: 4,
-    writeIntervalMs: 1000,
+    writeIntervalMs: slowWrites(1000),
     devices: fastDevices,
     timings: { repairDelayMs: 20_000 },
   });
@@ -32,7 +32,7 @@ it.each(firstOf(1, [true, false]))(
   async (isTheirs) => {
     const cluster = await Cluster.started({
       hosts: 5,
-      writeIntervalMs: 1000,
+      writeIntervalMs: slowWrites(1000),
       devices: fastDevices,
       timings: { repairDelayMs: 20_000 },
     });

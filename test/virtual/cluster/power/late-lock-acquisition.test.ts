@@ -6,6 +6,7 @@ import { beforeEach, expect, it } from 'vitest';
 import type { VmRequest } from '../../../../src/manager/api.ts';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, type Machine, MiB } from '../../../support/cluster.ts';
+import { slowWrites } from '../../../support/effort.ts';
 
 let cluster: Cluster;
 let one: Machine;
@@ -37,7 +38,7 @@ async function giveUp(request: Partial<VmRequest>, wish: () => Promise<unknown>)
   });
   await expect(cluster.wait(wish())).rejects.toMatchObject({ code: 'outcome-unknown' });
   expect(isCut).toBe(true);
-  cluster.workload.intervalMs = 5000;
+  cluster.workload.intervalMs = slowWrites(5000);
   await cluster.run(300_000);
   expect(cluster.running('web')).toEqual(['host-1']);
   one.crash();

@@ -4,14 +4,14 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster } from '../../../support/cluster.ts';
-import { firstOf } from '../../../support/effort.ts';
+import { firstOf, slowWrites } from '../../../support/effort.ts';
 
 const disks = [{ sizeBytes: 4 * 2 ** 20 }];
 
 it.each(firstOf(1, [100, 0, 1000]))(
   'a VM that was started anew is not stopped by who stood still while stopping it (%d ms after)',
   async (ms) => {
-    const cluster = await Cluster.started({ hosts: 5, writeIntervalMs: 1000 });
+    const cluster = await Cluster.started({ hosts: 5, writeIntervalMs: slowWrites(1000) });
     await cluster.runWeb({ disks });
     const two = cluster.machine('host-2');
     const four = cluster.machine('host-4');
@@ -34,7 +34,7 @@ it.each(firstOf(1, [100, 0, 1000]))(
 it.each(firstOf(1, [0.1, 0.3]))(
   'a host that is back is not removed by who stood still while removing it (%d ms after)',
   async (ms) => {
-    const cluster = await Cluster.started({ hosts: 4, writeIntervalMs: 1000 });
+    const cluster = await Cluster.started({ hosts: 4, writeIntervalMs: slowWrites(1000) });
     await cluster.makeWeb({ disks, protected: false });
     const three = cluster.machine('host-3');
     const four = cluster.machine('host-4');

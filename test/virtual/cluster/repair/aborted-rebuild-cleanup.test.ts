@@ -3,6 +3,7 @@
 import { it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { slowWrites } from '../../../support/effort.ts';
 
 const devices = [{ name: 'nvme', class: 'fast', diskBytes: 100 * MiB }] as const;
 const policy = { failuresToTolerate: 0, stripes: 1, thick: true, deviceClass: 'fast' } as const;
@@ -11,7 +12,7 @@ const policy = { failuresToTolerate: 0, stripes: 1, thick: true, deviceClass: 'f
 async function start(mayBeAnywhere: boolean) {
   const cluster = new Cluster({
     hosts: 4,
-    writeIntervalMs: 1000,
+    writeIntervalMs: slowWrites(1000),
     devices,
     timings: { repairDelayMs: 20_000 },
   });

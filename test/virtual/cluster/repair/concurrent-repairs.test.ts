@@ -3,6 +3,7 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { slowWrites } from '../../../support/effort.ts';
 import { settlesWithin } from '../../../support/settles-within.ts';
 
 const repairDelayMs = 20_000;
@@ -27,7 +28,7 @@ it('repairs a disk beside others that lost most of their voters while they were 
   // The copies are about to be made anew (at 24 s), and another host dies, which nobody has noticed yet.
   await cluster.until(() => cluster.now() >= 23_200, 60_000);
   cluster.machine('host-3').crash();
-  cluster.workload.intervalMs = 2000;
+  cluster.workload.intervalMs = slowWrites(2000);
   await settlesWithin(cluster, 100_000, () => {
     expect(manager.object('web/disk0').problems).toEqual([]);
   });
@@ -36,7 +37,7 @@ it('repairs a disk beside others that lost most of their voters while they were 
 it('replaces the votes of the host on which a VM ran that HA can not start', async () => {
   const cluster = await Cluster.started({
     hosts: 5,
-    writeIntervalMs: 2000,
+    writeIntervalMs: slowWrites(2000),
     timings: { repairDelayMs },
   });
   const affinity = { hosts: on(1), required: true };
@@ -54,7 +55,11 @@ it('replaces the votes of the host on which a VM ran that HA can not start', asy
 });
 
 it('goes on with the copy of a VM that HA can not start after the repairing daemon was restarted', async () => {
-  const cluster = new Cluster({ hosts: 5, writeIntervalMs: 2000, timings: { repairDelayMs } });
+  const cluster = new Cluster({
+    hosts: 5,
+    writeIntervalMs: slowWrites(2000),
+    timings: { repairDelayMs },
+  });
   cluster.hideHoles();
   await cluster.start();
   const affinity = { hosts: on(1), required: true };
@@ -80,7 +85,7 @@ it('makes a copy anew at another site than that of the other copy', async () => 
   const sites = ['a', 'a', 'a', 'b', 'b', 'b'];
   const cluster = await Cluster.started({
     hosts: 6,
-    writeIntervalMs: 2000,
+    writeIntervalMs: slowWrites(2000),
     sites,
     timings: { repairDelayMs },
   });
@@ -111,7 +116,7 @@ it('replaces the vote of a host that is gone while its thick copy is being made,
   const devices = [{ name: 'nvme', class: 'fast', diskBytes: 1024 * MiB }] as const;
   const cluster = new Cluster({
     hosts: 6,
-    writeIntervalMs: 2000,
+    writeIntervalMs: slowWrites(2000),
     devices,
     timings: { repairDelayMs },
   });
@@ -140,7 +145,7 @@ it('repairs a thin disk beside thick ones whose copies take hours to make', asyn
   const devices = [{ name: 'nvme', class: 'fast', diskBytes: 2048 * MiB }] as const;
   const cluster = new Cluster({
     hosts: 6,
-    writeIntervalMs: 2000,
+    writeIntervalMs: slowWrites(2000),
     devices,
     timings: { repairDelayMs },
   });
@@ -165,7 +170,7 @@ it('repairs a thin disk beside thick ones whose copies take hours to make', asyn
 
 it('does not go on to fill what is removed when a disk that gets thick is opened anew', async () => {
   const devices = [{ name: 'nvme', class: 'fast', diskBytes: 120 * MiB }] as const;
-  const cluster = new Cluster({ hosts: 3, writeIntervalMs: 2000, devices });
+  const cluster = new Cluster({ hosts: 3, writeIntervalMs: slowWrites(2000), devices });
   cluster.hideHoles();
   await cluster.start();
   const policy = { failuresToTolerate: 1, stripes: 1, deviceClass: 'fast' } as const;

@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { Cluster, MiB } from '../../../support/cluster.ts';
-import { firstOf } from '../../../support/effort.ts';
+import { firstOf, slowWrites } from '../../../support/effort.ts';
 
 it.each(
   firstOf(2, [
@@ -14,7 +14,7 @@ it.each(
 )('nothing of a VM that is %s is replaced where %s is the last', async (power, name) => {
   const cluster = await Cluster.started({
     hosts: 5,
-    writeIntervalMs: 1000,
+    writeIntervalMs: slowWrites(1000),
     timings: { repairDelayMs: 60_000 },
   });
   await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }] });

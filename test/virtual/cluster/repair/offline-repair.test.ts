@@ -6,6 +6,7 @@ import { hostId } from '../../../../src/model/ids.ts';
 import { timings } from '../../../../src/model/limits.ts';
 import type { DeviceSize } from '../../../../src/simulator/world/disk/devices.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { slowWrites } from '../../../support/effort.ts';
 
 let cluster: Cluster;
 
@@ -122,7 +123,7 @@ describe('a VM that is off, one of whose hosts is gone', () => {
   async function start(devices: readonly DeviceSize[] = []): Promise<void> {
     cluster = await Cluster.started({
       hosts: 5,
-      writeIntervalMs: 1000,
+      writeIntervalMs: slowWrites(1000),
       devices,
       timings: { repairDelayMs },
     });

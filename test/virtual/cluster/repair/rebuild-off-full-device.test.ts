@@ -4,9 +4,9 @@ import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { DiskError } from '../../../../src/ports/disk.ts';
 import { Cluster, fastDevices, fastPolicy, MiB } from '../../../support/cluster.ts';
+import { slowHeartbeats, slowWrites } from '../../../support/effort.ts';
 import { mustFire } from '../../../support/must-happen.ts';
 import { settlesWithin } from '../../../support/settles-within.ts';
-import { slowHeartbeats } from '../../../support/slow-heartbeats.ts';
 
 const repairDelayMs = 20_000;
 
@@ -15,7 +15,7 @@ it.each(['running', 'off'])(
   async (power) => {
     const cluster = await Cluster.started({
       hosts: 5,
-      writeIntervalMs: 1000,
+      writeIntervalMs: slowWrites(1000),
       devices: fastDevices,
       timings: { repairDelayMs },
     });
@@ -55,7 +55,7 @@ it('does not copy the same data again and again to a device on which it has no r
     },
   };
   await cluster.run(10_000);
-  cluster.workload.intervalMs = 5000;
+  cluster.workload.intervalMs = slowWrites(5000);
   await cluster.run(590_000);
   expect(bytes).toBeLessThan(10 * nvme.capacityBytes);
 });
@@ -89,7 +89,7 @@ it('moves a disk whose only device is full to another one while its guest waits 
 it('makes a copy anew elsewhere where its device works and does not take it, and does not try without pause', async () => {
   const cluster = await Cluster.started({
     hosts: 5,
-    writeIntervalMs: 1000,
+    writeIntervalMs: slowWrites(1000),
     devices: fastDevices,
     timings: { repairDelayMs: 100_000 },
   });

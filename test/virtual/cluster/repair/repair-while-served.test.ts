@@ -2,15 +2,15 @@
 
 import { expect, it } from 'vitest';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { slowHeartbeats, slowWrites } from '../../../support/effort.ts';
 import { settlesWithin } from '../../../support/settles-within.ts';
-import { slowHeartbeats } from '../../../support/slow-heartbeats.ts';
 
 const repairDelayMs = 60_000;
 
 async function serve(by: string) {
   const cluster = await Cluster.started({
     hosts: 6,
-    writeIntervalMs: 2000,
+    writeIntervalMs: slowWrites(2000),
     timings: { ...slowHeartbeats, repairDelayMs },
   });
   await cluster.makeWeb({ disks: [{ sizeBytes: 4 * MiB }, { sizeBytes: 4 * MiB }] });

@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, fastDevices, fastPolicy, GiB, MiB } from '../../../support/cluster.ts';
-import { firstOf, isLongRun } from '../../../support/effort.ts';
+import { firstOf, isLongRun, slowWrites } from '../../../support/effort.ts';
 import { settlesWithin } from '../../../support/settles-within.ts';
 
 const repairDelayMs = 20_000;
@@ -16,7 +16,7 @@ async function webOnTwoDevices(): Promise<Cluster> {
   ] as const;
   const cluster = await Cluster.started({
     hosts: 4,
-    writeIntervalMs: 1000,
+    writeIntervalMs: slowWrites(1000),
     devices,
     timings: { repairDelayMs },
   });
@@ -29,7 +29,7 @@ it('names a new voter by the main device of its host, also where that was away j
   const devices = [{ name: 'nvme', class: 'fast', diskBytes: 8 * GiB }] as const;
   const cluster = await Cluster.started({
     hosts: 5,
-    writeIntervalMs: 1000,
+    writeIntervalMs: slowWrites(1000),
     devices,
     timings: { repairDelayMs: 60_000 },
   });
@@ -55,7 +55,7 @@ it('names a new voter by the main device of its host, also where that was away j
 it('makes a copy of a VM that is off anew on a host that only votes where there is no other', async () => {
   const cluster = await Cluster.started({
     hosts: 4,
-    writeIntervalMs: 1000,
+    writeIntervalMs: slowWrites(1000),
     timings: { repairDelayMs },
   });
   await cluster.makeWeb({ disks: [{ sizeBytes: 2 * MiB }] });
@@ -68,7 +68,7 @@ it('makes a copy of a VM that is off anew on a host that only votes where there 
 it('replaces a vote also where there is no room for the copy that went with it', async () => {
   const cluster = await Cluster.started({
     hosts: 5,
-    writeIntervalMs: 1000,
+    writeIntervalMs: slowWrites(1000),
     timings: { repairDelayMs },
   });
   await cluster.runWeb({ disks: [{ sizeBytes: 512 * MiB }] });
@@ -99,7 +99,7 @@ it.each(['running', 'off'])(
   async (power) => {
     const cluster = await Cluster.started({
       hosts: 5,
-      writeIntervalMs: 1000,
+      writeIntervalMs: slowWrites(1000),
       timings: { repairDelayMs },
     });
     const { manager } = cluster.machine('host-1');
@@ -123,7 +123,7 @@ it.each(['running', 'off'])(
 it('does not make more copies on a host at once than it has room for', async () => {
   const cluster = await Cluster.started({
     hosts: 5,
-    writeIntervalMs: 1000,
+    writeIntervalMs: slowWrites(1000),
     timings: { repairDelayMs },
   });
   const { manager } = cluster.machine('host-1');
@@ -163,7 +163,7 @@ it.each(
   async (stripes, diskMiB, roomMiB) => {
     const cluster = await Cluster.started({
       hosts: 4,
-      writeIntervalMs: 1000,
+      writeIntervalMs: slowWrites(1000),
       timings: { repairDelayMs },
     });
     const policy = { failuresToTolerate: 1, stripes, thick: true };
@@ -184,7 +184,7 @@ it('makes a thick striped copy anew on the one host that has room for it, slow a
   const devices = [{ name: 'nvme', class: 'fast', diskBytes: 100 * MiB }] as const;
   const cluster = await Cluster.started({
     hosts: 4,
-    writeIntervalMs: 1000,
+    writeIntervalMs: slowWrites(1000),
     devices,
     timings: { repairDelayMs },
   });
@@ -212,7 +212,7 @@ it('gives back the space of a copy that was being made when the lost one came ba
   const devices = [{ name: 'nvme', class: 'fast', diskBytes: 100 * MiB }] as const;
   const cluster = await Cluster.started({
     hosts: 4,
-    writeIntervalMs: 1000,
+    writeIntervalMs: slowWrites(1000),
     devices,
     timings: { repairDelayMs },
   });
@@ -259,7 +259,7 @@ it('gives back the space of a copy that was being made when the lost one came ba
 it('makes a copy anew also where the answer of its first attempt was lost', async () => {
   const cluster = await Cluster.started({
     hosts: 4,
-    writeIntervalMs: 1000,
+    writeIntervalMs: slowWrites(1000),
     timings: { repairDelayMs },
   });
   await cluster.runWeb({ disks: [{ sizeBytes: 200 * MiB }] });
@@ -290,7 +290,7 @@ it('repairs a disk beside others that shall be moved and whose only copy does no
   const devices = [{ name: 'nvme', class: 'fast', diskBytes: GiB }] as const;
   const cluster = await Cluster.started({
     hosts: 5,
-    writeIntervalMs: 1000,
+    writeIntervalMs: slowWrites(1000),
     devices,
     timings: { repairDelayMs },
   });
@@ -324,7 +324,7 @@ it.each(['host', 'device'])(
   async (what) => {
     const cluster = await Cluster.started({
       hosts: 5,
-      writeIntervalMs: 1000,
+      writeIntervalMs: slowWrites(1000),
       devices: fastDevices,
       timings: { repairDelayMs },
     });
@@ -379,7 +379,7 @@ it('does not leave all copies of a stripe on one host when it makes a copy whole
 it('gives back the space of a copy that was taken away while its host was away', async () => {
   const cluster = await Cluster.started({
     hosts: 6,
-    writeIntervalMs: 1000,
+    writeIntervalMs: slowWrites(1000),
     timings: { repairDelayMs: 600_000 },
   });
   await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }] });

@@ -3,6 +3,7 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { slowWrites } from '../../../support/effort.ts';
 import { settlesWithin } from '../../../support/settles-within.ts';
 
 const repairDelayMs = 20_000;
@@ -12,7 +13,7 @@ const siteOf = (host: string) => sites[Number(host.slice(5)) - 1] as string;
 it('has copies and votes at different sites again, once the other site is back', async () => {
   const cluster = await Cluster.started({
     hosts: 5,
-    writeIntervalMs: 2000,
+    writeIntervalMs: slowWrites(2000),
     sites,
     witnesses: ['host-5'],
     timings: { repairDelayMs },
@@ -42,7 +43,7 @@ it('has copies and votes at different sites again, once the other site is back',
 it('stays at the sites that its maker has chosen', async () => {
   const cluster = await Cluster.started({
     hosts: 5,
-    writeIntervalMs: 2000,
+    writeIntervalMs: slowWrites(2000),
     sites,
     timings: { repairDelayMs },
   });

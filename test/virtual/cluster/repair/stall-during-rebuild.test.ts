@@ -3,13 +3,14 @@
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, fastDevices, fastPolicy, MiB } from '../../../support/cluster.ts';
+import { slowWrites } from '../../../support/effort.ts';
 
 it.each([[[30_000, 160_000]]])(
   'is filled to its end where its device stands still for 3 s after %j ms',
   async (stallsAtMs) => {
     const cluster = new Cluster({
       hosts: 5,
-      writeIntervalMs: 2000,
+      writeIntervalMs: slowWrites(2000),
       devices: fastDevices,
       timings: { repairDelayMs: 100_000 },
     });

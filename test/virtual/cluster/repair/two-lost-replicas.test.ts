@@ -2,6 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { Cluster, MiB } from '../../../support/cluster.ts';
+import { slowWrites } from '../../../support/effort.ts';
 import { settlesWithin } from '../../../support/settles-within.ts';
 
 const repairDelayMs = 20_000;
@@ -9,7 +10,7 @@ const repairDelayMs = 20_000;
 it.each(['running', 'off'])('makes the one anew that can be (the VM is %s)', async (power) => {
   const cluster = await Cluster.started({
     hosts: 5,
-    writeIntervalMs: 1000,
+    writeIntervalMs: slowWrites(1000),
     witnesses: ['host-4', 'host-5'],
     timings: { repairDelayMs },
   });

@@ -2,7 +2,7 @@
 // the VM runs or is suspended, as its record has decided, and no object is orphaned.
 
 import { expect, it } from 'vitest';
-import { everyOther } from '../../../support/every-other.ts';
+import { everyOther } from '../../../support/effort.ts';
 import { interrupter } from '../snapshots/web-with-snapshots.ts';
 import { suspendableWeb } from './suspendable-web.ts';
 

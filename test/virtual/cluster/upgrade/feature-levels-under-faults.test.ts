@@ -8,7 +8,7 @@ import type { Cluster, Machine } from '../../../support/cluster.ts';
 import { seedCount } from '../../../support/effort.ts';
 import { levelsOf, withLateHost } from '../../../support/upgrades.ts';
 
-const seeds = seedCount(3);
+const seeds = seedCount(3, 15);
 
 /** Watches the superblocks as they are written, independently of what the hosts report. */
 function watchFormats(cluster: Cluster): (machine: Machine) => boolean {

@@ -2,6 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { Cluster } from '../../../support/cluster.ts';
+import { slowWrites } from '../../../support/effort.ts';
 import { disks, MiB } from './support.ts';
 
 const request = { name: 'web', memoryBytes: 96 * MiB, disks };
@@ -14,7 +15,7 @@ it.each([
 ])('is repaired after $down returns (witnesses: $witnesses, running: $isRunning)', async (row) => {
   const cluster = await Cluster.started({
     hosts: 3,
-    writeIntervalMs: 1000,
+    writeIntervalMs: slowWrites(1000),
     witnesses: row.witnesses,
   });
   for (const host of row.down) cluster.machine(host).crash();
@@ -42,7 +43,7 @@ it.each([
 });
 
 it('changes nothing while all hosts are online', async () => {
-  const cluster = await Cluster.started({ hosts: 3, writeIntervalMs: 1000 });
+  const cluster = await Cluster.started({ hosts: 3, writeIntervalMs: slowWrites(1000) });
   const { manager } = cluster.machine('host-1');
   await cluster.wait(manager.createVm({ ...request, allowDegraded: true }));
   expect(manager.objects({ problems: true })).toEqual([]);

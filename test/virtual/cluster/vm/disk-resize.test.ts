@@ -6,7 +6,7 @@ import type { DiskRequest } from '../../../../src/manager/api.ts';
 import { hasTaskEnded } from '../../../../src/model/operations/task.ts';
 import type { SizeChange } from '../../../../src/model/storage/disk-resize.ts';
 import { BlockChecksums } from '../../../../src/storage/component/block-checksums.ts';
-import { everyOther } from '../../../support/every-other.ts';
+import { everyOther } from '../../../support/effort.ts';
 import { MiB, onCeph, storage, WebOnCeph } from '../ceph/web-on-ceph.ts';
 
 const thin = { sizeBytes: 4 * MiB };

@@ -4,7 +4,7 @@
 import { describe, expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
 import { Cluster, type ClusterOptions, MiB } from '../../../support/cluster.ts';
-import { firstOf } from '../../../support/effort.ts';
+import { firstOf, slowWrites } from '../../../support/effort.ts';
 import { settlesWithin } from '../../../support/settles-within.ts';
 
 const near = ['host-1', 'host-2', 'host-3'];
@@ -43,7 +43,7 @@ describe('the daemon is started anew, and learns of the disk only after it has o
     cluster.machine('host-1').virtual.restartDaemon();
     await cluster.run(awayMs);
     cluster.world.heal('storage');
-    cluster.workload.intervalMs = 1000;
+    cluster.workload.intervalMs = slowWrites(1000);
     await cluster.run(30_000);
     expect(cluster.boots('web')).toBe(1);
   });
@@ -64,7 +64,7 @@ describe('the daemon is started anew, and learns of the disk only after it has o
     await cluster.wait(manager.startVm('web', { on }));
     await cluster.run(10_000);
     cluster.machine(on).virtual.restartDaemon();
-    cluster.workload.intervalMs = 1000;
+    cluster.workload.intervalMs = slowWrites(1000);
     await cluster.run(30_000);
     expect(cluster.boots('web')).toBe(1);
   });

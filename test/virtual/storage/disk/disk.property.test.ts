@@ -240,7 +240,7 @@ async function survey(seeds: number, make: (seed: number) => DiskWorldOptions, f
   return problems;
 }
 
-const seeds = seedCount(2);
+const seeds = seedCount(2, 3);
 
 describe('a disk with several pieces in each region, under random faults', () => {
   haveRegionsOf(16_384);

@@ -73,7 +73,7 @@ async function live(seed: number): Promise<string> {
 
 it('a place that a device does not take for good costs no more than that', async () => {
   const problems: string[] = [];
-  const count = seedCount(12);
+  const count = seedCount(12, 60);
   for (let seed = firstSeed; seed < firstSeed + count; seed += 1) {
     const problem = await live(seed);
     if (problem !== '') problems.push(`seed ${seed}: ${problem}`);

@@ -7,7 +7,7 @@ import { History } from './history.ts';
 
 const from = Number(process.env['FROM'] ?? 1);
 
-it.each(Array.from({ length: seedCount(1) }, (_, index) => from + index))(
+it.each(Array.from({ length: seedCount(1, 4) }, (_, index) => from + index))(
   'runs the VM once, with its newest data, through history %i',
   async (seed) => {
     const history = new History(seed);
