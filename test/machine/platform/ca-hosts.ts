@@ -19,8 +19,21 @@ import {
   until,
 } from './fixture.ts';
 
-/** The pauses of a rotation are short, and its deadline never comes. */
-const hurried = { now: () => 0, after: (_ms: number, then: () => void) => clock.after(5, then) };
+/** The pauses of a rotation are short, and its deadline never comes. Each pause ends after a poll for I/O: a host that
+ * has switched repeats a timer, and on a slow machine those of two hosts would be due for ever and starve the sockets. */
+const hurried = {
+  now: () => 0,
+  after(ms: number, then: () => void) {
+    let immediate: NodeJS.Immediate | undefined;
+    const timer = clock.after(ms / 20, () => (immediate = setImmediate(then)));
+    return {
+      cancel() {
+        timer.cancel();
+        clearImmediate(immediate);
+      },
+    };
+  },
+};
 
 export type CaHost = Awaited<ReturnType<Awaited<ReturnType<typeof caHosts>>['boot']>>;
 

@@ -12,6 +12,8 @@ import { parseAddress } from '../../../src/model/address.ts';
 import { typedPeer } from '../../../src/peer/typed-peer.ts';
 import { createAuthority, createJoinToken, readJoinToken } from '../../../src/platform/net/pki.ts';
 import { isSignedBy } from '../../../src/platform/net/trust.ts';
+import { firstOf } from '../../support/effort.ts';
+import { patiently } from '../patience.ts';
 import { type CaHost, caHosts, connected, enrol } from './ca-hosts.ts';
 import { authority, cleanUp, credentialsOf, startHost, until } from './fixture.ts';
 
@@ -75,26 +77,31 @@ it("replaces a lost CA from any host, lets each step be repeated, and keeps the 
   expect([h1, h2, h3].map((it) => it.credentials.clusterId)).toEqual(Array(3).fill(clusterId));
 });
 
-it.each([
-  ['h1', 'data/ca-rotation.json'],
+const crashes = [
   ['h2', 'data/ca-rotation.json'],
-  ['h1', 'host.key'],
   ['h1', 'host.crt'],
   ['h1', 'data/ca.key'],
+  ['h1', 'data/ca-rotation.json'],
+  ['h1', 'host.key'],
   ['h1', 'ca.crt'],
   ['h2', 'host.crt'],
-])('resumes a rotation of the CA after all hosts crash when %s writes %s', async (name, file) => {
-  const hosts = await enrolled();
-  const cure = block(hosts[name], file);
-  await expect(hosts.h1.rotation.finish([], false)).rejects.toThrow(file);
-  expect(hosts.state.afterwards).toBe(0);
-  for (const host of [hosts.h1, hosts.h2, hosts.h3]) await host.stop();
-  const [h1, h2, h3] = [await hosts.boot('h1'), await hosts.boot('h2'), await hosts.boot('h3')];
-  await connected(h1, h2, h3);
-  cure();
-  await h3.rotation.finish([], false);
-  await expectRotated(h1, h2, h3);
-});
+];
+
+it.each(firstOf(3, crashes))(
+  'resumes a rotation of the CA after all hosts crash when %s writes %s',
+  async (name, file) => {
+    const hosts = await enrolled();
+    const cure = block(hosts[name], file);
+    await expect(hosts.h1.rotation.finish([], false)).rejects.toThrow(file);
+    expect(hosts.state.afterwards).toBe(0);
+    for (const host of [hosts.h1, hosts.h2, hosts.h3]) await host.stop();
+    const [h1, h2, h3] = [await hosts.boot('h1'), await hosts.boot('h2'), await hosts.boot('h3')];
+    await connected(h1, h2, h3);
+    cure();
+    await h3.rotation.finish([], false);
+    await expectRotated(h1, h2, h3);
+  },
+);
 
 it('finds a read-only directory before the point of no return', async () => {
   const { h1, h2 } = await caHosts();
@@ -121,7 +128,7 @@ it.each(['not enrolled', 'enrolled'])('takes back a host that was left out, %s',
   if (how === 'not enrolled')
     await vi.waitFor(
       async () => expect((await h1.rotation.status()).hosts[2]?.state).toBe('other-ca'),
-      60_000,
+      patiently,
     );
   await expect(enrol(h2, back)).rejects.toThrow('does not have the CA key');
   await enrol(h1, back);
