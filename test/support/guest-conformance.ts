@@ -51,7 +51,21 @@ export type OpenDriver = (
   other?: Partial<GuestDriverOptions>,
 ) => Promise<GuestDriver>;
 
-export function guestConformance(open: OpenDriver): void {
+function oddlyNamedDisk() {
+  const path = join(tempFolder(), `o d,d"'\\=x: {}.img`);
+  writeFileSync(path, '');
+  truncateSync(path, 64 * 2 ** 20);
+  return { name: 'disk0', path, format: 'raw' as const };
+}
+
+/** `repeated` declares the tests that are dear with this driver, and whose behaviour another test checks, too. */
+export function guestConformance(
+  open: OpenDriver,
+  repeated = (declare: () => void): void => declare(),
+): void {
+  const repeatedTest = (name: string, body: () => Promise<void>): void =>
+    repeated(() => test(name, body));
+
   describe('a guest', { timeout: patience }, () => {
     test('boots, reports, pauses, resumes and switches itself off', async () => {
       const runDir = tempFolder();
@@ -106,7 +120,7 @@ export function guestConformance(open: OpenDriver): void {
       await expectNothingLeft(runDir);
     });
 
-    test('switches itself off though it still boots when it is asked to', async () => {
+    repeatedTest('switches itself off though it still boots when it is asked to', async () => {
       const driver = await open(tempFolder());
       const guest = await driver.start(launchOf(null));
       const seen = events(guest);
@@ -114,19 +128,22 @@ export function guestConformance(open: OpenDriver): void {
       expect(await until(() => typed(seen, 'exited'))).toMatchObject({ clean: true });
     });
 
-    test('that shuts down for a reboot has not exited cleanly for the next daemon', async () => {
-      const runDir = tempFolder();
-      const guest = await (await open(runDir)).start(launchOf(null));
-      await guest.expectRestart(true);
-      await guest.detach();
-      // The next daemon presses the power button by itself.
-      const [found] = await (await open(runDir)).recover();
-      expect(await exitOf(found)).toMatchObject({
-        clean: false,
-        detail: 'it shut down for a reboot',
-      });
-      await found.kill();
-    });
+    repeatedTest(
+      'that shuts down for a reboot has not exited cleanly for the next daemon',
+      async () => {
+        const runDir = tempFolder();
+        const guest = await (await open(runDir)).start(launchOf(null));
+        await guest.expectRestart(true);
+        await guest.detach();
+        // The next daemon presses the power button by itself.
+        const [found] = await (await open(runDir)).recover();
+        expect(await exitOf(found)).toMatchObject({
+          clean: false,
+          detail: 'it shut down for a reboot',
+        });
+        await found.kill();
+      },
+    );
 
     test('is paused when its deadline passes, and killed while paused', async () => {
       const runDir = tempFolder();
@@ -150,7 +167,7 @@ export function guestConformance(open: OpenDriver): void {
       await expectNothingLeft(runDir);
     });
 
-    test('is found again by a restarted daemon, running, paused or ended', async () => {
+    repeatedTest('is found again by a restarted daemon, running, paused or ended', async () => {
       const runDir = tempFolder();
       const first = await open(runDir);
       const { socket } = await disk(tempFolder());
@@ -203,7 +220,7 @@ export function guestConformance(open: OpenDriver): void {
       await expectNothingLeft(runDir);
     });
 
-    test('gets a disk that it was started without while it runs, once', async () => {
+    repeatedTest('gets a disk that it was started without while it runs, once', async () => {
       const runDir = tempFolder();
       const driver = await open(runDir);
       const [first, second] = [await disk(tempFolder()), await disk(tempFolder())];
@@ -232,20 +249,17 @@ export function guestConformance(open: OpenDriver): void {
       await expectNothingLeft(runDir);
     });
 
-    test('has a disk at a path of any name, past the page cache and without locks', async () => {
+    test('has a disk at a path of any name, past the page cache and without locks, and tells what it asks of it', async () => {
       const runDir = tempFolder();
       const driver = await open(runDir);
-      const path = join(tempFolder(), `o d,d"'\\=x: {}.img`);
-      writeFileSync(path, '');
-      truncateSync(path, 64 * 2 ** 20);
-      const guest = await driver.start(
-        launchOf(null, { disks: [{ name: 'disk0', path, format: 'raw' }] }),
-      );
+      const odd = oddlyNamedDisk();
+      const guest = await driver.start(launchOf(null, { disks: [odd] }));
+      expect(guest.hasSentHeartbeat).toBe(false);
       const seen = events(guest);
       await untilItCounts(seen);
       const pid = guestPid(runDir);
       const fds = readdirSync(`/proc/${pid}/fd`).filter(
-        (fd) => readlinkSync(`/proc/${pid}/fd/${fd}`) === path,
+        (fd) => readlinkSync(`/proc/${pid}/fd/${fd}`) === odd.path,
       );
       const infos = fds.map((fd) => readFileSync(`/proc/${pid}/fdinfo/${fd}`, 'utf8'));
       const oDirect = 0o40000;
@@ -256,10 +270,24 @@ export function guestConformance(open: OpenDriver): void {
         expect(info).not.toMatch(/^lock:/m);
       }
       expect(infos.length).toBeGreaterThan(0);
+      // Each number is written and flushed; requests under way are counted later.
+      const before = await guest.pathActivity();
+      await untilItCounts(seen);
+      const after = await guest.pathActivity();
+      expect(after?.requests).toBeGreaterThanOrEqual((before?.requests ?? Infinity) + 2);
+      expect([guest.hasSentHeartbeat, after?.inFlight]).toEqual([true, 0]);
       await guest.kill();
-      const again = await driver.start(
-        launchOf(null, { disks: [{ name: 'disk0', path, format: 'raw' }] }),
-      );
+      await expectNothingLeft(runDir);
+    });
+
+    repeatedTest('finds a disk at a path as it has left it', async () => {
+      const runDir = tempFolder();
+      const driver = await open(runDir);
+      const launch = launchOf(null, { disks: [oddlyNamedDisk()] });
+      const guest = await driver.start(launch);
+      await untilItCounts(events(guest));
+      await guest.kill();
+      const again = await driver.start(launch);
       const seenAgain = events(again);
       await untilItCounts(seenAgain);
       expect(Number(lines(seenAgain)[0]?.slice('read '.length))).toBeGreaterThan(0);
@@ -282,7 +310,7 @@ export function guestConformance(open: OpenDriver): void {
       await expectNothingLeft(runDir);
     });
 
-    test('whose end can not be told for certain is told when it can', async () => {
+    repeatedTest('whose end can not be told for certain is told when it can', async () => {
       const runDir = tempFolder();
       const guest = await (await open(runDir)).start(launchOf(null));
       const seen = events(guest);
@@ -299,7 +327,7 @@ export function guestConformance(open: OpenDriver): void {
       await expectNothingLeft(runDir);
     });
 
-    test('and keeps no daemon from its start meanwhile', async () => {
+    repeatedTest('and keeps no daemon from its start meanwhile', async () => {
       const runDir = tempFolder();
       const guest = await (await open(runDir)).start(launchOf(null));
       const log = join(runDir, guest.vm, 'guest.log');
@@ -333,7 +361,7 @@ export function guestConformance(open: OpenDriver): void {
       await expectNothingLeft(runDir);
     });
 
-    test('that its user switched off is known to be off by later daemons', async () => {
+    repeatedTest('that its user switched off is known to be off by later daemons', async () => {
       const runDir = tempFolder();
       const guest = await (await open(runDir)).start(launchOf(null));
       const seen = events(guest);
@@ -349,7 +377,7 @@ export function guestConformance(open: OpenDriver): void {
       await expectNothingLeft(runDir);
     });
 
-    test('that was let go is left alone by whoever let it go', async () => {
+    repeatedTest('that was let go is left alone by whoever let it go', async () => {
       const runDir = tempFolder();
       const guest = await (await open(runDir)).start(launchOf(null));
       const pid = guestPid(runDir);
@@ -362,7 +390,7 @@ export function guestConformance(open: OpenDriver): void {
       await expectNothingLeft(runDir);
     });
 
-    test('has its launch record written by the time that it is let go', async () => {
+    repeatedTest('has its launch record written by the time that it is let go', async () => {
       const runDir = tempFolder();
       const guest = await (await open(runDir)).start(launchOf(null));
       const written = guest.expectRestart(true);
@@ -385,7 +413,7 @@ export function guestConformance(open: OpenDriver): void {
       await expectNothingLeft(runDir);
     });
 
-    test('that somebody ends with SIGTERM did not switch itself off', async () => {
+    repeatedTest('that somebody ends with SIGTERM did not switch itself off', async () => {
       const { runDir, guest, seen } = await countingGuest(open);
       process.kill(guestPid(runDir), 'SIGTERM');
       expect(await until(() => typed(seen, 'exited'))).toMatchObject({ clean: false });
@@ -397,7 +425,7 @@ export function guestConformance(open: OpenDriver): void {
       await expectNothingLeft(runDir);
     });
 
-    test('that panics stands still', async () => {
+    repeatedTest('that panics stands still', async () => {
       const driver = await open(tempFolder());
       const { socket } = await disk(tempFolder());
       const guest = await driver.start(launchOf(socket, { boot: 'panicking' }));
@@ -407,48 +435,32 @@ export function guestConformance(open: OpenDriver): void {
       await guest.kill();
     });
 
-    test('whose disk reports an error is stopped, and goes on when it is resumed', async () => {
-      const folder = tempFolder();
-      const trouble = join(folder, 'trouble');
-      const { socket } = await disk(
-        folder,
-        'error',
-        'error=EIO',
-        `error-file=${trouble}`,
-        'error-rate=1',
-      );
-      const driver = await open(tempFolder());
-      const guest = await driver.start(launchOf(socket));
-      const seen = events(guest);
-      await untilItCounts(seen);
-      writeFileSync(trouble, '');
-      expect(await until(() => typed(seen, 'ioError'))).toMatchObject({ disk: 'disk0' });
+    repeatedTest(
+      'whose disk reports an error is stopped, and goes on when it is resumed',
+      async () => {
+        const folder = tempFolder();
+        const trouble = join(folder, 'trouble');
+        const { socket } = await disk(
+          folder,
+          'error',
+          'error=EIO',
+          `error-file=${trouble}`,
+          'error-rate=1',
+        );
+        const driver = await open(tempFolder());
+        const guest = await driver.start(launchOf(socket));
+        const seen = events(guest);
+        await untilItCounts(seen);
+        writeFileSync(trouble, '');
+        expect(await until(() => typed(seen, 'ioError'))).toMatchObject({ disk: 'disk0' });
 
-      unlinkSync(trouble);
-      await guest.resume(clock.now() + farMs);
-      await untilItCounts(seen);
-      expect(lines(seen).filter((line) => line.startsWith('error'))).toEqual([]);
-      await guest.kill();
-    });
-
-    test('tells what it asks of a disk at a path, and whether it was heard', async () => {
-      const driver = await open(tempFolder());
-      const path = join(tempFolder(), 'disk.img');
-      writeFileSync(path, '');
-      truncateSync(path, 64 * 2 ** 20);
-      const disks = [{ name: 'disk0', path, format: 'raw' as const }];
-      const guest = await driver.start(launchOf(null, { disks }));
-      expect(guest.hasSentHeartbeat).toBe(false);
-      const seen = events(guest);
-      await untilItCounts(seen);
-      // Each number is written and flushed; requests under way are counted later.
-      const before = await guest.pathActivity();
-      await untilItCounts(seen);
-      const after = await guest.pathActivity();
-      expect(after?.requests).toBeGreaterThanOrEqual((before?.requests ?? Infinity) + 2);
-      expect([guest.hasSentHeartbeat, after?.inFlight]).toEqual([true, 0]);
-      await guest.kill();
-    });
+        unlinkSync(trouble);
+        await guest.resume(clock.now() + farMs);
+        await untilItCounts(seen);
+        expect(lines(seen).filter((line) => line.startsWith('error'))).toEqual([]);
+        await guest.kill();
+      },
+    );
 
     test('waits while its disk is away', async () => {
       const folder = tempFolder();
@@ -542,7 +554,7 @@ export function guestConformance(open: OpenDriver): void {
       expect(error).toMatchObject({ code, message: expect.stringMatching(message) });
     });
 
-    test('a run directory that is too long for sockets', async () => {
+    repeatedTest('a run directory that is too long for sockets', async () => {
       const runDir = join(tempFolder(), 'x'.repeat(100));
       expect(await failure(launchOf(null), { runDir })).toMatchObject({
         code: 'guest-failed',
@@ -550,7 +562,7 @@ export function guestConformance(open: OpenDriver): void {
       });
     });
 
-    test('a clock that runs ahead of the guard', async () => {
+    repeatedTest('a clock that runs ahead of the guard', async () => {
       const ahead = { ...clock, now: () => clock.now() + 5000 };
       expect(
         await failure(launchOf(null, { deadlineMs: clock.now() + farMs }), { clock: ahead }),
@@ -560,7 +572,7 @@ export function guestConformance(open: OpenDriver): void {
       });
     });
 
-    test('two starts of one VM', async () => {
+    repeatedTest('two starts of one VM', async () => {
       const runDir = tempFolder();
       const driver = await open(runDir);
       const results = await Promise.allSettled([

@@ -8,6 +8,7 @@ import type { Guest, GuestDriver, GuestLaunch } from '../../../src/ports/guests.
 import { bootProblem } from '../../../src/qemu/accelerator.ts';
 import type { Accelerator } from '../../../src/qemu/devices/cpu.ts';
 import { createQemuDriver, type QemuDriverOptions } from '../../../src/qemu/driver.ts';
+import { inLongRun } from '../../support/effort.ts';
 import { guestConformance, patience } from '../../support/guest-conformance.ts';
 import {
   bootImages,
@@ -35,7 +36,10 @@ function driverIn(runDir: string, other: Partial<QemuDriverOptions> = {}): Promi
   return qemuDriver({ runDir, ...other });
 }
 
-guestConformance(driverIn);
+// QEMU's own part in these is also in migration.test.ts, crash-dump.test.ts, layers/ and capture/.
+guestConformance(driverIn, (declare) =>
+  inLongRun('test/machine/process-guest/driver.test.ts', declare),
+);
 
 /** What QEMU 7.2 is like when a command is under way while it ends: it says so, and stays. */
 function hangingQemu(folder: string): string {
@@ -81,19 +85,21 @@ describe('QEMU', { timeout: patience }, () => {
     await ended?.kill();
   });
 
-  test('that somebody ends with SIGTERM while it works is told in the same way', async () => {
-    const runDir = tempFolder();
-    const driver = await driverIn(runDir);
-    const { socket } = await disk(tempFolder());
-    const guest = await driver.start(launchOf(socket));
-    const seen = events(guest);
-    await untilItCounts(seen);
-    process.kill(guestPid(runDir), 'SIGTERM');
-    expect(await until(() => typed(seen, 'exited'))).toMatchObject({
-      clean: false,
-      detail: expect.stringContaining('host-signal'),
+  inLongRun('test/machine/qemu/driver.test.ts', () => {
+    test('that somebody ends with SIGTERM while it works is told in the same way', async () => {
+      const runDir = tempFolder();
+      const driver = await driverIn(runDir);
+      const { socket } = await disk(tempFolder());
+      const guest = await driver.start(launchOf(socket));
+      const seen = events(guest);
+      await untilItCounts(seen);
+      process.kill(guestPid(runDir), 'SIGTERM');
+      expect(await until(() => typed(seen, 'exited'))).toMatchObject({
+        clean: false,
+        detail: expect.stringContaining('host-signal'),
+      });
+      await guest.kill();
     });
-    await guest.kill();
   });
 
   test('whose QEMU hangs while it ends is ended, and was switched off all the same', async () => {

@@ -5,10 +5,10 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { legacyHardware, newHardware, withNics } from '../../../src/model/vm/hardware.ts';
 import { cpuOffer } from '../../../src/qemu/devices/cpu.ts';
-import { firstOf } from '../../support/effort.ts';
+import { firstOf, inLongRun } from '../../support/effort.ts';
 import { patience } from '../../support/guest-conformance.ts';
 import { disk, events, launchOf, lines, typed, untilItCounts } from '../../support/guests.ts';
-import { qemuHost } from './hardware-support.ts';
+import { bootCode, qemuHost } from './hardware-support.ts';
 import { tempFolder, until } from './support.ts';
 
 const names = ['disk0', 'disk1', 'disk2'];
@@ -86,7 +86,7 @@ describe('PCI addresses', { timeout: patience }, () => {
     expect(layout['card-nic2']).toBe('34:0.0');
   });
 
-  test('suffice for the largest VM', async () => {
+  function largest() {
     const disks = Array.from({ length: 16 }, (_, index) => fileDisk(`disk${index}`));
     const nics = Array.from({ length: 8 }, (_, index) => ({
       ...nic,
@@ -95,11 +95,32 @@ describe('PCI addresses', { timeout: patience }, () => {
       model: 'e1000e',
     }));
     const hardware = pinned(...[disks, nics].map((list) => list.map(({ name }) => name)));
-    const { driver } = await qemuHost();
-    const launch = { hardware, disks, nics, cloudInit: {}, memoryBytes: 2 ** 28 };
-    const guest = await driver.start(launchOf(null, launch));
-    await untilItCounts(events(guest));
-    expect(readFileSync(disks[0].path).some((byte) => byte !== 0)).toBe(true);
+    return { hardware, disks, nics, cloudInit: {}, memoryBytes: 2 ** 28 };
+  }
+
+  test('suffice for the largest VM', async () => {
+    const { driver, ask, files } = await qemuHost();
+    const launch = largest();
+    // The firmware has set up every device by the time that it runs this.
+    writeFileSync(launch.disks[0].path, bootCode('!'));
+    await driver.start(launchOf(null, { ...launch, boot: 'disk' }));
+    await until(() => readFileSync(files.serialLog, 'utf8').includes('!'));
+    const layout = addresses((await ask('query-pci'))[0].devices);
+    const ids = [
+      ...launch.disks.map(({ name }) => `virtio-${name}`),
+      ...launch.nics.map(({ name }) => `card-${name}`),
+    ];
+    expect(new Set(ids.flatMap((id) => layout[id] ?? [])).size).toBe(24);
+  });
+
+  inLongRun('test/machine/qemu/hardware.test.ts', () => {
+    test('of the largest VM let Linux boot', async () => {
+      const { driver } = await qemuHost();
+      const launch = largest();
+      const guest = await driver.start(launchOf(null, launch));
+      await untilItCounts(events(guest));
+      expect(readFileSync(launch.disks[0].path).some((byte) => byte !== 0)).toBe(true);
+    });
   });
 });
 
@@ -186,13 +207,15 @@ describe('the machine', { timeout: patience }, () => {
     expect(type).toBe('pc-q35-7.1-machine');
   });
 
-  test('boots again after a reset', async () => {
-    const { driver } = await qemuHost();
-    const guest = await driver.start(launchOf((await disk(tempFolder())).socket));
-    const seen = events(guest);
-    await untilItCounts(seen);
-    await guest.reset();
-    await until(() => lines(seen).some((line) => /^read [1-9]/.test(line)));
-    expect(typed(seen, 'reset')).toBeDefined();
+  inLongRun('test/machine/qemu/layers/guest.test.ts', () => {
+    test('boots again after a reset', async () => {
+      const { driver } = await qemuHost();
+      const guest = await driver.start(launchOf((await disk(tempFolder())).socket));
+      const seen = events(guest);
+      await untilItCounts(seen);
+      await guest.reset();
+      await until(() => lines(seen).some((line) => /^read [1-9]/.test(line)));
+      expect(typed(seen, 'reset')).toBeDefined();
+    });
   });
 });

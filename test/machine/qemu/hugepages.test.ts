@@ -9,10 +9,11 @@ import { expect, test } from 'vitest';
 import { vmId } from '../../../src/model/ids.ts';
 import { hugepageArguments, readHugepagePools } from '../../../src/qemu/hugepages.ts';
 import { runFiles } from '../../../src/qemu/run-files.ts';
+import { isLongRun } from '../../support/effort.ts';
 import { patience } from '../../support/guest-conformance.ts';
 import { beginMigration, twoHosts } from '../../support/guest-migration.ts';
 import { launchOf, needGuestImage } from '../../support/guests.ts';
-import { askQemu, qemuDriver } from './hardware-support.ts';
+import { askQemu, bootCode, qemuDriver } from './hardware-support.ts';
 import { tempFolder, until } from './support.ts';
 
 const [MiB, GiB] = [2 ** 20, 2 ** 30];
@@ -100,7 +101,10 @@ test('a guest in such a memfd boots, holds its pages and migrates', {
   const [one, two] = await twoHosts((options) =>
     qemuDriver({ ...options, qemuPath, hugepagesDir }),
   );
-  const launch = hugeLaunch(96 * MiB);
+  const path = join(tempFolder(), 'disk');
+  writeFileSync(path, bootCode('D'));
+  const bootSector = { boot: 'disk', disks: [{ name: 'disk0', path, format: 'raw' }] };
+  const launch = hugeLaunch(96 * MiB, isLongRun ? {} : bootSector);
   const files = ({ runDir }: { runDir: string }) => runFiles(runDir, launch.vm);
   const guest = await one.driver.start(launch);
   await until(() => readFileSync(files(one).serialLog, 'utf8') !== '');

@@ -8,6 +8,7 @@ import koffi from 'koffi';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { newHardware } from '../../../src/model/vm/hardware.ts';
 import { createQemuDriver } from '../../../src/qemu/driver.ts';
+import { firstOf } from '../../support/effort.ts';
 import { patience } from '../../support/guest-conformance.ts';
 import { migrate, twoHosts } from '../../support/guest-migration.ts';
 import {
@@ -24,7 +25,9 @@ import { compileGuard, until } from './support.ts';
 
 const isRoot = process.getuid() === 0;
 const mac = '52:54:00:12:34:56';
-const withNic = (nic) => launchOf(null, { nics: [{ name: 'nic0', mac, model: 'virtio', ...nic }] });
+/** There is nothing to boot, so the guest itself never sends a frame. */
+const withNic = (nic) =>
+  launchOf(null, { boot: 'disk', nics: [{ name: 'nic0', mac, model: 'virtio', ...nic }] });
 
 const ip = (line) => execFileSync('ip', line.split(' '), { encoding: 'utf8' });
 const taps = () =>
@@ -48,8 +51,7 @@ describe.runIf(isRoot)('a bridged card', { timeout: patience }, () => {
   test.each(['virtio', 'e1000e'])('(%s) is announced at its start and resume', async (model) => {
     addBridge('mtu 9000 ');
     const { driver } = await qemuHost();
-    // There is nothing to boot, so the guest itself never sends a frame.
-    const guest = await driver.start({ ...withNic({ bridge: 'br0', model }), boot: 'disk' });
+    const guest = await driver.start(withNic({ bridge: 'br0', model }));
     expect(taps()).toMatchObject([
       { master: 'br0', mtu: 9000, address: expect.stringMatching(/^fe:/) },
     ]);
@@ -63,7 +65,7 @@ describe.runIf(isRoot)('a bridged card', { timeout: patience }, () => {
     expect(taps()).toEqual([]);
   });
 
-  test.each([true, false])(
+  test.each(firstOf(1, [true, false]))(
     'keeps its queues through hot-plug and migration (jail: %s)',
     async (isEnabled) => {
       addBridge();
@@ -86,7 +88,6 @@ describe.runIf(isRoot)('a bridged card', { timeout: patience }, () => {
       const hardware = newHardware('pc-q35-7.2', 'qemu64', { disks: [], nics: ['nic0'] });
       const launch = {
         ...withNic({ bridge: 'br0' }),
-        boot: 'disk',
         cpus: 3,
         hardware: { ...hardware, spareNicPorts: 2, nicQueueLimit: 2 },
       };
@@ -118,7 +119,6 @@ describe.runIf(isRoot)('a bridged card', { timeout: patience }, () => {
     const hardware = newHardware('pc-q35-7.2', 'qemu64', { disks: [], nics: ['nic0'] });
     const launch = {
       ...withNic({ bridge: 'br0' }),
-      boot: 'disk',
       hardware: { ...hardware, spareNicPorts: 2 },
     };
     const guest = await one.driver.start({ ...launch, portRules: { nic0: { filter: 'ip' } } });
@@ -168,7 +168,6 @@ describe.runIf(isRoot)('a bridged card', { timeout: patience }, () => {
     const hardware = newHardware('pc-q35-7.2', 'qemu64', { disks: [], nics: ['nic0'] });
     const guest = await first.start({
       ...withNic({ bridge: 'br0', mtu: 9000, mac: '52:54:00:00:00:01' }),
-      boot: 'disk',
       hardware: { ...hardware, spareNicPorts: 1 },
     });
     await guest.devices.addNic({ name: 'nic1', model: 'virtio', bridge: 'br0', mac });
@@ -255,7 +254,7 @@ describe('a user-mode card', { timeout: patience }, () => {
     });
 
   test.runIf(isRoot)('forwards a port that only root may listen on', async () => {
-    await (await qemuHost()).driver.start({ ...forwarding('tcp', 22), boot: 'disk' });
+    await (await qemuHost()).driver.start(forwarding('tcp', 22));
     const client = connect(22, hostAddress);
     await expect(once(client, 'connect')).resolves.toEqual([]);
     client.destroy();

@@ -54,7 +54,7 @@ test('the image is the same on every host, private, and removed', {
   timeout: patience,
 }, async () => {
   const cloudInit = { sshKeys: ['ssh-ed25519 AAAA'], userData: '#cloud-config\n' };
-  const launch = () => launchOf(null, { cloudInit });
+  const launch = () => launchOf(null, { boot: 'disk', cloudInit });
   const [one, other] = [await qemuHost(), await qemuHost()];
   const guest = await one.driver.start(launch());
   // The second host differs in time, time zone and umask.

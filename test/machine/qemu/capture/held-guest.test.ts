@@ -20,7 +20,7 @@ test('a resume after an I/O error waits for the end of a hold', { timeout: patie
   const status = async () => (await ask('query-status')).status;
   const guest = await driver.start(launchOf(socket));
   const seen = events(guest);
-  await until(() => typed(seen, 'ioError'));
+  expect(await until(() => typed(seen, 'ioError'))).toMatchObject({ disk: 'disk0' });
   rmSync(trigger);
 
   await guest.layers?.hold();
