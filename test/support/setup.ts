@@ -1,6 +1,7 @@
 // Runs before each test file. A hook in an imported module would apply only to the first file of a shared worker.
 
-import { afterAll, afterEach } from 'vitest';
+import { syncBuiltinESMExports } from 'node:module';
+import { afterAll, afterEach, vi } from 'vitest';
 import { poisonFreeBuffers } from '../../src/ports/buffers.ts';
 import { cleanUp, openWaits, removeFolders } from '../machine/qemu/support.ts';
 import { runCleanUps } from './clean-up.ts';
@@ -18,3 +19,8 @@ afterEach(({ task }) => {
   }
 });
 afterAll(removeFolders);
+// The next file in a shared worker gets the process as it was.
+afterAll(() => {
+  vi.useRealTimers().restoreAllMocks().unstubAllEnvs();
+  syncBuiltinESMExports();
+});

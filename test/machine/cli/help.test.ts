@@ -7,6 +7,9 @@ import {
   helpEpilogue,
   silentProgram,
 } from '../../../scripts/reference/command-tree.ts';
+import { loadGroups } from '../../../src/cli/command-groups.ts';
+import { createProgram } from '../../../src/cli/program.ts';
+import { type Io } from '../../../src/cli/shell/io.ts';
 
 /** The arguments of each `holdfast` invocation in some lines of shell. */
 function invocations(script: string): string[][] {
@@ -25,9 +28,20 @@ function invocations(script: string): string[][] {
     });
 }
 
-/** Parses against the real command tree, with every action replaced. Returns the command that would have run. */
-function parse(args: readonly string[]): string {
-  const program = silentProgram(args);
+const closed = new AbortController().signal;
+const io: Io = {
+  out() {},
+  err() {},
+  closed,
+  errIsTerminal: false,
+  env: {},
+  style: (_, text) => text,
+};
+
+/** Parses against the commands that the program loads for this line, with every action replaced. Returns the command
+ * that would have run. */
+async function parse(args: readonly string[]): Promise<string> {
+  const program = createProgram(io, await loadGroups(args), args);
   let reached = '';
   for (const command of commandsOf(program)) {
     const isGroup = command.commands.length > 0 && command.options.length === 0;
@@ -40,10 +54,10 @@ function parse(args: readonly string[]): string {
 describe.each(commandsOf(silentProgram()).map((one) => [fullName(one), one] as const))(
   '%s',
   (name, command) => {
-    it('has examples of its own use that parse', () => {
+    it('has examples of its own use that parse', async () => {
       const examples = invocations(helpEpilogue(command).examples);
       expect(examples, 'add `.examples(...)`').not.toEqual([]);
-      for (const args of examples) expect(`${parse(args)} `).toMatch(new RegExp(`^${name} `));
+      for (const args of examples) expect(`${await parse(args)} `).toMatch(new RegExp(`^${name} `));
     });
 
     it('describes its parameters and marks required options', () => {
@@ -66,6 +80,6 @@ it.each([
   ['holdfast vm start web --host h1', /unknown option/],
   ['holdfast vm set web --memory 1X', /is invalid/],
   ['holdfast host run', /required option/],
-])('the check would reject `%s`', (line, error) => {
-  expect(() => invocations(line).map(parse)).toThrow(error);
+])('the check would reject `%s`', async (line, error) => {
+  await expect(Promise.all(invocations(line).map(parse))).rejects.toThrow(error);
 });

@@ -2,28 +2,26 @@
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, it, vi } from 'vitest';
+import { beforeEach, expect, it } from 'vitest';
 import type { RehearsedCase } from '../../../src/model/ha/rehearsal.ts';
 import { hostId } from '../../../src/model/ids.ts';
-import { inOwnTurn, settlePromises } from '../../../src/platform/promises.ts';
 import { readScenario } from '../../../src/scenario/read.ts';
 import { writeScenario } from '../../../src/scenario/write.ts';
-import { rehearse } from '../../../src/simulator/rehearsal/rehearse.ts';
-import { play } from '../../../src/simulator/run/script.ts';
 import { Cluster, GiB, MiB } from '../../support/cluster.ts';
+import { firstOf, isLongRun } from '../../support/effort.ts';
+import { rehearseHere, withoutRehearsalWorkers } from './rehearsal-thread.ts';
 import { type Served, served } from './served-cluster.ts';
 
-// Like the tests on virtual time, these only compute, so their limit is one for an endless loop.
-vi.setConfig({ testTimeout: 600_000 });
+// test/machine/manual/cluster.test.ts rehearses its drill on a worker thread.
+beforeEach(() => {
+  if (!isLongRun) withoutRehearsalWorkers();
+});
 
 const single = { policy: 'single', objectHosts: { disk0: [hostId('host-2')] } };
 
-/** On this thread, which spares the start of a worker. */
 async function rehearsed({ send }: Served, id: string) {
   const model = JSON.parse((await send('GET /v1/cluster/model')).body);
-  const { result, scenario } = await inOwnTurn(() =>
-    play(rehearse({ model, id }, { settle: settlePromises() })),
-  );
+  const { result, scenario } = await rehearseHere({ model, id });
   expect(result.problems).toEqual([]);
   const { cluster, vms, steps } = scenario;
   expect(readScenario(writeScenario(scenario))).toMatchObject({ cluster, vms, steps });
@@ -135,13 +133,13 @@ it('accepts that a VM waits for the end of a split or a reboot', async () => {
   await api.runVm('web');
   await api.runVm('bound', 'host-1', { affinity: { hosts: ['host-1'], required: true } });
   const expected = {
-    'split:ha': { web: 'unaffected', bound: 'unaffected' },
     'split:storage': { web: 'restarted', bound: 'waits rule' },
-    'split:crossed': { web: 'restarted', bound: 'waits rule' },
     reboot: { web: 'migrated', bound: 'waits rule' },
+    'split:ha': { web: 'unaffected', bound: 'unaffected' },
+    'split:crossed': { web: 'restarted', bound: 'waits rule' },
     'vm:web': { web: 'restarted', bound: 'unaffected' },
   };
-  for (const [id, vms] of Object.entries(expected)) {
+  for (const [id, vms] of firstOf(2, Object.entries(expected))) {
     const found = await rehearsed(api, id);
     expect([id, found.ok, outcomes(found)]).toEqual([id, true, vms]);
   }
@@ -182,9 +180,7 @@ it('copies the master, settings, missing hosts and external disks, and no secret
   ]);
 
   const model = { ...JSON.parse(body), master: 'host-3', isDisarmed: true };
-  const { result } = await inOwnTurn(() =>
-    play(rehearse({ model, id: 'vm:nfs' }, { settle: settlePromises() })),
-  );
+  const { result } = await rehearseHere({ model, id: 'vm:nfs' });
   expect(result.problems).toEqual([]);
   expect(result.vms[0]?.weakness).toMatchObject({
     cause: 'disarmed',

@@ -9,7 +9,7 @@ import { applyCommand, provider } from './tools.ts';
 const first = Number(process.env['FROM'] ?? 1);
 const rounds = 4;
 
-describe.each(Array.from({ length: seedCount(3) }, (_, index) => first + index))(
+describe.each(Array.from({ length: seedCount(1) }, (_, index) => first + index))(
   'seed %i',
   (seed) => {
     it('the provider changes what its plans show', async () => {

@@ -1,16 +1,14 @@
 // The examples of the pages on hosts, HA, maintenance and upgrades.
 
-import { it, vi } from 'vitest';
+import { it } from 'vitest';
 import { thisBuild } from '../../../src/model/feature-level.ts';
 import { VirtualHistoryFiles } from '../../../src/simulator/world/disk/history-files.ts';
 import { examplesOf } from '../../support/manual-examples.ts';
 import { install } from '../../support/upgrades.ts';
 import { offer } from '../../virtual/cluster/vm/support.ts';
+import { withoutRehearsalWorkers } from '../cli/rehearsal-thread.ts';
 import { served } from '../cli/served-cluster.ts';
 import { manual, manualCluster, runnerOf } from './manual.ts';
-
-// Rehearsals compute on workers with the lowest priority, so the limit is one for an endless loop.
-vi.setConfig({ testTimeout: 600_000 });
 
 type Page = Pick<Awaited<ReturnType<typeof manual>>, 'prepare' | 'cluster'>;
 
@@ -53,6 +51,7 @@ it('operating/hosts.md', async () => {
 });
 
 it('operating/rehearsal.md', async () => {
+  withoutRehearsalWorkers();
   const sites = ['west', 'east', 'east', 'third'];
   const page = await manual('operating/rehearsal.md', { hosts: 4, sites, witnesses: ['h4'] });
   await runVm(page, 'db', 'h2', '--storage-hosts h2,h3,h1');

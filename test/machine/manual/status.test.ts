@@ -13,7 +13,11 @@ it('operating/status.md', async () => {
   await cluster.run(60_000);
   await next('cluster status');
   await cluster.machine('h3').boot();
-  await cluster.until(() => cluster.machine('h1').manager.status().warnings.length === 0, 60_000);
+  await cluster.until(
+    () => cluster.machine('h1').manager.status().warnings.length === 0,
+    60_000,
+    100,
+  );
   await next('cluster status');
   cluster.world.partition('ha', [
     ['h1', 'h2'],

@@ -1,6 +1,7 @@
 // Whatever a client says, however it is cut into chunks, and in whatever order the device answers.
 
 import { expect, test } from 'vitest';
+import { isLongRun } from '../../support/effort.ts';
 import { fc } from '../../support/fast-check.ts';
 import {
   CMD,
@@ -94,7 +95,7 @@ test('the result does not depend on how the bytes were cut', async () => {
     fc.asyncProperty(sayings, fc.array(fc.nat(), { maxLength: 30 }), async (bytes, places) => {
       expect(await session(cut(bytes, places))).toEqual(await session([bytes]));
     }),
-    { numRuns: 400 },
+    { numRuns: isLongRun ? 400 : 80 },
   );
 });
 
@@ -155,7 +156,7 @@ test('hostile bytes neither throw nor harm the others', async () => {
       expect(replies.map(({ error }) => error)).toEqual([0, 0]);
       expect(replies[1]?.data).toEqual(data);
     }),
-    { numRuns: 400 },
+    { numRuns: isLongRun ? 400 : 80 },
   );
 });
 
@@ -203,6 +204,6 @@ test('in whatever order the device answers, each request gets its own answer', a
         }
       },
     ),
-    { numRuns: 200 },
+    { numRuns: isLongRun ? 200 : 40 },
   );
 });

@@ -6,6 +6,7 @@ import { expect, test } from 'vitest';
 import type { HoldfastError } from '../../../src/model/errors.ts';
 import { connectionBounds } from '../../../src/storage/export/nbd/connection.ts';
 import { maxUnsentBytes } from '../../../src/storage/export/nbd/server.ts';
+import { isLongRun } from '../../support/effort.ts';
 import { fc } from '../../support/fast-check.ts';
 import { CMD, enter, OPT, optionOf, parseReplies, requestOf, u32 } from './client-wire.ts';
 import { FakeStream } from './fake-streams.ts';
@@ -111,7 +112,7 @@ test('whatever clients send and whenever they go, a neighbour is served', async 
       neighbourIsServed(fixture, seed);
       expect(fixture.server.connections).toBe(0);
     }),
-    { numRuns: 500 },
+    { numRuns: isLongRun ? 500 : 100 },
   );
 });
 
@@ -128,7 +129,7 @@ test('a truncated handshake leaves nothing behind, wherever it is cut', async ()
 });
 
 test('a client that never reads, on many connections, does not hold up a neighbour', async () => {
-  const device = new MemoryDevice(sizeBytes, { record: false });
+  const device = new MemoryDevice(sizeBytes, { record: false, copies: false });
   device.bytes.fill(1);
   const fixture = await serve({ device });
   const row = Buffer.concat(
@@ -156,12 +157,15 @@ test('clients that do not get through their handshakes make room for one that do
   expect(idle.filter((stream) => !stream.destroyed)).toHaveLength(63);
 });
 
+/** Enough to exceed the bound, if each of them leaves so many bytes unread. */
+const clientsFor = (bytes: number): number => (isLongRun ? 40 : maxUnsentBytes / bytes + 2);
+
 test('clients that take nothing make the host hold so much, and then the worst has to go', async () => {
   const bytes = 32 * 1024 * 1024;
-  const device = new MemoryDevice(bytes, { record: false });
+  const device = new MemoryDevice(bytes, { record: false, copies: false });
   const fixture = await serve({ device });
   const read = requestOf(CMD.READ, { length: bytes });
-  const clients = Array.from({ length: 40 }, () => {
+  const clients = Array.from({ length: clientsFor(bytes) }, () => {
     const { stream } = enterTransmission(fixture, { stream: new FakeStream() });
     stream.slow = true;
     return stream;
@@ -175,9 +179,9 @@ test('clients that take nothing make the host hold so much, and then the worst h
 
 test('clients that take their answers slowly, but do take them, may stay', async () => {
   const bytes = 32 * 1024 * 1024;
-  const device = new MemoryDevice(bytes, { record: false });
+  const device = new MemoryDevice(bytes, { record: false, copies: false });
   const fixture = await serve({ device });
-  const clients = Array.from({ length: 40 }, () => {
+  const clients = Array.from({ length: clientsFor(bytes) }, () => {
     const { stream } = enterTransmission(fixture, { stream: new FakeStream() });
     stream.slow = true;
     stream.takenBytes = stream.outputBytes;
@@ -305,6 +309,6 @@ test('multi-conn: a flush on any connection covers what was answered on all of t
       listen();
       await fixture.server.close();
     }),
-    { numRuns: 200 },
+    { numRuns: isLongRun ? 200 : 40 },
   );
 });

@@ -24,8 +24,11 @@ export class MemoryDevice implements BlockDevice {
   failure: HoldfastError | null = null;
   onWrite: (() => void) | null = null;
   readonly #record: boolean;
+  readonly #copies: boolean;
 
-  constructor(sizeBytes: number, { record = true } = {}) {
+  /** Without `copies`, a read returns the disk's own memory, which spares a test that reads gigabytes its page faults. */
+  constructor(sizeBytes: number, { record = true, copies = true } = {}) {
+    this.#copies = copies;
     this.bytes = new Uint8Array(sizeBytes);
     this.#record = record;
   }
@@ -40,7 +43,10 @@ export class MemoryDevice implements BlockDevice {
     done: (error: HoldfastError | null, bytes: Uint8Array) => void,
   ): void {
     if (this.#record) this.calls.push(`read ${offset} ${length}`);
-    this.#answer(() => done(this.failure, this.bytes.slice(offset, offset + length)));
+    this.#answer(() => {
+      const bytes = this.bytes.subarray(offset, offset + length);
+      done(this.failure, this.#copies ? bytes.slice() : bytes);
+    });
   }
 
   emptyBytes(offset: number, length: number, done: (bytes: number) => void): void {

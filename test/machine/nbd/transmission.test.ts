@@ -226,17 +226,18 @@ test('requests without data are bounded by their number', async () => {
 });
 
 test('a client that does not take its answers gets no more of them than the bound', async () => {
-  const fixture = await serve({ device: new MemoryDevice(64 * MiB) });
-  const { stream, replies } = enterTransmission(fixture, { stream: new FakeStream() });
+  const fixture = await serve({ device: new MemoryDevice(64 * MiB, { copies: false }) });
+  const { stream } = enterTransmission(fixture, { stream: new FakeStream() });
+  const greetingBytes = stream.outputBytes;
   stream.slow = true;
   stream.feed(
     Buffer.concat(Array.from({ length: 300 }, () => requestOf(CMD.READ, { length: MiB }))),
   );
-  const [before, bound] = [replies().length, connectionBounds.inFlightBytes];
+  const [before, bound] = [stream.outputBytes - greetingBytes, connectionBounds.inFlightBytes];
   expect(before).toBeGreaterThanOrEqual(bound);
   expect(before).toBeLessThan(bound + 2 * MiB);
   stream.drain();
-  expect(replies().length).toBe(300 * (MiB + 16));
+  expect(stream.outputBytes - greetingBytes).toBe(300 * (MiB + 16));
 });
 
 test('where a stream can not be paused, a flood drops the client', async () => {

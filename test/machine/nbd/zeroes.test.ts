@@ -3,6 +3,7 @@
 
 import { expect, test } from 'vitest';
 import { HoldfastError } from '../../../src/model/errors.ts';
+import { isLongRun } from '../../support/effort.ts';
 import { fc } from '../../support/fast-check.ts';
 import {
   CMD,
@@ -222,6 +223,6 @@ test('any disk, any range: reads give its bytes, block status its zeros', async 
       }
       expect(at).toBe(length);
     }),
-    { numRuns: 200 },
+    { numRuns: isLongRun ? 200 : 40 },
   );
 });

@@ -6,14 +6,14 @@ import { once } from 'node:events';
 import { readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { expect, it } from 'vitest';
-import { cleanUp, compiled, temporaryFolder } from './fixture.ts';
+import { cleanUp, compiled, temporaryFolder, withoutHooks } from './fixture.ts';
 
 async function daemonThat(does: string, env = {}): Promise<ChildProcessWithoutNullStreams> {
   const folder = dirname(await compiled('platform/log.ts'));
   symlinkSync(resolve(import.meta.dirname, '../../../node_modules'), join(folder, 'node_modules'));
   const program = join(folder, 'ended.js');
   writeFileSync(program, `import { leaveProcess } from './log.js';\n${does}`);
-  const child = spawn(process.execPath, [program], { env: { ...process.env, ...env } });
+  const child = spawn(process.execPath, [program], { env: { ...withoutHooks, ...env } });
   cleanUp(() => child.kill('SIGKILL'));
   return child;
 }
@@ -39,7 +39,7 @@ it('a look at storage that hangs does not keep the process of a daemon that has 
   const [said] = await once(child.stderr, 'data');
   expect(String(said)).toContain('is not responding');
   expect(await once(child, 'exit')).toEqual([0, null]);
-}, 60_000);
+});
 
 it('nor does a thread of it that waits for such storage', async () => {
   const hangs = join(await temporaryFolder(), 'hangs');
@@ -51,4 +51,4 @@ it('nor does a thread of it that waits for such storage', async () => {
     leaveProcess();`,
   );
   expect(await once(child, 'exit')).toEqual([3, null]);
-}, 60_000);
+});

@@ -24,6 +24,7 @@ import { createTlsTransport, type TlsTransport } from '../../../src/platform/net
 import { createRandom } from '../../../src/platform/random.ts';
 import type { Log } from '../../../src/ports/log.ts';
 import { cleanUp } from '../../support/clean-up.ts';
+import { patiently } from '../patience.ts';
 
 export { cleanUp };
 
@@ -39,29 +40,28 @@ export async function until(condition: () => boolean): Promise<void> {
 
 /** Unmounts as soon as nothing is open there: a store that is closed does not wait until the file of its lock is. */
 export async function unmount(place: string): Promise<void> {
-  await vi.waitFor(() => execFileSync('umount', [place], { stdio: 'pipe' }), { timeout: 8000 });
+  await vi.waitFor(() => execFileSync('umount', [place], { stdio: 'pipe' }), patiently);
 }
+
+/** The environment of a Node that loads no TypeScript, and so needs no thread for the hooks. */
+export const withoutHooks = { ...process.env, NODE_OPTIONS: '' };
 
 /** Compiles a source file and what it imports, for another process; the path of the result. */
 export async function compiled(source: string): Promise<string> {
-  const { default: ts } = await import('typescript'); // takes half a second, and few need it
+  const { transformSync } = await import('rolldown/utils'); // few need it
   const root = resolve(import.meta.dirname, '../../../src');
   const target = await temporaryFolder();
   const pending = [source];
   for (const name of pending) {
     const text = await readFile(join(root, name), 'utf8');
-    const { outputText } = ts.transpileModule(text, {
-      compilerOptions: {
-        module: ts.ModuleKind.ESNext,
-        target: ts.ScriptTarget.ES2023,
-        verbatimModuleSyntax: true,
-        rewriteRelativeImportExtensions: true,
-      },
+    const { code } = transformSync(name, text, {
+      tsconfig: false,
+      typescript: { onlyRemoveTypeImports: true, rewriteImportExtensions: true },
     });
     const output = join(target, name.replace(/\.ts$/, '.js'));
     await mkdir(dirname(output), { recursive: true });
-    await writeFile(output, outputText);
-    for (const [, imported] of outputText.matchAll(/from ['"](\.[^'"]+)\.js['"]/g)) {
+    await writeFile(output, code);
+    for (const [, imported] of code.matchAll(/(?:from|import) ['"](\.[^'"]+)\.js['"]/g)) {
       const file = `${join(dirname(name), imported as string)}.ts`;
       if (!pending.includes(file)) pending.push(file);
     }

@@ -16,7 +16,8 @@ import { expect, it, vi } from 'vitest';
 import { createLog } from '../../../src/platform/log.ts';
 import { createRandom } from '../../../src/platform/random.ts';
 import { canMount } from '../../support/can-mount.ts';
-import { cleanUp, compiled, temporaryFolder } from './fixture.ts';
+import { patiently } from '../patience.ts';
+import { cleanUp, compiled, temporaryFolder, withoutHooks } from './fixture.ts';
 
 type Line = Record<string, unknown>;
 
@@ -24,14 +25,11 @@ const lastOf = (lines: string) => JSON.parse(lines.trim().split('\n').at(-1) as 
 
 /** Waits until the file has the message, and returns all that it has. */
 function logged(file: string, message: string): Promise<string> {
-  return vi.waitFor(
-    () => {
-      const lines = readFileSync(file, 'utf8');
-      expect(lines).toContain(message);
-      return lines;
-    },
-    { timeout: 20_000 },
-  );
+  return vi.waitFor(() => {
+    const lines = readFileSync(file, 'utf8');
+    expect(lines).toContain(message);
+    return lines;
+  }, patiently);
 }
 
 it('a log line is JSON with the host, the room and the fields, from its level on', async () => {
@@ -132,7 +130,7 @@ async function chatterbox(told: {
           `exec '${process.execPath}' ${program}`,
           '/dev/null',
         ])
-      : spawn(process.execPath, [program]);
+      : spawn(process.execPath, [program], { env: withoutHooks });
   cleanUp(() => child.kill('SIGKILL'));
   return child;
 }

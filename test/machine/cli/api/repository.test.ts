@@ -120,7 +120,7 @@ it('leaves nothing if a chunk is damaged, the restore is cancelled or its host d
   await restoring({ name: 'a' });
   expect(objects()).not.toEqual(before);
   cluster.machine('host-1').crash();
-  await cluster.until(() => manager.vms().length === 1, 120_000);
+  await cluster.until(() => manager.vms().length === 1, 120_000, 100);
   expect(objects()).toEqual(before);
 });
 

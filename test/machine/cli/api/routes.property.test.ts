@@ -1,10 +1,11 @@
 // Drives every operation of the OpenAPI document with valid, nearly valid and invalid requests. None may get status 500
-// or hang, a refused one changes nothing, and each reply fits the document. `SEEDS=n` runs n seeds from `SEED`, with
-// more requests each.
+// or hang, a refused one changes nothing, and each reply fits the document. Each operation gets a valid request and one
+// of another kind. `SEEDS=n` runs n seeds from `SEED`, with two requests of each kind.
 
 import { text } from 'node:stream/consumers';
 import type { InjectOptions } from 'fastify';
 import { expect, it } from 'vitest';
+import { isLongRun, seedCount } from '../../../support/effort.ts';
 import { SeededRandom } from '../../../support/seeded-random.ts';
 import { settle } from '../served-cluster.ts';
 import { RouteWorld } from './route-world.ts';
@@ -34,8 +35,9 @@ type Kind = 'valid' | 'odd' | 'nearly valid' | 'invalid';
 const kinds: readonly Kind[] = ['valid', 'odd', 'nearly valid', 'invalid'];
 const jsonType = 'application/json';
 const firstSeed = Number(process.env['SEED'] ?? 1);
-const seedCount = Number(process.env['SEEDS'] ?? 1);
-const rounds = 'SEEDS' in process.env ? 2 : 1;
+
+const kindsFor = (random: SeededRandom): readonly Kind[] =>
+  isLongRun ? [...kinds, ...kinds] : ['valid', random.pick(kinds.slice(1))];
 
 async function operationsOf({ app }: RouteWorld): Promise<Operation[]> {
   const { body } = await app.inject('/v1/openapi.json');
@@ -129,9 +131,8 @@ async function check(world: RouteWorld, operation: Operation, kind: Kind, random
   return status < 400;
 }
 
-it.each(Array.from({ length: seedCount }, (_, index) => firstSeed + index))(
+it.each(Array.from({ length: seedCount(1) }, (_, index) => firstSeed + index))(
   'answers any request to any operation as the document says (seed %i)',
-  { timeout: 300_000 },
   async (seed) => {
     const world = await RouteWorld.start(seed);
     const random = new SeededRandom(seed);
@@ -145,7 +146,7 @@ it.each(Array.from({ length: seedCount }, (_, index) => firstSeed + index))(
       .map(([, one]) => one);
     const succeeded = new Set<Operation>();
     for (const operation of shuffled) {
-      for (const kind of Array.from({ length: rounds }, () => kinds).flat()) {
+      for (const kind of kindsFor(random)) {
         if (await check(world, operation, kind, random)) succeeded.add(operation);
       }
       if (/imports|migrat|cancel/.test(operation.path)) await world.restore();

@@ -55,7 +55,7 @@ async function scrape(): Promise<string> {
   await manager.backupSchedules.set('web', 'nightly', { calendar: 'daily', repository: '/backup' });
   await manager.backupJobs.set('all', { calendar: 'daily', repository: '/backup' });
   await manager.createBackup('web', { repository: '/backup' }, null);
-  await cluster.until(() => manager.vm('web').backups?.lastGoodAt !== null, 60_000);
+  await cluster.until(() => manager.vm('web').backups?.lastGoodAt !== null, 60_000, 100);
   await crash('host-2');
   cluster.world.load('web').setCpuShare(0.5, cluster.world.time.now());
   await cluster.run(3000);

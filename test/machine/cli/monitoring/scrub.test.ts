@@ -6,6 +6,7 @@ import { Cluster } from '../../../support/cluster.ts';
 import { served } from '../served-cluster.ts';
 
 const intervalMs = 60_000;
+const everyMs = 500;
 
 it('shows the last complete pass, and warns while a component cannot be scrubbed', async () => {
   const { cluster, manager, run, send } = await served(
@@ -21,8 +22,8 @@ it('shows the last complete pass, and warns while a component cannot be scrubbed
   const { disk } = cluster.machine('host-2');
   disk.fault = ({ kind, file }) =>
     kind === 'open' && file.endsWith('.data') ? new DiskError('missing', 'injected') : null;
-  await cluster.until(() => codes().includes('scrub-failing'), 2 * intervalMs);
-  await cluster.until(() => codes().includes('scrub-overdue'), intervalMs);
+  await cluster.until(() => codes().includes('scrub-failing'), 2 * intervalMs, everyMs);
+  await cluster.until(() => codes().includes('scrub-overdue'), intervalMs, everyMs);
   expect((await run('cluster status')).out).toMatch(
     /scrub of device main of host-2 has completed no pass for \d+ s, and cannot read component/,
   );
@@ -34,5 +35,5 @@ it('shows the last complete pass, and warns while a component cannot be scrubbed
   expect(1000 * Number(age)).toBeGreaterThanOrEqual(intervalMs);
 
   disk.fault = () => null;
-  await cluster.until(() => codes().length === 0, 2 * intervalMs);
+  await cluster.until(() => codes().length === 0, 2 * intervalMs, everyMs);
 });

@@ -42,7 +42,7 @@ it.each([0, 2])('reports them until they are overwritten, with %d workers', asyn
 
   expect((await run('host drain-device host-1 old --no-wait')).status).toBe(0);
   const isDrained = () => manager.hosts()[0]?.devices.some(({ drain }) => drain === 'drained');
-  await cluster.until(() => isDrained() === true, 60_000);
+  await cluster.until(() => isDrained() === true, 60_000, 100);
   const loss = 'no replica can read 12 KiB of web/disk0';
   const drain = await run('host drain-device host-1 old');
   expect(drain).toMatchObject({ status: 1, out: expect.stringContaining(loss) });

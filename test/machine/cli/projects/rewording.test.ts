@@ -1,18 +1,32 @@
 // No sentence decides which buttons the web UI shows, or what the member of a project sees. The manager's answers are
 // reworded on their way to the API, or stripped of their data as those of an older host are.
 
-import { h } from 'preact';
-import { LocationProvider } from 'preact-iso';
-import prerender from 'preact-iso/prerender';
-import { expect, it, vi } from 'vitest';
+import { join } from 'node:path';
+import { build } from 'rolldown';
+import { expect, it } from 'vitest';
 import { routeList } from '../../../../src/api/routes/route-list.ts';
 import { withheld } from '../../../../src/api/server/projects/scope.ts';
 import { errorData, errorFrom } from '../../../../src/model/errors.ts';
-import { ActionButtons, Advice, FindingAdvice } from '../../../../web/src/components/states.tsx';
-import { SuggestedActions } from '../../../../web/src/suggestions/action-button.tsx';
+import { testFolder } from '../run-cli.ts';
+import type * as AdvicePage from './advice-page.ts';
 import { twoProjects, type World } from './two-projects.ts';
 
-vi.stubGlobal('routePolicies', Object.fromEntries(routeList.map((route) => [route.key, route])));
+/** With its own values for the globals of a browser, so that this file can share a worker with others. */
+async function bundledPage(): Promise<typeof AdvicePage> {
+  const file = join(testFolder(), 'page.mjs');
+  const policies = routeList.map(({ key, role, members }) => [key, { role, members }]);
+  const define = {
+    routePolicies: JSON.stringify(Object.fromEntries(policies)),
+    location: "new URL('https://host-1/')",
+  };
+  await build({
+    input: join(import.meta.dirname, 'advice-page.ts'),
+    platform: 'node',
+    transform: { define },
+    output: { file, codeSplitting: false },
+  });
+  return import(file);
+}
 
 type Edit = (key: string, value: unknown) => unknown;
 
@@ -141,7 +155,7 @@ it('shows a member the same after every sentence is reworded, and never a foreig
 
 it('shows the same buttons after every sentence is reworded, and only text for an older host', async () => {
   const { send, setEdit } = await entangled();
-  vi.stubGlobal('location', new URL('https://host-1/'));
+  const { advicePage } = await bundledPage();
   const json = async (route: string, body?: string) => JSON.parse((await send(route, body)).body);
   async function page(): Promise<string> {
     const { warnings } = await json('GET /v1/cluster');
@@ -149,14 +163,7 @@ it('shows the same buttons after every sentence is reworded, and only text for a
     const findings = [];
     for (const path of ['vms/web', 'vms/big', 'hosts/host-3'])
       findings.push(...(await json(`GET /v1/${path}/why`)).findings);
-    const advice = [
-      ...[...warnings, error].map(({ fix, todo, actions }) =>
-        h(Advice, { text: fix ?? todo, actions }),
-      ),
-      ...findings.flatMap(({ actions }) => actions).map((one) => h(FindingAdvice, { advice: one })),
-    ];
-    const content = h(ActionButtons.Provider, { value: SuggestedActions }, advice);
-    return (await prerender(h(LocationProvider, null, content))).html;
+    return advicePage([...warnings, error], findings);
   }
   const buttonsOf = (html: string) => html.match(/<(button|a) .*?<\/\1>/g) ?? [];
 
