@@ -12,6 +12,7 @@ import {
   type Served,
   served,
 } from '../../../test/machine/cli/served-cluster.ts';
+import { patiently } from '../../../test/machine/patience.ts';
 import type { Manager } from '../../manager/api.ts';
 import { errorCatalogue, HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
@@ -323,7 +324,7 @@ describe('events', () => {
     expect(listeners.size).toBe(1);
     stop.abort();
     await reading.next();
-    await expect.poll(() => listeners.size).toBe(0);
+    await expect.poll(() => listeners.size, patiently).toBe(0);
   });
 
   it('show signs of life', async () => {

@@ -15,6 +15,7 @@ import { expect, test, vi } from 'vitest';
 import { createBackupRepositories } from '../../../src/backup/repositories.ts';
 import type { RepositoryAddress } from '../../../src/model/backup/backup.ts';
 import { HoldfastError } from '../../../src/model/errors.ts';
+import { patiently } from '../patience.ts';
 import { cleanUp, temporaryFolder, unmount } from '../platform/fixture.ts';
 import { call, digest, KiB, MiB, noise, Site, sourceOf } from './fixture.ts';
 
@@ -213,7 +214,7 @@ test('a worker that is killed, hangs or is cancelled publishes nothing', async (
     const confirm = () => new Promise<void>(() => void fault(() => job.cancel()));
     const job = createBackupRepositories().write(at, sourceOf(source.disks), () => {}, confirm);
     await expect(job.done).rejects.toMatchObject({ code });
-    await vi.waitFor(() => expect(workers()).toEqual([]), { timeout: 30_000 });
+    await vi.waitFor(() => expect(workers()).toEqual([]), patiently);
   }
   expect(await checkAndEmpty(at)).toEqual([first]);
 });

@@ -7,6 +7,7 @@ import { readConfig } from '../../../src/daemon/config.ts';
 import { HoldfastError } from '../../../src/model/errors.ts';
 import { hostId } from '../../../src/model/ids.ts';
 import { Cluster } from '../../support/cluster.ts';
+import { patiently } from '../patience.ts';
 import { runCaptured, testFolder } from './run-cli.ts';
 import { type Served, served } from './served-cluster.ts';
 
@@ -659,7 +660,7 @@ describe('events', () => {
         if (out.includes('"two"')) closed.abort();
       },
     });
-    await expect.poll(() => out, { timeout: 20_000 }).toContain('"one"');
+    await expect.poll(() => out, patiently).toContain('"one"');
     emit('two');
     await cluster.run(2000);
     expect((await running).status).toBe(0);

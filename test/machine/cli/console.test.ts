@@ -8,6 +8,7 @@ import { createClient } from '../../../src/api/client/client.ts';
 import { ConsoleClient } from '../../../src/api/client/console.ts';
 import { HoldfastError } from '../../../src/model/errors.ts';
 import { hostId, vmId } from '../../../src/model/ids.ts';
+import { patiently } from '../patience.ts';
 import { type Served, served } from './served-cluster.ts';
 
 let host: Served;
@@ -64,7 +65,7 @@ it.each([
   try {
     await once(viewer, 'readable');
     await end(viewer);
-    await vi.waitFor(() => expect(close).toHaveBeenCalledOnce(), 20_000);
+    await vi.waitFor(() => expect(close).toHaveBeenCalledOnce(), patiently);
   } finally {
     viewer.destroy();
   }

@@ -21,6 +21,7 @@ import { faults, lostWrites, sinceKill, type VmResult } from '../../../src/cli/d
 import { firstAnswerAfterRestart, reportsOfAnswers } from '../../../src/cli/demo/service.ts';
 import { stopDemo } from '../../../src/cli/demo/stop.ts';
 import { readStat } from '../../../src/lab/infra/processes.ts';
+import { patiently } from '../patience.ts';
 
 let folder: string;
 beforeEach(() => {
@@ -207,7 +208,9 @@ describe('processes', () => {
     const reader = spawn('tail', ['-f', `${join(folder, 'host-1')}/daemon.log`, '/dev/null']);
     started.push(reader.pid as number);
     expect(cutPower(join(folder, 'host-1'), daemon).killed).toBe(2);
-    await expect.poll(() => [daemon, guest, elsewhere].map(alive)).toEqual([false, false, true]);
+    await expect
+      .poll(() => [daemon, guest, elsewhere].map(alive), patiently)
+      .toEqual([false, false, true]);
     expect(processesBelow(join(folder, 'host-1'), null)).toEqual([]);
     expect(alive(reader.pid as number)).toBe(true);
   });

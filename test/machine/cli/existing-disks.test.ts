@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { beforeEach, expect, it, vi } from 'vitest';
 import { assertFormats, assertUnused } from '../../../src/cli/vm/existing-disks.ts';
+import { patiently } from '../patience.ts';
 import { testFolder } from './run-cli.ts';
 
 let folder: string;
@@ -76,7 +77,7 @@ it('a disk that another VM has is not used', async () => {
   await once(other.stdout, 'data');
   await vi.waitFor(
     () => expect(assertUnused([path])).rejects.toMatchObject({ code: 'conflict' }),
-    5000,
+    patiently,
   );
   other.kill('SIGKILL');
   await once(other, 'exit');

@@ -21,6 +21,7 @@ import { buildEntry, cacheDirectory, entryOf } from '../../../bin/cache.mjs';
 import { locate } from '../../../src/daemon/artifacts/artifacts.ts';
 import { assertInstalled } from '../../../src/daemon/artifacts/prerequisites.ts';
 import { readStat } from '../../../src/lab/infra/processes.ts';
+import { patiently } from '../patience.ts';
 
 let root: string;
 let cache: string;
@@ -73,7 +74,7 @@ describe('the cache', () => {
     const builder = Number(String(await once(command.stdout, 'data')));
     expect(readdirSync(cache)).toHaveLength(1);
     command.kill('SIGKILL');
-    await vi.waitFor(() => expect(readdirSync(cache)).toEqual([]), 20_000);
+    await vi.waitFor(() => expect(readdirSync(cache)).toEqual([]), patiently);
     expect(readStat(builder)?.state ?? 'Z').toBe('Z');
   });
 

@@ -7,6 +7,7 @@ import { exchange } from '../../../src/api/client/exchange.ts';
 import type { ClusterEvent } from '../../../src/model/events.ts';
 import { HistoryPageSchema, VmTimelineSchema } from '../../../src/schema/monitoring/history.ts';
 import { compileCheck } from '../../../src/schema/problems.ts';
+import { patiently } from '../patience.ts';
 import { type Served, served } from './served-cluster.ts';
 
 let host: Served;
@@ -79,13 +80,13 @@ it('follows across a restart of the API, without a gap or a repeat', async () =>
     out: (text: string) => (out += text),
   });
   const later = () => host.cluster.run(200).then(() => out);
-  await expect.poll(later, { timeout: 20_000 }).toContain('one');
+  await expect.poll(later, patiently).toContain('one');
   await host.server.close();
   host.emit('two');
   await host.serve();
-  await expect.poll(later, { timeout: 20_000 }).toContain('two');
+  await expect.poll(later, patiently).toContain('two');
   host.emit('three');
-  await expect.poll(later, { timeout: 20_000 }).toContain('three');
+  await expect.poll(later, patiently).toContain('three');
   closed.abort();
   expect((await running).status).toBe(0);
   expect(textsOf(out).filter((text) => text !== 'zero')).toEqual(['one', 'two', 'three']);

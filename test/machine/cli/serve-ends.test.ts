@@ -5,6 +5,7 @@ import { request } from 'node:http';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it, vi } from 'vitest';
 import { HoldfastError } from '../../../src/model/errors.ts';
+import { patiently } from '../patience.ts';
 import { served } from './served-cluster.ts';
 
 /** The end of the disk's service is the test's, so that it takes real time or fails. */
@@ -54,5 +55,5 @@ it('lets go of a disk that can not be made durable when its reader is gone', asy
   await sleep(100);
   expect(close).not.toHaveBeenCalled();
   for (const one of [reader, finish]) one.destroy();
-  await vi.waitFor(() => expect(close).toHaveBeenCalled());
+  await vi.waitFor(() => expect(close).toHaveBeenCalled(), patiently);
 });

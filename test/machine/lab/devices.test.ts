@@ -17,6 +17,7 @@ import { detachLoops, LabDevice } from '../../../src/lab/infra/devices.ts';
 import { listPids, mentions, readArguments, signal } from '../../../src/lab/infra/processes.ts';
 import { run } from '../../../src/lab/program.ts';
 import { canMount } from '../../support/can-mount.ts';
+import { patiently } from '../patience.ts';
 
 describe.runIf(canMount)('a device of the lab', () => {
   let folder: string;
@@ -133,7 +134,7 @@ describe.runIf(canMount)('a device of the lab', () => {
     // What served its files ends with the lab otherwise.
     const serving = () => listPids().filter((pid) => mentions(readArguments(pid), folder));
     for (const pid of serving()) signal(pid, 'SIGTERM');
-    await vi.waitUntil(() => serving().length === 0);
+    await vi.waitUntil(() => serving().length === 0, patiently);
   });
 
   it('is full, and has room again', async () => {

@@ -8,13 +8,14 @@ import type { VmImport } from '../../../src/manager/vm/import.ts';
 import { GiB } from '../../support/cluster.ts';
 import { testFolder } from '../cli/run-cli.ts';
 import type { Served } from '../cli/served-cluster.ts';
+import { patiently } from '../patience.ts';
 
 async function discardingExport(name: string) {
   const socket = join(testFolder(), 'nbd');
   const image = `driver=null-co,size=${1024 * GiB}`;
   const server = spawn('qemu-nbd', ['-t', '-x', name, '-k', socket, '--image-opts', image]);
   onTestFinished(() => void server.kill('SIGKILL'));
-  await vi.waitUntil(() => existsSync(socket), { timeout: 20_000, interval: 10 });
+  await vi.waitUntil(() => existsSync(socket), patiently);
   return { name, socket };
 }
 

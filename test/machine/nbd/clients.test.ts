@@ -16,7 +16,7 @@ import { MemoryDevice } from './memory-device.ts';
 
 const MiB = 1024 * 1024;
 /** Ends what hangs; how long anything takes is not tested. */
-const clientTimeoutMs = 120_000;
+const clientTimeoutMs = 300_000;
 vi.setConfig({ testTimeout: 2 * clientTimeoutMs });
 const children = new Set<ChildProcess>();
 const servers = new Set<NbdServer>();

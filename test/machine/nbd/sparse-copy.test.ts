@@ -9,6 +9,7 @@ import { HoldfastError } from '../../../src/model/errors.ts';
 import { createStreams } from '../../../src/platform/net/streams.ts';
 import { serveNbd } from '../../../src/storage/export/nbd/server.ts';
 import { createExportCopier } from '../../../src/storage/export/nbd/sparse-copy.ts';
+import { patiently } from '../patience.ts';
 import { MemoryLog } from './fixture.ts';
 import { MemoryDevice } from './memory-device.ts';
 
@@ -41,7 +42,7 @@ it("writes only the data of QEMU's export, up to an unaligned end", async () => 
   execFileSync('qemu-io', [...writes.flatMap((one) => ['-c', `write ${one}`]), file]);
   const server = spawn('qemu-nbd', ['-r', '-x', 'source', '-k', socket, file]);
   onTestFinished(() => void server.kill('SIGKILL'));
-  await vi.waitFor(() => expect(existsSync(socket)).toBe(true), { timeout: 60_000 });
+  await vi.waitFor(() => expect(existsSync(socket)).toBe(true), patiently);
   const { device, address } = await served(sizeBytes);
 
   await copy({ ...endless, from: { socket, exportName: 'source' }, to: address });
@@ -66,6 +67,6 @@ it('skips holes unread, and fails if the source does, is missing, or hangs until
   source.device.failure = new HoldfastError('disk-error', 'broken');
   await expect(copy(job)).rejects.toThrow('returned the error 5');
   source.device.holding = true;
-  const until = vi.waitFor(() => expect(source.device.held).not.toEqual([]), { timeout: 60_000 });
+  const until = vi.waitFor(() => expect(source.device.held).not.toEqual([]), patiently);
   await expect(copy({ ...job, until })).rejects.toThrow('was closed');
 });

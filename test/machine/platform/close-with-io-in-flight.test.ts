@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect, it, vi } from 'vitest';
 import { openDiskFile } from '../../../src/platform/disk/disk-file.ts';
+import { patiently } from '../patience.ts';
 import { cleanUp, temporaryFolder } from './fixture.ts';
 
 const device = vi.hoisted(() => ({ refuse: [] as (() => void)[] }));
@@ -50,10 +51,10 @@ it('nobody waits for a read that is refused slowly', async () => {
   const handle = await open(join(await temporaryFolder(), 'slow'), 'w+');
   const file = await openDiskFile(handle, 'slow');
   const outcome = new Promise((resolve) => file.read(0, Buffer.alloc(4096), resolve));
-  await vi.waitFor(() => expect(device.refuse).toHaveLength(1));
+  await vi.waitFor(() => expect(device.refuse).toHaveLength(1), patiently);
   await file.close();
   expect(handle.fd).toBeGreaterThan(0);
   device.refuse[0]?.();
   expect(await outcome).toMatchObject({ kind: 'failed' });
-  await vi.waitFor(() => expect(handle.fd).toBe(-1));
+  await vi.waitFor(() => expect(handle.fd).toBe(-1), patiently);
 });

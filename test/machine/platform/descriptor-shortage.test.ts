@@ -15,6 +15,7 @@ import { openLocalDisk } from '../../../src/platform/disk/disk.ts';
 import { smallFile } from '../../../src/platform/disk/durable-file.ts';
 import { tryDevice, writeTo } from '../../../src/ports/disk-calls.ts';
 import { SilentLog } from '../../support/silent-log.ts';
+import { patiently } from '../patience.ts';
 import { cleanUp, temporaryFolder } from './fixture.ts';
 
 /** Returns the function that ends the shortage. */
@@ -40,7 +41,7 @@ it.each(['EMFILE', 'ENFILE', 'ENOMEM'])(
     const file = await disk.open('a', { create: true });
     const end = refuseDescriptors(code);
     const waiting = Promise.all([tryDevice(disk), disk.rename('a', 'b'), disk.list('')]);
-    await expect.poll(() => disk.shortages?.()).toBeGreaterThan(3);
+    await expect.poll(() => disk.shortages?.(), patiently).toBeGreaterThan(3);
     await writeTo(file, 0, new Uint8Array(4096));
     end();
     await waiting;
@@ -58,7 +59,7 @@ it.each([
   const faults = watchHostFaults({ name: hostId('h1'), dataDir }, new SilentLog());
   cleanUp(() => faults.stop());
   await expect
-    .poll(faults.current)
+    .poll(faults.current, patiently)
     .toMatchObject({ descriptors: { scope, pid: process.pid, isExhausted: true } });
   expect(faults.current()?.directory).toBeUndefined();
 });

@@ -21,6 +21,7 @@ import { type HostDevices, openDevices } from '../../../src/storage/devices/pool
 import { canMount } from '../../support/can-mount.ts';
 import { SilentLog } from '../../support/silent-log.ts';
 import { VirtualClock } from '../../support/virtual-ports.ts';
+import { patiently } from '../patience.ts';
 
 let folder: string;
 let configFile: string;
@@ -190,7 +191,7 @@ it('keeps a device locked at its end until nothing is under way there, though so
   await new Promise((resolve) => setTimeout(resolve, 20));
   await expect(openDeviceFolder(at('nvme1'))).rejects.toMatchObject({ code: 'conflict' });
   answers();
-  await vi.waitFor(async () => (await openDeviceFolder(at('nvme1'))).close());
+  await vi.waitFor(async () => (await openDeviceFolder(at('nvme1'))).close(), patiently);
 });
 
 it('counts nothing as lost where the run before has not done with a device yet', async () => {

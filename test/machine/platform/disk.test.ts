@@ -24,6 +24,7 @@ import { punchHole } from '../../../src/platform/linux/fallocate.ts';
 import { DiskError, type DiskFile } from '../../../src/ports/disk.ts';
 import { canMount } from '../../support/can-mount.ts';
 import { fc } from '../../support/fast-check.ts';
+import { patiently } from '../patience.ts';
 import { cleanUp, compiled, temporaryFolder, unmount } from './fixture.ts';
 
 const lockHook = vi.hoisted(() => ({ asked: () => {} }));
@@ -369,7 +370,7 @@ describe('a file of the store', () => {
     await vi.waitFor(() => {
       collect();
       expect(isOpen()).toBe(false);
-    });
+    }, patiently);
     await new Promise(setImmediate);
     expect(warned).not.toHaveBeenCalled();
   });
@@ -775,8 +776,8 @@ async function zombie(): Promise<string> {
     parent.stdout.once('data', (bytes) => resolve(String(bytes).trim())),
   );
   const status = (id?: number | string) => readFileSync(`/proc/${id}/status`, 'utf8');
-  await vi.waitFor(() => expect(status(parent.pid)).toMatch(/^Name:\s*sleep$/m), 10_000);
+  await vi.waitFor(() => expect(status(parent.pid)).toMatch(/^Name:\s*sleep$/m), patiently);
   process.kill(Number(pid), 'SIGKILL');
-  await vi.waitFor(() => expect(status(pid)).toMatch(/^State:\s*Z/m), 10_000);
+  await vi.waitFor(() => expect(status(pid)).toMatch(/^State:\s*Z/m), patiently);
   return pid;
 }

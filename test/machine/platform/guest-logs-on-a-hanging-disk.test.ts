@@ -6,6 +6,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { expect, it, vi } from 'vitest';
 import { keepRunDir } from '../../../src/daemon/upkeep/guest-logs.ts';
 import { SilentLog } from '../../support/silent-log.ts';
+import { patiently } from '../patience.ts';
 import { cleanUp, temporaryFolder } from './fixture.ts';
 
 const calls = vi.hoisted(() => ({ underWay: 0 }));
@@ -25,7 +26,7 @@ it('is not asked more and more', async () => {
   cleanUp(() => vi.useRealTimers());
   const logs = keepRunDir(runDir, new SilentLog());
   cleanUp(() => logs.stop());
-  await vi.waitFor(() => expect(calls.underWay).toBe(1));
+  await vi.waitFor(() => expect(calls.underWay).toBe(1), patiently);
   for (let minute = 0; minute < 3; minute += 1) {
     vi.advanceTimersByTime(60_000);
     await pause(100);

@@ -9,6 +9,7 @@ import { TlsDataNetwork } from '../../../src/platform/net/data/data-network.ts';
 import type { DataConnection } from '../../../src/ports/workers.ts';
 import { Calls } from '../../../src/storage/workers/calls.ts';
 import type { WorkerProcedures } from '../../../src/storage/workers/procedures.ts';
+import { patiently } from '../patience.ts';
 import { cleanUp, clock, credentialsOf, quietLog, startHost } from './fixture.ts';
 
 vi.mock('../../../src/platform/net/tls-transport.ts', async (original) => ({
@@ -73,5 +74,5 @@ test('the workers get a limited number of connections', async () => {
   expect(await connect()).not.toBeNull();
   expect(await connect()).toBeNull();
   first?.close();
-  await expect.poll(connect, { timeout: 10_000 }).not.toBeNull();
+  await expect.poll(connect, patiently).not.toBeNull();
 });

@@ -7,6 +7,7 @@ import type { HostConfig } from '../../../src/daemon/config.ts';
 import { correctOwnEntry } from '../../../src/daemon/own-entry.ts';
 import { hostId } from '../../../src/model/ids.ts';
 import { openMembers } from '../../../src/platform/net/members.ts';
+import { patiently } from '../patience.ts';
 import { cleanUp, member, temporaryFolder } from './fixture.ts';
 
 async function membersOnFullDisk() {
@@ -37,7 +38,7 @@ it('a host that joined elsewhere is known all the same, and written when there i
   vi.advanceTimersByTime(10_000);
   await members.merge([]); // after what is written now
   vi.useRealTimers();
-  await expect.poll(() => readFileSync(path, 'utf8')).toContain('host-4');
+  await expect.poll(() => readFileSync(path, 'utf8'), patiently).toContain('host-4');
 });
 
 it('a daemon starts that was given ca.key, or a site', async () => {

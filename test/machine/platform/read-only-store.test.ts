@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
 import { openLocalDisk } from '../../../src/platform/disk/disk.ts';
+import { patiently } from '../patience.ts';
 
 test.runIf(process.getuid?.() === 0)(
   'opens the folder of a store on a device that is read-only',
@@ -18,7 +19,7 @@ test.runIf(process.getuid?.() === 0)(
       (await openLocalDisk(folder)).close();
       // The store's lock file is closed in the background, and keeps the mount busy until then.
       const remount = () => execFileSync('mount', ['-o', 'remount,ro', place], { stdio: 'pipe' });
-      await vi.waitFor(remount, { timeout: 8000 });
+      await vi.waitFor(remount, patiently);
       const disk = await openLocalDisk(folder);
       await expect(disk.open('x', { create: true })).rejects.toThrow('EROFS');
       disk.close();

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { SyncFailureMarks } from '../../../src/platform/disk/sync-failure-marks.ts';
+import { patiently } from '../patience.ts';
 
 const answers = vi.hoisted(() => [] as ((error: null, result: number) => void)[]);
 vi.mock('koffi', () => ({
@@ -25,13 +26,13 @@ it('does not forget that an earlier daemon was killed in a sync', async () => {
   new SyncFailureMarks(store, store).add('.syncing'); // of the first daemon
   const second = new SyncFailureMarks(store, store);
   void second.losses();
-  await vi.waitFor(() => expect(answers).toHaveLength(1)); // it is being asked for
+  await vi.waitFor(() => expect(answers).toHaveLength(1), patiently); // it is being asked for
   const ended = second.syncBegan(); // its journal
   await new Promise((resolve) => setTimeout(resolve, 1200));
   ended(false);
   // The second one is killed: the system tells the answer to nobody. The third one has to count a loss.
   const losses = new SyncFailureMarks(store, store).losses();
-  await vi.waitFor(() => expect(answers).toHaveLength(2));
+  await vi.waitFor(() => expect(answers).toHaveLength(2), patiently);
   answers[1]?.(null, 0);
   expect(await losses).toBe(1);
 });

@@ -10,6 +10,7 @@ import { openLocalDisk } from '../../../src/platform/disk/disk.ts';
 import { SyncFailureMarks } from '../../../src/platform/disk/sync-failure-marks.ts';
 import { syncFile, writeTo } from '../../../src/ports/disk-calls.ts';
 import { canMount } from '../../support/can-mount.ts';
+import { patiently } from '../patience.ts';
 import { cleanUp, temporaryFolder, unmount, until } from './fixture.ts';
 
 function run(program: string, ...args: string[]): string {
@@ -90,7 +91,7 @@ it('are asked for where a sync took long, and not where it has ended', async () 
   const notes = new SyncFailureMarks(folder, folder);
   const ended = notes.syncBegan();
   expect(notes.has('.syncing')).toBe(false);
-  await expect.poll(() => notes.has('.syncing'), { timeout: 10_000 }).toBe(true);
+  await expect.poll(() => notes.has('.syncing'), patiently).toBe(true);
   ended(false);
   expect(notes.has('.syncing')).toBe(false);
 });
@@ -109,7 +110,7 @@ it.runIf(canMount)(
     expect(await notes.losses()).toBe(0);
     notes.syncBegan(); // its end is never heard: the daemon is killed before
     const ended = notes.syncBegan();
-    await expect.poll(() => notes.has('.syncing'), { timeout: 10_000 }).toBe(true);
+    await expect.poll(() => notes.has('.syncing'), patiently).toBe(true);
     writeInVain(store); // what the first one was to make durable
     ended(true); // asks the whole file system
     // Killed here: the system call goes on to its end, and nobody has its answer.

@@ -13,4 +13,4 @@ it('a host that was away while the others moved is found by them', async () => {
   b.transport.setPeers(new Map([[a.name, a.address]]));
   await until(() => a.events.includes('up host-b') && b.events.includes('up host-a'));
   expect(a.events).toEqual(['up host-b']);
-}, 15_000);
+});

@@ -46,7 +46,7 @@ it('gets one session, which stays', async () => {
   await until(() => a.events.length > 0 && b.events.length > 0);
   await new Promise((resolve) => setTimeout(resolve, 1500));
   expect([a.events, b.events]).toEqual([['up host-b'], ['up host-a']]);
-}, 20_000);
+});
 
 it('connects to one of many stopped daemons when that calls, though it rarely dials them', async () => {
   const a = await startHost('host-a');
@@ -63,7 +63,7 @@ it('connects to one of many stopped daemons when that calls, though it rarely di
   b.transport.setPeers(new Map([[a.name, a.address]]));
   await until(() => a.events.length > 0 && b.events.length > 0);
   expect([a.events[0], b.events[0]]).toEqual(['up host-b', 'up host-a']);
-}, 20_000);
+});
 
 it('dials out of turn again after the session that the other host dialled has ended', async () => {
   const a = await startHost('host-a');
@@ -76,4 +76,4 @@ it('dials out of turn again after the session that the other host dialled has en
   a.transport.setPeers(new Map());
   await until(() => b.events.length > 2);
   expect(b.events[2]).toBe('up host-a');
-}, 20_000);
+});

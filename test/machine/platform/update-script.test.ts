@@ -7,8 +7,7 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { hostSoftware } from '../../../src/daemon/software/host-software.ts';
 import { testFolder } from '../cli/run-cli.ts';
-
-const patiently = { timeout: 30_000 };
+import { patiently } from '../patience.ts';
 
 function host(script: string | null) {
   const folder = testFolder();

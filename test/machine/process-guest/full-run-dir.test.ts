@@ -57,5 +57,4 @@ test.runIf(canMount).each(['has run there before', 'is new there'])(
       await guest.kill();
     }
   },
-  40_000,
 );

@@ -7,6 +7,7 @@ import koffi from 'koffi';
 import { afterEach, expect, test } from 'vitest';
 import { launchOf } from '../../support/guests.ts';
 import { driverOf, monitor, quick } from '../../support/stand-in.ts';
+import { patiently } from '../patience.ts';
 import { cleanUp, processesWith, tempFolder } from '../qemu/support.ts';
 
 const mkfifo = koffi.load('libc.so.6').func('int mkfifo(const char *path, int mode)');
@@ -46,8 +47,10 @@ test('a start there fails, also when it is tried again, until it answers', async
   }
   expect(processesWith(`${runDir}/`)).toEqual([]);
   letGo();
-  await expect.poll(() => driver.start(launch).then(({ state }) => state, String)).toBe('running');
-}, 40_000);
+  await expect
+    .poll(() => driver.start(launch).then(({ state }) => state, String), patiently)
+    .toBe('running');
+});
 
 test('a guest that is switched off there is off', async () => {
   const runDir = tempFolder();
@@ -58,4 +61,4 @@ test('a guest that is switched off there is off', async () => {
   await guest.kill();
   expect(guest.state).toBe('exited');
   expect(processesWith(`${runDir}/`)).toEqual([]);
-}, 40_000);
+});

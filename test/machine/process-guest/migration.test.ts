@@ -20,6 +20,7 @@ import {
   typed,
   untilItCounts,
 } from '../../support/guests.ts';
+import { patiently } from '../patience.ts';
 import { compileGuard, compileProcessGuest, tempFolder, until } from '../qemu/support.ts';
 
 const programs = { guardPath: compileGuard(), guestPath: compileProcessGuest() };
@@ -101,7 +102,7 @@ test.each(['converged', 'finished'])(
     await arrived.detach();
     expect(await two.restart()).toEqual([]);
     // A starting daemon does not wait long for the removal of the files.
-    await vi.waitFor(() => expectNothingLeft(two.runDir), 30_000);
+    await vi.waitFor(() => expectNothingLeft(two.runDir), patiently);
     const [adopted] = await one.restart();
     expect(adopted).toMatchObject({ state: 'paused', wasMigrating: true });
     const seen = events(adopted);

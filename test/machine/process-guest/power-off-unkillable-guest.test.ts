@@ -28,4 +28,4 @@ test('a power-off that outlasts its daemon is reported as a clean exit by the ne
   process.kill(Number(readFileSync(pidFile, 'latin1')), 'SIGKILL');
   const exited = await until(() => typed(seen, 'exited'));
   expect(exited).toMatchObject({ clean: true });
-}, 40_000);
+});

@@ -29,9 +29,9 @@ test('a start that took too long fails as soon as its processes have ended', asy
   await until(() => logged.filter((line) => line.includes('whose start failed')).length >= 2);
   expect(outcome).toBe(null); // one of its processes is still there
   process.kill(held, 'SIGKILL');
-  await Promise.race([start, sleep(15_000)]);
+  await start;
   expect(outcome).toMatchObject({ code: 'guest-failed' });
   expect(String(outcome)).toContain('did not respond within');
   // And it may be tried again.
   expect(processesWith(`${runDir}/`)).toEqual([]);
-}, 120_000);
+});

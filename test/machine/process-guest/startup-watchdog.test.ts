@@ -1,11 +1,10 @@
 // A virtual machine monitor that comes up and never answers. A lease lasts a few seconds, so the guard pauses such a guest
 // long before its start has taken too long, and whoever has its lease resumes it.
 
-import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { clock, events, farMs, launchOf, typed } from '../../support/guests.ts';
 import { driverOf, quick, shell } from '../../support/stand-in.ts';
-import { tempFolder } from '../qemu/support.ts';
+import { tempFolder, until } from '../qemu/support.ts';
 
 test('a guest whose monitor never answers does not count as running for ever', async () => {
   const driver = await driverOf(shell('while :; do sleep 1; done'), {
@@ -18,7 +17,7 @@ test('a guest whose monitor never answers does not count as running for ever', a
   expect(guest.state).toBe('paused');
   const seen = events(guest);
   await guest.resume(clock.now() + farMs);
-  for (let tries = 0; tries < 100 && !typed(seen, 'exited'); tries += 1) await sleep(100);
+  await until(() => typed(seen, 'exited'));
   expect(typed(seen, 'exited')).toMatchObject({ clean: false });
   await guest.kill();
 });

@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import type { Guest } from '../../../src/ports/guests.ts';
 import { clock, events, farMs, launchOf, typed } from '../../support/guests.ts';
 import { driverOf, monitor, quick, shell } from '../../support/stand-in.ts';
-import { tempFolder } from '../qemu/support.ts';
+import { tempFolder, until } from '../qemu/support.ts';
 
 /** `program` stands in for QEMU; it may take 3 s to come up, and 1 s to end. */
 function host(program: Parameters<typeof driverOf>[0]) {
@@ -23,7 +23,7 @@ function host(program: Parameters<typeof driverOf>[0]) {
 }
 
 async function exitOf(guest: Guest, seen: ReturnType<typeof events>) {
-  for (let tries = 0; tries < 100 && !typed(seen, 'exited'); tries += 1) await sleep(100);
+  await until(() => typed(seen, 'exited'));
   const exited = typed(seen, 'exited');
   await guest.kill();
   return exited;

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { expect, test, vi } from 'vitest';
 import { createClock } from '../../../src/platform/clock.ts';
 import { bootProblem, cachedProbe } from '../../../src/qemu/accelerator.ts';
+import { patiently } from '../patience.ts';
 import { tempFolder } from './support.ts';
 
 test('the accelerator is tried out once for each boot of the machine', async () => {
@@ -37,8 +38,9 @@ test('guests that run do not wait for another try', async () => {
   const probe = () => new Promise<string | null>((resolve) => (found = resolve));
   expect(await cachedProbe(file, 'qemu', probe, async () => true)).toBe('it stands still');
   found(null);
-  await vi.waitFor(() =>
-    expect(JSON.parse(readFileSync(file, 'utf8'))).toMatchObject({ problem: null }),
+  await vi.waitFor(
+    () => expect(JSON.parse(readFileSync(file, 'utf8'))).toMatchObject({ problem: null }),
+    patiently,
   );
   expect(await cachedProbe(file, 'qemu', async () => 'asked again')).toBe(null);
 });

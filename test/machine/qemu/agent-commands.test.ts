@@ -7,6 +7,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { AgentPort } from '../../../src/qemu/agent/agent-port.ts';
 import { log } from '../../support/guests.ts';
 import { VirtualClock } from '../../support/virtual-ports.ts';
+import { patiently } from '../patience.ts';
 import { tempFolder } from './support.ts';
 
 const program = { program: 'true', args: [], input: '' };
@@ -75,7 +76,7 @@ test('rejects an invalid answer, and polls again afterwards', async () => {
   const { port, guest } = await bench({ 'guest-exec': { pid: 'seven' } });
   expect(await port.run('exec', program)).toMatchObject({ kind: 'lost' });
   const before = guest.heartbeats;
-  await vi.waitUntil(() => guest.heartbeats > before, 10_000);
+  await vi.waitUntil(() => guest.heartbeats > before, patiently);
 });
 
 test('a freeze waits for the command in flight, and keeps others out until the thaw', async () => {
@@ -86,7 +87,7 @@ test('a freeze waits for the command in flight, and keeps others out until the t
     'guest-fsfreeze-thaw': 1,
   });
   const unanswered = port.run('exec', program);
-  await vi.waitUntil(() => asked.length > 0, 10_000);
+  await vi.waitUntil(() => asked.length > 0, patiently);
   expect(await port.run('info', null)).toMatchObject({ kind: 'notNow' });
   const frozen = port.freeze(100_000);
   await Promise.resolve();

@@ -42,4 +42,4 @@ it('is told in time though the device with the log does not answer: HA is to hea
   const ended = await exitEvent({ signal: 9 }, null, filesWith(guestLog), 0, clock);
   closeSync(openSync(guestLog, constants.O_RDWR | constants.O_NONBLOCK));
   expect(ended).toMatchObject({ clean: false });
-}, 15_000);
+});

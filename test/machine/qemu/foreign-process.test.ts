@@ -40,13 +40,12 @@ async function beside(
 }
 
 const isRoot = process.getuid?.() === 0;
-const limit = { timeout: 60_000 };
 const hidden = (mark: string) =>
   ({ detached: true, stdio: 'ignore', cwd: '/', env: { ...process.env, MARK: mark } }) as const;
 
 test.runIf(isRoot)(
   "another user's processes do not keep the daemon from starting",
-  limit,
+
   async () => {
     const again = 'while :; do tail -f /dev/null "$MARK" 2>/dev/null; done';
     const asNobody = ['--reuid=65534', '--clear-groups', '--regid=65534', 'sh', '-c', again];
@@ -59,7 +58,7 @@ test.runIf(isRoot)(
 
 test.runIf(isRoot)(
   'a guest in a container is not ended by the daemon of its machine',
-  limit,
+
   async () => {
     const inside = ['--pid', '--fork', '--kill-child', 'sh', '-c', 'tail -f /dev/null "$MARK"'];
     await beside(

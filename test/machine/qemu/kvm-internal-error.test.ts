@@ -1,10 +1,9 @@
 // After an error of KVM QEMU stops the guest for good: it lives on, answers, and says no more than that it has stopped.
 
-import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { events, launchOf, typed } from '../../support/guests.ts';
 import { driverOf, monitor } from '../../support/stand-in.ts';
-import { tempFolder } from './support.ts';
+import { tempFolder, until } from './support.ts';
 
 /** It runs for a second. */
 const program = monitor(
@@ -19,7 +18,7 @@ test('a guest that KVM can not run any more has crashed', async () => {
   const driver = await driverOf(program, { runDir: tempFolder() });
   const guest = await driver.start(launchOf(null));
   const seen = events(guest);
-  for (let tries = 0; tries < 50 && !typed(seen, 'panicked'); tries += 1) await sleep(100);
+  await until(() => typed(seen, 'panicked'));
   expect(typed(seen, 'panicked')).toBeDefined();
   await guest.kill();
 });

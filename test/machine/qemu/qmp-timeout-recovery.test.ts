@@ -1,11 +1,10 @@
 // A virtual machine monitor that answers late, once: what happened while no daemon listened is learned all the same.
 
-import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import type { GuestEvent } from '../../../src/ports/guests.ts';
 import { events, launchOf, typed } from '../../support/guests.ts';
 import { driverOf, monitor } from '../../support/stand-in.ts';
-import { tempFolder } from './support.ts';
+import { tempFolder, until } from './support.ts';
 
 /** The first question for its state waits for six seconds. */
 const program = monitor(`
@@ -17,7 +16,7 @@ test('that a guest has panicked is learned from a monitor that answers late', as
   const driver = await driverOf(program, { runDir: tempFolder() });
   const guest = await driver.start(launchOf(null));
   const seen: GuestEvent[] = events(guest);
-  for (let tries = 0; tries < 150 && !typed(seen, 'panicked'); tries += 1) await sleep(100);
+  await until(() => typed(seen, 'panicked'));
   expect(typed(seen, 'panicked')).toBeDefined();
   await guest.kill();
 });

@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test, vi } from 'vitest';
 import { launchOf } from '../../support/guests.ts';
 import { driverOf, monitor } from '../../support/stand-in.ts';
+import { patiently } from '../patience.ts';
 import { tempFolder } from './support.ts';
 
 const host = vi.hoisted(() => ({ hasProcesses: true }));
@@ -25,23 +26,22 @@ vi.mock('../../../src/platform/linux/spawn.ts', async (original) => {
 test.each([
   ['that never ran there', false],
   ['that ran there before', true],
-])(
-  'a host without processes refuses a VM %s',
-  async (_, ranBefore) => {
-    const driver = await driverOf(monitor('reply({ status: "running" });'), {
-      runDir: tempFolder(),
-    });
-    const launch = () => launchOf(null, { boot: 'disk' });
-    if (ranBefore) await (await driver.start(launch())).kill();
-    host.hasProcesses = false;
-    const start = driver.start(launch()).then(
-      () => 'started',
-      (error: { code: string }) => error.code,
-    );
-    const outcome = await Promise.race([start, sleep(6000, 'the start does not end')]);
-    host.hasProcesses = true;
-    await start;
-    expect(outcome).toBe('guest-failed');
-  },
-  30_000,
-);
+])('a host without processes refuses a VM %s', async (_, ranBefore) => {
+  const driver = await driverOf(monitor('reply({ status: "running" });'), {
+    runDir: tempFolder(),
+  });
+  const launch = () => launchOf(null, { boot: 'disk' });
+  if (ranBefore) await (await driver.start(launch())).kill();
+  host.hasProcesses = false;
+  const start = driver.start(launch()).then(
+    () => 'started',
+    (error: { code: string }) => error.code,
+  );
+  const outcome = await Promise.race([
+    start,
+    sleep(patiently.timeout, 'the start does not end', { ref: false }),
+  ]);
+  host.hasProcesses = true;
+  await start;
+  expect(outcome).toBe('guest-failed');
+});

@@ -1,10 +1,9 @@
 // A guest puts itself to sleep (ACPI S3), as desktops do when nobody uses them.
 
-import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { events, launchOf, typed } from '../../support/guests.ts';
 import { driverOf, monitor } from '../../support/stand-in.ts';
-import { tempFolder } from './support.ts';
+import { tempFolder, until } from './support.ts';
 
 /** It says that it was woken by a reset, which is what the driver tells of. */
 const program = monitor(
@@ -20,7 +19,7 @@ test('a guest that sleeps is woken', async () => {
   const driver = await driverOf(program, { runDir: tempFolder() });
   const guest = await driver.start(launchOf(null));
   const seen = events(guest);
-  for (let tries = 0; tries < 50 && !typed(seen, 'reset'); tries += 1) await sleep(100);
+  await until(() => typed(seen, 'reset'));
   expect(typed(seen, 'reset')).toBeDefined();
   await guest.kill();
 });

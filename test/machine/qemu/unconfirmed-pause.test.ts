@@ -43,4 +43,4 @@ test('a guest that has not confirmed its pause is not taken for paused', async (
   await sleep(1500); // the guard is sought again
   expect(stateOf(pid)).toBe('D');
   expect([guest.state, told]).toEqual(['running', []]);
-}, 20_000);
+});

@@ -7,9 +7,8 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { createVmMetadata } from '../../../../src/manager/vm/metadata.ts';
 import { HoldfastError } from '../../../../src/model/errors.ts';
 import { accessLimits, type Role } from '../../../../src/model/settings/access.ts';
+import { patiently } from '../../patience.ts';
 import { password, remoteHost } from './remote-host.ts';
-
-const patiently = { timeout: 10_000 };
 
 async function pipeline(paths: readonly string[]) {
   const { url, ca, tokenOf, listeners } = await remoteHost();

@@ -9,6 +9,7 @@ import { type Route, routeList } from '../../../../src/api/routes/route-list.ts'
 import { accessLimits, includesRole, roles } from '../../../../src/model/settings/access.ts';
 import { createSecrets } from '../../../../src/platform/secrets.ts';
 import { webServer } from '../../../support/web-server.ts';
+import { patiently } from '../../patience.ts';
 import { password, remoteHost } from './remote-host.ts';
 
 const vm = { name: 'web', memoryBytes: 2 ** 30, disks: [{ sizeBytes: 2 ** 30 }] };
@@ -160,7 +161,7 @@ it.each(['revoked', 'expired', 'demoted', 'removed', 'changed password', 'turned
       'turned off': () => access.setEnabled(false),
     }[reason]();
     await Promise.all(reason === 'demoted' ? ends.slice(0, 1) : ends);
-    await vi.waitFor(() => expect(listeners.size).toBe(reason === 'demoted' ? 1 : 0));
+    await vi.waitFor(() => expect(listeners.size).toBe(reason === 'demoted' ? 1 : 0), patiently);
   },
 );
 
@@ -289,8 +290,9 @@ it('records a change whose client has left', async () => {
     await new Promise((resolve) => call.destroy().once('close', () => setTimeout(resolve, 20)));
     return createVm(request);
   };
-  await vi.waitFor(() =>
-    expect(events).toMatchObject([{ audit: { source: '127.0.0.1', result: 'ok' } }]),
+  await vi.waitFor(
+    () => expect(events).toMatchObject([{ audit: { source: '127.0.0.1', result: 'ok' } }]),
+    patiently,
   );
 });
 

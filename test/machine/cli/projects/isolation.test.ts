@@ -156,9 +156,7 @@ async function leaksOf(
   return leaks;
 }
 
-it('finds no access to another project and no trace of it, unless a check is removed', {
-  timeout: 120_000,
-}, async () => {
+it('finds no access to another project and no trace of it, unless a check is removed', async () => {
   const world = await twoProjects();
   const other = await furnish(world);
   // Logging out would end the token.
