@@ -4,12 +4,12 @@
 import { cpSync, existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { RealCluster, until } from './support/real-cluster.ts';
+import { RealCluster, until, withProcessGuests } from './support/real-cluster.ts';
 
 it('the first host is reinstalled under its name, and its old installation is refused', async () => {
   const cluster = new RealCluster();
   onTestFinished(() => cluster.end());
-  await cluster.start(3);
+  await cluster.start(3, withProcessGuests);
   const dir = (name: string) => join(cluster.folder, name);
   const api = cluster.api('host-2');
   const warnings = async () =>

@@ -1,9 +1,11 @@
 // Real daemons, guests and disks, in the faults that are not the demo's: a daemon that comes back in
 // time, a majority that is lost and comes back, a guest far from its data, and mistakes of the user.
+// The guests are QEMU's only in a long run.
 
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { RealCluster, stateOf, until } from './support/real-cluster.ts';
+import { isLongRun } from '../support/effort.ts';
+import { RealCluster, stateOf, until, withProcessGuests } from './support/real-cluster.ts';
 
 const hosts = ['host-1', 'host-2', 'host-3'];
 let cluster: RealCluster;
@@ -12,7 +14,10 @@ let vm: string;
 beforeAll(async () => {
   cluster = new RealCluster();
   // With a long lease, a guest outlives the restart of its daemon on a busy machine too.
-  await cluster.start(3, (config) => `${config}timings:\n  leaseDuration: 10s\n`);
+  await cluster.start(
+    3,
+    (config) => `${isLongRun ? config : withProcessGuests(config)}timings:\n  leaseDuration: 10s\n`,
+  );
   await cluster.ask('host-1', 'vm', 'create', 'web', '--memory', '96MiB', '--disk', '64MiB');
   vm = (await show()).id;
 });

@@ -6,7 +6,7 @@ import { once } from 'node:events';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it, vi } from 'vitest';
-import { RealCluster } from './support/real-cluster.ts';
+import { patienceMs, RealCluster } from './support/real-cluster.ts';
 
 const program = join(import.meta.dirname, '../../bin/holdfast');
 let cluster: RealCluster;
@@ -33,9 +33,9 @@ function run(address = '10.0.0.1') {
   return { child, said: () => said };
 }
 
-it('starts without it, and has it when it is there', { timeout: 60_000 }, async () => {
+it('starts without it, and has it when it is there', async () => {
   const { child, said } = run();
-  const wait = { timeout: 30_000 };
+  const wait = { timeout: patienceMs };
   await vi.waitFor(() => expect(said()).toContain('10.0.1.1:7441 is not available'), wait);
   await vi.waitFor(() => expect(said()).toContain('"message":"ready"'), wait);
   const inItsPlace = ['--target', String(child.pid), '--net'];
@@ -45,7 +45,7 @@ it('starts without it, and has it when it is there', { timeout: 60_000 }, async 
   expect(await once(child, 'exit')).toEqual([0, null]);
 });
 
-it('does not start with an address that it never had', { timeout: 60_000 }, async () => {
+it('does not start with an address that it never had', async () => {
   const file = join(dir, 'config.yaml');
   await writeFile(file, (await readFile(file, 'utf8')).replace('10.0.1.1', '10.0.1.9'));
   const { child, said } = run();
@@ -53,9 +53,7 @@ it('does not start with an address that it never had', { timeout: 60_000 }, asyn
   expect(said()).toContain('The HA address 10.0.1.9:7441 cannot be bound');
 });
 
-it('does not start where it has neither, as a copy of it on another machine', {
-  timeout: 60_000,
-}, async () => {
+it('does not start where it has neither, as a copy of it on another machine', async () => {
   const { child, said } = run('10.0.0.7');
   expect(await once(child, 'exit')).toEqual([1, null]);
   expect(said()).toContain('This machine has neither address of host-1');

@@ -4,21 +4,17 @@
 import { copyFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { RealCluster, until } from './support/real-cluster.ts';
-
-interface Vm {
-  readonly power: string;
-  readonly epoch: number;
-}
+import { RealCluster, until, withProcessGuests } from './support/real-cluster.ts';
 
 let cluster: RealCluster;
 
 beforeAll(async () => {
   cluster = new RealCluster();
+  // With a long lease, the guest outlives the restart of its daemon on a busy machine too.
   await cluster.start(1, (config) =>
-    config
-      .replace('hypervisor:', 'hypervisor:\n  driver: process')
-      .concat('api: {socket: data/run/api.sock}\n'),
+    withProcessGuests(config).concat(
+      'api: {socket: data/run/api.sock}\ntimings: {leaseDuration: 50s}\n',
+    ),
   );
 });
 afterAll(async () => {
@@ -33,7 +29,7 @@ function changed(what: string, becomes: string): string {
 }
 
 it('a host that has another runDir finds the guests that run: none runs twice', async () => {
-  const show = () => cluster.json<Vm>('host-1', 'vm', 'show', 'web');
+  const show = () => cluster.api('host-1').vm('web');
   const config = changed('$', 'runDir: run\n');
   // Somebody tries it out while the service still runs; that must not count.
   expect((await cluster.run('host', 'run', '--config', config)).err).toMatch(/another daemon/);

@@ -8,6 +8,7 @@ import { createInterface } from 'node:readline';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { stateOf } from '../machine/qemu/support.ts';
 import { canMount } from '../support/can-mount.ts';
+import { patienceMs } from './support/real-cluster.ts';
 
 /** Like a guard, one process leaves its session and its parent. Another one loses the marker, and a third is stopped. */
 const escapingProcesses = `
@@ -56,7 +57,7 @@ test('a command that ends by itself keeps its exit status and leaves nothing', a
 test('a run ends when its caller is killed', async () => {
   const run = await start(escapingProcesses, 'sleep 600', ['sh', '-c', '"$@"; exit', 'sh']);
   run.child.kill('SIGKILL');
-  await vi.waitFor(() => expect(existsSync(run.folder)).toBe(false), 30_000);
+  await vi.waitFor(() => expect(existsSync(run.folder)).toBe(false), patienceMs);
   expect(alive(run.lines)).toEqual([]);
 });
 
@@ -74,7 +75,7 @@ test.runIf(canMount)('mounts, loop devices, network namespaces and labs are remo
   await run.exited;
   // Another test may have taken the devices since. One that outlived its mount would show the bare name.
   const isOurs = (file: string) => before.some((one) => file.startsWith(one)) || file === '/image';
-  await vi.waitFor(() => expect(backingFiles().filter(isOurs)).toEqual([]), 10_000);
+  await vi.waitFor(() => expect(backingFiles().filter(isOurs)).toEqual([]), patienceMs);
   expect([lab, run.folder].filter((folder) => existsSync(folder))).toEqual([]);
   expect(readFileSync('/proc/self/mounts', 'utf8')).not.toContain(lab);
   expect(execFileSync('ip', ['netns', 'list'], { encoding: 'utf8' })).not.toContain(lab.slice(5));

@@ -1,14 +1,14 @@
 // The simulator page runs a scenario in Chromium and plays it. It needs no cluster, so the built files are served here,
 // with a login and nothing else of the API.
 
-import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
-import { chromium } from 'playwright-core';
 import { expect, it, onTestFinished } from 'vitest';
 import { isForWebUi, WebFiles } from '../../src/api/server/browser/web-files.ts';
+import { launchBrowser } from './support/browser.ts';
+import { patienceMs } from './support/real-cluster.ts';
 
 const scenario = `name: A host dies
 duration: 15s
@@ -27,14 +27,10 @@ it('plays an edited scenario on the cluster picture', async () => {
   }).listen(0, '127.0.0.1');
   onTestFinished(() => void server.close());
   await once(server, 'listening');
-  const onPath = () => execFileSync('sh', ['-c', 'command -v chromium']).toString().trim();
-  const browser = await chromium.launch({
-    executablePath: process.env['CHROMIUM'] ?? onPath(),
-    args: ['--disable-gpu', '--disable-quic'],
-  });
+  const browser = await launchBrowser();
   onTestFinished(() => browser.close());
   const page = await browser.newPage({ reducedMotion: 'reduce' });
-  page.setDefaultTimeout(120_000);
+  page.setDefaultTimeout(patienceMs);
   const button = (name: string) => page.getByRole('button', { name, exact: true });
   const run = async (text: string) => {
     await page.getByLabel('Scenario file').fill(text);

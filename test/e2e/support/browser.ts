@@ -3,6 +3,7 @@
 import { execFileSync } from 'node:child_process';
 import axe from 'axe-core';
 import { type Browser, chromium, type Page } from 'playwright-core';
+import { patienceMs } from './real-cluster.ts';
 
 export function launchBrowser(): Promise<Browser> {
   const onPath = () =>
@@ -10,6 +11,7 @@ export function launchBrowser(): Promise<Browser> {
   return chromium.launch({
     executablePath: process.env['CHROMIUM'] ?? onPath(),
     args: ['--disable-gpu', '--disable-quic', '--ignore-certificate-errors'],
+    timeout: patienceMs,
   });
 }
 

@@ -18,7 +18,7 @@ import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, expect, vi } from 'vitest';
 import { labOf } from '../../../src/cli/demo/network.ts';
 import { namespacesOf, removeNamespaces } from '../../../src/lab/infra/namespaces.ts';
-import { until } from './real-cluster.ts';
+import { patienceMs, until } from './real-cluster.ts';
 
 const program = fileURLToPath(new URL('../../../bin/holdfast', import.meta.url));
 
@@ -141,7 +141,7 @@ export function commandAfter(err: string, title: string): string[] {
 export async function expectNothingLeft(): Promise<void> {
   expect(processesLeft()).toEqual([]);
   // The kernel closes them when the last thread of a killed process is gone.
-  await vi.waitFor(() => expect(socketsLeft()).toEqual([]), 60_000);
+  await vi.waitFor(() => expect(socketsLeft()).toEqual([]), patienceMs);
   expect(namespacesLeft()).toEqual([]);
   expect(existsSync(folder)).toBe(false);
 }

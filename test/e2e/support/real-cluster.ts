@@ -18,6 +18,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import { parse, stringify } from 'yaml';
 import { type ApiClient, createClient } from '../../../src/api/client/client.ts';
 
 const program = fileURLToPath(new URL('../../../bin/holdfast', import.meta.url));
@@ -26,6 +27,20 @@ const program = fileURLToPath(new URL('../../../bin/holdfast', import.meta.url))
 const reaper = `cat; for process in /proc/[0-9]*; do
   [ "$process" = "/proc/$$" ] || ! grep -qsF "$0/" "$process/cmdline" || kill -9 "\${process#/proc/}"
 done; rm -rf "$0"`;
+
+/** Only ends a hang, and does so before the test's own limit, with a better message. */
+export const patienceMs = 8 * 60_000;
+
+/** An `edit` for `start`, where QEMU is not the subject. */
+export const withProcessGuests = (config: string): string =>
+  config.replace('hypervisor:', '$&\n  driver: process');
+
+/** An `edit` for `start`: the built-in guest writes less often, which spares every daemon that has a replica. */
+export function withSlowGuests(config: string): string {
+  const settings = parse(config);
+  settings.hypervisor.images.counter.append += ' holdfast.interval_ms=700';
+  return stringify(settings);
+}
 
 export interface Ran {
   readonly status: number;
@@ -174,7 +189,7 @@ export class RealCluster {
   guestOf(host: string, vm: string): number | null {
     const run = join(this.#runDir(host), vm);
     const guests = this.#processes(run).filter((pid) =>
-      argumentsOf(pid)[0]?.includes('qemu-system'),
+      /qemu-system|process-guest$/.test(argumentsOf(pid)[0] ?? ''),
     );
     return guests[0] ?? null;
   }
@@ -246,9 +261,8 @@ export async function until(
   what: string,
   condition: () => Promise<boolean> | boolean,
 ): Promise<void> {
-  const limitMs = 120_000;
   for (let waitedMs = 0; !(await condition()); ) {
-    if (waitedMs > limitMs) throw new Error(`still not so: ${what}`);
+    if (waitedMs > patienceMs) throw new Error(`still not so: ${what}`);
     // Most conditions ask a daemon, and take CPU time from what they wait for.
     const pauseMs = waitedMs < 1000 ? 50 : 150;
     await sleep(pauseMs);

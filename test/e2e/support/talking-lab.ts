@@ -10,8 +10,9 @@ import { setGuestUplink } from '../../../src/lab/infra/guest-network.ts';
 import { besideHosts, inHost } from '../../../src/lab/infra/namespaces.ts';
 import { run } from '../../../src/lab/program.ts';
 import { bridgedLab } from './bridged-lab.ts';
+import { patienceMs } from './real-cluster.ts';
 
-export const patiently = { timeout: 90_000, interval: 100 };
+export const patiently = { timeout: patienceMs, interval: 100 };
 
 /** What takes the commands of guest/commands.c or station.mjs. */
 export class Talker {
