@@ -1,5 +1,9 @@
 // The upgrade from the last release. test/suites/upgrade/ has the older ones.
+//
+// The rollback and the old release's lock-out are left to the long run. On virtual time they are in
+// test/virtual/cluster/upgrade/feature-levels.test.ts.
 
+import { isLongRun } from '../support/effort.ts';
 import { testUpgradeFrom } from './support/upgrade-steps.ts';
 
-testUpgradeFrom({ commit: 'a2c23b60', version: '0.5.0', level: 4 });
+testUpgradeFrom({ commit: 'a2c23b60', version: '0.5.0', level: 4 }, { isSample: !isLongRun });

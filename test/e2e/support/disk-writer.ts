@@ -8,19 +8,19 @@ import { until } from './real-cluster.ts';
 
 const blockBytes = 4096;
 const readBytes = 2 ** 20;
-/** Between two requests: other tests want the machine, too. */
-const pauseMs = 10;
 
 export class DiskWriter {
   readonly #services: DiskServices;
   readonly #expected: Buffer;
+  readonly #pauseMs: number;
   #session: { service: Service; client: NbdClient; writing: Promise<void> } | null = null;
   #isWanted = false;
   #requests = 0;
   #failure: Error | null = null;
 
-  /** For the blank disk `disk0` of a VM. */
-  constructor(services: DiskServices, sizeBytes: number) {
+  /** For the blank disk `disk0` of a VM. It pauses between two requests, because other tests want the machine too. */
+  constructor(services: DiskServices, sizeBytes: number, pauseMs = 10) {
+    this.#pauseMs = pauseMs;
     this.#services = services;
     this.#expected = Buffer.alloc(sizeBytes);
   }
@@ -70,7 +70,7 @@ export class DiskWriter {
       data.copy(this.#expected, offset);
       if (this.#requests % 8 === 0) await client.flush();
       this.#requests += 1;
-      await sleep(pauseMs);
+      await sleep(this.#pauseMs);
     }
     await client.flush();
   }

@@ -29,16 +29,17 @@ const npmEnvironment = {
 
 export const currentProgram = join(checkout, 'bin/holdfast');
 
-/** Builds a commit under `build/releases/`, unless it is there already, and returns its `holdfast` program. */
-export async function buildRelease(commit: string): Promise<string> {
+/** Builds a commit under `build/releases/`, unless it is there already, and returns its `holdfast` program.
+ * `isQuick` bundles the sources without the compiler, as an installation from npm does. */
+export async function buildRelease(commit: string, isQuick = false): Promise<string> {
   const releases = join(checkout, 'build/releases');
-  const folder = join(releases, commit);
+  const folder = join(releases, isQuick ? `${commit}-quick` : commit);
   if (!existsSync(folder)) {
     await assertInHistory(commit);
     mkdirSync(releases, { recursive: true });
     const draft = mkdtempSync(`${folder}.`);
     try {
-      await buildIn(draft, commit);
+      await buildIn(draft, commit, isQuick);
       renameSync(draft, folder);
     } finally {
       rmSync(draft, { recursive: true, force: true });
@@ -87,11 +88,19 @@ async function assertInHistory(commit: string): Promise<void> {
   }
 }
 
-async function buildIn(folder: string, commit: string): Promise<void> {
+async function buildIn(folder: string, commit: string, isQuick: boolean): Promise<void> {
   await unpack(folder, commit);
   if (hasSamePackages(folder)) symlinkSync('../../../node_modules', join(folder, 'node_modules'));
   else await execute('npm', ['ci', '--loglevel=error'], { cwd: folder, env: npmEnvironment });
   const skipped = ['packages', 'node_modules/.stamp', 'dist/web/index.html'];
+  if (isQuick) {
+    await execute(process.execPath, ['scripts/bundle.mjs', '--from-sources', join(folder, 'out')], {
+      cwd: folder,
+    });
+    renameSync(join(folder, 'out/dist'), join(folder, 'dist'));
+    rmSync(join(folder, 'out'), { recursive: true });
+    skipped.push('dist/.built');
+  }
   await execute('make', [...skipped.flatMap((target) => ['-o', target]), 'build'], { cwd: folder });
   // The guest is only the workload, so that of this checkout will do.
   mkdirSync(join(folder, 'build'));
@@ -139,9 +148,9 @@ export class MixedCluster extends RealCluster {
   }
 
   /** Three hosts. With their long lease a guest outlives the restart of its daemon on a busy machine, too. */
-  startWith(program: string, timings = ''): Promise<void> {
+  startWith(program: string, timings = '', edit = (config: string) => config): Promise<void> {
     return this.using(program, () =>
-      this.start(3, (config) => `${config}timings:\n  leaseDuration: 50s\n${timings}`),
+      this.start(3, (config) => `${edit(config)}timings:\n  leaseDuration: 50s\n${timings}`),
     );
   }
 

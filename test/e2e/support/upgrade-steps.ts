@@ -8,12 +8,11 @@ import { version } from '../../../src/model/version.ts';
 import { difference } from '../../suites/crash/copies.ts';
 import { DiskServices } from './disk-service.ts';
 import { DiskWriter } from './disk-writer.ts';
-import { until } from './real-cluster.ts';
+import { until, withSlowGuests } from './real-cluster.ts';
 import { buildRelease, currentProgram, MixedCluster } from './releases.ts';
 
 const hosts = ['host-1', 'host-2', 'host-3'];
 const MiB = 2 ** 20;
-const sizeBytes = 32 * MiB;
 
 let oldProgram: string;
 let cluster: MixedCluster;
@@ -47,14 +46,19 @@ async function expectEqualReplicas(): Promise<void> {
   expect(difference(cluster.folder, object)).toBeNull();
 }
 
-/** Declares the tests, once for a file. */
-export function testUpgradeFrom(release: { commit: string; version: string; level: number }) {
+/** Declares the tests, once for a file. A sample restarts each host only once, under a lighter load. */
+export function testUpgradeFrom(
+  release: { commit: string; version: string; level: number },
+  { isSample = false } = {},
+) {
+  const sizeBytes = (isSample ? 8 : 32) * MiB;
   beforeAll(async () => {
-    oldProgram = await buildRelease(release.commit);
+    oldProgram = await buildRelease(release.commit, isSample);
     cluster = new MixedCluster();
     services = new DiskServices(cluster, 'data/disk0');
-    writer = new DiskWriter(services, sizeBytes);
-    await cluster.startWith(oldProgram, '  scrubInterval: 5s\n');
+    writer = new DiskWriter(services, sizeBytes, isSample ? 100 : 10);
+    if (isSample) await cluster.startWith(oldProgram, '', withSlowGuests);
+    else await cluster.startWith(oldProgram, '  scrubInterval: 5s\n');
     const api = cluster.api('host-1');
     const disks = [{ sizeBytes, policy: { failuresToTolerate: 1, replicas: 3, stripes: 1 } }];
     for (const name of ['web', 'data']) {
@@ -63,7 +67,7 @@ export function testUpgradeFrom(release: { commit: string; version: string; leve
     vm = (await api.call('POST /v1/vms/:vm/start', { vm: 'web', body: { on: 'host-1' } })).id;
     await writer.moveTo('host-1');
     await cluster.untilGuestWrites('host-1', vm);
-  }, 300_000);
+  }, 20 * 60_000);
 
   afterEach(({ task }) => {
     if (task.result?.state !== 'fail') return;
@@ -87,33 +91,39 @@ export function testUpgradeFrom(release: { commit: string; version: string; leve
       );
     });
 
-    it('lets a new writer resync what an old replica has missed of both releases', async () => {
-      await writer.moveTo('host-1');
-      await restart('host-3', oldProgram, () => writer.moveTo('host-2'));
-      await expectEqualReplicas();
-    });
+    if (!isSample) {
+      it('lets a new writer resync what an old replica has missed of both releases', async () => {
+        await writer.moveTo('host-1');
+        await restart('host-3', oldProgram, () => writer.moveTo('host-2'));
+        await expectEqualReplicas();
+      });
+    }
 
-    it('lets an old writer do the same', async () => {
+    it('lets an old writer resync what a new replica has missed of both releases', async () => {
       await writer.moveTo('host-2');
       await restart('host-3', currentProgram, () => writer.moveTo('host-1'));
       await expectEqualReplicas();
     });
 
-    it('can be rolled back on a host whose replica is behind', async () => {
-      await writer.moveTo('host-3');
-      await until('host-2 has saved a complete scrub', async () => {
-        const [, second] = await cluster.api('host-3').hosts();
-        return second?.devices[0]?.scrub?.completed === true;
+    if (!isSample) {
+      it('can be rolled back on a host whose replica is behind', async () => {
+        await writer.moveTo('host-3');
+        await until('host-2 has saved a complete scrub', async () => {
+          const [, second] = await cluster.api('host-3').hosts();
+          return second?.devices[0]?.scrub?.completed === true;
+        });
+        await restart('host-2', oldProgram);
+        await writer.moveTo('host-2');
+        await expectEqualReplicas();
+        expect(await versions()).toEqual([release.version, release.version, version]);
       });
-      await restart('host-2', oldProgram);
-      await writer.moveTo('host-2');
-      await expectEqualReplicas();
-      expect(await versions()).toEqual([release.version, release.version, version]);
-    });
+    }
 
     it('keeps the guest running until it is finished', async () => {
       await writer.moveTo('host-3');
-      for (const host of ['host-1', 'host-2']) await restart(host, currentProgram);
+      for (const host of hosts) {
+        if (cluster.programOf(host) === oldProgram) await restart(host, currentProgram);
+      }
       const status = await cluster.api('host-2').call('GET /v1/cluster/upgrade');
       expect(status).toMatchObject({ state: 'ready', level: release.level });
       const finished = await cluster.json('host-2', 'cluster', 'upgrade', 'finish');
@@ -123,17 +133,19 @@ export function testUpgradeFrom(release: { commit: string; version: string; leve
       expect(cluster.said('host-1', vm)).not.toMatch(/^holdfast: error/m);
     });
 
-    it('then locks the old release out, and resyncs disks that it has made', async () => {
-      await restart('host-2', currentProgram, async () => {
-        const daemon = await cluster.using(oldProgram, async () => cluster.spawn('host-2'));
-        await until('the old daemon exits', () => daemon.exitCode !== null);
-        expect(daemon.exitCode).toBe(1);
-        expect(readFileSync(cluster.log('host-2'), 'utf8')).toMatch(`level ${supportedLevel}`);
-        await writer.moveTo('host-1');
+    if (!isSample) {
+      it('then locks the old release out, and resyncs disks that it has made', async () => {
+        await restart('host-2', currentProgram, async () => {
+          const daemon = await cluster.using(oldProgram, async () => cluster.spawn('host-2'));
+          await until('the old daemon exits', () => daemon.exitCode !== null);
+          expect(daemon.exitCode).toBe(1);
+          expect(readFileSync(cluster.log('host-2'), 'utf8')).toMatch(`level ${supportedLevel}`);
+          await writer.moveTo('host-1');
+        });
+        await writer.moveTo('host-2');
+        await expectEqualReplicas();
       });
-      await writer.moveTo('host-2');
-      await expectEqualReplicas();
-    });
+    }
 
     it('keeps what the guest has written', async () => {
       const api = cluster.api('host-1');
