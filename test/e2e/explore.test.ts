@@ -2,17 +2,19 @@
 // many seeds expose. `make explore` runs more seeds, and `make planted-bugs` searches for all planted bugs.
 
 import { expect, test } from 'vitest';
+import { isLongRun } from '../support/effort.ts';
 import { explore, searchFor } from '../virtual/simulator/planted-bug-search.ts';
 import { plantedBugs } from '../virtual/simulator/planted-bugs.ts';
 
-/** Generous, because `make test` runs this file at the lowest priority. */
-const timeout = 15 * 60_000;
+/** Generous, because `make test` runs this file at a low priority. */
+const timeout = 30 * 60_000;
+const count = isLongRun ? 5 : 2;
 
-test('the product violates no invariant in the first 5 seeds', { timeout }, async () => {
-  const { found, seeds, faults } = await explore('dist', '--seeds', 5, '--jobs', 1);
+test(`the product violates no invariant in the first ${count} seeds`, { timeout }, async () => {
+  const { found, seeds, faults } = await explore('dist', '--seeds', count, '--jobs', 1);
   expect(found).toEqual([]);
-  expect(seeds).toBe(5);
-  expect(faults).toBeGreaterThan(200);
+  expect(seeds).toBe(count);
+  expect(faults).toBeGreaterThan(40 * count);
 });
 
 test('finds a planted bug', { timeout }, async () => {

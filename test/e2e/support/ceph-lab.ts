@@ -1,4 +1,4 @@
-// A lab of three hosts with a real Ceph, shared by the tests of a file or suite. It is removed after them, and also if
+// A lab with a real Ceph, shared by the tests of a file or suite. It is removed after them, and also if
 // the test's process is killed.
 
 import { afterAll, beforeAll, expect, vi } from 'vitest';
@@ -12,10 +12,11 @@ import type { CephAccess } from '../../../src/model/storage/storage.ts';
 import { Ceph } from '../../../src/platform/ceph/provider.ts';
 import { readScenario } from '../../../src/scenario/read.ts';
 import { SilentLog } from '../../support/silent-log.ts';
+import { patienceMs } from './real-cluster.ts';
 
 /** Retries until the assertions hold. */
 export const eventually = <T>(check: () => Promise<T>): Promise<T> =>
-  vi.waitFor(check, { timeout: 120_000, interval: 250 });
+  vi.waitFor(check, { timeout: patienceMs, interval: 250 });
 
 function helpersOf(cluster: LabCluster) {
   const ceph = cluster.ceph!;
@@ -59,22 +60,26 @@ function helpersOf(cluster: LabCluster) {
     await eventually(async () => {
       const { hosts } = await host.client.cluster();
       expect(hosts.filter(({ state }) => /^(master|connectedToMaster)$/.test(state))).toHaveLength(
-        3,
+        cluster.hosts.length,
       );
     });
   }
   return { cluster, ceph, port, connect, provider: connect(), lastWrote, writes, startVm, reboot };
 }
 
-export function cephLab(guest: 'process' | 'qemu'): () => ReturnType<typeof helpersOf> {
+export function cephLab(
+  guest: 'process' | 'qemu',
+  hostCount = 3,
+): () => ReturnType<typeof helpersOf> {
   const scenario = readScenario(
-    `{name: Ceph, duration: 1s, cluster: {hosts: 3, backend: ceph, guest: ${guest}}, vms: []}`,
+    `{name: Ceph, duration: 1s, cluster: {hosts: ${hostCount}, backend: ceph, guest: ${guest}}, vms: []}`,
   );
   const stop = new AbortController();
   let helpers: ReturnType<typeof helpersOf> | undefined;
   let takeDown = async (): Promise<void> => {};
   beforeAll(async () => {
-    const lab = registerLab({ kind: 'run', scenario: scenario.name, hosts: ['h1', 'h2', 'h3'] });
+    const hosts = scenario.cluster.hosts.map(({ name }) => name);
+    const lab = registerLab({ kind: 'run', scenario: scenario.name, hosts });
     const reaper = startReaper(holdfast, ['lab', 'down', lab.id]);
     takeDown = () => remove(lab, 60_000).then(() => reaper.dismiss());
     const cluster = await LabCluster.start({
@@ -87,7 +92,7 @@ export function cephLab(guest: 'process' | 'qemu'): () => ReturnType<typeof help
       onDaemonExit: () => undefined,
     });
     helpers = helpersOf(cluster);
-  }, 300_000);
+  }, patienceMs);
   afterAll(async () => {
     stop.abort();
     await helpers?.port.close();
