@@ -52,6 +52,7 @@ export function testUpgradeFrom(
   { isSample = false } = {},
 ) {
   const sizeBytes = (isSample ? 8 : 32) * MiB;
+  const unlessSample = (declare: () => void) => isSample || declare();
   beforeAll(async () => {
     oldProgram = await buildRelease(release.commit, isSample);
     cluster = new MixedCluster();
@@ -91,13 +92,13 @@ export function testUpgradeFrom(
       );
     });
 
-    if (!isSample) {
+    unlessSample(() => {
       it('lets a new writer resync what an old replica has missed of both releases', async () => {
         await writer.moveTo('host-1');
         await restart('host-3', oldProgram, () => writer.moveTo('host-2'));
         await expectEqualReplicas();
       });
-    }
+    });
 
     it('lets an old writer resync what a new replica has missed of both releases', async () => {
       await writer.moveTo('host-2');
@@ -105,7 +106,7 @@ export function testUpgradeFrom(
       await expectEqualReplicas();
     });
 
-    if (!isSample) {
+    unlessSample(() => {
       it('can be rolled back on a host whose replica is behind', async () => {
         await writer.moveTo('host-3');
         await until('host-2 has saved a complete scrub', async () => {
@@ -117,7 +118,7 @@ export function testUpgradeFrom(
         await expectEqualReplicas();
         expect(await versions()).toEqual([release.version, release.version, version]);
       });
-    }
+    });
 
     it('keeps the guest running until it is finished', async () => {
       await writer.moveTo('host-3');
@@ -133,7 +134,7 @@ export function testUpgradeFrom(
       expect(cluster.said('host-1', vm)).not.toMatch(/^holdfast: error/m);
     });
 
-    if (!isSample) {
+    unlessSample(() => {
       it('then locks the old release out, and resyncs disks that it has made', async () => {
         await restart('host-2', currentProgram, async () => {
           const daemon = await cluster.using(oldProgram, async () => cluster.spawn('host-2'));
@@ -145,7 +146,7 @@ export function testUpgradeFrom(
         await writer.moveTo('host-2');
         await expectEqualReplicas();
       });
-    }
+    });
 
     it('keeps what the guest has written', async () => {
       const api = cluster.api('host-1');
