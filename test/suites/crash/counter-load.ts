@@ -19,6 +19,7 @@ export class CounterLoad {
   readonly #random: SeededRandom;
   readonly #findings: Findings;
   readonly #anyHost: () => { readonly client: ApiClient } | null;
+  readonly #slowdown: number;
   #possible: (number | null)[] = [null];
   #last = 0;
   #refusals = 0;
@@ -33,11 +34,13 @@ export class CounterLoad {
     random: SeededRandom,
     findings: Findings,
     anyHost: () => { readonly client: ApiClient } | null,
+    slowdown: number,
   ) {
     this.vm = vm;
     this.#random = random;
     this.#findings = findings;
     this.#anyHost = anyHost;
+    this.#slowdown = slowdown;
   }
 
   /** Makes the VM's record large, so that few changes fill a journal. */
@@ -84,7 +87,7 @@ export class CounterLoad {
       const isSure = this.#possible.length === 1;
       if (this.#isQuiet && isSure) for (const resolve of this.#whenQuiet.splice(0)) resolve();
       if (asked !== null && !(this.#isQuiet && isSure)) await this.#set(asked.client);
-      await sleep(this.#isLarge ? 2 : 15);
+      await sleep((this.#isLarge ? 2 : 15) * this.#slowdown);
     }
   }
 

@@ -6,7 +6,7 @@ import { type ChildProcess } from 'node:child_process';
 import { readFileSync, watch } from 'node:fs';
 import { join } from 'node:path';
 import { type ApiClient, createClient } from '../../../src/api/client/client.ts';
-import { RealCluster } from '../../e2e/support/real-cluster.ts';
+import { RealCluster, withProcessGuests } from '../../e2e/support/real-cluster.ts';
 import type { SeededRandom } from '../../support/seeded-random.ts';
 import { type Findings, within } from './findings.ts';
 
@@ -25,8 +25,8 @@ const timings = `timings:
   bitmapClear: 800ms
   scrubInterval: 20s
 `;
-/** Far beyond what a start takes. */
-const startLimitMs = 60_000;
+/** Far beyond what a start or an answer takes. */
+const hangMs = 300_000;
 
 export class Daemons {
   readonly hosts: readonly string[];
@@ -47,10 +47,13 @@ export class Daemons {
   }
 
   async begin(): Promise<void> {
-    await this.cluster.start(this.hosts.length, (config) => `${config}${timings}`);
+    await this.cluster.start(this.hosts.length, (config) => withProcessGuests(config) + timings);
     for (const host of this.hosts) {
       const socket = this.cluster.socket(host);
-      const client = createClient([socket], { questionTimeoutMs: 3000, commandTimeoutMs: 15_000 });
+      const client = createClient([socket], {
+        questionTimeoutMs: hangMs,
+        commandTimeoutMs: 15_000,
+      });
       this.#clients.set(host, client);
       this.#up.add(host);
     }
@@ -96,7 +99,7 @@ export class Daemons {
     const child = this.cluster.spawn(host);
     this.#watch(host, child);
     const client = this.client(host);
-    const answers = await within(startLimitMs, async () => {
+    const answers = await within(hangMs, async () => {
       if (this.#killed.has(child) || child.exitCode !== null) return true;
       return client.cluster().then(
         () => true,

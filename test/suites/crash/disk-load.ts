@@ -27,6 +27,8 @@ export interface LoadOptions {
   readonly isThick: boolean;
   readonly random: SeededRandom;
   readonly findings: Findings;
+  /** Multiplies the pause between two requests. */
+  readonly slowdown?: number;
   /** A host that is up, to be asked; null where none is. */
   readonly anyHost: () => { readonly host: string; readonly client: ApiClient } | null;
 }
@@ -161,7 +163,7 @@ export class DiskLoad {
         await this.#request(connection, first, count);
         for (const block of blocks) this.#busy.delete(block);
       }
-      await sleep(breathMs);
+      await sleep(breathMs * (this.#options.slowdown ?? 1));
     }
   }
 

@@ -38,9 +38,9 @@ export async function within(
   condition: () => Promise<boolean> | boolean,
 ): Promise<boolean> {
   const until = performance.now() + limitMs;
-  while (!(await condition())) {
+  for (let pauseMs = 25; !(await condition()); pauseMs = Math.min(pauseMs + 5, 100)) {
     if (performance.now() > until) return false;
-    await sleep(25);
+    await sleep(pauseMs);
   }
   return true;
 }

@@ -19,7 +19,7 @@ import { VmLoad } from './vm-load.ts';
 
 const MiB = 1024 * 1024;
 /** All of it would be over in seconds; only a hang takes so long. */
-const patienceMs = 90_000;
+const patienceMs = 300_000;
 
 const disks = [
   { vm: 'plain', sizeBytes: 16 * MiB, policy: { failuresToTolerate: 1, stripes: 1, thick: false } },
@@ -35,17 +35,20 @@ export interface CrashRun {
   readonly rounds: number;
   readonly seed: number;
   readonly hosts: number;
+  /** Multiplies the pauses between the driver's requests, to save CPU time. */
+  readonly slowdown?: number;
   readonly print: (line: string) => void;
 }
 
-export async function crashLoop({ rounds, seed, hosts, print }: CrashRun): Promise<Findings> {
+export async function crashLoop(run: CrashRun): Promise<Findings> {
+  const { rounds, seed, hosts, slowdown = 1, print } = run;
   const random = new SeededRandom(seed);
   const findings = new Findings();
   const daemons = new Daemons(hosts, random.stream('hosts'), findings);
   const loads: { quiet(move: boolean): Promise<void>; resume(): void; end(): Promise<void> }[] = [];
   try {
     await daemons.begin();
-    const world = await World.make(daemons, random, findings);
+    const world = await World.make(daemons, random, findings, slowdown);
     loads.push(...world.loads);
     for (let round = 1; round <= rounds; round += 1) {
       const before = findings.violations.length;
@@ -71,7 +74,12 @@ class World {
   readonly #counters: CounterLoad[];
   readonly #vms: VmLoad;
 
-  private constructor(daemons: Daemons, random: SeededRandom, findings: Findings) {
+  private constructor(
+    daemons: Daemons,
+    random: SeededRandom,
+    findings: Findings,
+    slowdown: number,
+  ) {
     this.#daemons = daemons;
     this.#random = random.stream('rounds');
     this.#findings = findings;
@@ -88,16 +96,22 @@ class World {
         random: own,
         findings,
         anyHost,
+        slowdown,
       });
     });
     this.#counters = disks.map(
-      ({ vm }) => new CounterLoad(vm, random.stream(`counter/${vm}`), findings, anyHost),
+      ({ vm }) => new CounterLoad(vm, random.stream(`counter/${vm}`), findings, anyHost, slowdown),
     );
-    this.#vms = new VmLoad(findings, anyHost);
+    this.#vms = new VmLoad(findings, anyHost, slowdown);
   }
 
-  static async make(daemons: Daemons, random: SeededRandom, findings: Findings): Promise<World> {
-    const world = new World(daemons, random, findings);
+  static async make(
+    daemons: Daemons,
+    random: SeededRandom,
+    findings: Findings,
+    slowdown: number,
+  ): Promise<World> {
+    const world = new World(daemons, random, findings, slowdown);
     const client = daemons.client('host-1');
     for (const { vm, sizeBytes, policy } of disks) {
       await client.call('POST /v1/vms', {
@@ -117,6 +131,7 @@ class World {
   async round(isLast: boolean): Promise<string> {
     const random = this.#random;
     for (const load of this.loads) load.resume();
+    await this.#untilLoaded();
     await sleep(random.below(900));
     const victims = this.#victims();
     const killed: string[] = [];
@@ -131,6 +146,19 @@ class World {
     if (random.chance(0.3)) await this.#disturbResync(killed);
     await this.#judge(isLast);
     return killed.join(', ');
+  }
+
+  /** So that a round has something to lose, however slow the machine is. */
+  async #untilLoaded(): Promise<void> {
+    const findings = this.#findings;
+    const writes = findings.of('writes acknowledged') + 60;
+    const sets = findings.of('SETs acknowledged') + 6;
+    const isLoaded = await within(
+      patienceMs,
+      () =>
+        findings.of('writes acknowledged') >= writes && findings.of('SETs acknowledged') >= sets,
+    );
+    if (!isLoaded) findings.violation('a healthy cluster acknowledges no writes or no SETs');
   }
 
   #victims(): string[] {

@@ -10,6 +10,7 @@ const prefix = 'guest-';
 export class VmLoad {
   readonly #findings: Findings;
   readonly #anyHost: () => { readonly client: ApiClient } | null;
+  readonly #slowdown: number;
   /** Name -> whether it must be there; null: nobody knows. */
   readonly #vms = new Map<string, boolean | null>();
   #last = 0;
@@ -18,9 +19,14 @@ export class VmLoad {
   #isIdle = true;
   #running: Promise<void> = Promise.resolve();
 
-  constructor(findings: Findings, anyHost: () => { readonly client: ApiClient } | null) {
+  constructor(
+    findings: Findings,
+    anyHost: () => { readonly client: ApiClient } | null,
+    slowdown: number,
+  ) {
     this.#findings = findings;
     this.#anyHost = anyHost;
+    this.#slowdown = slowdown;
   }
 
   start(): void {
@@ -69,7 +75,7 @@ export class VmLoad {
         await this.#change(asked.client);
         this.#isIdle = true;
       }
-      await sleep(250);
+      await sleep(Math.min(250 * this.#slowdown, 1000));
     }
   }
 
