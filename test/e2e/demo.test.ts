@@ -7,7 +7,7 @@ import { request } from 'node:https';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { run } from '../../src/lab/program.ts';
-import { firstOf } from '../support/effort.ts';
+import { firstOf, inLongRun, isLongRun } from '../support/effort.ts';
 import {
   commandAfter,
   expectNothingLeft,
@@ -19,6 +19,7 @@ import {
   skipKvmProbe,
   timelineOf,
 } from './support/demo-run.ts';
+import { patienceMs } from './support/real-cluster.ts';
 
 /** Root without the capabilities that namespaces and taps need. Unlike another user, it can read the checkout. */
 const unprivileged = ['setpriv', '--bounding-set=-sys_admin,-net_admin', '--inh-caps=-all', '--'];
@@ -111,8 +112,10 @@ describe('the demo', () => {
     await expectNothingLeft();
   });
 
-  it.each(
-    firstOf(1, [
+  // Its parts have quicker tests: `--stop` in the file below, the login link in web-ui.test.ts, and forwarded ports in
+  // test/machine/qemu/network.test.ts.
+  inLongRun('test/machine/cli/demo-parts.test.ts', () => {
+    it.each([
       {
         network: 'user networking',
         prefix: unprivileged,
@@ -125,32 +128,33 @@ describe('the demo', () => {
         says: 'each host is a network namespace',
         namespaces: 4,
       },
-    ]),
-  )(
-    'keeps the cluster and its service with $network, and ends it when told',
-    async ({ prefix, says, namespaces }) => {
-      skipKvmProbe();
-      const demo = holdfastBehind(prefix, 'demo', '--json', '--keep', '--vms=1', '--dir', folder);
-      const { status, out, err } = await demo.finished;
-      expect({ status, err }).toEqual({ status: 0, err: expect.stringContaining(says) });
-      expect(timelineOf(err).at(-1).what).toBe('service answers');
-      expect(namespacesLeft()).toHaveLength(namespaces);
-      const { context, vms } = JSON.parse(out.trim().split('\n').at(-1) as string);
-      expect(await askService(err)).toMatchObject({
-        counterAtBoot: vms[0].firstReadAfter,
-        intact: true,
-      });
-      expect([await logIn(err), await logIn(err)]).toEqual([201, 401]);
-      const list = await holdfast('vm', 'list', '--output', 'json', '--context', context).finished;
-      expect(JSON.parse(list.out)).toMatchObject([{ power: 'running' }]);
-      const stopped = await holdfast('demo', '--stop', '--context', context).finished;
-      expect(stopped).toMatchObject({ status: 0 });
-      await expectNothingLeft();
-    },
-  );
+    ])(
+      'keeps the cluster and its service with $network, and ends it when told',
+      async ({ prefix, says, namespaces }) => {
+        skipKvmProbe();
+        const demo = holdfastBehind(prefix, 'demo', '--json', '--keep', '--vms=1', '--dir', folder);
+        const { status, out, err } = await demo.finished;
+        expect({ status, err }).toEqual({ status: 0, err: expect.stringContaining(says) });
+        expect(timelineOf(err).at(-1).what).toBe('service answers');
+        expect(namespacesLeft()).toHaveLength(namespaces);
+        const { context, vms } = JSON.parse(out.trim().split('\n').at(-1) as string);
+        expect(await askService(err)).toMatchObject({
+          counterAtBoot: vms[0].firstReadAfter,
+          intact: true,
+        });
+        expect([await logIn(err), await logIn(err)]).toEqual([201, 401]);
+        const list = await holdfast('vm', 'list', '--output', 'json', '--context', context)
+          .finished;
+        expect(JSON.parse(list.out)).toMatchObject([{ power: 'running' }]);
+        const stopped = await holdfast('demo', '--stop', '--context', context).finished;
+        expect(stopped).toMatchObject({ status: 0 });
+        await expectNothingLeft();
+      },
+    );
+  });
 
   it.each(
-    firstOf(2, [
+    firstOf(1, [
       ['SIGHUP', 'working in'],
       ['SIGTERM', 'started host-2 on'],
       ['SIGINT', 'started vm-1 on host-1'],
@@ -172,11 +176,11 @@ describe('the demo', () => {
   it('leaves nothing behind when it is killed itself', async () => {
     skipKvmProbe();
     const demo = holdfast('demo', '--dir', folder, '--json');
-    await demo.said('started vm-1 on host-1');
+    await demo.said(isLongRun ? 'started vm-1 on host-1' : 'started host-1 on');
     demo.child.kill('SIGKILL');
     await demo.finished;
     await expect
-      .poll(() => [...processesLeft(), existsSync(folder)], { timeout: 120_000, interval: 200 })
+      .poll(() => [...processesLeft(), existsSync(folder)], { timeout: patienceMs, interval: 200 })
       .toEqual([false]);
     await expectNothingLeft();
   });

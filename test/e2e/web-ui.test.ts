@@ -1,4 +1,5 @@
-// Chromium drives three real hosts through the web UI.
+// Chromium drives three real hosts through the web UI. `make test` runs a sample of the steps. The logic of the other
+// steps' forms has quick tests in test/virtual/web/.
 
 import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
@@ -7,17 +8,24 @@ import { gzipSync } from 'node:zlib';
 import type { Response } from 'playwright-core';
 import { expect, it, onTestFinished } from 'vitest';
 import { run } from '../../src/lab/program.ts';
+import { firstOf, isLongRun } from '../support/effort.ts';
 import { bridgedLab } from './support/bridged-lab.ts';
 import { launchBrowser, violations } from './support/browser.ts';
+import { patienceMs } from './support/real-cluster.ts';
 
-const timeout = Number(process.env['STEP_TIMEOUT_MS'] ?? 180_000);
+const timeout = Number(process.env['STEP_TIMEOUT_MS'] ?? patienceMs);
 const password = 'correct horse battery';
 const markup = '<img src=x onerror=alert(1)>';
+/** Where axe looks outside a long run: a form, a dialog and a page. */
+const sampledPages = ['login', 'create', 'vm'];
 
-it('manages a VM through a migration, a failover and a partition', { timeout: 900_000 }, async ({
-  signal,
-}) => {
-  const { cluster, folder, holdfast, daemonExits } = await bridgedLab(signal, { ui: true });
+it('manages a VM through a migration and a failover', {
+  timeout: 30 * 60_000,
+}, async ({ signal }) => {
+  const { cluster, folder, holdfast, daemonExits } = await bridgedLab(signal, {
+    ui: true,
+    guestArguments: ['holdfast.interval_ms=1000'],
+  });
   const h1 = cluster.host('h1');
   const file = (name: string) => join(folder, name);
   writeFileSync(file('password'), password);
@@ -62,7 +70,9 @@ it('manages a VM through a migration, a failover and a partition', { timeout: 90
   const submit = () => page.locator('dialog [type=submit]').click();
   async function inspect(name: string): Promise<void> {
     await page.locator('.loading').first().waitFor({ state: 'detached' });
-    expect.soft(await violations(page), name).toEqual([]);
+    if (isLongRun || sampledPages.includes(name)) {
+      expect.soft(await violations(page), name).toEqual([]);
+    }
     expect
       .soft(await page.evaluate('document.documentElement.scrollWidth <= innerWidth'), name)
       .toBe(true);
@@ -94,7 +104,7 @@ it('manages a VM through a migration, a failover and a partition', { timeout: 90
   expect(sizes.length).toBeGreaterThan(3);
   expect(sizes.reduce((sum, size) => sum + size)).toBeLessThanOrEqual(150_000);
 
-  // A VM with an installer starts at once. Powering it off and removing it ask first.
+  // A VM with an installer starts at once. Its ISO is changed for one from the library. Powering it off and removing it ask first.
   await run(['xorriso', '-as', 'mkisofs', '-quiet', '-o', file('setup.iso'), file('password')]);
   await button('Create VM').click();
   await page.getByLabel('Name', { exact: true }).fill('setup');
@@ -105,6 +115,24 @@ it('manages a VM through a migration, a failover and a partition', { timeout: 90
   await submit();
   await page.locator('.page-heading', { hasText: /Running.*Protected(?! when)/ }).waitFor();
   await see('cdrom');
+  await open('Images');
+  await button('Add image').first().click();
+  await page.getByLabel('Source', { exact: true }).selectOption('file');
+  await page.getByLabel('Name', { exact: true }).fill('tools');
+  await page.getByLabel('File', { exact: true }).setInputFiles(file('setup.iso'));
+  await see(/^iso, /);
+  await submit();
+  await page.getByRole('cell', { name: 'Ready' }).waitFor();
+  await open('VMs');
+  await open('setup');
+  await open('Hardware');
+  await button('Eject cdrom').click();
+  await button('Insert cdrom').waitFor();
+  await button('Insert ISO').click();
+  await page.getByLabel('From the library', { exact: true }).selectOption('tools');
+  await submit();
+  await see(/^Inserted .* into setup/);
+  await h1.client.call('DELETE /v1/images/:image', { image: 'tools' });
   await button('Power off').click();
   await submit();
   await page.locator('.page-heading', { hasText: /Powered off.*Protected when it runs/ }).waitFor();
@@ -114,132 +142,141 @@ it('manages a VM through a migration, a failover and a partition', { timeout: 90
   await submit();
   await see('No VMs yet');
 
-  // Import a definition with its disk, and change the new VM's disks.
-  const definition = [`#${markup}`, 'name: old', 'memory: 32', 'tags: prod'];
-  const devices = ['scsi0: local:1/a.qcow2,size=8M', 'net0: virtio,bridge=vmbr0', 'usb0: host=1-1'];
-  writeFileSync(file('1.conf'), [...definition, ...devices].join('\n'));
-  await button('Import VM').click();
-  await page.getByLabel('Definition').setInputFiles(file('1.conf'));
-  await page.getByLabel('Network of net0').selectOption('br0');
-  await page.getByLabel('Disk (scsi0)').setInputFiles(file('web.qcow2'));
-  await see('qcow2, 8 MiB');
-  await page.getByRole('cell', { name: /^usb0/ }).waitFor();
-  await inspect('import');
-  await button('Import').click();
-  await page.locator('.prewrap').getByText(markup).waitFor();
-  await open('Hardware');
-  await button('Add disk').click();
-  await page.getByLabel('Size (GiB)').fill('0.001');
-  await submit();
-  await button('Resize disk1').click();
-  await page.getByLabel('New size (GiB)').fill('0.002');
-  await submit();
-  await see('Resized old/disk1 to 3 MiB');
-  await inspect('hardware');
-  expect((await h1.client.vm('old')).spec).toMatchObject({
-    tags: ['prod'],
-    nics: [{ bridge: 'br0' }],
-    disks: [{ sizeBytes: content.length }, { sizeBytes: 3 * 2 ** 20 }],
-  });
+  if (isLongRun) {
+    // Import a definition with its disk, and change the new VM's disks.
+    const definition = [`#${markup}`, 'name: old', 'memory: 32', 'tags: prod'];
+    const devices = [
+      'scsi0: local:1/a.qcow2,size=8M',
+      'net0: virtio,bridge=vmbr0',
+      'usb0: host=1-1',
+    ];
+    writeFileSync(file('1.conf'), [...definition, ...devices].join('\n'));
+    await button('Import VM').click();
+    await page.getByLabel('Definition').setInputFiles(file('1.conf'));
+    await page.getByLabel('Network of net0').selectOption('br0');
+    await page.getByLabel('Disk (scsi0)').setInputFiles(file('web.qcow2'));
+    await see('qcow2, 8 MiB');
+    await page.getByRole('cell', { name: /^usb0/ }).waitFor();
+    await inspect('import');
+    await button('Import').click();
+    await page.locator('.prewrap').getByText(markup).waitFor();
+    await open('Hardware');
+    await button('Add disk').click();
+    await page.getByLabel('Size (GiB)').fill('0.001');
+    await submit();
+    await button('Resize disk1').click();
+    await page.getByLabel('New size (GiB)').fill('0.002');
+    await submit();
+    await see('Resized old/disk1 to 3 MiB');
+    await inspect('hardware');
+    expect((await h1.client.vm('old')).spec).toMatchObject({
+      tags: ['prod'],
+      nics: [{ bridge: 'br0' }],
+      disks: [{ sizeBytes: content.length }, { sizeBytes: 3 * 2 ** 20 }],
+    });
 
-  // Make a firewall group, and give it to the VM's card. A rule does not overwrite another user's change.
-  await open('Firewall');
-  await button('Create group').click();
-  await page.getByLabel('Name', { exact: true }).fill('admins');
-  await submit();
-  await button('Add rule').click();
-  await page.getByLabel('Destination ports').fill('ssh');
-  await page.getByLabel('Comment').fill(markup);
-  await submit();
-  await page.locator('.field-problem', { hasText: '"ssh"' }).waitFor();
-  await inspect('rule');
-  await page.getByLabel('Destination ports').fill('22');
-  const addRule = { rule: { direction: 'in', action: 'allow', protocol: 'icmp' } } as const;
-  await h1.client.call('PATCH /v1/firewall-groups/:group', { group: 'admins', body: { addRule } });
-  await submit();
-  await see('Someone else has changed this group');
-  await submit();
-  await button('Move rule 2 up').click();
-  await page.getByRole('row', { name: /^1 .*TCP 22 .*<img/ }).waitFor();
-  await inspect('firewall group');
-  await page.keyboard.type('/old\n');
-  await open('Hardware');
-  await button('Edit the filter and firewall of nic0').click();
-  await page.getByLabel('Firewall', { exact: true }).selectOption('on');
-  await see('All incoming connections are blocked, also SSH');
-  await page.getByLabel('Group 1').selectOption('admins');
-  await inspect('card');
-  await submit();
-  await page.locator('dd', { hasText: /except TCP 22 from anywhere; ICMP/ }).waitFor();
+    // Make a firewall group, and give it to the VM's card. A rule does not overwrite another user's change.
+    await open('Firewall');
+    await button('Create group').click();
+    await page.getByLabel('Name', { exact: true }).fill('admins');
+    await submit();
+    await button('Add rule').click();
+    await page.getByLabel('Destination ports').fill('ssh');
+    await page.getByLabel('Comment').fill(markup);
+    await submit();
+    await page.locator('.field-problem', { hasText: '"ssh"' }).waitFor();
+    await inspect('rule');
+    await page.getByLabel('Destination ports').fill('22');
+    const addRule = { rule: { direction: 'in', action: 'allow', protocol: 'icmp' } } as const;
+    await h1.client.call('PATCH /v1/firewall-groups/:group', {
+      group: 'admins',
+      body: { addRule },
+    });
+    await submit();
+    await see('Someone else has changed this group');
+    await submit();
+    await button('Move rule 2 up').click();
+    await page.getByRole('row', { name: /^1 .*TCP 22 .*<img/ }).waitFor();
+    await inspect('firewall group');
+    await page.keyboard.type('/old\n');
+    await open('Hardware');
+    await button('Edit the filter and firewall of nic0').click();
+    await page.getByLabel('Firewall', { exact: true }).selectOption('on');
+    await see('All incoming connections are blocked, also SSH');
+    await page.getByLabel('Group 1').selectOption('admins');
+    await inspect('card');
+    await submit();
+    await page.locator('dd', { hasText: /except TCP 22 from anywhere; ICMP/ }).waitFor();
 
-  // Schedule its backup, and run that now.
-  await page.getByRole('navigation', { name: 'VM' }).getByText('Backups').click();
-  await button('Add schedule').click();
-  await page.getByLabel('Repository', { exact: true }).fill(file('backups'));
-  await submit();
-  await button('Run schedule default of old').click();
-  await page.getByRole('cell', { name: 'Offline' }).waitFor();
-  await inspect('backups');
+    // Schedule its backup, and run that now.
+    await page.getByRole('navigation', { name: 'VM' }).getByText('Backups').click();
+    await button('Add schedule').click();
+    await page.getByLabel('Repository', { exact: true }).fill(file('backups'));
+    await submit();
+    await button('Run schedule default of old').click();
+    await page.getByRole('cell', { name: 'Offline' }).waitFor();
+    await inspect('backups');
 
-  // Take a snapshot of it, and make a template of that.
-  await open('Snapshots');
-  await button('Take snapshot').click();
-  await page.getByLabel('Description').fill(markup);
-  await submit();
-  await see('Created snapshot snap1 of old');
-  await page.getByRole('cell', { name: markup }).waitFor();
-  await inspect('snapshots');
-  await button('Clone snap1').click();
-  await page.getByLabel('Name of the clone').fill('golden');
-  await page.getByLabel('When it is complete').selectOption('template');
-  await submit();
-  await see('Cloned old as golden');
-  await open('VMs');
-  await page.getByRole('row', { name: /golden.*Template/ }).waitFor();
+    // Take a snapshot of it, and make a template of that.
+    await open('Snapshots');
+    await button('Take snapshot').click();
+    await page.getByLabel('Description').fill(markup);
+    await submit();
+    await see('Created snapshot snap1 of old');
+    await page.getByRole('cell', { name: markup }).waitFor();
+    await inspect('snapshots');
+    await button('Clone snap1').click();
+    await page.getByLabel('Name of the clone').fill('golden');
+    await page.getByLabel('When it is complete').selectOption('template');
+    await submit();
+    await see('Cloned old as golden');
+    await open('VMs');
+    await page.getByRole('row', { name: /golden.*Template/ }).waitFor();
 
-  // An action on a selection has a result for each VM.
-  await page.getByLabel('Select all').check();
-  await button('Snapshot').click();
-  await page.getByLabel('Name', { exact: true }).fill('snap1');
-  await submit();
-  await see('Snapshot: 0 of 2 succeeded, 1 failed, 1 skipped');
-  await inspect('selection');
-  await button('Select the failed').click();
-  await button('Tag').click();
-  await page.getByLabel('Tags to add').fill('legacy');
-  await submit();
-  await see('Tag: 1 of 1 succeeded');
-  expect((await h1.client.vm('old')).spec.tags).toContain('legacy');
-  await button('Close').click();
+    // An action on a selection has a result for each VM.
+    await page.getByLabel('Select all').check();
+    await button('Snapshot').click();
+    await page.getByLabel('Name', { exact: true }).fill('snap1');
+    await submit();
+    await see('Snapshot: 0 of 2 succeeded, 1 failed, 1 skipped');
+    await inspect('selection');
+    await button('Select the failed').click();
+    await button('Tag').click();
+    await page.getByLabel('Tags to add').fill('legacy');
+    await submit();
+    await see('Tag: 1 of 1 succeeded');
+    expect((await h1.client.vm('old')).spec.tags).toContain('legacy');
+    await button('Close').click();
 
-  // Change settings, and follow the advice of a warning.
-  await open('Settings');
-  await button('Disarm').click();
-  await submit();
-  await button('Arm').waitFor();
-  await open('Storage policies');
-  await button('Create policy').click();
-  await page.getByLabel('Name', { exact: true }).fill('gold');
-  await page.getByLabel('Replicas').fill('3');
-  await submit();
-  await page.getByRole('row', { name: /gold 1 failure 3/ }).waitFor();
-  await inspect('policies');
-  await open('Overview');
-  await button('Arm HA').click();
-  await submit();
-  await page.locator('dialog').waitFor({ state: 'detached' });
-  expect((await h1.client.call('GET /v1/ha')).armed).toBe(true);
+    // Change settings, and follow the advice of a warning.
+    await open('Settings');
+    await button('Disarm').click();
+    await submit();
+    await button('Arm').waitFor();
+    await open('Storage policies');
+    await button('Create policy').click();
+    await page.getByLabel('Name', { exact: true }).fill('gold');
+    await page.getByLabel('Replicas').fill('3');
+    await submit();
+    await page.getByRole('row', { name: /gold 1 failure 3/ }).waitFor();
+    await inspect('policies');
+    await open('Overview');
+    await button('Arm HA').click();
+    await submit();
+    await page.locator('dialog').waitFor({ state: 'detached' });
+    expect((await h1.client.call('GET /v1/ha')).armed).toBe(true);
 
-  // Hosts without guests have a load too. A new host gets a command.
-  await open('Hosts');
-  await page.getByRole('progressbar', { name: 'CPU load of h2' }).waitFor();
-  await button('Add host').click();
-  await page.getByLabel('Site').fill('room 1');
-  await expect
-    .poll(() => page.getByLabel('Join command').inputValue(), { timeout })
-    .toMatch(/^holdfast host join --site 'room 1' --token \S{100,}$/);
-  await button('Close').click();
-  await open('VMs');
+    // Hosts without guests have a load too. A new host gets a command.
+    await open('Hosts');
+    await page.getByRole('progressbar', { name: 'CPU load of h2' }).waitFor();
+    await button('Add host').click();
+    await page.getByLabel('Site').fill('room 1');
+    await expect
+      .poll(() => page.getByLabel('Join command').inputValue(), { timeout })
+      .toMatch(/^holdfast host join --site 'room 1' --token \S{100,}$/);
+    await button('Close').click();
+    await open('VMs');
+  }
 
   // Create a VM from a disk image.
   await button('Create VM').click();
@@ -316,7 +353,7 @@ it('manages a VM through a migration, a failover and a partition', { timeout: 90
   await open('Summary');
   await page.locator('.chart canvas').first().waitFor();
   await inspect('vm');
-  for (const name of [
+  for (const name of firstOf(4, [
     'Overview',
     'VMs',
     'Hosts',
@@ -327,33 +364,35 @@ it('manages a VM through a migration, a failover and a partition', { timeout: 90
     'Users',
     'Rehearsal',
     'Simulator',
-  ]) {
+  ])) {
     await open(name);
     await page.getByRole('heading', { name, level: 1 }).waitFor();
     await inspect(name.toLowerCase());
   }
 
-  // Split the storage network, and read why the VM waits once its guest has ended.
-  await page.keyboard.type('/web\n');
-  await page.getByRole('heading', { name: 'web', level: 1 }).waitFor();
-  const { id } = await h1.client.vm('web');
-  cluster.linkFaults.partition('storage', [['h1'], ['h2'], ['h3']]);
-  await cluster.filter();
-  await see(/does not reach h3 on the storage network/);
-  for (const name of ['h1', 'h3']) {
-    const guest = cluster.host(name).guestOf(id);
-    if (guest !== null) process.kill(guest, 'SIGKILL');
+  if (isLongRun) {
+    // Split the storage network, and read why the VM waits once its guest has ended.
+    await page.keyboard.type('/web\n');
+    await page.getByRole('heading', { name: 'web', level: 1 }).waitFor();
+    const { id } = await h1.client.vm('web');
+    cluster.linkFaults.partition('storage', [['h1'], ['h2'], ['h3']]);
+    await cluster.filter();
+    await see(/does not reach h3 on the storage network/);
+    for (const name of ['h1', 'h3']) {
+      const guest = cluster.host(name).guestOf(id);
+      if (guest !== null) process.kill(guest, 'SIGKILL');
+    }
+    await page
+      .locator('.page .notice', { hasText: /VM web .*(waits|cannot start|is down)/ })
+      .first()
+      .waitFor();
+    await page.locator('.finding', { hasText: /h[23]/ }).first().waitFor();
+    await page.emulateMedia({ colorScheme: 'dark' });
+    await inspect('why');
+    await open('Overview');
+    await page.getByRole('heading', { name: 'Overview' }).waitFor();
+    await inspect('partition');
   }
-  await page
-    .locator('.page .notice', { hasText: /VM web .*(waits|cannot start|is down)/ })
-    .first()
-    .waitFor();
-  await page.locator('.finding', { hasText: /h[23]/ }).first().waitFor();
-  await page.emulateMedia({ colorScheme: 'dark' });
-  await inspect('why');
-  await open('Overview');
-  await page.getByRole('heading', { name: 'Overview' }).waitFor();
-  await inspect('partition');
 
   // A viewer is refused, by the page and by the host. Markup in a name stays text.
   await button('Log out').click();
