@@ -1,5 +1,8 @@
 // A real guest uses its neighbour's MAC address, its neighbour's IP address and the cluster address. With the address
 // filter it reaches nobody and draws nobody's traffic, before and after a failover. Without the filter it does both.
+//
+// @coveredBy test/machine/qemu/filter/address-filter.test.ts
+// @coveredBy test/machine/qemu/network.test.ts
 
 import { expect, test } from 'vitest';
 import { announcement, datagram, everybody, type Sender } from './support/frames.ts';

@@ -1,4 +1,9 @@
 // Console, logs, screenshot and VNC of real guests, through hosts that do not run them and across a failover.
+//
+// @coveredBy src/manager/console/consoles.test.ts
+// @coveredBy test/machine/cli/console.test.ts
+// @coveredBy test/machine/qemu/consoles.test.ts
+// @coveredBy test/e2e/web-ui.test.ts
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,5 +1,8 @@
 // Disks are added to a writing QEMU guest, grown and removed, with a restart of its daemon and a migration in between.
 // The guest reports the disks that it can read, and those that have grown.
+//
+// @coveredBy test/virtual/cluster/vm/disk-changes.test.ts
+// @coveredBy test/e2e/mixed.test.ts
 
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,5 +1,7 @@
 // Clients that mean harm, on the real socket of a real daemon: beside them one client is served as if it
 // were alone, new ones are let in, and the daemon stays as large as it was.
+//
+// @coveredBy test/machine/nbd/hostile.test.ts
 
 import { readFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';

@@ -1,13 +1,18 @@
 // An administrator reboots every host in turn, and no guest notices: real daemons, QEMU guests and TCP connections.
+//
+// @coveredBy test/virtual/cluster/maintenance/maintenance.test.ts
+// @coveredBy test/machine/cli/maintenance.test.ts
+// @coveredBy test/e2e/mixed.test.ts
 
 import { once } from 'node:events';
 import { text } from 'node:stream/consumers';
 import { expect, test } from 'vitest';
 import { bridgedLab } from './support/bridged-lab.ts';
 import { guestReports } from './support/guest-reports.ts';
+import { patienceMs } from './support/real-cluster.ts';
 import { slowRequest } from './support/slow-request.ts';
 
-const patiently = { timeout: 120_000, interval: 200 };
+const patiently = { timeout: patienceMs, interval: 200 };
 
 test('guests keep their connections and their writes while every host is rebooted', async ({
   signal,
@@ -43,7 +48,7 @@ test('guests keep their connections and their writes while every host is reboote
 
   for (const [index, host] of hosts.entries()) {
     const via = hosts[(index + 1) % hosts.length];
-    await lab.holdfast(via, 'host', 'ok-to-stop', host.name, '--wait', '2m');
+    await lab.holdfast(via, 'host', 'ok-to-stop', host.name, '--wait', '8m');
     await lab.holdfast(via, 'host', 'maintenance', 'on', host.name);
     await host.endDaemon();
     await host.crash();

@@ -1,5 +1,7 @@
 // A VM whose disk is a file on storage that all hosts see: here a folder of the machine that runs all
 // their daemons. Whatever befalls its host, one other host goes on with what the file holds.
+//
+// @coveredBy test/virtual/cluster/failover/shared-path.test.ts
 
 import {
   closeSync,

@@ -1,4 +1,8 @@
 // A user's first VMs, in Chromium and on one real host. The guests are boot sectors that print a letter.
+//
+// @coveredBy test/e2e/web-ui.test.ts
+// @coveredBy test/machine/qemu/cdrom.test.ts
+// @coveredBy test/machine/platform/image-downloads.test.ts
 
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -7,7 +11,7 @@ import { gzipSync } from 'node:zlib';
 import { expect, it, onTestFinished } from 'vitest';
 import { webServer } from '../support/web-server.ts';
 import { launchBrowser, violations } from './support/browser.ts';
-import { RealCluster, until } from './support/real-cluster.ts';
+import { patienceMs, RealCluster, until } from './support/real-cluster.ts';
 
 const names = ['web1', 'web2', 'web3'];
 
@@ -26,9 +30,7 @@ function bootIso(cwd: string, letter: string): string {
   return join(cwd, `${letter}.iso`);
 }
 
-it('adds an image by URL, starts three VMs from it, and inserts an ISO', {
-  timeout: 600_000,
-}, async () => {
+it('adds an image by URL, starts three VMs from it, and inserts an ISO', async () => {
   const cluster = new RealCluster();
   onTestFinished(() => cluster.end());
   await cluster.start(1);
@@ -47,7 +49,7 @@ it('adds an image by URL, starts three VMs from it, and inserts an ISO', {
   const browser = await launchBrowser();
   onTestFinished(() => browser.close());
   const page = await browser.newPage({ reducedMotion: 'reduce' });
-  page.setDefaultTimeout(Number(process.env['STEP_TIMEOUT_MS'] ?? 180_000));
+  page.setDefaultTimeout(Number(process.env['STEP_TIMEOUT_MS'] ?? patienceMs));
   onTestFinished(async ({ task }) => {
     if (task.result?.state === 'fail') console.error(await page.locator('body').innerText());
   });
