@@ -16,9 +16,9 @@ export function qemuPage(): string {
     code(id) + (defect.isWarned ? ' (warning)' : ''),
     `${capitalised(defect.effect)}.`,
     defect.since,
-    defect.fixedIn.join(', '),
+    defect.fixedIn.join(', ') || 'not yet',
     defect.remedy ?? '-',
-    defect.fix,
+    defect.fix ?? '-',
   ]);
   const packages = tested.map(([source, version]) => [
     source,
@@ -42,7 +42,7 @@ crashes or hangs QEMU, and HA then restarts the VM. Only \`ide-reset\` can also 
     `- Holdfast goes by QEMU's own version number. A distribution that has backported a fix still gets the remedy and the warning.
   A release candidate, or a QEMU that names no version, gets every remedy.
 - A guest that has booted with TRIM on a SATA disk keeps it until its next start, also after a migration.
-- The table comes from QEMU's source, the lists of its stable releases and Debian's changelogs. It has no defect that QEMU has
-  not fixed yet, and is least complete for the series 8 and 9. Only \`mirror-scan\` is reproduced by a test.`,
+- The table comes from QEMU's source, the lists of its stable releases and Debian's changelogs. It lacks the open reports
+  in QEMU's tracker, and is least complete for the series 8 and 9. Only \`mirror-scan\` and \`mirror-exit\` were reproduced.`,
   ]);
 }

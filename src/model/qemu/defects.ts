@@ -12,8 +12,8 @@ export interface QemuDefect {
   readonly since: string;
   /** The first release with the fix in each series, ascending. Series after the last one have the fix too. */
   readonly fixedIn: readonly string[];
-  /** QEMU's commit with the fix, or its subject. */
-  readonly fix: string;
+  /** QEMU's commit with the fix, or its subject; null if there is none. */
+  readonly fix: string | null;
   /** What Holdfast does about it; null if nothing but another QEMU helps. */
   readonly remedy: string | null;
   /** The status names the guests that have it: a risk or a cost remains, and Debian 12 and 13 are free of it. */
@@ -32,6 +32,15 @@ const defects = {
     remedy:
       'Holdfast pauses a writing guest while such a copy starts, and gives up if that takes more than 10 s.',
     isWarned: true,
+  },
+  'mirror-exit': {
+    effect:
+      'writes to freed memory, and can crash, if a move is cancelled or fails while the guest writes',
+    since: always,
+    fixedIn: [],
+    fix: null,
+    remedy:
+      'A copy that fails only pauses itself, and Holdfast stops the guest for a moment to cancel it.',
   },
   'qcow2-discard': {
     effect: 'can corrupt a qcow2 file if the guest discards a cluster that it is still writing',

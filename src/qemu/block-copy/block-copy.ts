@@ -18,6 +18,7 @@ import {
   continueGuest,
   findJob,
   healthyJob,
+  holdForJob,
   stepTimeoutMs,
   stopBesideJob,
 } from '../qmp/block-job.ts';
@@ -64,13 +65,15 @@ export class QemuBlockCopy implements BlockCopy {
         nbdNode({ ...(await importDisk(record()?.jail, target)), name: node }),
       );
     const job = { 'job-id': jobId, 'auto-finalize': false, 'auto-dismiss': false };
+    // The job must not end by itself while the guest writes: see the defect `mirror-exit`.
+    const errors = { 'on-source-error': 'stop', 'on-target-error': 'stop' };
     // With `write-blocking` the job converges however fast the guest writes.
     const mode = hasDefect(qmp().version, 'mirror-zero') ? 'background' : 'write-blocking';
     const start = async (mayBeRepeated: boolean): Promise<void> => {
       // Without a backing file `top` is all of the disk. Unlike `full`, it does not zero the target first.
       const sync = mayBeRepeated && !hasBacking ? 'top' : 'full';
       const copy = { device: source, target: node, sync, 'copy-mode': mode };
-      await qmp().execute('blockdev-mirror', { ...job, ...copy }, stepTimeoutMs);
+      await qmp().execute('blockdev-mirror', { ...job, ...errors, ...copy }, stepTimeoutMs);
     };
     await this.#scan.start({ id: jobId, what, source: { node: source, driver }, start });
   }
@@ -89,7 +92,7 @@ export class QemuBlockCopy implements BlockCopy {
     const { qmp, clock } = this.#options;
     const status = async () => (await healthyJob(qmp(), jobId, what))['status'];
     this.#scan.assertSound();
-    await stopBesideJob(qmp, clock, { id: jobId, what });
+    await holdForJob(qmp, clock, { id: jobId, what });
     await awaitStep(clock, what, async () => (await status()) === 'ready');
     await qmp().execute('job-complete', { id: jobId });
     // The job gets there only when nothing is left to copy and the target is flushed.
@@ -126,6 +129,7 @@ export class QemuBlockCopy implements BlockCopy {
       // Fails the requests that wait for an NBD target, or the job would wait for them.
       const instances = [{ type: 'block-node', 'node-name': target }];
       await qmp.execute('yank', { instances }).catch(ifRefused);
+      await stopBesideJob(this.#options.qmp, this.#options.clock, { id: jobId, what });
       await qmp.execute('job-cancel', { id: jobId }, stepTimeoutMs).catch(ifRefused);
     }
     return false;

@@ -11,7 +11,7 @@ import type {
 import { nbdNode } from '../devices/disks.ts';
 import type { GuestAccess } from '../guest/access.ts';
 import { importDisk } from '../jail/sockets.ts';
-import { closeNode, continueGuest, stepTimeoutMs, stopBesideJob } from '../qmp/block-job.ts';
+import { closeNode, continueGuest, holdForJob, stepTimeoutMs } from '../qmp/block-job.ts';
 import { MirrorScan } from '../qmp/mirror-scan.ts';
 import { type QmpObject } from '../qmp/qmp.ts';
 import { guestFailed, type LaunchRecord } from '../run-files.ts';
@@ -120,7 +120,7 @@ export class LiveLayers implements GuestLayers {
     const { disk, layer, isTop } = this.#merge();
     if (isTop) {
       this.#scan.assertSound();
-      await stopBesideJob(qmp, clock, mergeJob);
+      await holdForJob(qmp, clock, mergeJob);
     }
     await this.#job.complete();
     if (isTop) return;

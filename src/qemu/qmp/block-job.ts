@@ -10,16 +10,32 @@ const pollMs = 5;
 /** For the commands that flush a disk, and for a job to reach its next state. */
 export const stepTimeoutMs = 20_000;
 
+export interface JobName {
+  readonly id: string;
+  /** Names the job in messages, such as "the merge". */
+  readonly what: string;
+}
+
 export async function findJob(qmp: QmpClient, id: string, timeoutMs?: number) {
   const jobs = (await qmp.execute('query-jobs', {}, timeoutMs)) as readonly QmpObject[];
   return jobs.find((job) => job['id'] === id);
 }
 
-/** Rejects if the job has failed or ended. `what` names it, such as "the merge". */
+const isPaused = (job: QmpObject): boolean =>
+  job['status'] === 'paused' || job['status'] === 'standby';
+
+/** Rejects if the job has failed or ended, or has paused itself after an error. `what` names it, such as "the merge". */
 export async function healthyJob(qmp: QmpClient, id: string, what: string): Promise<QmpObject> {
   const job = await findJob(qmp, id);
-  if (job !== undefined && job['error'] === undefined && job['status'] !== 'concluded') return job;
-  throw guestFailed(`${what} has failed: ${textOf(job?.['error'], 'QEMU has ended it')}`);
+  if (job === undefined || job['error'] !== undefined || job['status'] === 'concluded') {
+    throw guestFailed(`${what} has failed: ${textOf(job?.['error'], 'QEMU has ended it')}`);
+  }
+  if (!isPaused(job)) return job;
+  const jobs = (await qmp.execute('query-block-jobs')) as readonly QmpObject[];
+  const status = jobs.find(({ device }) => device === id)?.['io-status'];
+  if (status === 'ok') return job;
+  const error = status === 'nospace' ? 'No space left on device' : 'Input/output error';
+  throw guestFailed(`${what} has failed: ${error}`);
 }
 
 export async function awaitStep(clock: Clock, what: string, isDone: () => Promise<boolean>) {
@@ -48,20 +64,27 @@ export async function endJob(
   });
 }
 
-/** Stops the guest's processors beside a mirror job, which must not run meanwhile: see the defect `job-pause`. Cancelling
- * the job ends its pause too. */
+/** Stops the guest's processors beside a mirror job, which must not run meanwhile: see the defect `job-pause`. The job stays
+ * paused until it is resumed or cancelled. It may have failed, or be paused already. */
 export async function stopBesideJob(
   qmp: () => QmpClient,
   clock: Clock,
-  { id, what }: { readonly id: string; readonly what: string },
+  { id, what }: JobName,
 ): Promise<void> {
-  await qmp().execute('job-pause', { id }, stepTimeoutMs);
+  await qmp().execute('job-pause', { id }, stepTimeoutMs).catch(ifRefused);
   await awaitStep(clock, what, async () => {
-    const { status } = await healthyJob(qmp(), id, what);
-    return status === 'paused' || status === 'standby';
+    const status = (await findJob(qmp(), id))?.['status'];
+    return status !== 'running' && status !== 'ready';
   });
   await qmp().execute('stop', {}, stepTimeoutMs);
-  await qmp().execute('job-resume', { id }, stepTimeoutMs);
+}
+
+/** Stops the guest's processors, and lets the job go on. */
+export async function holdForJob(qmp: () => QmpClient, clock: Clock, job: JobName): Promise<void> {
+  await stopBesideJob(qmp, clock, job);
+  // Resuming forgets an error, and a flush that has failed once proves nothing when it is repeated.
+  await healthyJob(qmp(), job.id, job.what);
+  await qmp().execute('job-resume', { id: job.id }, stepTimeoutMs);
 }
 
 /** Leaves a guest alone that has stopped for another reason, such as a panic. */

@@ -9,7 +9,14 @@ import { hasDefect } from '../../model/qemu/defects.ts';
 import { pause } from '../../ports/clock.ts';
 import type { GuestAccess } from '../guest/access.ts';
 import { guestFailed } from '../run-files.ts';
-import { continueGuest, endJob, healthyJob, stepTimeoutMs } from './block-job.ts';
+import {
+  continueGuest,
+  endJob,
+  healthyJob,
+  type JobName,
+  stepTimeoutMs,
+  stopBesideJob,
+} from './block-job.ts';
 import { ifRefused, type QmpObject } from './qmp.ts';
 
 const name = 'mirror-scan';
@@ -21,10 +28,7 @@ const maxPauseMs = 10_000;
 /** These drivers report every byte as allocated, so the scan marks all that was written during it. */
 const denseDrivers: readonly string[] = ['nbd', 'raw', 'rbd'];
 
-export interface MirrorJob {
-  readonly id: string;
-  /** Names the job in messages, such as "the merge". */
-  readonly what: string;
+export interface MirrorJob extends JobName {
   /** The node that the guest writes to, and its driver. */
   readonly source: { readonly node: string; readonly driver: string };
   /** `mayBeRepeated`: the guest may have to wait for all that the job does before it copies. */
@@ -76,10 +80,12 @@ export class MirrorScan {
 
   async #repeatWhileStopped(job: MirrorJob): Promise<void> {
     const { qmp, clock, log, vm } = this.#guest;
-    await endJob(qmp, clock, job.id, job.what, 'cancel');
-    const stoppedAtMs = clock.now();
+    let stoppedAtMs: number;
     try {
-      await qmp().execute('stop', {}, stepTimeoutMs);
+      // In this order because of the defect `mirror-exit`.
+      await stopBesideJob(qmp, clock, job);
+      stoppedAtMs = clock.now();
+      await endJob(qmp, clock, job.id, job.what, 'cancel');
       await this.#recordWrites(job);
       await job.start(true);
       while (!(await this.#hasScanned(job))) {

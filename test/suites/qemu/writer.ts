@@ -1,6 +1,7 @@
 // Two real daemons and a witness, with one guest that writes all over a thin disk of 64 GiB (guest.c).
 
 import { execFileSync } from 'node:child_process';
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
 import { until } from '../../e2e/support/real-cluster.ts';
@@ -24,7 +25,10 @@ export class Writer {
   static async started(disk: 'store' | 'qcow2', program?: string): Promise<Writer> {
     const writer = new Writer();
     const { cluster } = writer;
-    onTestFinished(() => cluster.end());
+    onTestFinished(({ task }) => {
+      if (task.result?.state === 'fail') writer.#printLogs();
+      return cluster.end();
+    });
     cluster.program = program ?? cluster.program;
     const image = await buildGuest(cluster.folder, join(import.meta.dirname, 'guest.c'));
     const images = `  images:\n    writer: ${JSON.stringify(image)}`;
@@ -52,6 +56,14 @@ export class Writer {
 
   ask(...args: string[]): Promise<string> {
     return this.cluster.ask(this.host, ...args);
+  }
+
+  #printLogs(): void {
+    for (const host of hosts) {
+      const ofQemu = join(this.cluster.folder, host, 'data/run', this.#id, 'guest.log');
+      for (const file of [this.cluster.log(host), ofQemu].filter((one) => existsSync(one)))
+        console.error(`${file}:\n${readFileSync(file, 'utf8').slice(-8000)}`);
+    }
   }
 
   get #said(): string {

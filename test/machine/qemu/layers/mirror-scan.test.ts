@@ -4,7 +4,7 @@
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { stopBesideJob } from '../../../../src/qemu/qmp/block-job.ts';
+import { holdForJob } from '../../../../src/qemu/qmp/block-job.ts';
 import { MirrorScan } from '../../../../src/qemu/qmp/mirror-scan.ts';
 import { QmpClient } from '../../../../src/qemu/qmp/qmp.ts';
 import { clock, log } from '../../../support/guests.ts';
@@ -58,7 +58,7 @@ test.each([
   expect(steps).toEqual(expected);
   expect(JSON.stringify(await qmp.execute('query-named-block-nodes'))).not.toContain('mirror-scan');
 
-  await stopBesideJob(() => qmp, clock, job);
+  await holdForJob(() => qmp, clock, job);
   await until(async () => (await qmp.execute('query-jobs'))[0].status === 'ready');
   expect(steps.at(-1)).toBe('STOP');
 });
