@@ -94,6 +94,7 @@ $(patsubst %,test-%,$(filter-out kvm long qemu terraform,$(SUITES))): test-%: pa
 test-unit test-ceph: TEST_NODE := $(TS_NODE)
 test-unit: TESTS = --project virtual --project 'machine*'
 test-e2e: TESTS = --project e2e --exclude='test/e2e/debian*' --exclude=test/e2e/backup.test.ts --exclude=test/e2e/older-node.test.ts
+test-e2e: export SEEDS := 1
 test-debian: debian-image
 test-debian: TESTS = --project e2e --maxWorkers=1 $(if $(ARGS),,test/e2e/debian test/e2e/backup.test.ts)
 test-package: $(if $(filter npm% checkout%,$(ARGS)),,package-root)

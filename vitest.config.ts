@@ -54,7 +54,7 @@ const machineFiles = machineTests
       .map((name) => folder + name),
   );
 const needsIsolation = (file: string): boolean =>
-  /vi\.(mock|doMock|spyOn|stub\w+|useFakeTimers)\(|syncBuiltinESMExports|koffi|useSegment|prlimit|umask|process\.(chdir|env\S* =)/.test(
+  /vi\.(mock|doMock|stubGlobal)\(|koffi|useSegment|prlimit|umask|process\.(chdir|env\S* =)/.test(
     readFileSync(file, 'utf8'),
   );
 

@@ -7,7 +7,7 @@ const slowest = [
   'test/e2e/demo.test.ts',
   'test/e2e/crash.test.ts',
   'test/e2e/mixed.test.ts',
-  'test/e2e/rolling-reboot.test.ts',
+  'test/e2e/web-ui.test.ts',
   'test/e2e/upgrade-from-release.test.ts',
   'test/machine/qemu/driver.test.ts',
   'test/virtual/simulator/compare.test.ts',
