@@ -64,7 +64,7 @@ export function guestConformance(
   repeated = (declare: () => void): void => declare(),
 ): void {
   const repeatedTest = (name: string, body: () => Promise<void>): void =>
-    repeated(() => test(name, body));
+    repeated(() => test(`${name}`, body));
 
   describe('a guest', { timeout: patience }, () => {
     test('boots, reports, pauses, resumes and switches itself off', async () => {

@@ -149,12 +149,13 @@ test('a disk on a path, whatever its name, as a file or as a device', () => {
     { name: 'disk2', path: '/dev/vg/web', format: 'raw' as const },
   ];
   const kinds = new Map([['/dev/vg/web', 'device' as const]]);
-  const argv = commandLine({ ...launch, disks }, files, 'tcg', null, kinds);
+  const argv = commandLine({ ...launch, disks, qemuVersion: '10.0.13' }, files, 'tcg', null, kinds);
   const past = { cache: { direct: true }, discard: 'unmap' };
   expect(values(argv, '-blockdev').map((node) => JSON.parse(node))).toEqual([
     {
       driver: 'qcow2',
       'node-name': 'disk0',
+      'cache-clean-interval': 0,
       ...past,
       file: { driver: 'file', filename: odd, locking: 'off', aio: 'threads', ...past },
     },

@@ -23,7 +23,7 @@ async function clusterOn(version: string) {
     const { id } = await cluster.wait(begun);
     for (; ; await cluster.run(200)) {
       const { endedAt, error, result } = await cluster.wait(manager.tasks.get(id));
-      if (error !== null) throw error;
+      if (error !== null) throw Object.assign(new Error(), error);
       if (endedAt !== null) return result;
     }
   };
