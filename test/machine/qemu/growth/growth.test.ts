@@ -8,7 +8,7 @@ import { newHardware } from '../../../../src/model/vm/hardware.ts';
 import { runFiles } from '../../../../src/qemu/run-files.ts';
 import { patience } from '../../../support/guest-conformance.ts';
 import { migrate, twoHosts } from '../../../support/guest-migration.ts';
-import { bootImages, launchOf, needGuestImage } from '../../../support/guests.ts';
+import { bootImages, kernel, launchOf, needGuestImage } from '../../../support/guests.ts';
 import { qemuDriver } from '../hardware-support.ts';
 import { tempFolder, until } from '../support.ts';
 
@@ -20,7 +20,7 @@ function bootImage() {
   execFileSync('cc', ['-static', '-o', join(root, 'init'), join(import.meta.dirname, 'init.c')]);
   const cpio = join(import.meta.dirname, '../../../../guest/cpio.mjs');
   execFileSync(process.execPath, [cpio, initrd, `init=${join(root, 'init')}`]);
-  const { kernel, append } = bootImages.counter;
+  const { append } = bootImages.counter;
   return { kernel, initrd, append: `${append} memhp_default_state=online` };
 }
 
@@ -44,7 +44,9 @@ test('a guest uses what it gets, also after a migration', { timeout: patience },
   const rounds = (host: { runDir: string }) =>
     output(host).match(/cpu \d+: \d+ pages wrong/g) ?? [];
   const guest = await one.driver.start(launch);
-  await until(() => output(one).includes('waiting'));
+  const [, cpu] = await until(() => /waiting for cpu (\d)/.exec(output(one)));
+  const isDebian12 = readFileSync(join(kernel, '../VERSION'), 'utf8').includes('linux-image-6.1.');
+  if (isDebian12) expect(cpu).toBe('3');
   await expect(guest.devices?.grow({ cpus: 2, memoryBytes: 200 * MiB })).rejects.toThrow(
     'multiples of 128MiB',
   );
@@ -57,7 +59,7 @@ test('a guest uses what it gets, also after a migration', { timeout: patience },
 
   const there = await migrate(guest, one, two, launch);
   await until(() => rounds(two).length > 1);
-  expect(new Set(rounds(two))).toEqual(new Set(['cpu 3: 0 pages wrong']));
+  expect(new Set(rounds(two))).toEqual(new Set([`cpu ${cpu}: 0 pages wrong`]));
   const largest = { cpus: 6, memoryBytes: 512 * MiB };
   await there.guest.devices?.grow(largest);
   expect(await there.guest.devices?.size()).toEqual(largest);

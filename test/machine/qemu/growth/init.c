@@ -16,10 +16,15 @@ int main(void)
 {
 	mkdir("/sys", 0755);
 	mount("sysfs", "/sys", "sysfs", 0, NULL);
-	puts("waiting");
+	/* Newer kernels expect further vCPUs only under a hypervisor that they know, which QEMU's emulation is not. */
+	int last = 0;
+	if (fscanf(fopen("/sys/devices/system/cpu/possible", "r"), "0-%d", &last) != 1)
+		return 1;
+	int cpu = last < 3 ? last : 3;
+	printf("waiting for cpu %d\n", cpu);
 	cpu_set_t cpus;
 	CPU_ZERO(&cpus);
-	CPU_SET(3, &cpus);
+	CPU_SET(cpu, &cpus);
 	struct sysinfo info;
 	do {
 		int fd = open("/sys/devices/system/cpu/cpu3/online", O_WRONLY);
