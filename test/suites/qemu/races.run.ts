@@ -34,6 +34,7 @@ test(`the guest survives ${rounds} merges and moves`, async () => {
     const faults = [`wdelay=${isLayer ? 0 : 10}ms`, 'error-rate=1', `error-file=${path}.fails`];
     run('nbdkit', [
       '--foreground',
+      `--pidfile=${path}.pid`,
       '--unix',
       socket,
       '--filter=error',
@@ -42,7 +43,7 @@ test(`the guest survives ${rounds} merges and moves`, async () => {
       path,
       ...faults,
     ]);
-    await until(() => existsSync(socket));
+    await until(() => existsSync(`${path}.pid`));
     return { name, socket };
   }
   const append = bootImages.counter.append.replace(/interval_ms=\d+/, 'interval_ms=1');
