@@ -8,6 +8,7 @@
 // package  Installs the Debian package and the npm package, and uses them. package-trixie repeats some on Debian 13.
 // kvm      The Debian package on KVM, for `make test-kvm`.
 // crash    The long kill -9 loop of `make crash-test`.
+// damage   Damaged files under real daemons, for `make test-damage`.
 // migration  The faults of `make test-migration`.
 // upgrade  Upgrades from the releases before the last, for `make test-upgrade`.
 // backup   The faults of `make test-backup`.
@@ -264,6 +265,7 @@ export default defineConfig({
           testTimeout: 30 * MINUTE_MS,
         },
       },
+      { test: { name: 'damage', include: ['test/suites/damage/*.run.ts'], ...patient } },
       { test: { name: 'crash', include: ['test/suites/crash/*.run.ts'] } },
       {
         test: {

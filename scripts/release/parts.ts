@@ -162,6 +162,7 @@ export function partsFrom(seed: number): readonly Part[] {
         'test/machine/fuzz/',
       ],
     },
+    suite('damage', [...store, ...daemon, 'src/qemu/run-files.ts', 'src/qemu/guest/']),
     suite('crash', [...store, ...daemon], 'ROUNDS=100', seeded),
     suite(
       'mixed',
