@@ -148,6 +148,8 @@ export interface LaunchRecord {
     readonly disk: string;
     readonly id: string;
     readonly source: string;
+    /** Null: the target is a file. Releases before 0.6.0 do not say. */
+    readonly targetSocket?: string | null;
     readonly isSettled: boolean;
   };
   /** There has been `layerWork` since the start. */

@@ -40,7 +40,7 @@ const defects = {
     fixedIn: [],
     fix: null,
     remedy:
-      'A copy that fails only pauses itself, and Holdfast stops the guest for a moment to cancel it.',
+      'A copy that fails only pauses itself, and Holdfast stops the guest for a moment to cancel it. That is left out if the target is no longer served, as after a restart of the daemon.',
   },
   'qcow2-discard': {
     effect: 'can corrupt a qcow2 file if the guest discards a cluster that it is still writing',

@@ -3,6 +3,7 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import { hasDefect } from '../../model/qemu/defects.ts';
+import { answers } from '../../platform/linux/socket-probe.ts';
 import type { ServedDisk } from '../../ports/guests.ts';
 import type {
   BlockCopy,
@@ -56,7 +57,8 @@ export class QemuBlockCopy implements BlockCopy {
     const { qmp, record, save } = this.#options;
     if (record() === null) throw guestFailed('its launch record is lost; reboot it first');
     const { node: source, driver, hasBacking } = await insertedDisk(qmp(), disk);
-    await save({ mirror: { disk, id, source, isSettled: false } });
+    const targetSocket = 'path' in target ? null : target.socket;
+    await save({ mirror: { disk, id, source, targetSocket, isSettled: false } });
     const node = nodeOf({ disk, id });
     if ('path' in target) await this.#addFile(node, target.path);
     else
@@ -129,10 +131,18 @@ export class QemuBlockCopy implements BlockCopy {
       // Fails the requests that wait for an NBD target, or the job would wait for them.
       const instances = [{ type: 'block-node', 'node-name': target }];
       await qmp.execute('yank', { instances }).catch(ifRefused);
-      await stopBesideJob(this.#options.qmp, this.#options.clock, { id: jobId, what });
+      if (await this.#isTargetThere())
+        await stopBesideJob(this.#options.qmp, this.#options.clock, { id: jobId, what });
       await qmp.execute('job-cancel', { id: jobId }, stepTimeoutMs).catch(ifRefused);
     }
     return false;
+  }
+
+  /** If the target's server is gone, the guest's writes wait for a new connection, which `yank` does not end. Stopping the
+   * guest would wait for them too. Only the cancellation ends them. */
+  async #isTargetThere(): Promise<boolean> {
+    const socket = this.#options.record()?.mirror?.targetSocket;
+    return socket === null || (socket !== undefined && (await answers(socket)));
   }
 
   /** A jailed guest can open no file, so it gets a descriptor, through the monitor that is usually free. */
