@@ -6,12 +6,18 @@ import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { type ApiClient, createClient } from '../../src/api/client/client.ts';
 import { type ConfigSettings, formatConfig, statePaths } from '../../src/daemon/config.ts';
+import { openStateFiles } from '../../src/daemon/files/state-files.ts';
 import { listPids, mentions, readArguments, signal } from '../../src/lab/infra/processes.ts';
 import { formatLevelFile, newClusterLevels } from '../../src/model/feature-level.ts';
 import { hostId } from '../../src/model/ids.ts';
 import { timings } from '../../src/model/limits.ts';
 import { type Member, openMembers } from '../../src/platform/net/members.ts';
-import { createAuthority, createHostRequest, signHost } from '../../src/platform/net/pki.ts';
+import {
+  clusterIdOf,
+  createAuthority,
+  createHostRequest,
+  signHost,
+} from '../../src/platform/net/pki.ts';
 import { type Child, program, start, waitFor } from '../harness/processes.ts';
 
 const mebibyte = 2 ** 20;
@@ -97,8 +103,10 @@ export class Cluster {
       write('host.crt', await signHost(authority, request, name));
       write('host.key', key);
       write('config.yaml', formatConfig(settingsOf(member, options), join(dir, 'config.yaml')));
-      writeFileSync(state.level, formatLevelFile(newClusterLevels));
-      await (await openMembers(state.members)).merge(members);
+      const clusterId = clusterIdOf(authority.certificate);
+      const files = await openStateFiles({ dataDir: join(dir, 'data'), name, clusterId });
+      await files.level.write(formatLevelFile(newClusterLevels));
+      await (await openMembers(state.members, files.members)).merge(members);
     }
     const cluster = new Cluster(hosts);
     await cluster.bootAll(options.onGrown);

@@ -30,6 +30,7 @@ import { smallFile, writeFileDurably } from '../platform/disk/durable-file.ts';
 import { joinVersion, requestJoin } from '../platform/net/join-channel.ts';
 import { type Member, openMembers, readMembers } from '../platform/net/members.ts';
 import {
+  clusterIdOf,
   createAuthority,
   createHostRequest,
   type HostRequest,
@@ -38,8 +39,11 @@ import {
   readJoinToken,
   signHost,
 } from '../platform/net/pki.ts';
+import type { SmallFile } from '../ports/small-file.ts';
 import { isCaKey, sharedCaKeyPath } from './ca-key.ts';
 import { type ConfigSettings, formatConfig, parseConfig, statePaths } from './config.ts';
+import { keepCertificateCopies } from './files/credential-files.ts';
+import { openStateFiles, type StateFiles } from './files/state-files.ts';
 import { isWildcard } from './own-entry.ts';
 import { makeFolder } from './setup/host-folder.ts';
 
@@ -83,7 +87,7 @@ export async function initCluster(
     const { key, request } = await createHostRequest(host.name);
     const certificate = await signHost(authority, request, host.name);
     const members = [describe(host, true)];
-    await writeHost(draft, host.dir, {
+    const state = await writeHost(draft, host, {
       config,
       ca: authority.certificate,
       certificate,
@@ -92,15 +96,15 @@ export async function initCluster(
       levels: newClusterLevels,
     });
     await writeFileDurably(join(draft, 'ca.key'), authority.key);
-    if (hasTwoNetworks(host)) await turnSecondPathOn(join(draft, 'data'), host.name);
+    if (hasTwoNetworks(host)) await turnSecondPathOn(state.settings, host.name);
     return { ...filesIn(host.dir), cluster: host.cluster, members, hasCaKey: true };
   });
 }
 
-async function turnSecondPathOn(dataDir: string, writer: string): Promise<void> {
+async function turnSecondPathOn(file: SmallFile, writer: string): Promise<void> {
   const entry: Entry = { kind: 'secondPath', key: '', version: [1, writer], value: { isOn: true } };
   const text = formatSettingsFile({ entries: new Map([[idOf(entry), entry]]), incomplete: false });
-  await writeFileDurably(statePaths(dataDir).settings, text);
+  await file.write(text);
 }
 
 /** Joins the cluster that issued the token. Also rejects with `unauthorized` if the token
@@ -125,7 +129,7 @@ export async function joinCluster(
     if (!(await isIssuedFor(ca, certificate, key))) {
       throw new HoldfastError('unauthorized', `${token.issuer} answered with a wrong certificate`);
     }
-    await writeHost(draft, host.dir, { config, ca, certificate, key, members, levels });
+    await writeHost(draft, host, { config, ca, certificate, key, members, levels });
     const hasCaKey = caKey !== null && (await isCaKey(ca, caKey));
     if (hasCaKey) await writeFileDurably(sharedCaKeyPath(join(draft, 'data')), caKey);
     return { ...filesIn(host.dir), cluster: token.cluster, members, hasCaKey };
@@ -320,8 +324,11 @@ interface HostFiles {
   readonly levels: Levels;
 }
 
-/** `dir`: the folder's final place. */
-async function writeHost(draft: string, dir: string, files: HostFiles): Promise<void> {
+async function writeHost(
+  draft: string,
+  { dir, name }: NewHost,
+  files: HostFiles,
+): Promise<StateFiles> {
   const { api } = parseConfig(files.config, filesIn(dir).configFile);
   await writeFileDurably(join(draft, 'config.yaml'), files.config);
   await writeFileDurably(join(draft, 'context.yaml'), stringify({ sockets: [api.socket] }));
@@ -330,8 +337,9 @@ async function writeHost(draft: string, dir: string, files: HostFiles): Promise<
   await writeFileDurably(join(draft, 'host.key'), files.key);
   const data = join(draft, 'data');
   await mkdir(data, { mode: 0o700 });
-  await (await openMembers(statePaths(data).members)).merge(files.members);
-  if (files.levels.floor > 0) {
-    await writeFileDurably(statePaths(data).level, formatLevelFile(files.levels));
-  }
+  await keepCertificateCopies(data, files);
+  const state = await openStateFiles({ dataDir: data, name, clusterId: clusterIdOf(files.ca) });
+  await (await openMembers(statePaths(data).members, state.members)).merge(files.members);
+  if (files.levels.floor > 0) await state.level.write(formatLevelFile(files.levels));
+  return state;
 }

@@ -23,9 +23,21 @@ import type { HostConfig } from './config.ts';
 type Config = Pick<HostConfig, 'name' | 'dataDir' | 'tls'>;
 type MemberEntries = Pick<Members, 'get' | 'mergeInBackground'>;
 
-const nextKeyPath = (keyPath: string): string => `${keyPath}.next`;
+export const nextKeyPath = (keyPath: string): string => `${keyPath}.next`;
 export const identityOf = (certificate: string) =>
   readIdentity(new X509Certificate(certificate).toLegacyObject());
+
+/** Throws `bad-request` if the certificate is another host's, as in a copy of its folder: the others would take this
+ * host for that one. */
+export function assertOwnCertificate({ name, tls }: Config, certificate: string): HostIdentity {
+  const identity = identityOf(certificate);
+  if (identity?.role === 'host' && identity.name === name) return identity;
+  const whose = identity?.role === 'host' ? identity.name : 'no host';
+  const text = `${tls.certificate} is the certificate of ${whose}, not of ${name}`;
+  throw new HoldfastError('bad-request', text, {
+    hint: 'A host cannot be renamed: if its name has changed in the configuration, restore it. If it has lost its certificate, run `holdfast host reissue-certificate`.',
+  });
+}
 
 export class HostCredentials implements CertificateStore {
   readonly installation: number;
@@ -39,22 +51,13 @@ export class HostCredentials implements CertificateStore {
   /** The CA that alone is trusted, although `done` may not be saved yet. */
   #soleCa: string | null = null;
 
-  /** Rejects with `bad-request` if the files are another host's, as in a copy of its folder: the others would take this
-   * host for that one. */
   static async open(config: Config, members: MemberEntries): Promise<HostCredentials> {
     const { name, tls } = config;
     const nextCa = await readNextCa(config);
     const committed = nextCa?.phase === 'done' ? nextCa : null;
     const ca = committed?.ca ?? (await readFile(tls.ca, 'utf8'));
     const certificate = committed?.certificate ?? (await readFile(tls.certificate, 'utf8'));
-    const identity = identityOf(certificate);
-    if (identity?.role !== 'host' || identity.name !== name) {
-      const whose = identity?.role === 'host' ? identity.name : 'no host';
-      const text = `${tls.certificate} is the certificate of ${whose}, not of ${name}`;
-      throw new HoldfastError('bad-request', text, {
-        hint: 'A host that has lost its certificate must be removed, and join again.',
-      });
-    }
+    const identity = assertOwnCertificate(config, certificate);
     // A folder that cannot be written must not keep the host from running its guests.
     const next = await smallFile(nextKeyPath(await realpath(tls.key))).read();
     const isSettled = await settleKey(tls).then(

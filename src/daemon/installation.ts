@@ -38,11 +38,13 @@ export function noteSuperseded(members: Members, self: HostId, by: HostId): bool
 /** A store names its host, but not the installation. That of a removed host must stay out: the cluster has dropped
  * tombstones without asking it, so it could bring back removed VMs. A new store is therefore marked while it is empty. */
 async function claimStore(store: string, name: string, installation: number): Promise<void> {
-  const mark = smallFile(join(store, 'installation'));
+  const path = join(store, 'installation');
+  const mark = smallFile(path);
   if (Number(await mark.read()) === installation) return;
   const votes = await readdir(join(store, storeFolder)).catch(ifMissing([]));
   if (votes.length === 0) return mark.write(`${installation}\n`);
-  throw new HoldfastError('conflict', `${store} is the store of a former installation of ${name}`, {
+  const text = `${store} is the store of a former installation of ${name}, or ${path} is damaged`;
+  throw new HoldfastError('conflict', text, {
     hint: 'Move its contents elsewhere. The host gets its replicas and votes from the other hosts.',
   });
 }

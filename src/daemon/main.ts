@@ -7,6 +7,7 @@ import { createBackupRepositories } from '../backup/repositories.ts';
 import { createHost, type Host } from '../host/create-host.ts';
 import type { HostOptions } from '../host/options.ts';
 import { HoldfastError } from '../model/errors.ts';
+import type { HostId } from '../model/ids.ts';
 import { Deferred } from '../model/primitives/deferred.ts';
 import { requiresEncryption } from '../model/settings/settings.ts';
 import { Ceph } from '../platform/ceph/provider.ts';
@@ -18,7 +19,6 @@ import { reopenLogOnHangup } from '../platform/hangup.ts';
 import { loadCounters } from '../platform/linux/load-counters.ts';
 import { createLog, leaveProcess, type ReopenableLog } from '../platform/log.ts';
 import { createMailSender } from '../platform/net/mail/mail-sender.ts';
-import { openMembers } from '../platform/net/members.ts';
 import { createStreams } from '../platform/net/streams.ts';
 import { createWebhookSender } from '../platform/net/webhook-sender.ts';
 import { createRandom } from '../platform/random.ts';
@@ -43,10 +43,11 @@ import {
   statePaths,
 } from './config.ts';
 import { backOffAfterCrashLoop } from './crash-loop.ts';
+import { assertHasData, type HostFiles, openHostFiles } from './files/host-files.ts';
 import { floatingAddress } from './floating-address.ts';
-import { HostCredentials } from './host-credentials.ts';
 import { assertCurrentInstallation } from './installation.ts';
 import { jailSettings } from './jail-settings.ts';
+import type { IssuerHost } from './join/names.ts';
 import { createJoinTokens, type JoinTokens } from './join/tokens.ts';
 import { openMemberPorts } from './member-ports.ts';
 import { takePrecedence } from './precedence.ts';
@@ -95,8 +96,8 @@ async function runOnce(
   });
   const random = createRandom();
   const config = await withRunDirInUse(configured, log);
-  const members = await openMembers(paths.members);
-  const certificates = await HostCredentials.open(config, members);
+  const files = await openHostFiles(config, log);
+  const { members, certificates } = files;
   await assertCurrentInstallation(config, members, certificates.installation);
   let host: Host | null = null;
   const started = (): Host => {
@@ -107,11 +108,7 @@ async function runOnce(
     const known = host?.manager.hosts() ?? [];
     return known.filter(({ storage }) => storage !== 'unreachable').map(({ name }) => name);
   };
-  const tokens = createJoinTokens(config, members, reached, () => started().levels(), {
-    agreeOnReuse: (name) => started().agreeOnReuse(name),
-    claimName: (name, assertEnough) => started().claimName(name, assertEnough),
-    connectWithinMs: 2000,
-  });
+  const tokens = joinTokensOf(config, files, reached, started);
   const { promise: restartWanted, resolve: restart } = new Deferred<string>();
   const membersChanged = () => host?.membersChanged();
   const daemon = { config, members, certificates, clock, random, log, tokens, membersChanged };
@@ -126,7 +123,7 @@ async function runOnce(
     await listenOnNetworks(config, members, storageNetwork, haNetwork);
     // Announce the addresses only now that the host listens on them.
     const memberPorts = await openMemberPorts(config, members, certificates, log);
-    const guests = await openGuests(config, clock, log, migrations);
+    const guests = await openGuests(config, clock, log, migrations, files.onDamage);
     const ports = {
       clock,
       random,
@@ -152,7 +149,8 @@ async function runOnce(
       probe: probeLog(log.child('points')),
       restart,
     };
-    host = await createHost(ports, { ...hostOptions(config, certificates), ...memberPorts });
+    host = await createHost(ports, { ...hostOptions(config, files), ...memberPorts });
+    files.attach(host);
     const end = await serveUntilStopped({
       restart: restartWanted,
       manager: host.manager,
@@ -166,12 +164,27 @@ async function runOnce(
     if (end === 'stopped') await recordCleanStop();
     return end;
   } finally {
+    files.stop();
     logs.stop();
     faults.stop();
     await Promise.all([storageNetwork.stop(), haNetwork.stop(), ceph.close()]);
     disk.close();
     clock.stop();
   }
+}
+
+function joinTokensOf(
+  config: HostConfig,
+  { members, usedTokens }: HostFiles,
+  reached: () => readonly HostId[],
+  started: () => Host,
+): JoinTokens {
+  const issuer: IssuerHost = {
+    agreeOnReuse: (name) => started().agreeOnReuse(name),
+    claimName: (name, assertEnough) => started().claimName(name, assertEnough),
+    connectWithinMs: 2000,
+  };
+  return createJoinTokens(config, members, reached, () => started().levels(), issuer, usedTokens);
 }
 
 function hostCommandsOf(tokens: JoinTokens, started: () => Host): Served['hostCommands'] {
@@ -209,7 +222,7 @@ async function withRunDirInUse(config: HostConfig, log: Log): Promise<HostConfig
 
 async function lockStore(config: HostConfig, log: Log) {
   const { store } = statePaths(config.dataDir);
-  await assertOwnData(config);
+  assertHasData(config);
   takePrecedence(config.kind === 'full' && config.hypervisor.driver === 'qemu', log);
   // Lock the store before anything is written: another daemon may be running, and would read those files when it
   // restarts.
@@ -219,17 +232,16 @@ async function lockStore(config: HostConfig, log: Log) {
   return openLocalDisk(store).finally(() => clearTimeout(notice));
 }
 
-function hostOptions(config: HostConfig, certificates: HostCredentials) {
-  const paths = statePaths(config.dataDir);
+function hostOptions(config: HostConfig, { certificates, ...files }: HostFiles) {
   return {
     cluster: config.cluster,
     clusterId: certificates.clusterId,
     certificates,
     name: config.name,
     kind: config.kind,
-    policyFile: smallFile(paths.policies),
-    settingsFile: smallFile(paths.settings),
-    levelFile: smallFile(paths.level),
+    policyFile: files.policies,
+    settingsFile: files.settings,
+    levelFile: files.level,
     timings: config.timings,
     socketPath: (vm, diskName) => diskSocket(config.runDir, vm, diskName),
     capacityBytes: config.capacity.diskBytes,
@@ -245,22 +257,6 @@ function hostOptions(config: HostConfig, certificates: HostCredentials) {
       },
     },
   } satisfies Partial<HostOptions>;
-}
-
-/** Rejects with `conflict` if the data folder is not that of this host. The folder of every host has a list of members
- * with the host itself in it. If it is missing, the host's disk is not mounted or is a new one, or the configuration
- * names another folder. The host would then find neither the others nor the guests that run. */
-async function assertOwnData({ dataDir, name }: HostConfig): Promise<void> {
-  const { members } = statePaths(dataDir);
-  const known = await openMembers(members);
-  if (known.get(name) !== undefined) return;
-  const names = known.list().map((member) => member.name);
-  const why =
-    names.length > 0
-      ? `${members} names ${names.join(', ')}. A host cannot be renamed: restore its name in the configuration`
-      : `there is no ${members}. Is its disk mounted? If the disk is lost, start with an empty directory and a copy of that file from another host`;
-  const text = `${dataDir} is not the data directory of ${name}: ${why}`;
-  throw new HoldfastError('conflict', text);
 }
 
 function deviceOf(
@@ -285,6 +281,7 @@ async function openGuests(
   clock: Clock,
   log: Log,
   streams: MigrationStreams,
+  onDamage: HostFiles['onDamage'],
 ): Promise<GuestDriver> {
   await mkdir(join(config.runDir, 'disks'), { recursive: true, mode: 0o700 });
   const { cpus, memoryBytes } = config.capacity;
@@ -302,6 +299,7 @@ async function openGuests(
     log,
     bootImages,
     streams,
+    onDamage,
     capacity: {
       ...(cpus === null ? {} : { cpus }),
       ...(memoryBytes === null ? {} : { memoryBytes }),

@@ -16,6 +16,8 @@ export const eventTypes = {
   'host.timeStepped':
     'The time by which a host dates its events has stepped. The details say by how much.',
   'host.removed': 'A host was removed from the cluster.',
+  'host.fileDamaged':
+    'A small file of a host was missing, damaged or outdated. The details name it, and say whether a copy on that host has restored it.',
   'host.certificateRotated': 'A host has replaced its key and certificate.',
   'host.caRotated': 'A host has dropped the old CA, and accepts only the new one.',
   'host.restartPrepared': "A host's guests got a longer lease for a planned restart of its daemon.",

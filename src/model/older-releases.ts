@@ -113,6 +113,9 @@ export const features = {
   encryptedDevices: { level: 4, subject: 'Requiring encrypted devices' },
   passthrough: { level: 4, subject: 'A PCI or USB device' },
   caRotation: { level: 4, subject: 'Rotating the CA' },
+
+  // Release 0.6.0
+  sealedFiles: { level: 5, subject: 'Requiring the checksums of small files' },
 } as const;
 
 export type Feature = keyof typeof features;

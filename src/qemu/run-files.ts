@@ -3,10 +3,18 @@
 
 import { existsSync } from 'node:fs';
 import { mkdir, open, readFile, rename, rm, rmdir, writeFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
-import { aboutVm, HoldfastError, type Statement } from '../model/errors.ts';
+import { basename, dirname, join } from 'node:path';
+import { aboutVm, HoldfastError, ifMissing, type Statement } from '../model/errors.ts';
 import type { Epoch, VmId } from '../model/ids.ts';
 import { mergedRules, type PortRules } from '../model/network/port-rules.ts';
+import {
+  copyOf,
+  judge,
+  type Reading,
+  seal,
+  unseal,
+  type Verdict,
+} from '../model/primitives/seal.ts';
 import { bootId } from '../platform/linux/boot-id.ts';
 import { outlastingShortage } from '../platform/linux/shortage.ts';
 import { type Clock, inTime } from '../ports/clock.ts';
@@ -54,6 +62,7 @@ const fileNames = {
   jail: 'jail',
   /** The launch record, for a restarted daemon. */
   launch: 'launch.json',
+  launchCopy: copyOf('launch.json'),
 };
 
 /** The guest's folder, and the path of each file in it. */
@@ -248,20 +257,48 @@ async function prepareFolder(
   return record;
 }
 
-/** Replaces `launch.json`, whole or not at all. */
+const labelOf = ({ dir }: RunFiles): string => `launch.json ${basename(dir)}`;
+
+/** Replaces `launch.json`, whole or not at all, and then its copy. */
 export async function writeRecord(files: RunFiles, record: LaunchRecord): Promise<void> {
-  const text = `${JSON.stringify(record)}\n`;
-  const write = () => writeFile(`${files.launch}.new`, text, { mode: 0o600 });
+  // A guest does not outlive its machine's boot, so the time since then orders the records of all daemons.
+  const sequence = Number(process.hrtime.bigint() / 10_000n);
+  const text = seal(`${JSON.stringify(record)}\n`, labelOf(files), sequence);
+  const draft = `${files.launch}.new`;
+  const write = () => writeFile(draft, text, { mode: 0o600 });
   await withReservedSpace(dirname(files.dir), write);
-  await rename(`${files.launch}.new`, files.launch);
+  await rename(draft, files.launch);
+  await write()
+    .then(() => rename(draft, files.launchCopy))
+    .catch(() => rm(files.launchCopy, { force: true }))
+    .catch(() => {});
 }
 
-/** The launch record, or null if it is missing or cannot be understood. */
+async function readSealed(path: string, label: string): Promise<Reading> {
+  const text = await outlastingShortage(() => readFile(path, 'utf8'))
+    .catch(ifMissing(null))
+    .catch(() => '');
+  return unseal(text, label);
+}
+
+/** The record needs no seal, because a guest may be older than the cluster's floor. */
+export async function examineLaunch(
+  files: RunFiles,
+): Promise<Verdict & { readonly record: LaunchRecord | null }> {
+  const file = await readSealed(files.launch, labelOf(files));
+  const copy = await readSealed(files.launchCopy, labelOf(files));
+  const verdict = judge(files.launch, file, copy, false);
+  return { ...verdict, record: parseRecord(verdict.content) };
+}
+
+/** The launch record, or null if it is lost. */
 export async function readLaunch(files: RunFiles): Promise<LaunchRecord | null> {
+  return (await examineLaunch(files)).record;
+}
+
+function parseRecord(text: string | null): LaunchRecord | null {
   try {
-    const record: unknown = JSON.parse(
-      await outlastingShortage(() => readFile(files.launch, 'utf8')),
-    );
+    const record: unknown = JSON.parse(text ?? 'null');
     if (typeof record !== 'object' || record === null) return null;
     const { memoryBytes, disks, logOffset } = record as Partial<LaunchRecord>;
     if (typeof memoryBytes !== 'number' || typeof logOffset !== 'number') return null;
@@ -281,7 +318,7 @@ export async function removeRunFiles(files: RunFiles): Promise<void> {
   for (const folder of [files.cephFolder, files.seedFolder, files.tpmFolder, files.jail])
     await rm(folder, { recursive: true, force: true });
   const images = [files.seedImage, files.efivarsTemplate];
-  for (const path of [...passing, ...images, files.launch, `${files.launch}.new`])
+  for (const path of [...passing, ...images, files.launchCopy, files.launch, `${files.launch}.new`])
     await rm(path, { force: true });
 }
 

@@ -5,6 +5,7 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { isLongRun } from '../support/effort.ts';
+import { filesWithoutRow } from '../support/host-files.ts';
 import { RealCluster, stateOf, until, withProcessGuests } from './support/real-cluster.ts';
 
 const hosts = ['host-1', 'host-2', 'host-3'];
@@ -59,6 +60,11 @@ describe('a real cluster', () => {
     await cluster.ask('host-2', 'vm', 'stop', 'web');
     expect(await show('host-2')).toMatchObject({ protection: { status: 'unprotected' } });
     expect(cluster.guestOf(bare, vm)).toBeNull();
+  });
+
+  it('has no file without a row in the table of files', () => {
+    for (const host of cluster.daemons.keys())
+      expect(filesWithoutRow(join(cluster.folder, host))).toEqual([]);
   });
 
   it('lets the guest run on while its daemon is killed and started again', async () => {

@@ -16,6 +16,8 @@ const parts: Parts = {
   'token join': async () => (await import('../setup/join-commands.ts')).addJoining,
   'share-ca-key': async () => addShareCaKey,
   'rotate-certificate': async () => (await import('./rotate-certificate.ts')).addRotateCertificate,
+  'reissue-certificate accept-members': async () =>
+    (await import('./file-commands.ts')).addFileCommands,
   'list show': async () => addInspection,
   why: async () => (await import('../monitoring/why.ts')).addHostWhy,
   stats: async () => (await import('../monitoring/stats-command.ts')).addHostStats,

@@ -27,7 +27,8 @@ export async function readNextCa(place: Place): Promise<NextCa | null> {
   try {
     const next = JSON.parse(text) as NextCa;
     const fits = await isIssuedFor(next.ca, next.certificate, next.key);
-    if (fits && caPhases.includes(next.phase)) return next;
+    const hasGoodCaKey = next.caKey === undefined || (await isCaKey(next.ca, next.caKey));
+    if (fits && hasGoodCaKey && caPhases.includes(next.phase)) return next;
   } catch {
     // The parser's error would quote the keys.
   }

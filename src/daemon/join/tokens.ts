@@ -9,14 +9,14 @@
 // installation, with the next number, if all members agree (`host/name-reuse.ts`).
 
 import { readFile } from 'node:fs/promises';
-import { HoldfastError, ifMissing } from '../../model/errors.ts';
+import { HoldfastError } from '../../model/errors.ts';
 import { isLevel, type Levels } from '../../model/feature-level.ts';
 import { wantedCaKeyHolders } from '../../model/host.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
 import { oldestAccepted } from '../../model/revocation.ts';
-import { writeFileDurably } from '../../platform/disk/durable-file.ts';
+import { smallFile } from '../../platform/disk/durable-file.ts';
 import type { JoinHandler, JoinTicket } from '../../platform/net/join-channel.ts';
 import {
   changed,
@@ -33,6 +33,7 @@ import {
   tokenValidityMs,
 } from '../../platform/net/pki.ts';
 import { isSignedBy } from '../../platform/net/trust.ts';
+import type { SmallFile } from '../../ports/small-file.ts';
 import { readNextCa } from '../ca/next-ca.ts';
 import { assertNoCaRotation, readCaKey } from '../ca-key.ts';
 import { type HostConfig, statePaths } from '../config.ts';
@@ -66,6 +67,7 @@ export function createJoinTokens(
   reached: () => readonly HostId[],
   levels: () => Levels,
   host: IssuerHost | null = null,
+  usedFile: SmallFile = smallFile(statePaths(config.dataDir).usedTokens),
 ): JoinTokens {
   const context = { config, members, reached, levels, host };
   const admissions = new Mutex();
@@ -91,7 +93,7 @@ export function createJoinTokens(
       };
     },
     // One at a time: two hosts must not be given the same name.
-    accept: (request, ticket) => admissions.run(() => admit(context, request, ticket)),
+    accept: (request, ticket) => admissions.run(() => admit(context, usedFile, request, ticket)),
   };
 }
 
@@ -131,17 +133,24 @@ function lastOf(name: HostId, used: Record<string, UsedToken>): UsedToken | null
   return all.sort((a, b) => b.usedAt - a.usedAt)[0] ?? null;
 }
 
-async function loadUsed(file: string): Promise<Record<string, UsedToken>> {
-  const text = await readFile(file, 'utf8').catch(ifMissing('{}'));
+async function loadUsed(file: SmallFile, path: string): Promise<Record<string, UsedToken>> {
+  const text = (await file.read()) ?? '{}';
   try {
     const entries = Object.entries(JSON.parse(text) as Record<string, UsedToken>);
     return Object.fromEntries(entries.filter(([, use]) => use.usedAt > Date.now() - rememberMs));
   } catch (cause) {
-    throw new HoldfastError('bad-request', `${file} cannot be read`, { cause });
+    // The advice is part of the message, because a joining host is sent no hints.
+    const text = `${path} is damaged. Use a token of another host. Delete that file and its copy when all tokens of this host have expired, which takes an hour`;
+    throw new HoldfastError('bad-request', text, { cause });
   }
 }
 
-async function admit(context: Issuer, request: JsonValue, ticket: JoinTicket): Promise<JsonValue> {
+async function admit(
+  context: Issuer,
+  file: SmallFile,
+  request: JsonValue,
+  ticket: JoinTicket,
+): Promise<JsonValue> {
   const { config, members } = context;
   const ca = await authority(context);
   if (ticket.issuer !== config.name) {
@@ -152,8 +161,7 @@ async function admit(context: Issuer, request: JsonValue, ticket: JoinTicket): P
   assertUsableName(context, described.member.name);
   const asked = fingerprint(JSON.stringify([described.member.name, csr]));
   const { name } = described.member;
-  const file = statePaths(config.dataDir).usedTokens;
-  const used = await loadUsed(file);
+  const used = await loadUsed(file, statePaths(config.dataDir).usedTokens);
   const earlierUse = used[ticket.serial];
   if (earlierUse !== undefined && earlierUse.request !== asked) {
     throw new HoldfastError('unauthorized', 'This token has already been used');
@@ -188,7 +196,7 @@ async function admit(context: Issuer, request: JsonValue, ticket: JoinTicket): P
     use = { name, request: asked, certificate, ...numbered, usedAt: 0 };
   }
   used[ticket.serial] = { ...use, usedAt: Date.now() };
-  await writeFileDurably(file, `${JSON.stringify(used)}\n`);
+  await file.write(`${JSON.stringify(used)}\n`);
   // The host's addresses may have been corrected since its first request.
   await members.merge([known === undefined ? member : changed(known, member)], member.name);
   // The floor may have risen while the member was saved, and this host may have reported it without the new member.

@@ -28,7 +28,7 @@ export function settingWarnings(
       warning(
         'settings-damaged',
         `settings.json of ${self} was damaged, and no other host has restored it yet`,
-        'Bring another host online. If none has a good copy, delete the file, restart the daemon and repeat the settings.',
+        'Bring another host online. If none has a good copy, delete the file and settings.json.copy, restart the daemon and repeat the settings.',
         hostSubject(self),
       ),
     );

@@ -3,7 +3,6 @@
 // on its own entry, except for its removal; a host that missed a change takes the latest entry from any other. Fields
 // and host kinds added by a newer build are preserved.
 
-import { readFile } from 'node:fs/promises';
 import { setTimeout as pause } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { parseAddress } from '../../model/address.ts';
@@ -13,7 +12,8 @@ import type { HostId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import { hostNameRule, labelRule } from '../../model/names.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
-import { writeFileDurably } from '../disk/durable-file.ts';
+import type { SmallFile } from '../../ports/small-file.ts';
+import { smallFile } from '../disk/durable-file.ts';
 import { isOrdinal } from './identity.ts';
 
 // A type, not an interface: it is sent as JSON.
@@ -65,9 +65,13 @@ const writeAgainMs = 10_000;
 /** Whoever removes a host waits no longer than this for the device. */
 const savedWithinMs = 10_000;
 
-/** Throws `bad-request` for a file that cannot be understood; a missing one is an empty list. */
-export async function openMembers(path: string): Promise<Members> {
-  const { members: loaded, otherFields } = await load(path);
+/** Throws `bad-request` for a file that cannot be understood; a missing one is an empty list. Without `file`, no seal is
+ * checked or written. */
+export async function openMembers(
+  path: string,
+  file: SmallFile = smallFile(path),
+): Promise<Members> {
+  const { members: loaded, otherFields } = await load(path, file);
   const format = (members: ReadonlyMap<HostId, Member>): string =>
     `${JSON.stringify({ members: sorted(members), ...otherFields }, null, 2)}\n`;
   let known = loaded;
@@ -80,7 +84,7 @@ export async function openMembers(path: string): Promise<Members> {
   async function write(members: ReadonlyMap<HostId, Member>): Promise<void> {
     const text = format(members);
     if (text === written) return;
-    await writeFileDurably(path, text);
+    await file.write(text);
     written = text;
   }
 
@@ -226,14 +230,13 @@ interface MembersFile {
   readonly otherFields: Readonly<Record<string, JsonValue>>;
 }
 
-async function load(path: string): Promise<MembersFile> {
+async function load(path: string, file: SmallFile): Promise<MembersFile> {
   try {
-    const text = await readFile(path, 'utf8');
+    const text = await file.read();
+    if (text === null) return { members: new Map(), otherFields: {} };
     const { members, ...otherFields } = JSON.parse(text) as Record<string, JsonValue>;
     return { members: new Map(readMembers(members).map((one) => [one.name, one])), otherFields };
   } catch (cause) {
-    if ((cause as NodeJS.ErrnoException).code === 'ENOENT')
-      return { members: new Map(), otherFields: {} };
     const why = cause instanceof Error ? cause.message : String(cause);
     throw new HoldfastError('bad-request', `Cannot read ${path}: ${why}`, { cause });
   }

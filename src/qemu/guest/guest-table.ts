@@ -1,6 +1,7 @@
 // The guests of this host, and what is still being removed of those that have ended. Starts and recovery both fill it.
 
 import { type VmId } from '../../model/ids.ts';
+import type { FileDamage } from '../../model/primitives/seal.ts';
 import { type Clock, pause } from '../../ports/clock.ts';
 import type { Guest, GuestLaunch } from '../../ports/guests.ts';
 import type { Log } from '../../ports/log.ts';
@@ -24,6 +25,8 @@ export interface GuestTableOptions {
   readonly log: Log;
   /** Absent: guests can neither leave nor arrive by migration. */
   readonly streams?: MigrationStreams;
+  /** Called for a damaged launch record of a guest that an earlier daemon has left running. */
+  readonly onDamage?: (damage: FileDamage) => void;
   /** Where /sys, /proc, /dev and /etc are, for the host's PCI and USB devices. Default: `/`. */
   readonly systemRoot?: string;
 }

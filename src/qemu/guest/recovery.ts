@@ -9,12 +9,13 @@ import { settlesWithin } from '../../ports/clock.ts';
 import type { Guest } from '../../ports/guests.ts';
 import { killProcessesOf, vmsWithProcesses } from '../processes.ts';
 import {
+  examineLaunch,
   isPlainWord,
   type LaunchRecord,
   type RunFiles,
-  readLaunch,
   removeRunFiles,
   runFiles,
+  writeRecord,
 } from '../run-files.ts';
 import { GuardClient } from './guard-client.ts';
 import type { GuestTable } from './guest-table.ts';
@@ -45,7 +46,7 @@ export async function recoverGuests(
 async function recover(table: GuestTable, vm: VmId, hasProcesses: boolean): Promise<Guest | null> {
   const { log } = table.options;
   const files = runFiles(table.options.runDir, vm);
-  const record = await readLaunch(files);
+  const record = await repairedLaunch(table, files, hasProcesses);
   if (record?.migration === 'incoming') {
     // Its processors have never run, so no lock has to be kept until it has ended.
     log.info('killing a guest whose incoming migration or start was interrupted', { vm });
@@ -75,6 +76,19 @@ async function recover(table: GuestTable, vm: VmId, hasProcesses: boolean): Prom
   } finally {
     probe?.close();
   }
+}
+
+/** The files of a guest that has ended may have been lost with the machine's power, and are removed anyway. */
+async function repairedLaunch(
+  { options }: GuestTable,
+  files: RunFiles,
+  hasProcesses: boolean,
+): Promise<LaunchRecord | null> {
+  const { record, damage, needsWrite } = await examineLaunch(files);
+  if (!hasProcesses) return record;
+  if (damage !== null) options.onDamage?.(damage);
+  if (record !== null && needsWrite) await writeRecord(files, record).catch(() => {});
+  return record;
 }
 
 /** Ends what is left of a guest that has no working guard. Returns null if nothing is left of it, else the guest,

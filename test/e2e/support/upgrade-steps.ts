@@ -148,6 +148,11 @@ export function testUpgradeFrom(
       });
     });
 
+    it('takes no file that the old release has written for a damaged one', () => {
+      for (const host of hosts)
+        expect(readFileSync(cluster.log(host), 'utf8')).not.toContain('host.fileDamaged');
+    });
+
     it('keeps what the guest has written', async () => {
       const api = cluster.api('host-1');
       await api.call('POST /v1/vms/:vm/stop', { vm: 'web', body: { force: true } });

@@ -84,7 +84,7 @@ it('asks for the address, uses a mount point, and says why a daemon exits', asyn
     printf 'neither\\n2\\n' | script -qc 'holdfast cluster init' /dev/null
     LC_ALL=C ls -Am -w0 /var/lib/holdfast
     mkdir -p /run/systemd/system
-    rm /var/lib/holdfast/data/members.json
+    rm /var/lib/holdfast/data/members.json*
     holdfast host install-service`);
   expect(said).toMatch(/several addresses: 192.0.2.11 .*\n.*--address.*\nstatus 2/);
   expect(said).toMatch(/Storage address.*198.51.100.11:7440/);
