@@ -12,6 +12,7 @@ import { scrubFile } from '../storage/component/scrub/position.ts';
 import { generationFile } from '../storage/devices/generation.ts';
 import { storeFolder } from '../storage/devices/open.ts';
 import { probeDevice } from '../storage/devices/pooled-device.ts';
+import { endNoteFile } from '../storage/journal/end-note.ts';
 import { assertReadable } from '../storage/journal/readable.ts';
 
 const pollEveryMs = 5000;
@@ -65,7 +66,8 @@ export function watchFailedStore(options: {
 
 async function assertEmptied(disk: LocalDisk): Promise<void> {
   // The generation file is ignored. Another device's generation means nothing for a new device, and the file may have
-  // been written since the device was emptied. The same goes for the scrub's position.
-  const left = (await disk.list('')).find((name) => name !== generationFile && name !== scrubFile);
+  // been written since the device was emptied. The same goes for the scrub's position and the journal's end note.
+  const ignored = [generationFile, scrubFile, endNoteFile(storeFolder)];
+  const left = (await disk.list('')).find((name) => !ignored.includes(name));
   if (left !== undefined) throw new Error(`${left} is still there`);
 }

@@ -109,6 +109,7 @@ export async function openBase(ports: HostPorts, options: HostOptions, onLevelCh
     images: createVmImages(cephPools, options.cluster, ports.clock, log.child('ceph')),
     floor: loaded.floor,
     build,
+    restart: (reason) => ports.restart(reason),
     onRollback(error, note) {
       void networks.storage.stop();
       void note().then(() => ports.restart(`its store cannot be used: ${error.message}`));

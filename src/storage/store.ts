@@ -32,6 +32,7 @@ import { serveSalvage } from './salvage/server.ts';
 import { addConsensus } from './wiring/consensus.ts';
 import { addDisks } from './wiring/disks.ts';
 import { openLocalState, type StoreOptions } from './wiring/local-state.ts';
+import { wireRelearning } from './wiring/relearning.ts';
 import { addRepair, type StoreParts } from './wiring/repair.ts';
 import { addViews } from './wiring/views.ts';
 import { addVmObjects } from './wiring/vm-objects.ts';
@@ -193,10 +194,12 @@ function inventoryApi(parts: StoreParts): StorageInventory {
 }
 
 function lifecycle(parts: StoreParts): Lifecycle {
+  const relearning = wireRelearning(parts);
   return {
     start() {
       parts.mainDevice.start();
       parts.registers.start();
+      relearning?.start();
       parts.heartbeats.start();
       parts.link.start();
       parts.tombstones.start();
@@ -212,6 +215,7 @@ function lifecycle(parts: StoreParts): Lifecycle {
       parts.resyncReports.start();
     },
     async stop() {
+      relearning?.stop();
       await parts.disks.stop();
       parts.repair.stop();
       parts.dormantMoves.stop();

@@ -16,15 +16,19 @@ import {
 import { createPeer, type Peer } from '../../src/peer/peer.ts';
 import type { Clock } from '../../src/ports/clock.ts';
 import { noProbe } from '../../src/ports/probe.ts';
+import { damageVotes } from '../../src/simulator/world/disk/vote-damage.ts';
 import type { NetworkProfile } from '../../src/simulator/world/network.ts';
 import {
   type Journal,
   type JournalBounds,
   openJournal,
 } from '../../src/storage/journal/journal.ts';
+import { LostVotes } from '../../src/storage/journal/lost-votes.ts';
 import type { Admission } from '../../src/storage/register/admission.ts';
+import type { Chosen } from '../../src/storage/register/messages.ts';
 import type { ChangeOptions, Decide, Outcome, Target } from '../../src/storage/register/outcome.ts';
 import { createRegisters, type Registers } from '../../src/storage/register/registers.ts';
+import { Relearning } from '../../src/storage/register/relearning.ts';
 import type { Operation } from './linearizability.ts';
 import { namespace } from './records.ts';
 import { SeededRandom } from './seeded-random.ts';
@@ -62,6 +66,8 @@ export class RegisterCluster {
   readonly hosts: HostId[];
   readonly disks = new Map<HostId, TestDisk>();
   readonly running = new Map<HostId, Running>();
+  /** Hosts that have lost their votes, until they are started with a new journal. They do not count as running. */
+  readonly relearning = new Map<HostId, { readonly kill: () => void; isDone: boolean }>();
   /** All records that any host announced as committed. */
   readonly committed: { readonly record: ObjectRecord; readonly ballot: Ballot }[] = [];
   readonly history: Operation<string>[] = [];
@@ -97,6 +103,9 @@ export class RegisterCluster {
   }
 
   async startHost(host: HostId): Promise<void> {
+    const relearning = this.relearning.get(host);
+    if (relearning?.isDone === false) return;
+    if (relearning !== undefined) this.crash(host);
     const clock = this.clock.process();
     this.#runs += 1;
     const random = new SeededRandom(`${this.#options.seed}/${host}/${this.#runs}`);
@@ -109,31 +118,42 @@ export class RegisterCluster {
         log: this.log,
         clock,
         bounds: this.#options.bounds ?? {},
-      }),
+      }).catch((error: unknown) => (error instanceof LostVotes ? error : Promise.reject(error))),
     );
     const transport = this.network.attach(host);
     const peer = createPeer({ self: host, network: 'storage', transport, clock, log: this.log });
+    let known: Chosen | null = null;
+    const learned = (record: ObjectRecord, ballot: Ballot): void => {
+      this.committed.push({ record, ballot });
+      if (compareBallots(ballot, known?.ballot ?? null) > 0) known = { record, ballot };
+    };
     const registers = createRegisters({
       peer,
       clock,
       random,
       log: this.log,
       probe: noProbe,
-      journal: this.#options.journal?.(journal) ?? journal,
+      journal:
+        journal instanceof LostVotes ? journal : (this.#options.journal?.(journal) ?? journal),
       admission: this.#options.admission?.(host) ?? admitAll,
       timings,
       commitMs: (of) => this.running.get(of)?.journal.commitMs ?? null,
-      onCommitted: (record, ballot) => this.committed.push({ record, ballot }),
-      onLearned: (record, ballot) => this.committed.push({ record, ballot }),
+      onCommitted: learned,
+      onLearned: learned,
       // Answers as the directories do: later, if the host is still there.
       onMissed: (of) => {
-        const known = this.committed.findLast(({ ballot }) => ballot.host === of);
+        const last = this.committed.findLast(({ ballot }) => ballot.host === of);
         this.#note('missed');
-        if (known === undefined) return;
-        clock.after(this.#knowledge.next() * 20, () => registers.learn(known.record, known.ballot));
+        if (last === undefined) return;
+        clock.after(this.#knowledge.next() * 20, () => registers.learn(last.record, last.ballot));
       },
     });
-    this.running.set(host, { clock, peer, journal, registers });
+    registers.serveRelearning({
+      get: (id) => (id === known?.record.id ? known : null),
+      entries: () => (known === null ? [] : [known]),
+    });
+    if (journal instanceof LostVotes) this.#relearn(peer, clock, journal);
+    else this.running.set(host, { clock, peer, journal, registers });
     peer.start();
     transport.setPeers(
       new Map(this.hosts.filter((other) => other !== host).map((other) => [other, ''])),
@@ -141,10 +161,38 @@ export class RegisterCluster {
     registers.start();
   }
 
+  #relearn(peer: Peer, clock: Running['clock'], lost: LostVotes): void {
+    const state = { kill: () => clock.kill(), isDone: false };
+    this.relearning.set(peer.self, state);
+    new Relearning({
+      peer,
+      clock,
+      log: this.log,
+      lost,
+      pollMs: 2,
+      timeoutMs: 300,
+      members: () => this.hosts,
+      unknownObject: () => Promise.resolve(null),
+      onRelearned: () => {
+        state.isDone = true;
+        this.#note('relearned');
+      },
+    }).start();
+  }
+
+  /** Restarts the host without its journal. */
+  loseVotes(host: HostId): Promise<void> {
+    this.crash(host);
+    damageVotes(this.disk(host), this.disk(host), { file: 'journal', how: 'deleted' });
+    return this.startHost(host);
+  }
+
   /** Stops the host at once; `power`: it also loses writes that were not synced. */
   crash(host: HostId, power = true): void {
     this.running.get(host)?.clock.kill();
     this.running.delete(host);
+    this.relearning.get(host)?.kill();
+    this.relearning.delete(host);
     this.network.detach(host);
     if (power) this.disk(host).cutPower(this.random.stream('disk'));
     else this.disk(host).kill(this.random.stream('disk'));

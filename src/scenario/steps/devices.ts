@@ -15,8 +15,9 @@ import {
   share,
   via,
   withDefault,
+  word,
 } from './keys.ts';
-import type { OnDevice } from './stage.ts';
+import { type OnDevice, voteDamages, voteFiles } from './stage.ts';
 
 const device = optional(key(label));
 const onlyWhole = (): string => 'lab devices fail only as a whole; use failDisk or pullDisk';
@@ -100,6 +101,12 @@ export const deviceSteps = {
     text: (on) => `${disk(on)} is restored from the image of ${disk({ ...on, host: on.of })}`,
     affects: itsHost,
     apply: (on, stage) => stage.device(on).restoreImageOf(on.of),
+  }),
+  damageVotes: simulatorStep({
+    keys: { host, file: word(...voteFiles), how: word(...voteDamages), of: otherHost },
+    text: ({ host, file, how }) => `the daemon of ${host} dies, and its file ${file} is ${how}`,
+    affects: itsHost,
+    apply: (on, stage) => stage.device(on).damageVotes(on, on.of),
   }),
   pullDisk: step({
     keys: { host, device: key(label) },

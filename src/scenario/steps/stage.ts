@@ -73,12 +73,37 @@ interface StageDevice {
   plug(): Done;
 }
 
+export const voteFiles = [
+  'journal',
+  'superblock.a',
+  'superblock.b',
+  'registers.end',
+  'age',
+] as const;
+export const voteDamages = [
+  'deleted',
+  'empty',
+  'cut',
+  'zeroed',
+  'flipped',
+  'older',
+  'foreign',
+] as const;
+
+/** Damage to one of the files that hold or prove a host's votes. */
+export interface VoteDamage {
+  readonly file: (typeof voteFiles)[number];
+  readonly how: (typeof voteDamages)[number];
+}
+
 export interface SimulatedDevice extends StageDevice {
   failRequests(share: number): void;
   corrupt(blocks: number): void;
   takeImage(): void;
   setEncrypted(isEncrypted: boolean): void;
   restoreImageOf(host: string): void;
+  /** Kills the daemon, damages a file on the main device, and starts the daemon. `other` has the foreign file. */
+  damageVotes(damage: VoteDamage, other: string): void;
 }
 
 /** The guests of one VM. */

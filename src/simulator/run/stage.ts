@@ -3,6 +3,7 @@
 import type { Manager } from '../../manager/api.ts';
 import type { ScenarioVm } from '../../scenario/scenario.ts';
 import type { OnDevice, SimulatedDevice, SimulatedStage } from '../../scenario/steps/stage.ts';
+import { damageVotes } from '../world/disk/vote-damage.ts';
 import type { Machine } from '../world/machine.ts';
 import type { World } from '../world/world.ts';
 import { requestOf } from './set-up.ts';
@@ -69,6 +70,12 @@ function deviceOf(world: World, { host, device }: OnDevice): SimulatedDevice {
     },
     setEncrypted: (isOn) => set({ encryption: isOn ? 'encrypted' : 'plain' }),
     takeImage: () => disk.takeImage(),
+    damageVotes(damage, other) {
+      machine.killDaemon();
+      if (damageVotes(disk, world.machine(other).disk, damage) === null)
+        world.tell('there is no such file');
+      machine.startDaemon();
+    },
     restoreImageOf(other) {
       const from = world.machine(other);
       const isDone =

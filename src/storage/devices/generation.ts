@@ -6,9 +6,11 @@ import type { HostId, StoreId } from '../../model/ids.ts';
 import { crc32 } from '../../model/primitives/crc32.ts';
 import { DiskError, type LocalDisk } from '../../ports/disk.ts';
 import { readFrom, syncFile, writeTo } from '../../ports/disk-calls.ts';
+import { comparePositions, type JournalPosition } from '../journal/end-note.ts';
 
-/** One start of a daemon, and the generation that the device reached by its end or has reached so far. */
-type Run = readonly [name: string, age: number];
+/** One start of a daemon, and the generation that the device reached by its end or has reached so far. For a
+ * main device, also the position at which the run found the journal. */
+export type Run = readonly [name: string, age: number, journalStart?: JournalPosition];
 
 export interface DeviceGeneration {
   readonly device: StoreId;
@@ -24,6 +26,8 @@ export interface SeenGeneration {
   readonly host: HostId;
   readonly run: string;
   readonly age: number;
+  /** For a main device, the position that its journal had reached in that run. */
+  readonly journal?: JournalPosition;
 }
 
 /** The file on a device. */
@@ -48,10 +52,27 @@ export function hasReached(
   return age <= (known?.[1] ?? beforeThem);
 }
 
+/** Whether the first run after the one that was seen still found all of the journal that was seen. Later runs prove
+ * nothing, because a journal that was cut grows again. */
+export function hasKeptJournal(runs: readonly Run[], { run, journal }: SeenGeneration): boolean {
+  const later = runs.slice(runs.findLastIndex(([name]) => name === run) + 1);
+  const start = later.find(([, , start]) => start !== undefined)?.[2];
+  return journal === undefined || start === undefined || comparePositions(journal, start) <= 0;
+}
+
+export function latestAge({ runs, beforeThem }: DeviceGeneration): number {
+  return runs.at(-1)?.[1] ?? beforeThem;
+}
+
 /** The next generation, reached in this run. */
-export function nextGeneration<Age extends DeviceGeneration>(age: Age, run: string): Age {
+export function nextGeneration<Age extends DeviceGeneration>(
+  age: Age,
+  run: string,
+  journalStart?: JournalPosition,
+): Age {
   const [name, last] = age.runs.at(-1) ?? [run, age.beforeThem];
-  const runs = [...(name === run ? age.runs.slice(0, -1) : age.runs), [run, last + 1] as const];
+  const next: Run = journalStart === undefined ? [run, last + 1] : [run, last + 1, journalStart];
+  const runs = [...(name === run ? age.runs.slice(0, -1) : age.runs), next];
   const [forgotten] = runs.length > maxRuns ? runs : [];
   const beforeThem = Math.max(age.beforeThem, forgotten?.[1] ?? 0);
   return { ...age, runs: runs.slice(-maxRuns), beforeThem };

@@ -10,7 +10,8 @@ export interface DeviceMessages {
   'storage.ages': Message<{
     /** Generations of the sender's devices, as far as they are durable. */
     readonly ages: readonly DeviceGeneration[];
-    /** The generations that the sender has seen of the receiver's devices. */
+    /** The generations that the sender has seen of the receiver's devices, or the position that the sender's own
+     * journal has reached. */
     readonly remembered: readonly SeenGeneration[];
   }>;
   /** To the device's host. The reply is null, or a refusal with its hint, which an error would lose. */

@@ -77,7 +77,7 @@ export async function openMainStore(
       bounds: options.spareAfterMs === undefined ? {} : { spareAfterMs: options.spareAfterMs },
     });
     const { store } = journal.superblock.state;
-    await rollbacks.opened(disk, store, options.onRollback).catch((error: unknown) => {
+    await rollbacks.opened(disk, store, options.onRollback, journal).catch((error: unknown) => {
       throw fromDisk(error, 'reading the generation of the store');
     });
     return journal;

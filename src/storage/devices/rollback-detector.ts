@@ -9,11 +9,17 @@ import type { Clock, Timer } from '../../ports/clock.ts';
 import type { LocalDisk } from '../../ports/disk.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Random } from '../../ports/random.ts';
+import { comparePositions, type JournalPosition } from '../journal/end-note.ts';
+import type { Journal } from '../journal/journal.ts';
 import {
   type DeviceGeneration,
   type GenerationFile,
+  generationFile,
+  hasKeptJournal,
   hasReached,
+  latestAge,
   nextGeneration,
+  type Run,
   readGeneration,
   type SeenGeneration,
   writeGeneration,
@@ -24,7 +30,15 @@ import type { DeviceMessages } from './messages.ts';
  * when the mark is durable. */
 export type OnRollback = (error: HoldfastError, mark: () => Promise<void>) => void;
 
+/** The journal on a main device. */
+interface Watched {
+  readonly journal: Journal;
+  /** Its position when it was opened. */
+  readonly start: JournalPosition;
+}
+
 interface Opened {
+  readonly watched: Watched | null;
   readonly disk: LocalDisk;
   readonly onRollback: OnRollback;
   file: GenerationFile;
@@ -39,6 +53,8 @@ const maxRemembered = 1000;
 /** Generations first advance this long after the first message from another host: all hosts have reported by then. */
 const settlingMs = 2000;
 const markRetryMs = 5000;
+/** The other hosts hear of a journal's new position after this long, together with all that follow meanwhile. */
+const positionAfterMs = 500;
 
 interface RollbackDetectorOptions {
   readonly peer: Peer;
@@ -59,6 +75,7 @@ export class RollbackDetector {
   #remembered: readonly SeenGeneration[] = [];
   readonly #open = new Set<Opened>();
   #timer: Timer | null = null;
+  #positionTimer: Timer | null = null;
 
   constructor(options: RollbackDetectorOptions) {
     this.#options = options;
@@ -68,7 +85,7 @@ export class RollbackDetector {
       if (!up) return;
       const reported = [...this.#open].filter(({ isPublished }) => isPublished);
       const ofHost = this.#remembered.filter((one) => one.host === host);
-      this.#send([host], reported, ofHost);
+      this.#send([host], reported, [...ofHost, ...reported.flatMap((one) => this.#position(one))]);
     });
     this.#peer.on('storage.ages', (from, message) => {
       const lacking = message.ages.flatMap((age) => this.#missingFrom(from, age));
@@ -84,21 +101,50 @@ export class RollbackDetector {
   /** Rejects with `store-damaged` if the device's generation is lower than some host remembers, and marks the
    * device. */
   async check(disk: LocalDisk, device: StoreId): Promise<void> {
-    return void (await this.#examined(disk, device));
+    return void (await this.#examined(disk, device, null));
   }
 
   /** To be called with each device that is opened, before anything on it is used. Rejects as `check` does. If the
    * device turns out later to be rolled back, `onRollback` is called, once. The returned function is to be called when
-   * the device is released. */
-  async opened(disk: LocalDisk, device: StoreId, onRollback: OnRollback): Promise<() => void> {
-    const file = await this.#examined(disk, device);
-    const one: Opened = { disk, onRollback, file, isPublished: false, advancing: null };
+   * the device is released. `journal` is that of the main device, before anything is appended. */
+  async opened(
+    disk: LocalDisk,
+    device: StoreId,
+    onRollback: OnRollback,
+    journal?: Journal,
+  ): Promise<() => void> {
+    const watched = journal === undefined ? null : { journal, start: journal.position };
+    const file = await this.#examined(disk, device, watched);
+    const one: Opened = { disk, watched, onRollback, file, isPublished: false, advancing: null };
+    journal?.onAdvance(() => this.#announceSoon(one));
     this.#open.add(one);
     return () => void this.#open.delete(one);
   }
 
   stop(): void {
     this.#timer?.cancel();
+    this.#positionTimer?.cancel();
+    for (const { watched } of this.#open) watched?.journal.onAdvance(() => {});
+  }
+
+  /** What other hosts are to remember of the device's journal. Nothing until this run is in the device's list. */
+  #position({ watched, file, isPublished }: Opened): SeenGeneration[] {
+    if (watched === null || !isPublished) return [];
+    const seen = { device: file.device, host: this.#peer.self, run: this.#run };
+    return [{ ...seen, age: latestAge(file), journal: watched.journal.position }];
+  }
+
+  #announceSoon(one: Opened): void {
+    if (!one.isPublished) return;
+    this.#positionTimer ??= this.#options.clock.after(positionAfterMs, () => {
+      this.#positionTimer = null;
+      if (this.#open.has(one)) this.#send(this.#otherHosts(), [], this.#position(one));
+    });
+  }
+
+  /** The device's runs, with this one even if it is not durable yet. */
+  #runsOf(file: DeviceGeneration, watched: Watched | null): readonly Run[] {
+    return watched === null ? file.runs : [...file.runs, [this.#run, 0, watched.start]];
   }
 
   #otherHosts(): HostId[] {
@@ -107,22 +153,25 @@ export class RollbackDetector {
 
   #remember(one: SeenGeneration): void {
     const isSame = ({ device, run }: SeenGeneration) => device === one.device && run === one.run;
-    if (this.#remembered.some((known) => isSame(known) && known.age >= one.age)) return;
-    this.#remembered = [...this.#remembered.filter((known) => !isSame(known)), one].slice(
-      -maxRemembered,
-    );
+    const before = this.#remembered.find(isSame);
+    const merged = before === undefined ? one : furthest(before, one);
+    if (merged === before) return;
+    const others = this.#remembered.filter((known) => known !== before);
+    this.#remembered = [...others, merged].slice(-maxRemembered);
   }
 
   /** Returns the remembered generations that the device's history lacks. If there are none, only its latest generation
    * is remembered from now on. */
-  #missingFrom(host: HostId, age: DeviceGeneration): readonly SeenGeneration[] {
+  #missingFrom(host: HostId, age: DeviceGeneration, runs = age.runs): readonly SeenGeneration[] {
     const { device } = age;
     const lacking = this.#remembered.filter(
-      (one) => one.device === device && !hasReached(age, one),
+      (one) => one.device === device && !(hasReached(age, one) && hasKeptJournal(runs, one)),
     );
     const latest = age.runs.at(-1);
     if (lacking.length === 0 && latest !== undefined) {
-      this.#remembered = this.#remembered.filter((one) => one.device !== device);
+      this.#remembered = this.#remembered.filter(
+        (one) => one.device !== device || one.run === latest[0],
+      );
       this.#remember({ device, host, run: latest[0], age: latest[1] });
     }
     return lacking;
@@ -141,9 +190,11 @@ export class RollbackDetector {
     for (const one of reported) {
       this.#remember(one);
       const device = [...this.#open].find(({ file }) => file.device === one.device);
-      if (device === undefined || hasReached(device.file, one)) continue;
+      if (device === undefined) continue;
+      const runs = this.#runsOf(device.file, device.watched);
+      if (hasReached(device.file, one) && hasKeptJournal(runs, one)) continue;
       this.#open.delete(device);
-      const error = rolledBack(`${from} remembers`);
+      const error = rolledBack(`${from} remembers`, !hasReached(device.file, one));
       device.onRollback(error, () => this.#mark(device, error.message));
     }
   }
@@ -171,18 +222,23 @@ export class RollbackDetector {
 
   async #advanceOne(one: Opened): Promise<void> {
     const { clock, log } = this.#options;
-    const { disk, file } = one;
+    const { disk, file, watched } = one;
     try {
       // A device that was unmounted a moment ago must not get a generation file in its empty mount point.
       const found = await readGeneration(disk, file.device, clock.wallTime());
       const isDamaged = found.beforeThem > file.beforeThem;
-      if (isDamaged || found.runs.length >= file.runs.length) {
-        const advanced = { ...nextGeneration(file, this.#run), remembered: this.#remembered };
+      const isThere = isDamaged || found.runs.length >= file.runs.length;
+      // A main device that still has its journal has lost only this file.
+      if (!isThere) await watched?.journal.assertExists();
+      if (isThere || watched !== null) {
+        const next = nextGeneration(file, this.#run, watched?.start);
+        const advanced = { ...next, remembered: this.#remembered };
         await writeGeneration(disk, advanced);
+        watched?.journal.noteAge(latestAge(advanced));
         one.file = advanced;
         one.isPublished = true;
         this.#missingFrom(this.#peer.self, advanced);
-        this.#send(this.#otherHosts(), [one], []);
+        this.#send(this.#otherHosts(), [one], this.#position(one));
       }
     } catch (error) {
       log.debug(`cannot advance the generation of a device: ${String(error)}`);
@@ -190,12 +246,29 @@ export class RollbackDetector {
     one.advancing = null;
   }
 
-  async #examined(disk: LocalDisk, device: StoreId): Promise<GenerationFile> {
-    const file = await readGeneration(disk, device, this.#options.clock.wallTime());
+  async #examined(
+    disk: LocalDisk,
+    device: StoreId,
+    watched: Watched | null,
+  ): Promise<GenerationFile> {
+    const { clock, log } = this.#options;
+    const found = await readGeneration(disk, device, clock.wallTime());
+    // An end note that is ahead shows that only the generation file went back, and not the device.
+    const notedAge = watched?.journal.notedAge ?? 0;
+    const file = latestAge(found) < notedAge ? { ...found, runs: [], beforeThem: notedAge } : found;
+    if (file.runs.length === 0 && file.beforeThem > 0)
+      log.warn('the generation file is missing, outdated or damaged', {
+        file: generationFile,
+        device,
+      });
     this.#learn(this.#peer.self, file.remembered);
     if (file.refusal !== null) throw new HoldfastError('store-damaged', file.refusal);
-    if (this.#missingFrom(this.#peer.self, file).length === 0) return file;
-    const error = rolledBack('it was');
+    const lacking = this.#missingFrom(this.#peer.self, file, this.#runsOf(file, watched));
+    if (lacking.length === 0) return file;
+    const error = rolledBack(
+      'it was',
+      lacking.some((one) => !hasReached(file, one)),
+    );
     await refuse(disk, file, error.message);
     throw error;
   }
@@ -206,7 +279,17 @@ function refuse(disk: LocalDisk, file: GenerationFile, refusal: string): Promise
   return writeGeneration(disk, { ...file, refusal, remembered: [] });
 }
 
-function rolledBack(what: string): HoldfastError {
-  const text = `its content is older than ${what}: it was rolled back to an image, or is an old copy. Put the newest version in its place, or empty it`;
+/** What two reports of one run show together; `known` itself if the other adds nothing. */
+function furthest(known: SeenGeneration, other: SeenGeneration): SeenGeneration {
+  const { journal } = other;
+  const isFurther = journal !== undefined && comparePositions(journal, known.journal ?? [0, 0]) > 0;
+  if (!isFurther && other.age <= known.age) return known;
+  return { ...known, age: Math.max(known.age, other.age), ...(isFurther ? { journal } : {}) };
+}
+
+/** `isByAge`: the generation shows it, and not only the journal's position. */
+function rolledBack(what: string, isByAge: boolean): HoldfastError {
+  const file = isByAge ? `the file ${generationFile}` : 'the journal in registers';
+  const text = `its content is older than ${what}, according to ${file}: it was rolled back to an image, or is an old copy. Put the newest version in its place, or empty it`;
   return new HoldfastError('store-damaged', text);
 }

@@ -53,6 +53,13 @@ export function encodeBatch(
   return bytes;
 }
 
+/** The digest of a file's batches up to this one, given that of the batches before it; 0 before the first. Batches name
+ * no store, so only their digest tells the journals of two stores apart. */
+export function chained(digest: number, batch: Uint8Array): number {
+  // Without the header's own CRC: a CRC over a message and its CRC is the same for all messages.
+  return crc32(batch.subarray(0, 28), digest);
+}
+
 /** Returns the header at the beginning of `bytes`, or null if there is no whole one. */
 export function decodeHeader(bytes: Uint8Array): BatchHeader | null {
   if (bytes.length < headerBytes) return null;

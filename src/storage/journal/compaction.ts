@@ -3,11 +3,18 @@
 
 import type { DiskFile, LocalDisk } from '../../ports/disk.ts';
 import { syncFile, writeTo } from '../../ports/disk-calls.ts';
-import { encodeBatch } from './batch.ts';
+import { chained, encodeBatch } from './batch.ts';
 import type { SpareSpace } from './spare-space.ts';
 
 const smallTail = 64;
 const maxRounds = 8;
+
+export interface Compacted {
+  readonly file: DiskFile;
+  readonly offset: number;
+  readonly sequence: number;
+  readonly digest: number;
+}
 
 /** Rejects if anything fails. The caller must then dispose of the file. */
 export async function writeCompacted(options: {
@@ -21,11 +28,12 @@ export async function writeCompacted(options: {
   /** Stops appends. After it has resolved, the next tail is the last one. */
   readonly hold: () => Promise<void>;
   readonly spare: Pick<SpareSpace, 'withSpace'>;
-}): Promise<{ file: DiskFile; offset: number; sequence: number }> {
+}): Promise<Compacted> {
   const { generation, takeTail, hold } = options;
   const file = await options.disk.open(options.name, { create: true });
   let offset = 0;
   let sequence = 0;
+  let digest = 0;
 
   async function write(entries: Iterable<Uint8Array>): Promise<void> {
     let batch: Uint8Array[] = [];
@@ -35,6 +43,7 @@ export async function writeCompacted(options: {
       const encoded = encodeBatch(generation, sequence + 1, batch);
       await options.spare.withSpace(encoded.length, () => writeTo(file, offset, encoded));
       sequence += 1;
+      digest = chained(digest, encoded);
       offset += encoded.length;
       batch = [];
       bytes = 0;
@@ -63,5 +72,5 @@ export async function writeCompacted(options: {
     await file.close().catch(() => {});
     throw error;
   }
-  return { file, offset, sequence };
+  return { file, offset, sequence, digest };
 }

@@ -11,8 +11,8 @@ import { TestDisk, VirtualClock } from '../../../test/support/virtual-ports.ts';
 import { type HoldfastError, isError } from '../../model/errors.ts';
 import { hostId } from '../../model/ids.ts';
 import { DiskError } from '../../ports/disk.ts';
-import { type Journal, type JournalBounds, journalFile, openJournal } from './journal.ts';
-import { slots } from './superblock.ts';
+import { type Journal, type JournalBounds, openJournal } from './journal.ts';
+import { journalFile, slots } from './superblock.ts';
 
 const folder = 'registers';
 const text = (bytes: Uint8Array) => new TextDecoder().decode(bytes);

@@ -11,12 +11,21 @@ import { HoldfastError, isError } from '../../model/errors.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import { DiskError, type DiskFile } from '../../ports/disk.ts';
 import { syncFile } from '../../ports/disk-calls.ts';
-import { encodeBatch } from './batch.ts';
-import { writeCompacted } from './compaction.ts';
+import { chained, encodeBatch } from './batch.ts';
+import { type Compacted, writeCompacted } from './compaction.ts';
 import { damaged, fromDisk } from './disk-errors.ts';
+import {
+  EndNote,
+  endNoteFile,
+  type JournalPosition,
+  latestEnd,
+  type NotedEnd,
+  readEndNote,
+} from './end-note.ts';
+import { LostVotes } from './lost-votes.ts';
 import { type Recovered, recover } from './recovery.ts';
 import { SpareSpace } from './spare-space.ts';
-import { openSuperblock, type StoreLocation, type Superblock } from './superblock.ts';
+import { journalFile, openSuperblock, type StoreLocation, type Superblock } from './superblock.ts';
 
 export type AppendDone = (error: HoldfastError | null) => void;
 
@@ -54,6 +63,14 @@ export interface Journal {
   readonly failure: HoldfastError | null;
   /** How long a batch has recently taken to become durable. */
   readonly commitMs: number;
+  /** The last batch that is durable. */
+  readonly position: JournalPosition;
+  /** The device's generation, as the end note has it. */
+  readonly notedAge: number;
+  /** Keeps a generation that is durable in the end note too, as evidence against an older file `age`. */
+  noteAge(age: number): void;
+  /** Sets the one listener that is called whenever `position` has grown. */
+  onAdvance(listener: () => void): void;
   /**
    * Must be called once, before the first append. Replays the entries that were found, in order. `live` lists entries
    * that rebuild the owner's state. The list may be read over many turns. At any time it must reflect every entry that
@@ -92,7 +109,8 @@ export type JournalOptions = StoreLocation & {
   readonly bounds?: Partial<JournalBounds>;
 };
 
-/** Rejects with `store-damaged`, `bad-request` (the store belongs to another host), `disk-full` or `disk-error`. */
+/** Rejects with `store-damaged` (a `LostVotes` if only the journal is), `bad-request` (the store belongs to another
+ * host), `disk-full` or `disk-error`. */
 export async function openJournal(options: JournalOptions): Promise<Journal> {
   try {
     return await openOrMake(options);
@@ -121,31 +139,77 @@ function spareSpace(options: JournalOptions, names: readonly string[]): SpareSpa
 
 async function openOrMake(options: JournalOptions): Promise<Journal> {
   const { disk, folder, log } = options;
-  const superblock = await openSuperblock(options);
-  const { journalGeneration, journalSequence } = superblock.state;
-  const current = journalFile(folder, journalGeneration);
+  const slots = await readEndNote(disk, folder);
+  const superblock = await openSuperblock(
+    options,
+    slots.flatMap((slot) => slot?.store ?? []),
+  );
+  const { store, hasEndNote = false } = superblock.state;
+  if (hasEndNote && slots.some((slot) => slot?.store !== store))
+    log.warn('the end note of the journal is missing or damaged', { file: endNoteFile(folder) });
+  const noted = latestEnd(slots, store);
+  const opened = await openFile(options, superblock, noted).catch((error: unknown) => {
+    if (!isError(error, 'store-damaged')) throw error;
+    throw new LostVotes(error.message, options, superblock, noted?.position[0] ?? 0);
+  });
+  const { sequence, digest } = opened.found;
+  const position = [superblock.state.journalGeneration, sequence] as const;
+  const note = new EndNote(options, { store, position, digest, age: noted?.age ?? 0 });
+  const isNoted = await note.begin(slots);
+  try {
+    // If one copy is damaged by the next start, the other one must lead neither to an earlier journal nor to an earlier
+    // incarnation.
+    await superblock.update(isNoted ? { hasEndNote: true } : {});
+  } catch (error) {
+    await note.close();
+    throw error;
+  }
+  return new GroupCommitJournal(options, superblock, note, opened);
+}
+
+interface OpenedFile {
+  readonly spare: SpareSpace;
+  readonly file: DiskFile;
+  readonly found: Recovered;
+}
+
+/** Opens and reads the journal file that the superblock names, or creates the first one. */
+async function openFile(
+  options: JournalOptions,
+  superblock: Superblock,
+  noted: NotedEnd | null,
+): Promise<OpenedFile> {
+  const { disk, folder, log } = options;
+  const { journalGeneration: generation, journalSequence: leastSequence } = superblock.state;
+  const current = journalFile(folder, generation);
+  const [notedGeneration, notedSequence] = noted?.position ?? [0, 0];
+  if (notedGeneration > generation) {
+    const reached = journalFile(folder, notedGeneration);
+    throw damaged(`The superblock in ${folder} is outdated: the store had reached ${reached}`);
+  }
   const names = await disk.list(folder);
-  if (journalGeneration > 0 && !names.includes(current)) throw damaged(`${current} is missing`);
+  if (generation > 0 && !names.includes(current)) throw damaged(`${current} is missing`);
   const spare = spareSpace(options, names);
   for (const name of names) {
     if (name.startsWith(`${folder}/journal.`) && name !== current)
       await spare.take(name).catch(() => disk.remove(name));
   }
-  const isNew = journalGeneration === 0;
+  const isNew = generation === 0;
   const file = await disk.open(isNew ? journalFile(folder, 1) : current, { create: isNew });
-  let found: Recovered = { entries: [], sequence: 0, endOffset: 0 };
-  if (isNew) {
-    await syncFile(file);
-    await superblock.update({ journalGeneration: 1, journalSequence: 0 });
-  } else found = await recover(file, current, journalGeneration, journalSequence, log);
-  // If one copy is damaged by the next start, the other one must lead neither to an earlier journal nor to an earlier
-  // incarnation.
-  await superblock.writeOther();
-  return new GroupCommitJournal(options, superblock, spare, file, found);
-}
-
-export function journalFile(folder: string, generation: number): string {
-  return `${folder}/journal.${String(generation).padStart(8, '0')}`;
+  try {
+    if (isNew) {
+      await syncFile(file);
+      await superblock.update({ journalGeneration: 1, journalSequence: 0 });
+      return { spare, file, found: { entries: [], sequence: 0, digest: 0, endOffset: 0 } };
+    }
+    const isOfFile = noted !== null && notedGeneration === generation;
+    const last = isOfFile ? { sequence: notedSequence, digest: noted.digest } : null;
+    const found = await recover(file, current, { generation, leastSequence, noted: last }, log);
+    return { spare, file, found };
+  } catch (error) {
+    await file.close().catch(() => {});
+    throw error;
+  }
 }
 
 class GroupCommitJournal implements Journal {
@@ -155,10 +219,13 @@ class GroupCommitJournal implements Journal {
   readonly #clock: Clock;
   readonly #bounds: JournalBounds;
   readonly #spare: SpareSpace;
+  readonly #note: EndNote;
+  #onAdvance: () => void = () => {};
   #file: DiskFile;
   #generation: number;
   #lastGeneration: number;
   #sequence: number;
+  #digest: number;
   #offset: number;
   #recovered: Uint8Array[];
   #live: () => Iterable<Uint8Array> = () => [];
@@ -190,14 +257,14 @@ class GroupCommitJournal implements Journal {
   constructor(
     options: StoreLocation & { readonly clock: Clock; readonly bounds?: Partial<JournalBounds> },
     superblock: Superblock,
-    spare: SpareSpace,
-    file: DiskFile,
-    found: Recovered,
+    note: EndNote,
+    { spare, file, found }: OpenedFile,
   ) {
     this.#at = options;
     this.#clock = options.clock;
     this.#bounds = { ...defaultBounds, ...options.bounds };
     this.superblock = superblock;
+    this.#note = note;
     this.#spare = spare;
     spare.start();
     this.#file = file;
@@ -205,6 +272,7 @@ class GroupCommitJournal implements Journal {
     this.#lastGeneration = this.#generation;
     this.#recovered = found.entries;
     this.#sequence = found.sequence;
+    this.#digest = found.digest;
     this.#offset = found.endOffset;
   }
 
@@ -212,6 +280,22 @@ class GroupCommitJournal implements Journal {
     // A batch that takes longer than the ones before counts while it is still in flight, not only when it has ended.
     const soFarMs = this.#inFlight ? this.#clock.now() - this.#begunAtMs : 0;
     return Math.max(this.#lastCommitMs, soFarMs);
+  }
+
+  get position(): JournalPosition {
+    return [this.#generation, this.#sequence];
+  }
+
+  get notedAge(): number {
+    return this.#note.end.age;
+  }
+
+  noteAge(age: number): void {
+    this.#note.advance({ age });
+  }
+
+  onAdvance(listener: () => void): void {
+    this.#onAdvance = listener;
   }
 
   begin(replay: (entry: Uint8Array) => void, live: () => Iterable<Uint8Array>): void {
@@ -304,7 +388,7 @@ class GroupCommitJournal implements Journal {
   #write(batch: Batch, bytes: Uint8Array): void {
     this.#file.write(this.#offset, [bytes], (error) => {
       if (error === null) {
-        this.#file.sync((error) => this.#synced(batch, bytes.length, error));
+        this.#file.sync((error) => this.#synced(batch, bytes, error));
         return;
       }
       // Nothing was synced, so the same place may be written again: there is no batch after it.
@@ -317,7 +401,7 @@ class GroupCommitJournal implements Journal {
     });
   }
 
-  #synced(batch: Batch, bytes: number, error: DiskError | null): void {
+  #synced(batch: Batch, bytes: Uint8Array, error: DiskError | null): void {
     if (error !== null) {
       // It is unknown which parts of the file are on the disk, and stays so: a second sync would prove nothing.
       this.failure = this.#explain(error);
@@ -331,12 +415,19 @@ class GroupCommitJournal implements Journal {
       return;
     }
     this.#sequence += 1;
-    this.#offset += bytes;
+    this.#digest = chained(this.#digest, bytes);
+    this.#offset += bytes.length;
+    this.#advanced();
     // One fast batch does not mean that the disk is fast again.
     this.#lastCommitMs = Math.max(this.#clock.now() - this.#begunAtMs, this.#lastCommitMs / 2);
     if (this.#tail !== null) for (const one of batch.bytes) this.#tail.push(one);
     this.#settle(batch, null);
     this.#considerCompaction();
+  }
+
+  #advanced(): void {
+    this.#note.advance({ position: this.position, digest: this.#digest });
+    this.#onAdvance();
   }
 
   #settle(batch: Batch, error: HoldfastError | null): void {
@@ -381,7 +472,7 @@ class GroupCommitJournal implements Journal {
     const generation = this.#lastGeneration;
     const name = journalFile(this.#at.folder, generation);
     const { disk, log } = this.#at;
-    let written: { file: DiskFile; offset: number; sequence: number };
+    let written: Compacted;
     try {
       written = await writeCompacted({
         disk,
@@ -423,6 +514,8 @@ class GroupCommitJournal implements Journal {
     this.#file = written.file;
     this.#generation = generation;
     this.#sequence = written.sequence;
+    this.#digest = written.digest;
+    this.#advanced();
     this.#offset = written.offset;
     this.#baseBytes = written.offset;
     this.#retryBytes = 0;
@@ -477,6 +570,7 @@ class GroupCommitJournal implements Journal {
         .then(name)
         .catch(() => {});
     this.failure ??= stopped();
+    await this.#note.close();
     await this.#file.close().catch(() => {});
   }
 }

@@ -9,6 +9,7 @@ import {
   type BatchHeader,
   batchBytes,
   blockBytes,
+  chained,
   decodeEntries,
   decodeHeader,
   headerBytes,
@@ -20,27 +21,37 @@ export interface Recovered {
   readonly entries: Uint8Array[];
   /** Number of the last batch; 0 if there is none. */
   readonly sequence: number;
+  /** See `chained`. */
+  readonly digest: number;
   /** Offset of the next batch. */
   readonly endOffset: number;
 }
 
+/** What is known of the file from elsewhere. */
+export interface Expected {
+  readonly generation: number;
+  /** The lowest number that the last batch can have, according to the superblock. */
+  readonly leastSequence: number;
+  /** A batch that the end note names, with the digest up to it. */
+  readonly noted: { readonly sequence: number; readonly digest: number } | null;
+}
+
 const windowBytes = 1024 * 1024;
 
-/**
- * Reads the file, cuts off a torn tail and makes durable what was read. `leastSequence` is the lowest number that the
- * last batch can have, according to the superblock.
- */
+/** Reads the file, cuts off a torn tail and makes durable what was read. A damaged file is left as it is. */
 export async function recover(
   file: DiskFile,
   name: string,
-  generation: number,
-  leastSequence: number,
+  expected: Expected,
   log: Log,
 ): Promise<Recovered> {
+  const { generation, noted } = expected;
+  const leastSequence = Math.max(expected.leastSequence, noted?.sequence ?? 0);
   const reader = new WindowReader(file);
   const entries: Uint8Array[] = [];
   let offset = 0;
   let sequence = 0;
+  let digest = 0;
   let last: Uint8Array | null = null;
   try {
     for (;;) {
@@ -54,12 +65,15 @@ export async function recover(
       last = whole.slice();
       sequence = header.sequence;
       offset += whole.length;
+      digest = chained(digest, whole);
+      if (sequence === noted?.sequence && digest !== noted.digest)
+        throw damaged(`${name} has other batches than this store has written`);
     }
     const later = await findLater(reader, file.sizeBytes, offset, generation, sequence);
     if (later !== null || sequence < leastSequence) {
       throw damaged(
         `${name} is damaged at byte ${offset}: batch ${sequence + 1} is not readable, but it was ` +
-          `acknowledged (batch ${later?.sequence ?? leastSequence} was written after it)`,
+          `acknowledged (the journal had reached batch ${later?.sequence ?? leastSequence})`,
       );
     }
     if (file.sizeBytes > offset) {
@@ -74,7 +88,7 @@ export async function recover(
   } catch (error) {
     throw fromDisk(error, `reading ${name}`);
   }
-  return { entries, sequence, endOffset: offset };
+  return { entries, sequence, digest, endOffset: offset };
 }
 
 function isNext(header: BatchHeader, generation: number, sequence: number, rest: number): boolean {

@@ -38,12 +38,14 @@ export interface SuperblockState {
   /** Generation of the journal file in use (0: none yet), and the lowest number that its last batch can have. */
   readonly journalGeneration: number;
   readonly journalSequence: number;
+  /** The store has had an end note, so a missing one is worth a warning. */
+  readonly hasEndNote?: boolean;
 }
 
 export type SuperblockChange = Partial<
   Pick<
     SuperblockState,
-    'format' | 'floor' | 'longestLeaseMs' | 'journalGeneration' | 'journalSequence'
+    'format' | 'floor' | 'longestLeaseMs' | 'journalGeneration' | 'journalSequence' | 'hasEndNote'
   >
 >;
 
@@ -73,6 +75,15 @@ export function withFloor(state: Pick<SuperblockState, 'floor'>, floor = 0): Sup
   return floor > (state.floor ?? 0) ? { format: 3, floor } : {};
 }
 
+export function journalFile(folder: string, generation: number): string {
+  return `${folder}/journal.${String(generation).padStart(8, '0')}`;
+}
+
+/** 0 if the name is not that of a journal file. */
+export function generationOfFile(name: string): number {
+  return Number(/\/journal\.(\d+)$/.exec(name)?.[1] ?? 0);
+}
+
 const magic = 0xff484653;
 const maxBytes = 512;
 const blockBytes = 4096;
@@ -83,9 +94,13 @@ const decoder = new TextDecoder('utf-8', { fatal: true });
 /**
  * Opens the store in the folder, or makes a new one if there is none, and begins its next incarnation. Rejects with
  * `store-damaged`, with `bad-request` for a store of another host or format, and with `disk-full` or `disk-error`.
+ * `noted`: the stores that the end note names.
  */
-export async function openSuperblock(at: StoreLocation): Promise<Superblock> {
-  const best = (await readBest(at)) ?? (await makeStore(at));
+export async function openSuperblock(
+  at: StoreLocation,
+  noted: readonly StoreId[] = [],
+): Promise<Superblock> {
+  const best = (await readBest(at, noted)) ?? (await makeStore(at));
   if (best.host !== at.host) {
     throw new HoldfastError(
       'bad-request',
@@ -153,18 +168,25 @@ class AlternatingSuperblock implements Superblock {
   }
 }
 
-async function readBest({ disk, folder, log }: StoreLocation): Promise<SuperblockState | null> {
+async function readBest(
+  at: StoreLocation,
+  noted: readonly StoreId[],
+): Promise<SuperblockState | null> {
+  const { disk, folder, log } = at;
   const names = await disk.list(folder);
   const present = slots.map((slot) => `${folder}/${slot}`).filter((name) => names.includes(name));
-  let best: SuperblockState | null = null;
+  const copies = new Map<string, SuperblockState>();
   let unread: HoldfastError | null = null;
   for (const name of present) {
     const state = await readCopy(disk, name).catch(asHoldfastError);
     if (state instanceof HoldfastError) unread = state;
     if (state === null || state instanceof HoldfastError)
       log.warn('a copy of the superblock is not readable', { file: name });
-    else if (best === null || state.generation > best.generation) best = state;
+    else copies.set(name, state);
   }
+  const best = chooseCopy(at, copies, noted);
+  if (present.length === 1 && best !== null && best.journalGeneration > 0)
+    log.warn('a copy of the superblock is missing', { present: present.join() });
   if (best !== null && (unread === null || !hasNewerJournal(names, best))) return best;
   if (unread !== null) throw unread;
   if (present.length > 0)
@@ -174,12 +196,34 @@ async function readBest({ disk, folder, log }: StoreLocation): Promise<Superbloc
   return null;
 }
 
+/** The newest of the intact copies, by their file names. If they are of two stores, the newest of this store. */
+function chooseCopy(
+  { host, log }: StoreLocation,
+  copies: ReadonlyMap<string, SuperblockState>,
+  noted: readonly StoreId[],
+): SuperblockState | null {
+  const fit = (copy: SuperblockState): number =>
+    2 * Number(copy.host === host) + Number(noted.includes(copy.store));
+  const [first, second] = [...copies].sort(
+    ([, a], [, b]) => fit(b) - fit(a) || b.generation - a.generation,
+  );
+  if (first === undefined || second === undefined) return first?.[1] ?? null;
+  const [[name, best], [file, other]] = [first, second];
+  if (other.store !== best.store) {
+    if (fit(other) === fit(best)) throw damaged(`${name} and ${file} belong to different stores`);
+    log.warn('a copy of the superblock belongs to another store', { file });
+  } else if (other.generation < best.generation - 1) {
+    log.warn('a copy of the superblock is outdated', { file });
+  }
+  return best;
+}
+
 /** Whether the copy that cannot be read may be the only one that names the journal in use. */
 function hasNewerJournal(
   names: readonly string[],
   { journalGeneration }: SuperblockState,
 ): boolean {
-  return names.some((name) => Number(/journal\.(\d+)$/.exec(name)?.[1] ?? 0) > journalGeneration);
+  return names.some((name) => generationOfFile(name) > journalGeneration);
 }
 
 async function readCopy(disk: LocalDisk, name: string): Promise<SuperblockState | null> {

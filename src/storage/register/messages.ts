@@ -1,7 +1,7 @@
 // The messages between the proposers and acceptors of registers (message types `register.*`).
 
 import type { Ballot } from '../../model/ballot.ts';
-import type { Incarnation, ObjectId } from '../../model/ids.ts';
+import type { Incarnation, ObjectId, StoreId } from '../../model/ids.ts';
 import type { Lock, ObjectRecord, Voter, Voting } from '../../model/record.ts';
 import type { Message } from '../../peer/typed-peer.ts';
 import type { Patch } from './patch.ts';
@@ -15,6 +15,31 @@ export interface RegisterMessages {
   'register.learn': Message<LearnRequest, AcceptorAnswer>;
   /** One-way. */
   'register.chosen': Message<ChosenNotice>;
+}
+
+/** From a host whose journal has lost votes, to the other hosts. */
+export interface RelearningMessages {
+  /** Answered when all changes have ended that the receiver has begun so far. */
+  'register.awaitChanges': Message<null>;
+  /** The objects that name the sender's store as a voter, in the order of their ids: one page, from after this id. */
+  'register.listVotes': Message<
+    { readonly store: StoreId; readonly after: string },
+    readonly KnownVote[]
+  >;
+  /** The receiver reads the record from a majority of the voters. Null: no record was chosen. */
+  'register.reread': Message<Pick<KnownVote, 'object' | 'voting'>, Chosen | null>;
+}
+
+/** An object as a host's acceptor or directory has it. */
+export interface KnownVote {
+  readonly object: ObjectId;
+  readonly voting: Voting;
+  readonly ballot: Ballot | null;
+}
+
+export interface Chosen {
+  readonly record: ObjectRecord;
+  readonly ballot: Ballot;
 }
 
 /**

@@ -32,6 +32,8 @@ class Queued implements Due {
   previous: Due | null = null;
   next: Due | null = null;
   readonly change: Change;
+  /** Called when the change has ended. */
+  onEnd: (() => void)[] | null = null;
 
   constructor(change: Change) {
     this.change = change;
@@ -84,6 +86,18 @@ export class Proposer {
   /** Number of changes that are running or queued. */
   get pending(): number {
     return this.#pending;
+  }
+
+  /** Calls back when all changes have ended that are running or queued now. */
+  afterPending(done: () => void): void {
+    let left = this.#pending;
+    if (left === 0) return done();
+    const ended = (): void => {
+      left -= 1;
+      if (left === 0) done();
+    };
+    for (const queued of [...this.#queues.values()].flat())
+      queued.onEnd = [...(queued.onEnd ?? []), ended];
   }
 
   /** Makes all later ballots of this host higher than this one. */
@@ -216,6 +230,7 @@ export class Proposer {
       if (queue.length === 0) this.#queues.delete(object);
       else if (wasFirst) this.#startSoon(object, queue);
       done(outcome);
+      if (queued.onEnd !== null) for (const ended of queued.onEnd) ended();
     });
     const queued = new Queued(change);
     this.#deadlines.add(queued, timings.changeTimeoutMs);

@@ -34,6 +34,8 @@ interface Weather {
   readonly restarts?: boolean;
   /** The voters are replaced one by one. */
   readonly votersChange?: boolean;
+  /** Hosts lose their journals, one at a time, and nothing else fails but messages. */
+  readonly amnesia?: boolean;
 }
 
 /** Runs one cluster with faults, then without. Ends with a read at every host, which must succeed. */
@@ -62,7 +64,12 @@ async function live(options: ClusterOptions & Weather): Promise<Verdict> {
     if (options.votersChange === true && random.chance(0.4)) {
       if (cluster.running.has(host)) cluster.changeVoters(host);
     }
-    if (dice < 0.5) {
+    if (options.amnesia === true) {
+      for (const other of [...cluster.relearning.keys()]) await cluster.startHost(other);
+      if (cluster.relearning.size === 0 && random.chance(0.5))
+        await cluster.loseVotes(random.pick(hosts));
+    }
+    if (dice < 0.5 || options.amnesia === true) {
       // A random preference must do no harm: it only chooses among records that may be chosen.
       const prefer = () => random.chance(0.5);
       const options = random.chance(0.4) ? { prefer } : {};
@@ -93,6 +100,10 @@ async function live(options: ClusterOptions & Weather): Promise<Verdict> {
   network.healAll();
   for (const host of hosts) if (!cluster.running.has(host)) await cluster.startHost(host);
   await clock.run(6_000);
+  for (const [host, state] of [...cluster.relearning]) {
+    await clock.until(() => state.isDone, 20_000);
+    await cluster.startHost(host);
+  }
   cluster.tellNewest();
   await clock.run(6_000);
   const before = cluster.history.length;
@@ -308,4 +319,19 @@ describe('the register is linearizable', () => {
     }
     expect(changes).toBeGreaterThan(2 * bound);
   });
+});
+
+describe('voters that lose their journals', () => {
+  it.each([false, true])(
+    'keep the history linearizable (voters change: %s)',
+    async (votersChange) => {
+      let relearned = 0;
+      for (let seed = 0; seed < seedCount(2, 50); seed += 1) {
+        const { problem, cluster } = await live({ seed, amnesia: true, votersChange });
+        expect(problem, `seed ${seed}`).toBe(null);
+        relearned += cluster.outcomes.get('relearned') ?? 0;
+      }
+      expect(relearned).toBeGreaterThan(0);
+    },
+  );
 });

@@ -26,6 +26,7 @@ import { Finisher } from './finisher.ts';
 import type { ReadonlyForgottenIds } from './forgotten-ids.ts';
 import type { ChangeOptions, Decide, Outcome, Target } from './outcome.ts';
 import { Proposer } from './proposer.ts';
+import { type KnownRecords, serveRelearning } from './relearning.ts';
 import { type LearnerEvents, serveAcceptor } from './server.ts';
 import { type CommitMs, VoterTimeouts } from './timeouts.ts';
 
@@ -65,6 +66,8 @@ export interface Registers {
   /** See `Acceptor`. */
   readonly forgotten: ReadonlyForgottenIds;
   addForgotten(objects: readonly ObjectId[], done: (error: HoldfastError | null) => void): void;
+  /** From now on, helps other hosts to relearn votes that they have lost. */
+  serveRelearning(known: KnownRecords): void;
   /** Starts the finisher, which completes what others left half-way. Voting and changes work without it. */
   start(): void;
   stop(): void;
@@ -173,6 +176,7 @@ export function createRegisters(options: RegistersOptions): Registers {
     forget: (object, done) => acceptor.forget(object, done),
     forgotten: acceptor.forgotten,
     addForgotten: (objects, done) => acceptor.addForgotten(objects, done),
+    serveRelearning: (known) => serveRelearning(peer, acceptor, proposer, known),
     start: () => finisher.start(),
     stop() {
       finisher.stop();

@@ -46,6 +46,8 @@ export interface StoreOptions extends DeviceOptions {
   readonly detours?: () => Detours | null;
   /** Absent: no VM has a disk on Ceph. */
   readonly images?: VmImages;
+  /** Restarts the daemon, so that it opens a store that was repaired. */
+  readonly restart?: (reason: string) => void;
   /** Path of the socket that serves a disk of a VM. */
   readonly socketPath: (vm: VmId, disk: string) => string;
   readonly emit: (

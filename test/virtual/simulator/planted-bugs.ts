@@ -54,6 +54,16 @@ function ofLineage(title: string): Pick<PlantedBug, 'foundBy' | 'failingTest'> {
   };
 }
 
+const ofFile =
+  (file: string) =>
+  (title: string): Pick<PlantedBug, 'foundBy' | 'failingTest'> => ({
+    foundBy: [],
+    failingTest: { file, title },
+  });
+const ofLostVotes = ofFile('test/virtual/cluster/devices/lost-votes.test.ts');
+const ofDamagedJournal = ofFile('test/virtual/storage/journal-damage.test.ts');
+const ofRelearning = ofFile('src/storage/register/relearning.test.ts');
+
 /** The control of `make test-qemu`. It needs a QEMU with the defect. */
 export const unguardedMirror: Patch = {
   name: 'a mirror job is trusted on every QEMU',
@@ -358,6 +368,94 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
       file: 'test/virtual/cluster/devices/rolled-back-device.test.ts',
       title: 'is found out after all hosts were off',
     },
+  },
+  {
+    name: 'lost votes: a journal may end before its note',
+    why: 'a voter that has forgotten an eviction gives a majority to the record before it',
+    file: 'storage/journal/recovery.ts',
+    find: 'Math.max(expected.leastSequence, noted?.sequence ?? 0)',
+    replace: 'expected.leastSequence',
+    ...ofLostVotes('gives no majority to an old record'),
+  },
+  {
+    name: 'lost votes: the digest of a journal is not compared',
+    why: "another host's journal passes for this one's",
+    file: 'storage/journal/recovery.ts',
+    find: 'digest !== noted.digest',
+    replace: 'digest !== digest',
+    ...ofDamagedJournal('a journal that is foreign'),
+  },
+  {
+    name: 'lost votes: a superblock may be older than the note',
+    why: 'the journal from before a compaction is used, and the current one is deleted',
+    file: 'storage/journal/journal.ts',
+    find: 'if (notedGeneration > generation) {',
+    replace: 'if (notedGeneration < 0) {',
+    ...ofDamagedJournal('two superblocks from before a compaction'),
+  },
+  {
+    name: 'lost votes: the newest superblock wins, whatever its store',
+    why: "a store takes the id of an earlier one, and answers for that store's votes",
+    file: 'storage/journal/superblock.ts',
+    find: 'fit(b) - fit(a) || b.generation - a.generation',
+    replace: 'b.generation - a.generation',
+    ...ofDamagedJournal('a superblock of an earlier store'),
+  },
+  {
+    name: 'lost votes: only the last run has to cover what others saw of a journal',
+    why: 'a journal that was cut outgrows the evidence',
+    file: 'storage/devices/generation.ts',
+    find: 'later.find(',
+    replace: 'later.findLast(',
+    ...ofLostVotes('although the journal has grown'),
+  },
+  {
+    name: 'lost votes: the note does not vouch for the generation',
+    why: 'the loss of the file age alone shuts a healthy store out',
+    file: 'storage/devices/rollback-detector.ts',
+    find: 'latestAge(found) < notedAge',
+    replace: 'latestAge(found) < 0',
+    ...ofLostVotes('is repaired after any damage'),
+  },
+  {
+    name: 'lost votes: relearning does not wait for changes under way',
+    why: 'a proposer completes its majority with a vote that is lost',
+    file: 'storage/register/proposer.ts',
+    find: 'let left = this.#pending;',
+    replace: 'let left = 0;',
+    ...ofRelearning('waits for the changes'),
+  },
+  {
+    name: 'lost votes: a host without a store says that it knows no votes',
+    why: 'objects that only two damaged hosts knew are left out',
+    file: 'storage/register/relearning.ts',
+    find: 'reply.fail(acceptor.failure)',
+    replace: 'reply.ok([])',
+    ...ofRelearning('cannot tell which votes'),
+  },
+  {
+    name: 'lost votes: records are relearned from a directory',
+    why: 'a record that is chosen, but not yet announced, loses its majority',
+    file: 'storage/register/relearning.ts',
+    find: "entry?.record.kind === 'tombstone'",
+    replace: "entry?.record.kind === 'namespace'",
+    ...ofRelearning('through a host that knows an older one'),
+  },
+  {
+    name: 'lost votes: a former voter relearns nothing',
+    why: 'it answers with an empty state, and the old voters have a majority again',
+    file: 'storage/register/relearning.ts',
+    find: 'this.#read.set(object, chosen);',
+    replace: 'if (ownVoter(chosen.record, voter.host, voter.store) === undefined) return [];',
+    ...ofRelearning('as a former voter'),
+  },
+  {
+    name: 'lost votes: a component of an unknown object does not stop the relearning',
+    why: 'a VM that only this host had disappears without a word',
+    file: 'storage/register/relearning.ts',
+    find: 'if (unknown !== null)',
+    replace: "if (unknown === '')",
+    ...ofLostVotes('had the only vote'),
   },
   {
     name: 'ids of dropped tombstones are not kept',

@@ -186,6 +186,12 @@ export class VirtualDisk implements Device {
     this.#image = new Map([...this.files].map(([name, { durable }]) => [name, durable.copy()]));
   }
 
+  /** What the last image has of a file. */
+  imagedBytesOf(name: string): Uint8Array | undefined {
+    const pages = this.#image?.get(name);
+    return pages?.bytesAt(0, pages.sizeBytes);
+  }
+
   /** Replaces everything on this device by the image that was taken of a disk. False: there is no image. */
   restore(of: VirtualDisk): boolean {
     const image = of.#image;

@@ -83,18 +83,18 @@ describe('a full disk', () => {
 });
 
 describe('a journal', () => {
-  it('that is damaged in the middle is not served: the host says so and votes for nothing', async () => {
+  it('that is damaged in the middle is not served until the host has relearned its votes', async () => {
     const { here, other } = await running();
     other.crash();
     const name = [...other.disk.files.keys()].find((file) => file.includes('journal')) as string;
     other.disk.damage(name, 40);
     await other.boot();
-    await cluster.run(5000);
-    const seen = here.manager.hosts().find((host) => host.name === other.name);
-    expect(seen).toMatchObject({ storage: 'failed' });
-    expect(seen?.problem).toMatch(/journal/);
+    const seen = () => here.manager.hosts().find((host) => host.name === other.name);
+    await cluster.until(() => seen()?.storage === 'failed', 5000);
+    expect(seen()?.problem).toMatch(/journal/);
     await goesOn();
-    expect(copies(here.name).find((copy) => copy.host === other.name)?.state).toBe('degraded');
+    await cluster.until(() => seen()?.storage === 'reachable', 10_000);
+    await cluster.until(() => copies(here.name).every((copy) => copy.state === 'active'), 40_000);
   });
 
   it('whose last record was torn by the power loss is cut there, and the host votes on', async () => {

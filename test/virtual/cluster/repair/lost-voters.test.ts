@@ -86,7 +86,7 @@ it('a removed VM leaves nothing of a disk whose hosts were removed from the clus
   const copies = disk.components.map(({ host }) => host);
   const witness = disk.voters.find((host) => !copies.includes(host)) as string;
   const left = cluster.machine(copies[0] as string);
-  const { manager } = cluster.machine('host-6');
+  const { manager } = left;
   for (const name of [copies[1] as string, witness]) cluster.machine(name).crash();
   await cluster.run(20_000);
   for (const name of [copies[1] as string, witness]) {
