@@ -97,6 +97,9 @@ export class Budget implements Observer {
       this.#lost.add(this.#storeOf(admitted.host, admitted.device));
       this.#quietUntilMs = now + quietMs;
     }
+    // The host relearns its votes only while all other hosts are up, which the plan does not promise.
+    if (admitted.kind === 'damageVotes' && admitted.file === 'journal')
+      this.#lost.add(admitted.host);
     return admitted;
   }
 
@@ -117,6 +120,8 @@ export class Budget implements Observer {
           : step;
       case 'failDisk':
         return this.#standsDiskLoss(step.host, step.device) ? step : null;
+      case 'damageVotes':
+        return this.#standsDiskLoss(step.host, undefined) ? step : null;
       case 'restoreDisk':
         return this.#standsRollback() && this.#standsDiskLoss(step.host, step.device) ? step : null;
       case 'pullDisk':

@@ -32,6 +32,7 @@ import { withLinkFaults, withSecondPath } from './faults/links.ts';
 import { withPools } from './faults/pools.ts';
 import { drawSlowDevices } from './faults/slow-devices.ts';
 import { withUplinkFaults } from './faults/uplinks.ts';
+import { withDamagedVotes } from './faults/votes.ts';
 import { withFirewalls } from './firewall.ts';
 import { withLongTimes } from './long-times.ts';
 import { withMaintenance } from './maintenance.ts';
@@ -51,10 +52,12 @@ export function planOf(seed: number): Plan {
   plan = withEncryption(random.stream('encryption'), plan);
   plan = withFirewalls(random.stream('firewalls'), plan);
   plan = withPools(random.stream('pools'), plan);
+  plan = withDamagedVotes(random.stream('damaged votes'), plan);
   return withWrongClocks(random.stream('clocks'), plan);
 }
 
-/** The plan without the second path, faults of uplinks, encryption, firewalls, device pools and wrong clocks. */
+/** The plan without the second path, faults of uplinks, encryption, firewalls, device pools, damaged votes and
+ * wrong clocks. */
 export function operatedPlanOf(seed: number): Plan {
   const random = new SeededRandom(`plan ${seed}`);
   let plan = withAdministration(random.stream('administration'), roomyPlanOf(seed));
