@@ -81,14 +81,15 @@ const fileKinds: readonly FileKind[] = [
     test: 'the tests of replicas',
   },
   {
-    path: 'STORE/registers/.+',
-    protection: 'The superblocks and the journal have checksums of their own.',
-    test: 'the tests of the journal',
+    path: 'STORE/registers(/.+|\\.end)',
+    protection:
+      'Each has checksums. The end note reveals lost votes, and other hosts restore them.',
+    test: 'test/suites/damage/votes.run.ts',
   },
   {
     path: 'STORE/age(\\.new)?',
     protection: 'It has a checksum, and the other hosts remember its generation.',
-    test: 'the tests of rollback detection',
+    test: 'test/suites/damage/votes.run.ts',
   },
   {
     path: 'STORE/holdfast-device(\\.new)?',

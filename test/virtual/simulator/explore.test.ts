@@ -62,11 +62,13 @@ describe('a run', () => {
     expect([...run.violations, ...run.livenessProblems]).toEqual([]);
   });
 
+  // The last number seeds the latencies, with which the plan reaches that point.
   it.each([
-    [1276, 'the guest of vm2 hangs'],
-    [1986, 'the removal of s1 goes on'],
-  ])('of seed %i finds nothing after "%s"', async (seed, text) => {
-    const { run, lines } = await story(operatedPlanOf(seed));
+    [1276, 'the guest of vm2 hangs', 1276],
+    [1986, 'the removal of s1 goes on', 1],
+  ])('of seed %i finds nothing after "%s"', async (planSeed, text, seed) => {
+    const plan = operatedPlanOf(planSeed);
+    const { run, lines } = await story({ ...plan, scenario: { ...plan.scenario, seed } });
     expect([...run.violations, ...run.livenessProblems]).toEqual([]);
     expect(lines.join('\n')).toContain(text);
   });
