@@ -108,6 +108,7 @@ export async function openBase(ports: HostPorts, options: HostOptions, onLevelCh
     detours: () => networks.secondPath.detours(),
     images: createVmImages(cephPools, options.cluster, ports.clock, log.child('ceph')),
     floor: loaded.floor,
+    level: (): number => upgrade.level,
     build,
     restart: (reason) => ports.restart(reason),
     onRollback(error, note) {

@@ -269,6 +269,7 @@ export const plainErrorKinds = {
   'import-cancelled': 'The import was cancelled, or its client has left.',
   'pause-too-long':
     "The guest's QEMU has a defect, and avoiding it would pause the guest for too long.",
+  'replica-damaged': "A replica's files are not as Holdfast has left them.",
   'unknown-route': "The host's release lacks the route.",
   'untrusted-certificate': "The client does not trust the host's certificate.",
 } as const;

@@ -170,6 +170,9 @@ export const eventTypes = {
   'storage.unavailable': 'A host cannot use a Ceph storage, or a part of it.',
   'storage.available': 'A host can use a Ceph storage again.',
   'storage.badBlock': 'A block on a device does not match its checksum.',
+  'storage.replicaDamaged':
+    "A replica's files are damaged or missing. It is rebuilt if another replica is whole.",
+  'storage.diverged': 'Replicas of a disk differ, although each matches its checksums.',
   'storage.repaired': 'Bad blocks of a replica were rewritten from another replica.',
   'storage.unreadable':
     'No replica has a good copy of a block. Further blocks of the same pass get no event.',

@@ -116,6 +116,8 @@ export const features = {
 
   // Release 0.6.0
   sealedFiles: { level: 5, subject: 'Requiring the checksums of small files' },
+  replicaFormat: { level: 5, subject: 'Format 2 of replicas' },
+  blockAcceptance: { level: 5, subject: 'Accepting unreadable blocks' },
 } as const;
 
 export type Feature = keyof typeof features;

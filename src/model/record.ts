@@ -162,6 +162,10 @@ export interface DiskRecord extends RecordBase {
   readonly overcommitted?: true;
   /** Its creator chose its hosts, so it is never rebalanced. From feature level 2. */
   readonly pinned?: true;
+  /** All components have format 2, which proves its content. From feature level 5. */
+  readonly format?: 2;
+  /** An operator has decided that the unreadable blocks are taken as this host has them. From feature level 5. */
+  readonly acceptFrom?: HostId;
   /** Only a report. Releases before 0.5.0 keep it as it is. */
   readonly unreadable?: Unreadable;
   readonly fence: Fence;

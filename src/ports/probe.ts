@@ -157,6 +157,8 @@ export type Point =
       readonly object: ObjectId;
       readonly component: ComponentId;
     }
+  /** The component has lacked blocks that no replica had marked, which only damage explains. */
+  | { readonly at: 'resync.unmarked'; readonly object: ObjectId; readonly component: ComponentId }
   /** Old and new voters decide together from now on. */
   | { readonly at: 'voters.joint'; readonly object: ObjectId }
   | { readonly at: 'voters.changed'; readonly object: ObjectId }

@@ -38,6 +38,8 @@ export const tracedEvents: ReadonlySet<unknown> = new Set<EventType>([
   'storage.pathBlackHole',
   'storage.pathRestored',
   'storage.badBlock',
+  'storage.replicaDamaged',
+  'storage.diverged',
   'storage.repaired',
   'storage.unreadable',
 ]);

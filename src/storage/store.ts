@@ -5,7 +5,7 @@ import { HoldfastError } from '../model/errors.ts';
 import { vmId } from '../model/ids.ts';
 import { withDetours } from '../model/link-health.ts';
 import { isVmRecord } from '../model/names.ts';
-import { specOf, type VmSpec } from '../model/vm/vm.ts';
+import { diskName, specOf, type VmSpec } from '../model/vm/vm.ts';
 import type {
   Storage,
   StorageAccess,
@@ -26,6 +26,7 @@ import { LockTransfer } from './lock/transfer.ts';
 import { createDiskSizes } from './objects/disk-sizes.ts';
 import { createSpareDisks } from './objects/spare-disks.ts';
 import { changedSpec } from './objects/spec-change.ts';
+import { acceptBlocks } from './repair/accept.ts';
 import { unpin } from './repair/unpin.ts';
 import { createSalvage } from './salvage/salvage.ts';
 import { serveSalvage } from './salvage/server.ts';
@@ -162,6 +163,14 @@ function disksApi(parts: StoreParts): StorageDisks {
     setDiskPolicy: async (vm, disk, policy) =>
       policyChange.set(requireVm(directory, vm, self), disk, policy),
     unpin: async (vm) => unpin(parts.records, requireVm(directory, vm, self)),
+    async acceptBlocks(vm, disk, host) {
+      const record = requireVm(directory, vm, self);
+      const object = record.disks.find((one) => diskName(record, one) === disk);
+      const name = `${record.name}/${disk}`;
+      if (object === undefined)
+        throw new HoldfastError('unknown-object', `There is no disk ${name}`);
+      await acceptBlocks(parts.records, { object, name }, host);
+    },
     isGathered: (object) => directory.get(object)?.record.gathered === true,
     checkDiskPolicy: (vm, disk, policy) =>
       policyChange.check(requireVm(directory, vm, self), disk, policy),
@@ -211,6 +220,7 @@ function lifecycle(parts: StoreParts): Lifecycle {
       parts.repair.start();
       parts.offlineRepair.start();
       parts.dormantMoves.start();
+      parts.audits.start();
       parts.relocation.balancer.start();
       parts.resyncReports.start();
     },
@@ -219,6 +229,7 @@ function lifecycle(parts: StoreParts): Lifecycle {
       await parts.disks.stop();
       parts.repair.stop();
       parts.dormantMoves.stop();
+      parts.audits.stop();
       parts.relocation.balancer.stop();
       parts.resyncReports.stop();
       await parts.offlineRepair.stop();

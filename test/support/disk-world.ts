@@ -48,6 +48,8 @@ export interface DiskWorldOptions {
   readonly stripes?: number;
   readonly stripeBytes?: number;
   readonly sizeBytes?: number;
+  /** Of the components. Default: 2. */
+  readonly format?: 1 | 2;
 }
 
 /** Clears bits and brings copies back soon, so that this happens amid the faults. */
@@ -123,6 +125,8 @@ export class DiskWorld {
   startedAtMs = 0;
   /** Blocks in which bits were flipped and that were not repaired since, as events name them. */
   readonly corrupted = new Set<string>();
+  /** The test has damaged a component's files. */
+  isDamaged = false;
   #isCorrupted = false;
   #epoch = 0;
   #runs = 0;
@@ -156,7 +160,12 @@ export class DiskWorld {
       blueprint: { stripeBytes: options.stripeBytes ?? 4096, mirrors },
       inSync: mirrors.flatMap((mirror) => mirror.stripes.map((component) => component.id)),
       fence: { epoch: epoch(0), open: 0 },
+      ...(options.format !== 1 && { format: 2 }),
     };
+  }
+
+  get format(): { readonly format?: 2 } {
+    return this.record.format === 2 ? { format: 2 } : {};
   }
 
   /** Made on first use, because it is as large as the disk. */
@@ -176,7 +185,7 @@ export class DiskWorld {
     await this.clock.run(1);
     const peer = (this.running.get(this.hosts[0] as HostId) as Running).peer;
     for (const { id, host, sizeBytes } of components(this.record.blueprint)) {
-      const request: JsonValue = { component: id, object: 'disk', sizeBytes };
+      const request: JsonValue = { component: id, object: 'disk', sizeBytes, ...this.format };
       await this.clock.wait(peer.ask(host, 'component.create', request, 5000));
     }
   }
@@ -295,7 +304,10 @@ export class DiskWorld {
       onEvent: (type, text) => {
         this.note(`${type}: ${text}`);
         const isOfBlock = type === 'repaired' || type === 'unreadable';
-        if (isOfBlock && !this.#isCorrupted) this.oracle.problems.push(`nothing is wrong: ${text}`);
+        if (isOfBlock && !this.#isCorrupted && !this.isDamaged)
+          this.oracle.problems.push(`nothing is wrong: ${text}`);
+        const isOfFiles = type === 'replicaDamaged' || type === 'diverged';
+        if (isOfFiles && !this.isDamaged) this.oracle.problems.push(`no file is damaged: ${text}`);
         if (type !== 'repaired') return;
         for (const one of [...this.corrupted]) if (text.includes(one)) this.corrupted.delete(one);
       },
@@ -467,7 +479,13 @@ export class DiskWorld {
   async #makeAll(from: HostId, parts: readonly Component[]): Promise<void> {
     const peer = this.running.get(from)?.peer;
     for (const { id, host, sizeBytes } of parts) {
-      const request: JsonValue = { component: id, object: 'disk', sizeBytes, mustCopyAll: true };
+      const request: JsonValue = {
+        component: id,
+        object: 'disk',
+        sizeBytes,
+        mustCopyAll: true,
+        ...this.format,
+      };
       await peer?.ask(host, 'component.create', request, 1000);
     }
   }

@@ -45,6 +45,8 @@ export const defaultEmailEvents: readonly EventType[] = [
   'storage.hostFull',
   'storage.unavailable',
   'storage.unreadable',
+  'storage.replicaDamaged',
+  'storage.diverged',
   'update.failed',
   'backup.failed',
   'backup.missed',

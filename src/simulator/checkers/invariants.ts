@@ -131,6 +131,9 @@ export class Invariants implements Observer {
         return;
       case 'disk.opened':
         return this.#disks.opened(point.object, point.epoch);
+      case 'resync.unmarked':
+        if (this.#world.machines.some(({ disks }) => disks.some((disk) => disk.wasDamaged))) return;
+        return this.#violated('marks-cover-differences', `${point.component} lacked a write`);
       case 'disk.inSyncChanged':
         return this.#disks.inSyncChanged(host, point);
       case 'lock.taken':

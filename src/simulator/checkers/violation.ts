@@ -51,6 +51,8 @@ export const invariantNames = [
   /** When a write-through (FUA) is acknowledged, it is durable on each in-sync replica. So is a guest's last write
    * when its lock is transferred. */
   'flushed-is-durable',
+  /** Replicas differ only where one of them has a write-intent mark, unless a device's files were damaged. */
+  'marks-cover-differences',
   /** Daemons fail only in ways that they know of. An error that nobody catches ends a daemon, and leaves all of its VMs
    * alone; one that is caught far from its cause leaves something half done. */
   'no-unexpected-error',

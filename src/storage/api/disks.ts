@@ -1,6 +1,6 @@
 // A VM's disks: exporting them to its guest over NBD, and changing their storage policy.
 
-import type { Epoch, ObjectId, VmId } from '../../model/ids.ts';
+import type { Epoch, HostId, ObjectId, VmId } from '../../model/ids.ts';
 import type { DiskIo } from '../../model/monitoring/disk-io.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
 import type { SpareDisk } from '../../model/storage/disk-move.ts';
@@ -77,6 +77,9 @@ export interface StorageDisks {
   setDiskPolicy(vm: VmId, disk: string, policy: StoragePolicy): Promise<void>;
   /** Lets the VM's objects leave the hosts and sites that its creator chose. Rejects as `setMetadata` does. */
   unpin(vm: VmId): Promise<void>;
+  /** Has the unreadable blocks of a disk taken as this host's replica has them, in the background. Rejects with
+   * `unknown-object`, with `conflict` if there are none or the host has no in-sync replica, and as `setMetadata` does. */
+  acceptBlocks(vm: VmId, disk: string, host: HostId): Promise<void>;
   /** Whether the object is pinned to fewer sites than it could span. */
   isGathered(object: ObjectId): boolean;
   /** Throws if `setDiskPolicy` would be refused now. */

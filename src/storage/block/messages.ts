@@ -1,5 +1,6 @@
 // The component protocol (`component.*`): the messages between the writer of a disk and the hosts of its components.
 
+import { HoldfastError } from '../../model/errors.ts';
 import type { ComponentId, ObjectId, StoreId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import type { Fence } from '../../model/record.ts';
@@ -23,7 +24,16 @@ export interface ComponentMessages {
   /** The response is the send window: how many bytes the writer may have unanswered. Null: any number. */
   'component.write': Message<WriteComponent, number | null>;
   'component.zero': Message<ZeroComponent>;
-  'component.flush': Message<FlushComponent>;
+  /** The response is the version that the component has durably; null in format 1. */
+  'component.flush': Message<FlushComponent, number | null>;
+  /** The response's payload is the digests of pages of the checksum table; see `decodeWords`. Only for format 2. */
+  'component.digests': Message<QueryPieces>;
+  /** The response's payload is the entries of one page of the checksum table. Only for format 2. */
+  'component.entries': Message<QueryEntries>;
+  /** Checks the component's files. It needs no token. Releases up to 0.5.0 answer `bad-request`. */
+  'component.inspect': Message<{ readonly component: ComponentId }, ComponentState>;
+  /** Gives the component format 2, which invalidates the token. From feature level 5. */
+  'component.convert': Message<ConvertComponent>;
   /** One-way. */
   'component.clear': Message<ClearIntent>;
   /** One-way. Older releases ignore it. */
@@ -36,6 +46,38 @@ export interface ComponentMessages {
   'component.workers': Message<{ readonly object: ObjectId }, number>;
 }
 
+/** Whether the error says that a component's files are damaged or missing, so that no further attempt will help. */
+export function isDamage(error: unknown): error is HoldfastError {
+  return error instanceof HoldfastError && error.details?.kind === 'replica-damaged';
+}
+
+/** The writer of a stripe counts its writes, and goes on from where the last writer has stopped. */
+export interface Versions {
+  /** The component has all writes that had been completed when the count stood here. */
+  readonly version: number;
+  /** Every in-sync replica has had this version durably. One that reports a lower version has gone back. */
+  readonly confirmed: number;
+}
+
+export interface ComponentState {
+  /** Null: format 1. */
+  readonly proof: (Versions & { readonly root: number }) | null;
+  /** Damage that the component has dealt with by itself since it was last inspected. */
+  readonly mended: string | null;
+}
+
+export interface ConvertComponent {
+  readonly component: ComponentId;
+  readonly token: string;
+  readonly thick?: true;
+}
+
+export interface QueryEntries {
+  readonly component: ComponentId;
+  readonly token: string;
+  readonly page: number;
+}
+
 export interface CreateComponent {
   readonly component: ComponentId;
   readonly object: ObjectId;
@@ -46,6 +88,8 @@ export interface CreateComponent {
   readonly thick?: true;
   /** The component is a new replica of existing data, so it starts with all write-intent bits set. */
   readonly mustCopyAll?: true;
+  /** Absent: format 1. From feature level 5. */
+  readonly format?: 2;
 }
 
 /** Removes a component that its creator will never add to the record. */
@@ -60,6 +104,8 @@ export interface FenceComponent {
   readonly growth?: Pick<ReserveComponent, 'sizeBytes' | 'thick'>;
   /** The writer understands `activeAt`. */
   readonly withActive?: true;
+  /** No undamaged replica is in sync, so damaged files are to be mended. */
+  readonly isLast?: true;
 }
 
 /** Makes room in the component's files for this size. Its present size releases the room, and so does a newer fence. */
@@ -70,8 +116,8 @@ export interface ReserveComponent {
   readonly thick?: true;
 }
 
-/** The payload is the set of regions whose write-intent bits are set; see `encodeRegions`. */
-export interface FenceResponse {
+/** The payload is the set of regions whose write-intent bits are set; see `encodeRegions`. Format 1 has no versions. */
+export interface FenceResponse extends Partial<Versions> {
   /** Sent with every request of this writer. The next `component.take` invalidates it. */
   readonly token: string;
   readonly incarnation: string;
@@ -83,6 +129,8 @@ export interface FenceResponse {
   readonly hasFailedSync?: boolean;
   /** From this offset on, the payload has a second set: the regions that are active. Absent: all of the first are. */
   readonly activeAt?: number;
+  /** What was wrong with the files, if they had to be mended. */
+  readonly mended?: string;
 }
 
 /** Older releases ignore this. */
@@ -98,6 +146,8 @@ export interface ReadComponent extends MayBeRepair {
   readonly length: number;
   /** Accept blocks that a crash may have torn as they are, and update their checksums. */
   readonly adopt?: boolean;
+  /** Return the bytes whatever their checksums say. From feature level 5. */
+  readonly isUnchecked?: true;
 }
 
 /** A block is empty if it is a hole and has the checksum of zeros. */
@@ -108,7 +158,7 @@ export interface QueryEmpty {
   readonly length: number;
 }
 
-/** Asks which pieces were written of so many regions, at most `maxQueriedRegions`. */
+/** Asks about so many regions or pages, at most `maxQueriedRegions` or `maxQueriedPages`. */
 export interface QueryPieces {
   readonly component: ComponentId;
   readonly token: string;
@@ -117,9 +167,10 @@ export interface QueryPieces {
 }
 
 export const maxQueriedRegions = 16_384;
+export const maxQueriedPages = 16_384;
 
-/** The payload is the data. */
-export interface WriteComponent extends MayBeRepair {
+/** The payload is the data. Only a FUA write has versions. */
+export interface WriteComponent extends MayBeRepair, Partial<Versions> {
   readonly component: ComponentId;
   readonly token: string;
   readonly offset: number;
@@ -140,7 +191,7 @@ export interface BadBlock {
  * first, a range outside of the component is refused, and the zeros are durable before the answer if `fua`. With
  * `unmap` the space goes back to the device, if it can; without it the range may stay allocated.
  */
-export interface ZeroComponent extends MayBeRepair {
+export interface ZeroComponent extends MayBeRepair, Partial<Versions> {
   readonly component: ComponentId;
   readonly token: string;
   readonly offset: number;
@@ -149,7 +200,7 @@ export interface ZeroComponent extends MayBeRepair {
   readonly unmap: boolean;
 }
 
-export interface FlushComponent {
+export interface FlushComponent extends Partial<Versions> {
   readonly component: ComponentId;
   readonly token: string;
   /** See `OpenComponent.flush`. */
@@ -157,7 +208,7 @@ export interface FlushComponent {
 }
 
 /** The payload is the regions, see `encodeRegions`. */
-export interface ClearIntent {
+export interface ClearIntent extends Partial<Pick<Versions, 'confirmed'>> {
   readonly component: ComponentId;
   readonly token: string;
   /** Older releases otherwise store the change only with the next bits that they set. */
@@ -165,9 +216,14 @@ export interface ClearIntent {
 }
 
 /** The regions in the payload are equal and durable on all in-sync replicas. They keep their bits. */
-export interface MarkEqual {
+export interface MarkEqual extends Partial<Pick<Versions, 'confirmed'>> {
   readonly component: ComponentId;
   readonly token: string;
+}
+
+/** The words are little-endian, like the processors that Holdfast runs on. */
+export function decodeWords(encoded: Uint8Array): Uint32Array {
+  return new Uint32Array(new Uint8Array(encoded).buffer, 0, encoded.length >>> 2);
 }
 
 /** Each region's mask of pieces takes 16 bits, big-endian. */

@@ -1,31 +1,21 @@
 // The checksums of one component's data: 32 bits for each block of 4 KiB, in a table behind the data in the same file,
 // so that one sync makes both durable. A page of the table covers 4 MiB of data. Pages are read when first needed, and
-// changed ones are written out before a sync.
-//
-// An entry is the block's CRC-32, XORed with that of a block of zeros. What was never written reads as zeros and has
-// the entry 0, so a new component needs no table. One value, which no block's checksum takes, says that the block is
-// known to be bad, whatever it holds.
+// their changes are written out before a sync. `table/` has the formats.
 //
 // While the daemon lives, the table in memory is exact. After a crash it is exact only in regions that were not being
 // written. Blocks of other regions are *unsettled* until they are found to match, are overwritten, or are accepted as
 // they are (`adopt`) because no replica has a better one. docs/internals/protocols/disk.md says why that is safe.
 
-import { limits } from '../../model/limits.ts';
-import {
-  type BlockCrcs,
-  DiskError,
-  type DiskFile,
-  type Done,
-  type LocalDisk,
-} from '../../ports/disk.ts';
+import { inBlocks, limits } from '../../model/limits.ts';
+import { DiskError, type Done } from '../../ports/disk.ts';
+import { type EntryMaker, entriesPerPage, knownBad, updated } from '../block/entries.ts';
 import { RegionSet } from '../block/region-set.ts';
-import { type BlockReads, UnreadableError } from './block-reads.ts';
+import { UnreadableError } from './block-reads.ts';
 import type { Page, PageCache } from './checksum-cache.ts';
 import type { WriteIntent } from './intent/write-intent.ts';
+import type { ChecksumTable, PageChange } from './table/table.ts';
 
 const { blockBytes } = limits;
-const entriesPerPage = blockBytes / 4;
-const knownBad = 0xa5000001;
 /** A component with so many changed pages writes them out, whether or not its writer flushes. While the cache is
  * overfull, the lower number applies. */
 const maxDirtyPages = { usually: 4096, whenOverfull: 16 };
@@ -33,14 +23,10 @@ const maxDirtyPages = { usually: 4096, whenOverfull: 16 };
 export type Verdict = 'good' | 'unsettled' | 'bad';
 
 export class BlockChecksums {
-  private readonly file: DiskFile;
-  private readonly reads: BlockReads;
+  private readonly table: ChecksumTable;
   private readonly intent: Pick<WriteIntent, 'set'>;
   private readonly dataBytes: number;
-  private readonly blockCrcs: BlockCrcs;
-  /** The result of `sumsOf`. */
-  private computed = new Uint32Array(32);
-  private readonly crcOfZeros: number;
+  private readonly maker: EntryMaker;
   private readonly cache: PageCache;
   private readonly pages = new Map<number, Page>();
   private readonly dirty = new Set<Page>();
@@ -59,26 +45,17 @@ export class BlockChecksums {
   private isClosed = false;
 
   constructor(
-    file: DiskFile,
+    table: ChecksumTable,
     sizeBytes: number,
-    { crc32, blockCrcs }: Pick<LocalDisk, 'crc32' | 'blockCrcs'>,
-    reads: BlockReads,
+    maker: EntryMaker,
     intent: Pick<WriteIntent, 'set'>,
     cache: PageCache,
   ) {
     this.cache = cache;
-    this.file = file;
-    this.reads = reads;
+    this.table = table;
     this.intent = intent;
-    this.dataBytes = roundedUp(sizeBytes);
-    this.blockCrcs = blockCrcs ?? blockByBlock(crc32);
-    this.crcOfZeros = crc32(new Uint8Array(blockBytes));
-  }
-
-  /** The size of the file, with data and table. */
-  static fileBytes(sizeBytes: number): number {
-    const blocks = roundedUp(sizeBytes) / blockBytes;
-    return roundedUp(sizeBytes) + Math.ceil(blocks / entriesPerPage) * blockBytes;
+    this.dataBytes = inBlocks(sizeBytes);
+    this.maker = maker;
   }
 
   /** Makes these regions unsettled, because the table cannot be relied upon there. */
@@ -130,7 +107,7 @@ export class BlockChecksums {
 
   /** Compares a whole block (the last one padded with zeros) with its entry, which must be loaded. */
   check(block: number, bytes: Uint8Array): Verdict {
-    const sum = this.sumsOf(bytes)[0];
+    const sum = this.maker.of(bytes)[0];
     const entry = this.get(block);
     if (entry === sum) {
       if (this.isUnsettled) this.settle(block);
@@ -143,7 +120,7 @@ export class BlockChecksums {
   /** Whether `check` would find all of these whole blocks good. False also if some block is unsettled. */
   areAllGood(firstBlock: number, bytes: Uint8Array): boolean {
     if (this.isUnsettled) return false;
-    const sums = this.sumsOf(bytes);
+    const sums = this.maker.of(bytes);
     for (let index = 0; index < bytes.length / blockBytes; index += 1) {
       if (this.get(firstBlock + index) !== sums[index]) return false;
     }
@@ -159,7 +136,7 @@ export class BlockChecksums {
 
   /** Enters the checksums of the bytes with which whole blocks are, or will be, overwritten. */
   put(firstBlock: number, bytes: Uint8Array): void {
-    const sums = this.sumsOf(bytes);
+    const sums = this.maker.of(bytes);
     for (let index = 0; index < bytes.length / blockBytes; index += 1) {
       this.change(firstBlock + index, sums[index] as number);
     }
@@ -209,14 +186,33 @@ export class BlockChecksums {
     }
   }
 
-  /** The offset in the file of the page that has a block's entry. */
-  pageOffsetOf(block: number): number {
-    return this.offsetOf(Math.floor(block / entriesPerPage));
+  /** The first block from `first` on whose stored entry may not be that of zeros. It need not look beyond `end`. */
+  async nextStored(first: number, end: number): Promise<number> {
+    const from = Math.floor(first / entriesPerPage);
+    return (await this.table.nextUsed(from, Math.ceil(end / entriesPerPage))) * entriesPerPage;
   }
 
-  /** The first block of the page at this offset in the file. */
-  firstBlockAt(offset: number): number {
-    return Math.floor((offset - this.dataBytes) / blockBytes) * entriesPerPage;
+  /** The digests of so many pages, with all changes. In format 1 only those of pages that have been read are known. */
+  digests(first: number, count: number): Uint32Array {
+    const digests = this.table.summary.slice(first, count);
+    for (const { index, isRead, digest } of this.pages.values())
+      if (isRead && index >= first && index < first + count) digests[index - first] = digest;
+    return digests;
+  }
+
+  /** A copy of the page that begins with this block, and must be loaded. Unsettled blocks count as bad in it. */
+  pageOf(first: number): Uint32Array {
+    const { entries } = this.loadedPage(first);
+    if (!this.isUnsettled) return entries.slice();
+    const blocks = this.dataBytes / blockBytes - first;
+    return entries.map((one, at) =>
+      at < blocks && this.isUnsettledBlock(first + at) ? knownBad : one,
+    );
+  }
+
+  /** Whether the table has all changes. */
+  get isWrittenOut(): boolean {
+    return this.dirty.size === 0 && !this.writingOut;
   }
 
   /** The blocks of each page in memory that has entries for blocks from `first` up to `end`, in ascending order. */
@@ -284,7 +280,7 @@ export class BlockChecksums {
 
   /** Writes out the changed pages; a sync has to follow. */
   writeOut(done: Done): void {
-    if (this.dirty.size === 0 && !this.writingOut) return done(null);
+    if (this.isWrittenOut && !this.table.hasNews) return done(null);
     this.queue.push(done);
     if (!this.writingOut) this.writeNext();
   }
@@ -294,13 +290,15 @@ export class BlockChecksums {
     const covered = this.unsynced;
     if (covered.size > 0) this.unsynced = new Set();
     const taken = [...this.refused].flatMap(([page, isTaken]) => (isTaken ? page : []));
+    const tableSynced = this.table.syncing();
     return (isDurable) => {
+      if (isDurable) tableSynced();
       if (isDurable)
         for (const page of taken) if (this.refused.get(page)) this.refused.delete(page);
       for (const page of covered) {
         if (!this.unsynced.has(page)) page.isUnsynced = false;
         // After a failed sync the system may have dropped the page, and considers it written.
-        if (!isDurable) this.markDirty(page);
+        if (!isDurable) this.markAllChanged(page);
         this.cache.offer(page);
       }
       this.cache.trim();
@@ -333,28 +331,27 @@ export class BlockChecksums {
 
   private change(block: number, entry: number): void {
     const page = this.loadedPage(block);
+    const at = block % entriesPerPage;
+    const before = page.entries[at] as number;
     // An unchanged page is not written, or zeroing unwritten space would allocate its part of the table.
-    if (!page.isDirty && page.entries[block % entriesPerPage] !== entry) this.markDirty(page);
-    page.entries[block % entriesPerPage] = entry;
+    if (before !== entry) {
+      const changed = page.changed ?? this.markDirty(page);
+      changed[at >>> 5] = (changed[at >>> 5] as number) | (1 << (at & 31));
+      page.digest = updated(page.digest, at, before, entry);
+      page.entries[at] = entry;
+    }
     if (this.isUnsettled) this.settle(block);
   }
 
-  private markDirty(page: Page): void {
-    page.isDirty = true;
+  /** Returns the bits of the page's changed entries. */
+  private markDirty(page: Page): Uint32Array {
     this.dirty.add(page);
+    page.changed ??= new Uint32Array(entriesPerPage / 32);
+    return page.changed;
   }
 
-  /** The entries for whole blocks, at the start of an array that the next call overwrites. */
-  private sumsOf(bytes: Uint8Array): Uint32Array {
-    const count = bytes.length / blockBytes;
-    if (this.computed.length < count) this.computed = new Uint32Array(count);
-    const sums = this.computed;
-    this.blockCrcs(bytes, sums);
-    for (let index = 0; index < count; index += 1) {
-      const sum = ((sums[index] as number) ^ this.crcOfZeros) >>> 0;
-      sums[index] = sum === knownBad ? sum + 1 : sum;
-    }
-    return sums;
+  private markAllChanged(page: Page): void {
+    this.markDirty(page).fill(0xffffffff);
   }
 
   private isUnsettledBlock(block: number): boolean {
@@ -388,7 +385,8 @@ export class BlockChecksums {
       index,
       entries: new Uint32Array(entriesPerPage),
       isRead: false,
-      isDirty: false,
+      digest: 0,
+      changed: null,
       isUnsynced: false,
       wasUsed: true,
       users: 0,
@@ -397,7 +395,6 @@ export class BlockChecksums {
       next: null,
     };
     this.cache.add(page);
-    const bytes = new Uint8Array(page.entries.buffer);
     const landed = (error: DiskError | null) => {
       if (error === null) page.isRead = true;
       else this.cache.delete(page);
@@ -405,7 +402,9 @@ export class BlockChecksums {
       page.waiting = [];
       for (const done of waiting) done(error);
     };
-    this.reads.read(this.offsetOf(index), bytes, (error) => {
+    this.table.read(index, page.entries, (error, digest, isRebuilt) => {
+      page.digest = digest;
+      if (isRebuilt && !this.isClosed) this.markAllChanged(page);
       if (error instanceof UnreadableError && !this.isClosed) this.recreatePage(page, landed);
       else landed(error);
     });
@@ -426,68 +425,42 @@ export class BlockChecksums {
       this.unsettle(
         RegionSet.of(Array.from({ length: last - first + 1 }, (_, index) => first + index)),
       );
-      this.markDirty(page);
+      this.markAllChanged(page);
       done(null);
     });
-  }
-
-  private offsetOf(index: number): number {
-    return this.dataBytes + index * blockBytes;
   }
 
   /** One batch at a time, so that no older image of a page lands on a newer one. */
   private writeNext(): void {
     const batch = this.queue;
     this.queue = [];
-    const pages = [...this.dirty].sort((a, b) => a.index - b.index);
+    const pages = [...this.dirty];
+    this.dirty.clear();
     this.writingOut = true;
-    let missing = 1;
-    let failure: DiskError | null = null;
-    const landed = (error: DiskError | null) => {
-      failure ??= error;
-      missing -= 1;
-      if (missing > 0) return;
+    const changes = pages.map((page): PageChange => {
+      const { index, entries, digest, changed } = page;
+      page.changed = null;
+      page.users += 1; // keeps the page in memory: it must not be read again before this has landed
+      return { index, entries, digest, changed: changed as Uint32Array };
+    });
+    this.table.write(changes, (failure) => {
       this.writingOut = false;
-      for (const page of pages) {
+      for (const [at, page] of pages.entries()) {
         page.users -= 1;
         page.isUnsynced = true;
         this.unsynced.add(page);
-        if (failure !== null) this.markDirty(page);
+        if (failure !== null) merge(this.markDirty(page), (changes[at] as PageChange).changed);
         if (failure !== null || this.refused.has(page)) this.refused.set(page, failure === null);
       }
       for (const done of batch) done(failure);
       if (this.queue.length > 0 && !this.writingOut) this.writeNext();
-    };
-    for (let from = 0; from < pages.length; ) {
-      const run = adjoining(pages, from);
-      from += run.length;
-      missing += 1;
-      const images = run.map((page) => {
-        page.isDirty = false;
-        page.users += 1; // keeps the page in memory: it must not be read again before this has landed
-        this.dirty.delete(page);
-        return new Uint8Array(page.entries.slice().buffer);
-      });
-      const at = this.offsetOf((run[0] as Page).index);
-      this.file.write(at, images, (error) => {
-        if (error === null) this.reads.written(at, run.length * blockBytes);
-        landed(error);
-      });
-    }
-    landed(null);
+    });
   }
 }
 
-function blockByBlock(crc32: LocalDisk['crc32']): BlockCrcs {
-  return (bytes, sums) => {
-    for (let at = 0; at < bytes.length; at += blockBytes) {
-      sums[at / blockBytes] = crc32(bytes.subarray(at, at + blockBytes));
-    }
-  };
-}
-
-function roundedUp(bytes: number): number {
-  return Math.ceil(bytes / blockBytes) * blockBytes;
+function merge(bits: Uint32Array, more: Uint32Array): void {
+  for (let at = 0; at < bits.length; at += 1)
+    bits[at] = (bits[at] as number) | (more[at] as number);
 }
 
 function blocksPerRegion(): number {
@@ -499,14 +472,3 @@ function regionOf(block: number): number {
 }
 
 const closed = (): DiskError => new DiskError('failed', 'the component is closed');
-
-/** The pages from index `from` on that follow each other in the file. */
-function adjoining(pages: readonly Page[], from: number): Page[] {
-  const run: Page[] = [];
-  for (let at = from; at < pages.length; at += 1) {
-    const page = pages[at] as Page;
-    if (run.length > 0 && page.index !== (run.at(-1) as Page).index + 1) break;
-    run.push(page);
-  }
-  return run;
-}

@@ -7,7 +7,7 @@ import { type DiskError, type DiskFile, type Done } from '../../ports/disk.ts';
 import type { BlockChecksums } from './block-checksums.ts';
 import { type BlockReads, UnreadableError } from './block-reads.ts';
 import { componentError } from './errors.ts';
-import { dataPath } from './files.ts';
+import { dataPath } from './layout.ts';
 import type { ComponentMeta } from './meta.ts';
 import type { ComponentSyncs } from './syncs.ts';
 

@@ -11,8 +11,9 @@ export interface Page extends ListNode {
   /** In the byte order of the machine: the file never leaves it. */
   readonly entries: Uint32Array;
   isRead: boolean;
-  /** Changed since it was last written out. */
-  isDirty: boolean;
+  digest: number;
+  /** One bit for each entry that has changed since the page was last written out. Null: none has. */
+  changed: Uint32Array | null;
   /** Written out, but not known to be durable. */
   isUnsynced: boolean;
   wasUsed: boolean;
@@ -69,5 +70,5 @@ function isCached(page: Page): boolean {
 
 /** Somebody needs the page, or the file does not hold it for certain. */
 function mustStay(page: Page): boolean {
-  return page.users > 0 || page.isDirty || page.isUnsynced || !page.isRead;
+  return page.users > 0 || page.changed !== null || page.isUnsynced || !page.isRead;
 }

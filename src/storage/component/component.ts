@@ -3,27 +3,32 @@
 // older fence. Fencing waits for the requests that older writers have in flight, so that none of them lands afterwards.
 
 import { HoldfastError } from '../../model/errors.ts';
-import { limits } from '../../model/limits.ts';
+import { inBlocks, limits } from '../../model/limits.ts';
 import { InFlight } from '../../model/primitives/in-flight.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
 import { compareFences, type Fence } from '../../model/record.ts';
-import type { DiskError, DiskFile, LocalDisk } from '../../ports/disk.ts';
+import type { Timer } from '../../ports/clock.ts';
+import type { DiskError, LocalDisk } from '../../ports/disk.ts';
+import { promised } from '../../ports/disk-calls.ts';
 import { type Done, type ReadDone, type ZeroOptions } from '../block/block-device.ts';
-import type { FenceResponse } from '../block/messages.ts';
+import { entriesPerPage, pageSpanBytes } from '../block/entries.ts';
+import type { ComponentState, FenceResponse, Versions } from '../block/messages.ts';
 import type { RegionSet } from '../block/region-set.ts';
-import { BlockChecksums } from './block-checksums.ts';
-import { BlockReads, type ReadTimeout } from './block-reads.ts';
-import { CheckedBlocks } from './checked-blocks.ts';
+import { type Assembly, assemble } from './assemble.ts';
+import type { BlockChecksums } from './block-checksums.ts';
+import type { ReadTimeout } from './block-reads.ts';
+import type { CheckedBlocks } from './checked-blocks.ts';
 import { PageCache } from './checksum-cache.ts';
 import { EmptyRanges } from './empty-ranges.ts';
 import { componentError, syncFailed } from './errors.ts';
-import { openComponentFiles } from './files.ts';
 import { Reservation } from './growth/reservation.ts';
-import { ComponentHeader } from './header.ts';
-import type { WriteIntent } from './intent/write-intent.ts';
+import { dataPath } from './layout.ts';
 import type { ComponentMeta } from './meta.ts';
+import { readAllPages } from './proof/convert.ts';
+import { recheck } from './proof/recheck.ts';
 import { CacheWindow } from './scrub/cache-window.ts';
-import { ComponentSyncs } from './syncs.ts';
+import type { ComponentSyncs } from './syncs.ts';
+import type { Summary } from './table/summary.ts';
 import { type WriteDone, WritePath } from './write-path.ts';
 import { WritesUnderWay } from './writes-under-way.ts';
 
@@ -40,10 +45,23 @@ export interface FenceResult {
 export interface OpenComponent {
   readonly meta: ComponentMeta;
   readonly reservation: Reservation;
+  /** What `inspect` has found wrong with the files. */
+  readonly damage: HoldfastError | null;
+  /** Damage that was dealt with, and that nobody has been told of yet. */
+  mended: string | null;
+  /** What was wrong with the files before this opening. The next `fence` reports it. */
+  formerDamage: string | null;
   fence(fence: Fence): Promise<FenceResult>;
   /** Fails with `bad-block` if a block is not what was written or cannot be read, and with `unsettled-block` if a crash
-   * may be the reason that a block does not match its checksum. With `adopt`, such a block is accepted as it is. */
-  read(token: string, offset: number, length: number, adopt: boolean, done: ReadDone): void;
+   * may be the reason that a block does not match its checksum. With `adopt`, such a block is accepted as it is.
+   * `unchecked` only fails if the device does. */
+  read(
+    token: string,
+    offset: number,
+    length: number,
+    adopt: boolean | 'unchecked',
+    done: ReadDone,
+  ): void;
   /** Finds out how many bytes at the start of the range are known to be empty; see `EmptyRanges`. The scrub has no token,
    * and passes null. */
   emptyBytes(
@@ -57,6 +75,10 @@ export interface OpenComponent {
   /** Marks whole blocks as bad, because no replica knows what they should hold. Reads then fail with `bad-block`. */
   writeBad(token: string, offset: number, length: number, done: Done): void;
   zero(token: string, offset: number, length: number, options: ZeroOptions, done: Done): void;
+  /** The next flush or FUA write stores these. Format 1 ignores them. */
+  noteVersions(token: string, versions: Partial<Versions>): void;
+  /** The version that is durable. Null: format 1. */
+  readonly durableVersion: number | null;
   /** `isLast`: this is the last replica, so the flush succeeds even if the device rejects the checksums. */
   flush(token: string, done: Done, isLast?: boolean): void;
   /** Every component of the layout has these regions durably. */
@@ -65,6 +87,15 @@ export interface OpenComponent {
   markEqual(token: string, regions: RegionSet): void;
   /** See `WriteIntent.pieces`. Throws `fenced`. */
   pieces(token: string, first: number, count: number): Uint16Array;
+  /** The digests of so many pages of the checksum table. Throws `fenced`. */
+  digests(token: string, first: number, count: number): Uint32Array;
+  /** The entries of one page of the checksum table. */
+  entries(token: string, page: number): Promise<Uint32Array>;
+  /** Checks the files. Rejects with `damaged`, or with the error of the device. */
+  inspect(): Promise<ComponentState>;
+  /** Reads all of the table, and syncs. The returned function gives the summary once the component is closed; null if the
+   * table on the device may be another. */
+  summarise(token: string, onProgress: () => void): Promise<() => Summary | null>;
   /** Returns the offsets of the blocks in a range (of whole blocks) that do not match their checksums or cannot be
    * read. Needs no token, and may be called at any time: blocks that are being written meanwhile are left out. */
   verify(offset: number, length: number): Promise<number[]>;
@@ -78,48 +109,44 @@ export interface OpenComponent {
   close(isKept?: boolean): Promise<void>;
 }
 
-/** Rejects with DiskError `missing`, or with `store-damaged`. `newToken` must never repeat a token. `hasLost`: writes
- * that were not synced before this open may be lost, although the machine has not rebooted. */
+/** Rejects with DiskError `missing`, or with `damaged`. `newToken` must never repeat a token. `hasLost`: see
+ * `AssemblyOptions`. */
 export async function openComponent(
   disk: LocalDisk,
-  component: string,
+  name: string,
   newToken: () => string,
   hasLost = false,
   cache = new PageCache(),
   timeout: ReadTimeout | null = null,
 ): Promise<OpenComponent> {
-  const files = await openComponentFiles(disk, component, timeout?.clock.defer.bind(timeout.clock));
-  const { data, intent } = files;
-  const header = new ComponentHeader(disk, files.header, files.meta, files.sequence);
-  try {
-    // Record the loss durably, or the next daemon to open the component would not know of it.
-    if (hasLost || disk.suspects.has(component)) {
-      await header.change({ incarnation: '' });
-      disk.suspects.delete(component);
-    }
-    // After a failed sync, cached data would still be read, and be gone with the next loss of power. A device that
-    // failed and came back could not even record that a sync had failed.
-    if (header.mayHaveLost) await data.dropCached();
-  } catch (error) {
-    await Promise.all([header.close(), data.close()]);
-    throw error;
-  }
-  return new Component({ disk, name: component, header, data, intent, newToken, cache, timeout });
+  const assembly = await assemble({
+    ...{ disk, name, hasLost, cache, timeout },
+    onDamagedPage: (index, isLost) => component.onDamagedPage(index, isLost),
+    onFailedSync: () => component.revokeToken(),
+  });
+  const component: Component = new Component({ ...assembly, disk, name, newToken, timeout });
+  return component;
 }
 
-interface ComponentParts {
+interface ComponentParts extends Assembly {
   readonly disk: LocalDisk;
   readonly name: string;
-  readonly header: ComponentHeader;
-  readonly data: DiskFile;
-  readonly intent: WriteIntent;
   readonly newToken: () => string;
-  readonly cache: PageCache;
   readonly timeout: ReadTimeout | null;
 }
 
+/** A flush has the header vouch for the log if no cleared mark has done that for so long. */
+const vouchEveryMs = 5000;
+/** Longer than a guest's file system waits between two commits of its journal. */
+const holdWhileIdleMs = 10_000;
+
 class Component implements OpenComponent {
   readonly reservation: Reservation;
+  damage: HoldfastError | null = null;
+  mended: string | null = null;
+  formerDamage: string | null = null;
+  private idleTimer: Timer | null = null;
+  private unvouchedSinceMs: number | null = null;
   private readonly parts: ComponentParts;
   private readonly sums: BlockChecksums;
   private readonly syncs: ComponentSyncs;
@@ -136,37 +163,32 @@ class Component implements OpenComponent {
     { readonly length: number; readonly error: DiskError }
   >();
   /** Writes and syncs. */
-  private readonly inFlight = new InFlight();
+  private readonly inFlight: InFlight;
   /** The writer's reads. A device may take minutes to fail one, so `close` does not wait for them. */
   private readonly reading = new InFlight();
   private readonly writes = new WritesUnderWay();
   private readonly fences = new Mutex();
 
   constructor(parts: ComponentParts) {
-    const { disk, header, data, intent, cache, timeout } = parts;
-    const reads = new BlockReads(disk, data, blockBytes, timeout);
-    const sums = new BlockChecksums(data, header.meta.sizeBytes, disk, reads, intent, cache);
-    sums.unsettle(intent.unsynced());
-    const syncs = new ComponentSyncs({
-      disk,
-      header,
-      data,
-      intent,
-      sums,
-      inFlight: this.inFlight,
-      failed: () => {
-        this.token = null;
-      },
-    });
-    const blocks = new CheckedBlocks(header.meta, data, reads, sums, syncs);
+    const { data, sums, timeout } = parts;
     this.parts = parts;
-    this.reservation = new Reservation({ header, data, syncs, inFlight: this.inFlight });
+    this.reservation = new Reservation(parts);
+    this.inFlight = parts.inFlight;
     this.sums = sums;
-    this.syncs = syncs;
-    this.blocks = blocks;
+    this.syncs = parts.syncs;
+    this.blocks = parts.blocks;
     this.emptyRanges = new EmptyRanges(data, sums, timeout);
     this.cacheWindow = new CacheWindow(data);
-    this.writePath = new WritePath({ data, intent, reads, sums, syncs, blocks });
+    this.writePath = new WritePath(parts);
+  }
+
+  revokeToken(): void {
+    this.token = null;
+  }
+
+  onDamagedPage(index: number, isLost: boolean): void {
+    const outcome = isLost ? 'the blocks count as bad' : 'they were computed again';
+    this.mended ??= `The checksums in ${dataPath(this.parts.name)} for the blocks from offset ${index * pageSpanBytes} on were corrupt, and ${outcome}`;
   }
 
   get meta(): ComponentMeta {
@@ -185,11 +207,25 @@ class Component implements OpenComponent {
     return this.parts.data.hasSyncFailed || this.parts.header.isSpent;
   }
 
+  get durableVersion(): number | null {
+    return this.parts.logged?.durable.version ?? null;
+  }
+
+  noteVersions(token: string, versions: Partial<Versions>): void {
+    if (token === this.token) this.parts.logged?.note(versions);
+  }
+
   fence(fence: Fence): Promise<FenceResult> {
     return this.fences.run(() => this.applyFence(fence));
   }
 
-  read(token: string, offset: number, length: number, adopt: boolean, done: ReadDone): void {
+  read(
+    token: string,
+    offset: number,
+    length: number,
+    adopt: boolean | 'unchecked',
+    done: ReadDone,
+  ): void {
     const { blocks } = this;
     const invalid = this.validate(token, offset, length);
     if (invalid !== null) return done(invalid, new Uint8Array(0));
@@ -203,6 +239,7 @@ class Component implements OpenComponent {
       if (error !== null) return done(componentError(error, this.parts.name), whole);
       const from = offset - first * blockBytes;
       const bytes = length === whole.length ? whole : whole.subarray(from, from + length);
+      if (adopt === 'unchecked') return done(null, bytes);
       done(blocks.mismatch(first, whole, adopt), bytes);
     });
   }
@@ -254,6 +291,7 @@ class Component implements OpenComponent {
     const synced = (error: DiskError | null) => {
       if (error !== null) return finish(syncFailed(error, name));
       flushed();
+      this.vouchIfDue();
       syncs.settleLosses(finish);
     };
     // Acknowledged data has its space, but a page of the checksum table may have none, or may lie on a bad sector. The
@@ -264,15 +302,81 @@ class Component implements OpenComponent {
 
   clearIntent(token: string, regions: RegionSet): void {
     if (this.validate(token, 0, 0) === null) this.parts.intent.clear(this.flushed(regions));
+    if (token === this.token) this.afterSettling();
   }
 
   markEqual(token: string, regions: RegionSet): void {
     if (this.validate(token, 0, 0) === null) this.parts.intent.markEqual(this.flushed(regions));
+    if (token === this.token) this.afterSettling();
+  }
+
+  private afterSettling(): void {
+    this.unvouchedSinceMs = null;
+    const { intent, logged, timeout } = this.parts;
+    if (!intent.isIdle) return;
+    logged?.onIdle();
+    this.idleTimer?.cancel();
+    if (timeout === null || !intent.isHolding) return;
+    this.idleTimer = timeout.clock.after(holdWhileIdleMs, () => {
+      if (intent.isIdle) intent.releaseHeld();
+    });
+  }
+
+  /** A region that is written all the time never has its mark cleared. */
+  private vouchIfDue(): void {
+    const { logged, timeout } = this.parts;
+    if (timeout === null || logged?.isUnvouched !== true) return;
+    const nowMs = timeout.clock.now();
+    this.unvouchedSinceMs ??= nowMs;
+    if (nowMs - this.unvouchedSinceMs < vouchEveryMs) return;
+    this.unvouchedSinceMs = null;
+    logged.vouch().catch(() => undefined);
+  }
+
+  digests(token: string, first: number, count: number): Uint32Array {
+    this.assertValid(token, 0);
+    return this.sums.digests(first, count);
+  }
+
+  entries(token: string, page: number): Promise<Uint32Array> {
+    const block = page * entriesPerPage;
+    return new Promise((resolve, reject) => {
+      this.assertValid(token, block * blockBytes, 1);
+      this.sums.load(block, block, (error) => {
+        if (error === null) resolve(this.sums.pageOf(block));
+        else reject(componentError(error, this.parts.name));
+      });
+    });
+  }
+
+  async inspect(): Promise<ComponentState> {
+    const { disk, header, logged } = this.parts;
+    const found = this.damage ?? (await recheck(disk, header, logged));
+    // A failed sync takes writes too, and is reported in its own way.
+    if (this.blocks.isClosed || this.isSpent) throw this.closedMeanwhile();
+    this.damage = found;
+    if (found !== null) throw found;
+    const proof = logged && { ...logged.versions, root: logged.summary.root };
+    const { mended } = this;
+    this.mended = null;
+    return { proof, mended };
+  }
+
+  async summarise(token: string, onProgress: () => void): Promise<() => Summary | null> {
+    const { sums, parts } = this;
+    await readAllPages(sums, inBlocks(this.meta.sizeBytes) / blockBytes, () => {
+      this.assertValid(token, 0);
+      onProgress();
+    });
+    // Or the writer would wait for this while the component is closed.
+    this.assertValid(token, 0);
+    this.inFlight.began();
+    await promised((done) => this.syncs.syncAll(done, done)).finally(() => this.inFlight.ended());
+    return () => (sums.isWrittenOut && !this.isSpent ? parts.table.summary : null);
   }
 
   pieces(token: string, first: number, count: number): Uint16Array {
-    const invalid = this.validate(token, 0, 0);
-    if (invalid !== null) throw invalid;
+    this.assertValid(token, 0);
     return this.parts.intent.pieces(first, count);
   }
 
@@ -297,13 +401,15 @@ class Component implements OpenComponent {
 
   async close(isKept = false): Promise<void> {
     const { inFlight, syncs } = this;
-    const { header, data } = this.parts;
+    const { header, data, table, intent } = this.parts;
     this.token = null;
     this.reservation.close();
+    this.idleTimer?.cancel();
     if (!inFlight.isIdle) await new Promise<void>((resolve) => inFlight.idle(resolve));
     this.blocks.isClosed = true;
     if (isKept && !this.isSpent) await syncs.saveIntent();
     await this.blocks.close();
+    await Promise.all([table.close(), intent.close()]);
     await header.changes.idle();
     // The device may work again by now, and the next open learns of the loss only from the header.
     if (syncs.isLossUnrecorded) await syncs.recordLoss();
@@ -312,7 +418,7 @@ class Component implements OpenComponent {
 
   private async applyFence(fence: Fence): Promise<FenceResult> {
     const { inFlight, reading } = this;
-    const { disk, name, header, intent, newToken } = this.parts;
+    const { disk, name, header, intent, logged, newToken } = this.parts;
     if (compareFences(fence, header.meta.fence) < 0) {
       throw new HoldfastError(
         'fenced',
@@ -324,19 +430,21 @@ class Component implements OpenComponent {
     if (!reading.isIdle) await new Promise<void>((resolve) => reading.idle(resolve));
     // The component may have been reopened meanwhile, and then the header belongs to the new instance. That does not
     // imply another writer, so the error is one that makes this writer retry.
-    if (this.blocks.isClosed) {
-      throw new HoldfastError('unreachable', `component ${name} was closed meanwhile`);
-    }
+    if (this.blocks.isClosed) throw this.closedMeanwhile();
     // A new writer did not issue the writes that failed.
     if (compareFences(fence, header.meta.fence) > 0) this.unreportedErrors.clear();
     await header.change({ fence });
     this.token = newToken();
+    const { formerDamage } = this;
+    this.formerDamage = null;
     return {
       response: {
         token: this.token,
         incarnation: disk.incarnation,
         mayHaveLost: header.mayHaveLost,
         isUnsettled: this.sums.isUnsettled,
+        ...logged?.versions,
+        ...(formerDamage !== null && { mended: formerDamage }),
       },
       regions: intent.marked(),
       active: intent.active(),
@@ -380,6 +488,15 @@ class Component implements OpenComponent {
       return new HoldfastError('bad-request', text);
     }
     return null;
+  }
+
+  private assertValid(token: string, offset: number, length = 0): void {
+    const invalid = this.validate(token, offset, length);
+    if (invalid !== null) throw invalid;
+  }
+
+  private closedMeanwhile(): HoldfastError {
+    return new HoldfastError('unreachable', `component ${this.parts.name} was closed meanwhile`);
   }
 
   private fencedError(): HoldfastError {

@@ -39,7 +39,7 @@ export class EmptyRanges {
   }
 
   /** Returns the block up to which, from `first` on, all checksums are known to be those of zeros. A page of the table
-   * is examined if the file has it, or if it is in memory, where it may be newer. All other pages are zeros. */
+   * is examined if it is stored, or if it is in memory, where it may be newer. All other pages are zeros. */
   private async endOfZeroSums(first: number, end: number, isLate: () => boolean): Promise<number> {
     const { sums } = this;
     if (end <= first) return first;
@@ -47,7 +47,7 @@ export class EmptyRanges {
     const cached = sums.cachedPages(first, end);
     let block = first;
     for (let pages = 0; pages < maxPages && block < end; pages += 1) {
-      const stored = sums.firstBlockAt(await this.nextData(sums.pageOffsetOf(block)));
+      const stored = await sums.nextStored(block, end);
       const inMemory = cached.find((page) => page.end > block)?.first ?? end;
       block = Math.max(block, Math.min(stored, inMemory, end));
       if (block === end || isLate()) break;

@@ -1,39 +1,59 @@
-// The two files of a component. The `.head` file has the header (identity and fence) in two alternating slots, followed
-// by the write-intent bitmap and the piece log. The `.data` file has the data, followed by the checksum table.
+// Creates, opens and removes the two files of a component. `layout.ts` says what they hold.
 
-import { HoldfastError } from '../../model/errors.ts';
-import type { Fence } from '../../model/record.ts';
-import type { DiskFile, LocalDisk } from '../../ports/disk.ts';
+import { DiskError, type DiskFile, type LocalDisk } from '../../ports/disk.ts';
 import { readFrom, syncFile, writeTo } from '../../ports/disk-calls.ts';
 import { allRegions, bitmapBytes } from '../block/region-set.ts';
-import { BlockChecksums } from './block-checksums.ts';
+import { damaged } from './damage.ts';
 import { inUsualLayout } from './growth/extents.ts';
-import { pieceLogOffset } from './intent/piece-log.ts';
+import { fillHead } from './head-file.ts';
+import { BitmapFormat, type StoredBitmap } from './intent/bitmap-format.ts';
 import { WriteIntent } from './intent/write-intent.ts';
-import { type ComponentMeta, decodeSlots, encodeSlot, nextSlot, slotBytes } from './meta.ts';
+import {
+  dataFileBytes,
+  dataPath,
+  draftPath,
+  headerPath,
+  logAreaFor,
+  pieceLogOffset,
+} from './layout.ts';
+import {
+  type ComponentMeta,
+  decodeSlots,
+  encodeSlot,
+  isProven,
+  nextSlot,
+  proofOf,
+  type Slots,
+  slotBytes,
+} from './meta.ts';
+import { Summary } from './table/summary.ts';
 
-export const headerPath = (component: string): string => `components/${component}.head`;
-export const dataPath = (component: string): string => `components/${component}.data`;
-export const bitmapOffset = 2 * slotBytes;
+export interface Creation {
+  readonly format?: 2 | undefined;
+  /** All regions are to be copied to the component, and its bitmap says so until that is done. */
+  readonly mustCopyAll?: boolean;
+}
 
 export async function createComponentFiles(
   disk: LocalDisk,
-  meta: Omit<ComponentMeta, 'fence' | 'incarnation'> & { readonly fence: Fence },
-  /** All regions are to be copied to the component, and its bitmap says so until that is done. */
-  mustCopyAll = false,
+  identity: Pick<ComponentMeta, 'component' | 'object' | 'sizeBytes' | 'fence'>,
+  { format, mustCopyAll = false }: Creation = {},
 ): Promise<void> {
   await disk.settled;
-  await createFile(disk, dataPath(meta.component), (data) =>
-    data.resize(BlockChecksums.fileBytes(meta.sizeBytes)),
+  const { component, sizeBytes } = identity;
+  const proven = format === 2 && { log: logAreaFor(sizeBytes), proof: proofOf(0, 0) };
+  const meta = { ...identity, incarnation: disk.incarnation, ...proven };
+  await createFile(disk, dataPath(component), (data) =>
+    data.resize(dataFileBytes(meta, sizeBytes)),
   );
   // The header comes last: a component exists when its header does.
-  await createFile(disk, headerPath(meta.component), async (header) => {
-    // All of the file is written, zeros too, so that the component can be fenced and written to even if its device is
-    // full by then.
-    const rest = new Uint8Array(slotBytes + bitmapBytes(meta.sizeBytes));
-    if (mustCopyAll) rest.set(allRegions(meta.sizeBytes), slotBytes);
+  await createFile(disk, headerPath(component), async (header) => {
+    const bits = mustCopyAll ? allRegions(sizeBytes) : new Uint8Array(bitmapBytes(sizeBytes));
+    const rest = new Uint8Array(slotBytes + (isProven(meta) ? 0 : bits.length));
+    if (isProven(meta)) await fillHead(header, meta, bits, new Summary());
+    else rest.set(bits, slotBytes);
     await writeTo(header, slotBytes, rest);
-    await writeTo(header, 0, encodeSlot({ ...meta, incarnation: disk.incarnation }, 1));
+    await writeTo(header, 0, encodeSlot(meta, 1));
   });
 }
 
@@ -53,106 +73,90 @@ async function createFile(
 }
 
 /** Gives a closed component a size that its files have durable room for. One write of the header decides. */
-export async function commitGrowth(
-  disk: LocalDisk,
-  component: string,
-  sizeBytes: number,
-): Promise<void> {
-  const { header, data, meta, sequence } = await openComponentFiles(disk, component);
-  try {
+export function commitGrowth(disk: LocalDisk, component: string, sizeBytes: number): Promise<void> {
+  return withFiles(disk, component, async (files) => {
+    const { header, data, meta, sequence } = files;
+    await settleHeader(files);
     // The room is gone if another writer has released it meanwhile.
-    if (sizeBytes <= meta.sizeBytes || data.sizeBytes < BlockChecksums.fileBytes(sizeBytes)) return;
+    if (sizeBytes <= meta.sizeBytes || data.sizeBytes < dataFileBytes(meta, sizeBytes)) return;
     const formerSizes = [...(meta.formerSizes ?? []), meta.sizeBytes];
     const slot = nextSlot({ ...meta, sizeBytes, formerSizes }, sequence);
     await writeTo(header, slot.offset, slot.bytes);
     await syncFile(header);
-  } finally {
-    await Promise.all([header.close(), data.close()]);
-  }
+  });
 }
 
 export async function removeComponentFiles(disk: LocalDisk, component: string): Promise<void> {
-  await disk.remove(headerPath(component));
-  await disk.remove(dataPath(component));
+  for (const path of [headerPath, dataPath, draftPath]) await disk.remove(path(component));
   disk.suspects.delete(component);
 }
 
-interface ComponentFiles {
+export interface ComponentFiles extends Slots {
   readonly header: DiskFile;
+  /** In the usual layout. */
   readonly data: DiskFile;
-  readonly meta: ComponentMeta;
-  /** The sequence number of the header's newest slot. */
-  readonly sequence: number;
-  readonly intent: WriteIntent;
 }
 
-type Defer = (then: () => void) => void;
-
-/** Rejects with DiskError `missing`, or with `store-damaged`. `defer`: see `PageWriter`. */
-export async function openComponentFiles(
-  disk: LocalDisk,
-  component: string,
-  defer?: Defer,
-): Promise<ComponentFiles> {
+/** Changes nothing. Rejects with DiskError `missing` if there is no `.head` file, and with `damaged`. */
+export async function openFiles(disk: LocalDisk, component: string): Promise<ComponentFiles> {
   await disk.settled;
   const header = await disk.open(headerPath(component), { create: false });
   try {
-    return await readHeader(disk, component, header, defer);
+    const bytes = new Uint8Array(2 * slotBytes);
+    await readFrom(header, 0, bytes);
+    const slots = decodeSlots(bytes, component);
+    const data = await disk.open(dataPath(component), { create: false }).catch((error: unknown) => {
+      const isMissing = error instanceof DiskError && error.kind === 'missing';
+      throw isMissing ? damaged(dataPath(component), 'it is missing') : error;
+    });
+    return { ...slots, header, data: inUsualLayout(data, slots.meta) };
   } catch (error) {
     await header.close();
     throw error;
   }
 }
 
-async function readHeader(
+export async function closeFiles({ header, data }: ComponentFiles): Promise<void> {
+  await Promise.all([header.close(), data.close()]);
+}
+
+export async function withFiles<Result>(
   disk: LocalDisk,
   component: string,
-  header: DiskFile,
-  defer: Defer | undefined,
-): Promise<ComponentFiles> {
-  const slots = new Uint8Array(2 * slotBytes);
-  await readFrom(header, 0, slots);
-  const { meta, sequence, isLogCurrent } = decodeSlots(slots, component);
-  // A daemon that died may have left the newest slot written but not synced. The other slot must not be written before
-  // this one is durable.
+  use: (files: ComponentFiles) => Promise<Result>,
+): Promise<Result> {
+  const files = await openFiles(disk, component);
+  return use(files).finally(() => closeFiles(files));
+}
+
+/** A daemon that died may have left the newest slot written but not synced. The other slot must not be written before this
+ * one is durable. The same goes for the two copies of a page of the bitmap, which are read from the device afterwards. */
+export async function settleHeader({ header, meta, sequence }: ComponentFiles): Promise<void> {
   await writeTo(header, (sequence % 2) * slotBytes, encodeSlot(meta, sequence));
   await syncFile(header);
-  const bits = new Uint8Array(bitmapBytes(meta.sizeBytes));
-  await readFrom(header, bitmapOffset, bits);
-  let intent = new WriteIntent(header, bitmapOffset, bits, defer);
-  const isLoaded = () =>
+  if (isProven(meta)) await header.dropCached();
+}
+
+/** Reads the piece log, or removes it if it cannot be relied upon. `defer`: see `PageWriter`. */
+export async function loadIntent(
+  { header, meta, isLogCurrent }: ComponentFiles,
+  bitmap: StoredBitmap,
+  defer?: (then: () => void) => void,
+): Promise<WriteIntent> {
+  const create = (): WriteIntent => new WriteIntent(header, new BitmapFormat(meta), bitmap, defer);
+  const offset = pieceLogOffset[isProven(meta) ? 2 : 1];
+  const intent = create();
+  if (header.sizeBytes <= offset) return intent;
+  // No release without a piece log opens format 2.
+  const isCurrent = !bitmap.isDamaged && (isLogCurrent || isProven(meta));
+  const isLoaded = (): Promise<boolean> =>
     intent.load().then(
       () => true,
       () => false,
     );
-  if (header.sizeBytes > pieceLogOffset && !(isLogCurrent && (await isLoaded()))) {
-    // The bitmap alone is always right. The log must be gone before the next change of the header vouches for it.
-    await header.resize(pieceLogOffset);
-    await syncFile(header);
-    intent = new WriteIntent(header, bitmapOffset, bits, defer);
-  }
-  const data = await disk.open(dataPath(component), { create: false });
-  try {
-    assertWhole(meta, header, data);
-  } catch (error) {
-    await data.close();
-    throw error;
-  }
-  return { header, data: inUsualLayout(data, meta), meta, sequence, intent };
-}
-
-/**
- * Throws `store-damaged` if a file is shorter than the header says. Every release makes both files durably that long before
- * it writes the header. What is missing would read as zeros: as data that matches its checksums, and as a clean bitmap.
- */
-function assertWhole(meta: ComponentMeta, header: DiskFile, data: DiskFile): void {
-  const files = [
-    [headerPath(meta.component), header, bitmapOffset + bitmapBytes(meta.sizeBytes)],
-    [dataPath(meta.component), data, BlockChecksums.fileBytes(meta.sizeBytes)],
-  ] as const;
-  for (const [name, { sizeBytes }, neededBytes] of files) {
-    if (sizeBytes >= neededBytes) continue;
-    const text = `The file ${name} is damaged: it has ${sizeBytes} of its ${neededBytes} bytes`;
-    throw new HoldfastError('store-damaged', text);
-  }
+  if (isCurrent && (await isLoaded())) return intent;
+  // The bitmap alone is always right. The log must be gone before the next change of the header vouches for it.
+  await header.resize(offset);
+  await syncFile(header);
+  return create();
 }

@@ -4,8 +4,8 @@
 import { Mutex } from '../../model/primitives/mutex.ts';
 import type { DiskFile, LocalDisk } from '../../ports/disk.ts';
 import { syncFile, writeTo } from '../../ports/disk-calls.ts';
-import { bitmapBytes } from '../block/region-set.ts';
-import { bitmapOffset, headerPath } from './files.ts';
+import { extendHead } from './head-file.ts';
+import { headerPath } from './layout.ts';
 import { type ComponentMeta, nextSlot } from './meta.ts';
 
 export class ComponentHeader {
@@ -13,8 +13,9 @@ export class ComponentHeader {
   meta: ComponentMeta;
   readonly changes = new Mutex();
   private readonly disk: LocalDisk;
-  private readonly file: DiskFile;
-  private sequence: number;
+  readonly file: DiskFile;
+  /** Of the newest slot that is durable. */
+  sequence: number;
 
   constructor(disk: LocalDisk, file: DiskFile, meta: ComponentMeta, sequence: number) {
     this.disk = disk;
@@ -52,13 +53,9 @@ export class ComponentHeader {
     });
   }
 
-  /** Durably appends clear bits, up to the length of the bitmap for this size. */
-  async extendBitmap(sizeBytes: number): Promise<void> {
-    const from = bitmapBytes(this.meta.sizeBytes);
-    const added = new Uint8Array(bitmapBytes(sizeBytes) - from);
-    if (added.length === 0) return;
-    await writeTo(this.file, bitmapOffset + from, added);
-    await syncFile(this.file);
+  /** Durably makes the bitmap and the summary as long as this size needs. */
+  extend(sizeBytes: number): Promise<void> {
+    return extendHead(this.file, this.meta, sizeBytes);
   }
 
   /** Notes in memory alone that writes may be lost. */

@@ -8,7 +8,8 @@ import type { CreateComponent } from '../block/messages.ts';
 import { objectOf } from '../block/orphans.ts';
 import type { Device, DevicePool } from '../devices/pool.ts';
 import { allocate } from './allocate.ts';
-import { createComponentFiles, dataPath, removeComponentFiles } from './files.ts';
+import { createComponentFiles, removeComponentFiles } from './files.ts';
+import { dataPath } from './layout.ts';
 import type { ComponentOwner } from './open-components.ts';
 import type { SpaceReservations } from './space-reservations.ts';
 
@@ -84,7 +85,7 @@ export class ComponentInventory {
     hooks: CreateHooks,
   ): Promise<void> {
     const { self, pool, reservations } = this.options;
-    const { thick, mustCopyAll = false, store: _, ...meta } = request;
+    const { thick, mustCopyAll = false, format, object, sizeBytes } = request;
     const id = request.component;
     this.assertNotDeleted(request.object);
     // Names are never reused, so this is a delayed request for a component that holds data by now.
@@ -97,7 +98,11 @@ export class ComponentInventory {
     if (device !== pool.devices[0]) device.components.add(id);
     try {
       const fence = { epoch: 0 as Epoch, open: 0 };
-      await createComponentFiles(disk, { ...meta, fence }, mustCopyAll);
+      await createComponentFiles(
+        disk,
+        { component: id, object, sizeBytes, fence },
+        { format, mustCopyAll },
+      );
       if (thick) {
         await allocate(disk, dataPath(id), () => {
           this.assertNotDeleted(request.object);

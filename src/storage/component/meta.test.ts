@@ -22,12 +22,15 @@ function head(...slots: [at: number, meta: ComponentMeta][]): Uint8Array {
 
 describe('the head of a component', () => {
   it('is the newer of the two slots', () => {
-    expect(decodeSlots(head([1, meta(1)]), 'x')).toMatchObject({ meta: meta(1), sequence: 1 });
-    expect(decodeSlots(head([1, meta(1)], [2, meta(2)]), 'x')).toMatchObject({
+    expect(decodeSlots(head([1, meta(1)]), 'disk.m0.s0')).toMatchObject({
+      meta: meta(1),
+      sequence: 1,
+    });
+    expect(decodeSlots(head([1, meta(1)], [2, meta(2)]), 'disk.m0.s0')).toMatchObject({
       meta: meta(2),
       sequence: 2,
     });
-    expect(decodeSlots(head([3, meta(3)], [2, meta(2)]), 'x')).toMatchObject({
+    expect(decodeSlots(head([3, meta(3)], [2, meta(2)]), 'disk.m0.s0')).toMatchObject({
       meta: meta(3),
       sequence: 3,
     });
@@ -42,8 +45,8 @@ describe('the head of a component', () => {
         // Its first bytes arrived, or only those after them.
         if (isHead) torn.set(newer.subarray(0, cut), slotBytes);
         else torn.set(newer.subarray(cut), slotBytes + cut);
-        expect([2, 3]).toContain(decodeSlots(torn, 'x').sequence);
-        expect([meta(2), meta(3)]).toContainEqual(decodeSlots(torn, 'x').meta);
+        expect([2, 3]).toContain(decodeSlots(torn, 'disk.m0.s0').sequence);
+        expect([meta(2), meta(3)]).toContainEqual(decodeSlots(torn, 'disk.m0.s0').meta);
       }
     }
   });
@@ -57,7 +60,7 @@ describe('the head of a component', () => {
           const damaged = whole.slice();
           const index = slot * slotBytes + at;
           damaged[index] = (damaged[index] as number) ^ mask;
-          const { meta: found, sequence } = decodeSlots(damaged, 'x');
+          const { meta: found, sequence } = decodeSlots(damaged, 'disk.m0.s0');
           expect(sequence).toBe(slot === 0 ? 1 : 2);
           expect(found).toEqual(meta(sequence));
         }

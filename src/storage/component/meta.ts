@@ -2,10 +2,11 @@
 // which it last had all acknowledged writes. Two checksummed slots are written alternately, so that a torn write leaves
 // the older state readable.
 
-import { HoldfastError } from '../../model/errors.ts';
 import type { ComponentId, ObjectId } from '../../model/ids.ts';
 import { crc32 } from '../../model/primitives/crc32.ts';
 import type { Fence } from '../../model/record.ts';
+import type { Versions } from '../block/messages.ts';
+import { damaged } from './damage.ts';
 
 export interface ComponentMeta {
   readonly component: ComponentId;
@@ -19,6 +20,45 @@ export interface ComponentMeta {
   readonly incarnation: string;
   /** The sequence number of the last slot that a release with a piece log wrote. Older releases keep it as it is. */
   readonly logSequence?: number;
+  /** Format 2 has both of these, and format 1 neither. From feature level 5. */
+  readonly log?: LogArea;
+  readonly proof?: Proof;
+}
+
+/** The checksum log has two segments. They follow the table that the data file had at `afterSizeBytes`. */
+export interface LogArea {
+  readonly afterSizeBytes: number;
+  readonly segmentBytes: number;
+}
+
+export interface LogPosition {
+  readonly generation: number;
+  /** In the generation's segment. */
+  readonly offset: number;
+  /** The checksum of the record before this position. */
+  readonly link: number;
+}
+
+/** What the header vouches for: the top of the chain of checksums. */
+export interface Proof extends Versions {
+  /** The table has all changes before this position. */
+  readonly start: LogPosition;
+  /** The log was durable up to here, and the summary has this root there. */
+  readonly end: LogPosition;
+  readonly root: number;
+  /** See `BitmapPages.sequence`. */
+  readonly marksSequence: number;
+}
+
+export type ProvenMeta = ComponentMeta & { readonly log: LogArea; readonly proof: Proof };
+
+export const isProven = (meta: ComponentMeta): meta is ProvenMeta => meta.proof !== undefined;
+
+/** The proof of a table that has nothing in its log. */
+export function proofOf(root: number, generation: number, versions?: Versions): Proof {
+  const start = { generation, offset: 0, link: 0 };
+  const { version = 0, confirmed = 0 } = versions ?? {};
+  return { start, end: start, root, version, confirmed, marksSequence: 0 };
 }
 
 export const slotBytes = 4096;
@@ -60,16 +100,17 @@ export interface Slots {
   readonly isLogCurrent: boolean;
 }
 
-/** Returns the newer one of the slots that are intact; throws `store-damaged` if none is. */
+/** Returns the newer one of the slots that are intact; throws `damaged` if none is. */
 export function decodeSlots(bytes: Uint8Array, name: string): Slots {
   const whole = [0, 1]
     .map((index) => decodeSlot(bytes.subarray(index * slotBytes, (index + 1) * slotBytes)))
     .filter((slot) => slot !== null)
     .sort((a, b) => b.sequence - a.sequence);
-  if (whole[0] === undefined) {
-    throw new HoldfastError('store-damaged', `Both header slots of component ${name} are damaged`);
-  }
+  const file = `components/${name}.head`;
+  if (whole[0] === undefined) throw damaged(file, 'neither copy of its header is intact');
   const { meta, sequence } = whole[0];
+  if (whole.some((slot) => slot.meta.component !== name))
+    throw damaged(file, 'it belongs to another replica');
   return { meta, sequence, isLogCurrent: whole.length === 2 && meta.logSequence === sequence };
 }
 

@@ -7,11 +7,15 @@ import type { ComponentId, HostId } from '../../model/ids.ts';
 import { compareFences, type Fence } from '../../model/record.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
+import { type ComponentState, isDamage } from '../block/messages.ts';
 import type { Device, DevicePool } from '../devices/pool.ts';
 import { PageCache } from './checksum-cache.ts';
 import { type FenceResult, type OpenComponent, openComponent } from './component.ts';
 import { commitGrowth } from './files.ts';
 import type { Growth } from './growth/reservation.ts';
+import { isProven } from './meta.ts';
+import { assertRoom, convertFiles } from './proof/convert.ts';
+import { mend } from './proof/mend.ts';
 
 interface OpenComponentsOptions {
   readonly self: HostId;
@@ -53,6 +57,8 @@ export class OpenComponents {
   private readonly unrecordedLosses = new Set<ComponentId>();
   /** The number of `openAndFence` calls in progress for each component. */
   private readonly fencing = new Map<ComponentId, number>();
+  /** `wasOpen`: before the first of the loans. */
+  private readonly loans = new Map<ComponentId, { count: number; readonly wasOpen: boolean }>();
   private readonly cache = new PageCache();
   private tokensIssued = 0;
 
@@ -65,18 +71,24 @@ export class OpenComponents {
     return this.ready.get(id);
   }
 
-  /** A component that is smaller than `growth` says grows first. */
+  /** A component that is smaller than `growth` says grows first. `isLast`: see `FenceComponent`. */
   async openAndFence(
     id: ComponentId,
     fence: Fence,
     growth?: Growth,
     onProgress?: () => void,
+    isLast = false,
   ): Promise<FenceResult> {
     const { fencing } = this;
     fencing.set(id, (fencing.get(id) ?? 0) + 1);
     try {
       this.closeIfSpent(id);
-      const component = await this.open(id);
+      const component = await this.open(id).catch((error: unknown) => {
+        if (!isLast || !isDamage(error)) throw error;
+        return this.openMended(id, fence);
+      });
+      // The last replica is better off with what it has in memory.
+      if (component.damage !== null && !isLast) throw component.damage;
       const isNewWriter = compareFences(fence, component.meta.fence) > 0;
       const result = await component.fence(fence);
       const { reservation, meta } = component;
@@ -94,15 +106,58 @@ export class OpenComponents {
     }
   }
 
+  /** Rejects with `damaged` if the component's files are. */
+  async inspect(id: ComponentId): Promise<ComponentState> {
+    const { release } = await this.borrow(id);
+    try {
+      return await (await this.open(id)).inspect();
+    } finally {
+      await release();
+    }
+  }
+
+  /** Gives an open component format 2. For its writer this is like a restart of the daemon. */
+  async convert(
+    id: ComponentId,
+    component: OpenComponent,
+    { token, thick }: { readonly token: string; readonly thick?: true },
+    onProgress: () => void,
+  ): Promise<void> {
+    if (isProven(component.meta)) return;
+    const { disk } = this.options.pool.holding(id);
+    assertRoom(disk, component.meta.sizeBytes);
+    const summaryOf = await component.summarise(token, onProgress);
+    if (this.ready.get(id) !== component || component.isSpent)
+      throw new HoldfastError('unreachable', `component ${id} was closed meanwhile`);
+    this.forget(id);
+    void this.close(id, component, true);
+    let failure: unknown = new HoldfastError('disk-error', `the table of ${id} cannot be written`);
+    const converted = await this.open(id, async () => {
+      const summary = summaryOf();
+      if (summary === null) return;
+      await convertFiles(disk, id, summary, thick === true).catch((error: unknown) => {
+        failure = error;
+      });
+    });
+    if (!isProven(converted.meta)) throw failure;
+  }
+
   /** Opens a component for the scrub. Releasing it closes it again, unless it has another user. */
   async borrow(id: ComponentId): Promise<BorrowedComponent> {
-    const wasOpen = this.opened.has(id);
-    const component = await this.open(id);
+    const loans = this.loans.get(id) ?? { count: 0, wasOpen: this.opened.has(id) };
+    this.loans.set(id, loans);
+    loans.count += 1;
+    const endLoan = (): boolean => --loans.count === 0 && this.loans.delete(id);
+    const component = await this.open(id).catch((error: unknown) => {
+      endLoan();
+      throw error;
+    });
     const isClosed = () => this.ready.get(id) !== component;
     const release = async () => {
-      const isInUse = wasOpen || component.hasWriter || this.fencing.has(id);
+      const isInUse = !endLoan() || loans.wasOpen || component.hasWriter || this.fencing.has(id);
       // A spent component stays open, because that may be the only sign that one of its syncs has failed.
-      if (isInUse || component.isSpent || isClosed()) return;
+      // So does one that has something to report.
+      if (isInUse || component.isSpent || component.mended !== null || isClosed()) return;
       this.opened.delete(id);
       this.ready.delete(id);
       await this.close(id, component);
@@ -155,13 +210,24 @@ export class OpenComponents {
       this.closeIfSpent(id);
       this.forget(id);
       if (!component.isSpent) void this.close(id, component, true);
-      const grown = await this.open(id, sizeBytes);
+      const grow = () => commitGrowth(this.options.pool.holding(id).disk, id, sizeBytes);
+      const grown = await this.open(id, grow);
       if (grown.meta.sizeBytes >= sizeBytes) return grown;
     }
     throw new HoldfastError('unreachable', `component ${id} was closed while it grew`);
   }
 
-  private open(id: ComponentId, growToBytes?: number): Promise<OpenComponent> {
+  private async openMended(id: ComponentId, fence: Fence): Promise<OpenComponent> {
+    let damage: string | undefined;
+    const component = await this.open(id, async () => {
+      damage = (await mend(this.options.pool.holding(id).disk, id, fence))?.message;
+    });
+    if (damage !== undefined) component.formerDamage = damage;
+    return component;
+  }
+
+  /** `prepare` changes the closed files first, unless the component is open or being opened. */
+  private open(id: ComponentId, prepare?: () => Promise<void>): Promise<OpenComponent> {
     // A component opened now would not know of the writes that its closing predecessor still has in flight.
     // `unreachable` makes the writer retry, and then the next daemon answers.
     if (this.isStopped) {
@@ -170,7 +236,7 @@ export class OpenComponents {
     }
     const existing = this.opened.get(id);
     if (existing !== undefined) return existing;
-    const opening = this.openFiles(id, growToBytes).then((component) => {
+    const opening = this.openFiles(id, prepare).then((component) => {
       // The device may have been marked failed meanwhile.
       if (this.opened.get(id) === opening) this.ready.set(id, component);
       else void this.close(id, component);
@@ -184,10 +250,10 @@ export class OpenComponents {
     return opening;
   }
 
-  private async openFiles(id: ComponentId, growToBytes?: number): Promise<OpenComponent> {
+  private async openFiles(id: ComponentId, prepare?: () => Promise<void>): Promise<OpenComponent> {
     while (this.closing.has(id)) await this.closing.get(id);
     const { pool, clock, timeoutMs } = this.options;
-    if (growToBytes !== undefined) await commitGrowth(pool.holding(id).disk, id, growToBytes);
+    await prepare?.();
     const component = await openComponent(
       pool.holding(id).disk,
       id,
@@ -206,6 +272,7 @@ export class OpenComponents {
     const before = this.closing.get(id) ?? Promise.resolve();
     const closed = before
       .then(() => component.close(isKept))
+      .then(() => void (isKept && component.isSpent && this.unrecordedLosses.add(id)))
       .catch((error: unknown) => log.debug(`cannot close component ${id}: ${String(error)}`))
       .then(() => {
         if (this.closing.get(id) === closed) this.closing.delete(id);

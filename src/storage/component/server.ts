@@ -10,6 +10,7 @@ import { releaseBuffer } from '../../ports/buffers.ts';
 import type { LocalDisk } from '../../ports/disk.ts';
 import type { Log } from '../../ports/log.ts';
 import { type Done } from '../block/block-device.ts';
+import { bytesOf } from '../block/entries.ts';
 import {
   type ComponentMessages,
   decodeRegions,
@@ -19,6 +20,7 @@ import {
   type FenceResponse,
   type FlushComponent,
   type MayBeRepair,
+  maxQueriedPages,
   maxQueriedRegions,
   type QueryEmpty,
   type QueryPieces,
@@ -28,6 +30,7 @@ import {
   type ZeroComponent,
 } from '../block/messages.ts';
 import type { OpenComponent } from './component.ts';
+import { componentError } from './errors.ts';
 import type { OpenComponents } from './open-components.ts';
 import { Responder, type ResponderOptions } from './requests/responder.ts';
 import type { DeviceScheduler, Ended, RequestKind } from './scheduling/device-scheduler.ts';
@@ -68,13 +71,51 @@ export class ComponentServer {
     peer.on('component.write', (_from, request, bytes, reply) => this.write(request, bytes, reply));
     peer.on('component.zero', (_from, request, _payload, reply) => this.zero(request, reply));
     peer.on('component.flush', (_from, request, _payload, reply) => this.flush(request, reply));
-    peer.on('component.clear', (_from, { component, token }, payload) => {
+    peer.on('component.clear', (_from, { component, token, ...versions }, payload) => {
+      open.get(component)?.noteVersions(token, versions);
       open.get(component)?.clearIntent(token, decodeRegions(payload));
     });
-    peer.on('component.equal', (_from, { component, token }, payload) => {
+    peer.on('component.equal', (_from, { component, token, ...versions }, payload) => {
+      open.get(component)?.noteVersions(token, versions);
       open.get(component)?.markEqual(token, decodeRegions(payload));
     });
     peer.on('component.pieces', (_from, request, _payload, reply) => this.pieces(request, reply));
+    peer.on('component.digests', (_from, { component, token, first, count }, _payload, reply) =>
+      this.whileOpen(component, reply, async (one) => [
+        null,
+        bytesOf(one.digests(token, first, Math.min(count, maxQueriedPages))),
+      ]),
+    );
+    peer.on('component.entries', (_from, { component, token, page }, _payload, reply) =>
+      this.whileOpen(component, reply, async (one) => [
+        null,
+        bytesOf(await one.entries(token, page)),
+      ]),
+    );
+    peer.on('component.convert', (_from, request, _payload, reply) =>
+      this.whileOpen(request.component, reply, async (one) => {
+        await open.convert(request.component, one, request, () => reply.working());
+        return [null];
+      }),
+    );
+    peer.on('component.inspect', (_from, { component }, _payload, reply) =>
+      this.responder.respond(reply, component, this.options.pool.holding(component), async () => [
+        await open.inspect(component),
+      ]),
+    );
+  }
+
+  private whileOpen(
+    id: ComponentId,
+    reply: Reply,
+    action: (component: OpenComponent) => Promise<[body: null, payload?: Uint8Array]>,
+  ): void {
+    const component = this.usable(id, reply);
+    if (component === null) return;
+    action(component).then(
+      ([body, payload]) => reply.ok(body, payload),
+      (error: unknown) => reply.fail(componentError(error, `component ${id} on ${this.self}`)),
+    );
   }
 
   private pieces({ component, token, first, count }: QueryPieces, reply: Reply): void {
@@ -88,9 +129,10 @@ export class ComponentServer {
   }
 
   private read(request: ReadComponent, reply: Reply): void {
-    const { token, offset, length, adopt } = request;
+    const { token, offset, length, isUnchecked } = request;
+    const adopt = isUnchecked === true ? 'unchecked' : request.adopt === true;
     this.inTurn(request, 'read', length, reply, (component, ended) =>
-      component.read(token, offset, length, adopt === true, (error, bytes) => {
+      component.read(token, offset, length, adopt, (error, bytes) => {
         ended(error === null);
         if (error !== null) return reply.fail(this.withHost(error));
         reply.ok(null, bytes);
@@ -125,6 +167,7 @@ export class ComponentServer {
         releaseBuffer(bytes);
         reply.ok(this.options.scheduler.windowBytes(disk));
       };
+      if (fua) component.noteVersions(token, request);
       if (badBytes === undefined) component.write(token, offset, bytes, fua, done);
       else component.writeBad(token, offset, badBytes, done);
     });
@@ -137,21 +180,25 @@ export class ComponentServer {
       unmap ? 'discard' : 'write',
       unmap ? 0 : length,
       reply,
-      (component, ended) =>
-        component.zero(token, offset, length, request, completion(ended, reply)),
+      (component, ended) => {
+        if (request.fua) component.noteVersions(token, request);
+        component.zero(token, offset, length, request, completion(ended, reply));
+      },
     );
   }
 
-  private flush(request: FlushComponent, reply: Reply): void {
+  private flush(request: FlushComponent, reply: TypedReply<number | null>): void {
     const { scheduler, pool, open } = this.options;
     const component = this.usable(request.component, reply);
     if (component === null) return;
     const ended = scheduler.began(pool.holding(request.component).disk, reply.working);
-    const done = completion(ended, reply);
     const flushed: Done = (error) => {
-      if (error === null) open.failedSyncs.delete(request.component);
-      done(error);
+      ended(error === null);
+      if (error !== null) return reply.fail(error);
+      open.failedSyncs.delete(request.component);
+      reply.ok(component.durableVersion);
     };
+    component.noteVersions(request.token, request);
     component.flush(request.token, flushed, request.isLast);
   }
 
@@ -209,7 +256,7 @@ export class ComponentServer {
       const mayAwaitSync = () => open.get(id)?.isOnlyReading !== true;
       const ended = scheduler.began(device.disk, reply.working, mayAwaitSync);
       const { response, regions, active } = await open
-        .openAndFence(id, fence, growth, () => reply.working())
+        .openAndFence(id, fence, growth, () => reply.working(), request.isLast)
         .finally(() => ended(false));
       open.writers.set(id, from);
       log.debug(`${from} opened and fenced component ${id}`, { mayHaveLost: response.mayHaveLost });

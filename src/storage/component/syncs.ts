@@ -72,6 +72,11 @@ export class ComponentSyncs {
       if (error !== null) return;
     }
     flushed();
+    try {
+      await intent.vouch?.();
+    } catch {
+      return;
+    }
     await intent.save(sums.settledOf(intent.unsynced()));
   }
 

@@ -12,6 +12,7 @@ import type { CheckedBlocks, Content } from './checked-blocks.ts';
 import { syncFailed } from './errors.ts';
 import type { WriteIntent } from './intent/write-intent.ts';
 import type { ComponentSyncs } from './syncs.ts';
+import type { LoggedTable } from './table/logged-table.ts';
 
 const { blockBytes } = limits;
 const none: readonly never[] = [];
@@ -36,6 +37,7 @@ export interface WritePathParts {
   readonly sums: BlockChecksums;
   readonly syncs: ComponentSyncs;
   readonly blocks: CheckedBlocks;
+  readonly logged: LoggedTable | null;
 }
 
 export class WritePath {
@@ -128,14 +130,22 @@ export class WritePath {
       reads.written(first * blockBytes, (last - first + 1) * blockBytes);
       if (isAlone) data.wroteAlone?.({ offset, length });
       syncs.wrote(request.unmap ? 0 : length);
-      // The checksums are written out with the next flush. Until then the intent bit is set, so nothing relies on them.
       if (bad.length > 0) this.heal(request, bad, done);
-      else if (request.fua) syncs.syncData((syncError) => done(syncError, syncFailed));
+      else if (request.fua) this.sync(done);
       else done(null);
     };
     if (request.bytes !== null) data.write(offset, [request.bytes], written);
     else if (request.unmap) data.discard(offset, length, written);
     else data.write(offset, zeros(length), written);
+  }
+
+  /** Nothing relies on the checksums while the region is active, so format 1 leaves them to the next flush. The log takes
+   * them if it can, with the version that tells a replica which has lost the write from one which has it. */
+  private sync(done: WriteDone): void {
+    const { syncs, logged } = this.parts;
+    const synced = (error: DiskError | null): void => done(error, syncFailed);
+    if (logged === null) syncs.syncData(synced);
+    else syncs.syncAll(() => syncs.syncData(synced), synced);
   }
 
   /** Clears the bad marks of overwritten blocks. The marks stay until the new data is durable, or a crash could make

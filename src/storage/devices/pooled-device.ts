@@ -306,7 +306,7 @@ export async function probeDevice(disk: LocalDisk): Promise<void> {
 /** Components that have any file on the device. One without a head is half-created or half-removed. */
 export async function componentsOn(disk: LocalDisk): Promise<ComponentId[]> {
   const names = await disk.list('components');
-  const ids = names.map((name) => name.replace(/^components\/|\.(head|data)$/g, ''));
+  const ids = names.map((name) => name.replace(/^components\/|\.(head|data|draft)$/g, ''));
   return [...new Set(ids)].map(componentId);
 }
 

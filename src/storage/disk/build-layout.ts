@@ -5,10 +5,10 @@ import type { HoldfastError } from '../../model/errors.ts';
 import type { ComponentId, HostId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import type { Blueprint, Component } from '../../model/record.ts';
-import type { RegionSet } from '../block/region-set.ts';
+import { allRegions, RegionSet } from '../block/region-set.ts';
 import { Mirror } from '../mirror/mirror.ts';
 import { Replica } from '../mirror/replica.ts';
-import type { ReplicaState } from '../mirror/replica-states.ts';
+import { mayBeInSet, type ReplicaState } from '../mirror/replica-states.ts';
 import type { DiskState } from './disk-state.ts';
 import type { InSyncSet } from './in-sync-set.ts';
 import { diskOffset } from './stripe-map.ts';
@@ -72,6 +72,15 @@ export class LayoutBuilder {
       timings,
       fence,
       isThick: layout.blueprint.thick === true,
+      versions: () => (layout.mirrors[stripe] as Mirror).versions,
+      isReconciling: (replica) => this.state.reconciling.has(replica),
+      mustBeProven: () => this.state.isProven,
+      isLast: (replica) =>
+        mayBeInSet(replica.state) &&
+        this.state.others(replica).every((one) => !mayBeInSet(one.state) || one.isDamaged),
+      onDamage: (replica, error) => this.state.noteDamage(replica, error),
+      onMended: (replica, damage) =>
+        this.onMended(layout.mirrors[stripe] as Mirror, replica, damage),
       onFault: (replica, fault, error) => this.inSync.onFault(replica, fault, error),
       onLoss: (replica) => this.inSync.onLoss(replica),
       onRefused: (replica, error) => this.inSync.onRefused(replica, error),
@@ -82,6 +91,16 @@ export class LayoutBuilder {
         if (unsettled.size > 0) settle(mirror, one, unsettled);
       },
     });
+  }
+
+  /** Reads all of the replica, which lists the blocks that are lost. */
+  private onMended(mirror: Mirror, replica: Replica, damage: string): void {
+    const { name, onEvent, clock } = this.state.options;
+    const { host, sizeBytes } = replica.component;
+    const outcome = 'No other replica is in sync, so the blocks that can be proven are used';
+    onEvent('replicaDamaged', `${name} on ${host}: ${damage}. ${outcome}`);
+    // The disk may still be being opened.
+    clock.after(1000, () => mirror.settle(new RegionSet(allRegions(sizeBytes)), replica));
   }
 
   /** `error`: no replica has the block right. Null: it was repaired. */

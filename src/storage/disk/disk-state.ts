@@ -27,6 +27,8 @@ export class DiskState {
   io: DiskIo = this.layout.io;
   /** The layout that is being filled to take the place of the current one. */
   target: TargetLayout | null = null;
+  /** See `DiskRecord.format`. */
+  isProven = false;
   isClosed = false;
   /** Acknowledged writes are lost, so no request is answered any more. */
   isSuspended = false;
@@ -70,6 +72,14 @@ export class DiskState {
     const { clock } = this.options;
     replica.refusedAtMs = clock.now();
     this.options.failingReplicas.note(replica.component.id, 'writeRejected');
+  }
+
+  /** Reports the damage once, and lets repair rebuild the replica without delay. */
+  noteDamage(replica: Replica, { message }: HoldfastError): void {
+    const { failingReplicas, onEvent, name } = this.options;
+    const { id, host } = replica.component;
+    if (!failingReplicas.isDamaged(id)) onEvent('replicaDamaged', `${name} on ${host}: ${message}`);
+    failingReplicas.note(id, 'damaged');
   }
 
   conflict(why: string): HoldfastError {

@@ -757,7 +757,7 @@ describe('a disk', () => {
     const old = world.record.blueprint.mirrors[1]?.stripes[0] as Component;
     const added = { ...old, id: componentId(`${old.id}.r9`), host: three };
     const { id: component, sizeBytes } = added;
-    const request = { component, object: world.record.id, sizeBytes, mustCopyAll: true };
+    const request = { component, object: world.record.id, sizeBytes, mustCopyAll: true, format: 2 };
     await wait(
       world.running.get(three)?.peer.ask(three, 'component.create', request, 1000) as never,
     );

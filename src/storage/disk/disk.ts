@@ -6,18 +6,20 @@
 // replica, that replica has left the record's in-sync set.
 
 import { HoldfastError } from '../../model/errors.ts';
-import type { ComponentId, ObjectId } from '../../model/ids.ts';
+import type { ComponentId, HostId, ObjectId } from '../../model/ids.ts';
 import { InFlight } from '../../model/primitives/in-flight.ts';
 import type { Blueprint, Component, Fence } from '../../model/record.ts';
 import { settlesWithin } from '../../ports/clock.ts';
 import { sumProgress } from '../api/progress.ts';
 import { type Done, type ReadDone, type ZeroOptions } from '../block/block-device.ts';
+import { isDamage } from '../block/messages.ts';
 import { nameSuffix } from '../block/orphans.ts';
 import { openReplicas } from '../mirror/open-replicas.ts';
 import { createRangeLocks } from '../mirror/range-locks.ts';
 import type { Replica } from '../mirror/replica.ts';
 import { mayBeInSet } from '../mirror/replica-states.ts';
 import { toAll } from '../mirror/to-all.ts';
+import { DiskAudit } from './audit.ts';
 import { LayoutBuilder } from './build-layout.ts';
 import { DiskState, stopped } from './disk-state.ts';
 import { DiskGrowth } from './grow.ts';
@@ -58,6 +60,7 @@ class Disk implements OpenDisk {
   private readonly layoutChanges: LayoutChanges;
   private readonly restriping: Restriping;
   private readonly quiesce: Quiesce;
+  private readonly audits: DiskAudit;
   private namesIssued = 0;
   /**
    * Keeps writes that the device of the last replica refused, and later writes that overlap them, in order of arrival.
@@ -82,6 +85,7 @@ class Disk implements OpenDisk {
     this.resyncer = new Resyncer(state, this.inSync);
     this.builder = new LayoutBuilder(state, this.inSync, schedulePoll);
     this.quiesce = new Quiesce(state);
+    this.audits = new DiskAudit(state, changes, this.inSync);
     this.layoutChanges = new LayoutChanges(state, changes, this.inSync, this.builder, schedulePoll);
     this.restriping = new Restriping(state, changes, this.builder, this.quiesce, this.resyncer);
   }
@@ -93,14 +97,19 @@ class Disk implements OpenDisk {
     state.fence = record.fence;
     probe.reached({ at: 'disk.fenced', object, epoch, open: record.fence.open });
     state.sizeBytes = record.sizeBytes;
+    state.isProven = record.format === 2;
     state.unreadable.load(record);
     state.layout = this.builder.layout(record.blueprint, (id) =>
       record.inSync.includes(id) ? 'inSync' : 'absent',
     );
     state.io = state.layout.io;
     const results = await Promise.all(
-      state.mirrors.map((mirror) => openReplicas(mirror, state.options)),
-    );
+      state.mirrors.map((mirror) => openReplicas(mirror, state.options, state.isProven)),
+    ).catch(async (error: unknown) => {
+      // No later request would report that nothing of the disk can be read.
+      if (isDamage(error)) await state.unreadable.addAll();
+      throw error;
+    });
     await this.inSync.dropFromRecord(results.flatMap(({ unusable }) => unusable));
     const isAnyLost = results.some(({ mayHaveLost }) => mayHaveLost);
     // Must come before the first flush: after a flush the components would not report the loss to the next writer.
@@ -191,6 +200,10 @@ class Disk implements OpenDisk {
       const replica = mirror.replicas.find((one) => one.component.id === component);
       if (replica !== undefined) mirror.verify(replica, offset);
     }
+  }
+
+  async audit(mayConvert: boolean, acceptFrom?: HostId): Promise<void> {
+    if (!this.state.isClosed) await this.audits.run(mayConvert, acceptFrom);
   }
 
   resync(): DiskResync | null {
@@ -303,6 +316,7 @@ class Disk implements OpenDisk {
     const { state } = this;
     state.isClosed = true;
     this.resyncer.end();
+    this.audits.end();
     for (const replica of state.replicas) replica.end();
     state.target?.abort();
     state.options.budget.guests.disks.delete(state.load);

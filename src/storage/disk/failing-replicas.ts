@@ -8,8 +8,9 @@ import type { Clock } from '../../ports/clock.ts';
 import { objectOf } from '../block/orphans.ts';
 
 /** `writeRejected`: the component opens, but its device rejects the resync. `openFailed`: the component's files are
- * unusable. `late`: the component may be intact, but does not respond in time. */
-export type FailureKind = 'writeRejected' | 'openFailed' | 'late';
+ * unusable. `late`: the component may be intact, but does not respond in time. `damaged`: its files are
+ * known to be damaged or gone. */
+export type FailureKind = 'writeRejected' | 'openFailed' | 'late' | 'damaged';
 
 interface Refusal {
   readonly sinceMs: number;
@@ -41,7 +42,7 @@ export class FailingReplicas {
       sinceMs: before?.sinceMs ?? lastMs,
       lastMs,
       // A device that needs seconds to reject a write makes the next attempt time out.
-      kind: before?.kind === 'writeRejected' ? 'writeRejected' : kind,
+      kind: before?.kind === 'writeRejected' && kind !== 'damaged' ? 'writeRejected' : kind,
     });
   }
 
@@ -59,6 +60,10 @@ export class FailingReplicas {
   hasFailedFor(component: ComponentId, forMs: number): boolean {
     const refusal = this.#refusals.get(component);
     return refusal !== undefined && refusal.lastMs - refusal.sinceMs >= forMs;
+  }
+
+  isDamaged(component: ComponentId): boolean {
+    return this.#refusals.get(component)?.kind === 'damaged';
   }
 
   isLate(component: ComponentId): boolean {

@@ -87,6 +87,19 @@ export class InSyncSet {
     }
   }
 
+  /** The files of a replica that still serves requests are damaged. */
+  onDamage(replica: Replica, error: HoldfastError): void {
+    this.state.noteDamage(replica, error);
+    this.evict(replica, error.message);
+  }
+
+  /** Evicts a replica that works, if another one can serve. */
+  evict(replica: Replica, reason: string): void {
+    const { isClosed, options } = this.state;
+    if (isClosed || replica.state !== 'inSync' || !options.gate.isOpen()) return;
+    if (this.promoteReplacement(replica)) this.fail(replica, reason);
+  }
+
   /** Handles a write that the replica's device refused. Returns true if no other replica can serve, so that this one
    * stays and does what it still can. */
   onRefused(replica: Replica, error: HoldfastError): boolean {

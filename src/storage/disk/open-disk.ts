@@ -1,6 +1,6 @@
 // The interface of an open disk towards its exports and repair, and the options with which it is opened.
 
-import type { ComponentId, Epoch, ObjectId, StoreId } from '../../model/ids.ts';
+import type { ComponentId, Epoch, HostId, ObjectId, StoreId } from '../../model/ids.ts';
 import type { Blueprint, Component, DiskRecord, Fence } from '../../model/record.ts';
 import type { Peer } from '../../peer/peer.ts';
 import type { Log } from '../../ports/log.ts';
@@ -26,6 +26,8 @@ export type DiskEvent =
   | 'full'
   | 'repaired'
   | 'unreadable'
+  | 'replicaDamaged'
+  | 'diverged'
   | 'copyAdded'
   | 'copyRemoved'
   | 'restriping'
@@ -60,6 +62,9 @@ export interface OpenDisk extends BlockDevice {
   readonly fence: Fence;
   /** Checks a block that was reported as bad in this component, and replaces it from another replica if it is. */
   verify(component: ComponentId, offset: number): void;
+  /** Checks the files of the in-sync replicas, and compares them. With `mayConvert` it gives them format 2 first, and rejects
+   * if that fails. `acceptFrom`: see `DiskRecord`. */
+  audit(mayConvert: boolean, acceptFrom?: HostId): Promise<void>;
   /** Progress of the running resyncs and of the copy to a target layout. Null: there are none. */
   resync(): DiskResync | null;
   /** Probes the in-sync replicas, and returns whether all respond. One that does not is handled as faulty. An idle disk

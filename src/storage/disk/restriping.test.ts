@@ -20,7 +20,7 @@ beforeEach(async () => {
   const { sizeBytes } = world.record;
   const part = { id: componentId('disk.m0.s0.n1'), host: one, store: storeId(one), sizeBytes };
   const make = async () => {
-    const request = { component: part.id, object: 'disk', sizeBytes, mustCopyAll: true };
+    const request = { component: part.id, object: 'disk', sizeBytes, mustCopyAll: true, format: 2 };
     await world.running.get(three)?.peer.ask(one, 'component.create', request, 1000);
   };
   const next = { stripeBytes: 4096, mirrors: [{ stripes: [part] }] };

@@ -4,6 +4,7 @@
 import { roundSize } from '../../model/quantities.ts';
 import type { Timer } from '../../ports/clock.ts';
 import { ProgressMeter } from '../api/progress.ts';
+import { isDamage } from '../block/messages.ts';
 import type { Mirror } from '../mirror/mirror.ts';
 import type { OpenedReplicas } from '../mirror/open-replicas.ts';
 import type { Replica } from '../mirror/replica.ts';
@@ -32,7 +33,10 @@ export class Resyncer {
     const inSyncSet = mirror.replicas.filter((replica) => replica.state === 'inSync');
     const kept = inSyncSet.filter((replica) => intact.includes(replica));
     const best = kept.length > 0 ? kept : inSyncSet;
-    const source = best.find((replica) => replica.isLocal) ?? best[0];
+    // One with a lower version may have lost the last flush with its files.
+    const highest = Math.max(...best.map(({ openedVersion }) => openedVersion));
+    const newest = best.filter(({ openedVersion }) => openedVersion === highest);
+    const source = newest.find((replica) => replica.isLocal) ?? newest[0];
     const targets = inSyncSet.filter((replica) => replica !== source);
     const regions = mirror.activeRegions();
     if (regions.size === 0) return;
@@ -114,8 +118,8 @@ export class Resyncer {
       if (error !== null) {
         const isLate = error.code === 'timeout' && options.isReachable(host);
         if (isDeviceError(error)) this.state.noteWriteRejected(replica);
-        // The component's files may be gone, or damaged.
-        else if (!isTransient(error)) options.failingReplicas.note(id, 'openFailed');
+        else if (!isTransient(error) && !isDamage(error))
+          options.failingReplicas.note(id, 'openFailed');
         else if (isLate) options.failingReplicas.note(id, 'late');
         // Pause the attempts, or the replica would be in use whenever repair wants to rebuild it.
         if (isLate && options.failingReplicas.hasFailedFor(id, refusedPauseMs))
@@ -137,7 +141,14 @@ export class Resyncer {
         return attempt.meter;
       };
       const { budget, timings } = options;
-      const how = { isWanted: isCurrent, budget, onPlanned, keepEveryMs: timings.bitmapClearMs };
+      const onUnmarked = (bytes: number) => {
+        const { object, name, probe, onEvent } = options;
+        probe.reached({ at: 'resync.unmarked', object, component: id });
+        const what = `${roundSize(bytes)} that it was not known to have missed`;
+        onEvent('diverged', `The replica of ${name} on ${host} lacked ${what}, and has got them`);
+      };
+      const keepEveryMs = timings.bitmapClearMs;
+      const how = { isWanted: isCurrent, budget, onPlanned, onUnmarked, keepEveryMs };
       mirror.resync(missed, replica, how, () => this.join(mirror, replica, isCurrent));
     });
   }

@@ -5,7 +5,7 @@
 import { isError } from '../../model/errors.ts';
 import type { StoreId } from '../../model/ids.ts';
 import { sameJson } from '../../model/json.ts';
-import { limits } from '../../model/limits.ts';
+import { inBlocks, limits } from '../../model/limits.ts';
 import type { DiskRecord, Fence, Unreadable } from '../../model/record.ts';
 import { releaseBuffer } from '../../ports/buffers.ts';
 import { RangeSet } from '../block/range-set.ts';
@@ -79,11 +79,33 @@ export class UnreadableBlocks {
     return isNews;
   }
 
+  /** The disk cannot be opened, because all in-sync replicas of a stripe are damaged. Never rejects. */
+  async addAll(): Promise<void> {
+    this.#blocks.add(0, this.#state.sizeBytes);
+    this.#maxBytes = Number.POSITIVE_INFINITY;
+    await this.save();
+  }
+
   /** These whole blocks have been read or overwritten. */
   delete(offset: number, length: number): void {
     const before = this.#blocks.bytes;
     this.#blocks.delete(offset, offset + length);
     if (this.#blocks.bytes !== before) this.#changed();
+  }
+
+  /** The first listed blocks from this offset on that lie in one stripe, and are few enough to lock at once. */
+  next(from: number): (Segment & { readonly end: number }) | null {
+    const range = this.#blocks.from(from);
+    if (range === null) return null;
+    const { mirrors, blueprint } = this.#state.layout;
+    const bytes = Math.min(inBlocks(range.length), recheckBytes);
+    const piece = segments(
+      mirrors.length,
+      blueprint.stripeBytes,
+      range.offset,
+      bytes,
+    )[0] as Segment;
+    return { ...piece, end: range.offset + piece.length };
   }
 
   /** A copy of the disk begins, so the next new block gets an event. */
@@ -133,18 +155,17 @@ export class UnreadableBlocks {
     const turn = state.options.budget.addJob({ isWanted, inSyncReplicas: () => Infinity });
     const step = (from: number): void => {
       if (!isWanted()) return;
-      const range = this.#blocks.from(from);
-      if (range === null) return this.#endRecheck();
-      const { blockBytes } = limits;
-      const bytes = Math.min(Math.ceil(range.length / blockBytes) * blockBytes, recheckBytes);
-      turn(bytes, (ended) => {
-        const { mirrors, blueprint } = state.layout;
-        const pieces = segments(mirrors.length, blueprint.stripeBytes, range.offset, bytes);
-        const { stripe, offset, length } = pieces[0] as Segment;
-        state.mirror(stripe).read(offset, length, (_error, content) => {
-          releaseBuffer(content);
+      if (this.next(from) === null) return this.#endRecheck();
+      turn(recheckBytes, (ended) => {
+        const piece = this.next(from);
+        const next = (): void => {
           ended();
-          step(range.offset + length);
+          step(piece?.end ?? from);
+        };
+        if (piece === null) return next();
+        state.mirror(piece.stripe).read(piece.offset, piece.length, (_error, content) => {
+          releaseBuffer(content);
+          next();
         });
       });
     };

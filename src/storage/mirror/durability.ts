@@ -10,6 +10,8 @@ export class Durability {
   acknowledgedWrites = 1;
   /** Send time of the newest request that the replica has answered with its device, not just from its host's memory. */
   lastConfirmedMs = Number.NEGATIVE_INFINITY;
+  /** The highest version that the replica is known to have had durably. */
+  version = 0;
   private flushedWrites = 0;
   /** A sync of the component has failed. Its host may not have been able to note that. */
   private hasFailedSync = false;
@@ -35,7 +37,8 @@ export class Durability {
   }
 
   /** `covers`: the number of writes acknowledged before the flush was submitted. */
-  flushed(covers: number): void {
+  flushed(covers: number, version: number | null): void {
+    this.version = Math.max(this.version, version ?? 0);
     this.flushedWrites = Math.max(this.flushedWrites, covers);
     this.hasFailedSync = false;
   }
@@ -47,6 +50,7 @@ export class Durability {
   /** The replica has left the in-sync set, so what it may have lost no longer matters. */
   forgetLosses(): void {
     this.incarnation = null;
+    this.version = 0;
     this.hasFailedSync = false;
   }
 }

@@ -7,13 +7,15 @@ import { limits } from '../../model/limits.ts';
 import type { Clock } from '../../ports/clock.ts';
 import { type ReadDone, type ZeroOptions } from '../block/block-device.ts';
 import { HoleSkipper } from '../block/hole-skipper.ts';
-import { regionRange } from '../block/piece-map.ts';
+import { type Range, regionRange } from '../block/piece-map.ts';
 import type { RegionSet } from '../block/region-set.ts';
+import { acceptRange } from './accept.ts';
 import { ClosedRegions } from './closed-regions.ts';
 import { Reconciliation, type ReconciliationOptions } from './copy/reconciliation.ts';
 import { type ResyncOptions, resync } from './copy/replica-resync.ts';
 import type { Stripe } from './copy/stripe.ts';
 import { DirtyRegions } from './dirty-regions.ts';
+import { type DivergenceOptions, findDivergence } from './divergence.ts';
 import { emptyOnAll } from './empty-query.ts';
 import { GroupFlush } from './group-flush.ts';
 import { IntentClearing } from './intent-clearing.ts';
@@ -27,6 +29,7 @@ import {
 import type { Replica } from './replica.ts';
 import { isBlockError } from './replica-errors.ts';
 import { flushAll, toAll } from './to-all.ts';
+import { StripeVersions } from './versions.ts';
 
 /** Lets requests through while the lease is valid. */
 export interface Gate {
@@ -49,6 +52,7 @@ const defaultSources: ReadSources = { also: [], first: null };
 
 export class Mirror {
   readonly replicas: Replica[];
+  readonly versions = new StripeVersions(() => this.replicas);
   private readonly locks = createRangeLocks();
   private readonly closed = new ClosedRegions();
   private readonly dirty: DirtyRegions;
@@ -262,12 +266,25 @@ export class Mirror {
     options: ReconciliationOptions,
     done: () => void,
   ): void {
+    this.versions.advance();
     new Reconciliation(this.stripe, regions, inSyncSet, options, done).begin();
   }
 
   /** See `resync`. */
   resync(regions: RegionSet, target: Replica, options: ResyncOptions, done: () => void): void {
+    this.versions.advance();
     resync(this.stripe, target, regions, options, done);
+  }
+
+  /** See `acceptRange`. */
+  accept(source: Replica, range: Range): Promise<void> {
+    this.versions.advance();
+    return acceptRange(this.stripe, source, range);
+  }
+
+  /** See `findDivergence`. */
+  findDivergence(options: DivergenceOptions): Promise<boolean> {
+    return findDivergence(this.stripe, (replica, offset) => this.verify(replica, offset), options);
   }
 
   /** A replica has joined the in-sync set. What was copied to it is active there until it is told otherwise. */
@@ -314,6 +331,7 @@ export class Mirror {
     this.lockBlocks(offset, length, true, (release) => {
       this.gate.pass(() => {
         const finished = this.mark(offset, length);
+        this.versions.advance();
         const targets = this.targets();
         if (targets.length === 0 && !this.mayBeEmpty) {
           throw new Error('a mirror has no in-sync replica');
@@ -329,6 +347,7 @@ export class Mirror {
           // called, and the region stays dirty as if the write were still in flight.
           if (!isRefused) finished();
           if (!isRefused && !isBad) this.onReadable(offset, length);
+          this.versions.advance();
           release();
           this.flushes.wrote();
           done(isRefused);

@@ -42,10 +42,20 @@ export interface OpenedReplicas {
 }
 
 /** Opens all in-sync components of a stripe. Those that do not answer in time are unusable. Rejects with `fenced`, and
- * with `inaccessible` if none answers. */
-export async function openReplicas(mirror: Mirror, context: OpenContext): Promise<OpenedReplicas> {
+ * with `inaccessible` if none answers; that is `isDamage` if all are damaged. `isProven`: see `DiskRecord.format`. */
+export async function openReplicas(
+  mirror: Mirror,
+  context: OpenContext,
+  isProven: boolean,
+): Promise<OpenedReplicas> {
   const inSyncSet = mirror.replicas.filter((replica) => replica.state === 'inSync');
-  const results = await openAll(inSyncSet, context);
+  const confirmed = (): number =>
+    isProven ? Math.max(...inSyncSet.map(({ openedConfirmed }) => openedConfirmed)) : 0;
+  let results = await openAll(inSyncSet, context, confirmed);
+  const areAllDamaged = (): boolean => inSyncSet.every(({ isDamaged }) => isDamaged);
+  // Now each counts as the last one, and is mended.
+  if (inSyncSet.length > 1 && areAllDamaged())
+    results = await openAll(inSyncSet, context, confirmed);
   const opened = results.filter(isAlive);
   const fenced = results.find((result) => result.error?.code === 'fenced');
   if (fenced?.error) throw fenced.error;
@@ -54,9 +64,13 @@ export async function openReplicas(mirror: Mirror, context: OpenContext): Promis
     throw new HoldfastError(
       'inaccessible',
       `${context.name}: no in-sync replica responds; they are on ${hosts} (${results[0]?.error?.message ?? 'none'})`,
+      areAllDamaged() ? { details: { kind: 'replica-damaged' } } : {},
     );
   }
-  for (const { marks } of opened) mirror.markDirty(marks.regions, marks.active);
+  for (const { replica, marks } of opened) {
+    mirror.markDirty(marks.regions, marks.active);
+    replica.expectVersion(confirmed());
+  }
   const usable = replicasOf(usableOf(opened, context));
   return {
     unusable: inSyncSet.filter((replica) => !usable.includes(replica)),
@@ -78,14 +92,22 @@ function usableOf(
 
 /** Opens the replicas. If only some will stay in the in-sync set, these are opened once more: they may have failed
  * since, and the set would then consist of them alone. */
-async function openAll(replicas: readonly Replica[], context: OpenContext): Promise<OpenResult[]> {
-  const results = await Promise.all(replicas.map((replica) => openOne(replica, context)));
+async function openAll(
+  replicas: readonly Replica[],
+  context: OpenContext,
+  confirmed: () => number,
+): Promise<OpenResult[]> {
+  const answers = await Promise.all(replicas.map((replica) => openOne(replica, context)));
+  const results = answers.map((result) => {
+    const hasGoneBack = isAlive(result) && result.replica.openedVersion < confirmed();
+    return hasGoneBack ? { ...result, error: result.replica.wentBack() } : result;
+  });
   const chosen = usableOf(results.filter(isAlive), context);
   if (chosen.length === 0 || chosen.length === results.length) return results;
   const others = results.filter((result) => !chosen.includes(result));
-  const again = await openAll(replicasOf(chosen), context);
+  const again = await openAll(replicasOf(chosen), context, confirmed);
   if (again.some(isAlive)) return [...others, ...again];
-  return [...(await openAll(replicasOf(others), context)), ...again];
+  return [...(await openAll(replicasOf(others), context, confirmed)), ...again];
 }
 
 const isAlive = ({ error }: OpenResult) => error === null;

@@ -116,8 +116,8 @@ export class OperationQueue {
       body,
       operation.bytes,
       timings.componentTimeoutMs,
-      (error, windowBytes) => {
-        if (error === null && operation.type === 'component.write') this.window.resize(windowBytes);
+      (error, answer) => {
+        if (error === null && operation.type === 'component.write') this.window.resize(answer);
         this.window.answered(operation);
         if (this.link.hasEnded() || !this.outstanding.has(operation)) return;
         if (error !== null) {
@@ -132,7 +132,7 @@ export class OperationQueue {
         if (operation.type === 'component.flush' || operation.fua) durability.confirm(sentAtMs);
         this.outstanding.remove(operation);
         if (operation.type === 'component.flush') {
-          durability.flushed(operation.covers);
+          durability.flushed(operation.covers, answer);
         } else {
           this.isRefusing = false;
           if (!operation.fua) durability.acknowledgedWrites += 1;
@@ -156,7 +156,7 @@ export class OperationQueue {
       return refused();
     }
     // The replica can still be read. The flush is retried until the device accepts it.
-    operation.fields = { isLast: true };
+    operation.fields = { ...operation.fields, isLast: true };
     const token = this.link.token();
     this.link.clock.after(lastReplicaRetryMs, () => {
       const isSame = !this.link.hasEnded() && this.link.isReady() && token === this.link.token();

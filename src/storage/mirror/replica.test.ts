@@ -1,10 +1,10 @@
 // One replica whose replies come in an order that the test chooses.
 
 import { expect, it, vi } from 'vitest';
+import { loneReplicaOptions } from '../../../test/support/replica-options.ts';
 import { VirtualClock } from '../../../test/support/virtual-ports.ts';
 import { HoldfastError } from '../../model/errors.ts';
-import { componentId, epoch, hostId, storeId } from '../../model/ids.ts';
-import { timings } from '../../model/limits.ts';
+import { componentId, hostId, storeId } from '../../model/ids.ts';
 import { noPayload } from '../../peer/frame.ts';
 import type { Done, Peer } from '../../peer/peer.ts';
 import { Replica } from './replica.ts';
@@ -23,17 +23,11 @@ it('completes a resent write only when its latest attempt has landed', () => {
   const opened = (token: string) =>
     take('component.take')(null, { token, incarnation: '', mayHaveLost: false }, noPayload);
   const place = { id: componentId('c'), host: hostId('host-2'), store: storeId('') };
-  const replica = new Replica({ ...place, sizeBytes: 8192 }, 'inSync', {
-    peer,
-    clock: new VirtualClock(),
-    timings,
-    fence: { epoch: epoch(1), open: 1 },
-    onFault() {},
-    onLoss: () => 'out',
-    onRefused: () => false,
-    onReady() {},
-    onIllegal() {},
-  });
+  const replica = new Replica(
+    { ...place, sizeBytes: 8192 },
+    'inSync',
+    loneReplicaOptions(peer, new VirtualClock()),
+  );
   replica.openAndFence(() => {});
   opened('1');
   const written = vi.fn<() => void>();

@@ -5,21 +5,32 @@
 // that it has not acknowledged. A fault that persists, or is not transient, is reported to the disk, which decides through
 // the object's register whether the replica stays in the in-sync set.
 
-import { HoldfastError } from '../../model/errors.ts';
+import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import { limits, type Timings } from '../../model/limits.ts';
 import type { Component, Fence } from '../../model/record.ts';
 import { noPayload } from '../../peer/frame.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
-import type { Clock, Timer } from '../../ports/clock.ts';
+import { type Clock, pause, type Timer } from '../../ports/clock.ts';
 import { type ReadDone, type ZeroOptions } from '../block/block-device.ts';
-import { type ComponentMessages, decodePieces, encodeRegions } from '../block/messages.ts';
+import { entriesPerPage } from '../block/entries.ts';
+import {
+  type ComponentMessages,
+  type ComponentState,
+  decodePieces,
+  decodeWords,
+  encodeRegions,
+  type FenceResponse,
+  isDamage,
+  type Versions,
+} from '../block/messages.ts';
 import { RegionSet } from '../block/region-set.ts';
 import { Durability } from './durability.ts';
 import { type Marks, marksOf, noMarks } from './marks.ts';
 import { lastReplicaRetryMs, type Operation, OperationQueue } from './operation-queue.ts';
 import { isBlockError, isRefusal, isTransient } from './replica-errors.ts';
 import { mayBeInSet, type ReplicaEvent, type ReplicaState, stateAfter } from './replica-states.ts';
+import type { StripeVersions } from './versions.ts';
 
 /** `silent`: a timeout, or an error of the replica's device. `fenced`: another writer has opened the disk. */
 export type ReplicaFault = 'silent' | 'fenced';
@@ -28,10 +39,17 @@ export type ReplicaFault = 'silent' | 'fenced';
  * still have the writes. `over`: no replica has them, and the disk is suspended. */
 export type LossDecision = 'out' | 'wait' | 'over';
 
-/** `adopt`, `repair`: see `ReadComponent`. */
-export type ReadKind = 'plain' | 'adopt' | 'repair';
+/** See `ReadComponent`. */
+const readFlags = {
+  adopt: { adopt: true },
+  repair: { isRepair: true },
+  unchecked: { isUnchecked: true },
+} as const;
+export type ReadKind = 'plain' | keyof typeof readFlags;
 
 const reopenDelayMs = 100;
+/** For requests that read or write much, and that no guest waits for. */
+const longTimeoutMs = 60_000;
 
 export class Replica {
   component: Component;
@@ -53,6 +71,11 @@ export class Replica {
   hostReportsFailedSync = false;
   /** When the eviction of the replica was last decided. */
   failingSinceMs = 0;
+  /** What the component said when it was last opened: that it has format 2, its versions, or that its files are damaged. */
+  isProven = false;
+  openedVersion = 0;
+  openedConfirmed = 0;
+  isDamaged = false;
   private current: ReplicaState;
   private token = '';
   private readonly durability = new Durability();
@@ -70,6 +93,14 @@ export class Replica {
     readonly timings: Timings;
     readonly fence: Fence;
     readonly isThick?: boolean;
+    readonly versions: () => StripeVersions;
+    readonly isReconciling: (replica: Replica) => boolean;
+    /** The record says that all components have format 2. */
+    readonly mustBeProven: () => boolean;
+    /** It is in the in-sync set, and any other replica there is damaged. */
+    readonly isLast: (replica: Replica) => boolean;
+    readonly onDamage: (replica: Replica, error: HoldfastError) => void;
+    readonly onMended: (replica: Replica, damage: string) => void;
     readonly onFault: (replica: Replica, fault: ReplicaFault, error: HoldfastError | null) => void;
     readonly onLoss: (replica: Replica) => LossDecision;
     /** The device has refused a write. Returns whether the replica stays all the same. */
@@ -113,6 +144,27 @@ export class Replica {
 
   get isLocal(): boolean {
     return this.component.host === this.options.peer.self;
+  }
+
+  /** See `StripeVersions`. */
+  get isCounted(): boolean {
+    return !this.isCatchingUp;
+  }
+
+  get durableVersion(): number {
+    return this.durability.version;
+  }
+
+  /** Every in-sync replica has had this version durably when the disk was opened. */
+  expectVersion(confirmed: number): void {
+    this.durability.version = Math.min(confirmed, this.openedVersion);
+  }
+
+  /** Returns the error for a component whose files are whole, but older than they have been. */
+  wentBack(): HoldfastError {
+    const error = staleFiles(this.component);
+    this.options.onDamage(this, error);
+    return error;
   }
 
   /** It is the last replica, and its device has refused a write and accepted none since. */
@@ -162,16 +214,28 @@ export class Replica {
     const thick = this.options.isThick === true ? ({ thick: true } as const) : {};
     const growth = grown === true ? { growth: { sizeBytes, ...thick } } : {};
     const { epoch, open } = fence;
-    const body = { component: id, fence: { epoch, open }, withActive: true, ...growth } as const;
+    const last = this.options.isLast(this) ? ({ isLast: true } as const) : {};
+    const body = {
+      component: id,
+      fence: { epoch, open },
+      withActive: true,
+      ...growth,
+      ...last,
+    } as const;
     this.peer.request(
       this.component.host,
       'component.take',
       body,
       noPayload,
       timings.componentTimeoutMs,
-      (error, response, payload) => {
+      (failure, response, payload) => {
         if (this.ended) return;
+        const isOld = failure === null && response.version === undefined && !('isLast' in last);
+        const error = isOld && this.options.mustBeProven() ? staleFiles(this.component) : failure;
+        this.isDamaged = isDamage(error);
+        if (isDamage(error)) this.options.onDamage(this, error);
         if (error !== null) return done(error, false, noMarks());
+        this.noteOpened(response);
         if (sizeBytes !== this.component.sizeBytes) return this.openAndFence(done);
         this.durability.confirm(sentAtMs);
         this.token = response.token;
@@ -185,6 +249,20 @@ export class Replica {
     );
   }
 
+  private noteOpened({ version, confirmed = 0, mended }: FenceResponse): void {
+    this.isProven = version !== undefined;
+    this.openedVersion = version ?? 0;
+    this.openedConfirmed = confirmed;
+    this.options.versions().catchUp(this.openedVersion);
+    if (mended !== undefined) this.options.onMended(this, mended);
+  }
+
+  /** For a flush or FUA write. Only a replica that has all completed writes may claim their version. */
+  private stamp(): Versions | null {
+    const { versions, isReconciling } = this.options;
+    return this.isProven && !this.isCatchingUp && !isReconciling(this) ? versions().now : null;
+  }
+
   write(
     offset: number,
     bytes: Uint8Array,
@@ -194,7 +272,8 @@ export class Replica {
   ): void {
     if (fua && this.isCatchingUp)
       return this.write(offset, bytes, false, this.lateFua(done), refused);
-    this.queue.submit('component.write', { offset, fua }, bytes, fua, 0, done, refused);
+    const fields = fua ? { offset, fua, ...this.stamp() } : { offset, fua };
+    this.queue.submit('component.write', fields, bytes, fua, 0, done, refused);
   }
 
   /** Writes bytes or zeros for a resync or reconciliation. The replica may be the last one by now, and nothing waits for
@@ -241,14 +320,14 @@ export class Replica {
     const { fua, unmap } = options;
     if (fua && this.isCatchingUp)
       return this.zero(offset, length, { unmap, fua: false }, this.lateFua(done), refused);
-    const fields = { offset, length, fua, unmap };
+    const fields = { offset, length, fua, unmap, ...(fua && this.stamp()) };
     this.queue.submit('component.zero', fields, noPayload, fua, 0, done, refused);
   }
 
   flush(done: () => void): void {
     this.queue.submit(
       'component.flush',
-      {},
+      { ...this.stamp() },
       noPayload,
       false,
       this.durability.acknowledgedWrites,
@@ -288,8 +367,8 @@ export class Replica {
       body,
       noPayload,
       timings.componentTimeoutMs,
-      (error) => {
-        if (error === null) this.durability.flushed(covers);
+      (error, version) => {
+        if (error === null) this.durability.flushed(covers, version);
         else this.durability.failed(error);
         if (error === null || error.code === 'disk-full') this.durability.confirm(sentAtMs);
         done(error, sentAtMs);
@@ -330,8 +409,7 @@ export class Replica {
     const sentAtMs = clock.now();
     const plain = { component: this.component.id, token: this.token, offset, length };
     // Only the plain body has a compact form on the wire.
-    const flag = kind === 'adopt' ? { adopt: true } : ({ isRepair: true } as const);
-    const body = kind === 'plain' ? plain : { ...plain, ...flag };
+    const body = kind === 'plain' ? plain : { ...plain, ...readFlags[kind] };
     this.peer.request(
       this.component.host,
       'component.read',
@@ -360,16 +438,87 @@ export class Replica {
     );
   }
 
+  /** The digests of so many pages of the checksum table. Null after any error. */
+  digests(first: number, count: number): Promise<Uint32Array | null> {
+    return this.askForWords('component.digests', { first, count }, count);
+  }
+
+  /** The entries of one page. Null after any error. */
+  entries(page: number): Promise<Uint32Array | null> {
+    return this.askForWords('component.entries', { page }, entriesPerPage);
+  }
+
+  private askForWords(
+    type: 'component.digests' | 'component.entries',
+    query: { readonly first: number; readonly count: number } | { readonly page: number },
+    count: number,
+  ): Promise<Uint32Array | null> {
+    const { clock, timings } = this.options;
+    const { id, host } = this.component;
+    const sentAtMs = clock.now();
+    const body = { component: id, token: this.token, ...query };
+    return new Promise((resolve) => {
+      if (!this.isReady) return resolve(null);
+      this.peer.request(
+        host,
+        type,
+        body,
+        noPayload,
+        timings.componentTimeoutMs,
+        (error, _, bytes) => {
+          if (error !== null && !isBlockError(error) && !this.ended && body.token === this.token)
+            this.fault(error, sentAtMs);
+          resolve(error === null && bytes.length === 4 * count ? decodeWords(bytes) : null);
+        },
+      );
+    });
+  }
+
+  inspect(): Promise<ComponentState> {
+    const { id, host } = this.component;
+    return this.peer.ask(host, 'component.inspect', { component: id }, longTimeoutMs);
+  }
+
+  /** Gives the component format 2, and waits until it is open again. Resolves to the error, if any. */
+  async convert(): Promise<HoldfastError | null> {
+    const { id, host } = this.component;
+    const { clock, timings, isThick } = this.options;
+    const body = {
+      component: id,
+      token: this.token,
+      ...(isThick === true && { thick: true as const }),
+    };
+    const error = await this.peer
+      .ask(host, 'component.convert', body, longTimeoutMs)
+      .then(() => null, asHoldfastError);
+    // An idle disk would not notice that its token has ended.
+    if (!this.ended && this.isReady && body.token === this.token && error?.code !== 'disk-full')
+      this.fault(new HoldfastError('fenced', `component ${id} was converted`), clock.now());
+    const untilMs = clock.now() + timings.componentTimeoutMs;
+    while (!this.ended && !this.isReady && clock.now() < untilMs) await pause(clock, 10);
+    return error;
+  }
+
   /** Clears write-intent marks, best effort: a mark that stays does no harm. */
   clearIntent(regions: RegionSet): void {
-    const body = { component: this.component.id, token: this.token, isSoon: true };
+    const body = {
+      component: this.component.id,
+      token: this.token,
+      isSoon: true,
+      ...this.confirmed(),
+    };
     this.peer.send(this.component.host, 'component.clear', body, encodeRegions(regions));
   }
 
   /** Says that all in-sync replicas have these regions durably. Best effort too. */
   markEqual(regions: RegionSet): void {
-    const body = { component: this.component.id, token: this.token };
+    const body = { component: this.component.id, token: this.token, ...this.confirmed() };
     this.peer.send(this.component.host, 'component.equal', body, encodeRegions(regions));
+  }
+
+  private confirmed(): Pick<Versions, 'confirmed'> | null {
+    const stamp = this.stamp();
+    return stamp && { confirmed: stamp.confirmed };
   }
 
   /** Keeps the replica despite its fault, and retries until it is back. Each failure is reported to the disk, which may
@@ -454,6 +603,10 @@ export class Replica {
         return;
       }
       if (error === null) {
+        if (this.openedVersion < this.durability.version) {
+          if (this.lostSinceMs === null) this.wentBack();
+          return this.loseWrites();
+        }
         if (mayHaveLost && !this.durability.isClean) return this.loseWrites();
         this.lostSinceMs = null;
         this.queue.resendAll();
@@ -471,4 +624,9 @@ export class Replica {
       }
     });
   }
+}
+
+function staleFiles({ id }: Component): HoldfastError {
+  const text = `The files of component ${id} are older than they have been`;
+  return new HoldfastError('store-damaged', text, { details: { kind: 'replica-damaged' } });
 }

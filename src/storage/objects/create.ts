@@ -42,6 +42,8 @@ interface VmCreatorOptions {
   readonly exclusions?: Exclusions;
   readonly members: () => PlanContext['members'];
   readonly marksPins?: () => boolean;
+  /** Whether the cluster's feature level allows format 2 of replicas. */
+  readonly mayConvert?: () => boolean;
   readonly sites: Sites;
 }
 
@@ -160,6 +162,7 @@ export class VmCreator {
       hosts: placementHosts(),
       members: members(),
       marksPins: this.#options.marksPins?.() ?? false,
+      isProven: this.#options.mayConvert?.() ?? false,
       sites,
       preferred,
       pendingDisks: [...this.#disks.values(), planned]
@@ -198,9 +201,10 @@ export class VmCreator {
   async #createComponents(disk: DiskRecord): Promise<void> {
     const peer = typedPeer<ComponentMessages>(this.#options.peer);
     const thick = disk.policy.thick === true ? { thick: true as const } : {};
+    const format = disk.format && { format: disk.format };
     await Promise.all(
       components(disk.blueprint).map(({ id, host, sizeBytes, store }) => {
-        const request = { component: id, object: disk.id, sizeBytes, store, ...thick };
+        const request = { component: id, object: disk.id, sizeBytes, store, ...thick, ...format };
         return peer.ask(host, 'component.create', request, createTimeoutMs);
       }),
     ).catch((error: unknown) => {

@@ -49,6 +49,8 @@ export interface PlanContext {
   readonly preferred?: readonly HostId[];
   /** All hosts are of a release that knows the field `pinned`. */
   readonly marksPins?: boolean;
+  /** New replicas get format 2. */
+  readonly isProven?: boolean;
   /** Disks that are being created and are not in the directory yet. Their space counts as used, so that VMs created at
    * the same time are placed elsewhere. */
   readonly pendingDisks: readonly DiskRecord[];
@@ -129,6 +131,7 @@ class Planner {
       blueprint: layout,
       inSync: components(layout).map((component) => component.id),
       fence: { epoch: epoch(0), open: 0 },
+      ...(this.#context.isProven === true && { format: 2 }),
       ...(isOvercommitted ? { overcommitted: true } : {}),
       ...(this.#context.marksPins === true && this.#pinOf(name) !== null ? { pinned: true } : {}),
       ...this.#gathered(name, placed),

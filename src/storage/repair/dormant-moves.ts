@@ -1,4 +1,4 @@
-// Opens the dormant objects of this host's guests while their replicas have to move. Repair moves only what is open, and
+// Opens the dormant objects of this host's guests while their replicas have to move or be repaired. Repair moves only what is open, and
 // offline repair only what belongs to a stopped VM.
 
 import type { HostId, ObjectId } from '../../model/ids.ts';
@@ -9,7 +9,7 @@ import { diskName, specOf } from '../../model/vm/vm.ts';
 import type { Timer } from '../../ports/clock.ts';
 import { objectAccessibility } from '../directory/accessibility.ts';
 import { isSupported } from '../directory/needs.ts';
-import { hasWork, type SessionOptions } from './offline-session.ts';
+import { hasWork, isDegraded, type SessionOptions } from './offline-session.ts';
 
 type Options = Omit<SessionOptions, 'locks' | 'log'> & { readonly self: HostId };
 
@@ -24,6 +24,7 @@ export class DormantMoves {
     this.#options = options;
     options.directory.onChange((record) => this.#onRecord(record));
     options.relocations.onWanted((record) => this.#onRecord(record));
+    options.audits.onDue((record) => this.#onRecord(record));
   }
 
   start(): void {
@@ -44,7 +45,11 @@ export class DormantMoves {
 
   #isMoving(record: DiskRecord): boolean {
     const hasSpare = record.blueprint.mirrors.length > replicaCount(record.policy);
-    return hasSpare || this.#options.relocations.hasLeavingReplica(record);
+    const { relocations, audits, disks } = this.#options;
+    // One that was opened for an audit stays open until what that has found is repaired.
+    const isInRepair =
+      this.#pending.has(record.id) && disks.openDisk(record) !== null && isDegraded(record);
+    return hasSpare || relocations.hasLeavingReplica(record) || audits.isDue(record) || isInRepair;
   }
 
   #schedule(): void {
@@ -58,7 +63,7 @@ export class DormantMoves {
   }
 
   #check(object: ObjectId): void {
-    const { self, directory, disks, isStepRunning, isStoreReachable } = this.#options;
+    const { self, directory, disks, audits, isStepRunning, isStoreReachable } = this.#options;
     const record = directory.disk(object);
     const vm = record === null ? null : directory.namespace(record.vm);
     if (record === null || vm === null || !this.#isMoving(record)) {
@@ -73,5 +78,7 @@ export class DormantMoves {
     if (!dormantObjects(specOf(vm)).includes(diskName(vm, object))) return;
     if (!objectAccessibility(record, isStoreReachable).accessible) return;
     if (hasWork(this.#options, record)) disks.openDormant(vm, object);
+    const open = disks.openDisk(record);
+    if (open !== null && audits.isDue(record) && !open.isDirty) void audits.audit(open);
   }
 }

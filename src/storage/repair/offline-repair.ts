@@ -93,6 +93,7 @@ class OfflineScheduler {
     for (const record of directory.namespaces()) this.onRecord(record);
     directory.onChange((record) => this.onRecord(record));
     options.relocations.onWanted((record) => this.onRecord(record));
+    options.audits.onDue((record) => this.onRecord(record));
     options.disks.onBadBlock = (block) => this.onBadBlock(block);
     locks.onYield((vm) => this.yieldLock(vm));
     locks.pauseRepair = (vm) => this.pause(vm);
@@ -130,10 +131,13 @@ class OfflineScheduler {
 
   private onRecord({ vm, id, kind }: ObjectRecord): void {
     if (kind === 'tombstone') this.badBlocks.forget(id);
-    const { directory, relocations } = this.options;
+    const { directory, relocations, audits } = this.options;
     const record = directory.namespace(vm);
     const needsWork = (disk: DiskRecord) =>
-      this.hasBadBlocks(disk) || isDegraded(disk) || relocations.hasLeavingReplica(disk);
+      this.hasBadBlocks(disk) ||
+      audits.isDue(disk) ||
+      isDegraded(disk) ||
+      relocations.hasLeavingReplica(disk);
     this.idleVms.update(vm, record);
     if (record === null) {
       this.pending.delete(vm);
@@ -278,7 +282,8 @@ class OfflineScheduler {
   /** Sums up what a repair would change, and what it depends on. */
   private fingerprintOf(vm: NamespaceRecord): string {
     const { directory, isStoreReachable } = this.options;
-    const disks = disksOf(directory, vm).map(({ blueprint, inSync, policy }) => [
+    const disks = disksOf(directory, vm).map(({ blueprint, inSync, policy, acceptFrom }) => [
+      acceptFrom,
       policy,
       inSync,
       components(blueprint).map(({ id, host, store }) => [id, isStoreReachable(host, store)]),

@@ -5,7 +5,7 @@ import { asHoldfastError } from '../../model/errors.ts';
 import type { Epoch, HostId, ObjectId, StoreId, VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import { components, type DiskRecord, type NamespaceRecord } from '../../model/record.ts';
-import { type Clock, pause } from '../../ports/clock.ts';
+import { type Clock, pause, settlesWithin } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import { objectAccessibility } from '../directory/accessibility.ts';
 import type { Directory } from '../directory/directory.ts';
@@ -13,6 +13,7 @@ import type { OpenDisk } from '../disk/open-disk.ts';
 import type { DisksInRepair, ServedDisks } from '../export/served-disks.ts';
 import type { Locks } from '../lock/locks.ts';
 import type { Absence } from './absence.ts';
+import type { Audits } from './audits.ts';
 import type { BadBlocks } from './bad-blocks.ts';
 import { hasPolicyLayout } from './layout-step.ts';
 import type { Relocations } from './relocation/relocations.ts';
@@ -29,6 +30,7 @@ export interface SessionOptions {
   readonly locks: Locks;
   readonly disks: ServedDisks;
   readonly absence: Absence;
+  readonly audits: Audits;
   readonly relocations: Relocations;
   readonly isStoreReachable: (host: HostId, store: StoreId) => boolean;
   /** Whether a repair step is running on an open disk. Such a step may show in the record only when it ends. */
@@ -67,6 +69,8 @@ export class OfflineSession {
         open = await disks.openForRepair(vm, epoch);
         await this.repairBadBlocks(open.disks);
         await this.waitForRepair(vm.vm, open.disks);
+        // Replicas are compared only when they are not being reconciled, and what the audit finds needs a repair too.
+        if (await this.audit(open.disks)) await this.waitForRepair(vm.vm, open.disks);
       }
     } finally {
       await open?.close();
@@ -74,6 +78,25 @@ export class OfflineSession {
         log.debug(`cannot release the lock of ${vm.name} yet: ${asHoldfastError(error).message}`);
       });
     }
+  }
+
+  /** Returns whether any disk was due. */
+  private async audit(open: readonly OpenDisk[]): Promise<boolean> {
+    const { clock, timings, directory, audits } = this.options;
+    const isDue = ({ object }: OpenDisk): boolean => {
+      const record = directory.disk(object);
+      return record !== null && audits.isDue(record);
+    };
+    const due = open.filter(isDue);
+    for (const disk of due) {
+      if (this.isInterrupted || this.isStopped()) return false;
+      const ended = audits.audit(disk);
+      while (!(await settlesWithin(clock, timings.heartbeatIntervalMs / 5, ended)))
+        if (this.isInterrupted || this.isStopped()) return false;
+    }
+    // An eviction shows in the directory a moment later.
+    if (due.length > 0) await pause(clock, timings.heartbeatIntervalMs / 5);
+    return due.length > 0;
   }
 
   /** The disks show no end of these reads, so they get some time before and after: for a reconciliation, and to mark what
@@ -141,11 +164,11 @@ export function isDegraded(disk: DiskRecord): boolean {
 
 /** Whether opening the disk now could improve it. */
 export function hasWork(
-  options: Pick<SessionOptions, 'absence' | 'isStoreReachable' | 'relocations'>,
+  options: Pick<SessionOptions, 'absence' | 'audits' | 'isStoreReachable' | 'relocations'>,
   disk: DiskRecord,
 ): boolean {
-  const { absence, isStoreReachable, relocations } = options;
-  if (!hasPolicyLayout(disk) || relocations.plan(disk) !== null) return true;
+  const { absence, audits, isStoreReachable, relocations } = options;
+  if (audits.isDue(disk) || !hasPolicyLayout(disk) || relocations.plan(disk) !== null) return true;
   // A component that is gone may still be in the in-sync set, because only a writer notices that it is missing.
   return components(disk.blueprint).some(
     ({ id, host, store }) =>

@@ -120,11 +120,13 @@ export function canSpread(view: ClusterView, record: RepairableRecord): boolean 
   );
 }
 
-/** Whether the component is out of sync, and every resync of it has failed for `repairDelay`. */
-export function keepsFailing(view: PlanView, record: DiskRecord, { id }: Component): boolean {
-  return (
-    !record.inSync.includes(id) && view.failingReplicas.hasFailedFor(id, view.timings.repairDelayMs)
-  );
+/** Whether the component is out of sync, and every resync of it has failed for `repairDelay`. Damaged files on a working
+ * device do not come back, so two failures are enough. */
+export function keepsFailing(view: PlanView, record: DiskRecord, one: Component): boolean {
+  const { failingReplicas, timings, isStoreReachable } = view;
+  const isDamaged = failingReplicas.isDamaged(one.id) && isStoreReachable(one.host, one.store);
+  const forMs = isDamaged ? timings.resyncRetryMs / 2 : timings.repairDelayMs;
+  return !record.inSync.includes(one.id) && failingReplicas.hasFailedFor(one.id, forMs);
 }
 
 /** Whether the step may create thick components, which takes long because all their space is written. */

@@ -17,6 +17,8 @@ export interface RemoteComponentsOptions {
   readonly peer: Peer;
   readonly clock: Clock;
   readonly deviceBackoff: DeviceBackoff;
+  /** Whether the cluster's feature level allows format 2. */
+  readonly mayConvert: () => boolean;
   /** Null: the disk is not open on this host. */
   readonly openDisk: (record: DiskRecord) => OpenDisk | null;
 }
@@ -74,6 +76,7 @@ export class RemoteComponents {
       store: component.store,
       mustCopyAll: true,
       ...(isThick ? { thick: true } : {}),
+      ...((record.format === 2 || options.mayConvert()) && { format: 2 }),
     };
     const startedAtMs = options.clock.now();
     try {

@@ -95,13 +95,17 @@ async function rebuild(
   vm: NamespaceRecord,
   lost: Component,
 ): Promise<void> {
+  const fault = context.failingReplicas.isDamaged(lost.id)
+    ? 'has a damaged one'
+    : 'cannot store it';
   const target = await context.layoutChange.replaceReplica(record, lost, (hosts) =>
     rebuildTarget({ ...context, placementHosts: () => hosts }, record, lost),
   );
   if (target === null) return;
   const from = target.host === lost.host ? `a device of ${lost.host}` : lost.host;
-  const to = target.host === lost.host ? 'another device' : target.host;
-  const why = context.absence.isGone(lost.host, lost.store) ? 'is gone' : 'cannot store it';
+  const to =
+    target.host === lost.host && target.store !== lost.store ? 'another device' : target.host;
+  const why = context.absence.isGone(lost.host, lost.store) ? 'is gone' : fault;
   context.emit(
     'storage.rebuild',
     `Rebuilding a replica of ${objectName(record, vm)} on ${to}: ${from} ${why}`,

@@ -1,87 +1,99 @@
 // Reads a component's files and writes nothing to them. Opening a component for a writer would rewrite its header, and
 // closing it its checksums.
 
-import { HoldfastError } from '../../model/errors.ts';
 import type { ComponentId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import { takeBuffer } from '../../ports/buffers.ts';
 import { DiskError, type DiskFile, type LocalDisk } from '../../ports/disk.ts';
-import { readFrom } from '../../ports/disk-calls.ts';
-import { bitmapBytes, RegionSet } from '../block/region-set.ts';
+import { EntryMaker } from '../block/entries.ts';
+import { allRegions, RegionSet } from '../block/region-set.ts';
 import { BlockChecksums } from '../component/block-checksums.ts';
 import { BlockReads, UnreadableError } from '../component/block-reads.ts';
 import { PageCache } from '../component/checksum-cache.ts';
+import { damaged } from '../component/damage.ts';
 import { EmptyRanges } from '../component/empty-ranges.ts';
-import { dataPath, headerPath } from '../component/files.ts';
-import { inUsualLayout } from '../component/growth/extents.ts';
+import { type ComponentFiles, withFiles } from '../component/files.ts';
 import type { WriteIntent } from '../component/intent/write-intent.ts';
-import { type ComponentMeta, decodeSlots, slotBytes } from '../component/meta.ts';
+import { contentBytes, dataPath } from '../component/layout.ts';
+import type { ComponentMeta } from '../component/meta.ts';
+import { type Examined, examine } from '../component/proof/examine.ts';
+import { PlainTable } from '../component/table/plain-table.ts';
+import { ReadOnlyTable } from '../component/table/read-only-table.ts';
+import { StoredPages } from '../component/table/stored-pages.ts';
 import { type ComponentFacts, maxPieceBytes, type SalvagedPiece } from './messages.ts';
 
 const { blockBytes } = limits;
-const bitmapOffset = 2 * slotBytes;
+
+/** What was found in the files of the components that were read last, with the sequence number of their headers. A copy asks
+ * for one piece after the other, and the log and the summary are much larger than a piece. */
+export type Examinations = Map<
+  ComponentId,
+  { readonly sequence: number; readonly found: Examined }
+>;
+const maxExaminations = 8;
 
 /** Opens the component's files for the duration of `use`. Rejects with a DiskError, or with `store-damaged`. */
-export async function withReader<T>(
+export function withReader<T>(
   disk: LocalDisk,
   id: ComponentId,
   use: (reader: ComponentReader) => Promise<T>,
+  known: Examinations = new Map(),
 ): Promise<T> {
-  const header = await disk.open(headerPath(id), { create: false });
-  try {
-    const slots = new Uint8Array(bitmapOffset);
-    await readFrom(header, 0, slots);
-    const { meta } = decodeSlots(slots, id);
-    const data = await disk.open(dataPath(id), { create: false });
-    try {
-      assertHasData(meta, data);
-      return await use(new ComponentReader(disk, meta, header, inUsualLayout(data, meta)));
-    } finally {
-      await data.close();
-    }
-  } finally {
-    await header.close();
-  }
+  return withFiles(disk, id, async (files) => {
+    const { sequence } = files;
+    assertHasData(files);
+    const last = known.get(id);
+    const found = last?.sequence === sequence ? last.found : await examine(disk, files);
+    known.delete(id);
+    known.set(id, { sequence, found });
+    for (const oldest of known.keys()) if (known.size > maxExaminations) known.delete(oldest);
+    if (found.log?.reader.isForeign === true) throw found.damage;
+    return use(new ComponentReader(disk, files, found));
+  });
 }
 
 /** A file that has lost only checksums is read: its blocks then fail their check, unless they are zeros. Missing data would
  * pass for zeros. */
-function assertHasData({ component, sizeBytes, formerSizes }: ComponentMeta, data: DiskFile): void {
-  const tableBytes = (size: number): number => BlockChecksums.fileBytes(size) - size;
-  const endOfData = sizeBytes + tableBytes(formerSizes?.at(-1) ?? 0);
-  if (data.sizeBytes >= endOfData) return;
-  throw new HoldfastError('store-damaged', `The file ${dataPath(component)} has lost its end`);
+function assertHasData({ meta, data }: ComponentFiles): void {
+  const { component, sizeBytes, formerSizes, log } = meta;
+  const formerBytes = formerSizes?.at(-1) ?? 0;
+  const logBytes = log !== undefined && log.afterSizeBytes < sizeBytes ? 2 * log.segmentBytes : 0;
+  if (data.sizeBytes >= sizeBytes + contentBytes(formerBytes) - formerBytes + logBytes) return;
+  throw damaged(dataPath(component), 'it has lost its end');
 }
 
 class ComponentReader {
   readonly #meta: ComponentMeta;
-  readonly #header: DiskFile;
+  readonly #marked: RegionSet;
+  readonly #found: Pick<ComponentFacts, 'versions' | 'isDamaged'>;
   readonly #data: DiskFile;
   readonly #reads: BlockReads;
   readonly #sums: BlockChecksums;
   #unverifiedBytes = 0;
   #isFlushed = false;
 
-  constructor(disk: LocalDisk, meta: ComponentMeta, header: DiskFile, data: DiskFile) {
+  constructor(disk: LocalDisk, { meta, data }: ComponentFiles, { bitmap, log, damage }: Examined) {
+    const { sizeBytes } = meta;
+    const reads = new BlockReads(disk, data, blockBytes, null);
+    const maker = new EntryMaker(disk);
+    const table =
+      log === null
+        ? new PlainTable(data, reads, sizeBytes)
+        : new ReadOnlyTable(new StoredPages({ data, reads, maker, sizeBytes }), log);
     this.#meta = meta;
-    this.#header = header;
+    this.#found = {
+      ...(log && { versions: { version: log.version, confirmed: log.confirmed } }),
+      ...(damage && { isDamaged: true }),
+    };
+    this.#marked = new RegionSet(bitmap.isDamaged ? allRegions(sizeBytes) : bitmap.bits);
     this.#data = data;
-    this.#reads = new BlockReads(disk, data, blockBytes, null);
-    this.#sums = new BlockChecksums(
-      data,
-      meta.sizeBytes,
-      disk,
-      this.#reads,
-      readOnlyIntent,
-      new PageCache(),
-    );
+    this.#reads = reads;
+    this.#sums = new BlockChecksums(table, sizeBytes, maker, readOnlyIntent, new PageCache());
   }
 
   async facts(): Promise<ComponentFacts> {
     const { fence, sizeBytes } = this.#meta;
-    const bits = new Uint8Array(bitmapBytes(sizeBytes));
-    await this.#readBits(0, bits);
-    const dirty = new RegionSet(bits);
+    const dirty = this.#marked;
     const regions = Math.ceil(sizeBytes / limits.regionBytes);
     let tailStart = regions;
     while (tailStart > 0 && dirty.has(tailStart - 1)) tailStart -= 1;
@@ -89,6 +101,7 @@ class ComponentReader {
       fence,
       lastWriteAt: (await this.#data.modifiedAt?.()) ?? null,
       dirtyTailRegions: regions - tailStart,
+      ...this.#found,
     };
   }
 
@@ -129,9 +142,10 @@ class ComponentReader {
 
   /** Where a write-intent bit is set, the checksum may be older than the data, which is then taken as it is. The same
    * goes for blocks whose checksums cannot be read: this may be the last copy. */
-  async #verify(offset: number, bytes: Uint8Array): Promise<number[]> {
+  #verify(offset: number, bytes: Uint8Array): Promise<number[]> {
     const sums = this.#sums;
-    const isDirty = this.#isFlushed ? () => false : await this.#dirtyIn(offset, bytes.length);
+    const isDirty = (at: number): boolean =>
+      !this.#isFlushed && this.#marked.has(Math.floor(at / limits.regionBytes));
     const first = offset / blockBytes;
     const last = first + bytes.length / blockBytes - 1;
     return new Promise((resolve) => {
@@ -156,22 +170,6 @@ class ComponentReader {
         resolve(bad);
       });
     });
-  }
-
-  /** The bits that a shortened file has lost count as set. */
-  async #readBits(firstByte: number, bits: Uint8Array): Promise<void> {
-    await readFrom(this.#header, bitmapOffset + firstByte, bits);
-    bits.fill(0xff, Math.max(0, this.#header.sizeBytes - bitmapOffset - firstByte));
-  }
-
-  /** Reads the part of the write-intent bitmap that covers a range. */
-  async #dirtyIn(offset: number, length: number): Promise<(offset: number) => boolean> {
-    const regionOf = (at: number) => Math.floor(at / limits.regionBytes);
-    const firstByte = regionOf(offset) >>> 3;
-    const bits = new Uint8Array((regionOf(offset + length - 1) >>> 3) - firstByte + 1);
-    await this.#readBits(firstByte, bits);
-    const dirty = new RegionSet(bits);
-    return (at) => dirty.has(regionOf(at) - 8 * firstByte);
   }
 }
 

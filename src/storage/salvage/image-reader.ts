@@ -53,7 +53,8 @@ export async function openImageReader(options: Options): Promise<DiskReader> {
 
 async function inSyncReader({ peer, isReachable, readRecord }: Options): Promise<SurvivorReader> {
   const record = await readRecord();
-  const distance = ({ component }: Survivor) => (component.host === peer.self ? 0 : 1);
+  const distance = ({ component, facts }: Survivor): number =>
+    facts?.isDamaged === true ? 2 : component.host === peer.self ? 0 : 1;
   const stripes = (await survey(peer, record)).map((all) =>
     all
       .filter(

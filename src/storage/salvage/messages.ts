@@ -3,6 +3,7 @@
 import type { ComponentId } from '../../model/ids.ts';
 import type { Fence } from '../../model/record.ts';
 import type { Message } from '../../peer/typed-peer.ts';
+import type { Versions } from '../block/messages.ts';
 
 /** The longest payload of a response. */
 export const maxPieceBytes = 4 * 1024 * 1024;
@@ -20,6 +21,10 @@ export interface ComponentFacts {
   /** How many regions at the end all have their write-intent bits set. A new replica starts with all bits set, and a
    * resync clears them in ascending order, so what it has not reached yet lies within these regions. */
   readonly dirtyTailRegions: number;
+  /** Absent in format 1. */
+  readonly versions?: Versions;
+  /** Its files contradict each other. */
+  readonly isDamaged?: true;
 }
 
 /** Asks for the first piece of a range of whole blocks that is not known to be empty. */

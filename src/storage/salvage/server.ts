@@ -8,17 +8,18 @@ import { releaseBuffer } from '../../ports/buffers.ts';
 import { DiskError } from '../../ports/disk.ts';
 import { componentError } from '../component/errors.ts';
 import type { DevicePool } from '../devices/pool.ts';
-import { withReader } from './component-reader.ts';
+import { type Examinations, withReader } from './component-reader.ts';
 import type { SalvageMessages } from './messages.ts';
 
 export function serveSalvage(untyped: Peer, pool: DevicePool): void {
   const peer = typedPeer<SalvageMessages>(untyped);
+  const known: Examinations = new Map();
 
   /** A host whose journal is damaged may still have intact components on its main device, so the device's problem is no
    * reason to refuse. */
   async function using<T>(id: ComponentId, use: Parameters<typeof withReader<T>>[2]): Promise<T> {
     try {
-      return await withReader(pool.holding(id).disk, id, use);
+      return await withReader(pool.holding(id).disk, id, use, known);
     } catch (error) {
       const isMissing = error instanceof DiskError && error.kind === 'missing';
       if (!isMissing) throw componentError(error, `component ${id} on ${peer.self}`);

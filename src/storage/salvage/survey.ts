@@ -29,7 +29,13 @@ export function survey(peer: TypedPeer<SalvageMessages>, record: DiskRecord): Pr
   const { mirrors } = record.blueprint;
   const stripes = (mirrors[0]?.stripes ?? []).map(async (_, stripe) => {
     const all = mirrors.flatMap((mirror) => mirror.stripes[stripe] ?? []);
-    return (await Promise.all(all.map((one) => inspect(peer, record, one)))).sort(byWorth);
+    const found = await Promise.all(all.map((one) => inspect(peer, record, one)));
+    const confirmed = Math.max(...found.map(({ facts }) => facts?.versions?.confirmed ?? 0));
+    const hasGoneBack = ({ state, facts }: Survivor): boolean =>
+      record.format === 2 && state === 'current' && (facts?.versions?.version ?? 0) < confirmed;
+    return found
+      .map((one): Survivor => (hasGoneBack(one) ? { ...one, state: 'stale' } : one))
+      .sort(byWorth);
   });
   return Promise.all(stripes);
 }
@@ -65,6 +71,7 @@ export async function inspect(
 function byWorth(a: Survivor, b: Survivor): number {
   const of = ({ state, facts }: Survivor) => [
     state === 'incomplete' ? -(facts?.dirtyTailRegions ?? 0) : 0,
+    facts?.isDamaged === true ? -1 : 0,
     facts?.fence.epoch,
     facts?.fence.open,
     facts?.lastWriteAt,

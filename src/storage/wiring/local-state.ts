@@ -2,9 +2,11 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { EventType } from '../../model/events.ts';
+import { supportedLevel } from '../../model/feature-level.ts';
 import { incarnation as asIncarnation, type HostId, type VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { Detours } from '../../model/link-health.ts';
+import { features } from '../../model/older-releases.ts';
 import { mappedList } from '../../model/primitives/mapped-list.ts';
 import type { ClusterSettings } from '../../model/settings/settings.ts';
 import type { Peer } from '../../peer/peer.ts';
@@ -40,6 +42,8 @@ export interface StoreOptions extends DeviceOptions {
   readonly members: () => readonly StoreMember[];
   /** The host was a member and has been removed permanently. */
   readonly isRemoved: (host: HostId) => boolean;
+  /** The cluster's feature level. Absent: the highest. */
+  readonly level?: () => number;
   /** Absent: nothing is set. */
   readonly settings?: Pick<ClusterSettings, 'get' | 'all' | 'onChange'>;
   /** Absent: there is no second path. */
@@ -110,6 +114,8 @@ export async function openLocalState(options: StoreOptions) {
     emit,
     memberHosts,
     isMember,
+    mayConvert: (): boolean =>
+      (options.level?.() ?? supportedLevel) >= features.replicaFormat.level,
     rollbacks,
     onRollback,
     journal,

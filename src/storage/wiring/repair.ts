@@ -7,6 +7,7 @@ import { deviceWith } from '../devices/report.ts';
 import { isSupported } from '../directory/needs.ts';
 import { Tombstones } from '../directory/tombstones.ts';
 import { availableBytesOn, devicesAt, withReplicasBuilt } from '../placement/offers.ts';
+import { Audits } from '../repair/audits.ts';
 import { DormantMoves } from '../repair/dormant-moves.ts';
 import { createLayoutChange } from '../repair/layout-change.ts';
 import { createOfflineRepair } from '../repair/offline-repair.ts';
@@ -43,8 +44,14 @@ export function addRepair(parts: WithVmObjects) {
     workingHosts: () => hostViews.workingHosts(),
     settings: options.settings,
   });
+  const audits = new Audits({
+    ...parts,
+    log: log.child('audit'),
+    isStoreReachable: parts.isReachable,
+  });
   const offlineRepair = createOfflineRepair({
     ...parts,
+    audits,
     log: log.child('repair'),
     relocations: view.relocations,
     isHostReachable: (host) => heartbeats.isReachable(host),
@@ -69,11 +76,24 @@ export function addRepair(parts: WithVmObjects) {
     isReachable: (host) => heartbeats.isReachable(host),
     objectsHere: () => components.objects(),
   });
-  const drains = wireDrains(parts, view, repair);
-  return { ...parts, ...drains, policyChange, repair, relocation, offlineRepair, tombstones };
+  const drains = wireDrains({ ...parts, audits }, view, repair);
+  return {
+    ...parts,
+    ...drains,
+    audits,
+    policyChange,
+    repair,
+    relocation,
+    offlineRepair,
+    tombstones,
+  };
 }
 
-function wireDrains(parts: WithVmObjects, view: ReturnType<typeof clusterView>, repair: Repair) {
+function wireDrains(
+  parts: WithVmObjects & { readonly audits: Audits },
+  view: ReturnType<typeof clusterView>,
+  repair: Repair,
+) {
   const { directory, devices, usage, heartbeats, self, emit } = parts;
   directory.onChange((_record, previous) => {
     if (previous?.kind !== 'disk' || !view.relocations.hasDrainedReplica(previous)) return;

@@ -35,6 +35,10 @@ export const servedBy = {
   'component.clear': 'worker',
   'component.equal': 'worker',
   'component.pieces': 'worker',
+  'component.digests': 'worker',
+  'component.entries': 'worker',
+  'component.inspect': 'worker',
+  'component.convert': 'worker',
 } as const satisfies Record<keyof ComponentMessages, 'control' | 'worker'>;
 
 export interface WorkerSetup {
@@ -117,6 +121,7 @@ export interface OpenDiskRequest {
 export type DiskMethod = keyof Pick<
   OpenDisk,
   | 'verify'
+  | 'audit'
   | 'probeReplicas'
   | 'stopFilling'
   | 'assertReplaceable'

@@ -3,6 +3,7 @@
 // `make planted-bugs` runs the search for all of them.
 
 import type { InvariantName } from '../../../src/simulator/checkers/violation.ts';
+import { replicaBugs } from './planted-replica-bugs.ts';
 
 export interface Patch {
   readonly name: string;
@@ -28,7 +29,7 @@ export interface PlantedBug extends Patch {
 
 const fencing = ['single-instance', 'started-with-lock', 'stopped-before-next-lock'] as const;
 const consensus = ['linearizable-registers', 'commit-has-majority'] as const;
-const durability = ['no-lost-write', 'flushed-is-durable'] as const;
+const durability = ['no-lost-write', 'flushed-is-durable', 'marks-cover-differences'] as const;
 const lateWrites = ['no-stale-write', 'no-lost-write'] as const;
 
 function ofDegradedDisk(title: string): Pick<PlantedBug, 'foundBy' | 'failingTest'> {
@@ -357,6 +358,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     replace: 'done()',
     ...ofDegradedDisk('makes a FUA write durable'),
   },
+  ...replicaBugs,
   {
     name: 'nobody remembers how old devices are',
     why: 'a disk that was put back from an image vouches for what it has forgotten',

@@ -53,6 +53,8 @@ export class VirtualDisk implements Device {
   encryption: Encryption = 'plain';
   /** The device is gone: every operation fails. */
   isFailed = false;
+  /** A file of this device was damaged, or the device was restored from an image, at some time. */
+  wasDamaged = false;
   /** The device was taken out, and nothing is in its place. */
   isPulled = false;
   /** Probability that an operation fails. */
@@ -203,6 +205,7 @@ export class VirtualDisk implements Device {
       this.#usedBytes += file.content.heldBytes;
     }
     this.#restored = new Set(this.files.values());
+    this.wasDamaged = true;
     return true;
   }
 
@@ -229,7 +232,7 @@ export class VirtualDisk implements Device {
   corrupt(count: number): { readonly file: string; readonly offset: number }[] {
     const atRest = [...this.files].flatMap(([name, file]) => {
       if (!name.endsWith('.data')) return [];
-      const last = dataPages(this.#firstSizes.get(file) ?? file.content.sizeBytes);
+      const last = this.#dataPages(name, file);
       const held = [...file.content.indices()].filter((page) => page < last);
       return held.filter((page) => !file.dirty.has(page)).map((page) => ({ name, file, page }));
     });
@@ -252,6 +255,15 @@ export class VirtualDisk implements Device {
       chosen.push({ file: name, offset });
     }
     return chosen;
+  }
+
+  /** The pages at the start of a component's file that hold data. Checksums follow them. */
+  #dataPages(name: string, file: StoredFile): number {
+    const head = this.files.get(name.replace(/data$/, 'head'))?.content;
+    const [, size] =
+      /"sizeBytes":(\d+)/.exec(new TextDecoder().decode(head?.bytesAt(0, 512))) ?? [];
+    const first = dataPages(this.#firstSizes.get(file) ?? file.content.sizeBytes);
+    return Math.min(first, Math.ceil(Number(size ?? Infinity) / pageBytes));
   }
 
   /** Reads up to a page of what would survive a loss of power; for a file of the device before this one, of what would
@@ -311,6 +323,16 @@ export class VirtualDisk implements Device {
         image.bytesAt(offset, 1).map((byte) => byte ^ mask),
       );
     }
+  }
+
+  /** Puts this in the place of a file, durably; null deletes it. A daemon that has the file open keeps the old one. */
+  substitute(name: string, content: Pages | null): void {
+    this.removed(this.#existing(name));
+    this.files.delete(name);
+    this.wasDamaged = true;
+    if (content === null) return;
+    this.files.set(name, { ...emptyFile(), content: content.copy(), durable: content.copy() });
+    this.#usedBytes += content.heldBytes;
   }
 
   /** A copy of what reads of the file return. */

@@ -1,11 +1,11 @@
 // The data file of a component that has grown. Growing moves nothing: it appends the new data blocks, and then the new
-// pages of the checksum table. This view maps the file back to the usual layout, all data followed by the whole table,
-// so nothing above it knows of growth. See docs/internals/protocols/disk-resize.md.
+// pages of the checksum table. This view maps the file back to the usual layout, all data followed by the whole table
+// and the log, so nothing above it knows of growth. See docs/internals/protocols/disk-resize.md.
 
 import { limits } from '../../../model/limits.ts';
 import { type DiskError, type DiskFile, type Done, type FileRange } from '../../../ports/disk.ts';
-import { BlockChecksums } from '../block-checksums.ts';
-import type { ComponentMeta } from '../meta.ts';
+import { contentBytes } from '../layout.ts';
+import type { ComponentMeta, LogArea } from '../meta.ts';
 
 /** The range of the view from `start` to `end` lies at `stored` in the file. */
 interface Extent {
@@ -17,32 +17,37 @@ interface Extent {
 /** Returns the file itself if the component has never grown. */
 export function inUsualLayout(
   file: DiskFile,
-  { sizeBytes, formerSizes }: Pick<ComponentMeta, 'sizeBytes' | 'formerSizes'>,
+  { sizeBytes, formerSizes, log }: Pick<ComponentMeta, 'sizeBytes' | 'formerSizes' | 'log'>,
 ): DiskFile {
   if (formerSizes === undefined) return file;
-  return new ExtentFile(file, extentsOf([...formerSizes, sizeBytes]));
+  return new ExtentFile(file, extentsOf([...formerSizes, sizeBytes], log));
 }
 
 const dataBytesOf = (sizeBytes: number): number =>
   Math.ceil(sizeBytes / limits.blockBytes) * limits.blockBytes;
 
 /** In the order of the view. The last one is what lies beyond the component: space that is reserved for growth. */
-function extentsOf(sizes: readonly number[]): Extent[] {
+function extentsOf(sizes: readonly number[], log: LogArea | undefined): Extent[] {
   const tableStart = dataBytesOf(sizes.at(-1) as number);
   const data: Extent[] = [];
   const table: Extent[] = [];
-  let [dataBytes, tableBytes] = [0, 0];
+  const logs: Extent[] = [];
+  let [dataBytes, tableBytes, logBytes] = [0, 0, 0];
   for (const size of sizes) {
     const dataEnd = dataBytesOf(size);
-    const tableEnd = BlockChecksums.fileBytes(size) - dataEnd;
-    data.push({ start: dataBytes, end: dataEnd, stored: dataBytes + tableBytes });
-    const stored = dataEnd + tableBytes;
+    const tableEnd = contentBytes(size) - dataEnd;
+    data.push({ start: dataBytes, end: dataEnd, stored: dataBytes + tableBytes + logBytes });
+    const stored = dataEnd + tableBytes + logBytes;
     table.push({ start: tableStart + tableBytes, end: tableStart + tableEnd, stored });
     [dataBytes, tableBytes] = [dataEnd, tableEnd];
+    if (size !== log?.afterSizeBytes) continue;
+    logBytes = 2 * log.segmentBytes;
+    const start = contentBytes(sizes.at(-1) as number);
+    logs.push({ start, end: start + logBytes, stored: dataBytes + tableBytes });
   }
-  const fileBytes = dataBytes + tableBytes;
+  const fileBytes = dataBytes + tableBytes + logBytes;
   const beyond = { start: fileBytes, end: Number.POSITIVE_INFINITY, stored: fileBytes };
-  return [...data, ...table, beyond].filter(({ start, end }) => start < end);
+  return [...data, ...table, ...logs, beyond].filter(({ start, end }) => start < end);
 }
 
 class ExtentFile implements DiskFile {

@@ -7,9 +7,9 @@ import { Mutex } from '../../../model/primitives/mutex.ts';
 import { roundSize } from '../../../model/quantities.ts';
 import { DiskError, type DiskFile } from '../../../ports/disk.ts';
 import { writeTo } from '../../../ports/disk-calls.ts';
-import { BlockChecksums } from '../block-checksums.ts';
 import { syncFailed } from '../errors.ts';
 import type { ComponentHeader } from '../header.ts';
+import { dataFileBytes } from '../layout.ts';
 import type { ComponentSyncs } from '../syncs.ts';
 
 /** A slot of the header has room for so many former sizes. */
@@ -42,7 +42,7 @@ export class Reservation {
   /** Whether the data file is longer than the component. */
   get isTaken(): boolean {
     const { data, header } = this.#parts;
-    return data.sizeBytes > BlockChecksums.fileBytes(header.meta.sizeBytes);
+    return data.sizeBytes > dataFileBytes(header.meta, header.meta.sizeBytes);
   }
 
   /** Makes the files durably as long as this size needs; the present size releases the space. Interrupts an earlier
@@ -74,8 +74,8 @@ export class Reservation {
         hint: 'Give the disk a policy with another number of stripes, which creates new replicas.',
       });
     }
-    await this.#step(call, () => header.extendBitmap(sizeBytes));
-    const end = BlockChecksums.fileBytes(sizeBytes);
+    await this.#step(call, () => header.extend(sizeBytes));
+    const end = dataFileBytes(header.meta, sizeBytes);
     // Thick space is appended, so the length of the file says how far an interrupted call got.
     const zeros = new Uint8Array(thick === true ? pieceBytes : 0);
     for (let pieces = 1; thick === true && data.sizeBytes < end; pieces += 1) {
@@ -89,8 +89,8 @@ export class Reservation {
   }
 
   async #cutTo(call: number, sizeBytes: number): Promise<void> {
-    const { data } = this.#parts;
-    const end = BlockChecksums.fileBytes(sizeBytes);
+    const { data, header } = this.#parts;
+    const end = dataFileBytes(header.meta, sizeBytes);
     if (data.sizeBytes > end) await this.#step(call, () => data.resize(end));
   }
 

@@ -1,24 +1,27 @@
 // The write-intent bitmap as it is stored: one bit per region, written in pages. That of a large disk is megabytes, too
-// much to write for one more bit. A page stands for 32 GiB of data.
+// much to write for one more bit. A page stands for about 32 GiB of data.
 
 import type { RegionSet } from '../../block/region-set.ts';
+import type { BitmapFormat, StoredBitmap } from './bitmap-format.ts';
 import type { PageWrite } from './page-writer.ts';
 
-const pageBytes = 4096;
-const regionsPerPage = 8 * pageBytes;
-
 export class BitmapPages {
-  readonly #fileOffset: number;
+  /** The sum of the pages' durable sequence numbers. A bitmap that has lost a write has a lower one. */
+  sequence: number;
+  readonly #format: BitmapFormat;
+  readonly #sequences: number[];
   readonly #lengthBytes: number;
   /** Bits that are known to be set durably. At first none is: what was read may have been written but not synced. */
   readonly #durable: Int32Array;
   /** Pages that may differ from those in the file. */
   readonly #changed = new Set<number>();
 
-  constructor(fileOffset: number, lengthBytes: number) {
-    this.#fileOffset = fileOffset;
-    this.#lengthBytes = lengthBytes;
-    this.#durable = new Int32Array(Math.ceil(lengthBytes / 4));
+  constructor(format: BitmapFormat, { bits, sequences }: StoredBitmap) {
+    this.#format = format;
+    this.#sequences = sequences;
+    this.sequence = sequences.reduce((sum, one) => sum + one, 0);
+    this.#lengthBytes = bits.length;
+    this.#durable = new Int32Array(Math.ceil(bits.length / 4));
   }
 
   isDurable(region: number): boolean {
@@ -27,15 +30,16 @@ export class BitmapPages {
   }
 
   change(region: number): void {
-    this.#changed.add(Math.floor(region / regionsPerPage));
+    this.#changed.add(Math.floor(region / (8 * this.#format.pageBytes)));
   }
 
   changeAll(regions: RegionSet): void {
-    for (const page of regions.pages(regionsPerPage)) this.#changed.add(page);
+    for (const page of regions.pages(8 * this.#format.pageBytes)) this.#changed.add(page);
   }
 
-  /** Returns the changed pages, with the bits of both sets. */
-  takeWrites(marked: RegionSet, held: RegionSet): PageWrite[] {
+  /** Returns the changed pages, with the bits of all sets. */
+  takeWrites(marked: RegionSet, others: readonly RegionSet[]): PageWrite[] {
+    const { pageBytes } = this.#format;
     const pages = [...this.#changed];
     this.#changed.clear();
     return pages.map((page) => {
@@ -44,19 +48,23 @@ export class BitmapPages {
       const words = new Int32Array(Math.ceil(length / 4));
       const bytes = new Uint8Array(words.buffer, 0, length);
       bytes.set(marked.bytes.subarray(from, from + length));
-      const more = held.bytes.subarray(from, from + length);
-      for (let at = 0; at < more.length; at += 1)
-        bytes[at] = (bytes[at] as number) | (more[at] as number);
+      for (const other of others) {
+        const more = other.bytes.subarray(from, from + length);
+        for (let at = 0; at < more.length; at += 1)
+          bytes[at] = (bytes[at] as number) | (more[at] as number);
+      }
       const durable = this.#durable.subarray(from / 4, from / 4 + words.length);
       // A cleared bit may reach the device at any moment from now on.
       for (let at = 0; at < words.length; at += 1)
         durable[at] = (durable[at] as number) & (words[at] as number);
+      const sequence = (this.#sequences[page] as number) + 1;
       return {
-        offset: this.#fileOffset + from,
-        bytes,
+        ...this.#format.encode(page, sequence, bytes),
         landed: (error) => {
-          if (error === null) durable.set(words);
-          else this.#changed.add(page);
+          if (error !== null) return void this.#changed.add(page);
+          durable.set(words);
+          this.#sequences[page] = sequence;
+          this.sequence += 1;
         },
       };
     });

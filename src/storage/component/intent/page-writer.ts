@@ -31,6 +31,12 @@ export class PageWriter {
     this.#defer(() => this.#writeBatch());
   }
 
+  /** Calls back when no batch is being written, at once if none is. */
+  idle(then: () => void): void {
+    if (this.#isWriting) this.commit(() => then());
+    else then();
+  }
+
   #writeBatch(): void {
     const batch = this.#waiting;
     this.#waiting = [];

@@ -4,7 +4,7 @@
 // costs time.
 //
 // A page has 4 KiB: magic, page number and CRC-32 of the rest (32 bits each, big-endian), a mask of 16 bits for each of
-// 1,024 regions (0: no entry), and a bit for each that says "equal".
+// 1,024 regions (0: no entry), and a bit for each that says "equal". In format 2 the CRC begins with the owner.
 
 import { crc32 } from '../../../model/primitives/crc32.ts';
 import type { DiskFile } from '../../../ports/disk.ts';
@@ -12,10 +12,8 @@ import { readFrom } from '../../../ports/disk-calls.ts';
 import { regionsPerPage } from '../../block/piece-map.ts';
 import { RegionSet } from '../../block/region-set.ts';
 import { isAllZero } from '../../block/zero-runs.ts';
+import { pieceLogOffset } from '../layout.ts';
 import type { PageWrite } from './page-writer.ts';
-
-/** In the `.head` file, beyond the bitmap of the largest disk. The file is sparse up to there. */
-export const pieceLogOffset = 8 * 1024 * 1024;
 
 const pageBytes = 4096;
 const pagesPerRead = 256;
@@ -41,11 +39,20 @@ export class PieceLog {
   readonly #revoked = new Set<number>();
   readonly #backlog = new Set<number>();
 
+  readonly #offset: number;
+  readonly #seed: number;
+
+  /** `owner`: null in format 1. */
+  constructor(owner: number | null) {
+    this.#offset = pieceLogOffset[owner === null ? 1 : 2];
+    this.#seed = owner ?? 0;
+  }
+
   async load(file: DiskFile, found: (entry: Entry) => void): Promise<void> {
-    const pages = Math.ceil((file.sizeBytes - pieceLogOffset) / pageBytes);
+    const pages = Math.ceil((file.sizeBytes - this.#offset) / pageBytes);
     for (let first = 0; first < pages; first += pagesPerRead) {
       const bytes = new Uint8Array(Math.min(pagesPerRead, pages - first) * pageBytes);
-      await readFrom(file, pieceLogOffset + first * pageBytes, bytes);
+      await readFrom(file, this.#offset + first * pageBytes, bytes);
       for (let at = 0; at < bytes.length; at += pageBytes) {
         if (isAllZero(bytes, at, pageBytes)) continue;
         const page = first + at / pageBytes;
@@ -53,7 +60,8 @@ export class PieceLog {
         // its regions is.
         this.#stored.addRange(page * regionsPerPage, (page + 1) * regionsPerPage);
         this.#allocated.add(page);
-        for (const entry of decodePage(page, bytes.subarray(at, at + pageBytes))) found(entry);
+        const stored = bytes.subarray(at, at + pageBytes);
+        for (const entry of decodePage(page, stored, this.#seed)) found(entry);
       }
     }
   }
@@ -87,7 +95,7 @@ export class PieceLog {
       const [first, end] = [page * regionsPerPage, (page + 1) * regionsPerPage];
       const entries = entriesOf(first, end);
       if (entries.length === 0 && this.#stored.next(first, end) === null) return [];
-      const offset = pieceLogOffset + page * pageBytes;
+      const offset = this.#offset + page * pageBytes;
       if (!this.#allocated.has(page)) return [this.#allocation(page, offset)];
       const note = () => {
         for (const { region } of entries) this.#stored.add(region);
@@ -98,7 +106,19 @@ export class PieceLog {
         this.#stored.deleteRange(first, end);
         note();
       };
-      return [{ offset, bytes: encodePage(page, entries), landed }];
+      return [{ offset, bytes: encodePage(page, entries, this.#seed), landed }];
+    });
+  }
+
+  /** The pages of a new file. */
+  encodeAll(
+    regions: RegionSet,
+    entriesOf: (first: number, end: number) => Entry[],
+  ): { offset: number; bytes: Uint8Array }[] {
+    return [...regions.pages(regionsPerPage)].map((page) => {
+      const entries = entriesOf(page * regionsPerPage, (page + 1) * regionsPerPage);
+      const offset = this.#offset + page * pageBytes;
+      return { offset, bytes: encodePage(page, entries, this.#seed) };
     });
   }
 
@@ -109,11 +129,11 @@ export class PieceLog {
       this.#allocated.add(page);
       this.#backlog.add(page);
     };
-    return { offset, bytes: encodePage(page, []), landed };
+    return { offset, bytes: encodePage(page, [], this.#seed), landed };
   }
 }
 
-function encodePage(page: number, entries: readonly Entry[]): Uint8Array {
+function encodePage(page: number, entries: readonly Entry[], seed: number): Uint8Array {
   const bytes = new Uint8Array(pageBytes);
   const view = new DataView(bytes.buffer);
   for (const { region, pieces, isEqual } of entries) {
@@ -124,15 +144,15 @@ function encodePage(page: number, entries: readonly Entry[]): Uint8Array {
   }
   view.setUint32(0, magic);
   view.setUint32(4, page);
-  view.setUint32(8, crc32(bytes.subarray(masksAt, usedBytes)));
+  view.setUint32(8, crc32(bytes.subarray(masksAt, usedBytes), seed));
   return bytes;
 }
 
 /** A page that is torn or corrupt has no entries. */
-function decodePage(page: number, bytes: Uint8Array): Entry[] {
+function decodePage(page: number, bytes: Uint8Array, seed: number): Entry[] {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   if (view.getUint32(0) !== magic || view.getUint32(4) !== page) return [];
-  if (view.getUint32(8) !== crc32(bytes.subarray(masksAt, usedBytes))) return [];
+  if (view.getUint32(8) !== crc32(bytes.subarray(masksAt, usedBytes), seed)) return [];
   const entries: Entry[] = [];
   for (let index = 0; index < regionsPerPage; index += 1) {
     const pieces = view.getUint16(masksAt + 2 * index);

@@ -5,11 +5,13 @@ import { describe, expect, it, vi } from 'vitest';
 import { seedCount } from '../../../../test/support/effort.ts';
 import { SeededRandom } from '../../../../test/support/seeded-random.ts';
 import { TestDisk, VirtualClock } from '../../../../test/support/virtual-ports.ts';
+import { plainIntent } from '../../../../test/support/write-intent.ts';
 import { DiskError, type DiskFile } from '../../../ports/disk.ts';
 import { readFrom, syncFile } from '../../../ports/disk-calls.ts';
 import { piecesOf } from '../../block/piece-map.ts';
 import { RegionSet } from '../../block/region-set.ts';
-import { WriteIntent } from './write-intent.ts';
+import { bitmapOffset } from '../layout.ts';
+import type { WriteIntent } from './write-intent.ts';
 
 const MiB = 2 ** 20;
 /** These regions lie around the end of the bitmap's first page. */
@@ -22,8 +24,8 @@ async function open(clock: VirtualClock, device: TestDisk): Promise<WriteIntent>
   device.fault = () => null;
   const file = await clock.wait(device.attach().open('head', { create: true }));
   const bits = new Uint8Array(bitmapBytes);
-  await clock.wait(syncFile(file).then(() => readFrom(file, 0, bits)));
-  const intent = new WriteIntent(file, 0, bits);
+  await clock.wait(syncFile(file).then(() => readFrom(file, bitmapOffset, bits)));
+  const intent = plainIntent(file, bits);
   await clock.wait(intent.load());
   device.fault = fault;
   return intent;
@@ -102,7 +104,7 @@ function counted(bytes: number) {
     },
   } as DiskFile;
   const deferred: (() => void)[] = [];
-  const intent = new WriteIntent(file, 0, new Uint8Array(bytes), (then) => deferred.push(then));
+  const intent = plainIntent(file, new Uint8Array(bytes), (then) => deferred.push(then));
   return { counts, intent, endTurn: () => deferred.splice(0).forEach((then) => then()) };
 }
 
@@ -146,7 +148,8 @@ describe('the write-intent records', () => {
     all.addRange(1, 30_000);
     const busy = new RegionSet();
     busy.addRange(1, 1000);
-    const stored = () => new RegionSet(device.bytesOf('head').slice(0, bitmapBytes)).size;
+    const stored = () =>
+      new RegionSet(device.bytesOf('head').slice(bitmapOffset, bitmapOffset + bitmapBytes)).size;
     const intent = await open(clock, device);
     // This region stays active, as if its message was lost.
     intent.set(0, 4096, () => {});
@@ -176,12 +179,12 @@ describe('the write-intent records', () => {
     const device = new TestDisk(clock);
     const first = await clock.wait(device.attach().open('bitmap', { create: true }));
     device.latencyMs = ({ kind }) => (kind === 'sync' ? 1000 : 0.1);
-    new WriteIntent(first, 0, new Uint8Array(1)).set(3 * MiB, 1, () => {});
+    plainIntent(first, new Uint8Array(1)).set(3 * MiB, 1, () => {});
     await clock.run(10);
     device.kill('keep'); // written, not synced
     const again = await clock.wait(device.attach().open('bitmap', { create: true }));
     let passed = false;
-    new WriteIntent(again, 0, device.bytesOf('bitmap').slice()).set(3 * MiB, 1, () => {
+    plainIntent(again, device.bytesOf('bitmap').slice(bitmapOffset)).set(3 * MiB, 1, () => {
       passed = true;
     });
     await clock.run(10);
@@ -189,6 +192,6 @@ describe('the write-intent records', () => {
     await clock.run(2000);
     expect(passed).toBe(true);
     device.cutPower('lose');
-    expect(device.bytesOf('bitmap')[0]).toBe(8);
+    expect(device.bytesOf('bitmap')[bitmapOffset]).toBe(8);
   });
 });

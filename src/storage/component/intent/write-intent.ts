@@ -14,11 +14,14 @@ import type { DiskFile, Done } from '../../../ports/disk.ts';
 import { PieceMap, piecesOf } from '../../block/piece-map.ts';
 import { RegionSet } from '../../block/region-set.ts';
 import { ActivityLog } from './activity-log.ts';
+import type { BitmapFormat, StoredBitmap } from './bitmap-format.ts';
 import { BitmapPages } from './bitmap-pages.ts';
 import { PageWriter } from './page-writer.ts';
 import { type Entry, PieceLog } from './piece-log.ts';
 
 export class WriteIntent {
+  /** Resolves when the header vouches for all checksums that are logged by now. Null: nothing needs that. */
+  vouch: (() => Promise<void>) | null = null;
   readonly #file: DiskFile;
   readonly #marked: RegionSet;
   /** The marked regions in which the in-sync replicas may differ. */
@@ -28,23 +31,30 @@ export class WriteIntent {
   readonly #pieces = new PieceMap();
   readonly #activity: ActivityLog;
   readonly #bitmap: BitmapPages;
-  readonly #log = new PieceLog();
+  readonly #log: PieceLog;
+  /** Regions that stay marked and active on the device until the header vouches for their checksums: those that the
+   * running call of `vouch` covers, and those that wait for the next. */
+  #beingVouched: RegionSet | null = null;
+  #unvouched = new RegionSet();
   readonly #writer: PageWriter;
+  #isClosed = false;
 
-  /** `bits`: the bitmap that the file has at `fileOffset`. `defer`: see `PageWriter`. */
+  /** `defer`: see `PageWriter`. */
   constructor(
     file: DiskFile,
-    fileOffset: number,
-    bits: Uint8Array<ArrayBuffer>,
+    format: BitmapFormat,
+    stored: StoredBitmap,
     defer: (then: () => void) => void = (then) => then(),
   ) {
+    const { bits } = stored;
     this.#file = file;
+    this.#log = new PieceLog(format.owner);
     this.#marked = new RegionSet(bits);
     this.#active = this.#marked.copy();
     this.#activity = new ActivityLog(8 * (bits.length - 1));
-    this.#bitmap = new BitmapPages(fileOffset, bits.length);
+    this.#bitmap = new BitmapPages(format, stored);
     const takeWrites = () => [
-      ...this.#bitmap.takeWrites(this.#marked, this.#activity.held),
+      ...this.#bitmap.takeWrites(this.#marked, this.#kept()),
       ...this.#log.takeWrites((first, end) => this.#entries(first, end)),
     ];
     this.#writer = new PageWriter(file, takeWrites, defer);
@@ -88,24 +98,54 @@ export class WriteIntent {
     this.#active.deleteAll(cleared);
     this.#synced.deleteAll(cleared);
     this.#pieces.forget(cleared);
-    this.#bitmap.changeAll(cleared.without(this.#activity.held));
-    this.#age();
+    this.#age(cleared);
   }
 
   /** Every in-sync replica has these regions durably. */
   markEqual(regions: RegionSet): void {
     const equal = this.#active.deleteAll(regions);
     this.#synced.addAll(equal);
-    this.#log.add(equal.without(this.#activity.held));
-    this.#age();
+    this.#age(equal);
   }
 
-  /** Stores all that is known, before the component is closed. `synced`: see `unsynced`. */
+  /** Stores all that is known, before the component is closed. `synced`: see `unsynced`. The header must
+   * have vouched for all checksums. */
   save(synced: RegionSet): Promise<void> {
     this.#synced.addAll(synced);
     this.#log.add(synced);
-    this.#release(this.#activity.releaseAll());
+    const kept = this.#kept().map((regions) => regions.deleteAll(regions));
+    for (const regions of kept) this.#release(regions);
     return new Promise((resolve) => this.#writeBack(resolve));
+  }
+
+  /** Nothing has been written for a while. After a crash, rot in a held region could not be told from a torn write. */
+  releaseHeld(): void {
+    this.#release(this.#activity.releaseAll());
+    this.#writeBack(() => {});
+  }
+
+  get isHolding(): boolean {
+    return this.#activity.held.size > 0;
+  }
+
+  /** Resolves when no page is being written, and none will be. */
+  close(): Promise<void> {
+    this.#isClosed = true;
+    return new Promise((resolve) => this.#writer.idle(resolve));
+  }
+
+  /** See `BitmapPages.sequence`. */
+  get sequence(): number {
+    return this.#bitmap.sequence;
+  }
+
+  get isIdle(): boolean {
+    return this.#active.size === 0;
+  }
+
+  /** The piece log, for a new file of this format. */
+  encodePieces({ owner }: BitmapFormat): { offset: number; bytes: Uint8Array }[] {
+    return new PieceLog(owner).encodeAll(this.#synced, (first, end) => this.#entries(first, end));
   }
 
   marked(): RegionSet {
@@ -136,31 +176,60 @@ export class WriteIntent {
     return true;
   }
 
-  #age(): void {
+  /** The regions that stay marked and active on the device. */
+  #kept(): RegionSet[] {
+    const kept = [this.#activity.held, this.#unvouched];
+    return this.#beingVouched === null ? kept : [...kept, this.#beingVouched];
+  }
+
+  /** `settled`: the regions that have just been cleared or called equal. */
+  #age(settled: RegionSet): void {
     const { held } = this.#activity;
+    if (this.vouch === null) this.#release(settled);
+    else this.#unvouched.addAll(settled);
     // A few regions may stay active for good, because they are unsettled or a message was lost.
     const isIdle = held.without(this.#active).size >= held.size * 0.99;
     this.#release(this.#activity.age(isIdle));
-    this.#writeBack(() => {});
+    if (this.vouch === null) this.#writeBack(() => {});
+    else if (this.#beingVouched === null) this.#awaitVouch(this.vouch);
+  }
+
+  #awaitVouch(vouch: () => Promise<void>): void {
+    const regions = this.#unvouched;
+    this.#beingVouched = regions;
+    this.#unvouched = new RegionSet();
+    const vouched = (): void => {
+      this.#beingVouched = null;
+      if (this.#isClosed) return;
+      this.#release(regions);
+      this.#writeBack(() => {});
+      if (this.#unvouched.size > 0) this.#awaitVouch(vouch);
+    };
+    vouch().then(vouched, () => {
+      this.#beingVouched = null;
+      this.#unvouched.addAll(regions);
+    });
   }
 
   #writeBack(done: () => void): void {
     this.#writer.commit((error) =>
-      error === null && this.#log.hasBacklog ? this.#writeBack(done) : done(),
+      error === null && this.#log.hasBacklog && !this.#isClosed ? this.#writeBack(done) : done(),
     );
   }
 
-  /** Brings the device up to date for regions that the activity log no longer holds. */
+  /** Brings the device up to date for those of the regions that nothing keeps as they are. */
   #release(regions: RegionSet): void {
     if (regions.size === 0) return;
+    for (const kept of this.#kept()) regions.deleteAll(kept);
     this.#bitmap.changeAll(regions.without(this.#marked));
     this.#log.add(regions.deleteAll(this.#synced));
   }
 
   #entries(first: number, end: number): Entry[] {
     const entries: Entry[] = [];
+    const kept = this.#kept();
     for (const region of this.#synced.within(first, end)) {
-      if (this.#activity.held.has(region)) continue;
+      if (kept.some((regions) => regions.has(region))) continue;
       entries.push({
         region,
         pieces: this.#pieces.get(region),

@@ -59,7 +59,9 @@ export class Responder {
     const { self } = this;
     if (thrown instanceof DiskError && thrown.kind === 'missing') {
       return this.options.pool.isComplete()
-        ? new HoldfastError('not-a-voter', `${self} has no component ${id}`)
+        ? new HoldfastError('not-a-voter', `${self} has no component ${id}`, {
+            details: { kind: 'replica-damaged' },
+          })
         : new HoldfastError('unreachable', `${self} is still opening its devices`);
     }
     return componentError(thrown, `component ${id} on ${self}`);

@@ -10,6 +10,7 @@ import { copyRanges } from './range-copy.ts';
 import type { RepairBudget } from './repair-budget.ts';
 import { ResyncPasses } from './resync-passes.ts';
 import type { Stripe } from './stripe.ts';
+import { copyUnmarked } from './unmarked.ts';
 import { askForPieces } from './written-pieces.ts';
 
 export interface ResyncOptions {
@@ -17,6 +18,8 @@ export interface ResyncOptions {
   readonly budget: RepairBudget;
   /** Called once it is known how much is to be copied. */
   readonly onPlanned: (bytes: number) => ProgressMeter;
+  /** The target has differed in blocks that no replica had marked. */
+  readonly onUnmarked: (bytes: number) => void;
   /** How often the target notes how far it has come. */
   readonly keepEveryMs: number;
 }
@@ -48,7 +51,7 @@ function copyMissed(
   stripe: Stripe,
   target: Replica,
   { regions, pieces }: { readonly regions: RegionSet; readonly pieces: PieceMap },
-  { isWanted, budget, onPlanned, keepEveryMs }: ResyncOptions,
+  { isWanted, budget, onPlanned, onUnmarked, keepEveryMs }: ResyncOptions,
   done: () => void,
 ): void {
   const { clock, dirty, replicas } = stripe;
@@ -88,10 +91,17 @@ function copyMissed(
       ),
     flush: (flushed) => target.flush(flushed),
   });
-  passes.run(() => {
+  const finish = (unmarkedBytes: number | null): void => {
+    if (unmarkedBytes === null || !isWanted()) return;
+    if (unmarkedBytes > 0) onUnmarked(unmarkedBytes);
     target.isCatchingUp = false;
     keep(done);
-  });
+  };
+  passes.run(() =>
+    target.isProven
+      ? void copyUnmarked(stripe, target, { isWanted, budget }).then(finish)
+      : finish(0),
+  );
 }
 
 function spanOf(ranges: readonly Range[]): Range {

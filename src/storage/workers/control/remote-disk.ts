@@ -26,6 +26,7 @@ export class RemoteDisk implements OpenDisk {
   readonly worker: Worker;
   readonly handle: Handle;
   readonly probeReplicas = this.#method('probeReplicas', false);
+  readonly audit = this.#method('audit');
   readonly stopFilling = this.#method('stopFilling');
   readonly assertReplaceable = this.#method('assertReplaceable');
   readonly replaceReplica = this.#method('replaceReplica');

@@ -23,6 +23,9 @@ import type {
 } from '../procedures.ts';
 import { GrantedDevices } from './granted-devices.ts';
 
+const isFirstRequest = (type: string): boolean =>
+  type === 'component.take' || type === 'component.inspect';
+
 export class WorkerComponents {
   readonly #control: Calls<ControlProcedures>;
   readonly #setup: WorkerSetup;
@@ -48,7 +51,7 @@ export class WorkerComponents {
     this.#scheduler = scheduler;
     new ComponentServer({ self, log, pool, open, scheduler }).listen({
       on: (type, handler) =>
-        void this.#handlers.set(type, type === 'component.take' ? this.#located(handler) : handler),
+        void this.#handlers.set(type, isFirstRequest(type) ? this.#located(handler) : handler),
     });
   }
 
@@ -150,6 +153,9 @@ export class WorkerComponents {
     const borrowed = this.#loans.get(loan);
     if (borrowed === undefined) throw new HoldfastError('stopped', 'The component is closed');
     const { component } = borrowed;
-    return borrowed.isClosed() ? this.#borrow(loan, component.meta.component) : component;
+    if (!borrowed.isClosed()) return component;
+    this.#loans.delete(loan);
+    await borrowed.release();
+    return this.#borrow(loan, component.meta.component);
   }
 }

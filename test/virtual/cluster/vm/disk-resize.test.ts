@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import type { DiskRequest } from '../../../../src/manager/api.ts';
 import { hasTaskEnded } from '../../../../src/model/operations/task.ts';
 import type { SizeChange } from '../../../../src/model/storage/disk-resize.ts';
-import { BlockChecksums } from '../../../../src/storage/component/block-checksums.ts';
+import { dataFileBytes, logAreaFor } from '../../../../src/storage/component/layout.ts';
 import { everyOther } from '../../../support/effort.ts';
 import { MiB, onCeph, storage, WebOnCeph } from '../ceph/web-on-ceph.ts';
 
@@ -77,7 +77,9 @@ it('a replica that was away grows when it returns, and a full device refuses cle
   replica.disk.capacityBytes = replica.disk.usedBytes + 5 * MiB;
   expect(await resize({ sizeBytes: 16 * MiB })).toContain('its replica on host-2 cannot grow');
   await cluster.run(500);
-  expect(fileSizes()).toEqual([4, 4].map((size) => BlockChecksums.fileBytes(size * MiB)));
+  expect(fileSizes()).toEqual(
+    [4, 4].map((size) => dataFileBytes({ log: logAreaFor(4 * MiB) }, size * MiB)),
+  );
 
   replica.disk.capacityBytes = 2 ** 36;
   await cluster.run(2000);
@@ -176,7 +178,9 @@ describe.each([true, false])('with a guest: %s', (isRunning) => {
     expect(isPending() || fault === 'replica').toBe(true);
     await cluster.run(fault === 'host' ? 8000 : 100);
     await victim.boot();
-    const files = [size, size].map((one) => BlockChecksums.fileBytes(one * MiB)).join();
+    const files = [size, size]
+      .map((one) => dataFileBytes({ log: logAreaFor(4 * MiB) }, one * MiB))
+      .join();
     const isWhole = () => other().object('web/disk0').problems.length === 0;
     await cluster.until(() => !isPending() && isWhole() && fileSizes().join() === files, 40_000);
     if (!isRunning) {

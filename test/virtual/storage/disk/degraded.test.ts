@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { componentId, storeId } from '../../../../src/model/ids.ts';
 import type { Component } from '../../../../src/model/record.ts';
 import { syncFile, writeTo } from '../../../../src/ports/disk-calls.ts';
-import { headerPath } from '../../../../src/storage/component/files.ts';
+import { headerPath } from '../../../../src/storage/component/layout.ts';
 import { decodeSlots, encodeSlot, slotBytes } from '../../../../src/storage/component/meta.ts';
 import { DiskInHand } from '../../../support/disk-in-hand.ts';
 
@@ -15,8 +15,8 @@ const page = { length: 8 * KiB };
 const placeIn = (region: number) => region * MiB + (region + 1) * 64 * KiB;
 
 /** Three replicas, full of data, and a fourth host that writes. */
-async function full(): Promise<DiskInHand> {
-  const disk = await DiskInHand.open({ hosts: 4, copies: 3, sizeBytes: regions * MiB }, 4);
+async function full(format: 1 | 2 = 2): Promise<DiskInHand> {
+  const disk = await DiskInHand.open({ hosts: 4, copies: 3, sizeBytes: regions * MiB, format }, 4);
   await disk.writeAndFlush(1, 0, { length: regions * MiB });
   await disk.run(500);
   // The data is old, so the activity logs do not know it.
@@ -25,8 +25,8 @@ async function full(): Promise<DiskInHand> {
 }
 
 /** Host 3 has missed one page in each region. The last write was just now. */
-async function degraded(): Promise<DiskInHand> {
-  const disk = await full();
+async function degraded(format: 1 | 2 = 2): Promise<DiskInHand> {
+  const disk = await full(format);
   disk.world.stopHost(disk.host(3));
   await disk.run(100);
   // The first write evicts the replica, which flushes the others.
@@ -152,7 +152,7 @@ describe('a disk with a replica away', () => {
   });
 
   it('distrusts the piece log after an older release has opened the component', async () => {
-    const disk = await degraded();
+    const disk = await degraded(1);
     const { world } = disk;
     await disk.run(1000);
     world.endSession();
@@ -161,7 +161,7 @@ describe('a disk with a replica away', () => {
       // What that release does when it is fenced: it keeps the fields that it does not know.
       const device = world.disk(disk.host(host));
       const path = headerPath(`disk.m${host - 1}.s0`);
-      const { meta, sequence } = decodeSlots(device.bytesOf(path), path);
+      const { meta, sequence } = decodeSlots(device.bytesOf(path), `disk.m${host - 1}.s0`);
       const file = await disk.wait(device.attach().open(path, { create: false }));
       const slot = encodeSlot(meta, sequence + 1);
       await disk.wait(writeTo(file, ((sequence + 1) % 2) * slotBytes, slot));
@@ -264,7 +264,13 @@ describe('a disk with a replica away', () => {
     for (let at = 0; at < 40; at += 1) await disk.wait(disk.write(1, at * 64 * MiB, page));
     const host = disk.host(2);
     const added = { id: componentId('disk.m1.s0'), host, store: storeId(host), sizeBytes };
-    const request = { component: added.id, object: 'disk', sizeBytes, mustCopyAll: true };
+    const request = {
+      component: added.id,
+      object: 'disk',
+      sizeBytes,
+      mustCopyAll: true,
+      format: 2,
+    };
     const { peer } = world.running.get(host) ?? expect.unreachable();
     await disk.wait(peer.ask(host, 'component.create', request, 1000));
     world.disk(host).latencyMs = ({ kind, file, offset }) =>

@@ -231,7 +231,7 @@ describe('the device of the only copy', () => {
       world.disk(one).fault = ({ kind, file, offset }) =>
         kind === what &&
         isData(file) &&
-        (what === 'read' ? offset >= world.record.sizeBytes : offset === 4096)
+        offset === (what === 'read' ? world.record.sizeBytes : 4096)
           ? new DiskError('failed', 'bad sector')
           : null;
       void disk.write(2, 4096, { length: what === 'read' ? 512 : 4096 });

@@ -2,17 +2,18 @@
 // stand still over them. Both have leases to renew, for all VMs.
 
 import { expect, it } from 'vitest';
-import { componentId, epoch, hostId, storeId } from '../../../../src/model/ids.ts';
+import { componentId, hostId, storeId } from '../../../../src/model/ids.ts';
 import { limits, timings } from '../../../../src/model/limits.ts';
 import { encodeFrame } from '../../../../src/peer/frame.ts';
 import type { Peer } from '../../../../src/peer/peer.ts';
 import type { DiskFile } from '../../../../src/ports/disk.ts';
 import { decodeRegions, encodeRegions } from '../../../../src/storage/block/messages.ts';
 import { PieceMap } from '../../../../src/storage/block/piece-map.ts';
-import { WriteIntent } from '../../../../src/storage/component/intent/write-intent.ts';
 import { Mirror } from '../../../../src/storage/mirror/mirror.ts';
 import { Replica } from '../../../../src/storage/mirror/replica.ts';
+import { loneReplicaOptions } from '../../../support/replica-options.ts';
 import { VirtualClock } from '../../../support/virtual-ports.ts';
+import { plainIntent } from '../../../support/write-intent.ts';
 
 const sizeBytes = 16 * 2 ** 40;
 const longestTurnMs = 500;
@@ -27,7 +28,7 @@ function turnMs(work: () => void): number {
 
 it('no turn of the event loop takes long, however large the disk is', async () => {
   const bits = new Uint8Array(sizeBytes / limits.regionBytes / 8).fill(0xff);
-  const intent = new WriteIntent({} as DiskFile, 0, bits);
+  const intent = plainIntent({} as DiskFile, bits);
   let payload: Uint8Array = new Uint8Array(0);
   expect(turnMs(() => (payload = encodeRegions(intent.marked())))).toBeLessThan(longestTurnMs);
 
@@ -44,17 +45,7 @@ it('no turn of the event loop takes long, however large the disk is', async () =
   } as Peer;
   const copies = ['host-1', 'host-2'].map((host) => {
     const component = { id: componentId(host), host: hostId(host), store: storeId(''), sizeBytes };
-    const replica = new Replica(component, 'inSync', {
-      peer,
-      clock,
-      timings,
-      fence: { epoch: epoch(1), open: 1 },
-      onFault() {},
-      onLoss: () => 'out',
-      onRefused: () => false,
-      onReady() {},
-      onIllegal() {},
-    });
+    const replica = new Replica(component, 'inSync', loneReplicaOptions(peer, clock));
     replica.openAndFence(() => {});
     return replica;
   });

@@ -126,7 +126,7 @@ it('another tree has them, though they could not be read just then', async () =>
     sizeBytes,
   };
   const make = async () => {
-    const request = { component: part.id, object, sizeBytes, mustCopyAll: true };
+    const request = { component: part.id, object, sizeBytes, mustCopyAll: true, format: 2 };
     await world.running.get(one)?.peer.ask(three, 'component.create', request, 1000);
   };
   const end = disk.unreadable(one, lost);

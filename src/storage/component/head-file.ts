@@ -1,0 +1,85 @@
+// Writes the parts of a `.head` file that follow its header. All of them are written, zeros too, so that a component can be
+// fenced and written to even if its device is full by then.
+
+import type { DiskFile, LocalDisk } from '../../ports/disk.ts';
+import { syncFile, writeTo } from '../../ports/disk-calls.ts';
+import { bytesOf } from '../block/entries.ts';
+import { bitmapBytes } from '../block/region-set.ts';
+import { BitmapFormat } from './intent/bitmap-format.ts';
+import type { WriteIntent } from './intent/write-intent.ts';
+import {
+  bitmapOffset,
+  draftPath,
+  headerPath,
+  summaryBytes,
+  summaryOffset,
+  tablePages,
+} from './layout.ts';
+import { type ComponentMeta, isProven, nextSlot, type ProvenMeta } from './meta.ts';
+import type { Summary } from './table/summary.ts';
+
+/** Durably appends clear bits and blank digests, up to this size. */
+export async function extendHead(
+  head: DiskFile,
+  meta: ComponentMeta,
+  sizeBytes: number,
+): Promise<void> {
+  const from = bitmapBytes(meta.sizeBytes);
+  const bits = new Uint8Array(bitmapBytes(sizeBytes));
+  const format = new BitmapFormat(meta);
+  const summaryEnd = summaryBytes(meta.sizeBytes);
+  const writes = isProven(meta)
+    ? [
+        format.encodeFrom(format.pages(meta.sizeBytes), bits),
+        {
+          offset: summaryOffset + summaryEnd,
+          bytes: new Uint8Array(summaryBytes(sizeBytes) - summaryEnd),
+        },
+      ]
+    : [{ offset: bitmapOffset + from, bytes: bits.subarray(from) }];
+  const needed = writes.filter(({ bytes }) => bytes.length > 0);
+  for (const { offset, bytes } of needed) await writeTo(head, offset, bytes);
+  if (needed.length > 0) await syncFile(head);
+}
+
+/** The bitmap and the summary of a new file of format 2. */
+export async function fillHead(
+  head: DiskFile,
+  meta: ProvenMeta,
+  bits: Uint8Array,
+  summary: Summary,
+): Promise<void> {
+  const bitmap = new BitmapFormat(meta).encodeFrom(0, bits);
+  await writeTo(head, bitmap.offset, bitmap.bytes);
+  const digests = new Uint8Array(summaryBytes(meta.sizeBytes));
+  digests.set(bytesOf(summary.slice(0, tablePages(meta.sizeBytes))));
+  await writeTo(head, summaryOffset, digests);
+}
+
+/** Puts a new file of format 2 in the place of a closed component's, by one rename. `sequence`: no header of the component
+ * has had a higher one. */
+export async function replaceHead(
+  disk: LocalDisk,
+  { meta, sequence }: { readonly meta: ProvenMeta; readonly sequence: number },
+  intent: WriteIntent,
+  summary: Summary,
+): Promise<void> {
+  const name = draftPath(meta.component);
+  await disk.remove(name);
+  try {
+    const draft = await disk.open(name, { create: true });
+    try {
+      await fillHead(draft, meta, intent.marked().bytes, summary);
+      const slots = [nextSlot(meta, sequence), nextSlot(meta, sequence + 1)];
+      for (const { offset, bytes } of [...intent.encodePieces(new BitmapFormat(meta)), ...slots])
+        await writeTo(draft, offset, bytes);
+      await syncFile(draft);
+    } finally {
+      await draft.close();
+    }
+  } catch (error) {
+    await disk.remove(name).catch(() => undefined);
+    throw error;
+  }
+  await disk.rename(name, headerPath(meta.component));
+}

@@ -1,0 +1,46 @@
+// Where the parts of a component lie in its two files. docs/internals/protocols/disk.md, "The files of a replica".
+
+import { inBlocks, limits } from '../../model/limits.ts';
+import { crc32 } from '../../model/primitives/crc32.ts';
+import { pageSpanBytes } from '../block/entries.ts';
+import { type ComponentMeta, type LogArea, slotBytes } from './meta.ts';
+
+const { blockBytes } = limits;
+const mebibyte = 1024 * 1024;
+
+export const headerPath = (component: string): string => `components/${component}.head`;
+export const dataPath = (component: string): string => `components/${component}.data`;
+/** A new `.head` file, until it is complete. */
+export const draftPath = (component: string): string => `components/${component}.draft`;
+
+/** Each part of the `.head` file begins beyond the end of the one before in the largest disk. The file is sparse. */
+export const bitmapOffset = 2 * slotBytes;
+export const summaryOffset = 16 * mebibyte;
+export const pieceLogOffset = { 1: 8 * mebibyte, 2: 80 * mebibyte } as const;
+
+export const tablePages = (sizeBytes: number): number => Math.ceil(sizeBytes / pageSpanBytes);
+export const summaryBytes = (sizeBytes: number): number => inBlocks(4 * tablePages(sizeBytes));
+
+/** The data and its table, which follows it. */
+export function contentBytes(sizeBytes: number): number {
+  return inBlocks(sizeBytes) + tablePages(sizeBytes) * blockBytes;
+}
+
+/** The offset of a page of the table, in the view that `inUsualLayout` gives. */
+export function tableOffset(sizeBytes: number, index: number): number {
+  return inBlocks(sizeBytes) + index * blockBytes;
+}
+
+/** The length of the `.data` file at this size. */
+export function dataFileBytes({ log }: Pick<ComponentMeta, 'log'>, sizeBytes: number): number {
+  return contentBytes(sizeBytes) + 2 * (log?.segmentBytes ?? 0);
+}
+
+/** A segment takes several changes for each page of the table, so that a checkpoint writes much less than the guest did. */
+export function logAreaFor(sizeBytes: number): LogArea {
+  const segmentBytes = Math.min(2 * mebibyte, Math.max(4 * blockBytes, inBlocks(sizeBytes / 4096)));
+  return { afterSizeBytes: sizeBytes, segmentBytes };
+}
+
+/** What binds a page or a record to its component. */
+export const ownerOf = (component: string): number => crc32(new TextEncoder().encode(component));

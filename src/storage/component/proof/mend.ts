@@ -1,0 +1,158 @@
+// Makes a damaged component of format 2 whole again, as far as it can prove its content. This is only for the last in-sync
+// replica: any other is rebuilt. Afterwards each block is as it was written, or bad.
+// docs/internals/protocols/disk.md, "The last replica".
+
+import type { HoldfastError } from '../../../model/errors.ts';
+import { inBlocks, limits } from '../../../model/limits.ts';
+import { compareFences, type Fence } from '../../../model/record.ts';
+import type { LocalDisk } from '../../../ports/disk.ts';
+import { syncFile } from '../../../ports/disk-calls.ts';
+import {
+  digestOf,
+  EntryMaker,
+  entriesPerPage,
+  knownBad,
+  pageSpanBytes,
+} from '../../block/entries.ts';
+import { allRegions, type RegionSet } from '../../block/region-set.ts';
+import { BlockReads } from '../block-reads.ts';
+import { type ComponentFiles, loadIntent, withFiles } from '../files.ts';
+import { replaceHead } from '../head-file.ts';
+import { contentBytes, dataFileBytes, tablePages } from '../layout.ts';
+import { isProven, type ProvenMeta, proofOf } from '../meta.ts';
+import { PlainTable } from '../table/plain-table.ts';
+import { StoredPages } from '../table/stored-pages.ts';
+import { Summary } from '../table/summary.ts';
+import { type ExaminedLog, examine } from './examine.ts';
+
+const { blockBytes, regionBytes } = limits;
+/** So many pages are tried to find out whether the data file has anything to do with the header. */
+const maxSamples = 64;
+
+/** Resolves to the damage that was mended; null if there was none. Rejects with it, and changes nothing that counts, if
+ * nothing can be proven: the files may still be of use to a person. The component must be closed. */
+export function mend(disk: LocalDisk, id: string, fence: Fence): Promise<HoldfastError | null> {
+  return withFiles(disk, id, async (files) => {
+    const { meta } = files;
+    const { bitmap, log, damage } = await examine(disk, files);
+    if (damage === null) return null;
+    const isAllowed = compareFences(fence, meta.fence) >= 0;
+    if (!isAllowed || !isProven(meta) || log === null || log.reader.isForeign) throw damage;
+    const mending = new Mending(disk, { ...files, meta });
+    const source = log.isHeadOlder ? mending.withoutHeader(log) : log;
+    // Without the end of the log, the summary may be ahead of the header. A page that it proves is right all the same.
+    const proven = source.newer === null ? await mending.provenPages(source) : 'all';
+    const summary = source.newer === null ? source.summary : await mending.provenSummary(source);
+    if (summary === null || proven === 'none') throw damage;
+    const marks = bitmap.isDamaged ? { ...bitmap, bits: allRegions(meta.sizeBytes) } : bitmap;
+    const intent = await loadIntent(files, marks);
+    // A file that has gone back also lacks what was written after the summary. Missing data would pass for a torn write.
+    const hasLost = proven === 'some' || files.data.sizeBytes < contentBytes(meta.sizeBytes);
+    await mending.store(source, summary, hasLost ? intent.unsynced() : null);
+    const generation = Math.max(log.reader.newestGeneration, meta.proof.start.generation) + 2;
+    const proof = proofOf(summary.root, generation, source);
+    const next = { ...meta, fence, proof, ...(hasLost && { incarnation: '' }) };
+    await replaceHead(disk, { meta: next, sequence: files.sequence }, intent, summary);
+    return damage;
+  });
+}
+
+class Mending {
+  readonly #files: ComponentFiles & { readonly meta: ProvenMeta };
+  readonly #reads: BlockReads;
+  readonly #pages: StoredPages;
+
+  constructor(disk: LocalDisk, files: ComponentFiles & { readonly meta: ProvenMeta }) {
+    const { data, meta } = files;
+    const reads = new BlockReads(disk, data, blockBytes, null);
+    const maker = new EntryMaker(disk);
+    this.#files = files;
+    this.#reads = reads;
+    this.#pages = new StoredPages({ data, reads, maker, sizeBytes: meta.sizeBytes });
+  }
+
+  /** The log as the data file alone describes it. A checkpoint may have applied its older segment, which does no harm. */
+  withoutHeader(log: ExaminedLog): ExaminedLog {
+    const start = log.reader.oldestStart;
+    const replayed = log.reader.replay({ start, end: start });
+    const { root, version, confirmed } = replayed.newer?.at(-1) ?? log;
+    return { ...log, ...replayed, root, version, confirmed };
+  }
+
+  /** The summary that the header has, or else the one that the table adds up to, if the root proves it. */
+  async provenSummary(log: ExaminedLog): Promise<Summary | null> {
+    const { summary, changes, root } = log;
+    if (summary.root === root) return summary;
+    const computed = new Summary();
+    for (const index of await this.#usedPages(log))
+      computed.set(index, digestOf(await this.#pages.unchecked(index, changes)));
+    return computed.root === root ? computed : null;
+  }
+
+  /** Applies the log to the table, and marks the blocks of `lost` as bad. */
+  async store(log: ExaminedLog, summary: Summary, lost: RegionSet | null): Promise<void> {
+    const { data, meta } = this.#files;
+    const fileBytes = dataFileBytes(meta, meta.sizeBytes);
+    if (data.sizeBytes < fileBytes) await data.resize(fileBytes);
+    await syncFile(data);
+    const regionsPerPage = pageSpanBytes / regionBytes;
+    const logged = log.changes.flatMap((one) => one.pages());
+    for (const index of new Set([...logged, ...(lost?.pages(regionsPerPage) ?? [])])) {
+      const entries = await this.#proven(log, summary, index);
+      for (const region of lost?.within(index * regionsPerPage, (index + 1) * regionsPerPage) ?? [])
+        this.#markBad(entries.page, index, region * regionBytes, (region + 1) * regionBytes);
+      summary.set(index, digestOf(entries.page));
+      await this.#pages.write(index, entries.page);
+    }
+    await syncFile(data);
+  }
+
+  #markBad(entries: Uint32Array, index: number, from: number, to: number): void {
+    const place = (offset: number): number => (offset - index * pageSpanBytes) / blockBytes;
+    entries.fill(knownBad, place(from), place(Math.min(to, inBlocks(this.#files.meta.sizeBytes))));
+  }
+
+  /** Which pages match the summary, as stored or as computed from their blocks. */
+  async provenPages(log: ExaminedLog): Promise<'all' | 'some' | 'none'> {
+    let isOurs = log.reader.newestGeneration >= 0;
+    let lost = 0;
+    for (const index of await this.#usedPages(log)) {
+      if ((await this.#proven(log, log.summary, index)).isLost) lost += 1;
+      else isOurs ||= log.summary.get(index) !== 0;
+      if (lost >= (isOurs ? 1 : maxSamples)) break;
+    }
+    return lost === 0 ? 'all' : isOurs ? 'some' : 'none';
+  }
+
+  /** The pages that the summary, the log or the table has. */
+  async #usedPages({ summary, changes }: ExaminedLog): Promise<Set<number>> {
+    const { data, meta } = this.#files;
+    const table = new PlainTable(data, this.#reads, meta.sizeBytes);
+    const end = tablePages(meta.sizeBytes);
+    const indices = new Set(changes.flatMap((one) => one.pages()));
+    for (let at = summary.next(0, end); at < end; at = summary.next(at + 1, end)) indices.add(at);
+    for (let at = await table.nextUsed(0); at < end; at = await table.nextUsed(at + 1))
+      indices.add(at);
+    return indices;
+  }
+
+  /** A page that cannot be proven has only bad blocks. */
+  #proven(
+    { changes }: ExaminedLog,
+    summary: Summary,
+    index: number,
+  ): Promise<{ readonly page: Uint32Array; readonly isLost: boolean }> {
+    const entries = new Uint32Array(entriesPerPage);
+    let isLost = false;
+    return new Promise((resolve, reject) =>
+      this.#pages.read(
+        { index, entries, digest: summary.get(index) },
+        changes,
+        (_index, isUnproven) => {
+          isLost = isUnproven;
+        },
+        (error) => (error === null ? resolve({ page: entries, isLost }) : reject(error)),
+      ),
+    );
+  }
+}

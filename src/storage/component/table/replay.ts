@@ -1,0 +1,146 @@
+// Reads the checksum log of a component. The log has two segments, and generation g uses segment g % 2 from its beginning.
+// Each record names the checksum of the one before it, so a record that is torn, stale or foreign ends the log.
+
+import { inBlocks, limits } from '../../../model/limits.ts';
+import type { LocalDisk } from '../../../ports/disk.ts';
+import { promised } from '../../../ports/disk-calls.ts';
+import { bytesOf } from '../../block/entries.ts';
+import { type BlockReads, UnreadableError } from '../block-reads.ts';
+import { contentBytes, ownerOf } from '../layout.ts';
+import type { LogPosition, Proof, ProvenMeta } from '../meta.ts';
+import { decodeRecord, digestIn, type LogRecord, pageOf, wordsOf } from './log-record.ts';
+import { LoggedChanges } from './logged-changes.ts';
+import type { Summary } from './summary.ts';
+
+type Segments = readonly [Uint32Array, Uint32Array];
+
+export interface ReplayedLog {
+  /** The changes of the generation at `start`, and of the next one if that has begun. */
+  readonly changes: readonly LoggedChanges[];
+  /** The beginning of the last of these. */
+  readonly lastStart: LogPosition;
+  readonly end: LogPosition;
+  /** The records after the position that the header vouches for. Null: the log does not reach that. */
+  readonly newer: readonly LogRecord[] | null;
+  /** Records before that position were left out. */
+  readonly hasGaps: boolean;
+}
+
+/** In the view that `inUsualLayout` gives. */
+export function segmentOffset({ sizeBytes, log }: ProvenMeta, generation: number): number {
+  return contentBytes(sizeBytes) + (generation % 2) * log.segmentBytes;
+}
+
+/** A block that a working device cannot read counts as zeros. */
+export async function readSegments(
+  reads: Pick<BlockReads, 'read'>,
+  meta: ProvenMeta,
+): Promise<Segments> {
+  const words = new Uint32Array(meta.log.segmentBytes / 2);
+  const read = (offset: number, bytes: Uint8Array): Promise<void> =>
+    promised((done) => reads.read(offset, bytes, done, true)).catch(async (error: unknown) => {
+      if (!(error instanceof UnreadableError)) throw error;
+      if (bytes.length === limits.blockBytes) return void bytes.fill(0);
+      const half = inBlocks(bytes.length / 2);
+      await read(offset, bytes.subarray(0, half));
+      await read(offset + half, bytes.subarray(half));
+    });
+  await read(segmentOffset(meta, 0), bytesOf(words));
+  return [words.subarray(0, words.length / 2), words.subarray(words.length / 2)];
+}
+
+const isSamePosition = (a: LogPosition, b: LogPosition): boolean =>
+  a.generation === b.generation && a.offset === b.offset && a.link === b.link;
+
+export const isBefore = (a: LogPosition, b: LogPosition): boolean =>
+  (a.generation - b.generation || a.offset - b.offset) < 0;
+
+/** Where the next generation begins, if this one ends here. */
+export const nextSegment = ({ generation, link }: LogPosition): LogPosition => ({
+  generation: generation + 1,
+  offset: 0,
+  link,
+});
+
+export class LogReader {
+  readonly #segments: Segments;
+  readonly #owner: number;
+  readonly #crc32: LocalDisk['crc32'];
+  /** The first record of each segment, whoever has written it. */
+  readonly #first: readonly LogRecord[];
+
+  constructor(segments: Segments, component: string, crc32: LocalDisk['crc32']) {
+    this.#segments = segments;
+    this.#owner = ownerOf(component);
+    this.#crc32 = crc32;
+    this.#first = segments.flatMap((segment) => decodeRecord(segment, 0, crc32) ?? []);
+  }
+
+  get isForeign(): boolean {
+    return this.#first.length > 0 && this.#own.length === 0;
+  }
+
+  /** -1: no segment begins with a record of this component. */
+  get newestGeneration(): number {
+    return Math.max(-1, ...this.#own.map(({ generation }) => generation));
+  }
+
+  /** The beginning of the last two generations, or of the last one if the one before is gone. */
+  get oldestStart(): LogPosition {
+    const newest = this.newestGeneration;
+    const firstOf = (wanted: number): LogRecord | undefined =>
+      this.#own.find(({ generation }) => generation === wanted);
+    const { generation = 0, previous = 0 } = firstOf(newest - 1) ?? firstOf(newest) ?? {};
+    return { generation, offset: 0, link: previous };
+  }
+
+  get #own(): LogRecord[] {
+    return this.#first.filter(({ owner }) => owner === this.#owner);
+  }
+
+  /** Goes on behind a damaged record as long as `vouched` lies ahead: all up to there has once been durable. */
+  replay({ start, end: vouched }: Pick<Proof, 'start' | 'end'>): ReplayedLog {
+    const changes = [new LoggedChanges()];
+    let newer: LogRecord[] | null = null;
+    let hasGaps = false;
+    let lastStart = start;
+    for (let end = start; ; ) {
+      if (isSamePosition(end, vouched)) newer = [];
+      // The next generation comes first: a write that has failed may have left a record at the end of this one.
+      const places = end.generation === start.generation ? [nextSegment(end), end] : [end];
+      let place = places.find((one) => this.#recordAt(one)?.previous === one.link);
+      if (place === undefined && newer === null) {
+        place = this.#nextWhole(end, vouched);
+        hasGaps = true;
+      }
+      if (place === undefined) return { changes, lastStart, end, newer, hasGaps };
+      const record = this.#recordAt(place) as LogRecord;
+      if (place.generation > lastStart.generation) {
+        changes.push(new LoggedChanges());
+        lastStart = place;
+      }
+      changes.at(-1)?.add(record.sections);
+      newer?.push(record);
+      end = { generation: place.generation, offset: place.offset + record.bytes, link: record.crc };
+    }
+  }
+
+  #recordAt({ generation, offset }: LogPosition): LogRecord | null {
+    const record = decodeRecord(this.#segments[generation % 2] as Uint32Array, offset, this.#crc32);
+    return record?.owner === this.#owner && record.generation === generation ? record : null;
+  }
+
+  #nextWhole(from: LogPosition, limit: LogPosition): LogPosition | undefined {
+    for (let place = from; isBefore(place, limit); ) {
+      if (this.#recordAt(place) !== null) return place;
+      const offset = place.offset + 4;
+      place = offset < this.#segments[0].byteLength ? { ...place, offset } : nextSegment(place);
+    }
+    return undefined;
+  }
+}
+
+export function enterDigests(summary: Summary, sections: Uint32Array): void {
+  for (let at = 0; at < sections.length; at += wordsOf(sections, at))
+    summary.set(pageOf(sections, at), digestIn(sections, at));
+}

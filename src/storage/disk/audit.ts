@@ -1,0 +1,142 @@
+// The audit of an open disk: has each in-sync replica check its files, converts those of format 1, and compares them.
+// docs/internals/protocols/disk.md, "The audit".
+
+import { asHoldfastError, type HoldfastError } from '../../model/errors.ts';
+import type { HostId } from '../../model/ids.ts';
+import { limits } from '../../model/limits.ts';
+import { isDamage } from '../block/messages.ts';
+import type { Mirror } from '../mirror/mirror.ts';
+import type { Replica } from '../mirror/replica.ts';
+import { toAll } from '../mirror/to-all.ts';
+import type { DiskState } from './disk-state.ts';
+import type { InSyncSet } from './in-sync-set.ts';
+import type { RecordChanges } from './record-changes.ts';
+import { assertFence } from './record-steps.ts';
+import { diskOffset } from './stripe-map.ts';
+import type { Layout } from './target-layout.ts';
+
+export class DiskAudit {
+  readonly #state: DiskState;
+  readonly #changes: RecordChanges;
+  readonly #inSync: InSyncSet;
+  #running: Promise<void> | null = null;
+  #layout: Layout | null = null;
+  #end: () => void = () => {};
+
+  constructor(state: DiskState, changes: RecordChanges, inSync: InSyncSet) {
+    this.#state = state;
+    this.#changes = changes;
+    this.#inSync = inSync;
+  }
+
+  /** See `OpenDisk.audit`. */
+  run(mayConvert: boolean, acceptFrom?: HostId): Promise<void> {
+    // Requests of a closed disk, or of a layout that has been replaced, never call back.
+    if (this.#layout !== this.#state.layout) this.#end();
+    this.#layout = this.#state.layout;
+    this.#running ??= new Promise<void>((resolve, reject) => {
+      this.#end = resolve;
+      const work = acceptFrom === undefined ? this.#audit(mayConvert) : this.#accept(acceptFrom);
+      work.then(resolve, reject);
+    }).finally(() => {
+      this.#running = null;
+    });
+    return this.#running;
+  }
+
+  end(): void {
+    this.#end();
+  }
+
+  async #audit(mayConvert: boolean): Promise<void> {
+    const state = this.#state;
+    const { layout } = state;
+    const isOpen = (): boolean => !state.isClosed && !state.isSuspended && state.layout === layout;
+    let failure: HoldfastError | null = null;
+    for (const replica of state.replicas) {
+      if (isOpen() && isServing(replica)) await this.#inspect(replica);
+      // One at a time, because each keeps the guest waiting for a moment.
+      if (isOpen() && isServing(replica) && mayConvert && !replica.isProven)
+        failure = (await replica.convert()) ?? failure;
+    }
+    let isCompared = true;
+    for (const [stripe, mirror] of layout.mirrors.entries())
+      if (!(await this.#compare(mirror, stripe, isOpen))) isCompared = false;
+    if (failure !== null) throw failure;
+    const isWhole = (): boolean => state.replicas.every((one) => isServing(one) && one.isProven);
+    if (!mayConvert || state.isProven || !isCompared || !isWhole()) return;
+    // From now on versions are compared, so each replica needs one.
+    await new Promise<void>((resolve) =>
+      toAll(layout.mirrors, (mirror, next) => mirror.flush(next), resolve),
+    );
+    if (!isOpen() || state.target !== null || !isWhole()) return;
+    await this.#changes.commit((current) => {
+      assertFence(current, state.fence);
+      return { ...current, format: 2 };
+    });
+    state.isProven = true;
+  }
+
+  /** The decision ends here, whatever is left: it must not apply to blocks that are lost later. */
+  async #accept(host: HostId): Promise<void> {
+    const state = this.#state;
+    const { unreadable, layout } = state;
+    for (let piece = unreadable.next(0); piece !== null; piece = unreadable.next(piece.end)) {
+      // A target layout would not get the blocks.
+      if (state.isClosed || state.target !== null || state.layout !== layout) return;
+      const mirror = state.mirror(piece.stripe);
+      const source = mirror.replicas.find((one) => one.component.host === host && isServing(one));
+      if (source !== undefined) await mirror.accept(source, piece);
+    }
+    await this.#changes.commit((current) => {
+      assertFence(current, state.fence);
+      const { acceptFrom, ...rest } = current;
+      return acceptFrom === host ? rest : current;
+    });
+  }
+
+  async #inspect(replica: Replica): Promise<void> {
+    const { name, onEvent } = this.#state.options;
+    const { host } = replica.component;
+    try {
+      const { mended } = await replica.inspect();
+      if (mended !== null) onEvent('replicaDamaged', `${name} on ${host}: ${mended}`);
+    } catch (error) {
+      // Any other fault shows in the next request.
+      if (isDamage(error)) this.#inSync.onDamage(replica, error);
+      else
+        this.#state.options.log.debug(`cannot inspect ${name}: ${asHoldfastError(error).message}`);
+    }
+  }
+
+  #compare(mirror: Mirror, stripe: number, isOpen: () => boolean): Promise<boolean> {
+    const { options, layout, unreadable } = this.#state;
+    const { name, onEvent, budget } = options;
+    let isTold = false;
+    return mirror.findDivergence({
+      budget,
+      isOpen,
+      onOutvoted: (replica) => {
+        const { host } = replica.component;
+        onEvent(
+          'diverged',
+          `The replica of ${name} on ${host} differs from the others, and is repaired from them`,
+        );
+        this.#inSync.evict(replica, 'it differs from the other replicas');
+      },
+      onUndecided: (offset, replicas) => {
+        const at = diskOffset(layout.mirrors.length, layout.blueprint.stripeBytes, stripe, offset);
+        unreadable.add(at - (at % limits.blockBytes));
+        if (isTold) return;
+        isTold = true;
+        const hosts = replicas.map(({ component }) => component.host).join(' and ');
+        onEvent(
+          'diverged',
+          `The replicas of ${name} on ${hosts} differ at offset ${at}, and perhaps elsewhere. Nothing shows which is right, so reads of such a block fail until it is overwritten or you choose a replica`,
+        );
+      },
+    });
+  }
+}
+
+const isServing = ({ state, isReady }: Replica): boolean => state === 'inSync' && isReady;

@@ -1,0 +1,90 @@
+// Finds the blocks in which replicas differ, from their checksums alone and while requests continue. Digests narrow the
+// search down to pages of the table. Writes in flight make digests differ too, so a page's entries are compared under its
+// range lock.
+
+import { limits } from '../../../model/limits.ts';
+import { entriesPerPage, pageSpanBytes } from '../../block/entries.ts';
+import { maxQueriedPages } from '../../block/messages.ts';
+import type { Replica } from '../replica.ts';
+import type { Turn } from './repair-budget.ts';
+import type { Stripe } from './stripe.ts';
+
+export interface DifferingBlock {
+  readonly offset: number;
+  readonly length: number;
+  /** In the order of the replicas. */
+  readonly entries: readonly number[];
+}
+
+export interface ComparisonOptions {
+  readonly turn: Turn;
+  /** False ends the comparison. */
+  readonly isWanted: () => boolean;
+  /** Called for each page that has differences, which stays locked until this resolves. */
+  readonly onDifferences: (blocks: readonly DifferingBlock[]) => Promise<void>;
+}
+
+/** Resolves to false if it was ended, or a replica has not answered. */
+export async function compare(
+  stripe: Stripe,
+  replicas: readonly Replica[],
+  options: ComparisonOptions,
+): Promise<boolean> {
+  const pages = Math.ceil(stripe.sizeBytes() / pageSpanBytes);
+  for (let first = 0; first < pages; first += maxQueriedPages) {
+    const count = Math.min(maxQueriedPages, pages - first);
+    const digests = await askAll(replicas, (replica) => replica.digests(first, count));
+    if (digests === null || !options.isWanted()) return false;
+    for (const index of differences(digests))
+      if (!(await comparePage(stripe, replicas, first + index, options))) return false;
+  }
+  return true;
+}
+
+async function comparePage(
+  stripe: Stripe,
+  replicas: readonly Replica[],
+  page: number,
+  { turn, isWanted, onDifferences }: ComparisonOptions,
+): Promise<boolean> {
+  const { blockBytes } = limits;
+  const start = page * pageSpanBytes;
+  const end = Math.min(start + pageSpanBytes, stripe.sizeBytes());
+  const ended = await new Promise<() => void>((resolve) => turn(entriesPerPage * 4, resolve));
+  const release = await new Promise<() => void>((resolve) =>
+    stripe.lock({ offset: start, length: end - start }, resolve),
+  );
+  try {
+    const tables = await askAll(replicas, (replica) => replica.entries(page));
+    if (tables === null || !isWanted()) return false;
+    const blocks = differences(tables)
+      .map((index) => ({
+        offset: start + index * blockBytes,
+        length: Math.min(blockBytes, end - start - index * blockBytes),
+        entries: tables.map((entries) => entries[index] as number),
+      }))
+      .filter(({ length }) => length > 0);
+    if (blocks.length > 0) await onDifferences(blocks);
+    return isWanted();
+  } finally {
+    release();
+    ended();
+  }
+}
+
+async function askAll(
+  replicas: readonly Replica[],
+  ask: (replica: Replica) => Promise<Uint32Array | null>,
+): Promise<Uint32Array[] | null> {
+  const answers = await Promise.all(replicas.map(ask));
+  return answers.every((answer) => answer !== null) ? answers : null;
+}
+
+/** The positions at which the lists are not all equal. */
+function differences([first, ...others]: readonly Uint32Array[]): number[] {
+  const positions: number[] = [];
+  for (let at = 0; first !== undefined && at < first.length; at += 1)
+    for (const other of others)
+      if (other[at] !== first[at] && positions.at(-1) !== at) positions.push(at);
+  return positions;
+}

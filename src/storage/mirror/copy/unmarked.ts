@@ -1,0 +1,53 @@
+// The last step of a resync. The marks say what a replica has missed, but a mark can be lost with its file, and a replica
+// can come back older than it left. So before it joins, it gets each block whose checksum differs from the source's.
+
+import { pause } from '../../../ports/clock.ts';
+import { knownBad } from '../../block/entries.ts';
+import type { Range } from '../../block/piece-map.ts';
+import type { Replica } from '../replica.ts';
+import { compare, type DifferingBlock } from './comparison.ts';
+import { copyRanges } from './range-copy.ts';
+import type { RepairBudget } from './repair-budget.ts';
+import type { Stripe } from './stripe.ts';
+
+const retryMs = 200;
+
+/** Resolves to the bytes that had wrong content, or null once the resync is no longer wanted. Does nothing in format 1. */
+export async function copyUnmarked(
+  stripe: Stripe,
+  target: Replica,
+  { isWanted, budget }: { readonly isWanted: () => boolean; readonly budget: RepairBudget },
+): Promise<number | null> {
+  let isOver = false;
+  let wrongBytes = 0;
+  const turn = budget.addJob({ isWanted: () => !isOver && isWanted(), inSyncReplicas: () => 1 });
+  const copy = (blocks: readonly DifferingBlock[]): Promise<void> => {
+    // A block that the source has lost, and that no write has touched, is still right on the target. One that is
+    // unsettled there is marked.
+    const known = blocks.filter(({ entries }) => entries[0] !== knownBad);
+    for (const { length, entries } of known) if (entries[1] !== knownBad) wrongBytes += length;
+    return new Promise((resolve) =>
+      copyRanges(stripe, joined(known), [target], 'resync', () => resolve()),
+    );
+  };
+  for (; isWanted(); await pause(stripe.clock, retryMs)) {
+    const source = stripe.replicas.find(({ state, isReady }) => state === 'inSync' && isReady);
+    if (source === undefined) continue;
+    isOver =
+      !source.isProven ||
+      !target.isProven ||
+      (await compare(stripe, [source, target], { turn, isWanted, onDifferences: copy }));
+    if (isOver) return wrongBytes;
+  }
+  return null;
+}
+
+function joined(blocks: readonly Range[]): Range[] {
+  const ranges: { offset: number; length: number }[] = [];
+  for (const { offset, length } of blocks) {
+    const last = ranges.at(-1);
+    if (last !== undefined && last.offset + last.length === offset) last.length += length;
+    else ranges.push({ offset, length });
+  }
+  return ranges;
+}

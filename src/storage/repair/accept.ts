@@ -1,0 +1,27 @@
+// Records an operator's decision to take a disk's unreadable blocks as one replica has them. The disk's writer carries it out
+// within seconds (`audits.ts`).
+
+import { HoldfastError } from '../../model/errors.ts';
+import type { HostId, ObjectId } from '../../model/ids.ts';
+import { components } from '../../model/record.ts';
+import { assertSupported } from '../directory/needs.ts';
+import type { Records } from '../directory/records.ts';
+
+/** `name` is that of the disk, for messages. */
+export async function acceptBlocks(
+  records: Records,
+  { object, name }: { readonly object: ObjectId; readonly name: string },
+  host: HostId,
+): Promise<void> {
+  await records.changeDisk(object, (current) => {
+    assertSupported(current);
+    if (current.unreadable === undefined)
+      throw new HoldfastError('conflict', `${name} has no unreadable block`, { hint: '' });
+    const inSync = components(current.blueprint).filter(({ id }) => current.inSync.includes(id));
+    const hosts = [...new Set(inSync.map((one) => one.host))];
+    if (hosts.includes(host)) return { ...current, acceptFrom: host };
+    throw new HoldfastError('conflict', `${name} has no in-sync replica on ${host}`, {
+      hint: `Its in-sync replicas are on ${hosts.join(', ')}.`,
+    });
+  });
+}

@@ -1,0 +1,191 @@
+// Audits each disk that this host is responsible for, from its record: at least once an hour, and soon if it still has
+// format 1. The scrub walks the files of a device, so it cannot miss one that is gone, nor see that two replicas differ.
+//
+// An open disk audits itself. For any other, the replicas are only asked for their state. If that gives a reason, the disk
+// becomes *due*, and offline repair or `DormantMoves` opens it. docs/internals/protocols/disk.md, "The audit".
+
+import { asHoldfastError } from '../../model/errors.ts';
+import type { EventType } from '../../model/events.ts';
+import type { HostId, ObjectId, StoreId, VmId } from '../../model/ids.ts';
+import type { Timings } from '../../model/limits.ts';
+import type { Component, DiskRecord, NamespaceRecord } from '../../model/record.ts';
+import type { Peer } from '../../peer/peer.ts';
+import { typedPeer } from '../../peer/typed-peer.ts';
+import { type Clock, settlesWithin, type Timer } from '../../ports/clock.ts';
+import type { Log } from '../../ports/log.ts';
+import { type ComponentMessages, type ComponentState, isDamage } from '../block/messages.ts';
+import type { Directory } from '../directory/directory.ts';
+import { isSupported } from '../directory/needs.ts';
+import type { OpenDisk } from '../disk/open-disk.ts';
+import type { ServedDisks } from '../export/served-disks.ts';
+import { firstReachableVoter } from './idle-vms.ts';
+
+const maxPeriodMs = 3_600_000;
+/** Damage often happens while a host is off, so the first pass comes early. */
+const maxFirstMs = 300_000;
+const urgentPeriodMs = 10_000;
+/** The pass goes on without a disk that takes longer. */
+const patienceMs = 60_000;
+
+export interface AuditsOptions {
+  readonly self: HostId;
+  readonly peer: Peer;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly timings: Timings;
+  readonly directory: Directory;
+  readonly disks: Pick<ServedDisks, 'openDisk'>;
+  readonly isStoreReachable: (host: HostId, store: StoreId) => boolean;
+  /** Whether the cluster's feature level allows format 2. */
+  readonly mayConvert: () => boolean;
+  readonly emit: (type: EventType, text: string, vm: { vm: VmId; name: string }) => void;
+}
+
+export class Audits {
+  readonly #options: AuditsOptions;
+  readonly #due = new Set<ObjectId>();
+  /** Disks that have format 1, or whose unreadable blocks are to be accepted. */
+  readonly #urgent = new Set<ObjectId>();
+  readonly #listeners: ((record: DiskRecord) => void)[] = [];
+  /** The last reason why each disk could not be converted. */
+  readonly #failures = new Map<ObjectId, string>();
+  #timer: Timer | null = null;
+  #nextPassMs = 0;
+  #isRunning = false;
+
+  constructor(options: AuditsOptions) {
+    this.#options = options;
+    options.directory.onChange(({ id }) => this.#onRecord(id));
+  }
+
+  start(): void {
+    const { clock, directory } = this.#options;
+    for (const { record } of directory.entries()) this.#onRecord(record.id);
+    this.#isRunning = true;
+    this.#nextPassMs = clock.now() + Math.min(maxFirstMs, this.#periodMs);
+    this.#schedule();
+  }
+
+  stop(): void {
+    this.#isRunning = false;
+    this.#timer?.cancel();
+  }
+
+  onDue(listener: (record: DiskRecord) => void): void {
+    this.#listeners.push(listener);
+  }
+
+  /** The disks that still have format 1, with what has kept this host from converting them. */
+  unconverted(): { readonly record: DiskRecord; readonly failure: string | null }[] {
+    return [...this.#urgent].flatMap((object) => {
+      const record = this.#options.directory.disk(object);
+      const failure = this.#failures.get(object) ?? null;
+      return record === null || record.format === 2 ? [] : [{ record, failure }];
+    });
+  }
+
+  isDue({ id }: DiskRecord): boolean {
+    return this.#due.has(id);
+  }
+
+  /** Never rejects. */
+  async audit(disk: OpenDisk): Promise<void> {
+    const { log, mayConvert, directory } = this.#options;
+    const { object } = disk;
+    try {
+      await disk.audit(mayConvert(), directory.disk(object)?.acceptFrom);
+      this.#failures.delete(object);
+    } catch (error) {
+      const { message } = asHoldfastError(error);
+      if (this.#failures.get(object) !== message)
+        log.warn(`cannot convert disk ${object} yet: ${message}`);
+      this.#failures.set(object, message);
+    }
+    this.#due.delete(object);
+  }
+
+  get #periodMs(): number {
+    return Math.min(maxPeriodMs, this.#options.timings.scrubIntervalMs / 2);
+  }
+
+  #onRecord(object: ObjectId): void {
+    const record = this.#options.directory.disk(object);
+    if (record !== null && isUrgent(record)) return void this.#urgent.add(object);
+    this.#urgent.delete(object);
+    this.#failures.delete(object);
+    if (record === null) this.#due.delete(object);
+  }
+
+  #schedule(): void {
+    if (!this.#isRunning) return;
+    const { clock } = this.#options;
+    const waitMs = Math.min(urgentPeriodMs, Math.max(0, this.#nextPassMs - clock.now()));
+    this.#timer = clock.after(waitMs, () => void this.#pass().finally(() => this.#schedule()));
+  }
+
+  async #pass(): Promise<void> {
+    const { clock, directory, mayConvert } = this.#options;
+    const isFull = clock.now() >= this.#nextPassMs;
+    if (isFull) this.#nextPassMs = clock.now() + this.#periodMs;
+    const all = (): ObjectId[] => [...directory.namespaces()].flatMap(({ disks }) => disks);
+    for (const object of isFull ? all() : mayConvert() ? [...this.#urgent] : []) {
+      const record = directory.disk(object);
+      const vm = record && directory.namespace(record.vm);
+      if (!this.#isRunning) return;
+      if (record === null || vm === null || !this.#isResponsible(record, vm)) continue;
+      await settlesWithin(clock, patienceMs, this.#check(record, vm));
+    }
+  }
+
+  #isResponsible(record: DiskRecord, vm: NamespaceRecord): boolean {
+    const { self, isStoreReachable } = this.#options;
+    if (vm.lifecycle !== 'ready' || !isSupported(vm) || !isSupported(record)) return false;
+    return (vm.lock.holder ?? firstReachableVoter(vm, isStoreReachable)) === self;
+  }
+
+  async #check(record: DiskRecord, vm: NamespaceRecord): Promise<void> {
+    const { disks, mayConvert } = this.#options;
+    const open = disks.openDisk(record);
+    if (open !== null) return this.audit(open);
+    const mustOpen = isUrgent(record) && mayConvert();
+    if (!mustOpen && !(await this.#isSuspect(record, vm))) return void this.#due.delete(record.id);
+    if (this.#due.has(record.id)) return;
+    this.#due.add(record.id);
+    for (const listener of this.#listeners) listener(record);
+  }
+
+  async #isSuspect(record: DiskRecord, vm: NamespaceRecord): Promise<boolean> {
+    const { mirrors } = record.blueprint;
+    for (const stripe of (mirrors[0]?.stripes ?? []).keys()) {
+      const all = mirrors.flatMap(({ stripes }) => stripes[stripe] ?? []);
+      const inSync = all.filter(({ id }) => record.inSync.includes(id));
+      const states = await Promise.all(inSync.map((one) => this.#inspect(one, record, vm)));
+      if (states.includes('damaged')) return true;
+      const known = states.filter((state) => typeof state === 'object');
+      if (record.format === 2 && known.some(({ proof }) => proof === null)) return true;
+      if (new Set(known.flatMap(({ proof }) => proof?.root ?? [])).size > 1) return true;
+    }
+    return false;
+  }
+
+  async #inspect(
+    { id, host, store }: Component,
+    record: DiskRecord,
+    vm: NamespaceRecord,
+  ): Promise<ComponentState | 'damaged' | 'unknown'> {
+    const { peer, isStoreReachable, emit } = this.#options;
+    if (!isStoreReachable(host, store)) return 'unknown';
+    try {
+      const typed = typedPeer<ComponentMessages>(peer);
+      const state = await typed.ask(host, 'component.inspect', { component: id }, patienceMs);
+      const where = `${vm.name}/${record.name} on ${host}`;
+      if (state.mended !== null) emit('storage.replicaDamaged', `${where}: ${state.mended}`, vm);
+      return state;
+    } catch (error) {
+      return isDamage(error) ? 'damaged' : 'unknown';
+    }
+  }
+}
+
+const isUrgent = ({ format, acceptFrom }: DiskRecord): boolean =>
+  format === undefined || acceptFrom !== undefined;

@@ -1,0 +1,122 @@
+// The planted bugs in the rules by which a replica proves its content.
+
+import type { PlantedBug } from './planted-bugs.ts';
+
+const inTest = (file: string) => (title: string) => ({ foundBy: [], failingTest: { file, title } });
+const ofDamage = inTest('test/virtual/storage/disk/damaged-files.test.ts');
+const ofChain = inTest('src/storage/component/proof/chain.test.ts');
+
+export const replicaBugs: readonly PlantedBug[] = [
+  {
+    name: 'proof: a replica opens whatever its files say',
+    why: 'a damaged replica serves reads and is a source',
+    file: 'storage/component/assemble.ts',
+    find: 'if (damage !== null) throw damage;',
+    replace: '',
+    ...ofDamage('holding|survives a .older. .data'),
+  },
+  {
+    name: 'proof: a page of the table is not checked against the summary',
+    why: 'zeros in a range and its checksums pass as data',
+    file: 'storage/component/table/stored-pages.ts',
+    find: 'error === null && digestOf(entries) === digest',
+    replace: 'error === null',
+    ...ofDamage('with 1 replicas'),
+  },
+  {
+    name: 'proof: a head file of another replica is used',
+    why: 'its marks and its fence are taken for this one',
+    file: 'storage/component/meta.ts',
+    find: 'slot.meta.component !== name',
+    replace: "slot.meta.component === ''",
+    ...ofDamage('does not touch'),
+  },
+  {
+    name: 'proof: a bitmap that has lost a write is trusted',
+    why: 'nothing reports the damage',
+    file: 'storage/component/proof/examine.ts',
+    find: '0) < marksSequence',
+    replace: '0) < 0',
+    ...ofDamage('whichever block of its head file'),
+  },
+  {
+    name: 'proof: the header does not vouch for the log',
+    why: 'an older data file of the only replica is served',
+    file: 'storage/component/assemble.ts',
+    find: 'if (logged !== null) intent.vouch = () => logged.vouch();',
+    replace: '',
+    ...ofDamage('with 1 replicas'),
+  },
+  {
+    name: 'proof: a checkpoint frees the log without a sync',
+    why: 'a power cut takes the pages that the log no longer has',
+    file: 'storage/component/table/logged-table.ts',
+    find: '      await this.#sync();\n    }\n    await this.vouching',
+    replace: '    }\n    await this.vouching',
+    ...ofChain('checkpoint frees'),
+  },
+  {
+    name: 'proof: a log record need not follow the one before',
+    why: 'a stale record is replayed',
+    file: 'storage/component/table/replay.ts',
+    find: 'this.#recordAt(one)?.previous === one.link',
+    replace: 'this.#recordAt(one) !== null',
+    ...ofChain('stale record'),
+  },
+  {
+    name: 'proof: versions are not compared when a disk is opened',
+    why: 'a replica whose files have both gone back is read',
+    file: 'storage/mirror/open-replicas.ts',
+    find: 'result.replica.openedVersion < confirmed()',
+    replace: 'result.replica.openedVersion < 0',
+    ...ofDamage('not read by the next writer'),
+  },
+  {
+    name: 'proof: versions are not compared when a replica returns',
+    why: 'the writer reads a replica whose files have both gone back',
+    file: 'storage/mirror/replica.ts',
+    find: 'this.openedVersion < this.durability.version',
+    replace: 'this.openedVersion < 0',
+    ...ofDamage('has had the disk open'),
+  },
+  {
+    name: 'proof: any replica is the source of a reconciliation',
+    why: 'one that has lost the last flush overwrites the other',
+    file: 'storage/disk/resync.ts',
+    find: 'openedVersion === highest',
+    replace: 'openedVersion <= highest',
+    ...ofDamage('only the last flush'),
+  },
+  {
+    name: 'proof: a replica joins without a comparison',
+    why: 'it lacks what no mark names',
+    file: 'storage/mirror/copy/unmarked.ts',
+    find: 'joined(known), [target]',
+    replace: 'joined([]), [target]',
+    ...ofDamage('not read by the next writer'),
+  },
+  {
+    name: 'proof: lost blocks are copied to a returning replica',
+    why: 'its good copy is overwritten',
+    file: 'storage/mirror/copy/unmarked.ts',
+    find: 'entries[0] !== knownBad)',
+    replace: 'entries.length > 0)',
+    ...ofDamage('gets the blocks that it has lost'),
+  },
+  {
+    name: 'proof: a damaged replica is mended beside a whole one',
+    why: 'it becomes the source while the other is down',
+    file: 'storage/disk/build-layout.ts',
+    find: '!mayBeInSet(one.state) || one.isDamaged',
+    replace: 'one !== replica',
+    ...ofDamage('only down'),
+  },
+  {
+    name: 'proof: the first of two differing replicas wins',
+    why: 'old damage is copied to the good replica',
+    file: 'storage/mirror/divergence.ts',
+    find: 'valid.find(isMajority)',
+    replace: 'valid.find(isMajority) ?? valid[0]',
+    ...ofDamage('do not overwrite each other'),
+  },
+];
