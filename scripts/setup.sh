@@ -15,7 +15,7 @@ ceph="$demo ceph-mon ceph-mgr ceph-osd ceph-common qemu-block-extra"
 debian="$demo mmdebstrap debian-archive-keyring e2fsprogs dosfstools mtools fdisk syslinux syslinux-common openssh-client swtpm"
 # To test: independent NBD clients and servers, fincore for the page cache, ping for the lab, and Btrfs.
 # Prometheus checks the alert rules; its service is neither started nor enabled. Chromium drives the web UI.
-test="$debian $ceph mount ovmf libnbd-bin nbdkit fio util-linux-extra iputils-ping btrfs-progs prometheus chromium openssl"
+test="$debian $ceph mount ovmf libnbd-bin nbdkit fio util-linux-extra iputils-ping btrfs-progs xfsprogs e2fsprogs prometheus chromium openssl"
 # Imports are tested with lzop and an sshd of their own; its service is neither started nor enabled.
 test="$test lzop openssh-server"
 # To test the QEMU driver.

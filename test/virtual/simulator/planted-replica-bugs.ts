@@ -1,10 +1,20 @@
 // The planted bugs in the rules by which a replica proves its content.
 
-import type { PlantedBug } from './planted-bugs.ts';
+import type { Patch, PlantedBug } from './planted-bugs.ts';
 
 const inTest = (file: string) => (title: string) => ({ foundBy: [], failingTest: { file, title } });
 const ofDamage = inTest('test/virtual/storage/disk/damaged-files.test.ts');
 const ofChain = inTest('src/storage/component/proof/chain.test.ts');
+
+/** The control of the real power cuts. */
+export const unsyncedData: Patch = {
+  name: 'data files are not synced',
+  why: 'a power cut takes flushed writes',
+  file: 'platform/disk/disk-file.ts',
+  find: 'fdatasync(this.#handle.fd, (error) => {',
+  replace: `const skip = (_fd: number, then: (error: null) => void) => setImmediate(then, null);
+      (this.#name.endsWith('.data') ? skip : fdatasync)(this.#handle.fd, (error: Error | null) => {`,
+};
 
 export const replicaBugs: readonly PlantedBug[] = [
   {

@@ -1,0 +1,233 @@
+// Real power cuts: the hosts are on ext4, XFS and Btrfs, which lose all that was not synced. The cluster begins with the last
+// release, so the first cuts hit the conversion. CUTS and SEED come from the environment.
+
+import { mkdtempSync, readFileSync, rmSync, watch } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { afterEach, expect, it } from 'vitest';
+import { until, withProcessGuests } from '../../e2e/support/real-cluster.ts';
+import { buildRelease, currentProgram, MixedCluster } from '../../e2e/support/releases.ts';
+import { SeededRandom } from '../../support/seeded-random.ts';
+import { buildProgramWith } from '../../virtual/simulator/planted-bug-search.ts';
+import { unsyncedData } from '../../virtual/simulator/planted-replica-bugs.ts';
+import type { NbdClient } from '../crash/nbd-client.ts';
+import { Drive } from './support/drives.ts';
+import { serveWithin } from './support/served-disk.ts';
+
+const cuts = Number(process.env['CUTS'] ?? 100);
+const seed = Number(process.env['SEED'] ?? Math.floor(Math.random() * 1e6));
+const hosts = ['host-1', 'host-2', 'host-3'];
+const types = ['ext4', 'xfs', 'btrfs'] as const;
+const sizeBytes = 16 * 2 ** 20;
+const blocks = sizeBytes / 4096;
+const idleVms = Array.from({ length: 12 }, (_, at) => `idle-${at}`);
+const timings = `timings:
+  heartbeatInterval: 300ms
+  leaseDuration: 3s
+  bitmapClear: 300ms
+  resyncRetry: 300ms
+  repairInterval: 500ms
+`;
+
+/** Each sector of a block holds the number of its write. */
+class Ledger {
+  /** By block: the last flushed write, and those issued since. */
+  readonly #allowed = new Map<number, number[]>();
+  #writes = 0;
+  flushes = 0;
+  /** Blocks whose last write was acknowledged, not flushed, and is gone: the proof that the cuts are real. */
+  lostUnflushed = 0;
+  readonly #acknowledged = new Map<number, number>();
+
+  async batch(client: NbdClient, random: SeededRandom, range = blocks): Promise<void> {
+    const chosen = [...new Set(Array.from({ length: 16 }, () => random.below(range)))];
+    const number = (this.#writes += 1);
+    const bytes = Buffer.from(new Uint32Array(1024).fill(number).buffer);
+    const isFua = random.chance(0.1);
+    for (const block of chosen)
+      this.#allowed.set(block, [...(this.#allowed.get(block) ?? [0]), number]);
+    await Promise.all(chosen.map((block) => client.write(block * 4096, bytes, isFua)));
+    for (const block of chosen) this.#acknowledged.set(block, number);
+    if (!isFua && random.chance(0.3)) return;
+    if (!isFua) await client.flush();
+    for (const block of isFua ? chosen : this.#acknowledged.keys()) {
+      this.#allowed.set(block, [this.#acknowledged.get(block) as number]);
+      this.#acknowledged.delete(block);
+    }
+    this.flushes += 1;
+  }
+
+  /** Returns the blocks that have lost a flushed write, or cannot be read. */
+  async check(client: NbdClient, range = blocks): Promise<string[]> {
+    const wrong: string[] = [];
+    for (let first = 0; first < range; first += 256) {
+      const bytes = await client.read(first * 4096, 256 * 4096).catch(String);
+      if (typeof bytes === 'string') return [`blocks from ${first} on: ${bytes}`];
+      for (let block = first; block < first + 256; block += 1) {
+        const sectors = Array.from({ length: 8 }, (_, at) =>
+          bytes.readUInt32LE((block - first) * 4096 + at * 512),
+        );
+        const allowed = this.#allowed.get(block) ?? [0];
+        if (sectors.some((number) => !allowed.includes(number)))
+          wrong.push(`block ${block} has ${sectors[0]}, and not one of ${allowed.join(', ')}`);
+        if ((sectors[0] as number) < (this.#acknowledged.get(block) ?? 0)) this.lostUnflushed += 1;
+      }
+    }
+    this.#acknowledged.clear();
+    return wrong;
+  }
+}
+
+let cluster: MixedCluster;
+const drives = new Map<string, Drive>();
+
+afterEach(async () => {
+  for (const host of hosts) cluster.cutPower(host);
+  for (const drive of drives.values()) await until('a drive is unmounted', () => drive.unmount());
+  await cluster.end();
+});
+
+async function start(program: string): Promise<void> {
+  cluster = new MixedCluster();
+  for (const [at, host] of hosts.entries())
+    drives.set(host, new Drive(join(cluster.folder, host), types[at] as 'xfs'));
+  await cluster.using(program, () =>
+    cluster.start(3, (config) => withProcessGuests(config) + timings),
+  );
+}
+
+const create = (name: string, replicas = 2) =>
+  cluster.api('host-1').call('POST /v1/vms', {
+    body: {
+      name,
+      memoryBytes: 16 * 2 ** 20,
+      disks: [{ sizeBytes, policy: { failuresToTolerate: 1, replicas, stripes: 1 } }],
+    },
+  });
+const open = (host: string, vm: string, limitMs = 180_000) =>
+  serveWithin(limitMs, cluster, host, { vm, disk: 'disk0' });
+
+async function cutPower(victims: readonly string[]): Promise<void> {
+  for (const host of victims) cluster.daemons.get(host)?.kill('SIGSTOP');
+  for (const host of victims) drives.get(host)?.cutPower();
+  for (const host of victims) cluster.cutPower(host);
+  for (const host of victims) {
+    await until(`${host} is unmounted`, () => drives.get(host)?.unmount() === true);
+    drives.get(host)?.mount();
+  }
+}
+
+const boot = (victims: readonly string[]) => Promise.all(victims.map((host) => cluster.boot(host)));
+const logs = () => hosts.map((host) => readFileSync(cluster.log(host), 'utf8')).join('');
+const count = (text: string) => logs().split(text).length - 1;
+
+/** Resolves when a host begins to write a new `.head` file, or after so long. */
+async function conversionBegins(limitMs: number): Promise<boolean> {
+  const stop = new AbortController();
+  const seen = new Promise<boolean>((resolve) => {
+    for (const host of hosts) {
+      const folder = join(cluster.folder, host, 'data/store/components');
+      watch(
+        folder,
+        { signal: stop.signal },
+        (_, name) => name?.endsWith('.draft') && resolve(true),
+      );
+    }
+  });
+  return Promise.race([seen, sleep(limitMs, false, { ref: false })]).finally(() => stop.abort());
+}
+
+/** Writes until `moment`, cuts the power of all hosts, and boots them. */
+async function round(
+  ledger: Ledger,
+  random: SeededRandom,
+  moment: () => Promise<unknown>,
+  limitMs?: number,
+) {
+  const served = await open(random.pick(hosts.slice(1)), 'db', limitMs);
+  const wrong = await ledger.check(served.client);
+  const load = (async () => {
+    for (;;) await ledger.batch(served.client, random);
+  })().catch(() => undefined);
+  await moment();
+  await cutPower(hosts);
+  await Promise.all([load, served.end()]);
+  await boot(hosts);
+  return wrong;
+}
+
+it(`loses no flushed block in ${cuts} power cuts`, { timeout: 0 }, async () => {
+  console.log(`seed ${seed}`);
+  const random = new SeededRandom(seed);
+  await start(await buildRelease('a2c23b60'));
+  await create('db', 3);
+  const idle = new Map(idleVms.map((vm) => [vm, new Ledger()]));
+  for (const [vm, ledger] of idle) {
+    await create(vm);
+    const served = await open('host-1', vm);
+    while (ledger.flushes < 3) await ledger.batch(served.client, random, 256);
+    await served.end();
+  }
+  for (const host of hosts) await cluster.install(host, currentProgram);
+  await cluster.ask('host-1', 'cluster', 'upgrade', 'finish');
+
+  const ledger = new Ledger();
+  const hit = { conversion: 0, resync: 0 };
+  let isConverting = true;
+  const moments = {
+    load: () => sleep(200 + random.below(1500)),
+    async conversion() {
+      isConverting = await conversionBegins(40_000);
+      if (isConverting) hit.conversion += 1;
+      await sleep(random.below(random.pick([1, 30])));
+    },
+    async resync() {
+      await cutPower(['host-1']);
+      const [flushes, resyncs] = [ledger.flushes, count('"storage.resync"')];
+      // A writer whose lease has ended writes no more.
+      const within = (ms: number, holds: () => boolean) => {
+        const untilMs = performance.now() + ms;
+        return until('the time is over', () => holds() || performance.now() > untilMs);
+      };
+      await within(15_000, () => ledger.flushes > flushes + 50);
+      await boot(['host-1']);
+      await within(15_000, () => count('"storage.resync"') > resyncs);
+      if (count('"storage.resync"') > resyncs) hit.resync += 1;
+      await sleep(random.below(300));
+    },
+  };
+  for (let cut = 1; cut <= cuts; cut += 1) {
+    const kind =
+      isConverting && cut <= cuts / 10 ? 'conversion' : cut % 8 === 0 ? 'resync' : 'load';
+    expect(await round(ledger, random, moments[kind]), `before cut ${cut}`).toEqual([]);
+    if (cut % 10 === 0) console.log(`${cut} cuts, ${ledger.flushes} flushes`);
+  }
+  for (const [vm, one] of [['db', ledger] as const, ...idle]) {
+    const served = await open('host-2', vm);
+    expect(await one.check(served.client), vm).toEqual([]);
+    await served.end();
+  }
+  console.log(`${JSON.stringify(hit)}; ${ledger.lostUnflushed} unflushed blocks were lost`);
+  expect(logs().match(/.*"storage\.(replicaDamaged|diverged|unreadable|damaged)".*/g)).toBeNull();
+  expect(Math.min(hit.conversion, hit.resync, ledger.lostUnflushed)).toBeGreaterThan(0);
+});
+
+it('loses flushed blocks if data files are not synced', { timeout: 1_800_000 }, async ({
+  onTestFinished,
+}) => {
+  const folder = mkdtempSync(join(tmpdir(), 'hf-planted-'));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  const program = await buildProgramWith(unsyncedData, folder);
+  await start(program);
+  cluster.program = program;
+  await create('db', 3);
+  const [ledger, random] = [new Ledger(), new SeededRandom(seed)];
+  const moment = () => until('the client has flushed', () => ledger.flushes > 20);
+  expect(await round(ledger, random, moment)).toEqual([]);
+  const found = await open('host-2', 'db', 30_000).then(
+    ({ client }) => ledger.check(client),
+    (error: Error) => [error.message],
+  );
+  expect(found[0]).toMatch(/^block|is damaged/);
+});
