@@ -100,18 +100,20 @@ export interface ComponentFiles extends Slots {
 /** Changes nothing. Rejects with DiskError `missing` if there is no `.head` file, and with `damaged`. */
 export async function openFiles(disk: LocalDisk, component: string): Promise<ComponentFiles> {
   await disk.settled;
-  const header = await disk.open(headerPath(component), { create: false });
+  const open = (name: string): Promise<DiskFile> => disk.open(name, { create: false });
+  const opened = await Promise.allSettled([open(headerPath(component)), open(dataPath(component))]);
+  const [header, data] = opened;
   try {
+    if (header.status === 'rejected') throw header.reason;
     const bytes = new Uint8Array(2 * slotBytes);
-    await readFrom(header, 0, bytes);
+    await readFrom(header.value, 0, bytes);
     const slots = decodeSlots(bytes, component);
-    const data = await disk.open(dataPath(component), { create: false }).catch((error: unknown) => {
-      const isMissing = error instanceof DiskError && error.kind === 'missing';
-      throw isMissing ? damaged(dataPath(component), 'it is missing') : error;
-    });
-    return { ...slots, header, data: inUsualLayout(data, slots.meta) };
+    if (data.status === 'fulfilled')
+      return { ...slots, header: header.value, data: inUsualLayout(data.value, slots.meta) };
+    const isMissing = data.reason instanceof DiskError && data.reason.kind === 'missing';
+    throw isMissing ? damaged(dataPath(component), 'it is missing') : data.reason;
   } catch (error) {
-    await header.close();
+    for (const file of opened) if (file.status === 'fulfilled') await file.value.close();
     throw error;
   }
 }

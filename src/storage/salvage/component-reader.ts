@@ -43,7 +43,7 @@ export function withReader<T>(
     const { sequence } = files;
     assertHasData(files);
     const last = known.get(id);
-    const found = last?.sequence === sequence ? last.found : await examine(disk, files);
+    const found = last?.sequence === sequence ? last.found : await examine(disk, files, true);
     known.delete(id);
     known.set(id, { sequence, found });
     for (const oldest of known.keys()) if (known.size > maxExaminations) known.delete(oldest);

@@ -167,7 +167,7 @@ describe('the write-intent records', () => {
 
   it('let writes through on a device that has no space for the piece log', async () => {
     const clock = new VirtualClock();
-    const intent = await open(clock, new TestDisk(clock, bitmapBytes));
+    const intent = await open(clock, new TestDisk(clock, bitmapOffset + bitmapBytes));
     const write = () => clock.wait(new Promise((resolve) => intent.set(0, 4096, resolve)));
     expect(await write()).toBeNull();
     intent.markEqual(RegionSet.of([0]));

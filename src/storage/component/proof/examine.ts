@@ -37,16 +37,27 @@ export interface ExaminedLog extends LogState, ReplayedLog {
   readonly isHeadOlder: boolean;
 }
 
-export async function examine(disk: LocalDisk, files: ComponentFiles): Promise<Examined> {
+/** `isOpen`: the component may be writing to its files meanwhile. */
+export async function examine(
+  disk: LocalDisk,
+  files: ComponentFiles,
+  isOpen = false,
+): Promise<Examined> {
   const { header, data, meta, sequence } = files;
   const readBitmap = (): Promise<StoredBitmap> =>
     new BitmapFormat(meta).read(header, meta.sizeBytes);
   if (!isProven(meta)) return { bitmap: await readBitmap(), log: null, damage: cutFile(files) };
   const { component, proof } = meta;
-  // The log comes first: the bitmap of an open component must not seem older than it.
   const reads = new BlockReads(disk, data, limits.blockBytes, null);
-  const reader = new LogReader(await readSegments(reads, meta), component, disk.crc32);
-  const [stored, summary] = [await readBitmap(), await Summary.read(header, meta.sizeBytes)];
+  const reading = readSegments(reads, meta);
+  // The bitmap must not seem older than the log.
+  if (isOpen) await reading;
+  const [segments, stored, summary] = await Promise.all([
+    reading,
+    readBitmap(),
+    Summary.read(header, meta.sizeBytes),
+  ]);
+  const reader = new LogReader(segments, component, disk.crc32);
   const replayed = reader.replay(proof);
   for (const { sections } of replayed.newer ?? []) enterDigests(summary, sections);
   const last = replayed.newer?.at(-1);

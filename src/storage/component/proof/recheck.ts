@@ -24,7 +24,7 @@ export async function recheck(
     const { sequence } = header;
     const logged = table?.durable.end;
     const damage = await withFiles(disk, component, async (files) => {
-      const { log, damage: found } = await examine(disk, files);
+      const { log, damage: found } = await examine(disk, files, true);
       if (found !== null) return found;
       if (files.sequence < sequence) return damaged(headerPath(component), 'it has lost a write');
       const isShort = logged !== undefined && log !== null && isBefore(log.end, logged);

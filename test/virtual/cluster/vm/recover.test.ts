@@ -150,6 +150,8 @@ it('reports corrupt blocks: zeros in general, and as they are in the region writ
     new Promise((done) => client.write(4 * MiB, new Uint8Array(blockBytes).fill(1), true, done));
   // The second write leaves the region's bit set, although the disk is closed cleanly.
   for (let time = 0; time < 2; time += 1) await withDisk(cluster, one, 'web', write);
+  two.killDaemon();
+  await two.boot();
   await lose(cluster, one, three);
   const replica = two.manager.object('web/disk0').components.find(({ host }) => host === two.name);
   two.disk.damage(`components/${replica?.component}.data`, MiB + 5);
@@ -169,8 +171,8 @@ it('fails and leaves nothing if the original is used during the copy', async () 
   const recovery = two.manager.recoverVm('web', consent);
   recovery.catch(() => undefined);
   let isCopying = false;
-  two.disk.fault = ({ kind, file }) => {
-    isCopying ||= kind === 'read' && file.endsWith('.data');
+  two.disk.fault = ({ kind, file, offset }) => {
+    isCopying ||= kind === 'read' && file.endsWith('.data') && offset === 0;
     if (isCopying) two.disk.slowerByMs = 250;
     return null;
   };
