@@ -72,6 +72,7 @@ const exampleInputs: Partial<Record<RouteKey, object>> = {
   'POST /v1/vms/:vm/agent/set-password': { user: 'root', password: 'PASSWORD' },
   'POST /v1/vms/:vm/disks/:disk/move': { to: 'fast' },
   'POST /v1/vms/:vm/disks/:disk/policy': { policy: 'mirror-3' },
+  'POST /v1/vms/:vm/disks/:disk/accept': { host: 'h2' },
   'POST /v1/vms/:vm/disks/:disk/serve': { socket: '/tmp/web.sock', readOnly: true },
   'PUT /v1/hosts/:host/devices/:device/drain': {},
   'PUT /v1/hosts/:host/maintenance': { on: true },

@@ -30,6 +30,7 @@ const commands = {
   resizeDisk: '`disk resize`',
   setDiskPolicy: '`disk set-policy`',
   unpinDisks: '`disk unpin`',
+  acceptBlocks: '`disk accept`',
   removeDisk: '`disk remove`',
   createSnapshot: '`snapshot create`',
   listSnapshots: '`snapshot list`',

@@ -1,7 +1,6 @@
 // The manager's facade: all that users can ask of the cluster, on one host. A request is validated here, and then
 // carried out here or on the host that it concerns. Any host can be asked; each answers for what it can reach.
 
-import type { HostId } from '../model/ids.ts';
 import type { RequestCheck } from '../schema/vm/vm-request-check.ts';
 import { ClusterAddress } from './address/cluster-address.ts';
 import { createPlanning } from './apply/planner.ts';
@@ -22,6 +21,7 @@ import { createCloning } from './clone/cloning.ts';
 import { createConsoles } from './console/consoles.ts';
 import { loggingAs } from './context/host.ts';
 import type { ManagerContext } from './context/manager.ts';
+import { acceptBlocks } from './disk/acceptance.ts';
 import { createDiskChanges } from './disk/changes.ts';
 import { createDiskBalancing } from './disk/disk-balancing.ts';
 import { createDiskMoving } from './disk/move.ts';
@@ -119,10 +119,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     resizeDisk: routed('resizeDisk', createDiskResizing(context)),
     setDiskPolicy: routed('setDiskPolicy', createPolicySetting(context)),
     unpinDisks: routed('unpinDisks', async (vm) => storage.unpin(context.views.find(vm).vm)),
-    acceptBlocks: routed('acceptBlocks', async (vm, disk: string, host: HostId) => {
-      context.upgrade.require('blockAcceptance');
-      await storage.acceptBlocks(context.views.find(vm).vm, disk, host);
-    }),
+    acceptBlocks: routed('acceptBlocks', acceptBlocks.bind(null, context)),
     objects: listObjects.bind(null, context),
     object: findObject.bind(null, context),
     caughtUp: () => storage.caughtUp(),

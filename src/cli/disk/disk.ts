@@ -14,6 +14,7 @@ import { showView, watchOption } from '../shell/watch.ts';
 import { diskEntries, diskTable } from '../tables/disk.ts';
 import { waitForTask } from '../tasks/wait-for-task.ts';
 import { parseDiskName } from '../values/disk-name.ts';
+import { addAccept } from './accept-command.ts';
 import { addDiskChanges } from './disk-changes.ts';
 import { addDiskSet } from './disk-set.ts';
 import { addResize } from './resize-command.ts';
@@ -31,6 +32,7 @@ export function diskCommands(session: Session): Command {
   addResize(disk, session);
   addSetPolicy(disk, session);
   addUnpin(disk, session);
+  addAccept(disk, session);
   addExport(disk, session);
   addServe(disk, session);
   return disk;

@@ -11,7 +11,10 @@ import { maxVmsPerCode } from './vms.ts';
 export const ownerOf = ({ disk, vm }: Damaged): Subject =>
   vmSubject({ vm, name: disk.split('/')[0] ?? '' });
 
-type Damaged = Omit<DamagedDisk, 'stores'>;
+interface Damaged extends Pick<DamagedDisk, 'vm' | 'disk' | 'bytes'> {
+  /** `disk accept` would work on it. */
+  readonly mayAccept?: boolean;
+}
 
 export function unreadableWarnings(disks: readonly Damaged[]): Warning[] {
   const lost = (some: readonly Damaged[], details: Hint): Warning =>
@@ -28,7 +31,14 @@ export function unreadableWarnings(disks: readonly Damaged[]): Warning[] {
         advise`${action('GET /v1/objects', { query: { problems: true } })} shows all disks.`,
       ),
     ];
-  return disks.map((one) =>
-    lost([one], advise`${action('GET /v1/objects/:object', { object: one.disk })} lists them.`),
-  );
+  return disks.map((one) => {
+    const list = action('GET /v1/objects/:object', { object: one.disk });
+    return lost([one], advise`${list} lists them.${lastResort(one)}`);
+  });
+}
+
+function lastResort({ disk: name, mayAccept }: Damaged): Hint | string {
+  if (mayAccept !== true) return '';
+  const [vm, disk] = name.split('/');
+  return advise` As a last resort, ${action('POST /v1/vms/:vm/disks/:disk/accept', { vm, disk })} takes them as one replica has them, right or wrong.`;
 }

@@ -5,6 +5,7 @@ import { type Subject } from '../../model/facts/subject.ts';
 import type { VmId } from '../../model/ids.ts';
 import { countHosts } from '../../model/storage/shrinking.ts';
 import type { Warning } from '../../model/warnings.ts';
+import type { DamagedDisk } from '../../storage/api/storage.ts';
 import { addressWarnings } from '../address/status.ts';
 import { jobInfos } from '../backup/schedules/job-records.ts';
 import { scheduleInfos } from '../backup/schedules/records.ts';
@@ -16,6 +17,7 @@ import type { ClusterStatus } from '../replies.ts';
 import { followedTags } from '../standby/follow/gaps.ts';
 import { supersededWarnings } from '../standby/promotion/ownership.ts';
 import { standbyInfo, standbyViews } from '../standby/records.ts';
+import { temporaryMarks } from '../temporary/mark.ts';
 import { updateWarnings } from '../update/status.ts';
 import type { VmInfo } from '../vm/info.ts';
 import { backupWarnings, jobWarnings } from './backups.ts';
@@ -62,7 +64,7 @@ export function clusterWarnings(
     ...encryptionWarnings(storage.hosts()),
     ...networkWarnings(hosts, vms, ha.migrations),
     ...clockWarnings(hosts),
-    ...unreadableWarnings(damaged),
+    ...unreadableWarnings(damaged.map((one) => ({ ...one, mayAccept: mayAccept(context, one) }))),
     ...processorWarnings(hosts, vms),
     ...qemuWarnings(hosts, vms),
     ...storageWarnings(hosts),
@@ -86,4 +88,10 @@ export function clusterWarnings(
     ...addressWarnings(context),
     ...standbyWarnings(standbys, followedTags(context)),
   ];
+}
+
+function mayAccept({ upgrade, storage }: VmContext, { vm, canBeOpened }: DamagedDisk): boolean {
+  const view = storage.vm(vm);
+  if (view === null || !canBeOpened || !upgrade.has('blockAcceptance')) return false;
+  return view.spec.standby === undefined && !temporaryMarks(storage, [vm]).has(vm);
 }

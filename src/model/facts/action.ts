@@ -23,6 +23,7 @@ const commands = {
   'POST /v1/vms/:vm/disks/:disk/policy': ['disk set-policy :vm/:disk :policy'],
   'POST /v1/vms/:vm/unpin': ['disk unpin :vm'],
   'POST /v1/vms/:vm/disks/:disk/move': ['disk move :vm/:disk --to STORAGE'],
+  'POST /v1/vms/:vm/disks/:disk/accept': ['disk accept :vm/:disk --from HOST'],
   'DELETE /v1/vms/:vm/disks/:disk': ['disk remove :vm/:disk'],
   'GET /v1/vms/:vm/snapshots': ['snapshot list :vm'],
   'DELETE /v1/vms/:vm/snapshots/:snapshot': ['snapshot remove :vm :snapshot'],

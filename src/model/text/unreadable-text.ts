@@ -22,3 +22,28 @@ export function unreadableText(disks: readonly UnreadableDisk[]): string {
 /** What to do with a drained device whose disks have unreadable blocks. */
 export const afterDrainFix =
   'Restore the VMs from backups, or overwrite the blocks from their guests. Keeping the device does not bring them back.';
+
+export const acceptanceWarning =
+  'The bytes may be wrong or out of date, and the guest then reads them without an error. They replace those of the other replicas. This cannot be undone.';
+
+interface Accepted {
+  readonly acceptedBytes: number;
+  readonly unreadableBytes: number;
+}
+
+/** "Accepted 8 KiB of web/disk0 from h2. No block is unreadable now." */
+export function acceptedText(disk: string, host: string, result: Accepted): string {
+  const { acceptedBytes, unreadableBytes } = result;
+  const accepted = acceptedBytes === 0 ? 'no block' : roundSize(acceptedBytes);
+  const left =
+    unreadableBytes === 0
+      ? 'No block is unreadable now'
+      : `Still unreadable: ${roundSize(unreadableBytes)}, which that replica could not supply`;
+  return `Accepted ${accepted} of ${disk} from ${host}. ${left}.`;
+}
+
+export function afterAcceptanceFix({ unreadableBytes }: Accepted): string {
+  return unreadableBytes === 0
+    ? "Check the guest's file systems and data."
+    : `Try another replica, if there is one. ${unreadableFix}`;
+}

@@ -8,6 +8,7 @@ import {
   type ErrorReply,
   Flag,
   field,
+  HostName,
   type Infer,
   integer,
   marked,
@@ -71,6 +72,17 @@ export const AddedDiskSchema = closed({
 export type AddedDisk = Infer<typeof AddedDiskSchema>;
 
 export const RemovedDiskSchema = closed({ disk: text('Name of the disk.') });
+
+export const AcceptRequestSchema = closed({
+  host: field(HostName, 'The host whose in-sync replica has the bytes to keep.'),
+});
+
+export const AcceptedBlocksSchema = closed({
+  disk: text('Name of the disk.'),
+  acceptedBytes: integer('Bytes that can be read again.'),
+  unreadableBytes: integer('Bytes that still no replica can read.'),
+});
+export type AcceptedBlocks = Infer<typeof AcceptedBlocksSchema>;
 
 export const DiskMoveRequestSchema = closed({
   to: field(

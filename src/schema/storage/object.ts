@@ -8,6 +8,7 @@ import {
   integerOrNull,
   objectOrNull,
   objects,
+  optional,
   text,
   textOrNull,
   texts,
@@ -72,6 +73,10 @@ export const ObjectViewSchema = closed({
   unreadableRanges: objects(
     'Where they are. If they are in more than 128 places, a range may include good blocks.',
     { offset: integer('Offset on the disk, in bytes.'), length: integer('Bytes.') },
+  ),
+  acceptingFrom: optional(
+    Type.String(),
+    'The host from whose replica the unreadable blocks are being accepted.',
   ),
   problems: texts('Why it does not comply with its policy, or has lost data; otherwise empty.'),
 });

@@ -61,6 +61,8 @@ export interface ObjectView {
   readonly unreadableBytes: number;
   /** Where that is. If there are many ranges, each may include good blocks. */
   readonly unreadableRanges: readonly { readonly offset: number; readonly length: number }[];
+  /** An operator has chosen this host's replica for those blocks, and the writer has yet to take them. */
+  readonly acceptingFrom?: HostId;
   /** What keeps the object from complying with its policy, one sentence each; empty: it complies. */
   readonly problems: readonly string[];
 }
@@ -129,6 +131,8 @@ export interface DamagedDisk extends UnreadableDisk {
   readonly vm: VmId;
   /** The devices that have, or recently had, a replica of it. */
   readonly stores: readonly StoreId[];
+  /** False: it is out of reach, or is lost as a whole, as a disk is whose replicas cannot be opened. */
+  readonly canBeOpened: boolean;
 }
 
 export interface ReplicaSpace {

@@ -61,20 +61,23 @@ export class ObjectViews {
   }
 
   damagedDisks(): DamagedDisk[] {
-    const { directory } = this.#options;
+    const { directory, isReachable } = this.#options;
     const disks: DamagedDisk[] = [];
     for (const { record } of directory.entries()) {
       if (record.kind !== 'disk' || record.unreadable === undefined) continue;
       const { bytes, stores } = record.unreadable;
       const vm = directory.namespace(record.vm);
       const disk = vm === null ? record.id : `${vm.name}/${record.name}`;
-      disks.push({ vm: record.vm, disk, bytes, stores });
+      const canBeOpened =
+        bytes < record.sizeBytes && objectAccessibility(record, isReachable).accessible;
+      disks.push({ vm: record.vm, disk, bytes, stores, canBeOpened });
     }
     return disks.sort((a, b) => (a.disk < b.disk ? -1 : 1));
   }
 
   #view(record: NamespaceRecord | DiskRecord): ObjectView {
     const unreadable = record.kind === 'disk' ? record.unreadable : undefined;
+    const acceptingFrom = record.kind === 'disk' ? record.acceptFrom : undefined;
     const view = {
       object: record.id,
       vm: record.vm,
@@ -91,6 +94,7 @@ export class ObjectViews {
       resync: record.kind === 'disk' ? this.#resync(record.id) : null,
       unreadableBytes: unreadable?.bytes ?? 0,
       unreadableRanges: unreadable?.ranges.map(([offset, length]) => ({ offset, length })) ?? [],
+      ...(acceptingFrom !== undefined && { acceptingFrom }),
     };
     const layout = record.kind === 'disk' ? record.blueprint : {};
     const sites = sitesFor(record, this.#options.sites);

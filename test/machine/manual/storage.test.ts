@@ -47,6 +47,7 @@ it('operating/storage.md', async () => {
   cluster.machine('h3').virtual.device('nvme1').disk.corrupt(2);
   await drain('h3');
   await next('object list');
+  await next('disk accept');
 });
 
 it('operating/ceph.md', async () => {

@@ -170,6 +170,7 @@ const pages: Readonly<Record<string, readonly [string, ...ActionRoute[]]>> = {
   '/hosts': ['Hosts', 'GET /v1/hosts', 'POST /v1/hosts/tokens'],
   '/storage': ['Storage', 'GET /v1/objects'],
   '/storage?search=:object': [':object', 'GET /v1/objects/:object'],
+  '/storage?search=:vm/:disk': ['the replicas of :vm/:disk', 'POST /v1/vms/:vm/disks/:disk/accept'],
   '/storage/storages': [
     'Storages',
     'GET /v1/storages',

@@ -1,6 +1,8 @@
 // Routes for a VM's disks: adding, changing, removing, and serving them over NBD.
 
 import {
+  AcceptedBlocksSchema,
+  AcceptRequestSchema,
   AddedDiskSchema,
   DiskMoveRequestSchema,
   DiskPolicyRequestSchema,
@@ -49,6 +51,15 @@ export const diskRoutes = {
       'The reply is the task that does it. Its result has `disk`, `fromBytes`, `sizeBytes` and `needsRestart`.',
     body: DiskResizeRequestSchema,
     taskResult: DiskResizedSchema,
+  },
+  'POST /v1/vms/:vm/disks/:disk/accept': {
+    role: 'operator',
+    members: 'checked',
+    summary: 'Accept the unreadable blocks of a disk of a VM, as one replica has them.',
+    details:
+      'The bytes may be wrong, and they replace those of the other replicas. This cannot be undone. The reply is the task that follows it.',
+    body: AcceptRequestSchema,
+    taskResult: AcceptedBlocksSchema,
   },
   'POST /v1/vms/:vm/disks/:disk/serve': {
     role: 'admin',

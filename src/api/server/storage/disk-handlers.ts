@@ -4,6 +4,7 @@ import { isAbsolute } from 'node:path';
 import type { Manager } from '../../../manager/api.ts';
 import { diskPolicyTask } from '../../../manager/tasks/vm-tasks.ts';
 import { HoldfastError } from '../../../model/errors.ts';
+import { hostId } from '../../../model/ids.ts';
 import type { diskRoutes } from '../../routes/storage/disks.ts';
 import { namingTask } from '../conventions/task-replies.ts';
 import type { Handlers } from '../handlers.ts';
@@ -27,6 +28,8 @@ export function diskHandlers(manager: Manager, served: ServedDisks): Handlers<ty
       const change = sizeBytes === undefined ? { addBytes: addBytes ?? 0 } : { sizeBytes };
       return manager.resizeDisk(params.vm, params.disk, change, user);
     },
+    'POST /v1/vms/:vm/disks/:disk/accept': ({ params, body, user }) =>
+      manager.acceptBlocks(params.vm, params.disk, hostId(body.host), user),
     'POST /v1/vms/:vm/disks/:disk/serve': async ({ params, body }, reply) => {
       const { vm, disk } = params;
       const { socket, readOnly = false } = body;

@@ -38,6 +38,7 @@ const plain: Readonly<Record<string, string>> = {
   'POST /v1/vms/:vm/resume': 'on',
   'POST /v1/vms/:vm/snapshots': 'name description',
   'POST /v1/vms/:vm/disks': 'label serial',
+  'POST /v1/vms/:vm/disks/:disk/accept': 'host',
   'POST /v1/vms/:vm/disk-imports': 'label serial',
   'PUT /v1/imports/:vm/disks/:disk': '?offset',
   'GET /v1/vms/:vm/logs': '?lines ?host',

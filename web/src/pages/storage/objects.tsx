@@ -11,9 +11,11 @@ import { useResource } from '../../api/resource.ts';
 import { Badge, badge } from '../../components/badge.tsx';
 import { Button } from '../../components/button.tsx';
 import { Card, Facts } from '../../components/card.tsx';
+import { openDialog } from '../../components/dialog.tsx';
 import { CheckField } from '../../components/fields.tsx';
 import { EmptyState, Loaded, Paragraphs, Sentence } from '../../components/states.tsx';
 import { plural } from '../../format.ts';
+import { AcceptDialog } from './accept-dialog.tsx';
 import { ObjectTree, Resync } from './object-tree.tsx';
 import './storage.css';
 
@@ -62,9 +64,24 @@ function ObjectFacts({ object }: { object: ObjectReply }) {
           'Unreadable',
           object.unreadableRanges.map((one) => `${one.length} bytes at ${one.offset}`).join(', '),
         ],
+        object.acceptingFrom !== undefined && ['Accepting from', object.acceptingFrom],
         ['Id', <span class="mono">{object.object}</span>],
       ]}
     />
+  );
+}
+
+function AcceptButton({ object }: { object: ObjectReply }) {
+  return (
+    <div class="row">
+      <Button
+        needs="POST /v1/vms/:vm/disks/:disk/accept"
+        disabledReason={object.accessible.accessible ? null : 'The disk is not accessible.'}
+        onClick={() => openDialog(<AcceptDialog object={object} />)}
+      >
+        Accept the blocks
+      </Button>
+    </div>
   );
 }
 
@@ -84,8 +101,9 @@ function ObjectRow({ object, startsOpen }: { object: ObjectReply; startsOpen: bo
       {isOpen && (
         <div class="grid">
           <ObjectTree object={object} />
-          <div>
+          <div class="stack">
             <ObjectFacts object={object} />
+            {object.unreadableBytes > 0 && <AcceptButton object={object} />}
           </div>
         </div>
       )}
