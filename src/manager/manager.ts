@@ -23,6 +23,7 @@ import { loggingAs } from './context/host.ts';
 import type { ManagerContext } from './context/manager.ts';
 import { acceptBlocks } from './disk/acceptance.ts';
 import { createDiskChanges } from './disk/changes.ts';
+import { conversionOf } from './disk/conversion.ts';
 import { createDiskBalancing } from './disk/disk-balancing.ts';
 import { createDiskMoving } from './disk/move.ts';
 import { findObject, listObjects } from './disk/objects.ts';
@@ -122,6 +123,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     acceptBlocks: routed('acceptBlocks', acceptBlocks.bind(null, context)),
     objects: listObjects.bind(null, context),
     object: findObject.bind(null, context),
+    conversion: conversionOf.bind(null, context),
     caughtUp: () => storage.caughtUp(),
     policies: context.policies,
     diskBalancing: createDiskBalancing(context),

@@ -36,6 +36,7 @@ export const warningCodes = [
   'device-draining',
   'device-unencrypted',
   'disk-unreadable',
+  'conversion-waiting',
   'storage-unavailable',
   'storage-unreachable',
   'vm-inaccessible',

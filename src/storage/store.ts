@@ -199,6 +199,7 @@ function inventoryApi(parts: StoreParts): StorageInventory {
     objects: (vm) => objectViews.ofVm(requireVm(directory, vm, self)),
     object: (object) => objectViews.object(object),
     damagedDisks: () => objectViews.damagedDisks(),
+    conversion: () => objectViews.conversion(),
   };
 }
 

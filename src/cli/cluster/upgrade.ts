@@ -1,10 +1,13 @@
 // `holdfast cluster upgrade status|finish`.
 
 import type { Command } from '@commander-js/extra-typings';
+import { conversionText } from '../../model/text/conversion-text.ts';
+import { counted } from '../../model/text/counted.ts';
 import type { UpgradeReply } from '../../schema/cluster/upgrade.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { pairs, tableOf } from '../shell/tables.ts';
+import { inline } from '../shell/terminal.ts';
 import { showReply, watchOption } from '../shell/watch.ts';
 
 export function addUpgrade(cluster: Command, session: Session): void {
@@ -15,7 +18,9 @@ export function addUpgrade(cluster: Command, session: Session): void {
 
   upgrade
     .command('status')
-    .description("Show each host's version, the feature level and the next step")
+    .description(
+      "Show each host's version, the feature level, the next step, and the conversion of disks",
+    )
     .examples('holdfast cluster upgrade status')
     .addOption(watchOption())
     .action(({ watch }) =>
@@ -30,14 +35,23 @@ export function addUpgrade(cluster: Command, session: Session): void {
     .action(async () => {
       const finishing = (await session.client()).call('POST /v1/cluster/upgrade/finish');
       const status = await session.during('finishing the upgrade', finishing);
-      session.print(status, () => `The cluster is at feature level ${status.level}.\n`);
+      session.print(status, finishedText);
     });
 }
 
+function finishedText({ level, conversion }: UpgradeReply): string {
+  const done = `The cluster is at feature level ${level}.\n`;
+  if (conversion === undefined || conversion.disksLeft === 0) return done;
+  const disks = counted(conversion.disksLeft, 'disk');
+  return `${done}It now converts ${disks} in the background. \`holdfast cluster upgrade status\` shows the progress.\n`;
+}
+
 function statusText(io: Io, status: UpgradeReply): string {
+  const { conversion } = status;
   const summary = pairs(io, [
     ['Feature level', `${status.level} of ${status.supportedLevel}`],
     ['Upgrade', status.state],
+    ['Conversion', conversion === undefined ? null : conversionText(conversion)],
     ['Next step', status.nextStep],
   ]);
   const hosts = tableOf(io, status.hosts, (host) => ({
@@ -47,5 +61,8 @@ function statusText(io: Io, status: UpgradeReply): string {
     LEVEL: host.level ?? '-',
     PROBLEM: host.blocker ?? (host.reachable ? '-' : 'unreachable'),
   }));
-  return `${summary}\n${hosts}`;
+  const obstacles = (conversion?.obstacles ?? []).map(
+    ({ text, fix }) => `\n${inline(text)}.\n  ${inline(fix)}\n`,
+  );
+  return `${summary}\n${hosts}${obstacles.join('')}`;
 }

@@ -228,6 +228,7 @@ function consequencesOf(now: Situation, root: WarningReply): Cause['explains'] |
     case 'device-failed':
     case 'device-full':
       return (one) => {
+        if (hasCode(one, 'conversion-waiting')) return one.subjects?.[0]?.name === name;
         const vm = hasCode(one, 'vm-degraded', ...ofStorage) ? vmOf(now, one) : undefined;
         const isOfDisks = now.waits.get(vm?.id ?? '')?.reason ?? 'storage';
         return vm !== undefined && isOfDisks === 'storage' && now.damagedOn(vm).includes(name);

@@ -10,6 +10,7 @@ import { addressWarnings } from '../address/status.ts';
 import { jobInfos } from '../backup/schedules/job-records.ts';
 import { scheduleInfos } from '../backup/schedules/records.ts';
 import type { VmContext } from '../context/vm.ts';
+import { conversionWarnings } from '../disk/conversion.ts';
 import { duplicateWarnings } from '../identity/duplicates.ts';
 import { hostsInService } from '../maintenance/stop-check.ts';
 import { poolWarnings } from '../pools/warnings.ts';
@@ -65,6 +66,7 @@ export function clusterWarnings(
     ...networkWarnings(hosts, vms, ha.migrations),
     ...clockWarnings(hosts),
     ...unreadableWarnings(damaged.map((one) => ({ ...one, mayAccept: mayAccept(context, one) }))),
+    ...conversionWarnings(context),
     ...processorWarnings(hosts, vms),
     ...qemuWarnings(hosts, vms),
     ...storageWarnings(hosts),

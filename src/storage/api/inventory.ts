@@ -135,6 +135,27 @@ export interface DamagedDisk extends UnreadableDisk {
   readonly canBeOpened: boolean;
 }
 
+/** What keeps a disk from getting format 2. */
+export type ConversionObstacle =
+  | { readonly reason: 'inaccessible' | 'damaged' }
+  | { readonly reason: 'away' | 'out-of-sync' | 'resyncing'; readonly host: HostId }
+  | { readonly reason: 'device-full'; readonly host: HostId; readonly device: string };
+
+export interface UnconvertedDisk {
+  /** `VM/DISK` */
+  readonly disk: string;
+  readonly sizeBytes: number;
+  /** Null: it only waits for its turn, as far as this host can tell. */
+  readonly obstacle: ConversionObstacle | null;
+}
+
+/** The disks of all VMs and images, by the format of their replicas. */
+export interface ConversionView {
+  readonly disksConverted: number;
+  readonly bytesConverted: number;
+  readonly left: readonly UnconvertedDisk[];
+}
+
 export interface ReplicaSpace {
   readonly component: ComponentId;
   readonly vm: VmId;
@@ -164,6 +185,7 @@ export interface StorageInventory {
   setOutlook(store: StoreId, outlook: SpaceOutlook): void;
   /** Of all VMs and images, by name. */
   damagedDisks(): DamagedDisk[];
+  conversion(): ConversionView;
   hosts(): StorageHostView[];
   objects(vm: VmId): ObjectView[];
   object(object: ObjectId): ObjectView | null;

@@ -13,6 +13,7 @@ import {
 import type {
   ComponentState,
   ComponentView,
+  ConversionView,
   DamagedDisk,
   ObjectView,
   VoteView,
@@ -23,6 +24,7 @@ import type { Directory } from '../directory/directory.ts';
 import type { Heartbeats } from '../lock/heartbeat.ts';
 import { type Sites, sitesFor } from '../placement/sites.ts';
 import { complianceProblems } from './compliance.ts';
+import { conversionView } from './conversion-view.ts';
 import { readDescriptor } from './disk-descriptor.ts';
 import type { ObjectResync } from './messages.ts';
 
@@ -73,6 +75,13 @@ export class ObjectViews {
       disks.push({ vm: record.vm, disk, bytes, stores, canBeOpened });
     }
     return disks.sort((a, b) => (a.disk < b.disk ? -1 : 1));
+  }
+
+  conversion(): ConversionView {
+    return conversionView({
+      ...this.#options,
+      stateOf: (record, component) => this.#stateOf(record, component),
+    });
   }
 
   #view(record: NamespaceRecord | DiskRecord): ObjectView {

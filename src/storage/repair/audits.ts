@@ -47,7 +47,7 @@ export class Audits {
   /** Disks that have format 1, or whose unreadable blocks are to be accepted. */
   readonly #urgent = new Set<ObjectId>();
   readonly #listeners: ((record: DiskRecord) => void)[] = [];
-  /** The last reason why each disk could not be converted. */
+  /** The last reason why each disk could not be converted, so that it is logged once. */
   readonly #failures = new Map<ObjectId, string>();
   #timer: Timer | null = null;
   #nextPassMs = 0;
@@ -73,15 +73,6 @@ export class Audits {
 
   onDue(listener: (record: DiskRecord) => void): void {
     this.#listeners.push(listener);
-  }
-
-  /** The disks that still have format 1, with what has kept this host from converting them. */
-  unconverted(): { readonly record: DiskRecord; readonly failure: string | null }[] {
-    return [...this.#urgent].flatMap((object) => {
-      const record = this.#options.directory.disk(object);
-      const failure = this.#failures.get(object) ?? null;
-      return record === null || record.format === 2 ? [] : [{ record, failure }];
-    });
   }
 
   isDue({ id }: DiskRecord): boolean {

@@ -82,6 +82,11 @@ it('operating/upgrade.md', async () => {
   const page = await pageOn(cluster, 'operating/upgrade.md');
   await runVm(page, 'web', 'h1');
   await runVm(page, 'db', 'h1');
+  await page.prepare('vm create mail --memory 1G --disk 2G --storage-hosts h2,h3,h1');
+  await page.next('cluster upgrade status');
+  for (const host of ['h2', 'h3']) await install(cluster, host, thisBuild);
+  await page.prepare('cluster upgrade finish');
+  await page.crash('h3');
   await page.rest();
 });
 

@@ -18,7 +18,7 @@ export const clusterRoutes = {
   },
   'GET /v1/cluster/upgrade': {
     role: 'viewer',
-    members: 'open',
+    members: 'filtered',
     summary: 'Get the state of a rolling upgrade.',
     reply: UpgradeStatusSchema,
   },

@@ -36,6 +36,7 @@ export const replyFilters: { [Key in FilteredKey]: Filter<ReplyOf<Key>> | null }
   'GET /v1/tasks': null,
   'GET /v1/cluster': ownStatus,
   'GET /v1/cluster/load': ({ vms }, scope) => ({ vms: ofOwnVms(vms, scope) }),
+  'GET /v1/cluster/upgrade': ({ conversion: _, ...status }) => status,
   'GET /v1/hosts': plainHosts,
   'GET /v1/projects': (all, scope) => all.filter(({ name }) => scope.has(name)),
   'GET /v1/vms': (all, scope) => all.filter(({ spec }) => scope.has(spec.project)),

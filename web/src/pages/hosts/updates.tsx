@@ -16,6 +16,7 @@ import { Progress } from '../../components/progress.tsx';
 import { Loaded, Notice, Sentence } from '../../components/states.tsx';
 import { type Column, TableCard } from '../../components/table.tsx';
 import { formatTime, plural } from '../../format.ts';
+import { Conversion } from './conversion.tsx';
 import { DowntimeField, RestartField, UpdateDialog } from './update-dialog.tsx';
 
 const progressPollMs = 2000;
@@ -173,6 +174,7 @@ export function Updates() {
           <Card title="Cluster update" actions={<Controls status={status} />}>
             <Summary status={status} />
           </Card>
+          <Conversion />
           <TableCard
             label="Software of the hosts"
             columns={columnsOf(status)}
