@@ -70,6 +70,22 @@ interface HostedParts {
   readonly checkVmRequest: RequestCheck;
 }
 
+function diskRequests(context: ManagerContext) {
+  const { storage, forwarding } = context;
+  const { routed } = forwarding;
+  return {
+    serveDisk: forwarding.onlyHere(serveDisk.bind(null, context)),
+    moveDisk: routed('moveDisk', createDiskMoving(context)),
+    resizeDisk: routed('resizeDisk', createDiskResizing(context)),
+    setDiskPolicy: routed('setDiskPolicy', createPolicySetting(context)),
+    unpinDisks: routed('unpinDisks', async (vm) => storage.unpin(context.views.find(vm).vm)),
+    acceptBlocks: routed('acceptBlocks', acceptBlocks.bind(null, context)),
+    objects: listObjects.bind(null, context),
+    object: findObject.bind(null, context),
+    conversion: conversionOf.bind(null, context),
+  };
+}
+
 /** A new feature adds its line to the result. */
 export function createManager(context: ManagerContext, parts: HostedParts) {
   const { storage, runner, ha, events, forwarding } = context;
@@ -115,15 +131,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     ...createDiskChanges(context),
     ...createDriveChanges(context),
     images: new ImageLibrary(context),
-    serveDisk: forwarding.onlyHere(serveDisk.bind(null, context)),
-    moveDisk: routed('moveDisk', createDiskMoving(context)),
-    resizeDisk: routed('resizeDisk', createDiskResizing(context)),
-    setDiskPolicy: routed('setDiskPolicy', createPolicySetting(context)),
-    unpinDisks: routed('unpinDisks', async (vm) => storage.unpin(context.views.find(vm).vm)),
-    acceptBlocks: routed('acceptBlocks', acceptBlocks.bind(null, context)),
-    objects: listObjects.bind(null, context),
-    object: findObject.bind(null, context),
-    conversion: conversionOf.bind(null, context),
+    ...diskRequests(context),
     caughtUp: () => storage.caughtUp(),
     policies: context.policies,
     diskBalancing: createDiskBalancing(context),
