@@ -76,10 +76,11 @@ const fileKinds: readonly FileKind[] = [
     protection: 'At worst, the update script runs again, or `cluster update` stops and says so.',
   },
   {
-    path: 'STORE/components/.+',
-    protection: 'The headers and the data of replicas have checksums of their own.',
-    test: 'the tests of replicas',
+    path: 'STORE/components/.+\\.(head|data)',
+    protection: 'One chain of checksums leads from each block to the header.',
+    test: 'test/suites/damage/replicas.run.ts',
   },
+  { path: 'STORE/components/.+\\.draft', protection: 'A temporary file, which no later daemon reads.' },
   {
     path: 'STORE/registers(/.+|\\.end)',
     protection:
