@@ -17,7 +17,7 @@ import {
   withDefault,
   word,
 } from './keys.ts';
-import { type OnDevice, voteDamages, voteFiles } from './stage.ts';
+import { type OnDevice, replicaFiles, voteDamages, voteFiles } from './stage.ts';
 
 const device = optional(key(label));
 const onlyWhole = (): string => 'lab devices fail only as a whole; use failDisk or pullDisk';
@@ -107,6 +107,13 @@ export const deviceSteps = {
     text: ({ host, file, how }) => `the daemon of ${host} dies, and its file ${file} is ${how}`,
     affects: itsHost,
     apply: (on, stage) => stage.device(on).damageVotes(on, on.of),
+  }),
+  damageReplica: simulatorStep({
+    keys: { host, file: word(...replicaFiles), how: word(...voteDamages) },
+    text: ({ host, file, how }) =>
+      `the daemon of ${host} dies, and a replica is damaged: ${file}, ${how}`,
+    affects: itsHost,
+    apply: (on, stage) => stage.device(on).damageReplica(on),
   }),
   pullDisk: step({
     keys: { host, device: key(label) },

@@ -96,12 +96,22 @@ export interface VoteDamage {
   readonly how: (typeof voteDamages)[number];
 }
 
+export const replicaFiles = ['head', 'data', 'both'] as const;
+
+/** Damage to the files of one replica. */
+export interface ReplicaDamage {
+  readonly file: (typeof replicaFiles)[number];
+  readonly how: (typeof voteDamages)[number];
+}
+
 export interface SimulatedDevice extends StageDevice {
   failRequests(share: number): void;
   corrupt(blocks: number): void;
   takeImage(): void;
   setEncrypted(isEncrypted: boolean): void;
   restoreImageOf(host: string): void;
+  /** Kills the daemon, damages a replica on the main device, and starts the daemon. */
+  damageReplica(damage: ReplicaDamage): void;
   /** Kills the daemon, damages a file on the main device, and starts the daemon. `other` has the foreign file. */
   damageVotes(damage: VoteDamage, other: string): void;
 }

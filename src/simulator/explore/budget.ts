@@ -93,6 +93,11 @@ export class Budget implements Observer {
     if (admitted === null) return null;
     if (isDisturbance(admitted))
       this.#disturbedMs = Math.max(this.#disturbedMs, now + (goesOnMs[admitted.kind] ?? 0));
+    // A stopped VM's replica stays damaged until the next audit.
+    if (admitted.kind === 'damageReplica') {
+      this.#lost.add(admitted.host);
+      this.#quietUntilMs = now + quietMs;
+    }
     if (admitted.kind === 'failDisk' || admitted.kind === 'restoreDisk') {
       this.#lost.add(this.#storeOf(admitted.host, admitted.device));
       this.#quietUntilMs = now + quietMs;
@@ -120,6 +125,10 @@ export class Budget implements Observer {
           : step;
       case 'failDisk':
         return this.#standsDiskLoss(step.host, step.device) ? step : null;
+      case 'damageReplica':
+        return this.#standsRot(step.host) && this.#standsDiskLoss(step.host, undefined)
+          ? step
+          : null;
       case 'damageVotes':
         return this.#standsDiskLoss(step.host, undefined) ? step : null;
       case 'restoreDisk':

@@ -76,6 +76,12 @@ function deviceOf(world: World, { host, device }: OnDevice): SimulatedDevice {
         world.tell('there is no such file');
       machine.startDaemon();
     },
+    damageReplica(damage) {
+      machine.killDaemon();
+      const all = world.machines.flatMap(({ disks }) => disks);
+      world.tell(disk.damageReplica(damage, all) ?? 'there is no such file');
+      machine.startDaemon();
+    },
     restoreImageOf(other) {
       const from = world.machine(other);
       const isDone =

@@ -87,13 +87,14 @@ export class Replicas {
     return content !== undefined && stampAt(this.#buffer, 0)?.serial === stamp.serial;
   }
 
-  /** Whether this write of the block, or a later one, would survive a loss of power. Bits that flipped afterwards, and
-   * a device that was taken away with the write, do not count. */
+  /** Whether this write of the block, or a later one, would survive a loss of power. Bits that flipped afterwards, a
+   * damaged file and a device that was taken away with the write, do not count. */
   isDurable(component: Component, stamp: Stamp): boolean {
     const given = this.given(component.id, stamp.block);
     const file = fileOf(component.id);
     const device = this.#device(component.host, file);
     if (given === null || device === null) return false;
+    if (device.damagedFiles.has(file)) return true;
     return [0, lastSector].every(
       (sector) =>
         device.readDurable(file, given.offset + sector, this.#buffer) &&

@@ -26,13 +26,13 @@ import { withEncryption } from './encryption.ts';
 import { drawExports } from './exports.ts';
 import { drawErrors, drawFaults, drawHangs, drawImages, drawRot } from './faults/basic.ts';
 import { withWrongClocks } from './faults/clocks.ts';
+import { withDamagedReplica, withDamagedVotes } from './faults/damaged-files.ts';
 import { drawClasses, drawDeviceFaults, drawDevices } from './faults/devices.ts';
 import { drawFaultPoints, drawFaultPointsAtRequests } from './faults/fault-points.ts';
 import { withLinkFaults, withSecondPath } from './faults/links.ts';
 import { withPools } from './faults/pools.ts';
 import { drawSlowDevices } from './faults/slow-devices.ts';
 import { withUplinkFaults } from './faults/uplinks.ts';
-import { withDamagedVotes } from './faults/votes.ts';
 import { withFirewalls } from './firewall.ts';
 import { withLongTimes } from './long-times.ts';
 import { withMaintenance } from './maintenance.ts';
@@ -53,10 +53,11 @@ export function planOf(seed: number): Plan {
   plan = withFirewalls(random.stream('firewalls'), plan);
   plan = withPools(random.stream('pools'), plan);
   plan = withDamagedVotes(random.stream('damaged votes'), plan);
+  plan = withDamagedReplica(random.stream('damaged replica'), plan);
   return withWrongClocks(random.stream('clocks'), plan);
 }
 
-/** The plan without the second path, faults of uplinks, encryption, firewalls, device pools, damaged votes and
+/** The plan without the second path, faults of uplinks, encryption, firewalls, device pools, damaged files and
  * wrong clocks. */
 export function operatedPlanOf(seed: number): Plan {
   const random = new SeededRandom(`plan ${seed}`);

@@ -7,10 +7,12 @@
 import type { Encryption } from '../../../model/device.ts';
 import { crc32 } from '../../../model/primitives/crc32.ts';
 import { DiskError, type LocalDisk } from '../../../ports/disk.ts';
+import type { ReplicaDamage } from '../../../scenario/steps/stage.ts';
 import type { SeededRandom } from '../random.ts';
 import type { Receiver, VirtualTime } from '../time.ts';
 import { AttachedDisk, type Device, type DiskOperation } from './attached-disk.ts';
 import { type Pages, pageBytes } from './pages.ts';
+import { damageReplica } from './replica-damage.ts';
 import { apply, type Change, emptyFile, type StoredFile } from './stored-file.ts';
 
 /** A page in which bits were flipped. */
@@ -55,6 +57,7 @@ export class VirtualDisk implements Device {
   isFailed = false;
   /** A file of this device was damaged, or the device was restored from an image, at some time. */
   wasDamaged = false;
+  readonly damagedFiles = new Set<string>();
   /** The device was taken out, and nothing is in its place. */
   isPulled = false;
   /** Probability that an operation fails. */
@@ -186,6 +189,12 @@ export class VirtualDisk implements Device {
 
   takeImage(): void {
     this.#image = new Map([...this.files].map(([name, { durable }]) => [name, durable.copy()]));
+  }
+
+  /** See `damageReplica`. */
+  damageReplica(damage: ReplicaDamage, all: readonly VirtualDisk[]): string | null {
+    const sources = { image: this.#image, random: this.#random, all };
+    return damageReplica(this, damage, sources);
   }
 
   /** What the last image has of a file. */
@@ -329,6 +338,7 @@ export class VirtualDisk implements Device {
   substitute(name: string, content: Pages | null): void {
     this.removed(this.#existing(name));
     this.files.delete(name);
+    this.damagedFiles.add(name);
     this.wasDamaged = true;
     if (content === null) return;
     this.files.set(name, { ...emptyFile(), content: content.copy(), durable: content.copy() });

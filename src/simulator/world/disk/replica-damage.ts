@@ -1,11 +1,18 @@
 // Damages one file of a replica, as a file system check, a bad copy or a drive's firmware would.
 
-import type { VirtualDisk } from './disk.ts';
-import { type Pages, pageBytes } from './pages.ts';
+import type { ReplicaDamage } from '../../../scenario/steps/stage.ts';
+import type { SeededRandom } from '../random.ts';
+import { Pages, pageBytes } from './pages.ts';
+import type { StoredFile } from './stored-file.ts';
 
-export type FileDamage = 'deleted' | 'empty' | 'cut' | 'zeroed' | 'flipped' | 'older' | 'foreign';
+export type FileDamage = ReplicaDamage['how'];
 
-export interface DamageSources {
+interface Disk {
+  readonly files: ReadonlyMap<string, StoredFile>;
+  substitute(name: string, content: Pages | null): void;
+}
+
+interface DamageSources {
   /** The number of the page at which the file is cut, zeroed or flipped. */
   readonly page: number;
   readonly older: Pages | undefined;
@@ -20,9 +27,35 @@ export function usedPages(content: Pages): number[] {
   return [...content.indices()].filter(isUsed).sort((a, b) => a - b);
 }
 
+/** Damages a random replica. `image` has the older files, and `all` the foreign ones. Returns what was done; null if
+ * nothing was. */
+export function damageReplica(
+  disk: Disk,
+  { file, how }: ReplicaDamage,
+  from: {
+    readonly image: ReadonlyMap<string, Pages> | null;
+    readonly all: readonly Disk[];
+    readonly random: SeededRandom;
+  },
+): string | null {
+  const { image, all, random } = from;
+  const heads = [...disk.files.keys()].filter((name) => name.endsWith('.head'));
+  if (heads.length === 0) return null;
+  const stem = random.pick(heads).slice(0, -'head'.length);
+  const done = (file === 'both' ? ['head', 'data'] : [file]).filter((suffix) => {
+    const name = stem + suffix;
+    const pages = usedPages(disk.files.get(name)?.content ?? new Pages());
+    const others = all.flatMap(({ files }) => [...files]);
+    const like = others.find(([other]) => other !== name && other.endsWith(`.${suffix}`))?.[1];
+    const page = pages.length === 0 ? 0 : random.pick(pages);
+    return damageFile(disk, name, how, { page, older: image?.get(name), like: like?.content });
+  });
+  return done.length === 0 ? null : `damaged: ${done.map((suffix) => stem + suffix).join(', ')}`;
+}
+
 /** Returns false if there is no older or foreign version. */
 export function damageFile(
-  disk: VirtualDisk,
+  disk: Disk,
   name: string,
   how: FileDamage,
   sources: DamageSources,

@@ -1,11 +1,11 @@
-// Draws damage to one of the files that hold or prove a host's votes, in some seeds. A crash of a host follows in half of
-// these, while the damaged one may be relearning its votes.
+// Draws damage to one file of a host, in some seeds: one that holds or proves its votes, or one of a replica.
 
 import type { Step } from '../../../../scenario/scenario.ts';
-import { voteDamages, voteFiles } from '../../../../scenario/steps/stage.ts';
+import { replicaFiles, voteDamages, voteFiles } from '../../../../scenario/steps/stage.ts';
 import type { SeededRandom } from '../../../world/random.ts';
 import { extended, type Plan } from '../../plan.ts';
 
+/** A crash of a host follows in half of these, while the damaged one may be relearning its votes. */
 export function withDamagedVotes(random: SeededRandom, plan: Plan): Plan {
   const { cluster, steps } = plan.scenario;
   // A device has one image, and the steps that restore it rely on its age.
@@ -26,4 +26,16 @@ export function withDamagedVotes(random: SeededRandom, plan: Plan): Plan {
     drawn.push({ atMs: crashMs + 100 + random.below(5000), kind: 'boot', host: victim });
   }
   return extended(plan, drawn);
+}
+
+export function withDamagedReplica(random: SeededRandom, plan: Plan): Plan {
+  const { cluster, steps } = plan.scenario;
+  if (steps.some(({ kind }) => kind === 'imageDisk') || !random.chance(0.3)) return plan;
+  const host = random.pick(cluster.hosts).name;
+  const atMs = 300 + random.below(Math.max(1, (steps[0]?.atMs ?? 5000) - 300));
+  const [file, how] = [random.pick(replicaFiles), random.pick(voteDamages)];
+  return extended(plan, [
+    { atMs: random.below(atMs), kind: 'imageDisk', host },
+    { atMs, kind: 'damageReplica', host, file, how },
+  ]);
 }
