@@ -422,6 +422,7 @@ export class BlockChecksums {
     this.intent.set(first * regionBytes, (last - first + 1) * regionBytes, (error) => {
       if (error !== null) return done(error);
       page.entries.fill(0);
+      page.digest = 0;
       this.unsettle(
         RegionSet.of(Array.from({ length: last - first + 1 }, (_, index) => first + index)),
       );

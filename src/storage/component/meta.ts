@@ -23,6 +23,8 @@ export interface ComponentMeta {
   /** Format 2 has both of these, and format 1 neither. From feature level 5. */
   readonly log?: LogArea;
   readonly proof?: Proof;
+  /** The data file has lost blocks, and not all of them are marked as bad yet. */
+  readonly isMending?: true;
 }
 
 /** The checksum log has two segments. They follow the table that the data file had at `afterSizeBytes`. */

@@ -124,6 +124,8 @@ export class OpenComponents {
     onProgress: () => void,
   ): Promise<void> {
     if (isProven(component.meta)) return;
+    // Closing it would lose what only its open files still have.
+    if (component.damage !== null) throw component.damage;
     const { disk } = this.options.pool.holding(id);
     assertRoom(disk, component.meta.sizeBytes);
     const summaryOf = await component.summarise(token, onProgress);

@@ -237,6 +237,9 @@ export class ComponentServer {
       if (compareFences(fence, component.meta.fence) !== 0) {
         throw new HoldfastError('fenced', `component ${id} was opened by another writer`);
       }
+      // Growing closes it, which would lose what only its open files still have.
+      if (component.damage !== null && growth.sizeBytes > component.meta.sizeBytes)
+        throw component.damage;
       const ended = scheduler.began(device.disk, reply.working);
       await component.reservation.set(growth, () => reply.working()).finally(() => ended(false));
       return [null];

@@ -13,6 +13,7 @@ import type { Log } from '../../ports/log.ts';
 import type { Random } from '../../ports/random.ts';
 import { fromDisk } from '../journal/disk-errors.ts';
 import { type Journal, openJournal } from '../journal/journal.ts';
+import { LostVotes } from '../journal/lost-votes.ts';
 import type { Usage } from '../placement/usage.ts';
 import { defaultThresholds, type FullnessThresholds } from './fullness.ts';
 import { type MainDeviceWatch, watchMainDevice } from './main-device.ts';
@@ -84,8 +85,9 @@ export async function openMainStore(
   } catch (error) {
     await journal?.close();
     if (error instanceof HoldfastError && error.code !== 'bad-request') {
-      log.error(error.message);
-      return error;
+      const failure = error instanceof LostVotes ? await rollbacks.explain(disk, error) : error;
+      log.error(failure.message);
+      return failure;
     }
     throw error;
   }

@@ -36,6 +36,8 @@ export interface DevicePool {
   /** True once the first attempt to open each device has ended: all components that this host has are known then, or
    * will not be soon. */
   isComplete(): boolean;
+  /** Whether no device has a problem, so that a component which none of them has is gone. */
+  areAllUsable(): boolean;
   /** Null: no such device is known. Without a store: the main device. */
   named(store: StoreId | undefined): Device | null;
   /** Called when a device is not used from now on, or is used again. */
@@ -56,6 +58,7 @@ export function soleDevice(disk: LocalDisk, problem: () => string | null = () =>
     devices: [main],
     holding: () => main,
     isComplete: () => true,
+    areAllUsable: () => true,
     named: () => main,
     onChange() {},
   };
@@ -174,6 +177,7 @@ export async function openDevices(options: PoolOptions): Promise<HostDevices> {
     devices: [mainDevice, ...pooled],
     holding: (component) => pooled.find((device) => device.components.has(component)) ?? mainDevice,
     isComplete: () => !pooled.some(({ isNew }) => isNew),
+    areAllUsable: () => pooled.every(({ problem }) => problem === null),
     named: (store) => {
       if (store === undefined || store === main.id()) return mainDevice;
       return pooled.find((device) => device.id === store && !device.isLeaving) ?? null;

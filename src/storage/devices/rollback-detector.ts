@@ -11,6 +11,7 @@ import type { Log } from '../../ports/log.ts';
 import type { Random } from '../../ports/random.ts';
 import { comparePositions, type JournalPosition } from '../journal/end-note.ts';
 import type { Journal } from '../journal/journal.ts';
+import type { LostVotes } from '../journal/lost-votes.ts';
 import {
   type DeviceGeneration,
   type GenerationFile,
@@ -102,6 +103,15 @@ export class RollbackDetector {
    * device. */
   async check(disk: LocalDisk, device: StoreId): Promise<void> {
     return void (await this.#examined(disk, device, null));
+  }
+
+  /** If the generation file is as outdated as the journal, only the end note has not gone back. Then neither can the
+   * device's replicas be trusted, and the result is its refusal. */
+  async explain(disk: LocalDisk, lost: LostVotes): Promise<HoldfastError> {
+    const nowMs = this.#options.clock.wallTime();
+    const found = await readGeneration(disk, lost.store, nowMs).catch(() => null);
+    const isOlder = found !== null && found.runs.length > 0 && latestAge(found) < lost.notedAge;
+    return isOlder ? rolledBack('it was', true) : lost;
   }
 
   /** To be called with each device that is opened, before anything on it is used. Rejects as `check` does. If the

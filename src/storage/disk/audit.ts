@@ -54,9 +54,9 @@ export class DiskAudit {
     const isOpen = (): boolean => !state.isClosed && !state.isSuspended && state.layout === layout;
     let failure: HoldfastError | null = null;
     for (const replica of state.replicas) {
-      if (isOpen() && isServing(replica)) await this.#inspect(replica);
+      const isSound = isOpen() && isServing(replica) && (await this.#inspect(replica));
       // One at a time, because each keeps the guest waiting for a moment.
-      if (isOpen() && isServing(replica) && mayConvert && !replica.isProven)
+      if (isSound && isOpen() && isServing(replica) && mayConvert && !replica.isProven)
         failure = (await replica.convert()) ?? failure;
     }
     let isCompared = true;
@@ -95,17 +95,19 @@ export class DiskAudit {
     });
   }
 
-  async #inspect(replica: Replica): Promise<void> {
+  async #inspect(replica: Replica): Promise<boolean> {
     const { name, onEvent } = this.#state.options;
     const { host } = replica.component;
     try {
       const { mended } = await replica.inspect();
       if (mended !== null) onEvent('replicaDamaged', `${name} on ${host}: ${mended}`);
+      return true;
     } catch (error) {
       // Any other fault shows in the next request.
       if (isDamage(error)) this.#inSync.onDamage(replica, error);
       else
         this.#state.options.log.debug(`cannot inspect ${name}: ${asHoldfastError(error).message}`);
+      return false;
     }
   }
 

@@ -18,6 +18,8 @@ const refusedPauseMs = 60_000;
 export class Resyncer {
   private readonly state: DiskState;
   private readonly inSync: InSyncSet;
+  /** Replicas that a resync would overwrite with older data. */
+  private readonly spared = new WeakSet<Replica>();
   private timer: Timer | null = null;
   /** The time of the next poll, if one is needed. Null while the disk is being opened. */
   private nextPollMs: number | null = null;
@@ -105,6 +107,7 @@ export class Resyncer {
     const { clock } = options;
     const { id, host } = replica.component;
     if (resyncs.has(id) || replica.isLeaving || !options.peer.isConnected(host)) return;
+    if (this.spared.has(replica)) return;
     if (replica.refusedAtMs !== null && clock.now() - replica.refusedAtMs < refusedPauseMs) return;
     // The data would not arrive, and would stall the session, which also carries votes and leases.
     if (options.ownLink.isBlackHole(host)) return options.failingReplicas.note(id, 'late');
@@ -128,6 +131,7 @@ export class Resyncer {
         return;
       }
       options.failingReplicas.noteOpened(id);
+      if (replica.isNewerThanSet) return this.spare(replica);
       if (replica.hostReportsFailedSync) this.state.noteWriteRejected(replica);
       // From here on the replica gets every write. What it missed is in the union of the bits.
       replica.transition('resync');
@@ -153,10 +157,25 @@ export class Resyncer {
     });
   }
 
+  private spare(replica: Replica): void {
+    const { resyncs, options } = this.state;
+    const { id, host } = replica.component;
+    this.spared.add(replica);
+    resyncs.delete(id);
+    options.onEvent(
+      'diverged',
+      `The replica of ${options.name} on ${host} has flushed writes that the replicas in use have lost with their files. It is left as it is until the disk is opened again, so copy its files now if you need them`,
+    );
+  }
+
   /** Adds the replica to the in-sync set, now that it has all data. */
   private join(mirror: Mirror, replica: Replica, isCurrent: () => boolean): void {
     const { options } = this.state;
     const { host } = replica.component;
+    if (isCurrent() && replica.lacksVersion) {
+      if (!this.state.reconciling.has(replica)) this.state.noteWriteRejected(replica);
+      return this.inSync.cancelResync(replica);
+    }
     const isWanted = () =>
       isCurrent() && (replica.state === 'syncing' || replica.state === 'joining');
     this.inSync.join(replica, isWanted, () => {

@@ -150,7 +150,7 @@ async function openOrMake(options: JournalOptions): Promise<Journal> {
   const noted = latestEnd(slots, store);
   const opened = await openFile(options, superblock, noted).catch((error: unknown) => {
     if (!isError(error, 'store-damaged')) throw error;
-    throw new LostVotes(error.message, options, superblock, noted?.position[0] ?? 0);
+    throw new LostVotes(error.message, options, superblock, noted);
   });
   const { sequence, digest } = opened.found;
   const position = [superblock.state.journalGeneration, sequence] as const;

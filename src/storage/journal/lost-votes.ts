@@ -5,6 +5,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import type { StoreId } from '../../model/ids.ts';
 import { writeCompacted } from './compaction.ts';
 import { damaged } from './disk-errors.ts';
+import type { NotedEnd } from './end-note.ts';
 import {
   generationOfFile,
   journalFile,
@@ -16,16 +17,19 @@ const batchBytes = 1024 * 1024;
 
 export class LostVotes extends HoldfastError {
   readonly store: StoreId;
+  /** The generation that the device has had, according to the end note. */
+  readonly notedAge: number;
   readonly #at: StoreLocation;
   readonly #superblock: Superblock;
   readonly #notedGeneration: number;
 
-  constructor(what: string, at: StoreLocation, superblock: Superblock, notedGeneration: number) {
+  constructor(what: string, at: StoreLocation, superblock: Superblock, noted: NotedEnd | null) {
     super('store-damaged', what);
     this.store = superblock.state.store;
     this.#at = at;
     this.#superblock = superblock;
-    this.#notedGeneration = notedGeneration;
+    this.#notedGeneration = noted?.position[0] ?? 0;
+    this.notedAge = noted?.age ?? 0;
   }
 
   /** Gives the store a journal with only these entries, for its next opening. The damaged file is kept under another

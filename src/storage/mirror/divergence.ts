@@ -10,6 +10,9 @@ import type { Stripe } from './copy/stripe.ts';
 import type { Replica } from './replica.ts';
 import { toAll } from './to-all.ts';
 
+/** Each is read from every replica, one after the other. */
+const maxBlocks = 16;
+
 export interface DivergenceOptions {
   readonly budget: RepairBudget;
   readonly isOpen: () => boolean;
@@ -40,7 +43,11 @@ export async function findDivergence(
   const judge = async (blocks: readonly DifferingBlock[]): Promise<void> => {
     const [dirty, inFlight] = [stripe.dirty.active(), stripe.dirty.inFlight()];
     for (const block of blocks) {
-      const isValid = await Promise.all(replicas.map((replica) => canRead(replica, block)));
+      const isValid = await Promise.all(
+        replicas.map(
+          async (replica, at) => block.entries[at] !== knownBad && canRead(replica, block),
+        ),
+      );
       if (!isWanted()) return;
       for (const [at, replica] of replicas.entries())
         if (!isValid[at]) verify(replica, block.offset);
@@ -49,7 +56,12 @@ export async function findDivergence(
       await decide(stripe, replicas, block, isValid, options);
     }
   };
-  const isComplete = await compare(stripe, replicas, { turn, isWanted, onDifferences: judge });
+  const isComplete = await compare(stripe, replicas, {
+    turn,
+    isWanted,
+    maxBlocks,
+    onDifferences: judge,
+  });
   isOver = true;
   return isComplete;
 }
@@ -67,7 +79,7 @@ async function decide(
   isValid: readonly boolean[],
   { onOutvoted, onUndecided }: DivergenceOptions,
 ): Promise<void> {
-  const valid = entries.filter((entry, at) => isValid[at] && entry !== knownBad);
+  const valid = entries.filter((_entry, at) => isValid[at]);
   if (valid.every((entry) => entry === valid[0])) return;
   const isMajority = (entry: number): boolean =>
     2 * valid.filter((one) => one === entry).length > replicas.length;

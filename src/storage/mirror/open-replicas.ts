@@ -71,6 +71,9 @@ export async function openReplicas(
     mirror.markDirty(marks.regions, marks.active);
     replica.expectVersion(confirmed());
   }
+  // Mending may have taken the latest versions, and what it has lost comes back with a resync.
+  if (isProven && !inSyncSet.some(({ wasMended }) => wasMended))
+    mirror.versions.atOpening = Math.max(...opened.map(({ replica }) => replica.openedVersion));
   const usable = replicasOf(usableOf(opened, context));
   return {
     unusable: inSyncSet.filter((replica) => !usable.includes(replica)),

@@ -76,6 +76,9 @@ export class Replica {
   openedVersion = 0;
   openedConfirmed = 0;
   isDamaged = false;
+  wasMended = false;
+  /** This writer has sent it versions. */
+  private isStamped = false;
   private current: ReplicaState;
   private token = '';
   private readonly durability = new Durability();
@@ -153,6 +156,17 @@ export class Replica {
 
   get durableVersion(): number {
     return this.durability.version;
+  }
+
+  /** It shows that the replicas with which the disk was opened had gone back. */
+  get isNewerThanSet(): boolean {
+    const { atOpening } = this.options.versions();
+    return !this.isStamped && atOpening !== null && this.openedConfirmed > atOpening;
+  }
+
+  /** Its device had no space for the version that its resync ended with. */
+  get lacksVersion(): boolean {
+    return this.isProven && this.durableVersion < this.options.versions().highestConfirmed;
   }
 
   /** Every in-sync replica has had this version durably when the disk was opened. */
@@ -253,14 +267,17 @@ export class Replica {
     this.isProven = version !== undefined;
     this.openedVersion = version ?? 0;
     this.openedConfirmed = confirmed;
-    this.options.versions().catchUp(this.openedVersion);
+    this.options.versions().catchUp({ version: this.openedVersion, confirmed });
+    this.wasMended ||= mended !== undefined;
     if (mended !== undefined) this.options.onMended(this, mended);
   }
 
   /** For a flush or FUA write. Only a replica that has all completed writes may claim their version. */
   private stamp(): Versions | null {
     const { versions, isReconciling } = this.options;
-    return this.isProven && !this.isCatchingUp && !isReconciling(this) ? versions().now : null;
+    if (!this.isProven || this.isCatchingUp || isReconciling(this)) return null;
+    this.isStamped = true;
+    return versions().issue();
   }
 
   write(

@@ -10,6 +10,10 @@ interface Member {
 }
 
 export class StripeVersions {
+  /** The highest version of the in-sync replicas when the disk was opened. Null: it proves nothing. */
+  atOpening: number | null = null;
+  /** A replica with a lower version must not join: the next writer would think that it has gone back. */
+  highestConfirmed = 0;
   #version = 0;
   readonly #members: () => readonly Member[];
 
@@ -22,15 +26,18 @@ export class StripeVersions {
     this.#version += 1;
   }
 
-  /** A replica was opened with this version. */
-  catchUp(version: number): void {
+  /** A replica was opened with these versions. */
+  catchUp({ version, confirmed }: Versions): void {
     this.#version = Math.max(this.#version, version);
+    this.highestConfirmed = Math.max(this.highestConfirmed, confirmed);
   }
 
-  get now(): Versions {
+  /** The versions to send to a replica. */
+  issue(): Versions {
     let confirmed = this.#version;
     for (const { isCounted, durableVersion } of this.#members())
       if (isCounted) confirmed = Math.min(confirmed, durableVersion);
+    this.highestConfirmed = Math.max(this.highestConfirmed, confirmed);
     return { version: this.#version, confirmed };
   }
 }

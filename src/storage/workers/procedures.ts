@@ -97,6 +97,12 @@ export interface DeviceGrant {
   readonly shared: SharedDevice;
 }
 
+/** See `DevicePool`. */
+export interface PoolState {
+  readonly isComplete: boolean;
+  readonly areAllUsable: boolean;
+}
+
 export interface DeviceState {
   /** Its place in the pool. */
   readonly index: number;
@@ -176,8 +182,8 @@ export interface ComponentProcedures {
   deviceChanged(device: DeviceState, grant: DeviceGrant | null): void;
   /** See `LocalDisk.settled`. */
   deviceSettled(grant: Handle, incarnation: string): void;
-  /** Says which device has a component. See `DevicePool.isComplete`. */
-  located(component: ComponentId, device: DeviceState, isComplete: boolean): void;
+  /** Says which device has a component. */
+  located(component: ComponentId, device: DeviceState, pool: PoolState): void;
   /** Closes a component that is about to be removed. */
   discard(component: ComponentId): Promise<void>;
   shutDown(device: number): Promise<void>;

@@ -3,10 +3,12 @@
 
 import { execFileSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { closeSync, existsSync, openSync, readdirSync, readFileSync, readSync } from 'node:fs';
+import { closeSync, existsSync, openSync, readFileSync, readSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, expect, it } from 'vitest';
+import { diskSocket } from '../../../src/daemon/config.ts';
+import type { VmId } from '../../../src/model/ids.ts';
 import { contentBytes, summaryOffset } from '../../../src/storage/component/layout.ts';
 import { RealCluster, until, withProcessGuests } from '../../e2e/support/real-cluster.ts';
 import { NbdClient } from '../crash/nbd-client.ts';
@@ -108,12 +110,8 @@ async function attach(cells: Cell[]): Promise<Map<Cell, Served>> {
     }
     if (!ids.has(vm))
       ids.set(vm, (await api().call('POST /v1/vms/:vm/start', { vm, body: { on: writer } })).id);
-    const run = join(cluster.folder, writer, 'data/run');
-    const socket = readdirSync(run, { recursive: true, encoding: 'utf8' }).find(
-      (name) =>
-        name.includes(ids.get(vm) as string) && new RegExp(`\\b${disk}\\.(sock|nbd)$`).test(name),
-    );
-    const client = await NbdClient.open(join(run, socket as string), '');
+    const socket = diskSocket(join(cluster.folder, writer, 'data/run'), ids.get(vm) as VmId, disk);
+    const client = await NbdClient.open(socket, '');
     open.set(cell, { client, end: async () => client.close() });
   }
   return open;

@@ -122,6 +122,22 @@ export const replicaBugs: readonly PlantedBug[] = [
     ...ofDamage('only down'),
   },
   {
+    name: 'proof: a newer replica is resynchronised',
+    why: 'the only copy of flushed writes is overwritten',
+    file: 'storage/disk/resync.ts',
+    find: 'if (replica.isNewerThanSet) return this.spare(replica);',
+    replace: '',
+    ...ofDamage('does not overwrite a newer'),
+  },
+  {
+    name: 'proof: a lost bitmap excuses every mismatch',
+    why: 'rot is served as a torn write',
+    file: 'storage/component/proof/mend.ts',
+    find: 'if (bitmap.isDamaged) intent.assumeSynced',
+    replace: 'if (!bitmap.isDamaged) intent.assumeSynced',
+    ...ofDamage('takes no rot'),
+  },
+  {
     name: 'proof: the first of two differing replicas wins',
     why: 'old damage is copied to the good replica',
     file: 'storage/mirror/divergence.ts',

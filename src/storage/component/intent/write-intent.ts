@@ -118,6 +118,11 @@ export class WriteIntent {
     return new Promise((resolve) => this.#writeBack(resolve));
   }
 
+  /** For a new file: these marks say only that replicas may differ. */
+  assumeSynced(regions: RegionSet): void {
+    this.#synced.addAll(regions);
+  }
+
   /** Nothing has been written for a while. After a crash, rot in a held region could not be told from a torn write. */
   releaseHeld(): void {
     this.#release(this.#activity.releaseAll());

@@ -75,12 +75,13 @@ export async function examine(
 }
 
 function brokenLink(
-  { component }: ProvenMeta,
+  { component, isMending }: ProvenMeta,
   log: ExaminedLog,
   bitmap: StoredBitmap,
 ): HoldfastError | null {
   const [head, data] = [headerPath(component), dataPath(component)];
   if (log.reader.isForeign) return damaged(data, 'it belongs to another replica');
+  if (isMending === true) return damaged(data, 'it has lost blocks');
   if (log.isHeadOlder) return damaged(head, 'it is older than the data file');
   if (log.newer === null)
     return damaged(data, 'it is older than its header, or has lost the end of its log');

@@ -6,7 +6,7 @@ import type { HoldfastError } from '../../../model/errors.ts';
 import { inBlocks, limits } from '../../../model/limits.ts';
 import { compareFences, type Fence } from '../../../model/record.ts';
 import type { LocalDisk } from '../../../ports/disk.ts';
-import { syncFile } from '../../../ports/disk-calls.ts';
+import { syncFile, writeTo } from '../../../ports/disk-calls.ts';
 import {
   digestOf,
   EntryMaker,
@@ -14,12 +14,12 @@ import {
   knownBad,
   pageSpanBytes,
 } from '../../block/entries.ts';
-import { allRegions, type RegionSet } from '../../block/region-set.ts';
+import { allRegions, RegionSet } from '../../block/region-set.ts';
 import { BlockReads } from '../block-reads.ts';
 import { type ComponentFiles, loadIntent, withFiles } from '../files.ts';
 import { replaceHead } from '../head-file.ts';
 import { contentBytes, dataFileBytes, tablePages } from '../layout.ts';
-import { isProven, type ProvenMeta, proofOf } from '../meta.ts';
+import { isProven, nextSlot, type ProvenMeta, proofOf } from '../meta.ts';
 import { PlainTable } from '../table/plain-table.ts';
 import { StoredPages } from '../table/stored-pages.ts';
 import { Summary } from '../table/summary.ts';
@@ -40,6 +40,9 @@ export function mend(disk: LocalDisk, id: string, fence: Fence): Promise<Holdfas
     if (!isAllowed || !isProven(meta) || log === null || log.reader.isForeign) throw damage;
     const mending = new Mending(disk, { ...files, meta });
     const source = log.isHeadOlder ? mending.withoutHeader(log) : log;
+    // A header from before a growth would cut the disk.
+    const pages = tablePages(meta.sizeBytes);
+    if (source.changes.some((one) => one.pages().some((index) => index >= pages))) throw damage;
     // Without the end of the log, the summary may be ahead of the header. A page that it proves is right all the same.
     const proven = source.newer === null ? await mending.provenPages(source) : 'all';
     const summary = source.newer === null ? source.summary : await mending.provenSummary(source);
@@ -47,12 +50,16 @@ export function mend(disk: LocalDisk, id: string, fence: Fence): Promise<Holdfas
     const marks = bitmap.isDamaged ? { ...bitmap, bits: allRegions(meta.sizeBytes) } : bitmap;
     const intent = await loadIntent(files, marks);
     // A file that has gone back also lacks what was written after the summary. Missing data would pass for a torn write.
-    const hasLost = proven === 'some' || files.data.sizeBytes < contentBytes(meta.sizeBytes);
+    const { isMending, ...kept } = meta;
+    const hasLost = isMending === true || proven === 'some' || mending.isCut;
+    const sequence = hasLost ? await mending.recordLoss() : files.sequence;
     await mending.store(source, summary, hasLost ? intent.unsynced() : null);
+    // Only a real mark lets a block that fails its checksum pass for a torn write.
+    if (bitmap.isDamaged) intent.assumeSynced(intent.marked().without(new RegionSet(bitmap.bits)));
     const generation = Math.max(log.reader.newestGeneration, meta.proof.start.generation) + 2;
     const proof = proofOf(summary.root, generation, source);
-    const next = { ...meta, fence, proof, ...(hasLost && { incarnation: '' }) };
-    await replaceHead(disk, { meta: next, sequence: files.sequence }, intent, summary);
+    const next = { ...kept, fence, proof, ...(hasLost && { incarnation: '' }) };
+    await replaceHead(disk, { meta: next, sequence }, intent, summary);
     return damage;
   });
 }
@@ -69,6 +76,23 @@ class Mending {
     this.#files = files;
     this.#reads = reads;
     this.#pages = new StoredPages({ data, reads, maker, sizeBytes: meta.sizeBytes });
+  }
+
+  /** Whether the data file ends before its last block or page. Those of a growth lie behind the log. */
+  get isCut(): boolean {
+    const { data, meta } = this.#files;
+    const { sizeBytes, log } = meta;
+    const hasGrown = sizeBytes > log.afterSizeBytes;
+    return data.sizeBytes < (hasGrown ? dataFileBytes(meta, sizeBytes) : contentBytes(sizeBytes));
+  }
+
+  /** `store` removes the signs of a loss, and may be interrupted. Resolves to the header's new sequence. */
+  async recordLoss(): Promise<number> {
+    const { header, meta, sequence } = this.#files;
+    const { offset, bytes } = nextSlot({ ...meta, isMending: true }, sequence);
+    await writeTo(header, offset, bytes);
+    await syncFile(header);
+    return sequence + 1;
   }
 
   /** The log as the data file alone describes it. A checkpoint may have applied its older segment, which does no harm. */

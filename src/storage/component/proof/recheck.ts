@@ -37,5 +37,7 @@ export async function recheck(
     await header.changes.idle();
     return header.sequence === sequence && !header.isSpent ? damage : null;
   };
-  return table === null ? check() : table.vouching.run(check);
+  const found = await check();
+  // A vouching can look like damage. It is only held up to be sure, because flushes may wait for it.
+  return found === null || table === null ? found : table.vouching.run(check);
 }

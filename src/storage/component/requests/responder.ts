@@ -11,7 +11,7 @@ import { componentError } from '../errors.ts';
 export interface ResponderOptions {
   readonly self: HostId;
   readonly log: Log;
-  readonly pool: Pick<DevicePool, 'devices' | 'holding' | 'isComplete'>;
+  readonly pool: Pick<DevicePool, 'devices' | 'holding' | 'isComplete' | 'areAllUsable'>;
 }
 
 export class Responder {
@@ -58,10 +58,11 @@ export class Responder {
   private errorFor(thrown: unknown, id: ComponentId): HoldfastError {
     const { self } = this;
     if (thrown instanceof DiskError && thrown.kind === 'missing') {
-      return this.options.pool.isComplete()
-        ? new HoldfastError('not-a-voter', `${self} has no component ${id}`, {
-            details: { kind: 'replica-damaged' },
-          })
+      const { pool } = this.options;
+      // It may be whole on a device that is only away.
+      const gone = pool.areAllUsable() ? { details: { kind: 'replica-damaged' as const } } : {};
+      return pool.isComplete()
+        ? new HoldfastError('not-a-voter', `${self} has no component ${id}`, gone)
         : new HoldfastError('unreachable', `${self} is still opening its devices`);
     }
     return componentError(thrown, `component ${id} on ${self}`);

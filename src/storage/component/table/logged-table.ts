@@ -63,6 +63,8 @@ export class LoggedTable implements ChecksumTable {
   #confirmed: number;
   #isAppending = false;
   #checkpointing: Promise<void> | null = null;
+  /** A checkpoint that was interrupted or has failed begins again when the log has reached this offset. */
+  #resumeAtOffset = 0;
   readonly #inFlight = new InFlight();
   #isClosed = false;
 
@@ -102,6 +104,7 @@ export class LoggedTable implements ChecksumTable {
 
   write(changes: readonly PageChange[], done: Done): void {
     if (changes.length === 0 && !this.hasNews) return done(null);
+    if (this.#sealed !== null && this.#next.offset >= this.#resumeAtOffset) this.#beginCheckpoint();
     this.#append(changes.map(encodeSection), this.#wantedVersion, done);
   }
 
@@ -130,7 +133,7 @@ export class LoggedTable implements ChecksumTable {
     const isLarge =
       this.#current.pageCount > maxWhenIdle.pages || this.#next.offset > maxWhenIdle.bytes;
     if (isLarge && this.#sealed === null && !this.#isAppending) this.#seal();
-    else if (this.#sealed !== null) this.#checkpoint().catch(() => undefined);
+    else if (this.#sealed !== null) this.#beginCheckpoint();
   }
 
   close(): Promise<void> {
@@ -196,7 +199,11 @@ export class LoggedTable implements ChecksumTable {
     this.#sealed = this.#current;
     this.#current = new LoggedChanges();
     this.#currentStart = nextSegment(this.#end);
-    // One that fails is repeated when its segment is needed.
+    this.#beginCheckpoint();
+  }
+
+  #beginCheckpoint(): void {
+    this.#resumeAtOffset = this.#next.offset + this.#meta.log.segmentBytes / 8;
     this.#checkpoint().catch(() => undefined);
   }
 

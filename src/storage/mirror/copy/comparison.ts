@@ -1,6 +1,6 @@
 // Finds the blocks in which replicas differ, from their checksums alone and while requests continue. Digests narrow the
-// search down to pages of the table. Writes in flight make digests differ too, so a page's entries are compared under its
-// range lock.
+// search down to pages of the table. Writes in flight make digests differ too, so entries that differ are compared again
+// under a range lock.
 
 import { limits } from '../../../model/limits.ts';
 import { entriesPerPage, pageSpanBytes } from '../../block/entries.ts';
@@ -20,7 +20,9 @@ export interface ComparisonOptions {
   readonly turn: Turn;
   /** False ends the comparison. */
   readonly isWanted: () => boolean;
-  /** Called for each page that has differences, which stays locked until this resolves. */
+  /** Guests wait for `onDifferences`, so it gets no more blocks at once. */
+  readonly maxBlocks: number;
+  /** The blocks stay locked until this resolves. */
   readonly onDifferences: (blocks: readonly DifferingBlock[]) => Promise<void>;
 }
 
@@ -45,12 +47,34 @@ async function comparePage(
   stripe: Stripe,
   replicas: readonly Replica[],
   page: number,
+  options: ComparisonOptions,
+): Promise<boolean> {
+  const tables = await askAll(replicas, (replica) => replica.entries(page));
+  if (tables === null) return false;
+  for (const suspects = differences(tables); suspects.length > 0; ) {
+    const indices = suspects.splice(0, options.maxBlocks);
+    if (!options.isWanted() || !(await compareLocked(stripe, replicas, page, indices, options)))
+      return false;
+  }
+  return options.isWanted();
+}
+
+/** `indices`: of entries of the page, ascending. */
+async function compareLocked(
+  stripe: Stripe,
+  replicas: readonly Replica[],
+  page: number,
+  indices: readonly number[],
   { turn, isWanted, onDifferences }: ComparisonOptions,
 ): Promise<boolean> {
   const { blockBytes } = limits;
-  const start = page * pageSpanBytes;
-  const end = Math.min(start + pageSpanBytes, stripe.sizeBytes());
-  const ended = await new Promise<() => void>((resolve) => turn(entriesPerPage * 4, resolve));
+  const offsetOf = (index: number): number => (page * entriesPerPage + index) * blockBytes;
+  const start = offsetOf(Math.min(...indices));
+  const end = Math.min(offsetOf(Math.max(...indices) + 1), stripe.sizeBytes());
+  if (start >= end) return true;
+  const ended = await new Promise<() => void>((resolve) =>
+    turn(indices.length * blockBytes, resolve),
+  );
   const release = await new Promise<() => void>((resolve) =>
     stripe.lock({ offset: start, length: end - start }, resolve),
   );
@@ -58,9 +82,10 @@ async function comparePage(
     const tables = await askAll(replicas, (replica) => replica.entries(page));
     if (tables === null || !isWanted()) return false;
     const blocks = differences(tables)
+      .filter((index) => indices.includes(index))
       .map((index) => ({
-        offset: start + index * blockBytes,
-        length: Math.min(blockBytes, end - start - index * blockBytes),
+        offset: offsetOf(index),
+        length: Math.min(blockBytes, end - offsetOf(index)),
         entries: tables.map((entries) => entries[index] as number),
       }))
       .filter(({ length }) => length > 0);

@@ -1,6 +1,7 @@
 // The last step of a resync. The marks say what a replica has missed, but a mark can be lost with its file, and a replica
 // can come back older than it left. So before it joins, it gets each block whose checksum differs from the source's.
 
+import { limits } from '../../../model/limits.ts';
 import { pause } from '../../../ports/clock.ts';
 import { knownBad } from '../../block/entries.ts';
 import type { Range } from '../../block/piece-map.ts';
@@ -11,6 +12,7 @@ import type { RepairBudget } from './repair-budget.ts';
 import type { Stripe } from './stripe.ts';
 
 const retryMs = 200;
+const maxBlocks = limits.regionBytes / limits.blockBytes;
 
 /** Resolves to the bytes that had wrong content, or null once the resync is no longer wanted. Does nothing in format 1. */
 export async function copyUnmarked(
@@ -36,7 +38,7 @@ export async function copyUnmarked(
     isOver =
       !source.isProven ||
       !target.isProven ||
-      (await compare(stripe, [source, target], { turn, isWanted, onDifferences: copy }));
+      (await compare(stripe, [source, target], { turn, isWanted, maxBlocks, onDifferences: copy }));
     if (isOver) return wrongBytes;
   }
   return null;

@@ -45,7 +45,8 @@ export class ComponentsInWorkers implements ComponentOwner {
     if (pool.running(objectOf(id)) !== worker || !admits(writer)) {
       throw new HoldfastError('unreachable', `${self} does not serve ${id} on this connection`);
     }
-    worker.calls.notify('located', id, grants.stateOf(devices.holding(id)), devices.isComplete());
+    const state = { isComplete: devices.isComplete(), areAllUsable: devices.areAllUsable() };
+    worker.calls.notify('located', id, grants.stateOf(devices.holding(id)), state);
   }
 
   async borrow(id: ComponentId): Promise<BorrowedComponent> {

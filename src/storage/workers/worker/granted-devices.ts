@@ -7,7 +7,13 @@ import type { WorkerPorts } from '../../../ports/workers.ts';
 import { type MeasuredDisk, measured } from '../../devices/measured-disk.ts';
 import type { Device, DevicePool } from '../../devices/pool.ts';
 import type { Calls } from '../calls.ts';
-import type { ControlProcedures, DeviceGrant, DeviceState, Handle } from '../procedures.ts';
+import type {
+  ControlProcedures,
+  DeviceGrant,
+  DeviceState,
+  Handle,
+  PoolState,
+} from '../procedures.ts';
 
 export interface Grant {
   readonly handle: Handle;
@@ -33,11 +39,13 @@ class GrantedDevice implements Device {
   }
 }
 
-export class GrantedDevices implements Pick<DevicePool, 'devices' | 'holding' | 'isComplete'> {
+export class GrantedDevices
+  implements Pick<DevicePool, 'devices' | 'holding' | 'isComplete' | 'areAllUsable'>
+{
   readonly devices: GrantedDevice[] = [];
   readonly #ports: WorkerPorts;
   readonly #control: Calls<ControlProcedures>;
-  #isComplete = false;
+  #pool: PoolState = { isComplete: false, areAllUsable: false };
 
   constructor(ports: WorkerPorts, control: Calls<ControlProcedures>) {
     this.#ports = ports;
@@ -49,7 +57,11 @@ export class GrantedDevices implements Pick<DevicePool, 'devices' | 'holding' | 
   }
 
   isComplete(): boolean {
-    return this.#isComplete;
+    return this.#pool.isComplete;
+  }
+
+  areAllUsable(): boolean {
+    return this.#pool.areAllUsable;
   }
 
   at(index: number): GrantedDevice {
@@ -70,12 +82,12 @@ export class GrantedDevices implements Pick<DevicePool, 'devices' | 'holding' | 
     return device;
   }
 
-  locate(component: ComponentId, { index, problem }: DeviceState, isComplete: boolean): void {
+  locate(component: ComponentId, { index, problem }: DeviceState, pool: PoolState): void {
     this.forget(component);
     // The main device has all components that are not elsewhere.
     if (index > 0) this.at(index).components.add(component);
     this.at(index).problem = problem;
-    this.#isComplete = isComplete;
+    this.#pool = pool;
   }
 
   forget(component: ComponentId): void {

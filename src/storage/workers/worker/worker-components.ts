@@ -81,7 +81,7 @@ export class WorkerComponents {
         for (const grant of devices.grants())
           if (grant.handle === handle) grant.settle(incarnation);
       },
-      located: (component, device, isComplete) => devices.locate(component, device, isComplete),
+      located: (component, device, pool) => devices.locate(component, device, pool),
       discard: (component) => open.discard(component, async () => devices.forget(component)),
       async shutDown(index) {
         const device = devices.at(index);

@@ -88,6 +88,23 @@ it('is repaired after any damage to one file', async () => {
   expect([cluster.running('web'), cluster.boots('web')]).toEqual([['host-1'], 1]);
 });
 
+it('is refused, and relearns nothing, if more than the journal has gone back', async () => {
+  const [cluster, first, , third] = await running();
+  third.disk.takeImage();
+  third.killDaemon();
+  await third.boot();
+  await cluster.run(2500);
+  await setNote(cluster, first, 1);
+  await cluster.run(600);
+  third.crash();
+  for (const file of ['journal', 'age'] as const)
+    damageVotes(third.disk, third.disk, { file, how: 'older' });
+  await third.boot();
+  await cluster.run(4000);
+  expect(failureOf(third)).toContain('rolled back');
+  expect(third.disk.files.has('registers/damaged-journal')).toBe(false);
+});
+
 it('is found out by the other hosts if the end note has gone back too', async () => {
   const [cluster, first, , third] = await running();
   third.disk.takeImage();

@@ -2,6 +2,7 @@
 // replica has the block.
 
 import { describe, expect, it } from 'vitest';
+import { DiskError } from '../../../../src/ports/disk.ts';
 import type { Pages } from '../../../../src/simulator/world/disk/pages.ts';
 import {
   damageFile,
@@ -137,6 +138,18 @@ describe('a replica whose files have both gone back', () => {
     expect(bytesOn(disk, 1)).toEqual(right);
   });
 
+  it('does not overwrite a newer replica that was down when the disk was opened', async () => {
+    const { disk, older } = await withPast(2);
+    disk.world.endSession();
+    await end(disk, 2, 'stop');
+    await putBack(disk, older);
+    await reopen(disk, 1);
+    await start(disk, 2);
+    await disk.run(5000);
+    expect(bytesOn(disk, 2)).toEqual(right);
+    expect(disk.world.trace.filter((line) => line.includes('left as it is'))).toHaveLength(1);
+  });
+
   it('is not the source if it has lost only the last flush, and all hosts their power', async () => {
     const { disk } = await withPast(2);
     await disk.wait(disk.write(2, MiB, block));
@@ -161,6 +174,53 @@ it('keeps the regions that the only replica was holding if only its log is damag
   await start(disk, 1);
   await reopen(disk, 1);
   expect(await readAll(disk)).toEqual(right);
+});
+
+it('takes no rot for a torn write because the only replica has lost its bitmap', async () => {
+  const { disk } = await withPast(1);
+  await disk.run(10_000);
+  disk.world.endSession();
+  await end(disk, 1, 'stop');
+  const device = disk.world.disk(disk.host(1));
+  for (const offset of [8192, 12_288]) device.damage(nameOf('head'), offset + 40);
+  device.damage(nameOf('data'), MiB + 7);
+  await start(disk, 1);
+  await reopen(disk, 1);
+  expect(await readAll(disk)).toEqual([1, 'bad-block', 2, 2]);
+});
+
+it('knows that the only replica was cut, wherever its mending is interrupted', async () => {
+  for (let bytes = 1; bytes < 40_000; bytes += 4096) {
+    const disk = await DiskInHand.open({ hosts: 4, copies: 1, sizeBytes }, 4);
+    disk.world.isDamaged = true;
+    await disk.writeAndFlush(2, MiB, block);
+    disk.world.endSession();
+    await end(disk, 1, 'crash');
+    const device = disk.world.disk(disk.host(1));
+    device.files.get(nameOf('data'))?.content.resize(0);
+    await start(disk, 1);
+    let written = 0;
+    device.fault = (call) => {
+      if (call.kind === 'write') written += call.bytes;
+      return call.kind === 'write' && written > bytes ? new DiskError('failed', 'injected') : null;
+    };
+    await reopen(disk, 1);
+    disk.world.endSession();
+    device.fault = () => null;
+    await end(disk, 1, 'crash');
+    await start(disk, 1);
+    const found = (await reopen(disk, 1)) ? await disk.wait(disk.read(MiB)) : 'bad-block';
+    expect(found, `after ${bytes} bytes`).toBe('bad-block');
+  }
+});
+
+it('does not close the only replica for a conversion when its files are deleted', async () => {
+  const disk = await DiskInHand.open({ hosts: 4, copies: 1, sizeBytes, format: 1 }, 4);
+  disk.world.isDamaged = true;
+  await disk.writeAndFlush(2, MiB, block);
+  disk.world.disk(disk.host(1)).files.delete(nameOf('head'));
+  await disk.wait(disk.opened?.audit(true) as Promise<void>);
+  expect(await disk.wait(disk.read(MiB))).toBe(2);
 });
 
 describe('the last in-sync replica', () => {
