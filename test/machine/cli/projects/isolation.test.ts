@@ -87,10 +87,9 @@ async function furnish({ manager, addVm, runVm, ended, cluster }: World) {
     { ...byName, vm: 'SECRET-DB' },
     { ...byName, vm: 'secret-unowned' },
   ];
-  return {
-    aims,
-    traces: new RegExp(['secret-', 'br1', id, former.id, task.id, old, backup].join('|'), 'i'),
-  };
+  // `disksConverted` counts the disks of all projects.
+  const traces = ['secret-', 'br1', 'disksConverted":\\d', id, former.id, task.id, old, backup];
+  return { aims, traces: new RegExp(traces.join('|'), 'i') };
 }
 
 /** The reply, without what it repeats of the request. */
