@@ -33,6 +33,8 @@ export interface ClusterOptions {
   readonly accelerator?: string;
   /** Added to the configuration of each host. */
   readonly settings?: HostSettings;
+  /** The program that makes the hosts and runs their daemons, such as an earlier release. Absent: the built one. */
+  readonly program?: string | undefined;
   readonly signal: AbortSignal;
   readonly say: (text: string) => void;
   /** Called when a daemon exits unexpectedly. */
@@ -66,7 +68,7 @@ export class LabCluster {
   }
 
   static async start(options: ClusterOptions): Promise<LabCluster> {
-    const { lab, scenario, say } = options;
+    const { lab, scenario, say, program } = options;
     const { cluster } = scenario;
     const names = cluster.hosts.map(({ name }) => name);
     const linkFaults = new LinkFaults(names, cluster.networks, cluster.loss);
@@ -75,7 +77,8 @@ export class LabCluster {
     await makeNamespaces({ lab: lab.id, hosts: names, networks });
     if (options.guestNetwork === true) await makeGuestNetwork(lab.id, names);
     const hosts = cluster.hosts.map(
-      (host, index) => new LabHost({ lab: lab.id, labFolder: lab.folder, index, host, networks }),
+      (host, index) =>
+        new LabHost({ lab: lab.id, labFolder: lab.folder, index, host, networks, program }),
     );
     const made = new LabCluster(options, hosts, linkFaults);
     await made.filter();

@@ -37,6 +37,8 @@ export interface HostOptions {
   readonly index: number;
   readonly host: ScenarioHost;
   readonly networks: readonly LabNetwork[];
+  /** Absent: the built program. */
+  readonly program?: string | undefined;
 }
 
 /** The part of the configuration that `cluster init` and `host join` write for the built-in guest
@@ -58,6 +60,8 @@ export class LabHost {
   readonly control: GuestControl;
   /** Whether the daemon is frozen; then it is not asked anything. */
   isFrozen = false;
+  /** The program of its next daemon. Another one here is an upgrade or a rollback. */
+  program: string;
   readonly #options: HostOptions;
   /** Devices with a file system of their own, which steps can break. */
   readonly #devices = new Map<string, LabDevice>();
@@ -71,6 +75,7 @@ export class LabHost {
     const { lab, labFolder, host } = options;
     this.#options = options;
     this.name = host.name;
+    this.program = options.program ?? holdfast;
     this.folder = join(labFolder, host.name);
     this.configFile = join(this.folder, 'config.yaml');
     this.runDir = join(this.folder, 'run');
@@ -96,7 +101,7 @@ export class LabHost {
     await run(
       [
         ...inHost(lab, host.name),
-        ...[process.execPath, holdfast, ...command, '--dir', this.folder],
+        ...[process.execPath, this.program, ...command, '--dir', this.folder],
         ...['--storage-address', network('storage'), '--ha-address', network('ha')],
         ...(host.site === null ? [] : ['--site', host.site]),
       ],
@@ -156,7 +161,7 @@ export class LabHost {
     const { lab, host } = this.#options;
     await run([
       ...inHost(lab, host.name),
-      ...[process.execPath, holdfast, 'host', 'add-device', this.device(name).place],
+      ...[process.execPath, this.program, 'host', 'add-device', this.device(name).place],
       ...['--class', deviceClass, '--capacity', String(diskBytes), '--config', this.configFile],
     ]);
   }
@@ -173,7 +178,7 @@ export class LabHost {
   /** Starts the host's daemon; `onExit` is called if it exits unexpectedly. */
   startDaemon(onExit: (why: string) => void): void {
     const { lab, host } = this.#options;
-    const daemon = [process.execPath, holdfast, 'host', 'run', '--config', this.configFile];
+    const daemon = [process.execPath, this.program, 'host', 'run', '--config', this.configFile];
     const child = spawnDaemon([...inHost(lab, host.name), ...daemon], this.log, this.folder);
     this.#daemon = child.pid ?? null;
     this.isFrozen = false;

@@ -21,6 +21,7 @@ export async function bridgedLab(
     settings = {},
     guest = 'qemu',
     guestArguments = [] as string[],
+    program = undefined as string | undefined,
   } = {},
 ) {
   // The steps are never run. The lab gives a device to each host that a step crashes.
@@ -48,6 +49,7 @@ export async function bridgedLab(
     guestNetwork: true,
     ui,
     settings,
+    program,
     // Emulation works everywhere, and spares the first host its probe.
     accelerator: 'tcg',
     say: () => undefined,
@@ -59,7 +61,7 @@ export async function bridgedLab(
     daemonExits,
     /** Runs the command line against one host; rejects with its error output. */
     holdfast: (host: LabHost, ...args: string[]) =>
-      run([process.execPath, holdfast, '--socket', host.socket, ...args]),
+      run([process.execPath, host.program, '--socket', host.socket, ...args]),
     onClient: (...command: string[]) => run([...besideHosts(lab.id), ...command]),
     /** The process ends with the lab. */
     spawnOnClient(...command: string[]) {

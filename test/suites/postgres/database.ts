@@ -2,11 +2,18 @@
 
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
+import { fileURLToPath } from 'node:url';
+import { expect } from 'vitest';
 import type { bridgedLab } from '../../e2e/support/bridged-lab.ts';
-import { sshCommand } from '../../e2e/support/debian-guest.ts';
+import { patiently, sshCommand } from '../../e2e/support/debian-guest.ts';
 
-type Lab = Awaited<ReturnType<typeof bridgedLab>>;
+export type Lab = Awaited<ReturnType<typeof bridgedLab>>;
+export type Pgbench = ReturnType<typeof startPgbench>;
 
+export const image = fileURLToPath(
+  new URL('../../../build/debian-postgres/debian.qcow2', import.meta.url),
+);
+export const quickly = { ...patiently, interval: 100 };
 export const dataFolder = '/var/lib/postgresql';
 
 /** pgbench's own transaction. After its commit the server sends a notice with its number, which pgbench prints at once;
@@ -56,7 +63,16 @@ sudo tee /etc/transaction.sql <<'EOF'${transaction}EOF
 sudo tee /etc/probe.py <<'EOF'${probe}EOF
 sync`;
 
-export const asPostgres = (command: string): string => `cd / && sudo -u postgres ${command}`;
+/** Empties the caches of PostgreSQL and of the guest, so that a check reads the disk. It also ends pgbench. */
+export const restartCold = `set -e
+sudo pg_ctlcluster $(ls /usr/lib/postgresql) main stop
+sync
+echo 3 | sudo tee /proc/sys/vm/drop_caches
+sudo pg_ctlcluster $(ls /usr/lib/postgresql) main start`;
+
+export const ssh = (lab: Lab, script: string, checking = 'yes'): Promise<string> =>
+  lab.onClient(...sshCommand(lab.folder, checking, script));
+const asPostgres = (command: string): string => `cd / && sudo -u postgres ${command}`;
 export const query = (sql: string): string => asPostgres(`psql -At -c '${sql}'`);
 
 /** Runs a command in the guest, and collects the numbers that it prints after `word`. */
@@ -94,3 +110,27 @@ export const startPgbench = (lab: Lab, scale: number) =>
 
 /** Its numbers are waits for I/O in milliseconds. */
 export const startProbe = (lab: Lab) => follow(lab, 'sudo python3 -IS /etc/probe.py', 'waited');
+
+export async function expectCommits({ numbers, problem }: Pgbench, count = 200): Promise<void> {
+  const goal = numbers.length + count;
+  await expect.poll(() => problem() !== null || numbers.length >= goal, quickly).toBe(true);
+  expect(problem()).toBeNull();
+}
+
+export async function expectIntact(lab: Lab, committed: readonly number[]): Promise<void> {
+  const found = new Set(
+    (await ssh(lab, query('SELECT id FROM pgbench_history'))).split('\n').map(Number),
+  );
+  expect(committed.filter((id) => !found.has(id))).toEqual([]);
+  const totals = [
+    'delta) FROM pgbench_history',
+    'abalance) FROM pgbench_accounts',
+    'tbalance) FROM pgbench_tellers',
+    'bbalance) FROM pgbench_branches',
+  ];
+  const sums = await ssh(lab, query(totals.map((rest) => `SELECT sum(${rest}`).join(' UNION ')));
+  expect(sums, 'the four sums are one number').toMatch(/^-?\d+\n$/);
+  const amcheck =
+    '$(ls /usr/lib/postgresql/*/bin/pg_amcheck) --install-missing --heapallindexed --parent-check';
+  expect(await ssh(lab, asPostgres(`${amcheck} postgres 2>&1`))).toBe('');
+}

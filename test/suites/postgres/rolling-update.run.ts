@@ -2,33 +2,32 @@
 // middle of a resync. Three hosts are enough: the one that is being resynchronised votes, and the third is in sync.
 
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 import { createClient } from '../../../src/api/client/client.ts';
 import type { LabHost } from '../../../src/lab/host.ts';
 import { run } from '../../../src/lab/program.ts';
 import { bridgedLab } from '../../e2e/support/bridged-lab.ts';
+import { address, patiently, showConsolesOnFailure } from '../../e2e/support/debian-guest.ts';
 import {
-  address,
-  patiently,
-  showConsolesOnFailure,
-  sshCommand,
-} from '../../e2e/support/debian-guest.ts';
-import { asPostgres, dataFolder, query, setUp, startPgbench, startProbe } from './database.ts';
+  dataFolder,
+  expectCommits,
+  expectIntact,
+  image,
+  type Lab,
+  type Pgbench,
+  query,
+  quickly,
+  setUp,
+  ssh,
+  startPgbench,
+  startProbe,
+} from './database.ts';
+import { slowLink } from './slow-link.ts';
 
-const image = fileURLToPath(
-  new URL('../../../build/debian-postgres/debian.qcow2', import.meta.url),
-);
 const scale = 4;
 /** What a replica misses before the last resync, and the rate of its link: the resync takes at least 50 s. */
 const missed = { mebibytes: 512, rate: '80mbit' };
-const quickly = { ...patiently, interval: 100 };
 
-type Lab = Awaited<ReturnType<typeof bridgedLab>>;
-type Pgbench = ReturnType<typeof startPgbench>;
-
-const ssh = (lab: Lab, script: string, checking = 'yes'): Promise<string> =>
-  lab.onClient(...sshCommand(lab.folder, checking, script));
 const vmOf = (lab: Lab) => lab.cluster.client.call('GET /v1/vms/:vm', { vm: 'db' });
 const hostOfVm = async (lab: Lab): Promise<LabHost> =>
   lab.cluster.host(String((await vmOf(lab)).host));
@@ -51,12 +50,6 @@ async function replicas(via: LabHost) {
 async function expectInSync(lab: Lab, hosts: readonly LabHost[]): Promise<void> {
   const inSync = async () => (await replicas(await hostOfVm(lab))).inSync;
   await expect.poll(inSync, patiently).toEqual(hosts.map(({ name }) => name).sort());
-}
-
-async function expectCommits({ numbers, problem }: Pgbench, count = 200): Promise<void> {
-  const goal = numbers.length + count;
-  await expect.poll(() => problem() !== null || numbers.length >= goal, quickly).toBe(true);
-  expect(problem()).toBeNull();
 }
 
 async function startDatabase(lab: Lab): Promise<void> {
@@ -104,25 +97,6 @@ async function reboot(lab: Lab, host: LabHost, pgbench: Pgbench): Promise<void> 
   await expectCommits(pgbench);
 }
 
-/** Limits what the switch sends to a host on the storage network, and returns the function that lifts the limit. */
-async function slowLink(lab: Lab, host: LabHost): Promise<() => Promise<unknown>> {
-  const port = ['dev', `storage${lab.cluster.hosts.indexOf(host) + 1}`, 'root'];
-  await lab.onClient(
-    'tc',
-    'qdisc',
-    'add',
-    ...port,
-    'tbf',
-    'rate',
-    missed.rate,
-    'burst',
-    '128k',
-    'latency',
-    '50ms',
-  );
-  return () => lab.onClient('tc', 'qdisc', 'del', ...port);
-}
-
 /** Cuts the power of the guest's host while another is being resynchronised. Returns the two that are left. */
 async function loseHostInResync(lab: Lab, pgbench: Pgbench): Promise<LabHost[]> {
   const victim = await hostOfVm(lab);
@@ -130,7 +104,7 @@ async function loseHostInResync(lab: Lab, pgbench: Pgbench): Promise<LabHost[]> 
   await takeDown(lab, behind, pgbench);
   const dump = `of=${dataFolder}/dump bs=1M count=${missed.mebibytes} iflag=fullblock oflag=direct conv=fsync`;
   await ssh(lab, `yes | sudo dd ${dump}`);
-  const liftLimit = await slowLink(lab, behind);
+  const liftLimit = await slowLink(lab, behind, missed.rate);
   await boot(lab, behind);
   await expect.poll(async () => (await replicas(victim)).bytesDone, quickly).toBeGreaterThan(0);
   await expectCommits(pgbench, 20);
@@ -140,25 +114,6 @@ async function loseHostInResync(lab: Lab, pgbench: Pgbench): Promise<LabHost[]> 
   expect((await replicas(survivor)).inSync).not.toContain(behind.name);
   await liftLimit();
   return [behind, survivor];
-}
-
-async function expectIntact(lab: Lab, committed: readonly number[]): Promise<void> {
-  const found = new Set(
-    (await ssh(lab, query('SELECT id FROM pgbench_history'))).split('\n').map(Number),
-  );
-  expect(committed.filter((id) => !found.has(id))).toEqual([]);
-  const totals = [
-    'delta) FROM pgbench_history',
-    'abalance) FROM pgbench_accounts',
-    'tbalance) FROM pgbench_tellers',
-    'bbalance) FROM pgbench_branches',
-  ];
-  const sums = await ssh(lab, query(totals.map((rest) => `SELECT sum(${rest}`).join(' UNION ')));
-  expect(sums, 'the four sums are one number').toMatch(/^-?\d+\n$/);
-  const amcheck =
-    '$(ls /usr/lib/postgresql/*/bin/pg_amcheck) --install-missing --heapallindexed --parent-check';
-  expect(await ssh(lab, asPostgres(`${amcheck} postgres 2>&1`))).toBe('');
-  await ssh(lab, `yes | sudo cmp --bytes=${missed.mebibytes}M - ${dataFolder}/dump`);
 }
 
 test('PostgreSQL keeps every commit through a rolling update, and the loss of its host during a resync', async ({
@@ -206,6 +161,7 @@ test('PostgreSQL keeps every commit through a rolling update, and the loss of it
     `PostgreSQL answers ${Math.round((performance.now() - lostAtMs) / 1000)} s after the loss`,
   );
   await expectIntact(lab, pgbench.numbers);
+  await ssh(lab, `yes | sudo cmp --bytes=${missed.mebibytes}M - ${dataFolder}/dump`);
   await expectInSync(lab, left);
   await expectCommits(startPgbench(lab, scale));
   report('After the loss of the host');
