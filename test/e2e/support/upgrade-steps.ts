@@ -134,8 +134,23 @@ export function testUpgradeFrom(
       expect(cluster.said('host-1', vm)).not.toMatch(/^holdfast: error/m);
     });
 
+    it('converts the disks while they are written to', async () => {
+      const api = cluster.api('host-2');
+      const conversion = async () => (await api.call('GET /v1/cluster/upgrade')).conversion;
+      await until('the disks are converted', async () => (await conversion())?.disksLeft === 0);
+      expect(await conversion()).toMatchObject({ disksConverted: 2, obstacles: [] });
+      await writer.untilItWrites();
+      await expectEqualReplicas();
+      for (const object of ['web/disk0', 'data/disk0'])
+        expect(await objectOn('host-1', object)).toMatchObject({ unreadableBytes: 0 });
+      await cluster.untilGuestWrites('host-1', vm);
+      expect(cluster.reports('host-1', vm).boots).toBe(1);
+      expect(cluster.said('host-1', vm)).not.toMatch(/^holdfast: error/m);
+    });
+
     unlessSample(() => {
       it('then locks the old release out, and resyncs disks that it has made', async () => {
+        await writer.moveTo('host-3');
         await restart('host-2', currentProgram, async () => {
           const daemon = await cluster.using(oldProgram, async () => cluster.spawn('host-2'));
           await until('the old daemon exits', () => daemon.exitCode !== null);
