@@ -102,6 +102,7 @@ test-package: TESTS = --project 'package*' --maxWorkers=1
 test-s3: minio debian-image
 test-s3: TEST_NODE := scripts/own-network.sh $(TS_NODE)
 test-postgres: build/debian-postgres/debian.qcow2
+test-postgres: TESTS = --project postgres --disableConsoleIntercept --maxWorkers=1
 test-ansible: packages-ansible debian-image $(if $(filter inventory%,$(ARGS)),,ansible-root)
 test-ansible: TESTS = --project ansible --maxWorkers=1
 .PHONY: ansible-root
