@@ -1,7 +1,9 @@
 // `disk accept` makes unreadable blocks readable again, with the bytes of one replica.
 
-import { expect, it } from 'vitest';
+import { Readable } from 'node:stream';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { hostId } from '../../../src/model/ids.ts';
+import { DiskError } from '../../../src/ports/disk.ts';
 import { Cluster } from '../../support/cluster.ts';
 import { served } from './served-cluster.ts';
 
@@ -12,9 +14,16 @@ async function damaged() {
   await runVm('web', 'host-2', { policy: 'single', hosts: [hostId('host-2')] });
   await cluster.run(4000);
   await manager.stopVm('web', { force: true });
-  cluster.machine('host-2').disk.corrupt(2);
+  const bad = cluster.machine('host-2').disk.corrupt(2);
   await cluster.until(() => manager.object('web/disk0').unreadableBytes === 8192, 60_000, 500);
-  return world;
+  // In virtual time, because the command would wait in real time.
+  const { acceptBlocks } = manager;
+  manager.acceptBlocks = async (...request) => {
+    const task = await acceptBlocks(...request);
+    await cluster.until(() => manager.object('web/disk0').acceptingFrom === undefined, 60_000, 500);
+    return task;
+  };
+  return { ...world, bad, acceptBlocks };
 }
 
 it('takes the blocks from a replica, as the warning advises', async () => {
@@ -36,9 +45,35 @@ it('takes the blocks from a replica, as the warning advises', async () => {
   expect((await run('disk accept web/disk0 --from host-2')).err).toMatch('no unreadable block');
 });
 
+it('asks at a terminal, and says what the drive cannot read either', async () => {
+  const { cluster, manager, run, bad } = await damaged();
+  const stdin = vi.spyOn(process, 'stdin', 'get');
+  onTestFinished(() => stdin.mockRestore());
+  function answering(answer: string) {
+    const terminal = Object.assign(Readable.from([`${answer}\n`]), { isTTY: true });
+    stdin.mockReturnValue(terminal as typeof process.stdin);
+    return run('disk accept web/disk0 --from host-2', { errIsTerminal: true });
+  }
+  expect((await answering('no')).err).toMatch(/cannot be undone.*\(8 KiB\).*was not confirmed/s);
+  expect(manager.object('web/disk0').acceptingFrom).toBeUndefined();
+
+  const { file, offset } = bad[0];
+  cluster.machine('host-2').disk.fault = (read) =>
+    read.kind === 'read' &&
+    read.file === file &&
+    read.offset <= offset &&
+    offset < read.offset + read.bytes
+      ? new DiskError('io', 'injected')
+      : null;
+  expect(await answering('yes')).toMatchObject({
+    status: 1,
+    out: expect.stringMatching(/Accepted 4 KiB .* Still unreadable: 4 KiB/),
+  });
+});
+
 it('stops waiting if no host can open the disk, and keeps the decision', async () => {
-  const { cluster, manager, run } = await damaged();
-  const { id } = await manager.acceptBlocks('web', 'disk0', hostId('host-2'));
+  const { cluster, manager, run, acceptBlocks } = await damaged();
+  const { id } = await acceptBlocks('web', 'disk0', hostId('host-2'));
   cluster.machine('host-2').crash();
   await cluster.run(185_000);
   expect((await manager.tasks.get(id)).error?.message).toMatch('No host has accepted a block');
