@@ -81,6 +81,12 @@ export class DiskAudit {
   async #accept(host: HostId): Promise<void> {
     const state = this.#state;
     const { unreadable, layout } = state;
+    // This saves the list, which ends the decision if it has grown.
+    const record = await this.#changes.commit((current) => {
+      assertFence(current, state.fence);
+      return current;
+    });
+    if (record.acceptFrom !== host) return;
     for (let piece = unreadable.next(0); piece !== null; piece = unreadable.next(piece.end)) {
       // A target layout would not get the blocks.
       if (state.isClosed || state.target !== null || state.layout !== layout) return;

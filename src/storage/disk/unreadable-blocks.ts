@@ -115,7 +115,7 @@ export class UnreadableBlocks {
 
   /** Returns the record with the present list; `record` itself if it has that. */
   applyTo(record: DiskRecord): DiskRecord {
-    const { unreadable: saved, ...rest } = record;
+    const { unreadable: saved, acceptFrom, ...rest } = record;
     if (this.isEmpty) return saved === undefined ? record : rest;
     const unreadable = {
       bytes: Math.min(this.#blocks.bytes, this.#maxBytes),
@@ -125,7 +125,10 @@ export class UnreadableBlocks {
       stores: [...this.stores],
     } satisfies Unreadable;
     const isSame = saved !== undefined && sameJson({ ...saved }, unreadable);
-    return isSame ? record : { ...rest, unreadable };
+    if (isSame) return record;
+    // The operator has not agreed to accept blocks that were lost later.
+    const isAccepted = acceptFrom !== undefined && unreadable.bytes <= (saved?.bytes ?? 0);
+    return { ...rest, unreadable, ...(isAccepted && { acceptFrom }) };
   }
 
   /** Tries once to save the list, and never rejects. Resolves to false if another try may succeed. */

@@ -8,7 +8,7 @@ import type {
   ConversionView,
   UnconvertedDisk,
 } from '../api/inventory.ts';
-import { logAreaFor, summaryBytes } from '../component/layout.ts';
+import { conversionBytes } from '../component/proof/convert.ts';
 import { deviceWith, nameOf } from '../devices/report.ts';
 import { objectAccessibility, type StoreReachable } from '../directory/accessibility.ts';
 import type { Directory } from '../directory/directory.ts';
@@ -66,6 +66,6 @@ function fullDeviceOf({ heartbeats }: Sources, component: Component): string | n
   const report = heartbeats.lastFrom(host)?.store;
   const device = report === undefined ? null : deviceWith(report, store);
   if (device === null) return null;
-  const neededBytes = 2 * (summaryBytes(sizeBytes) + logAreaFor(sizeBytes).segmentBytes);
+  const neededBytes = conversionBytes(sizeBytes);
   return (device.unusedBytes ?? device.freeBytes) < neededBytes ? nameOf(device) : null;
 }

@@ -15,9 +15,13 @@ import { examine } from './examine.ts';
 
 const blocksPerStep = 16 * entriesPerPage;
 
-/** Throws DiskError `full` unless the new `.head` file and the log fit, so that no component is closed in vain. */
+/** For the new `.head` file and the log. */
+export const conversionBytes = (sizeBytes: number): number =>
+  2 * (summaryBytes(sizeBytes) + logAreaFor(sizeBytes).segmentBytes);
+
+/** Throws DiskError `full` early, so that no component is closed in vain. */
 export function assertRoom(disk: LocalDisk, sizeBytes: number): void {
-  const neededBytes = 2 * (summaryBytes(sizeBytes) + logAreaFor(sizeBytes).segmentBytes);
+  const neededBytes = conversionBytes(sizeBytes);
   if (disk.space().freeBytes >= neededBytes) return;
   throw new DiskError('full', `its conversion needs ${Math.ceil(neededBytes / 1024)} KiB`);
 }

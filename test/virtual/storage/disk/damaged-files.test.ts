@@ -320,6 +320,16 @@ describe('replicas that were damaged before their conversion', () => {
     expect(await readAll(disk)).toEqual([1, 2, 1, 1]);
   });
 
+  it('have no block accepted that was lost after the decision', async () => {
+    const disk = await converted(2);
+    disk.world.record = { ...disk.world.record, acceptFrom: disk.host(1) };
+    for (const host of [1, 2]) disk.world.disk(disk.host(host)).damage(nameOf('data', host - 1), 7);
+    expect(await disk.wait(disk.read(0))).toBe('bad-block');
+    await disk.wait(disk.opened?.audit(true, disk.host(1)) as Promise<void>);
+    expect(disk.world.record.acceptFrom).toBeUndefined();
+    expect(await readAll(disk)).toEqual(['bad-block', 'bad-block', 1, 1]);
+  });
+
   it('do not overwrite each other otherwise, and the block is reported until it is written', async () => {
     const disk = await converted(2);
     expect([1, 2].map((host) => bytesOn(disk, host)[1])).toEqual([1, 2]);
