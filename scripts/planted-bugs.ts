@@ -9,12 +9,9 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { availableParallelism, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import type { PlantedBug } from '../test/virtual/simulator/patch.ts';
 import { linkPackages, plant, searchFor } from '../test/virtual/simulator/planted-bug-search.ts';
-import {
-  type PlantedBug,
-  plantedBugs,
-  unguardedMirror,
-} from '../test/virtual/simulator/planted-bugs.ts';
+import { plantedBugs, unguardedMirror } from '../test/virtual/simulator/planted-bugs.ts';
 
 /** Compiler errors that mean a crash at run time: an unknown name, member or import, or a wrong number of arguments.
  * Other errors, such as unused variables, are expected of a deliberate mistake. */

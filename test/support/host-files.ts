@@ -80,7 +80,10 @@ const fileKinds: readonly FileKind[] = [
     protection: 'One chain of checksums leads from each block to the header.',
     test: 'test/suites/damage/replicas.run.ts',
   },
-  { path: 'STORE/components/.+\\.draft', protection: 'A temporary file, which no later daemon reads.' },
+  {
+    path: 'STORE/components/.+\\.draft',
+    protection: 'A temporary file, which no later daemon reads.',
+  },
   {
     path: 'STORE/registers(/.+|\\.end)',
     protection:

@@ -128,7 +128,11 @@ export async function withFiles<Result>(
   use: (files: ComponentFiles) => Promise<Result>,
 ): Promise<Result> {
   const files = await openFiles(disk, component);
-  return use(files).finally(() => closeFiles(files));
+  try {
+    return await use(files);
+  } finally {
+    await closeFiles(files);
+  }
 }
 
 /** A daemon that died may have left the newest slot written but not synced. The other slot must not be written before this

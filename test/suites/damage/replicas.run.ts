@@ -143,7 +143,11 @@ function readAll({ blocks }: Cell, client: NbdClient): Promise<Outcome[]> {
 async function readOnVictim(cell: Cell): Promise<Outcome[]> {
   for (;;) {
     const served = await serve(cluster, victim, cell);
-    if (typeof served !== 'string') return readAll(cell, served.client).finally(() => served.end());
+    if (typeof served !== 'string') {
+      const outcomes = await readAll(cell, served.client);
+      await served.end();
+      return outcomes;
+    }
     if (served.includes('no in-sync replica responds')) return places.map(() => 'failed');
     await sleep(300);
   }
@@ -241,7 +245,7 @@ it.each([
 
     let left = cells;
     await until('all damage is repaired or reported', async () => {
-      const isDone = (cell: Cell) =>
+      const isDone = async (cell: Cell) =>
         cell.copies > 1 ? isRepaired(cell) : !having('failed').includes(cell) || isReported(cell);
       const done = await Promise.all(left.map(isDone));
       left = left.filter((_, at) => !done[at]);

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import ts from 'typescript';
-import type { Patch, PlantedBug } from './planted-bugs.ts';
+import type { Patch, PlantedBug } from './patch.ts';
 
 export interface Finding {
   readonly seed: number;

@@ -2,30 +2,8 @@
 // source file in a copy of the compiled program, and the simulator must then report a violated invariant.
 // `make planted-bugs` runs the search for all of them.
 
-import type { InvariantName } from '../../../src/simulator/checkers/violation.ts';
+import type { Patch, PlantedBug } from './patch.ts';
 import { replicaBugs } from './planted-replica-bugs.ts';
-
-export interface Patch {
-  readonly name: string;
-  /** What the mistake breaks. */
-  readonly why: string;
-  /** Relative to src/. */
-  readonly file: string;
-  /** Must occur exactly once in the file. */
-  readonly find: string;
-  readonly replace: string;
-}
-
-export interface PlantedBug extends Patch {
-  /** Only a violation of one of these counts as found. A patch that merely throws proves nothing. */
-  readonly foundBy: readonly InvariantName[];
-  /** A file in scenarios/ that is run in place of random ones, because these rarely have the timing. */
-  readonly scenario?: string;
-  /** An end-to-end test that is run in place of the simulator, which lacks this code. It needs root. */
-  readonly test?: string;
-  /** A test on a simulated cluster that must fail, for a rule that random scenarios rarely or never reach. */
-  readonly failingTest?: { readonly file: string; readonly title: string; readonly seeds?: number };
-}
 
 const fencing = ['single-instance', 'started-with-lock', 'stopped-before-next-lock'] as const;
 const consensus = ['linearizable-registers', 'commit-has-majority'] as const;

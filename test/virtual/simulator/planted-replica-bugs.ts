@@ -1,6 +1,6 @@
 // The planted bugs in the rules by which a replica proves its content.
 
-import type { Patch, PlantedBug } from './planted-bugs.ts';
+import type { Patch, PlantedBug } from './patch.ts';
 
 const inTest = (file: string) => (title: string) => ({ foundBy: [], failingTest: { file, title } });
 const ofDamage = inTest('test/virtual/storage/disk/damaged-files.test.ts');

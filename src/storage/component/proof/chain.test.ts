@@ -79,7 +79,7 @@ class Life {
 
   /** Ends with the first error. */
   async work(rounds: number, isOver = () => false) {
-    const call = (start: (done: (error: unknown) => void) => void) =>
+    const call = (start: (done: (error: Error | null) => void) => void) =>
       new Promise<void>((resolve, reject) => start((error) => (error ? reject(error) : resolve())));
     for (let round = 0; round < rounds && !isOver(); round += 1) {
       const blocks = new Set([1, 2, 3].map(() => this.random.pick(places)));
