@@ -253,6 +253,7 @@ it.each([
       return left.length === 0;
     }).catch(() => undefined);
     expect(labelled(left)).toEqual([]);
-    for (const served of open.values()) await served.end();
+    // An orderly end would wait for the flush of a disk whose only replica is lost.
+    for (const { client } of open.values()) client.close();
   },
 );
