@@ -277,7 +277,7 @@ describe('the register is linearizable', () => {
 
   it('with lost, doubled and overtaking messages, partitions, crashes and lost writes', async () => {
     const outcomes = new Map<string, number>();
-    const bound = isLongRun ? 300 : 30;
+    const bound = isLongRun ? 300 : 50;
     for (let seed = 1000; seed < 1000 + bound; seed += 1) {
       const { problem, cluster } = await live({ seed });
       expect(problem, `seed ${seed}`).toBe(null);

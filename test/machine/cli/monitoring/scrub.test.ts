@@ -12,8 +12,16 @@ it('shows the last complete pass, and warns while a component cannot be scrubbed
   const { cluster, manager, run, send } = await served(
     new Cluster({ hosts: 3, timings: { scrubIntervalMs: intervalMs } }),
   );
-  const codes = () => manager.status().warnings.map(({ code }) => code);
-  await run('vm create web --memory 96MiB --disk 4MiB --storage-hosts host-1,host-2,host-3');
+  const codes = () =>
+    manager
+      .status()
+      .warnings.map(({ code }) => code)
+      .filter((code) => code !== 'vm-not-redundant');
+  // A second replica would replace the one that cannot be read.
+  const policy = { failuresToTolerate: 0, stripes: 1 };
+  const disks = [{ sizeBytes: 4 * 2 ** 20, policy }];
+  const vm = { name: 'web', memoryBytes: 96 * 2 ** 20, policy, disks, hosts: ['host-2'] };
+  expect((await send('POST /v1/vms', JSON.stringify(vm))).status).toBeLessThan(300);
   expect((await run('host show host-2')).out).toMatch(/^main .* \d+% +never *$/m);
   await cluster.run(intervalMs);
   expect((await run('host show host-2')).out).toMatch(/^main .* \d+% +\d+ s ago *$/m);

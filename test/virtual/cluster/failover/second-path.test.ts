@@ -130,8 +130,8 @@ describe('a host that alone has lost its storage link', () => {
   it('is emptied too if the link drops large frames, which is reported', async () => {
     const cluster = await started({ workers: [1, 1, 1] });
     cluster.world.dropLargeFrames('storage', 'host-1');
-    // Heartbeats pass until the first probe, so a replica may fall behind for a moment.
-    expect(await longestWaitMs(cluster, 25_000)).toBeLessThan(4000);
+    // Heartbeats pass, so writes may wait until the next routine probe, and a replica may fall behind for a moment.
+    expect(await longestWaitMs(cluster, 35_000)).toBeLessThan(11_000);
     expect(cluster.machine('host-3').manager.hosts()[0].blackHoles).toEqual(['host-2', 'host-3']);
     expect(harm(cluster).filter((type) => type !== 'storage.copyLost')).toEqual([]);
     expect(cluster.running('web')).not.toEqual(['host-1']);

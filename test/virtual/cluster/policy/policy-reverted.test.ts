@@ -31,9 +31,9 @@ async function keepsItsCopiesOnceSetTo(policy: StoragePolicy): Promise<void> {
 it('keeps a copy that was to go, though the others were just asked whether they are there', async () => {
   const { policy, components } = disk();
   const other = components.find(({ host }) => host !== 'host-1')?.host as string;
-  cluster.machine(other).disk.slowerByMs = 400;
+  cluster.machine(other).disk.slowerByMs = 350;
   await setPolicy(single);
-  await cluster.run(2200);
+  await cluster.run(2000);
   await keepsItsCopiesOnceSetTo(policy);
 });
 
@@ -42,6 +42,6 @@ it('keeps its tree, though another one with fewer copies is about to take its pl
   for (const machine of cluster.machines) machine.disk.slowerByMs = 20;
   await setPolicy({ ...single, stripes: 2 });
   await cluster.until(() => disk().next.length > 0, 10_000);
-  await cluster.run(800);
+  await cluster.run(500);
   await keepsItsCopiesOnceSetTo(policy);
 });

@@ -13,7 +13,7 @@ it.each([repairDelayMs / 2, 5 * repairDelayMs])(
     const cluster = await Cluster.started({ hosts: 4, timings: { repairDelayMs } });
     const two = cluster.machine('host-2');
     const { manager } = cluster.machine('host-1');
-    two.virtual.disk.slowerByMs = 500;
+    two.virtual.disk.slowerByMs = 350;
     const policy = { failuresToTolerate: 0, stripes: 1, thick: true } as const;
     const objectHosts = {
       disk0: [hostId('host-2')],

@@ -10,6 +10,7 @@ it('makes the copy anew', async () => {
   const { manager } = cluster.machine('host-1');
   await cluster.wait(manager.stopVm('web', { force: true }));
   await cluster.run(30_000);
+  const { inSync } = manager.object('web/disk0');
   const other = cluster.machine('host-2');
   other.crash();
   await cluster.run(5000);
@@ -22,6 +23,6 @@ it('makes the copy anew', async () => {
   await cluster.wait(manager.startVm('web', { on: hostId('host-1') }));
   await cluster.run(5000);
   await cluster.wait(manager.stopVm('web', { force: true }));
-  expect(manager.object('web/disk0').problems).not.toEqual([]);
   await cluster.until(() => manager.object('web/disk0').problems.length === 0, 600_000);
+  expect(manager.object('web/disk0').inSync).not.toEqual(inSync);
 });

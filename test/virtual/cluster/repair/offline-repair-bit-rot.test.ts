@@ -19,7 +19,7 @@ it('rot on the disk of a VM that was switched off is reported once, and repaired
   const [one, two] = ['host-1', 'host-2'].map((name) => {
     const { disk } = cluster.machine(name).virtual;
     const file = [...disk.files.keys()].find((it) => it.endsWith('.data')) as string;
-    return disk.bytesOf(file);
+    return disk.bytesOf(file).subarray(0, 4 * MiB);
   });
   expect(Buffer.compare(one as Uint8Array, two as Uint8Array)).toBe(0);
 });

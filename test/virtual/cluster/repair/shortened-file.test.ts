@@ -27,7 +27,9 @@ it.each([
   const { manager } = cluster.machine('host-3');
   await cluster.wait(cluster.machine('host-3').startVm('web', host));
   await cluster.run(3000);
-  expect(manager.object('web/disk0').problems).not.toEqual([]);
   await cluster.until(() => manager.object('web/disk0').problems.length === 0, 300_000);
+  expect(
+    manager.object('web/disk0').inSync.filter((id) => name.includes(`${id}.${ending}`)),
+  ).toEqual([]);
   expect(cluster.running('web')).toEqual([host]);
 });

@@ -76,7 +76,7 @@ inLongRun('test/virtual/cluster/snapshots/during-resync.test.ts', () => {
 it.each(firstOf(1, ['old', 'new']))('the %s one of two snapshots is merged', async (name) => {
   const { cluster, create, remove, listed, duringResync, expectEqualReplicas } = await web();
   await create('old');
-  await cluster.run(3000);
+  await cluster.run(600);
   await create('new');
   await duringResync(() => remove(name));
   expect(listed()).toHaveLength(1);

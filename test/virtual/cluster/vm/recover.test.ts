@@ -152,6 +152,7 @@ it('reports corrupt blocks: zeros in general, and as they are in the region writ
   for (let time = 0; time < 2; time += 1) await withDisk(cluster, one, 'web', write);
   two.killDaemon();
   await two.boot();
+  await cluster.run(3000);
   await lose(cluster, one, three);
   const replica = two.manager.object('web/disk0').components.find(({ host }) => host === two.name);
   two.disk.damage(`components/${replica?.component}.data`, MiB + 5);
