@@ -23,7 +23,7 @@ export const replicaBugs: readonly PlantedBug[] = [
     file: 'storage/component/assemble.ts',
     find: 'if (damage !== null) throw damage;',
     replace: '',
-    ...ofDamage('holding|survives a .older. .data'),
+    ...ofChain('bitmap that has lost'),
   },
   {
     name: 'proof: a page of the table is not checked against the summary',
@@ -39,7 +39,7 @@ export const replicaBugs: readonly PlantedBug[] = [
     file: 'storage/component/meta.ts',
     find: 'slot.meta.component !== name',
     replace: "slot.meta.component === ''",
-    ...ofDamage('does not touch'),
+    ...ofChain('both files of another'),
   },
   {
     name: 'proof: a bitmap that has lost a write is trusted',
@@ -47,7 +47,7 @@ export const replicaBugs: readonly PlantedBug[] = [
     file: 'storage/component/proof/examine.ts',
     find: '0) < marksSequence',
     replace: '0) < 0',
-    ...ofDamage('whichever block of its head file'),
+    ...ofChain('bitmap that has lost'),
   },
   {
     name: 'proof: the header does not vouch for the log',

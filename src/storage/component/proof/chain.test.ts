@@ -39,9 +39,9 @@ class Life {
     return this.open.get(id) as OpenComponent;
   }
 
-  async create(format: 2 | undefined) {
+  async create(format: 2 | undefined, component = id) {
     const fence = { epoch: epoch(0), open: 0 };
-    const identity = { component: id, object: objectId('disk'), sizeBytes, fence };
+    const identity = { component, object: objectId('disk'), sizeBytes, fence };
     await this.clock.wait(createComponentFiles(this.device.attach(), identity, { format }));
   }
 
@@ -189,6 +189,29 @@ it('does not replay a stale record that lies behind a torn one', async () => {
   await expect(life.start()).resolves.toBeUndefined();
   life.allowed.set(0, [3]).set(61, [0, 2]);
   await life.check();
+});
+
+it('is not opened with a bitmap that has lost a write', async () => {
+  const life = new Life('marks');
+  const head = `components/${id}.head`;
+  await life.create(2);
+  const blank = life.device.bytesOf(head).slice(8192, 16_384);
+  await life.start();
+  await life.clock.wait(life.work(2));
+  life.device.cutPower('keep');
+  const bytes = life.device.bytesOf(head).slice();
+  bytes.set(blank, 8192);
+  life.device.put(head, bytes);
+  await expect(life.start()).rejects.toThrow('bitmap is corrupt');
+});
+
+it('is not opened with both files of another component', async () => {
+  const life = new Life('swapped');
+  const other = componentId('other.m0.s0');
+  await life.create(2, other);
+  for (const file of ['head', 'data'])
+    life.device.put(`components/${id}.${file}`, life.device.bytesOf(`components/${other}.${file}`));
+  await expect(life.start()).rejects.toThrow(`${id}.head is damaged: it belongs to another`);
 });
 
 it('does not take a failed sync for damage', async () => {
