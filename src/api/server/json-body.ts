@@ -4,6 +4,7 @@
 import { isUtf8 } from 'node:buffer';
 import type { FastifyInstance } from 'fastify';
 import { HoldfastError } from '../../model/errors.ts';
+import { isJson } from '../../model/primitives/is-json.ts';
 import { inexactNumber } from '../../model/text/exact-json.ts';
 
 export function parseJsonExactly(app: FastifyInstance): void {
@@ -22,15 +23,6 @@ export function parseJsonExactly(app: FastifyInstance): void {
       });
     },
   );
-}
-
-function isJson(text: string): boolean {
-  try {
-    JSON.parse(text);
-    return true;
-  } catch {
-    return false;
-  }
 }
 
 function reservedKey(): HoldfastError {

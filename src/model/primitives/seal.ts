@@ -6,6 +6,7 @@
 // survive such a rewrite, and then be wrong.
 
 import { crc32 } from './crc32.ts';
+import { isJson } from './is-json.ts';
 
 const sequenceBits = 48;
 const checksumBits = 32;
@@ -34,15 +35,6 @@ export function unseal(text: string | null, label: string): Reading {
   if (seal(content, label, sequence) === text) return { kind: 'sealed', content, sequence };
   if (/\S\n?$/.test(text) && isJson(text)) return { kind: 'unsealed', content: text, sequence: 0 };
   return { kind: 'damaged', content: null, sequence: 0 };
-}
-
-function isJson(text: string): boolean {
-  try {
-    JSON.parse(text);
-    return true;
-  } catch {
-    return false;
-  }
 }
 
 export interface FileDamage {
