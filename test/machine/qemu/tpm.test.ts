@@ -139,7 +139,10 @@ test("state in swtpm's own formats is taken over, and unknown content is never r
   const damaged = await withTpm(Buffer.from('something else'));
   await damaged.exited();
   expect(readFileSync(damaged.log, 'utf8')).toContain('tpm: cannot use the content of the object');
-  expect(readFileSync(damaged.object, 'latin1')).toMatch(/^something else\0+$/);
+  const kept = readFileSync(damaged.object);
+  const expected = Buffer.alloc(kept.length);
+  expected.write('something else');
+  expect(kept.equals(expected)).toBe(true);
 });
 
 test('the TPM is paused with its guest, and the guest dies with its TPM', async () => {
