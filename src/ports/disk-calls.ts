@@ -30,3 +30,9 @@ export async function tryDevice(disk: LocalDisk): Promise<void> {
     await disk.remove(trialFile);
   }
 }
+
+/** See `DiskFile.beforeBatch`. A file that has no batches calls back at once. */
+export function beforeBatch(file: DiskFile, callback: () => void): void {
+  if (file.beforeBatch === undefined) callback();
+  else file.beforeBatch(callback);
+}

@@ -23,6 +23,8 @@ export interface DiskFile {
   nextData(offset: number, done: (next: number) => void): void;
   /** Writes the chunks one after the other from `offset` on; they must not change until `done`. */
   write(offset: number, chunks: readonly Uint8Array[], done: Done): void;
+  /** Calls back at the last moment at which a write still goes to the system together with those that follow this call. */
+  beforeBatch?(callback: () => void): void;
   /** A hint that a small range was just written far from all other data. It changes nothing that can be read. */
   wroteAlone?(range: FileRange): void;
   /** Makes a range, which must lie within the file, read as zeros. Gives its space back if the device can do that, and

@@ -225,6 +225,10 @@ class NodeDiskFile implements DiskFile {
     );
   }
 
+  beforeBatch(callback: () => void): void {
+    atEndOfTurn(callback);
+  }
+
   wroteAlone({ offset, length }: FileRange): void {
     const { reservesAround } = this.#traits;
     if (!reservesAround || this.#closed !== null || this.#allocating >= maxAllocating) return;

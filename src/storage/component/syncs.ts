@@ -5,6 +5,7 @@
 
 import type { InFlight } from '../../model/primitives/in-flight.ts';
 import { DiskError, type DiskFile, type Done, type LocalDisk } from '../../ports/disk.ts';
+import { beforeBatch } from '../../ports/disk-calls.ts';
 import type { BlockChecksums } from './block-checksums.ts';
 import type { ComponentHeader } from './header.ts';
 import type { WriteIntent } from './intent/write-intent.ts';
@@ -37,6 +38,8 @@ export class ComponentSyncs {
   private unsyncedBytes = 0;
   /** Checksums are being written out to make room in their cache. */
   private isWritingOut = false;
+  /** The FUA writes that share the next record of the log. */
+  private sharing: (() => void)[] = [];
 
   constructor(parts: Parts) {
     this.parts = parts;
@@ -115,6 +118,21 @@ export class ComponentSyncs {
       if (error === null) return this.syncData(synced);
       if (error.kind === 'failed') this.doubt();
       refused(error);
+    });
+  }
+
+  /** Writes out the checksums together with the data of the FUA writes that are being submitted. Calls back also if the
+   * device rejects them. */
+  writeOutWithData(done: () => void): void {
+    const { data, sums } = this.parts;
+    if (this.sharing.push(done) > 1) return;
+    beforeBatch(data, () => {
+      const served = this.sharing;
+      this.sharing = [];
+      sums.writeOut((error) => {
+        if (error?.kind === 'failed') this.doubt();
+        for (const one of served) one();
+      });
     });
   }
 

@@ -5,7 +5,7 @@
 import type { HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
 import { releaseBuffer } from '../../ports/buffers.ts';
-import type { DiskError, DiskFile } from '../../ports/disk.ts';
+import type { DiskError, DiskFile, Done } from '../../ports/disk.ts';
 import type { BlockChecksums } from './block-checksums.ts';
 import type { BlockReads } from './block-reads.ts';
 import type { CheckedBlocks, Content } from './checked-blocks.ts';
@@ -106,7 +106,7 @@ export class WritePath {
     edgeBytes: readonly Uint8Array[],
     done: WriteDone,
   ): void {
-    const { data, reads, sums, syncs, blocks } = this.parts;
+    const { data, reads, sums, syncs, blocks, logged } = this.parts;
     const { offset, length } = request;
     const firstWhole = firstWholeBlock(request);
     const lastWhole = lastWholeBlock(request);
@@ -120,32 +120,42 @@ export class WritePath {
     }
     blocks.putWhole(firstWhole, lastWhole, request);
     for (const block of bad) sums.putBad(block, block);
+    // Nothing relies on the checksums while the region is active, so format 1 leaves them to the next flush. The log takes
+    // them if it can, with the version that tells a replica which has lost the write from one which has it.
+    const isLogged = request.fua && logged !== null && bad.length === 0;
+    const finish = request.fua ? this.thenSync(isLogged, done) : done;
     const written = (error: DiskError | null) => {
       const first = firstBlock(request);
       const last = lastBlock(request);
       if (error !== null) {
         sums.lose(first, last);
-        return done(error);
+        return finish(error);
       }
       reads.written(first * blockBytes, (last - first + 1) * blockBytes);
       if (isAlone) data.wroteAlone?.({ offset, length });
       syncs.wrote(request.unmap ? 0 : length);
       if (bad.length > 0) this.heal(request, bad, done);
-      else if (request.fua) this.sync(done);
-      else done(null);
+      else finish(null);
     };
     if (request.bytes !== null) data.write(offset, [request.bytes], written);
     else if (request.unmap) data.discard(offset, length, written);
     else data.write(offset, zeros(length), written);
   }
 
-  /** Nothing relies on the checksums while the region is active, so format 1 leaves them to the next flush. The log takes
-   * them if it can, with the version that tells a replica which has lost the write from one which has it. */
-  private sync(done: WriteDone): void {
-    const { syncs, logged } = this.parts;
-    const synced = (error: DiskError | null): void => done(error, syncFailed);
-    if (logged === null) syncs.syncData(synced);
-    else syncs.syncAll(() => syncs.syncData(synced), synced);
+  /** Returns the function to call when the data of a FUA write has landed. */
+  private thenSync(isLogged: boolean, done: WriteDone): Done {
+    const { syncs } = this.parts;
+    let missing = isLogged ? 2 : 1;
+    let failure: DiskError | null = null;
+    const landed = (error: DiskError | null = null): void => {
+      failure ??= error;
+      missing -= 1;
+      if (missing > 0) return;
+      if (failure !== null) done(failure);
+      else syncs.syncData((syncError) => done(syncError, syncFailed));
+    };
+    if (isLogged) syncs.writeOutWithData(landed);
+    return landed;
   }
 
   /** Clears the bad marks of overwritten blocks. The marks stay until the new data is durable, or a crash could make

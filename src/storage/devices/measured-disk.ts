@@ -5,6 +5,7 @@ import { LinkedList, type ListNode } from '../../model/primitives/linked-list.ts
 import { sum } from '../../model/primitives/totals.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { DiskError, DiskFile, FileRange, LocalDisk } from '../../ports/disk.ts';
+import { beforeBatch } from '../../ports/disk-calls.ts';
 
 type Done = (error: DiskError | null) => void;
 
@@ -188,6 +189,10 @@ class MeasuredFile implements DiskFile {
       if (error === null && bytes <= smallBytes) watch.writes.add(watch.clock.now() - startedAtMs);
       reported(error);
     });
+  }
+
+  beforeBatch(callback: () => void): void {
+    beforeBatch(this.#file, callback);
   }
 
   wroteAlone(range: FileRange): void {

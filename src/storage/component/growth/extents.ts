@@ -4,6 +4,7 @@
 
 import { limits } from '../../../model/limits.ts';
 import { type DiskError, type DiskFile, type Done, type FileRange } from '../../../ports/disk.ts';
+import { beforeBatch } from '../../../ports/disk-calls.ts';
 import { contentBytes } from '../layout.ts';
 import type { ComponentMeta, LogArea } from '../meta.ts';
 
@@ -78,6 +79,10 @@ class ExtentFile implements DiskFile {
     this.#inPieces(offset, total, done, (stored, at, length, landed) =>
       this.#file.write(stored, length === total ? chunks : sliced(chunks, at, length), landed),
     );
+  }
+
+  beforeBatch(callback: () => void): void {
+    beforeBatch(this.#file, callback);
   }
 
   wroteAlone({ offset, length }: FileRange): void {
