@@ -18,12 +18,9 @@ import type { Clock } from '../../src/ports/clock.ts';
 import { noProbe } from '../../src/ports/probe.ts';
 import { damageVotes } from '../../src/simulator/world/disk/vote-damage.ts';
 import type { NetworkProfile } from '../../src/simulator/world/network.ts';
-import {
-  type Journal,
-  type JournalBounds,
-  openJournal,
-} from '../../src/storage/journal/journal.ts';
+import { type Journal, type JournalBounds } from '../../src/storage/journal/journal.ts';
 import { LostVotes } from '../../src/storage/journal/lost-votes.ts';
+import { openJournal } from '../../src/storage/journal/open-journal.ts';
 import type { Admission } from '../../src/storage/register/admission.ts';
 import type { Chosen } from '../../src/storage/register/messages.ts';
 import type { ChangeOptions, Decide, Outcome, Target } from '../../src/storage/register/outcome.ts';

@@ -12,7 +12,7 @@ import type { DiskError, LocalDisk } from '../../ports/disk.ts';
 import { promised } from '../../ports/disk-calls.ts';
 import { type Done, type ReadDone, type ZeroOptions } from '../block/block-device.ts';
 import { entriesPerPage, pageSpanBytes } from '../block/entries.ts';
-import type { ComponentState, FenceResponse, Versions } from '../block/messages.ts';
+import type { ComponentState, Versions } from '../block/messages.ts';
 import type { RegionSet } from '../block/region-set.ts';
 import { type Assembly, assemble } from './assemble.ts';
 import type { BlockChecksums } from './block-checksums.ts';
@@ -24,6 +24,7 @@ import { componentError, syncFailed } from './errors.ts';
 import { Reservation } from './growth/reservation.ts';
 import { dataPath } from './layout.ts';
 import type { ComponentMeta } from './meta.ts';
+import type { FenceResult, OpenComponent } from './open-component.ts';
 import { readAllPages } from './proof/convert.ts';
 import { recheck } from './proof/recheck.ts';
 import { CacheWindow } from './scrub/cache-window.ts';
@@ -33,81 +34,6 @@ import { type WriteDone, WritePath } from './write-path.ts';
 import { WritesUnderWay } from './writes-under-way.ts';
 
 const { blockBytes } = limits;
-
-export interface FenceResult {
-  readonly response: FenceResponse;
-  /** The regions whose write-intent bits are set. */
-  readonly regions: RegionSet;
-  /** Those of them in which the in-sync replicas may differ. */
-  readonly active: RegionSet;
-}
-
-export interface OpenComponent {
-  readonly meta: ComponentMeta;
-  readonly reservation: Reservation;
-  /** What `inspect` has found wrong with the files. */
-  readonly damage: HoldfastError | null;
-  /** Damage that was dealt with, and that nobody has been told of yet. */
-  mended: string | null;
-  /** What was wrong with the files before this opening. The next `fence` reports it. */
-  formerDamage: string | null;
-  fence(fence: Fence): Promise<FenceResult>;
-  /** Fails with `bad-block` if a block is not what was written or cannot be read, and with `unsettled-block` if a crash
-   * may be the reason that a block does not match its checksum. With `adopt`, such a block is accepted as it is.
-   * `unchecked` only fails if the device does. */
-  read(
-    token: string,
-    offset: number,
-    length: number,
-    adopt: boolean | 'unchecked',
-    done: ReadDone,
-  ): void;
-  /** Finds out how many bytes at the start of the range are known to be empty; see `EmptyRanges`. The scrub has no token,
-   * and passes null. */
-  emptyBytes(
-    token: string | null,
-    offset: number,
-    length: number,
-    done: (error: HoldfastError | null, bytes: number) => void,
-  ): void;
-  /** No two requests of a writer may touch the same block at once, unless both read. */
-  write(token: string, offset: number, bytes: Uint8Array, fua: boolean, done: Done): void;
-  /** Marks whole blocks as bad, because no replica knows what they should hold. Reads then fail with `bad-block`. */
-  writeBad(token: string, offset: number, length: number, done: Done): void;
-  zero(token: string, offset: number, length: number, options: ZeroOptions, done: Done): void;
-  /** The next flush or FUA write stores these. Format 1 ignores them. */
-  noteVersions(token: string, versions: Partial<Versions>): void;
-  /** The version that is durable. Null: format 1. */
-  readonly durableVersion: number | null;
-  /** `isLast`: this is the last replica, so the flush succeeds even if the device rejects the checksums. */
-  flush(token: string, done: Done, isLast?: boolean): void;
-  /** Every component of the layout has these regions durably. */
-  clearIntent(token: string, regions: RegionSet): void;
-  /** Every in-sync replica has these regions durably. */
-  markEqual(token: string, regions: RegionSet): void;
-  /** See `WriteIntent.pieces`. Throws `fenced`. */
-  pieces(token: string, first: number, count: number): Uint16Array;
-  /** The digests of so many pages of the checksum table. Throws `fenced`. */
-  digests(token: string, first: number, count: number): Uint32Array;
-  /** The entries of one page of the checksum table. */
-  entries(token: string, page: number): Promise<Uint32Array>;
-  /** Checks the files. Rejects with `damaged`, or with the error of the device. */
-  inspect(): Promise<ComponentState>;
-  /** Reads all of the table, and syncs. The returned function gives the summary once the component is closed; null if the
-   * table on the device may be another. */
-  summarise(token: string, onProgress: () => void): Promise<() => Summary | null>;
-  /** Returns the offsets of the blocks in a range (of whole blocks) that do not match their checksums or cannot be
-   * read. Needs no token, and may be called at any time: blocks that are being written meanwhile are left out. */
-  verify(offset: number, length: number): Promise<number[]>;
-  readonly hasWriter: boolean;
-  /** One of the component's files accepts no more writes. The component has to be reopened, and then reports
-   * `mayHaveLost`. */
-  readonly isSpent: boolean;
-  /** Whether only reads are in flight. How long a device takes for these says nothing about its progress. */
-  readonly isOnlyReading: boolean;
-  /** `isKept`: the device works and the component will be opened again, so it is worth a sync. */
-  close(isKept?: boolean): Promise<void>;
-}
 
 /** Rejects with DiskError `missing`, or with `damaged`. `newToken` must never repeat a token. `hasLost`: see
  * `AssemblyOptions`. */

@@ -10,10 +10,11 @@ import type { Log } from '../../ports/log.ts';
 import { type ComponentState, isDamage } from '../block/messages.ts';
 import type { Device, DevicePool } from '../devices/pool.ts';
 import { PageCache } from './checksum-cache.ts';
-import { type FenceResult, type OpenComponent, openComponent } from './component.ts';
+import { openComponent } from './component.ts';
 import { commitGrowth } from './files.ts';
 import type { Growth } from './growth/reservation.ts';
 import { isProven } from './meta.ts';
+import type { FenceResult, OpenComponent } from './open-component.ts';
 import { assertRoom, convertFiles } from './proof/convert.ts';
 import { mend } from './proof/mend.ts';
 

@@ -29,8 +29,8 @@ import {
   type WriteComponent,
   type ZeroComponent,
 } from '../block/messages.ts';
-import type { OpenComponent } from './component.ts';
 import { componentError } from './errors.ts';
+import type { OpenComponent } from './open-component.ts';
 import type { OpenComponents } from './open-components.ts';
 import { Responder, type ResponderOptions } from './requests/responder.ts';
 import type { DeviceScheduler, Ended, RequestKind } from './scheduling/device-scheduler.ts';

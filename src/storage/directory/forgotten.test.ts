@@ -7,7 +7,7 @@ import { objectId } from '../../model/ids.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
 import { storeFolder } from '../devices/open.ts';
-import { openJournal } from '../journal/journal.ts';
+import { openJournal } from '../journal/open-journal.ts';
 import { encodeEntry } from '../register/acceptor-state.ts';
 import { ForgottenIds } from '../register/forgotten-ids.ts';
 import type { Store } from '../store.ts';

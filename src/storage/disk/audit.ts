@@ -57,7 +57,7 @@ export class DiskAudit {
       const isSound = isOpen() && isServing(replica) && (await this.#inspect(replica));
       // One at a time, because each keeps the guest waiting for a moment.
       if (isSound && isOpen() && isServing(replica) && mayConvert && !replica.isProven)
-        failure = (await replica.convert()) ?? failure;
+        failure = (await replica.upkeep.convert()) ?? failure;
     }
     let isCompared = true;
     for (const [stripe, mirror] of layout.mirrors.entries())
@@ -105,7 +105,7 @@ export class DiskAudit {
     const { name, onEvent } = this.#state.options;
     const { host } = replica.component;
     try {
-      const { mended } = await replica.inspect();
+      const { mended } = await replica.upkeep.inspect();
       if (mended !== null) onEvent('replicaDamaged', `${name} on ${host}: ${mended}`);
       return true;
     } catch (error) {

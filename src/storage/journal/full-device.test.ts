@@ -3,7 +3,8 @@ import { SeededRandom } from '../../../test/support/seeded-random.ts';
 import { SilentLog } from '../../../test/support/silent-log.ts';
 import { TestDisk, VirtualClock } from '../../../test/support/virtual-ports.ts';
 import { hostId } from '../../model/ids.ts';
-import { type JournalBounds, openJournal } from './journal.ts';
+import { type JournalBounds } from './journal.ts';
+import { openJournal } from './open-journal.ts';
 
 // A sixteenth of the default sizes (8 MiB and 4 MiB).
 const bounds = { compactionBytes: 512 * 1024, spareBytes: 256 * 1024 };

@@ -11,7 +11,8 @@ import { TestDisk, VirtualClock } from '../../../test/support/virtual-ports.ts';
 import { type HoldfastError, isError } from '../../model/errors.ts';
 import { hostId } from '../../model/ids.ts';
 import { DiskError } from '../../ports/disk.ts';
-import { type Journal, type JournalBounds, openJournal } from './journal.ts';
+import { type Journal, type JournalBounds } from './journal.ts';
+import { openJournal } from './open-journal.ts';
 import { journalFile, slots } from './superblock.ts';
 
 const folder = 'registers';

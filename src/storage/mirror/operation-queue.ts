@@ -32,8 +32,8 @@ export interface Operation extends ListNode {
   readonly refused: (() => void) | null;
 }
 
-/** The parts of the replica that are needed here. */
-interface Link {
+/** The parts of the replica that its requests need. */
+export interface ReplicaLink {
   readonly peer: TypedPeer<ComponentMessages>;
   readonly clock: Clock;
   readonly timings: Timings;
@@ -57,9 +57,9 @@ export class OperationQueue {
   private readonly outstanding = new LinkedList<Operation>();
   private readonly window = new SendWindow<Operation>((operation) => this.send(operation));
   private readonly durability: Durability;
-  private readonly link: Link;
+  private readonly link: ReplicaLink;
 
-  constructor(durability: Durability, link: Link) {
+  constructor(durability: Durability, link: ReplicaLink) {
     this.durability = durability;
     this.link = link;
   }

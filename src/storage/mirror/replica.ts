@@ -5,20 +5,16 @@
 // that it has not acknowledged. A fault that persists, or is not transient, is reported to the disk, which decides through
 // the object's register whether the replica stays in the in-sync set.
 
-import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { HoldfastError } from '../../model/errors.ts';
 import { limits, type Timings } from '../../model/limits.ts';
 import type { Component, Fence } from '../../model/record.ts';
 import { noPayload } from '../../peer/frame.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
-import { type Clock, pause, type Timer } from '../../ports/clock.ts';
+import { type Clock, type Timer } from '../../ports/clock.ts';
 import { type ReadDone, type ZeroOptions } from '../block/block-device.ts';
-import { entriesPerPage } from '../block/entries.ts';
 import {
   type ComponentMessages,
-  type ComponentState,
-  decodePieces,
-  decodeWords,
   encodeRegions,
   type FenceResponse,
   isDamage,
@@ -27,9 +23,15 @@ import {
 import { RegionSet } from '../block/region-set.ts';
 import { Durability } from './durability.ts';
 import { type Marks, marksOf, noMarks } from './marks.ts';
-import { lastReplicaRetryMs, type Operation, OperationQueue } from './operation-queue.ts';
+import {
+  lastReplicaRetryMs,
+  type Operation,
+  OperationQueue,
+  type ReplicaLink,
+} from './operation-queue.ts';
 import { isBlockError, isRefusal, isTransient } from './replica-errors.ts';
 import { mayBeInSet, type ReplicaEvent, type ReplicaState, stateAfter } from './replica-states.ts';
+import { ReplicaUpkeep } from './replica-upkeep.ts';
 import type { StripeVersions } from './versions.ts';
 
 /** `silent`: a timeout, or an error of the replica's device. `fenced`: another writer has opened the disk. */
@@ -48,11 +50,10 @@ const readFlags = {
 export type ReadKind = 'plain' | keyof typeof readFlags;
 
 const reopenDelayMs = 100;
-/** For requests that read or write much, and that no guest waits for. */
-const longTimeoutMs = 60_000;
 
 export class Replica {
   component: Component;
+  readonly upkeep: ReplicaUpkeep;
   /** The component is open and has no fault, so it can serve reads. */
   isReady = false;
   /** It is not in the in-sync set, and will be flushed before it joins. So no guest's flush or FUA waits for what a
@@ -120,7 +121,7 @@ export class Replica {
     this.isCatchingUp = !mayBeInSet(state);
     this.options = options;
     this.peer = typedPeer(options.peer);
-    this.queue = new OperationQueue(this.durability, {
+    const link: ReplicaLink = {
       peer: this.peer,
       clock: options.clock,
       timings: options.timings,
@@ -130,7 +131,9 @@ export class Replica {
       hasEnded: () => this.ended,
       onRefused: (error) => options.onRefused(this, error),
       onFault: (error, sentAtMs) => this.fault(error, sentAtMs),
-    });
+    };
+    this.queue = new OperationQueue(this.durability, link);
+    this.upkeep = new ReplicaUpkeep(link, options.isThick === true);
   }
 
   get state(): ReplicaState {
@@ -438,82 +441,6 @@ export class Replica {
         done(error, bytes);
       },
     );
-  }
-
-  /** Asks which pieces of so many regions were written. Always calls back, with null after any error: the host may run
-   * an older release. A real fault shows in the ordinary request that follows. */
-  pieces(first: number, count: number, done: (masks: Uint16Array | null) => void): void {
-    if (!this.isReady) return done(null);
-    this.peer.request(
-      this.component.host,
-      'component.pieces',
-      { component: this.component.id, token: this.token, first, count },
-      noPayload,
-      this.options.timings.componentTimeoutMs,
-      (error, _body, payload) =>
-        done(error === null && payload.length === 2 * count ? decodePieces(payload) : null),
-    );
-  }
-
-  /** The digests of so many pages of the checksum table. Null after any error. */
-  digests(first: number, count: number): Promise<Uint32Array | null> {
-    return this.askForWords('component.digests', { first, count }, count);
-  }
-
-  /** The entries of one page. Null after any error. */
-  entries(page: number): Promise<Uint32Array | null> {
-    return this.askForWords('component.entries', { page }, entriesPerPage);
-  }
-
-  private askForWords(
-    type: 'component.digests' | 'component.entries',
-    query: { readonly first: number; readonly count: number } | { readonly page: number },
-    count: number,
-  ): Promise<Uint32Array | null> {
-    const { clock, timings } = this.options;
-    const { id, host } = this.component;
-    const sentAtMs = clock.now();
-    const body = { component: id, token: this.token, ...query };
-    return new Promise((resolve) => {
-      if (!this.isReady) return resolve(null);
-      this.peer.request(
-        host,
-        type,
-        body,
-        noPayload,
-        timings.componentTimeoutMs,
-        (error, _, bytes) => {
-          if (error !== null && !isBlockError(error) && !this.ended && body.token === this.token)
-            this.fault(error, sentAtMs);
-          resolve(error === null && bytes.length === 4 * count ? decodeWords(bytes) : null);
-        },
-      );
-    });
-  }
-
-  inspect(): Promise<ComponentState> {
-    const { id, host } = this.component;
-    return this.peer.ask(host, 'component.inspect', { component: id }, longTimeoutMs);
-  }
-
-  /** Gives the component format 2, and waits until it is open again. Resolves to the error, if any. */
-  async convert(): Promise<HoldfastError | null> {
-    const { id, host } = this.component;
-    const { clock, timings, isThick } = this.options;
-    const body = {
-      component: id,
-      token: this.token,
-      ...(isThick === true && { thick: true as const }),
-    };
-    const error = await this.peer
-      .ask(host, 'component.convert', body, longTimeoutMs)
-      .then(() => null, asHoldfastError);
-    // An idle disk would not notice that its token has ended.
-    if (!this.ended && this.isReady && body.token === this.token && error?.code !== 'disk-full')
-      this.fault(new HoldfastError('fenced', `component ${id} was converted`), clock.now());
-    const untilMs = clock.now() + timings.componentTimeoutMs;
-    while (!this.ended && !this.isReady && clock.now() < untilMs) await pause(clock, 10);
-    return error;
   }
 
   /** Clears write-intent marks, best effort: a mark that stays does no harm. */

@@ -14,7 +14,8 @@ import { epoch, hostId, incarnation, type ObjectId, objectId, vmId } from '../..
 import type { NamespaceRecord, ObjectRecord, Voter } from '../../model/record.ts';
 import { DiskError } from '../../ports/disk.ts';
 import { noProbe } from '../../ports/probe.ts';
-import { type JournalBounds, openJournal } from '../journal/journal.ts';
+import { type JournalBounds } from '../journal/journal.ts';
+import { openJournal } from '../journal/open-journal.ts';
 import { type Acceptor, createAcceptor } from './acceptor.ts';
 import { changeText, decodeChanges, encodeChanges } from './change-batch.ts';
 import type { AcceptorAnswer, Change } from './messages.ts';

@@ -10,7 +10,7 @@ import { epoch, type HostId, hostId, incarnation, objectId, storeId } from '../.
 import type { NamespaceRecord, ObjectRecord, Voter } from '../../model/record.ts';
 import { DiskError } from '../../ports/disk.ts';
 import { noProbe, type Point } from '../../ports/probe.ts';
-import { openJournal } from '../journal/journal.ts';
+import { openJournal } from '../journal/open-journal.ts';
 import { journalFile } from '../journal/superblock.ts';
 import { type Acceptor, createAcceptor } from './acceptor.ts';
 import type { Admission } from './admission.ts';

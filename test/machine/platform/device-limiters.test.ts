@@ -8,7 +8,7 @@ import { hostId } from '../../../src/model/ids.ts';
 import { openLocalDisk } from '../../../src/platform/disk/disk.ts';
 import { createRandom } from '../../../src/platform/random.ts';
 import { readFrom, writeTo } from '../../../src/ports/disk-calls.ts';
-import { openJournal } from '../../../src/storage/journal/journal.ts';
+import { openJournal } from '../../../src/storage/journal/open-journal.ts';
 import { cleanUp, clock, quietLog, temporaryFolder } from './fixture.ts';
 
 afterEach(() => {

@@ -368,7 +368,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
   {
     name: 'lost votes: a superblock may be older than the note',
     why: 'the journal from before a compaction is used, and the current one is deleted',
-    file: 'storage/journal/journal.ts',
+    file: 'storage/journal/open-journal.ts',
     find: 'if (notedGeneration > generation) {',
     replace: 'if (notedGeneration < 0) {',
     ...ofDamagedJournal('two superblocks from before a compaction'),

@@ -35,7 +35,7 @@ export async function compare(
   const pages = Math.ceil(stripe.sizeBytes() / pageSpanBytes);
   for (let first = 0; first < pages; first += maxQueriedPages) {
     const count = Math.min(maxQueriedPages, pages - first);
-    const digests = await askAll(replicas, (replica) => replica.digests(first, count));
+    const digests = await askAll(replicas, (replica) => replica.upkeep.digests(first, count));
     if (digests === null || !options.isWanted()) return false;
     for (const index of differences(digests))
       if (!(await comparePage(stripe, replicas, first + index, options))) return false;
@@ -49,7 +49,7 @@ async function comparePage(
   page: number,
   options: ComparisonOptions,
 ): Promise<boolean> {
-  const tables = await askAll(replicas, (replica) => replica.entries(page));
+  const tables = await askAll(replicas, (replica) => replica.upkeep.entries(page));
   if (tables === null) return false;
   for (const suspects = differences(tables); suspects.length > 0; ) {
     const indices = suspects.splice(0, options.maxBlocks);
@@ -79,7 +79,7 @@ async function compareLocked(
     stripe.lock({ offset: start, length: end - start }, resolve),
   );
   try {
-    const tables = await askAll(replicas, (replica) => replica.entries(page));
+    const tables = await askAll(replicas, (replica) => replica.upkeep.entries(page));
     if (tables === null || !isWanted()) return false;
     const blocks = differences(tables)
       .filter((index) => indices.includes(index))

@@ -22,7 +22,7 @@ export function askForPieces(
   const end = Math.min(first + maxQueriedRegions, 8 * regions.bytes.length);
   const answers: Uint16Array[] = [];
   const ask = (replica: Replica, landed: () => void) =>
-    replica.pieces(first, end - first, (masks) => {
+    replica.upkeep.pieces(first, end - first, (masks) => {
       if (masks !== null) answers.push(masks);
       landed();
     });
