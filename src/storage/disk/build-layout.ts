@@ -5,6 +5,7 @@ import type { HoldfastError } from '../../model/errors.ts';
 import type { ComponentId, HostId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import type { Blueprint, Component } from '../../model/record.ts';
+import { isDamage } from '../block/messages.ts';
 import { allRegions, RegionSet } from '../block/region-set.ts';
 import { Mirror } from '../mirror/mirror.ts';
 import { Replica } from '../mirror/replica.ts';
@@ -14,11 +15,15 @@ import type { InSyncSet } from './in-sync-set.ts';
 import { diskOffset } from './stripe-map.ts';
 import { type Layout, layoutOf } from './target-layout.ts';
 
+const maxRepairEvents = 32;
+const repairWindowMs = 60_000;
+
 export class LayoutBuilder {
   private readonly state: DiskState;
   private readonly inSync: InSyncSet;
   /** Called when there are regions to be cleared later. */
   private readonly onDirty: () => void;
+  private repairs = { sinceMs: Number.NEGATIVE_INFINITY, count: 0 };
 
   constructor(state: DiskState, inSync: InSyncSet, onDirty: () => void) {
     this.state = state;
@@ -115,17 +120,29 @@ export class LayoutBuilder {
     const where = `${options.name}: the block at offset ${offset}${mirrors.length > 1 ? ` of stripe ${stripe}` : ''} on ${hosts.join(', ')}`;
     if (error === null) {
       this.onReadable(layout, stripe, offset, limits.blockBytes);
-      options.onEvent(
-        'repaired',
-        `${where} was corrupt or unreadable, and was repaired from another replica`,
-      );
-      return;
+      return this.onRepaired(layout.mirrors[stripe] as Mirror, hosts, where);
     }
     if (!unreadable.add(offsetOnDisk(layout, stripe, offset))) return;
     options.onEvent(
       'unreadable',
       `${where} is corrupt or unreadable, and no other replica has it; more may follow. Reads of such a block fail until it is overwritten`,
     );
+  }
+
+  private onRepaired(mirror: Mirror, hosts: readonly HostId[], where: string): void {
+    const { clock, onEvent } = this.state.options;
+    if (clock.now() - this.repairs.sinceMs > repairWindowMs)
+      this.repairs = { sinceMs: clock.now(), count: 0 };
+    this.repairs.count += 1;
+    if (this.repairs.count > maxRepairEvents) return;
+    const text = `${where} was corrupt or unreadable, and was repaired from another replica`;
+    if (this.repairs.count < maxRepairEvents) return onEvent('repaired', text);
+    onEvent('repaired', `${text}. Further repairs within a minute get no event`);
+    // So many bad blocks suggest that a file is damaged as a whole.
+    for (const replica of mirror.replicas.filter(({ component }) => hosts.includes(component.host)))
+      replica.upkeep.inspect().catch((error: unknown) => {
+        if (isDamage(error) && !this.state.isClosed) this.inSync.onDamage(replica, error);
+      });
   }
 
   private onReadable(layout: Layout, stripe: number, offset: number, length: number): void {

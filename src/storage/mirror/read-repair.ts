@@ -8,6 +8,11 @@ import { limits } from '../../model/limits.ts';
 import { type ReadDone } from '../block/block-device.ts';
 import type { Replica } from './replica.ts';
 import { isBlockError } from './replica-errors.ts';
+import { toAll } from './to-all.ts';
+
+/** A bad sector may take seconds to fail, so blocks take turns. But where many are bad, their repairs share a sync. */
+const repairedSingly = 8;
+const repairedTogether = 64;
 
 /** A block that no replica has right. */
 export interface BadBlock {
@@ -55,18 +60,36 @@ export function readAndRepair(
   const bad: BadBlock[] = [];
   const { blockBytes } = limits;
   const end = range.offset + range.length;
-  const step = (offset: number) => {
-    if (offset >= end) return done(whole, bad);
+  let repaired = 0;
+  const counting: ReadRepairContext = {
+    ...mirror,
+    report(offset, hosts, error) {
+      if (error === null) repaired += 1;
+      mirror.report(offset, hosts, error);
+    },
+  };
+  const readOne = (offset: number, landed: () => void): void => {
     const length = Math.min(blockBytes, range.sizeBytes - offset);
-    readBlock(mirror, { ...range, offset, length }, sources, (error, bytes) => {
+    readBlock(counting, { ...range, offset, length }, sources, (error, bytes) => {
       if (error !== null) bad.push({ offset, length, error });
       else {
         const from = Math.max(range.offset, offset);
         const to = Math.min(end, offset + length);
         whole.set(bytes.subarray(from - offset, to - offset), from - range.offset);
       }
-      step(offset + length);
+      landed();
     });
+  };
+  const step = (offset: number): void => {
+    if (offset >= end)
+      return done(
+        whole,
+        bad.sort((a, b) => a.offset - b.offset),
+      );
+    const left = Math.ceil((end - offset) / blockBytes);
+    const count = Math.min(left, repaired < repairedSingly ? 1 : repairedTogether);
+    const offsets = Array.from({ length: count }, (_, index) => offset + index * blockBytes);
+    toAll(offsets, readOne, () => step(offset + count * blockBytes));
   };
   step(range.offset - (range.offset % blockBytes));
 }

@@ -8,9 +8,14 @@ import { asHoldfastError } from '../../model/errors.ts';
 import type { EventType } from '../../model/events.ts';
 import type { HostId, ObjectId, StoreId, VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
-import type { Component, DiskRecord, NamespaceRecord } from '../../model/record.ts';
+import {
+  type Component,
+  components,
+  type DiskRecord,
+  type NamespaceRecord,
+} from '../../model/record.ts';
 import type { Peer } from '../../peer/peer.ts';
-import { typedPeer } from '../../peer/typed-peer.ts';
+import { type Message, type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import { type Clock, settlesWithin, type Timer } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import { type ComponentMessages, type ComponentState, isDamage } from '../block/messages.ts';
@@ -24,8 +29,15 @@ const maxPeriodMs = 3_600_000;
 /** Damage often happens while a host is off, so the first pass comes early. */
 const maxFirstMs = 300_000;
 const urgentPeriodMs = 10_000;
+/** By then a daemon has its devices, its links and the directory. */
+const ownAfterMs = 3000;
 /** The pass goes on without a disk that takes longer. */
 const patienceMs = 60_000;
+
+interface AuditMessages {
+  /** One way: the sender's replica of this disk is damaged. */
+  'storage.audit': Message<{ readonly object: ObjectId }>;
+}
 
 export interface AuditsOptions {
   readonly self: HostId;
@@ -49,6 +61,7 @@ export class Audits {
   readonly #listeners: ((record: DiskRecord) => void)[] = [];
   /** The last reason why each disk could not be converted, so that it is logged once. */
   readonly #failures = new Map<ObjectId, string>();
+  readonly #peer: TypedPeer<AuditMessages>;
   #timer: Timer | null = null;
   #nextPassMs = 0;
   #isRunning = false;
@@ -56,6 +69,8 @@ export class Audits {
   constructor(options: AuditsOptions) {
     this.#options = options;
     options.directory.onChange(({ id }) => this.#onRecord(id));
+    this.#peer = typedPeer(options.peer);
+    this.#peer.on('storage.audit', (_from, { object }) => void this.#checkIfResponsible(object));
   }
 
   start(): void {
@@ -64,6 +79,7 @@ export class Audits {
     this.#isRunning = true;
     this.#nextPassMs = clock.now() + Math.min(maxFirstMs, this.#periodMs);
     this.#schedule();
+    clock.after(ownAfterMs, () => void this.#inspectOwn(this.#allDisks()));
   }
 
   stop(): void {
@@ -99,6 +115,10 @@ export class Audits {
     return Math.min(maxPeriodMs, this.#options.timings.scrubIntervalMs / 2);
   }
 
+  #allDisks(): ObjectId[] {
+    return [...this.#options.directory.namespaces()].flatMap(({ disks }) => disks);
+  }
+
   #onRecord(object: ObjectId): void {
     const record = this.#options.directory.disk(object);
     if (record !== null && isUrgent(record)) return void this.#urgent.add(object);
@@ -115,17 +135,44 @@ export class Audits {
   }
 
   async #pass(): Promise<void> {
-    const { clock, directory, mayConvert } = this.#options;
+    const { clock, mayConvert } = this.#options;
     const isFull = clock.now() >= this.#nextPassMs;
     if (isFull) this.#nextPassMs = clock.now() + this.#periodMs;
-    const all = (): ObjectId[] => [...directory.namespaces()].flatMap(({ disks }) => disks);
-    for (const object of isFull ? all() : mayConvert() ? [...this.#urgent] : []) {
+    for (const object of isFull ? this.#allDisks() : mayConvert() ? [...this.#urgent] : []) {
+      if (!this.#isRunning) return;
+      await this.#checkIfResponsible(object);
+    }
+  }
+
+  async #checkIfResponsible(object: ObjectId): Promise<void> {
+    const { clock, directory } = this.#options;
+    const record = directory.disk(object);
+    const vm = record && directory.namespace(record.vm);
+    if (!this.#isRunning || record === null || vm === null || !this.#isResponsible(record, vm))
+      return;
+    await settlesWithin(clock, patienceMs, this.#check(record, vm));
+  }
+
+  /** Files are often damaged while their host is off, and an operator may stop the next host a minute later. A disk in use
+   * needs no such check: its writer opens the replica again. */
+  async #inspectOwn(objects: readonly ObjectId[]): Promise<void> {
+    const { self, clock, directory, mayConvert, isStoreReachable } = this.#options;
+    const damaged: ObjectId[] = [];
+    for (const object of mayConvert() ? objects : []) {
       const record = directory.disk(object);
       const vm = record && directory.namespace(record.vm);
       if (!this.#isRunning) return;
-      if (record === null || vm === null || !this.#isResponsible(record, vm)) continue;
-      await settlesWithin(clock, patienceMs, this.#check(record, vm));
+      if (record === null || vm === null || vm.lock.holder !== null || !isSupported(record))
+        continue;
+      for (const one of components(record.blueprint)) {
+        if (one.host !== self || !record.inSync.includes(one.id)) continue;
+        if ((await this.#inspect(one, record, vm)) !== 'damaged') continue;
+        damaged.push(object);
+        const responsible = firstReachableVoter(vm, isStoreReachable);
+        if (responsible !== null) this.#peer.send(responsible, 'storage.audit', { object });
+      }
     }
+    if (damaged.length > 0) clock.after(urgentPeriodMs, () => void this.#inspectOwn(damaged));
   }
 
   #isResponsible(record: DiskRecord, vm: NamespaceRecord): boolean {

@@ -32,8 +32,8 @@ const manager = (cluster: Cluster) => cluster.machine('host-3').manager;
 const events = (cluster: Cluster, type: string) =>
   cluster.machines.flatMap((machine) => machine.events.filter((one) => one.type === type));
 
-async function stopped(request = {}) {
-  const cluster = await Cluster.started({ hosts: 3, timings });
+async function stopped(request = {}, options = { timings }) {
+  const cluster = await Cluster.started({ hosts: 3, ...options });
   await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }], ...request });
   await cluster.run(1000);
   const older = replicaFiles(cluster, '').map((one) => ({ ...one, content: one.content.copy() }));
@@ -67,6 +67,17 @@ describe('a replica of a stopped VM', () => {
     await cluster.until(() => areEqual(cluster), 5000);
     expect(events(cluster, 'storage.replicaDamaged')).toHaveLength(1);
   });
+
+  it.each([0, 1])(
+    'is found missing within seconds of the start of its host: replica %i',
+    async (index) => {
+      const { cluster } = await stopped({}, {});
+      const id = diskOf(cluster).inSync[index];
+      await replace(cluster, [{ name: `components/${id}.data`, content: null }]);
+      await cluster.until(() => !diskOf(cluster).inSync.includes(id), 10_000);
+      expect(events(cluster, 'storage.replicaDamaged')).toHaveLength(1);
+    },
+  );
 
   it('gets what it lacks if both of its files have gone back', async () => {
     const { cluster, older } = await stopped();

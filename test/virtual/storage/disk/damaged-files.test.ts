@@ -295,14 +295,32 @@ it('reads no zeros from a file that is cut while it is open, and the audit evict
   expect(disk.world.record.inSync).toEqual(['disk.m1.s0']);
 });
 
+it('has the files of a replica checked when many of its blocks are bad, and reports only the first', async () => {
+  const { disk } = await withPast(2);
+  await disk.writeAndFlush(3, 0, { length: MiB });
+  await disk.run(500);
+  await reopen(disk, 1);
+  const { content } = disk.world.disk(disk.host(1)).files.get(nameOf('data'));
+  const { sizeBytes: fileBytes } = content;
+  content.resize(0);
+  content.resize(fileBytes);
+  const read = new Promise((resolve) =>
+    disk.opened.read(0, MiB, (_, bytes) => resolve(new Set(bytes))),
+  );
+  expect(await disk.wait(read)).toEqual(new Set([3]));
+  await disk.run(2000);
+  expect(disk.world.trace.filter((line) => line.includes('repaired: '))).toHaveLength(32);
+  expect(disk.world.record.inSync).toEqual(['disk.m1.s0']);
+});
+
 describe('replicas that were damaged before their conversion', () => {
-  async function converted(copies: number) {
+  async function converted(copies: number, lost = block) {
     const disk = await DiskInHand.open({ hosts: 4, copies, sizeBytes, format: 1 }, 4);
     disk.world.isDamaged = true;
     for (const at of places) await disk.writeAndFlush(1, at, block);
     await disk.run(500);
     const older = contentOf(disk, 'data');
-    await disk.writeAndFlush(2, MiB, block);
+    await disk.writeAndFlush(2, MiB, lost);
     await disk.run(500);
     disk.world.endSession();
     await end(disk, 1, 'stop');
@@ -318,6 +336,18 @@ describe('replicas that were damaged before their conversion', () => {
     const disk = await converted(3);
     expect(bytesOn(disk, 1)).toEqual([1, 2, 1, 1]);
     expect(await readAll(disk)).toEqual([1, 2, 1, 1]);
+  });
+
+  it('have all blocks that differ marked by one audit, however many share a region', async () => {
+    const disk = await converted(2, { length: 1.5 * MiB });
+    expect(disk.world.record).toMatchObject({
+      format: 2,
+      unreadable: { ranges: [[MiB, 1.5 * MiB]] },
+    });
+    const offsets = Array.from({ length: 384 }, (_, index) => MiB + 4096 * index);
+    expect(new Set(await disk.wait(Promise.all(offsets.map((at) => disk.read(at)))))).toEqual(
+      new Set(['bad-block']),
+    );
   });
 
   it('have no block accepted that was lost after the decision', async () => {
