@@ -79,7 +79,7 @@ export const eventTypes = {
   'vm.cannotLeave': 'A VM cannot migrate off a host that is in maintenance or is shutting down.',
   'vm.cannotReturn': 'A VM could not return to its host after maintenance, and stays where it is.',
   'vm.exited':
-    "A guest's process exited unexpectedly, or was killed because it hung, failed its service check or did not shut down for a reboot.",
+    "A guest's process exited unexpectedly, or was killed. If nobody asked for the kill, the details have its `cause` and `evidence`.",
   'vm.panicked': 'A guest reported a kernel panic.',
   'vm.ready': 'A guest sent its first heartbeat, or resumed sending them.',
   'vm.silent': 'A guest has sent no heartbeat for `guestSilentAfter`, or its guest agent stopped.',
@@ -89,7 +89,7 @@ export const eventTypes = {
   'vm.serviceFailing': 'A service check keeps failing, and the grace period is over.',
   'vm.serviceUnknown': "A VM's host cannot run a service check, or the checks were removed.",
   'vm.hung':
-    'A silent guest has also done no disk I/O for `guestHungAfter`, or HA has stopped restarting a guest that hangs or fails its service check.',
+    'A silent guest has also done no disk I/O for `guestHungAfter`, a guest stays down after a panic or lets its watchdog expire, or HA has stopped restarting a guest that hangs or fails its service check.',
   'vm.paused': 'A guest was paused because its host could not renew the lease.',
   'vm.resumed': 'A paused guest was resumed because the lease is valid again.',
   'vm.evacuating':

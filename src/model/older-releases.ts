@@ -118,6 +118,7 @@ export const features = {
   sealedFiles: { level: 5, subject: 'Requiring the checksums of small files' },
   replicaFormat: { level: 5, subject: 'Format 2 of replicas' },
   blockAcceptance: { level: 5, subject: 'Accepting unreadable blocks' },
+  shutdownGrace: { level: 5, subject: 'A time to shut down for one VM' },
 } as const;
 
 export type Feature = keyof typeof features;

@@ -32,6 +32,7 @@ import type {
 } from './hypervisor/migration.ts';
 import type { Passthrough } from './hypervisor/passthrough.ts';
 import type { GuestChecker } from './hypervisor/service-checks.ts';
+import type { Stalls } from './hypervisor/stalls.ts';
 
 /** A disk object, which the host serves to the guest. */
 export interface ServedDisk {
@@ -115,10 +116,15 @@ export type GuestEvent =
       readonly pool: string;
       readonly address: string;
     }
-  /** The guest's kernel has panicked, and may be writing a crash dump. The guest keeps running. */
-  | { readonly type: 'dumping' }
-  /** The guest's kernel has panicked, and there is nothing more to wait for. */
+  /** The guest's kernel has panicked. The guest keeps running, and may write a crash dump and reboot. `isAnnounced`: it has
+   * said that it writes one. */
+  | { readonly type: 'dumping'; readonly isAnnounced: boolean }
+  /** The guest has crashed, and its processors will not run again. */
   | { readonly type: 'panicked' }
+  /** The guest has let go of this disk or network card, whether or not it was asked to. */
+  | { readonly type: 'deviceLeft'; readonly name: string }
+  /** `thawProblem` has become null. */
+  | { readonly type: 'thawed' }
   /** The guest agent keeps refusing or ignoring the request to thaw the file systems. */
   | { readonly type: 'thawFailed'; readonly detail: string }
   /** The guest has let its watchdog device expire since its last reset. It keeps running. */
@@ -165,6 +171,14 @@ export interface Guest {
   readonly hasSentHeartbeat: boolean;
   /** The guest's agent has since closed its port, so missing heartbeats do not indicate a hang. */
   readonly hasAgentStopped: boolean;
+  /** Whoever keeps the guest from answering holds one of these meanwhile. */
+  readonly stalls: Stalls;
+  /** Why its file systems may still be frozen, long after a freeze. */
+  readonly thawProblem?: string | null;
+  /** What is under way inside the guest, for the `activate` of a migration's target. */
+  readonly pending?: MachineState;
+  /** Presses a key that does nothing, which wakes a guest that sleeps without its firmware. Never throws. */
+  nudge?(): void;
   /** I/O on the guest's disks at paths and on Ceph, which bypasses the daemon; null if unknown at the moment. A request
    * in flight may not be counted until it completes. */
   pathActivity(): Promise<DiskActivity | null>;
@@ -184,7 +198,7 @@ export interface Guest {
   pause(): Promise<void>;
   /** Resumes a paused guest until the deadline. That replaces the deadline of a prestarted guest, even by an earlier one. */
   resume(deadlineMs: number): Promise<void>;
-  /** Asks the guest to power off (ACPI). */
+  /** Asks the guest to power off, by its power button and through its agent. */
   powerDown(): Promise<void>;
   /** Records, also for a later daemon, whether the guest shuts down to be started again. If so, its exit is not reported
    * as clean, so that HA restarts the VM if this daemon cannot. */

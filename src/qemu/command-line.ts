@@ -19,6 +19,7 @@ import {
   cpuFlags,
   generationDevice,
   optionalDevices,
+  pinnedDefaults,
   rtcOption,
   smpOption,
 } from './devices/machine-settings.ts';
@@ -27,7 +28,12 @@ import { device, escaped, optionValue, type Properties, sandbox } from './device
 import { fixedAddresses, hardwareOf, sparePorts } from './devices/pci.ts';
 import { seedArguments } from './devices/seed.ts';
 import { hugepageArguments } from './hugepages.ts';
-import { hasSparePorts, type MachineLaunch, waitsAtStart } from './machine-launch.ts';
+import {
+  hasPinnedDefaults,
+  hasSparePorts,
+  type MachineLaunch,
+  waitsAtStart,
+} from './machine-launch.ts';
 import { passthroughArguments } from './passthrough/guest-arguments.ts';
 import type { PathKind } from './path-kind.ts';
 import { type RunFiles, runFiles } from './run-files.ts';
@@ -107,6 +113,7 @@ function machineArguments(launch: MachineLaunch, accelerator: Accelerator): stri
     ...['-name', `guest=${escaped(launch.name)},process=holdfast:${escaped(launch.name)}`],
     ...(uuid === null ? [] : ['-uuid', uuid]),
     ...['-M', escaped(machineType), '-accel', acceleratorOption(accelerator, launch.memoryBytes)],
+    ...(hasPinnedDefaults(launch) ? pinnedDefaults(machineType) : []),
     ...['-cpu', [cpu, ...cpuFlags(launch, accelerator)].join(',')],
     ...['-smp', smpOption(launch), '-m', memoryOption(launch, accelerator)],
     ...['-nodefaults', '-no-user-config', '-display', 'none', '-rtc', rtcOption(launch)],

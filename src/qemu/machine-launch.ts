@@ -40,6 +40,8 @@ export interface PassedHardware {
   readonly assignments: readonly Assignment[];
   /** By the number of the root port: what its card needs of the guest's address spaces. */
   readonly windows: readonly { readonly memoryBytes: number; readonly hasIo: boolean }[];
+  /** The width of the addresses that the IOMMU of every card translates; absent: unknown. */
+  readonly iommuBits?: number;
   readonly tree: Pick<SystemTree, 'path'>;
 }
 
@@ -54,6 +56,9 @@ export interface MachineLaunch extends GuestLaunch {
   readonly passed?: PassedHardware;
   /** How many ports its USB controller has; absent: QEMU's default. */
   readonly usbPorts?: number;
+  /** The machine has the defaults of release 0.6.0: no sleep states, no UDP segmentation, a 32-bit SMBIOS entry point. Only a
+   * guest that has run since an earlier release lacks them. */
+  readonly hasPinnedDefaults?: true;
   /** Of the QEMU that is to run it; absent: unknown. */
   readonly qemuVersion?: string | undefined;
   /** This host has vhost-net. A migration's source and target may differ. */
@@ -66,6 +71,10 @@ export interface MachineLaunch extends GuestLaunch {
     readonly ramBytes: number | undefined;
     readonly hasSparePorts: boolean;
   };
+}
+
+export function hasPinnedDefaults({ incoming, hasPinnedDefaults: had }: MachineLaunch): boolean {
+  return incoming === undefined || had === true;
 }
 
 export function presentSize({
@@ -110,7 +119,14 @@ export type StartedMachine = Pick<
 > &
   Pick<
     MachineLaunch,
-    'settings' | 'attachments' | 'controllers' | 'nicLayout' | 'diskLayout' | 'added' | 'usbPorts'
+    | 'settings'
+    | 'attachments'
+    | 'controllers'
+    | 'nicLayout'
+    | 'diskLayout'
+    | 'added'
+    | 'usbPorts'
+    | 'hasPinnedDefaults'
   > & {
     readonly accelerator: string;
     readonly diskOrder: readonly string[];

@@ -125,8 +125,11 @@ export interface LaunchRecord {
   readonly cdrom2?: GuestLaunch['cdrom'];
   /** The limits that the disks should have. A disk whose limits were lifted stays, with none. */
   readonly diskLimits?: GuestLaunch['diskLimits'];
-  /** The guest has panicked, and runs only to write its crash dump. */
-  readonly hasPanicked?: true;
+  /** The guest has reported a panic since its last reset, or has announced a crash dump. */
+  readonly hasPanicked?: boolean;
+  readonly isDumping?: boolean;
+  /** Its read requests until then; absent if it has panicked in another QEMU. */
+  readonly readsAtPanic?: number;
   /** The guest has let its watchdog device expire since its last reset. */
   readonly watchdogExpired?: boolean;
   /** The guest has sent a heartbeat since its start or last reset; absent if not. */
@@ -183,6 +186,10 @@ export interface LaunchRecord {
   }[];
   /** The guest agent was asked to freeze the file systems, and has not confirmed their thaw. */
   readonly mayBeFrozen?: boolean;
+  /** Why the thaw is overdue. */
+  readonly thawProblem?: string | undefined;
+  /** The agent has not answered a freeze or a command. That explains its silence until this time, by the host's clock. */
+  readonly agentBusyUntilMs?: number | undefined;
   /** Where in guest.log this start begins. */
   readonly logOffset: number;
 }

@@ -1,5 +1,5 @@
-// Disks that a guest runs without: optional ones that were inaccessible when it was started, and those whose addition or
-// removal was interrupted. The VM's metadata lists
+// Disks that a guest runs without: optional ones that were inaccessible when it was started, those whose addition or
+// removal was interrupted, and those that the guest has let go of. The VM's metadata lists
 // them, under the epoch of its lock, for status output. This host keeps retrying each of them, and hot-plugs it when it
 // can be opened.
 //
@@ -57,9 +57,15 @@ export function hotplugAbsentDisks(
   const refused: string[] = [];
   let recordedCount: number | null = null;
 
+  function isLacking(name: string): boolean {
+    const hasLeft = guest.hotplug?.changed.includes(name) && guest.disks?.includes(name) === false;
+    return absent.includes(name) || hasLeft === true;
+  }
+
   async function attach(name: string): Promise<boolean> {
+    const wasLacking = isLacking(name);
     if (!(await tryAttach(name))) return false;
-    if (absent.includes(name) && !isOver()) {
+    if (wasLacking && !isOver()) {
       emit('vm.diskAttached', `Attached ${name} to VM ${vm.name}`, vm);
     }
     return true;
@@ -85,7 +91,7 @@ export function hotplugAbsentDisks(
   async function attempt(): Promise<void> {
     if (isOver()) return;
     await attachAll();
-    const lacking = [...pending, ...refused].filter((name) => absent.includes(name));
+    const lacking = [...pending, ...refused].filter(isLacking);
     if (!isOver() && recordedCount !== lacking.length) {
       await record(storage, vm, lacking).then(
         () => (recordedCount = lacking.length),

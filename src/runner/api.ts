@@ -34,6 +34,7 @@ import type { RepositoryJob } from '../ports/backup-repositories.ts';
 import type { Guest, ServedDisk } from '../ports/guests.ts';
 import type { ServedObject } from '../ports/hypervisor/disk-layers.ts';
 import type { GuestUsage } from '../ports/hypervisor/migration.ts';
+import type { Stall } from '../ports/hypervisor/stalls.ts';
 import type { RestartPreparationReply } from '../schema/cluster/restart.ts';
 import type { AddedDisk, DiskResized } from '../schema/storage/disk.ts';
 import type { ReadChain } from '../storage/api/salvage.ts';
@@ -52,6 +53,12 @@ export interface RunningVm extends Sizing {
   readonly wasHeard: boolean;
   /** The guest's heartbeats have stopped, and it does no disk I/O. */
   readonly hung: boolean;
+  /** The evidence for that, as a clause. Absent before release 0.6.0. */
+  readonly hungBecause?: string;
+  /** See `Guest.thawProblem`. */
+  readonly thawProblem?: string;
+  /** The network cards of its definition that the guest has let go of, and cannot get back while it runs. */
+  readonly lackedNics?: readonly string[];
   /** Absent if the VM has no service checks. */
   readonly service?: ServiceStatus;
   /** The guest is to be restarted like a hung one: its checks had failed for this long when its host decided that. */
@@ -225,6 +232,8 @@ export interface VmRunner {
     prepare(vm: VmId, forMs: number): void;
     discard(vm: VmId): Promise<void>;
   };
+  /** How Holdfast keeps the VM's guest on this host from answering just now, if it does. */
+  stallsOf(vm: VmId): readonly Stall[];
   /** Kills a hung guest, as if it had crashed. Rejects with `conflict`, and does nothing, if the guest is not hung (any
    * more) or has another epoch. */
   killHung(vm: VmId, epoch: Epoch): Promise<void>;

@@ -136,7 +136,7 @@ export class Fencing implements LeaseEvents {
     try {
       assertMayRun(this.#context, entry, deadlineMs);
     } catch {
-      return this.#teardown.kill(entry, 'an assertion failed');
+      return this.#teardown.kill(entry, { cause: 'fencing', evidence: 'an assertion failed' });
     }
     if (!isListedWrongly) await entry.guest.resume(deadlineMs);
     entry.heartbeat.resumed();
@@ -161,7 +161,10 @@ export class Fencing implements LeaseEvents {
   /** Kills a paused guest whose isolation response is `kill`. */
   #killIsolated(entry: LocalVm): void {
     if (this.#vms.isClosed || !this.#vms.isCurrent(entry) || !entry.life.is('paused')) return;
-    this.#teardown.kill(entry, 'its lease lapsed, and its isolation response is kill');
+    this.#teardown.kill(entry, {
+      cause: 'fencing',
+      evidence: 'its lease lapsed, and its isolation response is kill',
+    });
   }
 
   #queueKillLost(entry: LocalVm): void {

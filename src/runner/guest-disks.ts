@@ -18,6 +18,7 @@ import type { OpenDisks, ParkedDisks } from '../storage/api/storage.ts';
 import { hotplugAbsentDisks } from './absent-disks.ts';
 import type { BackendOf } from './backends/backend.ts';
 import type { RunnerContext } from './context.ts';
+import { killUnable } from './kills.ts';
 import { changeHardware, type LocalVm, type LocalVms } from './local-vms.ts';
 import { closeRelays, type Teardown } from './teardown.ts';
 
@@ -166,7 +167,7 @@ export class GuestDisks {
     const id = `plugged-${name}`;
     const onError = ({ message }: HoldfastError): void => {
       if (!this.#vms.isStopping(entry))
-        this.#teardown.kill(entry, `${name} has failed: ${message}`);
+        killUnable(this.#teardown, entry, 'storage', `${name} has failed: ${message}`);
     };
     if (!entry.relays.has(id)) {
       await closeRelays(entry, (_id, relayed) => relayed === name);
@@ -191,7 +192,12 @@ export class GuestDisks {
     if (entry.life.is('starting')) return entry.start?.cancel('writesLost');
     // A reset would be faster, but it would wait for replies that the disk must not send any more.
     const wasStopping = this.#vms.isStopping(entry);
-    this.#teardown.kill(entry, 'a disk lost acknowledged writes that were not flushed');
+    killUnable(
+      this.#teardown,
+      entry,
+      'storage',
+      'a disk lost acknowledged writes that were not flushed',
+    );
     // The teardown kills the guest too, but for an adopted guest it is queued behind the opening of all its disks.
     if (!wasStopping) entry.guest?.kill().catch((error: unknown) => log.debug(String(error)));
   }

@@ -1,13 +1,13 @@
 // Reacts to what happens in a guest: heartbeats, resets, panics, I/O errors, hangs, a pause by the guard, and its exit.
 
-import { HoldfastError } from '../model/errors.ts';
 import { haService } from '../model/ha/protection.ts';
-import type { Epoch, VmId } from '../model/ids.ts';
 import type { Guest, GuestEvent } from '../ports/guests.ts';
 import type { RunnerContext } from './context.ts';
 import { DeviceSync } from './devices/device-sync.ts';
 import { SizeSync } from './devices/size-sync.ts';
 import type { Fencing } from './fencing.ts';
+import type { GuestDisks } from './guest-disks.ts';
+import { killUnable } from './kills.ts';
 import { changeHardware, type LocalVm, type LocalVms } from './local-vms.ts';
 import type { PowerOffRecorder } from './power-off-recorder.ts';
 import type { Teardown } from './teardown.ts';
@@ -17,7 +17,10 @@ interface Parts {
   readonly teardown: Teardown;
   readonly fencing: Fencing;
   readonly recorder: PowerOffRecorder;
+  readonly disks: GuestDisks;
 }
+
+const nudgeAfterMs = [3000, 15_000];
 
 const usbChanges = {
   attached: ['vm.usbAttached', 'was attached to'],
@@ -66,29 +69,18 @@ export class GuestEvents {
               entry.disks === null ||
               entry.migratingTo !== null ||
               entry.operation?.copiesMemory === true ||
-              entry.areProcessorsHeld,
+              guest.stalls.silences('all'),
+            onLacking: (nics) => {
+              if (nics.join() === entry.lackedNics.join()) return;
+              entry.lackedNics = nics;
+              this.#parts.vms.changed(entry);
+            },
             track: (change) =>
               changeHardware(entry, change).finally(() => this.#listDevices(entry)),
           });
     guest.handle((event) => {
       if (entry.guest === guest && !this.#parts.vms.isClosed) this.#handle(entry, guest, event);
     });
-  }
-
-  /** Kills a guest as if it had crashed, if it is still hung or failing. Throws `conflict` if it is not. */
-  async killHung(vm: VmId, epoch: Epoch): Promise<void> {
-    const { vms, teardown } = this.#parts;
-    const entry = vms.get(vm);
-    const isFailing = entry?.service.isRestartDue === true;
-    const killsIfHung = this.#context.storage.vm(vm)?.spec.whenHung !== 'leave';
-    const isHung =
-      entry?.epoch === epoch && (isFailing || (killsIfHung && (await entry.hang.isStillHung())));
-    if (entry === undefined || !isHung || vms.isClosed || !entry.life.is('running')) {
-      throw new HoldfastError('conflict', `VM ${entry?.name ?? vm} is not hung on this host`);
-    }
-    this.#context.probe.reached({ at: isFailing ? 'guest.failing' : 'guest.hung', vm, epoch });
-    entry.hang.stop();
-    teardown.kill(entry, isFailing ? 'its service check keeps failing' : 'its guest is hung');
   }
 
   #handle(entry: LocalVm, guest: Guest, event: GuestEvent): void {
@@ -104,6 +96,7 @@ export class GuestEvents {
         vms.changed(entry);
         return;
       case 'identified':
+      case 'thawed':
         vms.changed(entry);
         return;
       case 'paused':
@@ -123,22 +116,31 @@ export class GuestEvents {
       case 'mute':
         emit('vm.silent', `The guest agent of VM ${entry.name} stopped responding`, entry);
         entry.heartbeat.agentStopped();
+        // Linux closes its ports as it goes to sleep.
+        for (const ms of nudgeAfterMs)
+          this.#context.clock.after(ms, () => {
+            if (entry.guest === guest && guest.hasAgentStopped) guest.nudge?.();
+          });
         this.#suspendHangWatch(entry);
         return;
       case 'watchdog':
         entry.hang.setWatchdogExpired(true);
         return;
       case 'dumping':
-        this.#reportPanic(entry, ', and may write a crash dump');
-        entry.hang.expectDump();
+        this.#reportPanic(entry, ', and may write a crash dump or reboot');
+        entry.hang.expectDump(event.isAnnounced);
+        return;
+      case 'deviceLeft':
+        this.#restoreDevices(entry, guest);
         return;
       case 'panicked':
         this.#reportPanic(entry, '');
-        teardown.crashed(entry);
+        killUnable(teardown, entry, 'halted', 'it has crashed, and cannot continue');
         return;
       case 'thawFailed': {
         const text = `The file systems of VM ${entry.name} may still be frozen: ${event.detail}`;
         emit('vm.thawFailed', text, entry, undefined, []);
+        vms.changed(entry);
         return;
       }
       case 'usb': {
@@ -152,9 +154,8 @@ export class GuestEvents {
         return;
       }
       case 'ioError': {
-        const text = `VM ${entry.name} stopped after an I/O error on ${event.disk}: ${event.detail}`;
-        emit('vm.exited', text, entry);
-        teardown.crashed(entry);
+        const why = `it stopped after an I/O error on ${event.disk}: ${event.detail}`;
+        killUnable(teardown, entry, 'storage', why);
         return;
       }
       case 'exited':
@@ -167,6 +168,15 @@ export class GuestEvents {
           teardown.crashed(entry);
         }
     }
+  }
+
+  /** Gives the guest back what its definition still has. An operation may be removing the device just now. */
+  #restoreDevices(entry: LocalVm, guest: Guest): void {
+    const { clock, timings } = this.#context;
+    if (entry.guest !== guest || this.#parts.vms.isStopping(entry)) return;
+    entry.deviceSync?.onDeviceLeft();
+    if (entry.operation === null && entry.disks !== null) this.#parts.disks.followRecord(entry);
+    else clock.after(timings.resyncRetryMs, () => this.#restoreDevices(entry, guest));
   }
 
   #reportPanic(entry: LocalVm, sequel: string): void {

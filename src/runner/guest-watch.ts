@@ -22,30 +22,28 @@ export function watchGuest(options: {
   readonly clock: Clock;
   readonly timings: Timings;
   readonly isRunning: () => boolean;
+  readonly guest: () => Guest | null;
   readonly activity: () => Promise<DiskActivity | null>;
   readonly emit: Emit;
   /** Called when the guest's row in the VM list has changed. */
   readonly changed: () => void;
 }): GuestWatch {
-  const { vm, clock, timings, isRunning, activity, emit, changed } = options;
+  const { vm, clock, timings, isRunning, guest, activity, emit, changed } = options;
+  const stalledMs = (): number => guest()?.stalls.totalMs ?? 0;
   const hang: HangWatch = new HangWatch({
     clock,
     activity,
+    stalledMs,
     hungAfterMs: timings.guestHungAfterMs,
     changed(hangs) {
-      if (hangs) {
-        const why = hang.isWatchdogExpired
-          ? 'its watchdog has expired'
-          : 'no heartbeat and no disk I/O';
-        const text = `The guest of VM ${vm.name} is hung: ${why}`;
-        emit('vm.hung', text, vm);
-      }
+      if (hangs) emit('vm.hung', `The guest of VM ${vm.name} is hung: ${hang.evidence}`, vm);
       changed();
     },
   });
   const heartbeat = new GuestHeartbeat({
     clock,
     isRunning,
+    stalledMs,
     silentAfterMs: timings.guestSilentAfterMs,
     events: {
       responding(afterSilence) {
@@ -57,7 +55,8 @@ export function watchGuest(options: {
       silent(forMs) {
         const seconds = Math.round(forMs / 1000);
         emit('vm.silent', `The guest of VM ${vm.name} has sent no heartbeat for ${seconds} s`, vm);
-        hang.begin();
+        guest()?.nudge?.();
+        if (!hang.isDumpExpected) hang.begin();
         changed();
       },
     },
@@ -66,17 +65,16 @@ export function watchGuest(options: {
 }
 
 /** Returns a guest's disk activity; null if that is unknown now. A guest without disks gives null, too: its silence
- * alone does not prove that it is hung. So does one that may be waiting for a path or for Ceph, or whose agent is
- * busy with a freeze. */
+ * alone does not prove that it is hung, unless it has panicked. So does one that may be waiting for a path or for Ceph. */
 export async function activityOf(
   guest: Guest,
   disks: OpenDisks,
   defined: readonly DiskSpec[],
   { guests, cephPools }: Pick<RunnerContext, 'guests' | 'cephPools'>,
+  hasPanicked: boolean,
 ): Promise<DiskActivity | null> {
-  if (guest.agent?.isAgentBusy === true) return null;
   const isAllServed = defined.every(isObjectDisk);
-  if (isAllServed && disks.disks.length === 0) return null;
+  if (isAllServed && disks.disks.length === 0 && !hasPanicked) return null;
   const served = disks.activity();
   if (isAllServed) return served;
   if (cephPools.problemOf(imagesOf(defined)) !== null) return null;

@@ -1,16 +1,19 @@
 import { beforeEach, expect, it } from 'vitest';
 import { VirtualClock } from '../../test/support/virtual-ports.ts';
 import type { DiskActivity } from '../ports/guests.ts';
+import { Stalls } from '../ports/hypervisor/stalls.ts';
 import { HangWatch } from './hang-watch.ts';
 
 let clock: VirtualClock;
 let said: boolean[];
 let guest: { activity: DiskActivity | null; fails: boolean };
+let stalls: Stalls;
 let watch: HangWatch;
 
 beforeEach(() => {
   clock = new VirtualClock();
   said = [];
+  stalls = new Stalls(clock);
   guest = { activity: { requests: 7, inFlight: 0 }, fails: false };
   watch = new HangWatch({
     clock,
@@ -19,6 +22,7 @@ beforeEach(() => {
       if (guest.fails) throw new Error('QEMU does not answer');
       return guest.activity;
     },
+    stalledMs: () => stalls.totalMs,
     changed: (hangs) => said.push(hangs),
   });
 });
@@ -125,7 +129,7 @@ it('hangs from the expiry of its watchdog until it is reset, even if it sends he
 });
 
 it('gives a crash dump ten quiet minutes, whatever agent and watchdog do', async () => {
-  watch.expectDump();
+  watch.expectDump(true);
   watch.heard();
   watch.end();
   watch.setWatchdogExpired(true);
@@ -136,7 +140,7 @@ it('gives a crash dump ten quiet minutes, whatever agent and watchdog do', async
 });
 
 it.each(['reset', 'heard'] as const)('forgets the panic of a guest that is %s', async (sign) => {
-  watch.expectDump();
+  watch.expectDump(true);
   await go(10_000);
   watch[sign]();
   await go(700_000);
@@ -144,4 +148,62 @@ it.each(['reset', 'heard'] as const)('forgets the panic of a guest that is %s', 
   watch.begin();
   await go(40_000);
   expect(said).toEqual([true]);
+});
+
+it.each(['freeze', 'command', 'monitor', 'throttle'] as const)(
+  'does not count the time of a %s',
+  async (kind) => {
+    watch.begin();
+    await go(20_000);
+    const end = stalls.begin(kind);
+    await go(200_000);
+    end();
+    await go(5000);
+    expect(watch.isHung).toBe(false);
+    await go(11_000);
+    expect(watch.isHung).toBe(true);
+  },
+);
+
+it('finds a hang behind a stall that nobody ends', async () => {
+  stalls.begin('freeze', 100_000);
+  stalls.begin('command', 60_000);
+  watch.begin();
+  await go(125_000);
+  expect([watch.isHung, stalls.current, stalls.totalMs]).toEqual([false, [], 100_000]);
+  await go(11_000);
+  expect(watch.isHung).toBe(true);
+});
+
+it('leaves a guest that has panicked the time to write, and to reboot by itself', async () => {
+  watch.expectDump(false);
+  for (let requests = 8; requests < 400; requests += 1) {
+    await go(10_000);
+    guest.activity = { requests, inFlight: 0 };
+  }
+  await go(14_000);
+  expect(watch.isHung).toBe(false);
+  await go(12_000);
+  expect([watch.isHung, watch.evidence]).toEqual([
+    true,
+    expect.stringContaining('it has panicked, and has done no disk I/O'),
+  ]);
+  watch.reset();
+  expect(watch.isHung).toBe(false);
+});
+
+it.each([
+  ['lease', 6000, true],
+  ['freeze', 6000, true],
+  ['lease', 1000, false],
+  ['processors', 60_000, false],
+] as const)('a %s stall of %i ms may starve a watchdog: %s', async (kind, ms, expected) => {
+  stalls.set(kind, true);
+  await go(ms);
+  stalls.set(kind, false);
+  await go(10_000);
+  expect([stalls.mayHaveStarvedWatchdog(20_000), stalls.mayHaveStarvedWatchdog(5000)]).toEqual([
+    expected,
+    false,
+  ]);
 });

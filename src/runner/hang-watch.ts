@@ -2,11 +2,13 @@
 // while all else keeps running. So disk I/O is the second signal. A guest is hung if for some time it has sent neither
 // a heartbeat nor a disk request, and has no request in flight. One that waits for a request is blocked on its storage,
 // and would be on any other host. Unknown activity (the guest is paused, its disks are not open) counts as activity.
+// Time in which Holdfast stalls the guest does not count at all.
 //
 // A guest whose watchdog device has expired is hung whatever else it does, until it is reset.
 //
 // A guest that writes a crash dump serves neither agent nor watchdog, and may scan its memory or use the network for
-// minutes. Only a long time without disk I/O makes it hung.
+// minutes. Only a long time without disk I/O makes it hung. One that has announced no dump gets the time that kernels
+// are usually told to wait before they reboot.
 
 import { type Clock, pause, type Timer } from '../ports/clock.ts';
 import type { DiskActivity } from '../ports/guests.ts';
@@ -17,6 +19,7 @@ const polls = 6;
  * the heartbeats that the guest sent meanwhile. */
 const lastChanceMs = 100;
 const dumpQuietMs = 10 * 60_000;
+const panicQuietMs = 15_000;
 /** Heartbeats from before a panic may be read this much later than its report. */
 const lateHeartbeatMs = 5000;
 
@@ -25,6 +28,8 @@ interface HangWatchOptions {
   readonly hungAfterMs: number;
   /** The guest's disk activity; null if that is unknown now. */
   readonly activity: () => Promise<DiskActivity | null>;
+  /** See `Stalls.totalMs`. */
+  readonly stalledMs: () => number;
   readonly changed: (hangs: boolean) => void;
 }
 
@@ -34,7 +39,10 @@ export class HangWatch {
   /** Grows with each `begin` and `stop`, so that the result of an older poll is ignored. */
   #round = 0;
   #requests: number | null = null;
+  /** In time without stalls. */
   #quietSinceMs = 0;
+  #quietForMs = 0;
+  #isDumpAnnounced = false;
   #polledAtMs = 0;
   #isHung = false;
   #isExpired = false;
@@ -48,8 +56,11 @@ export class HangWatch {
     return this.#isHung;
   }
 
-  get isWatchdogExpired(): boolean {
-    return this.#isExpired;
+  /** Why the guest counts as hung, as a clause. */
+  get evidence(): string {
+    const time = `${Math.round(this.#quietForMs / 1000)} s`;
+    if (this.isDumpExpected) return `it has panicked, and has done no disk I/O for ${time}`;
+    return this.#isExpired ? 'its watchdog has expired' : 'no heartbeat and no disk I/O';
   }
 
   setWatchdogExpired(isExpired: boolean): void {
@@ -62,7 +73,8 @@ export class HangWatch {
   }
 
   /** The guest has panicked. It is watched until it is reset or heard again. */
-  expectDump(): void {
+  expectDump(isAnnounced: boolean): void {
+    this.#isDumpAnnounced ||= isAnnounced;
     if (this.isDumpExpected) return;
     this.#panickedAtMs = this.#options.clock.now();
     this.begin();
@@ -76,6 +88,7 @@ export class HangWatch {
   /** The guest has booted again. */
   reset(): void {
     this.#panickedAtMs = null;
+    this.#isDumpAnnounced = false;
     this.#isExpired = false;
     this.end();
   }
@@ -122,16 +135,23 @@ export class HangWatch {
     const round = this.#round;
     const activity = await this.#options.activity().catch(() => null);
     if (round !== this.#round) return;
-    const { clock, hungAfterMs } = this.#options;
+    const { clock, hungAfterMs, stalledMs } = this.#options;
     const nowMs = clock.now();
     // A daemon that has stalled itself cannot tell whether the guest was idle.
     const isLate = nowMs - this.#polledAtMs > (2 * hungAfterMs) / polls;
     const isQuiet = activity?.inFlight === 0 && activity.requests === this.#requests;
     this.#polledAtMs = nowMs;
     this.#requests = activity?.requests ?? null;
-    if (isLate || !isQuiet) this.#quietSinceMs = nowMs;
-    const timeoutMs = Math.max(hungAfterMs, this.isDumpExpected ? dumpQuietMs : 0);
-    this.#set(nowMs - this.#quietSinceMs >= timeoutMs);
+    const unstalledMs = nowMs - stalledMs();
+    if (isLate || !isQuiet) this.#quietSinceMs = unstalledMs;
+    this.#quietForMs = unstalledMs - this.#quietSinceMs;
+    this.#set(this.#quietForMs >= this.#timeoutMs);
+  }
+
+  get #timeoutMs(): number {
+    const { hungAfterMs } = this.#options;
+    if (this.#isDumpAnnounced) return Math.max(hungAfterMs, dumpQuietMs);
+    return this.isDumpExpected ? panicQuietMs : hungAfterMs;
   }
 
   #set(isQuiet: boolean): void {

@@ -15,6 +15,7 @@ beforeEach(() => {
     clock,
     silentAfterMs: 1000,
     isRunning: () => isRunning,
+    stalledMs: () => 0,
     events: {
       responding: (afterSilence) => said.push(afterSilence ? 'heard again' : 'heard'),
       silent: () => said.push('silent'),

@@ -1,5 +1,6 @@
 // Tracks the heartbeats of a guest. A guest is ready from its first heartbeat on. If they stop while its process runs,
-// it may be hung. A paused guest cannot send any, so its silence means nothing.
+// it may be hung. A paused guest cannot send any, so its silence means nothing. Nor does time count in which
+// Holdfast stalls it.
 
 import type { Clock, Timer } from '../ports/clock.ts';
 
@@ -7,6 +8,8 @@ interface HeartbeatOptions {
   readonly clock: Clock;
   readonly silentAfterMs: number;
   readonly isRunning: () => boolean;
+  /** See `Stalls.totalMs`. */
+  readonly stalledMs: () => number;
   readonly events: {
     /** The first heartbeat, or the first after a silence. */
     responding(afterSilence: boolean): void;
@@ -42,7 +45,7 @@ export class GuestHeartbeat {
     if (this.#ended) return;
     const wasReady = this.isReady;
     const afterSilence = this.#isSilent;
-    this.#sinceMs = this.#options.clock.now();
+    this.#sinceMs = this.#unstalledMs();
     this.#isHeard = true;
     this.#wasHeard = true;
     this.#isSilent = false;
@@ -54,7 +57,7 @@ export class GuestHeartbeat {
   expect(isReady = false): void {
     this.#isHeard ||= isReady;
     this.#wasHeard = true;
-    this.#sinceMs = this.#options.clock.now();
+    this.#sinceMs = this.#unstalledMs();
     this.#watch();
   }
 
@@ -75,12 +78,16 @@ export class GuestHeartbeat {
 
   /** The guest was resumed: silence counts from now. */
   resumed(): void {
-    if (this.#sinceMs !== null) this.#sinceMs = this.#options.clock.now();
+    if (this.#sinceMs !== null) this.#sinceMs = this.#unstalledMs();
   }
 
   end(): void {
     this.#ended = true;
     this.#timer?.cancel();
+  }
+
+  #unstalledMs(): number {
+    return this.#options.clock.now() - this.#options.stalledMs();
   }
 
   #watch(delayMs = this.#options.silentAfterMs): void {
@@ -89,7 +96,7 @@ export class GuestHeartbeat {
       this.#timer = null;
       if (this.#ended || this.#isSilent || this.#sinceMs === null) return;
       if (!isRunning()) return this.#watch();
-      const silentMs = clock.now() - this.#sinceMs;
+      const silentMs = this.#unstalledMs() - this.#sinceMs;
       if (silentMs < silentAfterMs) return this.#watch(silentAfterMs - silentMs + 1);
       this.#isSilent = true;
       events.silent(silentMs);

@@ -47,8 +47,8 @@ export interface LocalVm extends GuestWatch {
   migratingTo: HostId | null;
   /** What the guest is busy with. Only `Operations` sets it. */
   operation: OperationRule | null;
-  /** Its memory is being saved, or a migration has stopped its processors, so its silence is no hang. */
-  areProcessorsHeld: boolean;
+  /** The network cards of its definition that the guest has let go of, and cannot get back. */
+  lackedNics: readonly string[];
   isDrilled: boolean;
   /** The RBD images that this daemon serves to the guest, by the id of the move that has made each. */
   readonly relays: Map<string, { readonly disk: string; close(): Promise<void> }>;
@@ -137,7 +137,8 @@ export class LocalVms {
       changed,
       timings,
       vm: named,
-      isRunning: () => life.is('running') && !entry.areProcessorsHeld,
+      isRunning: () => life.is('running') && entry.guest?.stalls.current.length === 0,
+      guest: () => entry.guest,
       activity: () => this.#activity(entry),
     });
     const entry: LocalVm = {
@@ -160,7 +161,7 @@ export class LocalVms {
       isLost: false,
       migratingTo: null,
       operation: null,
-      areProcessorsHeld: false,
+      lackedNics: [],
       isDrilled: false,
       relays: new Map(),
       isYielded: false,
@@ -324,6 +325,9 @@ export class LocalVms {
       epoch,
       state: life.state,
       hung: hang.isHung,
+      ...(hang.isHung && { hungBecause: hang.evidence }),
+      ...(entry.guest?.thawProblem && { thawProblem: entry.guest.thawProblem }),
+      ...(entry.lackedNics.length > 0 && { lackedNics: entry.lackedNics }),
       ready: heartbeat.isReady,
       wasHeard: heartbeat.hasResponded,
       ...sizingOf(this.#sizeOf(entry)),
@@ -343,13 +347,14 @@ export class LocalVms {
 
   #watchService(entry: () => LocalVm, isBooting: boolean): ServiceWatch {
     const isHeld = (): boolean => {
-      const { guest, disks, areProcessorsHeld, isYielded } = entry();
+      const { guest, disks, isYielded } = entry();
       if (guest?.state !== 'running' || disks === null) return true;
-      return areProcessorsHeld || isYielded;
+      return guest.stalls.silences('all') || isYielded;
     };
     const isExcused = (): boolean => {
       const { vm, guest, migratingTo, hang } = entry();
-      if (migratingTo !== null || hang.isDumpExpected || guest?.agent?.mayBeFrozen) return true;
+      if (migratingTo !== null || hang.isDumpExpected || guest?.stalls.silences('work'))
+        return true;
       return this.#context.storage.vm(vm)?.accessible.accessible !== true;
     };
     const activity = () => this.#activity(entry());
@@ -361,8 +366,8 @@ export class LocalVms {
   async #activity(entry: LocalVm): Promise<DiskActivity | null> {
     const { guest, disks, life } = entry;
     const spec = this.spec(entry);
-    if (entry.areProcessorsHeld) return null;
+    if (guest?.stalls.silences('all')) return null;
     if (guest === null || disks === null || spec === null || !life.is('running')) return null;
-    return activityOf(guest, disks, spec.disks, this.#context);
+    return activityOf(guest, disks, spec.disks, this.#context, entry.hang.isDumpExpected);
   }
 }

@@ -3,6 +3,7 @@
 
 import { HoldfastError, isError } from '../model/errors.ts';
 import type { Epoch, VmId } from '../model/ids.ts';
+import { shutdownGraceOf } from '../model/vm/shutdown-grace.ts';
 import type { LockOptions } from '../storage/api/storage.ts';
 import type { RunnerContext } from './context.ts';
 import { isSuperseded, type LocalVm, type LocalVms } from './local-vms.ts';
@@ -191,7 +192,7 @@ export class PowerOff {
   /** Presses the power button. Resolves when the guest has exited, or the grace period is over. */
   #powerDown(
     entry: LocalVm,
-    graceMs = this.#context.timings.powerOffGraceMs,
+    graceMs = shutdownGraceOf(this.#context.storage.vm(entry.vm)?.spec, this.#context.timings),
     after?: Promise<void>,
   ): Promise<'exited' | 'timedOut'> {
     const { clock, log } = this.#context;

@@ -40,6 +40,7 @@ import { Fencing } from './fencing.ts';
 import { createGuestControl } from './guest-control.ts';
 import { GuestDisks } from './guest-disks.ts';
 import { GuestEvents } from './guest-events.ts';
+import { killOnOrder } from './kills.ts';
 import { isSuperseded, LocalVms } from './local-vms.ts';
 import { IncomingMigrations } from './migration/incoming.ts';
 import { OutgoingMigrations } from './migration/outgoing.ts';
@@ -73,7 +74,7 @@ function createSharedParts(context: RunnerContext) {
   const garbage = new MoveGarbage(context, vms, backendOf);
   garbage.onSwept = (entry) => disks.followRecord(entry);
   const diskSets = new DiskSets(context, garbage, backendOf);
-  const guestEvents = new GuestEvents(context, { vms, teardown, fencing, recorder });
+  const guestEvents = new GuestEvents(context, { vms, teardown, fencing, recorder, disks });
   const admission = new Admission(context, { vms, offer, hasLeft: () => fencing.hasLeft });
   return {
     vms,
@@ -169,7 +170,8 @@ export function createRunner(context: RunnerContext): Runner {
     onUnrecorded(record) {
       parts.recorder.recordElsewhere = record;
     },
-    killHung: (vm, epoch) => parts.guestEvents.killHung(vm, epoch),
+    stallsOf: (vm) => parts.vms.get(vm)?.guest?.stalls.current ?? [],
+    killHung: (vm, epoch) => killOnOrder(context, parts, vm, epoch),
 
     running: () => vms.rows(),
     incoming: () => vms.incoming(),

@@ -36,6 +36,13 @@ export async function closeRelays(
   await Promise.allSettled(closing.map(([, relay]) => relay.close()));
 }
 
+export interface Kill {
+  /** `halted`: its processors will never run again. `storage`: it relies on a disk or on writes that are gone. */
+  readonly cause: 'halted' | 'storage' | 'hung' | 'failing' | 'fencing' | 'revert';
+  /** A clause. */
+  readonly evidence: string;
+}
+
 export class Teardown {
   readonly #context: RunnerContext;
   readonly #vms: LocalVms;
@@ -71,9 +78,12 @@ export class Teardown {
     });
   }
 
-  /** Tells why the guest must not continue, and queues its teardown. `why` is a clause. */
-  kill(entry: LocalVm, why: string): void {
-    this.#context.emit('vm.exited', `VM ${entry.name} was killed: ${why}`, entry);
+  /** Tells why the guest must not continue, and queues its teardown. Only kills.ts, fencing and a user's request may call it. */
+  kill(entry: LocalVm, { cause, evidence }: Kill): void {
+    this.#context.emit('vm.exited', `VM ${entry.name} was killed: ${evidence}`, entry, {
+      cause,
+      evidence,
+    });
     this.crashed(entry);
   }
 

@@ -425,12 +425,12 @@ export function guestConformance(
       await expectNothingLeft(runDir);
     });
 
-    repeatedTest('that panics stands still', async () => {
+    repeatedTest('that panics says so, and writes no more', async () => {
       const driver = await open(tempFolder());
       const { socket } = await disk(tempFolder());
       const guest = await driver.start(launchOf(socket, { boot: 'panicking' }));
       const seen = events(guest);
-      await until(() => typed(seen, 'panicked'));
+      await until(() => typed(seen, 'panicked') ?? typed(seen, 'dumping'));
       expect(numbers(seen)).not.toContain(4);
       await guest.kill();
     });

@@ -5,6 +5,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { errorCatalogue } from '../../model/errors.ts';
+import { maxShutdownGraceMs } from '../../model/vm/machine-settings.ts';
 import type {
   ClusterReply,
   EventReply,
@@ -25,6 +26,9 @@ import { isRemote } from './remote/transport.ts';
 import { type DiskPlace, followService, type ServeOptions } from './serve-client.ts';
 
 export { ApiError, type CallArguments, type ReplyOf, type RouteKey };
+
+/** These wait for a guest to shut down. */
+const shutdowns: readonly RouteKey[] = ['POST /v1/vms/:vm/stop', 'POST /v1/vms/:vm/reboot'];
 
 export interface ClientOptions {
   /** Timeout of a read-only request. */
@@ -73,7 +77,7 @@ export class ApiClient {
     try {
       const reply = isQuestion
         ? (await this.#askAny(sent)).reply
-        : await this.#command(sent, rest[1]);
+        : await this.#command(sent, rest[1], shutdowns.includes(route) ? maxShutdownGraceMs : 0);
       return reply as ReplyOf<Key>;
     } catch (error) {
       throw explainOldDaemon(route, error);
@@ -191,10 +195,19 @@ export class ApiClient {
   }
 
   /** Finds a host that answers, then sends the command to it, once. */
-  async #command(sent: ApiRequest, condition: Precondition | undefined): Promise<unknown> {
+  async #command(
+    sent: ApiRequest,
+    condition: Precondition | undefined,
+    extraMs = 0,
+  ): Promise<unknown> {
     const socket = await this.answeringSocket();
     try {
-      return await exchange(socket, sent, this.#options.commandTimeoutMs ?? 180_000, condition);
+      return await exchange(
+        socket,
+        sent,
+        this.#options.commandTimeoutMs ?? 180_000 + extraMs,
+        condition,
+      );
     } catch (error) {
       if (!(error instanceof NoAnswer)) throw error;
       if (!error.maybeSent) throw noHostAnswers(new Map([[socket, error]]), this.#options);

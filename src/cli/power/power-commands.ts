@@ -52,7 +52,7 @@ export function addPowerCommands(vm: Command, session: Session): void {
       'kill the guest at once, like a power cut; discard the memory of a suspended VM',
     )
     .note(
-      'This presses the ACPI power button, and kills the guest if it still runs after 90 s (timings.powerOffGrace).',
+      'This presses the power button and asks the guest agent. It kills a guest that still runs after 90 s, or 10 minutes for Windows (vm set --shutdown-grace).',
     )
     .examples('holdfast vm stop web', 'holdfast vm stop web db --force')
     .action(async (names, { force }) => {

@@ -34,6 +34,8 @@ const criticalCodes: readonly WarningCode[] = [
   'vm-error',
   'vm-waiting',
   'vm-paused',
+  'vm-hung',
+  'vm-frozen',
   'vm-service-failing',
   'vm-runs-twice',
 ];
@@ -44,6 +46,9 @@ const ofSeveralVms: Readonly<Record<string, string>> = {
   'vm-error': 'have failed to start, and HA has given up',
   'vm-waiting': 'are down, and wait for a restart',
   'vm-paused': 'are paused',
+  'vm-hung': 'are hung',
+  'vm-frozen': 'may be frozen',
+  'vm-lacks-device': 'lack a disk or a network card',
   'vm-service-failing': 'fail their service checks',
   'vm-service-unknown': 'have service checks that cannot run',
   'vm-degraded': 'are degraded',

@@ -1,6 +1,7 @@
 // Shuts down the guests of this host, each after those that depend on it. The VMs stay protected.
 
 import type { VmId } from '../../model/ids.ts';
+import { shutdownGraceOf } from '../../model/vm/shutdown-grace.ts';
 import type { RunningVm } from '../../runner/api.ts';
 import type { HostContext } from '../context/host.ts';
 import { type StopSlot, stopSlots } from './stop-order.ts';
@@ -62,7 +63,10 @@ export class OrderedStop {
     if (row.migratingTo !== undefined) return runner.migrations.cancel(row.vm);
     await this.#options.prepare(row);
     if (this.#options.covers?.(row.vm) === false) return;
-    const graceMs = Math.min(timings.powerOffGraceMs, Math.max(minGraceMs, endAtMs - clock.now()));
+    const graceMs = Math.min(
+      shutdownGraceOf(this.#context.storage.vm(row.vm)?.spec, timings),
+      Math.max(minGraceMs, endAtMs - clock.now()),
+    );
     await runner.shutDownProtected(row.vm, graceMs);
   }
 }

@@ -5,6 +5,7 @@ import type { VmId } from '../../model/ids.ts';
 import { operationRules } from '../../model/operations/conflicts.ts';
 import { passedDevicesText } from '../../model/passthrough/immobility.ts';
 import { isDisarmed } from '../../model/settings/settings.ts';
+import { shutdownGraceOf } from '../../model/vm/shutdown-grace.ts';
 import type { RunningVm } from '../../runner/api.ts';
 import type { RemainingVm } from '../../schema/cluster/maintenance.ts';
 import type { HostContext } from '../context/host.ts';
@@ -53,7 +54,10 @@ export class Restarts {
     if (this.#batch === null && ready.length > 0 && isComplete) {
       const vms = new Set(ready.map(({ vm }) => vm));
       const stop = new OrderedStop(this.#context, {
-        totalMs: vms.size * timings.powerOffGraceMs,
+        totalMs: ready.reduce(
+          (sum, { vm }) => sum + shutdownGraceOf(this.#context.storage.vm(vm)?.spec, timings),
+          0,
+        ),
         guests: () => runner.running().filter(({ vm }) => vms.has(vm)),
         covers: (vm) => vms.has(vm) && this.#isReady(vm),
         prepare: (row) => this.#announce(row),

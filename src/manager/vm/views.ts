@@ -25,6 +25,7 @@ import { withGroupNames } from '../cards/setting.ts';
 import type { HostContext } from '../context/host.ts';
 import { sightOf } from '../context/sight.ts';
 import type { DiskServices } from '../disk/export.ts';
+import { guestFaults } from './guest-faults.ts';
 import type { VmInfo } from './info.ts';
 
 /** Where a VM runs. */
@@ -103,11 +104,13 @@ export function createVmViews(context: HostContext, diskServices: DiskServices):
       ? `its disks cannot be reached from here; ask on ${host}`
       : noteOf(view, at, now, served, redundancy);
     const wait = now.waiting.get(view.vm);
+    const faults = at === null ? [] : guestFaults(view, at.guest);
     return {
       id: view.vm,
       name: view.name,
       power,
       ...troubleOf(context, view, at, now),
+      ...(faults.length > 0 && { faults }),
       host,
       ready: at?.guest.ready ?? false,
       ...(at?.guest.state === 'running' && at.guest.service && { service: at.guest.service }),
@@ -348,7 +351,9 @@ function noteOf(
   const waiting = now.waiting.get(view.vm);
   const unreachable = redundancy.state === 'inaccessible' ? redundancy.text : null;
   if (waiting !== undefined) return (waiting.reason === 'storage' && unreachable) || waiting.text;
-  if (at?.guest.hung === true) return 'its guest is hung: no heartbeat and no disk I/O';
+  const [fault] = at === null ? [] : guestFaults(view, at.guest);
+  if (fault !== undefined && (fault.kind !== 'lacks-device' || at?.guest.lackedNics))
+    return fault.text;
   const accessible: Accessibility = view.accessible;
   if (at !== null && view.detached.length > 0 && accessible.accessible) {
     const needsDrive = view.detached.some(

@@ -41,6 +41,7 @@ export function vmWarnings(
       warnings: [
         ...ofError(vm),
         ...ofGuest(vm, reasons.get(vm.id)),
+        ...ofFaults(vm),
         ...ofService(vm),
         ...ofObjects(vm, hosts, inService, causesOf),
       ],
@@ -123,6 +124,19 @@ function ofGuest({ name, power, host }: VmInfo, wait: WaitingVm | undefined): Wa
   if (power !== 'paused' || host === null) return [];
   const fix = advise`Restore the storage network of ${host}; ${action('GET /v1/vms/:vm/why', { vm: name })} shows the cause.`;
   return [warning('vm-paused', `VM ${name} is paused on ${host}`, fix)];
+}
+
+function ofFaults({ name: vm, faults = [] }: VmInfo): Warning[] {
+  const why = action('GET /v1/vms/:vm/why', { vm });
+  const reset = action('POST /v1/vms/:vm/reset', { vm });
+  const fixes = {
+    hung: advise`${why} says whether HA restarts it. To reset it now: ${reset}.`,
+    frozen: advise`Start the guest agent again, so that Holdfast can thaw the guest. If that is not possible, reset the VM: ${reset}.`,
+    'lacks-device': advise`${why} says when the guest gets the device back.`,
+  };
+  return faults.map(({ kind, text }) =>
+    warning(`vm-${kind}`, `VM ${vm} is not healthy: ${text}`, fixes[kind]),
+  );
 }
 
 function ofService({ name, service }: VmInfo): Warning[] {

@@ -3,6 +3,7 @@
 import { hostSubject, vmSubject } from '../../model/facts/subject.ts';
 import type { HostId } from '../../model/ids.ts';
 import { type VmReason } from '../../model/monitoring/explanation.ts';
+import { roughDuration } from '../../model/text/rough-duration.ts';
 import { type Finding, type VmExplanationReply } from '../../schema/monitoring/why.ts';
 import { supersededWarning } from '../standby/promotion/ownership.ts';
 import { byCommand, finding, run } from './finding.ts';
@@ -27,12 +28,31 @@ export function explainVm(facts: VmFacts): VmExplanationReply {
     host: place?.host ?? null,
     protection: info.protection,
     wouldStartOn,
-    findings: [main, ...risks.map((risk) => risk.finding)].map((it) =>
+    findings: [withGuestDetails(main, facts), ...risks.map((risk) => risk.finding)].map((it) =>
       withSubjects(withoutRemoved(it, facts), facts),
     ),
     view: viewpointOf(survey),
     at,
   };
+}
+
+/** Adds what Holdfast does to the guest, and has done to an earlier one. */
+function withGuestDetails(main: Finding<VmReason>, { survey, at }: VmFacts): Finding<VmReason> {
+  const stalls = survey.all
+    .flatMap(({ vm }) => vm?.stalls ?? [])
+    .map(
+      ({ text, leftMs }) =>
+        `Its silence is no hang for up to ${roughDuration(leftMs)}, because ${text}.`,
+    );
+  const kills = survey.all
+    .flatMap(({ by, vm }) => (vm?.killed ? [{ by, ...vm.killed }] : []))
+    .sort((a, b) => a.at - b.at)
+    .slice(-1)
+    .map(
+      (kill) =>
+        `${kill.by} killed its guest ${roughDuration(Math.max(0, at - kill.at))} ago: ${kill.evidence}.`,
+    );
+  return { ...main, details: [...main.details, ...stalls, ...kills] };
 }
 
 /** Records name a host even after its removal. There is nothing to look up about it, and nothing to do on it. */

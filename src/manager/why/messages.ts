@@ -37,4 +37,8 @@ export interface VmObservation {
   /** How much it sees of the VM. The host with the highest value knows best. */
   readonly insight: number;
   readonly failover: FailoverProgress | null;
+  /** How this host keeps the VM's guest from answering, each as a clause, and for how long at most that excuses it. */
+  readonly stalls?: readonly { readonly text: string; readonly leftMs: number }[];
+  /** The last time that this host has killed a guest of the VM unasked. */
+  readonly killed?: { readonly at: number; readonly evidence: string };
 }

@@ -6,6 +6,7 @@ import type { ClusterEvent } from '../../model/events.ts';
 import type { HostId } from '../../model/ids.ts';
 import { areTooManySilent } from '../../model/monitoring/split.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
+import { stallKinds } from '../../ports/hypervisor/stalls.ts';
 import type { Viewpoint } from '../../schema/monitoring/why.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { ManagerContext } from '../context/manager.ts';
@@ -84,10 +85,24 @@ export class Surveyor {
   }
 
   #observeVm(nameOrId: string): VmObservation | null {
-    const { views, ha } = this.#context;
+    const { views, ha, runner, clock, events } = this.#context;
     try {
       const view = views.find(nameOrId);
-      return { id: view.vm, insight: this.#insight(view), failover: ha.failoverOf(view.vm) };
+      const stalls = runner
+        .stallsOf(view.vm)
+        .filter(({ untilMs }) => Number.isFinite(untilMs))
+        .map(({ kind, untilMs }) => ({
+          text: stallKinds[kind].text,
+          leftMs: untilMs - clock.now(),
+        }));
+      const kill = events.all().findLast((event) => event.vm === view.vm && isKill(event));
+      return {
+        id: view.vm,
+        insight: this.#insight(view),
+        failover: ha.failoverOf(view.vm),
+        ...(stalls.length > 0 && { stalls }),
+        ...(kill && { killed: { at: kill.at, evidence: kill.details?.['evidence'] as string } }),
+      };
     } catch (error) {
       if (error instanceof HoldfastError) return null;
       throw error;
@@ -103,6 +118,10 @@ export class Surveyor {
       4 * Number(hasRecord === true) + 2 * Number(hasGuest) + Number(view.accessible.accessible)
     );
   }
+}
+
+function isKill({ type, details }: ClusterEvent): boolean {
+  return type === 'vm.exited' && details?.['cause'] !== undefined && details['cause'] !== 'revert';
 }
 
 export function viewpointOf({ own, all, members, hasAsked }: Survey): Viewpoint {

@@ -16,7 +16,7 @@ import {
 import { roughDuration } from '../../model/text/rough-duration.ts';
 import { unreadableFix, unreadableText } from '../../model/text/unreadable-text.ts';
 import { settingValue } from '../../model/vm/settings/values.ts';
-import { hardDisks } from '../../model/vm/vm.ts';
+import { hardDisks, isObjectDisk } from '../../model/vm/vm.ts';
 import type { Advice, Finding } from '../../schema/monitoring/why.ts';
 import { becauseOf } from './absence.ts';
 import { byHand, finding, inspectHosts, named, run, sentence } from './finding.ts';
@@ -44,6 +44,7 @@ export function risksOf(facts: VmFacts): Risk[] {
   return [
     ...lostData(facts),
     ...[networkRisk(facts) ?? []].flat(),
+    ...guestFaults(facts),
     ...service(facts),
     ...protection(facts),
     ...redundancy(facts),
@@ -328,17 +329,46 @@ function placement(facts: VmFacts): Risk[] {
   });
 }
 
-function detached({ view, info }: VmFacts): Risk[] {
-  return info.detached.flatMap((disk) =>
-    risk(`it lacks ${disk}`, 'disk-detached', `It was started without its optional ${disk}`, {
-      next: 'The disk is attached when it is accessible.',
-      object: `${view.name}/${disk}`,
+function guestFaults({ place, ref }: VmFacts): Risk[] {
+  const { thawProblem, lackedNics = [] } = place?.guest ?? {};
+  const frozen = (why: string): Risk[] =>
+    risk('its file systems may be frozen', 'frozen', `Its file systems may be frozen: ${why}`, {
+      details: ['A frozen guest cannot write to its disks.'],
+      next: 'Holdfast keeps asking the guest agent to thaw them.',
       actions: [
-        run('See what the disk lacks', 'GET /v1/objects/:object', {
-          object: `${view.name}/${disk}`,
-        }),
+        byHand('Start the guest agent in the guest again'),
+        run('Or reset the VM', 'POST /v1/vms/:vm/reset', { vm: ref }),
       ],
-    }),
+    });
+  const lacking = (nic: string): Risk[] =>
+    risk(`it lacks ${nic}`, 'nic-detached', `Its guest has let go of ${nic}`, {
+      next: 'The card cannot be plugged in while the guest runs. The guest gets it at its next start.',
+      actions: [run('Reboot it', 'POST /v1/vms/:vm/reboot', { vm: ref })],
+    });
+  return [
+    ...(thawProblem === undefined ? [] : frozen(thawProblem)),
+    ...lackedNics.flatMap(lacking),
+  ];
+}
+
+function detached({ view, info }: VmFacts): Risk[] {
+  const isOptional = (disk: string): boolean =>
+    view.spec.disks.some((one) => one.name === disk && isObjectDisk(one) && one.required === false);
+  return info.detached.flatMap((disk) =>
+    risk(
+      `it lacks ${disk}`,
+      'disk-detached',
+      isOptional(disk) ? `It was started without its optional ${disk}` : `Its guest lacks ${disk}`,
+      {
+        next: 'The disk is attached when it is accessible, or else at the next start.',
+        object: `${view.name}/${disk}`,
+        actions: [
+          run('See what the disk lacks', 'GET /v1/objects/:object', {
+            object: `${view.name}/${disk}`,
+          }),
+        ],
+      },
+    ),
   );
 }
 

@@ -7,7 +7,9 @@ import type { Migration } from '../../model/ha/migration.ts';
 import type { VmReason, VmState } from '../../model/monitoring/explanation.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
+import { shutdownGraceOf } from '../../model/vm/shutdown-grace.ts';
 import type { Advice, Finding } from '../../schema/monitoring/why.ts';
+import { hangEvidence } from '../vm/guest-faults.ts';
 import { cephStall } from './ceph-obstacles.ts';
 import { byHand, finding, inspectHosts, named, run, sentence } from './finding.ts';
 import type { VmFacts } from './vm-facts.ts';
@@ -146,7 +148,7 @@ function stopping(facts: VmFacts, { host }: Place): Finding<VmReason> {
   const drain = facts.hosts.find((it) => it.host === host)?.drain;
   return finding('stopping', `VM ${view.name} is shutting down on ${host}`, {
     details: drain === undefined ? [] : [`${host} ${drainText(drain)}.`],
-    next: `Its guest is killed if it has not shut down within ${roughDuration(timings.powerOffGraceMs)}.`,
+    next: `Its guest is killed if it has not shut down within ${roughDuration(shutdownGraceOf(view.spec, timings))}.`,
     hosts: [host],
     actions: [
       run('Kill the guest now, like a power cut', 'POST /v1/vms/:vm/stop', {
@@ -166,7 +168,7 @@ function hung(facts: VmFacts, place: Place): Finding<VmReason> {
     [!view.accessible.accessible, "the VM's objects are inaccessible"],
   ];
   const leftAlone = reasons.find(([applies]) => applies)?.[1];
-  const text = `VM ${view.name} hangs on ${place.host}: its guest sends no heartbeat and does no disk I/O`;
+  const text = `VM ${view.name} hangs on ${place.host}: ${hangEvidence(place.guest)}`;
   return finding('hung', text, {
     since: lastEvent(facts, place, 'vm.silent') ?? lastEvent(facts, place, 'vm.hung'),
     next:

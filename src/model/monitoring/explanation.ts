@@ -53,6 +53,8 @@ export const vmReasons = [
   'backup-failing',
   'unreadable',
   'disk-detached',
+  'nic-detached',
+  'frozen',
   'device-absent',
   'network-faulty',
   'storage-link-lost',

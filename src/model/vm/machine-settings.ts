@@ -57,3 +57,5 @@ export function uuidOf(vm: string): string | null {
   if (!/^[0-9a-f]{32}$/.test(hex)) return null;
   return hex.replace(/^(.{8})(.{4})(.{4})(.{4})(.{12})$/, '$1-$2-$3-$4-$5');
 }
+
+export const maxShutdownGraceMs = 3_600_000;

@@ -5,8 +5,6 @@
 export interface GuestFreezer {
   /** From the request to freeze until the agent has confirmed the thaw. */
   readonly mayBeFrozen: boolean;
-  /** The agent is within its time for a freeze, its thaw or a command, and sends no heartbeats meanwhile. */
-  readonly isAgentBusy: boolean;
   /** Resolves with null when the guest is frozen, or with why it is not. `thaw` must follow in both cases. The guest is
    * thawed after `maxMs` at the latest. */
   freeze(maxMs: number): Promise<string | null>;

@@ -53,7 +53,7 @@ export interface IncomingMigration {
   received(): Promise<void>;
   /** Makes it the VM's guest under this epoch. It replaces the guard's deadline, even by an earlier one, and records the
    * epoch for a later daemon; only then does it start the processors and announce the guest's addresses. */
-  activate(epoch: Epoch, deadlineMs: number): Promise<void>;
+  activate(epoch: Epoch, deadlineMs: number, pending?: MachineState): Promise<void>;
 }
 
 /** What a guest uses of its host. */

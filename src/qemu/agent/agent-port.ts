@@ -8,14 +8,21 @@ import type {
 } from '../../ports/hypervisor/guest-agent.ts';
 import { AgentPoller, type AgentPollerOptions } from './agent-poller.ts';
 import { AgentSession } from './agent-session.ts';
-import { translations } from './commands.ts';
+import { shutdown, type Translation, translations } from './commands.ts';
 import { Freezer, type FreezerOptions } from './freezer.ts';
 
 const syncMs = 5000;
 /** Long enough for a slow guest to send the largest output. */
 const commandMs = 60_000;
 
-interface AgentPortOptions extends AgentPollerOptions, Omit<FreezerOptions, 'polling'> {}
+type Outcome<Result> =
+  | { readonly kind: 'done'; readonly result: Result }
+  | Exclude<AgentOutcome, { readonly kind: 'done' }>;
+
+interface AgentPortOptions extends AgentPollerOptions, Omit<FreezerOptions, 'polling'> {
+  /** The agent got a command, and answers nothing else until it has carried that out. */
+  readonly onCommand: () => void;
+}
 
 export class AgentPort implements GuestAgent {
   readonly #options: AgentPortOptions;
@@ -48,10 +55,6 @@ export class AgentPort implements GuestAgent {
     return this.#freezer.mayBeFrozen;
   }
 
-  get isAgentBusy(): boolean {
-    return this.#freezer.isAgentBusy || this.#session !== null;
-  }
-
   /** Begins to poll, after thawing a guest that an earlier daemon has left frozen. */
   start(): void {
     this.#isStarted = true;
@@ -82,13 +85,26 @@ export class AgentPort implements GuestAgent {
     return this.#freezer.thaw();
   }
 
-  async run<Name extends keyof AgentCommands>(
+  run<Name extends keyof AgentCommands>(
     name: Name,
     request: AgentCommands[Name]['request'],
   ): Promise<AgentOutcome<Name>> {
+    return this.#run(translations[name], request);
+  }
+
+  /** Resolves with whether the agent may have got the request. It answers only if it fails. */
+  async requestShutdown(): Promise<boolean> {
+    const { kind } = await this.#run(shutdown, null);
+    return kind !== 'notNow' && kind !== 'noAgent';
+  }
+
+  async #run<Request, Result>(
+    translation: Translation<Request, Result>,
+    request: Request,
+  ): Promise<Outcome<Result>> {
     const why = this.#command === null ? this.#obstacle() : 'the guest agent is busy';
     if (why !== null) return { kind: 'notNow', why };
-    const command = this.#send(name, request);
+    const command = this.#send(translation, request);
     this.#command = command;
     const outcome = await command;
     this.#command = null;
@@ -101,18 +117,18 @@ export class AgentPort implements GuestAgent {
     return this.#isWithFreezer || this.mayBeFrozen ? 'the guest is frozen' : null;
   }
 
-  async #send<Name extends keyof AgentCommands>(
-    name: Name,
-    request: AgentCommands[Name]['request'],
-  ): Promise<AgentOutcome<Name>> {
-    const { path, clock, isPortOpen, onAnswer } = this.#options;
-    const command = translations[name];
+  async #send<Request, Result>(
+    command: Translation<Request, Result>,
+    request: Request,
+  ): Promise<Outcome<Result>> {
+    const { path, clock, isPortOpen, onAnswer, onCommand } = this.#options;
     try {
       if (!(await isPortOpen())) return { kind: 'noAgent' };
       this.#poller.stop();
       this.#session = await AgentSession.open(path, clock, syncMs);
       const why = this.#obstacle();
       if (why !== null) return { kind: 'notNow', why };
+      onCommand();
       const reply = await this.#session.ask(
         command.execute,
         commandMs,

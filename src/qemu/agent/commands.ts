@@ -7,14 +7,25 @@ import type { AgentCommands, ProgramOutput } from '../../ports/hypervisor/guest-
 
 const maxVersionLength = 64;
 
-interface Translation<Name extends keyof AgentCommands> {
+export interface Translation<Request, Result> {
   readonly execute: string;
-  argumentsOf(request: AgentCommands[Name]['request']): object;
+  argumentsOf(request: Request): object;
   /** Undefined if the answer is invalid. */
-  resultOf(answer: Readonly<Record<string, unknown>>): AgentCommands[Name]['result'] | undefined;
+  resultOf(answer: Readonly<Record<string, unknown>>): Result | undefined;
 }
 
-export const translations: { readonly [Name in keyof AgentCommands]: Translation<Name> } = {
+export const shutdown: Translation<null, null> = {
+  execute: 'guest-shutdown',
+  argumentsOf: () => ({ mode: 'powerdown' }),
+  resultOf: () => null,
+};
+
+export const translations: {
+  readonly [Name in keyof AgentCommands]: Translation<
+    AgentCommands[Name]['request'],
+    AgentCommands[Name]['result']
+  >;
+} = {
   info: {
     execute: 'guest-info',
     argumentsOf: () => ({}),

@@ -15,8 +15,8 @@ const freezeMs = 30_000;
 const thawMs = 180_000;
 const repeatMs = 10_000;
 const retryMs = 1000;
-/** An agent that refuses to thaw so often is left alone. */
-const maxRefusals = 10;
+/** After so many attempts the thaw is overdue. It is still tried, but less often. */
+const quickAttempts = 10;
 const thawCommand = 'guest-fsfreeze-thaw';
 const thawedEarly = 'the guest was thawed too early';
 
@@ -32,7 +32,7 @@ export interface FreezerOptions {
   /** The guest has ended, or this daemon has let go of it. */
   readonly isGone: () => boolean;
   readonly onAnswer: () => void;
-  /** Called once if the agent keeps refusing or ignoring a thaw. */
+  /** Called if the agent has ended, or keeps refusing or ignoring a thaw. */
   readonly onThawFailed: (why: string) => void;
   readonly mayBeFrozen: () => boolean;
   /** Takes effect in memory at once. */
@@ -46,9 +46,7 @@ export class Freezer implements GuestFreezer {
   #deadline: Timer | null = null;
   /** The attempt to thaw that is in progress, or was the last. It resolves like `thaw`. */
   #attempt: Promise<string | null> = Promise.resolve(thawedEarly);
-  #isAgentBusy = false;
   #isThawing = false;
-  #refusals = 0;
 
   constructor(options: FreezerOptions) {
     this.#options = options;
@@ -56,10 +54,6 @@ export class Freezer implements GuestFreezer {
 
   get mayBeFrozen(): boolean {
     return this.#options.mayBeFrozen();
-  }
-
-  get isAgentBusy(): boolean {
-    return this.#isAgentBusy;
   }
 
   async freeze(maxMs: number): Promise<string | null> {
@@ -108,16 +102,14 @@ export class Freezer implements GuestFreezer {
   async #thawUntilConfirmed(firstTimeoutMs: number): Promise<void> {
     const { vm, clock, log, polling, isGone, onThawFailed } = this.#options;
     this.#isThawing = true;
-    this.#refusals = 0;
     this.#attempt = Promise.resolve(thawedEarly);
     for (let attempts = 0; this.mayBeFrozen && !isGone(); attempts++) {
       if (attempts === 1) log.warn(`VM ${vm} may still be frozen; retrying the thaw`);
       this.#attempt = this.#tryThaw(attempts === 0 ? firstTimeoutMs : answerMs);
       const problem = await this.#attempt;
-      if (problem !== null && this.mayBeFrozen && attempts + 1 === maxRefusals)
+      if (problem !== null && this.mayBeFrozen && attempts + 1 === quickAttempts)
         onThawFailed(problem);
-      if (this.#refusals >= maxRefusals) this.#recordThawed();
-      if (this.mayBeFrozen) await pause(clock, retryMs);
+      if (this.mayBeFrozen) await pause(clock, attempts < quickAttempts ? retryMs : answerMs);
     }
     this.disconnect();
     this.#isThawing = false;
@@ -129,6 +121,7 @@ export class Freezer implements GuestFreezer {
     const { clock } = this.#options;
     const repeat = (): void => {
       this.#session?.repeat(thawCommand);
+      void this.#reportIfEnded();
       timer = clock.after(repeatMs, repeat);
     };
     let timer = clock.after(repeatMs, repeat);
@@ -136,11 +129,19 @@ export class Freezer implements GuestFreezer {
     timer.cancel();
     if (reply === null) return 'the guest agent has not confirmed the thaw';
     if ('error' in reply) {
-      this.#refusals += 1;
+      // A hook that fails makes the agent report an error after it has thawed.
+      const status = await this.#ask('guest-fsfreeze-status', answerMs).catch(() => null);
+      if (status !== null && 'value' in status && status.value === 'thawed') this.#recordThawed();
       return `the guest agent has refused the thaw: ${reply.error}`;
     }
     this.#recordThawed();
     return reply.value === 0 ? thawedEarly : null;
+  }
+
+  async #reportIfEnded(): Promise<void> {
+    const { isPortOpen, onThawFailed } = this.#options;
+    const isOpen = await isPortOpen().catch(() => true);
+    if (!isOpen && this.mayBeFrozen) onThawFailed('the guest agent has ended');
   }
 
   #recordThawed(): void {
@@ -151,7 +152,6 @@ export class Freezer implements GuestFreezer {
   async #ask(command: string, timeoutMs: number): Promise<AgentReply> {
     const { path, clock, polling, onAnswer } = this.#options;
     polling.stop();
-    this.#isAgentBusy = timeoutMs > answerMs;
     try {
       this.#session ??= await AgentSession.open(path, clock, answerMs);
       const reply = await this.#session.ask(command, timeoutMs);
@@ -160,8 +160,6 @@ export class Freezer implements GuestFreezer {
     } catch (error) {
       this.disconnect();
       throw error;
-    } finally {
-      this.#isAgentBusy = false;
     }
   }
 }

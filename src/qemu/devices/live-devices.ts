@@ -46,7 +46,9 @@ export class LiveDevices implements GuestDevices {
 
   constructor(options: LiveDevicesOptions) {
     this.#options = options;
-    this.#nics = new LiveNics(options, options.rules);
+    this.#nics = new LiveNics(options, options.rules, (name) =>
+      options.emit({ type: 'deviceLeft', name }),
+    );
     this.#size = new LiveSize(options);
     this.#usb = new LiveUsb(options, this.#changes);
   }
@@ -78,6 +80,14 @@ export class LiveDevices implements GuestDevices {
       this.#retry?.cancel();
       this.#retry = clock.after(retryMs, () => this.reconcile());
     });
+  }
+
+  /** QEMU loads a module at its first use, and refuses one of another build. So it loads those of hot-plugged devices before
+   * an update can replace them. */
+  loadModules(): void {
+    const load = async (): Promise<unknown> =>
+      this.#options.qmp().execute('device-list-properties', { typename: 'usb-host' });
+    load().catch(() => undefined); // a hot-plug says why
   }
 
   /** For a change of the host's bridges. A card that cannot be attached does not keep the others from it. */

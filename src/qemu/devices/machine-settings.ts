@@ -66,6 +66,26 @@ export function optionalDevices({ balloon, watchdog }: MachineSettings = {}): st
   ];
 }
 
+/** What QEMU would choose otherwise, to the harm of some guests. */
+export function pinnedDefaults(machineType: string): string[] {
+  const [major = 0, minor = 0] = (/(\d+)\.(\d+)$/.exec(machineType) ?? []).slice(1).map(Number);
+  const offersUso = major > 8 || (major === 8 && minor >= 2);
+  const globals = [
+    // After a sleep, the power button of a guest with SeaBIOS no longer works.
+    ...['disable_s3', 'disable_s4'].map((name) => `ICH9-LPC.${name}=1`),
+    // A guest that has accepted UDP segmentation cannot migrate to a host with Linux 6.1.
+    ...(offersUso ? ['host_uso', 'guest_uso4', 'guest_uso6'] : []).map(
+      (name) => `virtio-net-device.${name}=off`,
+    ),
+  ];
+  // Under SeaBIOS, Windows does not find the 64-bit entry point of these two types, and so has no UUID.
+  const hidesUuid = major === 8 && (minor === 1 || minor === 2);
+  return [
+    ...globals.flatMap((value) => ['-global', value]),
+    ...(hidesUuid ? ['-machine', 'smbios-entry-point-type=32'] : []),
+  ];
+}
+
 /** The derivation must never change: a guest takes another id for a sign that it was restored. */
 export function generationDevice({ vm, generation }: GuestLaunch): string[] {
   if (generation === undefined) return [];

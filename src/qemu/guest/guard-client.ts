@@ -67,17 +67,28 @@ function stateOf(fields: ReadonlyMap<string, string>): GuardState {
   return state as GuardState;
 }
 
+interface GuardTimeouts {
+  readonly timeoutMs: number;
+  /** How much longer a kill may take. */
+  readonly freeingMs?: () => number;
+}
+
 export class GuardClient {
   readonly #socket: LineSocket;
   readonly #clock: Clock;
-  readonly #timeoutMs: number;
+  readonly #timeouts: GuardTimeouts;
   readonly #pending: Pending[] = [];
   #open = true;
 
-  private constructor(socket: LineSocket, clock: Clock, timeoutMs: number, events: GuardEvents) {
+  private constructor(
+    socket: LineSocket,
+    clock: Clock,
+    timeouts: GuardTimeouts,
+    events: GuardEvents,
+  ) {
     this.#socket = socket;
     this.#clock = clock;
-    this.#timeoutMs = timeoutMs;
+    this.#timeouts = timeouts;
     socket.handle({
       line: (text) => this.#onLine(text, events),
       closed: () => {
@@ -96,11 +107,11 @@ export class GuardClient {
   /** Rejects with `unreachable` where no guard listens. */
   static async connect(
     path: string,
-    options: { readonly clock: Clock; readonly timeoutMs: number },
+    options: GuardTimeouts & { readonly clock: Clock },
     events: GuardEvents,
   ): Promise<GuardClient> {
     const socket = await LineSocket.connect(path, { ...options, maxLineBytes });
-    return new GuardClient(socket, options.clock, options.timeoutMs, events);
+    return new GuardClient(socket, options.clock, options, events);
   }
 
   async status(): Promise<GuardStatus> {
@@ -136,7 +147,7 @@ export class GuardClient {
 
   /** Resolves when no process of the guest is left. */
   async kill(): Promise<void> {
-    await this.#ask('kill');
+    await this.#ask('kill', this.#timeouts.freeingMs?.());
   }
 
   /** Ends a guard whose guest has exited. */
@@ -148,7 +159,7 @@ export class GuardClient {
     this.#socket.close();
   }
 
-  #ask(command: string): Promise<ReadonlyMap<string, string>> {
+  #ask(command: string, extraMs = 0): Promise<ReadonlyMap<string, string>> {
     if (!this.#open) {
       return Promise.reject(
         new HoldfastError('unreachable', `the guard is disconnected; cannot send ${command}`),
@@ -162,7 +173,9 @@ export class GuardClient {
         this.#socket.close();
       };
       // If this process itself was stopped, the answer has arrived and is read in this very turn.
-      const timer = this.#clock.after(this.#timeoutMs, () => this.#clock.defer(giveUp));
+      const timer = this.#clock.after(this.#timeouts.timeoutMs + extraMs, () =>
+        this.#clock.defer(giveUp),
+      );
       const pending = { command, timer, resolve, reject };
       this.#pending.push(pending);
       this.#socket.write(command);

@@ -2,18 +2,20 @@
 // reports its panics, its resets and its watchdog. The launch record keeps all this for a later daemon.
 
 import { HoldfastError } from '../../model/errors.ts';
+import type { Timer } from '../../ports/clock.ts';
 import type { Guest, GuestEvent } from '../../ports/guests.ts';
+import { type Stalls, stallKinds } from '../../ports/hypervisor/stalls.ts';
 import { AgentPort } from '../agent/agent-port.ts';
 import { HeartbeatReader } from '../agent/heartbeat.ts';
-import { isHeld } from '../qmp/holds.ts';
+import { readRequests } from '../qmp/block-activity.ts';
 import { isAgentPortOpen } from '../qmp/report-ports.ts';
 import { guestFailed } from '../run-files.ts';
 import type { GuestAccess } from './access.ts';
-import { runUntilDumped } from './crash-dump.ts';
 import { type LaunchChange } from './launch-file.ts';
 
 interface GuestOsOptions extends GuestAccess {
   readonly hasAgentPort: boolean;
+  readonly stalls: Stalls;
   state(): Guest['state'];
   isReleased(): boolean;
   saveInBackground(change: LaunchChange): void;
@@ -23,6 +25,12 @@ interface GuestOsOptions extends GuestAccess {
 
 /** QEMU reopens the ports of a migrated guest one by one, after its processors have started. */
 const portsReopenMs = 1000;
+/** A stall that has ended this long ago has not made a watchdog expire. It is above the usual timeouts. */
+const watchdogMemoryMs = 120_000;
+/** Heartbeats from before a panic may be read this much later than its report. */
+const lateHeartbeatMs = 5000;
+/** Most commands have ended by then, and so cost no write of the launch record. */
+const recordCommandAfterMs = 2000;
 
 export class GuestOs {
   readonly heartbeat: HeartbeatReader;
@@ -31,6 +39,8 @@ export class GuestOs {
   /** Until then closed ports say nothing about the guest. */
   #portsKnownAtMs = 0;
   #isPanicReported = false;
+  #panickedAtMs = 0;
+  #commandTimer: Timer | null = null;
 
   constructor(guest: GuestOsOptions) {
     this.#guest = guest;
@@ -50,6 +60,40 @@ export class GuestOs {
 
   onMigrated(): void {
     this.#portsKnownAtMs = this.#guest.clock.now() + portsReopenMs;
+    this.takeOver();
+    void this.checkPanic();
+  }
+
+  /** Continues with what the launch record says, after a restart of the daemon or a move of the guest. */
+  takeOver(): void {
+    const { record, stalls, clock, emit } = this.#guest;
+    const { watchdogExpired, mayBeFrozen, agentBusyUntilMs } = record() ?? {};
+    const leftMs = agentBusyUntilMs === undefined ? undefined : agentBusyUntilMs - clock.now();
+    if (mayBeFrozen === true) stalls.set('freeze', true, leftMs);
+    else if (leftMs !== undefined) stalls.set('command', true, leftMs);
+    if (watchdogExpired === true) emit({ type: 'watchdog' });
+  }
+
+  /** For a new connection to the monitor. A reset may have been missed, but a guest that has read nothing has not booted. */
+  async checkPanic(): Promise<void> {
+    const { record, clock, emit } = this.#guest;
+    const hasCrashed = (): boolean =>
+      record()?.hasPanicked === true || record()?.isDumping === true;
+    if (!hasCrashed()) return;
+    const reads = await this.#reads();
+    if (!hasCrashed()) return;
+    if (reads < 0 || reads !== (record()?.readsAtPanic ?? 0)) {
+      this.#forgetPanic();
+      return emit({ type: 'reset' });
+    }
+    this.#panickedAtMs = clock.now();
+    emit({ type: 'dumping', isAnnounced: record()?.isDumping === true });
+  }
+
+  /** -1: unknown. */
+  async #reads(): Promise<number> {
+    const ask = async (): Promise<number> => readRequests(this.#guest.qmp());
+    return ask().catch(() => -1);
   }
 
   onPortsClosed(): void {
@@ -60,20 +104,25 @@ export class GuestOs {
   }
 
   onWatchdogExpired(): void {
+    const { stalls, log, vm } = this.#guest;
+    if (stalls.mayHaveStarvedWatchdog(watchdogMemoryMs)) {
+      return log.warn(`the watchdog of ${vm} has expired after a stall by Holdfast; ignoring it`);
+    }
     this.#guest.saveInBackground({ watchdogExpired: true });
     this.#guest.emit({ type: 'watchdog' });
   }
 
   onReset(): void {
     const { record, saveInBackground, emit } = this.#guest;
-    this.endDump();
+    this.#forgetPanic();
+    this.#onAgentFree();
     if (record()?.watchdogExpired === true) saveInBackground({ watchdogExpired: false });
     if (record()?.heard === true) saveInBackground({ heard: false, mute: false });
     emit({ type: 'reset' });
     this.agent?.onReset();
   }
 
-  /** Wherever its memory went, nobody would thaw it, or know of its panic. */
+  /** For a move that does not take along what is pending: nobody would thaw the guest, or know of its panic. */
   assertMayLeave(): void {
     if (this.#guest.record()?.hasPanicked === true) {
       throw new HoldfastError('conflict', `The guest of VM ${this.#guest.vm} has panicked`, {
@@ -85,28 +134,38 @@ export class GuestOs {
     throw new HoldfastError('conflict', text, { hint: 'Wait for that, or reset the VM.' });
   }
 
-  async onPanic(canContinue: boolean): Promise<void> {
-    const { hasAgentPort, clock, log, record } = this.#guest;
-    if (canContinue && hasAgentPort && !this.#guest.isReleased()) {
-      this.#guest.emit({ type: 'dumping' });
-      try {
-        await this.#guest.save({ hasPanicked: true });
-        const qmp = this.#guest.qmp();
-        const mustStayStopped = (await isHeld(qmp, record)) || this.#guest.isMigrating();
-        if (!mustStayStopped) await runUntilDumped(qmp, clock);
-      } catch (error) {
-        log.debug('no longer waiting for a crash dump', {
-          vm: this.#guest.vm,
-          error: String(error),
-        });
-      }
+  /** QEMU stops a guest at its report, so that no daemon misses it. Resolves with whether the guest is to go on: a kernel
+   * reports first, and then writes its dump or reboots. */
+  async onPanic(canContinue: boolean): Promise<boolean> {
+    const { hasAgentPort, clock, emit, save } = this.#guest;
+    if (!canContinue || !hasAgentPort) {
+      this.#reportPanic();
+      return false;
     }
-    this.#reportPanic();
+    this.#panickedAtMs = clock.now();
+    this.#guest.saveInBackground({ hasPanicked: true });
+    emit({ type: 'dumping', isAnnounced: false });
+    // Without the record a later daemon goes by the guest's silence.
+    await save({ readsAtPanic: await this.#reads() }).catch(() => undefined);
+    return true;
   }
 
-  /** A guest that was continued after a panic has crashed, whatever it does next. */
-  endDump(): void {
+  onDumpAnnounced(): void {
+    this.#panickedAtMs = this.#guest.clock.now();
+    this.#guest.saveInBackground({ isDumping: true });
+    void this.#reads().then((readsAtPanic) => this.#guest.saveInBackground({ readsAtPanic }));
+    this.#guest.emit({ type: 'dumping', isAnnounced: true });
+  }
+
+  /** A guest that powers off after a panic has crashed. */
+  onShutdown(): void {
     if (this.#guest.record()?.hasPanicked === true) this.#reportPanic();
+  }
+
+  #forgetPanic(): void {
+    const { hasPanicked, isDumping } = this.#guest.record() ?? {};
+    if (hasPanicked === true || isDumping === true)
+      this.#guest.saveInBackground({ hasPanicked: false, isDumping: false });
   }
 
   #reportPanic(): void {
@@ -120,6 +179,7 @@ export class GuestOs {
   }
 
   #onHeartbeat(line: string): void {
+    if (this.#guest.clock.now() > this.#panickedAtMs + lateHeartbeatMs) this.#forgetPanic();
     if (!this.#isHeard) this.#guest.saveInBackground({ heard: true, mute: false });
     this.#guest.emit({ type: 'heartbeat', line });
     this.#guest.onHeartbeat();
@@ -135,15 +195,48 @@ export class GuestOs {
       onAddresses: (addresses) => guest.emit({ type: 'addresses', addresses }),
       isPortOpen: () => isAgentPortOpen(guest.qmp()),
       isGone: () => guest.isReleased() || guest.state() === 'exited',
-      onAnswer: () => this.#onHeartbeat('the guest agent answers'),
-      onThawFailed: (detail) => guest.emit({ type: 'thawFailed', detail }),
-      mayBeFrozen: () => guest.record()?.mayBeFrozen === true,
-      record: async (mayBeFrozen) => {
-        if (guest.record() === null || guest.isReleased()) {
-          throw guestFailed('a freeze cannot be recorded');
-        }
-        await guest.save({ mayBeFrozen });
+      onAnswer: () => {
+        this.#onAgentFree();
+        this.#onHeartbeat('the guest agent answers');
       },
+      onCommand: () => this.#onCommand(),
+      onThawFailed: (detail) => {
+        if (guest.record()?.thawProblem !== undefined) return;
+        guest.saveInBackground({ thawProblem: detail });
+        guest.emit({ type: 'thawFailed', detail });
+      },
+      mayBeFrozen: () => guest.record()?.mayBeFrozen === true,
+      record: (mayBeFrozen) => this.#recordFreeze(mayBeFrozen),
     });
+  }
+
+  async #recordFreeze(mayBeFrozen: boolean): Promise<void> {
+    const { record, isReleased, stalls, clock, save, emit } = this.#guest;
+    if (record() === null || isReleased()) throw guestFailed('a freeze cannot be recorded');
+    const wasOverdue = record()?.thawProblem !== undefined;
+    const agentBusyUntilMs = mayBeFrozen ? clock.now() + stallKinds.freeze.maxMs : undefined;
+    stalls.set('freeze', mayBeFrozen);
+    const saved = save({ mayBeFrozen, agentBusyUntilMs, thawProblem: undefined });
+    if (wasOverdue) emit({ type: 'thawed' });
+    await saved;
+  }
+
+  #onCommand(): void {
+    const { stalls, clock, saveInBackground } = this.#guest;
+    const agentBusyUntilMs = clock.now() + stallKinds.command.maxMs;
+    this.#onAgentFree();
+    stalls.set('command', true);
+    this.#commandTimer = clock.after(recordCommandAfterMs, () =>
+      saveInBackground({ agentBusyUntilMs }),
+    );
+  }
+
+  /** The agent carries out commands in order, so any answer ends an earlier command. */
+  #onAgentFree(): void {
+    const { stalls, record, saveInBackground } = this.#guest;
+    this.#commandTimer?.cancel();
+    stalls.set('command', false);
+    if (record()?.agentBusyUntilMs !== undefined && record()?.mayBeFrozen !== true)
+      saveInBackground({ agentBusyUntilMs: undefined });
   }
 }

@@ -26,6 +26,7 @@ import type {
   OutgoingMigration,
   OutgoingRequest,
 } from '../../ports/hypervisor/migration.ts';
+import { Stalls } from '../../ports/hypervisor/stalls.ts';
 import { AgentPort } from '../agent/agent-port.ts';
 import { QemuBlockCopy } from '../block-copy/block-copy.ts';
 import { LiveFilters } from '../capture/live-filters.ts';
@@ -34,7 +35,7 @@ import { LiveDisks } from '../devices/live/live-disks.ts';
 import { LiveDevices } from '../devices/live-devices.ts';
 import type { GuestMachine } from '../guest-machine.ts';
 import { LiveLayers } from '../layers/live-layers.ts';
-import { GuestMigration } from '../migration/guest-migration.ts';
+import { GuestMigration, takesPending } from '../migration/guest-migration.ts';
 import type { RunningMachine } from '../migration/machine-state.ts';
 import type { MigrationStreams } from '../migration/streams.ts';
 import { GuestRules } from '../network/filter/guest-rules.ts';
@@ -60,7 +61,8 @@ import { type Exited, exitEvent } from './exit.ts';
 import type { GuardStatus, GuestExit } from './guard-client.ts';
 import { GuestOs } from './guest-os.ts';
 import { type LaunchChange, LaunchFile } from './launch-file.ts';
-import { GuestProcess } from './process.ts';
+import { pendingOf } from './pending.ts';
+import { freeingMs, GuestProcess } from './process.ts';
 import { processUsage } from './usage.ts';
 import { QemuWatchdog } from './watchdog.ts';
 
@@ -92,6 +94,7 @@ export class QemuGuest implements Guest {
   readonly agent: AgentPort | undefined;
   readonly checker: Guest['checker'];
   readonly rules: GuestRules;
+  readonly stalls: Stalls;
   qemuVersion: string | null = null;
   readonly #firstEpoch: Epoch;
   readonly #context: GuestContext;
@@ -108,6 +111,8 @@ export class QemuGuest implements Guest {
   /** Killed, powered off or detached: no more events, no more reconnects. */
   #isReleased = false;
   #hasResponded = false;
+  /** The agent may have got the request to shut down. */
+  #hasAskedAgent = false;
   #killing: Promise<void> | null = null;
 
   constructor(identity: Pick<Guest, 'vm' | 'name' | 'epoch'>, context: GuestContext) {
@@ -119,6 +124,7 @@ export class QemuGuest implements Guest {
     this.#context = context;
     this.#launch = new LaunchFile(files, context.launch);
     this.#events = new GuestEventQueue(clock);
+    this.stalls = new Stalls(clock);
     this.#process = this.#createProcess(context);
     this.#watchdog = new QemuWatchdog({
       name: this.name,
@@ -126,6 +132,7 @@ export class QemuGuest implements Guest {
       log,
       process: this.#process,
       pinningMs: pinningMs(this.settings ?? {}, this.memoryBytes),
+      freeingMs: () => freeingMs(this.memoryBytes),
       isReleased: () => this.#isReleased,
     });
     const access = this.#createAccess(context);
@@ -219,6 +226,14 @@ export class QemuGuest implements Guest {
     return this.#launch.record?.mute === true;
   }
 
+  get thawProblem(): string | null {
+    return this.#launch.record?.thawProblem ?? null;
+  }
+
+  get pending(): MachineState {
+    return pendingOf(this.#launch.record, this.#context.clock.now()) as MachineState;
+  }
+
   /** QEMU has answered this daemon, which it does only when it has opened all disks. */
   get hasResponded(): boolean {
     return this.#hasResponded;
@@ -244,8 +259,9 @@ export class QemuGuest implements Guest {
     this.#watchdog.watchStart();
     if (record?.ends !== undefined) this.#watchdog.watchExit();
     if (record?.restarts === true) this.#repeatPowerDown();
-    if (record?.watchdogExpired === true) this.#events.emit({ type: 'watchdog' });
-    this.#os.endDump();
+    this.stalls.set('lease', this.state === 'paused');
+    this.#os.takeOver();
+    if (record?.ends !== undefined || this.state === 'exited') this.#os.onShutdown();
     this.rules.enforce().catch(() => undefined); // its devices repeat that
   }
 
@@ -268,13 +284,12 @@ export class QemuGuest implements Guest {
     await this.#migration.receive(source, machine);
   }
 
-  async machineState(limits?: MigrationLimits): Promise<MachineState> {
-    this.#os.assertMayLeave();
+  machineState(limits?: MigrationLimits): Promise<MachineState> {
     return this.#migration.machineState(limits);
   }
 
   async migrate(request: OutgoingRequest): Promise<OutgoingMigration> {
-    this.#os.assertMayLeave();
+    if (!takesPending(request)) this.#os.assertMayLeave();
     return this.#migration.send(request);
   }
 
@@ -316,6 +331,8 @@ export class QemuGuest implements Guest {
 
   extend(deadlineMs: number): void {
     this.#process.extend(deadlineMs);
+    // The answer to a resume may have been lost.
+    if (this.state === 'running') this.stalls.set('lease', false);
   }
 
   async extendAndConfirm(deadlineMs: number): Promise<void> {
@@ -327,8 +344,16 @@ export class QemuGuest implements Guest {
     return this.#process.foundDeadlineMs;
   }
 
-  pause(): Promise<void> {
-    return this.#process.pause();
+  nudge(): void {
+    if (!this.#context.machine.hasAgentPort || this.state !== 'running') return;
+    // Not Shift, which opens the menu of GRUB.
+    const keys = [{ type: 'qcode', data: 'ctrl' }];
+    this.#monitor.client?.execute('send-key', { keys }).catch(() => undefined);
+  }
+
+  async pause(): Promise<void> {
+    await this.#process.pause();
+    this.stalls.set('lease', this.state === 'paused');
   }
 
   async resume(deadlineMs: number): Promise<void> {
@@ -444,7 +469,19 @@ export class QemuGuest implements Guest {
   async #setDeadline(deadlineMs: number): Promise<void> {
     await this.#process.requireGuard().resume(deadlineMs);
     this.#process.markResumed();
+    this.stalls.set('lease', false);
     this.#monitor.ensureConnected();
+  }
+
+  /** A guest may let go of a device at any time: long after it was asked, on another host, or because its user ejects it. */
+  #findLeftDevices(): void {
+    if (!this.#context.machine.hasAgentPort) return;
+    this.hotplug.findLeft().then(
+      (names) => {
+        for (const name of names) this.#events.emit({ type: 'deviceLeft', name });
+      },
+      (error: unknown) => this.#logError('info', "cannot compare the guest's devices", error),
+    );
   }
 
   #identify(): void {
@@ -477,11 +514,14 @@ export class QemuGuest implements Guest {
     this.#watchdog.cancelStart();
   }
 
-  /** A guest that was still booting has missed the request; one that received it ignores the repeat. */
+  /** A guest that was still booting has missed the request; one that received it ignores the repeat. Windows ignores the
+   * button while its screen is off, and a desktop may ask its user, so the agent is asked too. */
   #repeatPowerDown(): void {
     this.#context.clock.after(powerDownRepeatMs, () => {
-      if (this.state !== 'running') return;
+      if (this.state !== 'running' || this.#isReleased) return;
       this.#monitor.client?.execute('system_powerdown').catch(() => undefined);
+      if (!this.#hasAskedAgent)
+        void this.agent?.requestShutdown().then((isSent) => (this.#hasAskedAgent ||= isSent));
       this.#repeatPowerDown();
     });
   }
@@ -547,6 +587,7 @@ export class QemuGuest implements Guest {
     return new GuestOs({
       ...access,
       hasAgentPort: this.#context.machine.hasAgentPort,
+      stalls: this.stalls,
       state: () => this.state,
       isReleased: () => this.#isReleased,
       saveInBackground: (change) => this.#save(change),
@@ -562,11 +603,13 @@ export class QemuGuest implements Guest {
       clock,
       log,
       endsAtDeadline: this.endsAtDeadline,
+      freeingMs: () => freeingMs(this.memoryBytes),
       isReleased: () => this.#isReleased,
       isObserved: () => this.#events.hasHandler,
       on: {
         connected: () => this.#monitor.ensureConnected(),
         paused: () => {
+          this.stalls.set('lease', true);
           this.#up.resolve();
           this.#migration.paused();
           this.#events.emit({ type: 'paused' });
@@ -594,13 +637,23 @@ export class QemuGuest implements Guest {
           this.#identify();
           this.#hasResponded = true;
           this.#watchdog.isStarting = false;
-          if (this.#launch.record?.comesUp === true) this.#save({ comesUp: false });
+          if (this.#launch.record?.comesUp === true) {
+            this.#save({ comesUp: false });
+            if (hasAgentPort) this.#devices.loadModules();
+          } else this.#findLeftDevices();
+          void this.#os.checkPanic();
           this.#devices.reconcile();
           this.#up.resolve();
         },
         portsClosed: () => this.#os.onPortsClosed(),
-        panicked: (canContinue) => void this.#os.onPanic(canContinue),
-        dumpAnnounced: () => this.#events.emit({ type: 'dumping' }),
+        panicked: (canContinue) => this.#os.onPanic(canContinue),
+        dumpAnnounced: () => this.#os.onDumpAnnounced(),
+        processors: (areStopped) => this.stalls.set('processors', areStopped),
+        busy: (forMs) => this.stalls.begin('monitor', forMs),
+        deviceDeleted: () => {
+          this.#migration.onDeviceLeft();
+          this.#findLeftDevices();
+        },
         watchdogExpired: () => this.#os.onWatchdogExpired(),
         reset: () => this.#os.onReset(),
         ioError: (node, detail) => {
@@ -610,7 +663,7 @@ export class QemuGuest implements Guest {
         },
         migration: (status) => this.#migration.report(status),
         shutdown: (ends) => {
-          this.#os.endDump();
+          this.#os.onShutdown();
           this.#save({ ends });
           this.#watchdog.watchExit();
         },

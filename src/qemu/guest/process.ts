@@ -20,6 +20,9 @@ const guardTimeoutMs = 10_000;
 const guardLateMs = fastTimings.safetyMarginMs / 2;
 const retryMs = 250;
 
+/** How much longer a large guest may take to exit. The kernel frees small pages at about 10 GiB a second. */
+export const freeingMs = (memoryBytes: number): number => Math.floor(memoryBytes / 2 ** 30) * 250;
+
 export interface GuestProcessOptions {
   readonly name: string;
   readonly files: RunFiles;
@@ -27,6 +30,7 @@ export interface GuestProcessOptions {
   readonly log: Log;
   /** See `Guest.endsAtDeadline`. */
   readonly endsAtDeadline: boolean;
+  freeingMs(): number;
   /** The guest was killed, powered off or detached. */
   isReleased(): boolean;
   /** Somebody handles the guest's events already. */
@@ -96,7 +100,7 @@ export class GuestProcess {
   /** Connects to the guard and adopts the state that it reports; rejects like `LineSocket.connect`. */
   async connect(): Promise<GuardStatus> {
     const { files, clock, isReleased, on } = this.#options;
-    const options = { clock, timeoutMs: guardTimeoutMs };
+    const options = { clock, timeoutMs: guardTimeoutMs, freeingMs: this.#options.freeingMs };
     let connected: GuardClient | null = null;
     const guard = await GuardClient.connect(files.guardSocket, options, {
       pausedByDeadline: () => this.#onPaused(),
@@ -152,7 +156,12 @@ export class GuestProcess {
   /** Kills the guest's processes without the guard; resolves with whether they are gone. Only one search runs at a
    * time: a second one could still be killing processes when the VM's next guest starts. */
   killDirectly(): Promise<boolean> {
-    this.#killing ??= killProcessesOf(this.#options.files, this.#options.clock).finally(() => {
+    this.#killing ??= killProcessesOf(
+      this.#options.files,
+      this.#options.clock,
+      true,
+      guardTimeoutMs + this.#options.freeingMs(),
+    ).finally(() => {
       this.#killing = null;
     });
     return this.#killing;

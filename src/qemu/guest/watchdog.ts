@@ -17,6 +17,7 @@ export interface WatchdogOptions {
   readonly process: GuestProcess;
   /** See `pinningMs`. */
   readonly pinningMs: number;
+  freeingMs(): number;
   isReleased(): boolean;
 }
 
@@ -46,7 +47,9 @@ export class QemuWatchdog {
 
   /** QEMU has announced its shutdown. The guest is down and its disks are flushed, so a kill loses nothing. */
   watchExit(): void {
-    this.#options.clock.after(exitTimeoutMs, () => this.#kill('during shutdown'));
+    this.#options.clock.after(exitTimeoutMs + this.#options.freeingMs(), () =>
+      this.#kill('during shutdown'),
+    );
   }
 
   #kill(when: string): void {

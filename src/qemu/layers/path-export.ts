@@ -85,7 +85,7 @@ function commandOf(program: string, monitor: string): string[] {
   return [
     ['--listen', monitor, '--', program],
     ['-machine', 'none', '-nodefaults', '-no-user-config', '-display', 'none', '-S', ...sandbox],
-    ['-chardev', 'socket,id=export,fd=3,server=on,wait=off', '-mon', 'chardev=export,mode=control'],
+    ['-chardev', 'socket,id=export,fd=3,server=on,wait=off', '-qmp', 'chardev:export'],
   ].flat();
 }
 

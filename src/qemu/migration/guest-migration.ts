@@ -19,6 +19,7 @@ import { drivesOf } from '../devices/cdrom.ts';
 import { unsentNetworks } from '../devices/nics.ts';
 import { restoreBackend, type UserNetwork, unplugBackend } from '../devices/user-networks.ts';
 import type { GuestAccess } from '../guest/access.ts';
+import { type Pending, pendingOf, toLaunchChange } from '../guest/pending.ts';
 import type { GuestMachine } from '../guest-machine.ts';
 import { layerNames } from '../layers/nodes.ts';
 import type { QmpClient } from '../qmp/qmp.ts';
@@ -76,7 +77,12 @@ type Endpoint = {
   readonly bitmapRoots?: readonly DiskRoot[];
   readonly encryption?: Encryption;
   readonly tokens?: readonly string[];
+  readonly takesPending?: true;
 };
+
+/** Whether the target continues with what is pending in the guest. */
+export const takesPending = ({ endpoint }: OutgoingRequest): boolean =>
+  (endpoint as Endpoint | null)?.takesPending === true;
 
 const retryMs = 10;
 const monitorTimeoutMs = 2000;
@@ -129,6 +135,11 @@ export class GuestMigration {
   close(reason: string): void {
     this.#status?.fail(reason);
     this.#transfer?.close();
+  }
+
+  /** The target has the device, and would wait for its state. */
+  onDeviceLeft(): void {
+    if (this.#incoming === null) this.#status?.fail('the guest has let go of a device meanwhile');
   }
 
   paused(): void {
@@ -303,13 +314,20 @@ export class GuestMigration {
         : incomingChannels(this.#options, status, this.#streams(), encryption);
     this.#transfer = transfer;
     this.#incoming = {
-      endpoint: hasBitmaps ? { ...(transfer.endpoint as object), bitmapRoots } : transfer.endpoint,
+      endpoint: {
+        ...(transfer.endpoint as object),
+        ...(hasBitmaps && { bitmapRoots }),
+        takesPending: true,
+      },
       ...(typeof source !== 'string' && { progress: () => source.progress() }),
       received: async () => {
         await status.until('completed');
         if (encryption?.multifdChannels) await status.assertIntact(qmp());
       },
-      activate: (epoch, deadlineMs) => this.#activate(status, machine, epoch, deadlineMs),
+      activate: (epoch, deadlineMs, later) => {
+        const pending = (later as Pending | undefined) ?? machine.pending ?? {};
+        return this.#activate(status, { ...machine, pending }, epoch, deadlineMs);
+      },
     };
   }
 
@@ -323,17 +341,23 @@ export class GuestMigration {
 
   async #activate(
     status: MigrationStatus,
-    { hasSentHeartbeat: heard, hasAgentStopped: mute }: RunningMachine,
+    { hasSentHeartbeat: heard, hasAgentStopped: mute, pending = {} }: RunningMachine,
     epoch: Epoch,
     deadlineMs: number,
   ): Promise<void> {
-    const { vm, save, setDeadline, activated } = this.#options;
+    const { vm, clock, save, setDeadline, activated } = this.#options;
     status.assertAlive();
     if (this.#status !== status || !status.hasReached('completed')) {
       throw new HoldfastError('conflict', `VM ${vm} has no received state to activate`);
     }
     await setDeadline(deadlineMs);
-    await save({ migration: 'stopped', activatedEpoch: epoch, heard, mute });
+    await save({
+      migration: 'stopped',
+      activatedEpoch: epoch,
+      heard,
+      mute,
+      ...toLaunchChange(pending, clock.now()),
+    });
     this.#incoming = null;
     this.#end();
     await this.#run();
@@ -448,6 +472,7 @@ export class GuestMigration {
       facts: await machine.facts?.(qmp(), started),
       hasSentHeartbeat: record.heard === true,
       hasAgentStopped: record.mute === true,
+      pending: pendingOf(record, this.#options.clock.now()),
       keptViews: record.keptViews,
     };
   }

@@ -11,7 +11,13 @@ import { controllersOf, deviceId } from '../devices/disk-buses.ts';
 import { emptyNodeName } from '../devices/disks.ts';
 import { diskLayoutOf } from '../devices/live/disk-layout.ts';
 import { diskOrderOf, hardwareOf } from '../devices/pci.ts';
-import { hasSparePorts, type MachineLaunch, type StartedMachine } from '../machine-launch.ts';
+import type { Pending } from '../guest/pending.ts';
+import {
+  hasPinnedDefaults,
+  hasSparePorts,
+  type MachineLaunch,
+  type StartedMachine,
+} from '../machine-launch.ts';
 import { type QmpClient, type QmpObject, textOf } from '../qmp/qmp.ts';
 import { blockNodes, deviceIds } from '../qmp/queries.ts';
 import type { LaunchRecord } from '../run-files.ts';
@@ -40,6 +46,8 @@ export interface RunningMachine {
   readonly facts?: MachineFacts | undefined;
   readonly hasSentHeartbeat: boolean;
   readonly hasAgentStopped: boolean;
+  /** As it was when the machine was described. Absent before release 0.6.0. */
+  readonly pending?: Pending;
   /** The captures whose bitmaps it can send to a target that asks for them. */
   readonly keptViews?: LaunchRecord['keptViews'] | undefined;
   /** Absent: its source sends one plain stream. */
@@ -69,6 +77,7 @@ export function startedMachine(launch: MachineLaunch, accelerator: string): Star
     ...(launch.generation !== undefined && { generation: launch.generation }),
     ...(launch.uefi && { uefi: launch.uefi }),
     ...(launch.tpm && { tpm: true }),
+    ...(hasPinnedDefaults(launch) && { hasPinnedDefaults: true }),
     diskOrder: diskOrderOf(launch),
     hasSparePorts: hasSparePorts(launch),
   };

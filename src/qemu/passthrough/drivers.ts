@@ -8,7 +8,7 @@ import { bootId } from '../../platform/linux/boot-id.ts';
 import { runTool } from '../tool.ts';
 import type { Claim } from './assignments.ts';
 import { vfioDriver } from './inventory.ts';
-import { pciFolder } from './pci-cards.ts';
+import { canResetAlone, pciFolder } from './pci-cards.ts';
 import type { SystemTree } from './system-tree.ts';
 import { interfacesOf, isUsbAddress, usbFolder } from './usb-devices.ts';
 
@@ -38,8 +38,7 @@ export class HostDrivers {
     // A GPU's audio function depends on its display function.
     for (const address of addressesOf(claim).toReversed()) await this.#bind(address);
     for (const folder of addressesOf(claim).map(pciFolder)) {
-      if ((await this.#tree.names(folder))?.includes('reset'))
-        await this.#write(`${folder}/reset`, '1');
+      if (await canResetAlone(this.#tree, folder)) await this.#write(`${folder}/reset`, '1');
     }
   }
 

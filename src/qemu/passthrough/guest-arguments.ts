@@ -9,7 +9,7 @@ import { fixedAddresses, rootPort, slotId } from '../devices/pci.ts';
 import type { MachineLaunch, PassedHardware } from '../machine-launch.ts';
 import type { Assignment, Claim } from './assignments.ts';
 import { addressesOf } from './drivers.ts';
-import { pciFolder, readWindows } from './pci-cards.ts';
+import { pciFolder, readIommuBits, readWindows } from './pci-cards.ts';
 import type { SystemTree } from './system-tree.ts';
 
 const gibibyte = 2 ** 30;
@@ -28,7 +28,11 @@ export async function passedHardware(
   assignments: readonly Assignment[],
 ): Promise<PassedHardware> {
   const read = ({ claim }: Assignment) => readWindows(tree, claim ? addressesOf(claim) : []);
-  return { assignments, tree, windows: await Promise.all(pciOf(assignments).map(read)) };
+  const addresses = pciOf(assignments).flatMap(({ claim }) => (claim ? addressesOf(claim) : []));
+  const widths = await Promise.all(addresses.map((address) => readIommuBits(tree, address)));
+  const known = widths.filter((bits) => bits !== null);
+  const windows = await Promise.all(pciOf(assignments).map(read));
+  return { assignments, tree, windows, ...(known.length > 0 && { iommuBits: Math.min(...known) }) };
 }
 
 /** A port that reserves the buses of the network cards that the guest has no port for. Those of PCI devices follow. */
@@ -69,7 +73,9 @@ export function passthroughArguments(launch: MachineLaunch, accelerator: Acceler
     return [...rootPort(name, address, { hotplug: false, ...io }), ...functions];
   });
   // The firmware must put no window where this host's processor and IOMMU cannot reach. The guest never migrates.
-  const addressBits = accelerator === 'kvm' ? ['-global', 'x86_64-cpu.host-phys-bits=on'] : [];
+  const limit = passed.iommuBits === undefined ? [] : [`host-phys-bits-limit=${passed.iommuBits}`];
+  const properties = accelerator === 'kvm' ? ['host-phys-bits=on', ...limit] : [];
+  const addressBits = properties.flatMap((property) => ['-global', `x86_64-cpu.${property}`]);
   return [...fillerPort(launch), ...devices, ...windowArguments(launch), ...addressBits];
 }
 

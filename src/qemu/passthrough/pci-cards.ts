@@ -1,5 +1,6 @@
 // Reads PCI functions from sysfs, and groups them into cards: the functions that a guest gets together.
 
+import { basename, dirname } from 'node:path';
 import type { DeviceObstacle } from '../../model/passthrough/host-device.ts';
 import type { SystemTree } from './system-tree.ts';
 
@@ -79,8 +80,26 @@ export async function readFunction(tree: SystemTree, address: string): Promise<P
     groupMembers,
     isVirtual: files.includes('physfn'),
     virtualFunctions: files.filter((name) => name.startsWith('virtfn')).length,
-    canReset: files.includes('reset'),
+    canReset: await canResetAlone(tree, path),
   };
+}
+
+/** The method `bus` fails if the bus has another function. VFIO resets such a bus itself, if one guest has all of it.
+ * Linux before 5.15 does not tell the methods. */
+export async function canResetAlone(tree: SystemTree, folder: string): Promise<boolean> {
+  if ((await tree.names(folder))?.includes('reset') !== true) return false;
+  const methods = (await tree.text(`${folder}/reset_method`))?.trim().split(' ');
+  if (methods === undefined || methods.some((one) => one !== 'bus' && one !== '')) return true;
+  const bus = basename(folder).slice(0, -'00.0'.length);
+  const all = (await tree.names(dirname(pciFolder(basename(folder))))) ?? [];
+  return methods.includes('bus') && all.filter((one) => one.startsWith(bus)).length === 1;
+}
+
+/** The width of the addresses that an Intel IOMMU translates for this function: MGAW + 1, in bits 16 to 21 of its capability
+ * register. Null for other IOMMUs. */
+export async function readIommuBits(tree: SystemTree, address: string): Promise<number | null> {
+  const cap = (await tree.text(`${pciFolder(address)}/iommu/intel-iommu/cap`))?.trim() ?? '';
+  return /^[\da-f]+$/.test(cap) ? Number((BigInt(`0x${cap}`) >> 16n) & 0x3fn) + 1 : null;
 }
 
 /** The functions of a slot that cannot be isolated from each other, and a display with its audio function. So the ports of

@@ -18,3 +18,9 @@ export async function blockActivity(qmp: QmpClient): Promise<DiskActivity> {
   );
   return { requests: counts.reduce((sum, count) => sum + count, 0), inFlight: 0 };
 }
+
+/** The guest's completed reads since QEMU's start. A reset does not clear them. */
+export async function readRequests(qmp: QmpClient): Promise<number> {
+  const devices = (await qmp.execute('query-blockstats')) as readonly { stats: QmpObject }[];
+  return devices.reduce((sum, { stats }) => sum + Number(stats['rd_operations']), 0);
+}

@@ -25,8 +25,14 @@ export interface MonitorOptions {
     connected(): void;
     /** The guest has neither its heartbeat port nor its agent port open. */
     portsClosed(): void;
-    /** The guest's processors have stopped after a panic, or after an error of the hypervisor. */
-    panicked(canContinue: boolean): void;
+    /** The guest's processors have stopped after a panic, or after an error of the hypervisor. Resolves with
+     * whether they are to run again. */
+    panicked(canContinue: boolean): Promise<boolean>;
+    /** The guest's processors have stopped or started, for whatever reason. */
+    processors(areStopped: boolean): void;
+    /** QEMU got a command that may take this long. Returns the function to call at its end. */
+    busy(forMs: number): () => void;
+    deviceDeleted(): void;
     /** The guest has panicked, and goes on to write a crash dump. */
     dumpAnnounced(): void;
     watchdogExpired(): void;
@@ -55,7 +61,7 @@ export class Monitor {
   #portCheck: Timer | null = null;
   #onDisconnected: (() => void) | null = null;
   /** Whether this was reported already: QEMU repeats it for each request, and this class after each reconnect. */
-  #hasPanicked = false;
+  #panic: Promise<boolean> | null = null;
   #isStoppedByError = false;
   #endReason: string | null = null;
 
@@ -133,6 +139,7 @@ export class Monitor {
       { clock, log },
       {
         event: (name, data) => this.#onEvent(name, data),
+        busy: on.busy,
         closed: () => {
           this.#client = null;
           this.#onDisconnected?.();
@@ -169,7 +176,9 @@ export class Monitor {
   async #queryState(client: QmpClient): Promise<void> {
     const { vm, log } = this.#options;
     const { status } = (await client.execute('query-status')) as QmpObject;
-    if (status === 'guest-panicked') this.#panicked(true);
+    this.#options.on.processors(status !== 'running');
+    if (status === 'guest-panicked' && (await this.#panicked(true)))
+      await this.#run(client, status);
     if (status === 'io-error') this.#stoppedByError({});
     if (status === 'watchdog') {
       // What follows is for HA to decide, as for any hung guest.
@@ -184,12 +193,15 @@ export class Monitor {
     }
     if (status !== 'internal-error') return;
     log.error('the guest stopped on an internal error of the hypervisor', { vm });
-    this.#panicked(false);
+    await this.#panicked(false);
   }
 
   /** Starts the processors of a guest that has stopped by itself, unless its status has changed since. A hold finds such a
    * guest stopped already, and so does not start it at its end. */
-  async #run(client: QmpClient, from: 'io-error' | 'watchdog' | 'suspended'): Promise<void> {
+  async #run(
+    client: QmpClient,
+    from: 'io-error' | 'watchdog' | 'suspended' | 'guest-panicked',
+  ): Promise<void> {
     const { vm, log, isHeld } = this.#options;
     const { status } = (await client.execute('query-status')) as QmpObject;
     if (status !== from) return;
@@ -206,19 +218,24 @@ export class Monitor {
       this.#endReason = textOf(data['reason'], 'unknown');
       on.shutdown(this.#endReason);
     } else if (name === 'RESET') {
-      this.#hasPanicked = false;
+      this.#panic = null;
       on.reset();
     } else if (name === 'VSERPORT_CHANGE') {
       this.#ports.changed(data);
       this.#reportClosedPorts();
     } else if (name === 'STOP' || name === 'SUSPEND') {
+      on.processors(true);
       this.#stopped();
-    } else if (name === 'RESUME') {
+    } else if (name === 'RESUME' || name === 'WAKEUP') {
+      on.processors(false);
       this.#isStoppedByError = false;
+      this.#panic = null;
+    } else if (name === 'DEVICE_DELETED') {
+      if (typeof data['device'] === 'string') on.deviceDeleted();
     } else if (name === 'MIGRATION') {
       on.migration(textOf(data['status'], 'none'));
     } else if (name === 'GUEST_PANICKED') {
-      this.#panicked(true);
+      void this.#panicked(true); // the event STOP follows
     } else if (name === 'GUEST_CRASHLOADED') {
       on.dumpAnnounced();
     } else if (name === 'BLOCK_IO_ERROR' && data['action'] !== 'report') {
@@ -226,10 +243,9 @@ export class Monitor {
     }
   }
 
-  #panicked(canContinue: boolean): void {
-    if (this.#hasPanicked) return;
-    this.#hasPanicked = true;
-    this.#options.on.panicked(canContinue);
+  #panicked(canContinue: boolean): Promise<boolean> {
+    if (this.#panic === null || !canContinue) this.#panic = this.#options.on.panicked(canContinue);
+    return this.#panic;
   }
 
   #stoppedByError(data: QmpObject): void {

@@ -14,6 +14,8 @@ import { guestFailed } from '../run-files.ts';
 export type QmpObject = Readonly<Record<string, unknown>>;
 
 export interface QmpEvents {
+  /** A command was sent that may take longer than usual. Returns the function to call at its end. */
+  readonly busy?: (forMs: number) => () => void;
   /** An event of QEMU, by its name (`SHUTDOWN`, `GUEST_PANICKED`, ...) and its data. */
   event(name: string, data: QmpObject): void;
   /** The connection has ended; all requests under way have failed. */
@@ -120,6 +122,14 @@ export class QmpClient {
         new HoldfastError('unreachable', `QEMU is disconnected; cannot send ${command}`),
       );
     }
+    const result = this.#send(command, args, timeoutMs);
+    // QEMU's main loop serves the guest's devices too, and may be blocked for as long as a command takes.
+    const ended = timeoutMs > defaultTimeoutMs ? this.#events.busy?.(timeoutMs) : undefined;
+    if (ended !== undefined) result.then(ended, ended);
+    return result;
+  }
+
+  #send(command: string, args: QmpObject, timeoutMs: number): Promise<unknown> {
     const id = (this.#lastId += 1);
     return new Promise((resolve, reject) => {
       const timer = this.#clock.after(timeoutMs, () => {

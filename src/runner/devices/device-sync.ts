@@ -29,6 +29,8 @@ export interface SyncedGuest {
   readonly isOver: () => boolean;
   /** Nothing is changed while this holds. */
   readonly mustWait: () => boolean;
+  /** Takes the cards that the guest should have, and cannot get. */
+  readonly onLacking: (nics: readonly string[]) => void;
   /** Keeps a migration from beginning before the change has ended. */
   readonly track: (change: Promise<void>) => Promise<void>;
 }
@@ -46,6 +48,8 @@ export class DeviceSync {
   readonly #syncs = new Mutex();
   /** The version of the definition for which nothing is left to try. */
   #syncedVersion: number | null = null;
+  #departures = 0;
+  #lacking: readonly string[] = [];
   /** Cards that the guest was asked to release. It may still do so when they are back in the definition. */
   readonly #leaving = new Set<string>();
 
@@ -61,6 +65,11 @@ export class DeviceSync {
     const problems: string[] = [];
     const done = this.#syncs.run(() => this.#guest.track(this.#sync(waitMs, problems)));
     return Promise.all([this.syncRules(), done]).then(([ofRules]) => [...ofRules, ...problems]);
+  }
+
+  onDeviceLeft(): void {
+    this.#syncedVersion = null;
+    this.#departures += 1;
   }
 
   /** Like `sync`, for its address filters and firewalls alone. */
@@ -88,13 +97,17 @@ export class DeviceSync {
     const view = this.#context.storage.vm(vm.vm);
     this.#syncedVersion = null;
     if (view === null || mustWait()) return;
+    const departures = this.#departures;
     const areLimited = await devices.setDiskLimits(limitsByDisk(view.spec.disks));
     await this.#syncUsb(view, problems);
     // No card is added before its rules.
     const hasRules = (await this.syncRules()).length === 0;
+    if (hasRules) await this.#restoreNics(view);
     const areSettled = hasRules && (await this.#syncNics(view, waitMs, problems));
     const hasSize = await this.#guest.size.sync(view, problems);
-    if (areLimited && areSettled && hasSize) this.#syncedVersion = view.spec.version ?? 0;
+    const isCurrent = departures === this.#departures;
+    if (areLimited && areSettled && hasSize && isCurrent)
+      this.#syncedVersion = view.spec.version ?? 0;
   }
 
   /** The guest's driver goes on looking for a device that it lacks. */
@@ -109,6 +122,29 @@ export class DeviceSync {
       if (!isError(error, 'guest-failed') && !isError(error, 'path-unusable')) throw error;
       problems.push(`The running guest has not got all its USB devices: ${error.reason}.`);
     }
+  }
+
+  /** Plugs in again the cards that the guest has let go of unasked, or after their removal was withdrawn. */
+  async #restoreNics({ spec, activeSpec }: VmView): Promise<void> {
+    const { vm, devices, onLacking } = this.#guest;
+    if (activeSpec.hardware?.spareNicPorts === undefined) return;
+    const present = await devices.nics();
+    const isLeft = ({ name }: Nic): boolean => has(spec.nics ?? [], name) && !has(present, name);
+    const lacking: string[] = [];
+    for (const nic of (activeSpec.nics ?? []).filter(isLeft)) {
+      try {
+        if (!this.#lacking.includes(nic.name)) await devices.addNic(nic);
+        else lacking.push(nic.name);
+      } catch (error) {
+        if (!isError(error, 'guest-failed') && !isError(error, 'path-unusable')) throw error;
+        lacking.push(nic.name);
+      }
+      if (lacking.includes(nic.name)) continue;
+      const text = `Attached ${nic.name} to VM ${vm.name} again: its guest had let go of it`;
+      this.#context.emit('vm.nicAttached', text, vm);
+    }
+    this.#lacking = lacking;
+    onLacking(lacking);
   }
 
   /** Only what the record lists as pending is changed, so an outdated record never undoes a newer change. A card whose

@@ -10,6 +10,7 @@ import type { BlockCopy, BlockCopyTarget } from '../../ports/hypervisor/block-co
 import type { OpenDisks } from '../../storage/api/storage.ts';
 import type { BackendOf } from '../backends/backend.ts';
 import type { RunnerContext } from '../context.ts';
+import { killUnable } from '../kills.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
 import { hasEnded, type RunningGuest } from '../operations/held.ts';
 import { closeRelays, type Teardown } from '../teardown.ts';
@@ -154,6 +155,11 @@ export class LiveMoves {
 
   #kill(entry: LocalVm, { message }: HoldfastError): void {
     if (hasEnded(this.#parts.vms, entry)) return;
-    this.#parts.teardown.kill(entry, `a disk has failed during or after its move: ${message}`);
+    killUnable(
+      this.#parts.teardown,
+      entry,
+      'storage',
+      `a disk has failed during or after its move: ${message}`,
+    );
   }
 }

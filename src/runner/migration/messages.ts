@@ -54,6 +54,8 @@ export interface Commit extends Attempt {
   readonly service?: ServiceStatus;
   readonly hasAgentStopped: boolean;
   readonly addresses: readonly string[];
+  /** See `Guest.pending`. */
+  readonly pending?: MachineState;
 }
 
 export type Arrived =

@@ -94,6 +94,7 @@ export class SourceTransfer {
       wasHeard: entry.heartbeat.hasResponded,
       hasAgentStopped: guest.hasAgentStopped,
       addresses: entry.addresses,
+      ...(guest.pending !== undefined && { pending: guest.pending }),
       ...(entry.service.status && { service: entry.service.status }),
     };
     this.#answer = this.#peer.ask(to, 'migration.commit', commit, 4 * timings.changeTimeoutMs).then(

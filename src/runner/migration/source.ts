@@ -135,8 +135,8 @@ export class MigrationSource {
       return { is: 'kept' };
     });
     entry.migratingTo = null;
-    if (entry.areProcessorsHeld) entry.heartbeat.resumed();
-    entry.areProcessorsHeld = false;
+    this.#departure.guest.stalls.set('switchover', false);
+    this.#departure.guest.stalls.set('throttle', false);
     if (vms.isCurrent(entry)) vms.changed(entry);
     return this.#ended(end);
   }
@@ -214,7 +214,7 @@ export class MigrationSource {
     this.#update({ phase: 'copying' });
     this.#reached('migration.copying');
     await this.#abort.unless(stream.converged());
-    this.#departure.entry.areProcessorsHeld = true;
+    this.#departure.guest.stalls.set('switchover', true);
     this.#stoppedAtMs = clock.now();
     this.#switchingAt = clock.wallTime();
     this.#copying = null;
@@ -281,6 +281,8 @@ export class MigrationSource {
 
   #progressed(stream: OutgoingMigration, progress: TransferProgress): void {
     if (this.#state.endedAt !== null) return;
+    if (this.#copying !== null && progress.throttlePercent > 0)
+      this.#departure.guest.stalls.set('throttle', true);
     this.#copying?.bound.report(progress, this.#context.clock.now());
     const raisedMs = this.#copying?.bound.raisedDowntimeMs() ?? null;
     if (raisedMs !== null) stream.allowDowntime?.(raisedMs).catch(() => undefined); // the next report repeats it

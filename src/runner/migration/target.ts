@@ -21,6 +21,7 @@ import { gatherScratchDisks } from '../disk-changes/scratch.ts';
 import type { Fencing } from '../fencing.ts';
 import type { GuestDisks } from '../guest-disks.ts';
 import type { GuestEvents } from '../guest-events.ts';
+import { killUnable } from '../kills.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
 import type { Admission } from '../start/admission.ts';
 import { assertMayRun } from '../start/assertions.ts';
@@ -250,7 +251,7 @@ export class MigrationTarget {
     entry.start?.assertMay('launch');
     if (deadlineMs === null) throw new HoldfastError('inaccessible', 'its lease lapsed');
     assertMayRun(this.#context, entry, deadlineMs);
-    const activated = incoming.activate(epoch, deadlineMs);
+    const activated = incoming.activate(epoch, deadlineMs, commit.pending);
     if (this.#clients.length > 0) void this.#parts.writers.migrated(entry, this.#clients);
     this.#parked = null;
     disks.openParked(entry, parked);
@@ -277,7 +278,10 @@ export class MigrationTarget {
       await entry.reopening;
     } catch (error) {
       if (isError(error, 'fenced')) fencing.lost(entry.vm);
-      else if (!vms.isStopping(entry)) teardown.crashed(entry);
+      else if (!vms.isStopping(entry)) {
+        const why = `its disks cannot be opened after its migration: ${asHoldfastError(error).reason}`;
+        killUnable(teardown, entry, 'storage', why);
+      }
       return;
     }
     disks.hotplugLater(entry, disks.absent(entry));

@@ -14,6 +14,7 @@ import {
   requestOutcome,
 } from '../../model/operations/conflicts.ts';
 import { Control, VmMoved } from '../../model/operations/control.ts';
+import { shutdownGraceOf } from '../../model/vm/shutdown-grace.ts';
 import { pause, settlesWithin } from '../../ports/clock.ts';
 import type { LockStatus } from '../../storage/api/storage.ts';
 import type { VmOperations } from '../api.ts';
@@ -280,7 +281,9 @@ export class Operations implements VmOperations {
     if (blocker === null) return null;
     // A user who has just asked is told of a fault at once.
     const isPatient = blocker.isPassing || waiter.reason !== null || turn.control.rank !== 'user';
-    const graceMs = entry?.life.is('starting', 'stopping') ? timings.powerOffGraceMs : 0;
+    const graceMs = entry?.life.is('starting', 'stopping')
+      ? shutdownGraceOf(this.#context.storage.vm(vm)?.spec, timings)
+      : 0;
     if (isPatient && clock.now() - (waiter.hinderedSinceMs ?? 0) < turnTimeoutMs + graceMs) {
       return blocker.reason;
     }

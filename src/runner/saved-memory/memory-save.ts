@@ -64,7 +64,7 @@ export class MemorySave {
       throw new HoldfastError('conflict', `the guests of ${this.#context.self} cannot be saved`);
     }
     this.#reserveSpace(to);
-    this.#saving.entry.areProcessorsHeld = true;
+    guest.stalls.set('save', true);
     this.#variableWritesBefore = this.#variableWrites();
     this.#begun = guest.saveMemory(to);
     this.#stream = await this.#watched(this.#begun);
@@ -102,8 +102,7 @@ export class MemorySave {
         await pause(clock, timings.resyncRetryMs);
       }
     }
-    entry.areProcessorsHeld = false;
-    entry.heartbeat.resumed();
+    this.#guest?.stalls.set('save', false);
   }
 
   #reserveSpace({ name }: ServedDisk): void {

@@ -8,6 +8,7 @@ import { pause } from '../../ports/clock.ts';
 import type { GuestLayers, LayerFormat } from '../../ports/hypervisor/disk-layers.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
 import type { RunnerContext } from '../context.ts';
+import { killUnable } from '../kills.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
 import type { Teardown } from '../teardown.ts';
 
@@ -79,7 +80,8 @@ export class GuestChains {
       } catch (error) {
         if (entry.guest?.state === 'paused' || this.#waitsForSpace(entry)) sinceMs = clock.now();
         if (isError(error, 'conflict') || clock.now() - sinceMs > settleTimeoutMs) {
-          this.kill(entry, `its layers cannot be put in order: ${asHoldfastError(error).message}`);
+          const why = `its layers cannot be put in order: ${asHoldfastError(error).message}`;
+          if (this.#mayKill(entry)) killUnable(this.#teardown, entry, 'storage', why);
           return false;
         }
       }
@@ -95,8 +97,13 @@ export class GuestChains {
     return storage.space.shortage({ objects, freesSpace: true }, true) !== null;
   }
 
-  kill(entry: LocalVm, why: string): void {
-    if (!this.#vms.isStopping(entry) && !entry.isLost) this.#teardown.kill(entry, why);
+  killForRevert(entry: LocalVm): void {
+    if (this.#mayKill(entry))
+      this.#teardown.kill(entry, { cause: 'revert', evidence: 'it is being reverted' });
+  }
+
+  #mayKill(entry: LocalVm): boolean {
+    return !this.#vms.isStopping(entry) && !entry.isLost;
   }
 }
 

@@ -364,7 +364,7 @@ export class Snapshots implements Snapshotter {
     this.#parts
       .restart(entry.vm, async () => {})
       .catch(() => {
-        if (this.#parts.vms.isCurrent(entry)) this.chains.kill(entry, 'it is being reverted');
+        if (this.#parts.vms.isCurrent(entry)) this.chains.killForRevert(entry);
       });
   }
 

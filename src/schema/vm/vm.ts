@@ -177,7 +177,16 @@ export const VmInfoSchema = closed({
   ),
   trouble: optional(
     Type.Enum(['down', 'hung']),
-    '`down`: its host has failed, and it has not been restarted; `power` is `unknown` then. `hung`: its guest sends no heartbeat and does no disk I/O.',
+    '`down`: its host has failed, and it has not been restarted; `power` is `unknown` then. `hung`: its guest does no disk I/O, and sends no heartbeat or has panicked, or its watchdog has expired.',
+  ),
+  faults: optional(
+    Type.Array(
+      Type.Object({
+        kind: Type.Enum(['hung', 'frozen', 'lacks-device'], { description: 'Kind of the fault.' }),
+        text: Type.String({ description: 'What is wrong, and how that is known.' }),
+      }),
+    ),
+    'Lasting faults of its running guest; absent if it has none.',
   ),
   host: textOrNull('Host that runs it.'),
   ready: boolean('Whether its guest sends heartbeats.'),

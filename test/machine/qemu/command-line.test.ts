@@ -2,6 +2,7 @@
 
 import { expect, test } from 'vitest';
 import { epoch, vmId } from '../../../src/model/ids.ts';
+import { newHardware } from '../../../src/model/vm/hardware.ts';
 import { uuidOf } from '../../../src/model/vm/machine-settings.ts';
 import type { GuestLaunch } from '../../../src/ports/guests.ts';
 import { commandLine, qmpChardev } from '../../../src/qemu/command-line.ts';
@@ -51,6 +52,10 @@ test('a guest with a boot image', () => {
     q35
     -accel
     tcg,thread=multi,tb-size=32
+    -global
+    ICH9-LPC.disable_s3=1
+    -global
+    ICH9-LPC.disable_s4=1
     -cpu
     max
     -smp
@@ -192,4 +197,22 @@ test('a socket path may have 107 bytes', () => {
   expect(socketPathProblem(`/${'x'.repeat(106)}`)).toBeNull();
   expect(socketPathProblem(`/${'x'.repeat(107)}`)).toMatch(/108 bytes long; the limit is 107/);
   expect(socketPathProblem(`/${'é'.repeat(54)}`)).toMatch(/109 bytes/);
+});
+
+test.each([
+  ['pc-q35-7.2', false, false],
+  ['pc-q35-8.1', false, true],
+  ['pc-q35-8.2', true, true],
+  ['pc-q35-10.0', true, false],
+])('%s has no sleep states, and pins what its defaults break', (machineType, hasUso, hidesUuid) => {
+  const hardware = newHardware(machineType, 'qemu64', { disks: ['disk0', 'disk2'], nics: [] });
+  const argv = (more) => commandLine({ ...launch, hardware, ...more }, files, 'tcg', null);
+  const globals = values(argv({}), '-global');
+  expect(globals).toContain('ICH9-LPC.disable_s3=1');
+  expect(globals.includes('virtio-net-device.host_uso=off')).toBe(hasUso);
+  expect(argv({}).includes('smbios-entry-point-type=32')).toBe(hidesUuid);
+  // A guest that an older release has started keeps its machine.
+  const incoming = { ramBytes: undefined, hasSparePorts: true };
+  expect(values(argv({ incoming }), '-global')).toEqual([]);
+  expect(values(argv({ incoming, hasPinnedDefaults: true }), '-global')).toEqual(globals);
 });

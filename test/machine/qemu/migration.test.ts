@@ -67,6 +67,12 @@ describe('a QEMU guest', { timeout: patience }, () => {
 
     expect(await generationId(two)).toBe(firstId);
 
+    // The guest lets go of a disk that this host has not asked for.
+    await askQemu(runFiles(two.runDir, launch.vm), 'device_del', { id: 'virtio-disk3' });
+    expect(await until(() => typed(there.seen, 'deviceLeft'))).toMatchObject({ name: 'disk3' });
+    await until(async () => (await there.guest.hotplug.presence('disk3')) === 'absent');
+    await there.guest.hotplug.plug({ name: 'disk3', sizeBytes: 2 ** 20 }, disk3.socket);
+
     await there.guest.attachDisk(disk2);
     await there.guest.setCdromEjected(true);
     // Saved memory is loaded in the same way after a revert.

@@ -4,6 +4,7 @@ import { haLimits } from '../../../ha/limits.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import { action, advise } from '../../../model/facts/action.ts';
 import { isFromOlderRelease } from '../../../model/older-releases.ts';
+import { shutdownGraceOf } from '../../../model/vm/shutdown-grace.ts';
 import { typedPeer } from '../../../peer/typed-peer.ts';
 import type { GuestControl } from '../../../runner/api.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
@@ -43,7 +44,7 @@ export function createVmControl(
       throw new HoldfastError('unreachable', `The host that last ran VM ${name} is offline`);
     }
     const request = { vm, knowledge: storage.exportEntries(vm) };
-    const timeoutMs = answerTimeoutMs + timings.powerOffGraceMs;
+    const timeoutMs = answerTimeoutMs + shutdownGraceOf(view.spec, timings);
     const result = await peer
       .ask(at.host, `manager.${verb}`, request, timeoutMs)
       .catch((error: unknown) => {

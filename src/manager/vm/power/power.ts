@@ -24,6 +24,7 @@ import { nextStartSpec, savedMemoryOf } from '../../../model/snapshots/saved-mem
 import { assertNoStandby } from '../../../model/standby/standby.ts';
 import { imageProblem, isNotProbed, noAccessText } from '../../../model/storage/problem.ts';
 import { unmetRequirement, unmetText } from '../../../model/vm/capabilities.ts';
+import { shutdownGraceOf } from '../../../model/vm/shutdown-grace.ts';
 import { assertNoTemplate } from '../../../model/vm/template.ts';
 import { imagesOf, requirementsOf } from '../../../model/vm/vm.ts';
 import { type TypedPeer, typedPeer } from '../../../peer/typed-peer.ts';
@@ -228,7 +229,7 @@ export class VmPower {
       if (host === null && mayBeStopped && isOff) return views.info(view);
       if (host === null) throw this.#notRunning(view);
       try {
-        const timeoutMs = responseTimeoutMs + timings.powerOffGraceMs;
+        const timeoutMs = responseTimeoutMs + shutdownGraceOf(view.spec, timings);
         const reported = await this.#peer.ask(host, 'manager.stop', { vm, force }, timeoutMs);
         // The response is more recent than that host's last VM list.
         const isRecorded = reported === 'stopping' && (await this.#recordElsewhere(vm, host));

@@ -111,7 +111,7 @@ export class LiveDisks implements DiskHotplug {
   }
 
   unplug(name: string): Promise<void> {
-    const { qmp, record, save, isQemu, betweenChanges } = this.#options;
+    const { qmp, record, isQemu, betweenChanges } = this.#options;
     return betweenChanges(async () => {
       refuseWhileMigrating(this.#options);
       const before = record();
@@ -125,15 +125,37 @@ export class LiveDisks implements DiskHotplug {
       if (isQemu && machine.diskLayout === undefined) {
         throw guestFailed('its guest has no ports for hot-plugging disks');
       }
-      const change = this.#changes[name];
-      await save({
-        diskChanges: { ...this.#changes, [name]: { ...change, isLeaving: true } },
-        machine: { ...machine, absentDisks: including(machine.absentDisks, name) },
-      });
+      await this.#recordLeaving(name);
       // QEMU refuses a disk that has gone, and a repeated request for a few seconds. `presence` tells the outcome.
       await qmp()
         .execute('device_del', { id: deviceId(name) })
         .catch(ifRefused);
+    });
+  }
+
+  /** Records the disks whose devices QEMU no longer has as leaving, and returns them. `presence` then closes each. */
+  findLeft(): Promise<string[]> {
+    const { qmp, record, betweenChanges } = this.#options;
+    return betweenChanges(async () => {
+      const { machine, disks = [] } = record() ?? {};
+      if (machine?.diskLayout === undefined) return [];
+      const devices = await deviceIds(qmp());
+      const left = machine.diskOrder.filter(
+        (name) =>
+          diskNames.includes(name) && disks.includes(name) && !devices.includes(deviceId(name)),
+      );
+      for (const name of left) await this.#recordLeaving(name);
+      return left;
+    });
+  }
+
+  async #recordLeaving(name: string): Promise<void> {
+    const { record, save } = this.#options;
+    const machine = record()?.machine;
+    if (machine === undefined) return;
+    await save({
+      diskChanges: { ...this.#changes, [name]: { ...this.#changes[name], isLeaving: true } },
+      machine: { ...machine, absentDisks: including(machine.absentDisks, name) },
     });
   }
 

@@ -40,8 +40,10 @@ function firstFree(isTaken: (index: number) => boolean): number {
 export class LiveNics {
   readonly #options: GuestAccess;
   readonly #rules: GuestRules;
+  readonly #onLeft: (name: string) => void;
 
-  constructor(options: GuestAccess, rules: GuestRules) {
+  constructor(options: GuestAccess, rules: GuestRules, onLeft: (name: string) => void) {
+    this.#onLeft = onLeft;
     this.#options = options;
     this.#rules = rules;
   }
@@ -63,6 +65,7 @@ export class LiveNics {
     }
     await this.#save(kept, layoutOf(machine), record()?.taps ?? []);
     await this.#rules.enforce().catch(() => undefined); // rules without a port do no harm
+    for (const nic of nics) if (!kept.includes(nic)) this.#onLeft(nic.name);
     return kept;
   }
 

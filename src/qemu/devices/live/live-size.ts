@@ -1,6 +1,7 @@
 // Adds vCPUs and DIMMs to a running guest, by ACPI hot-plug. The launch record lists each from before it is plugged, and
 // `settle` drops those that QEMU does not have, so a daemon may die at any step.
 
+import { pinningMs } from '../../../model/passthrough/pinning.ts';
 import { formatSize } from '../../../model/quantities.ts';
 import { memorySlots, type VmSize } from '../../../model/vm/machine-settings.ts';
 import type { GuestAccess } from '../../guest/access.ts';
@@ -16,6 +17,7 @@ import { guestFailed } from '../../run-files.ts';
 import { possibleTopology } from '../machine-settings.ts';
 import { device, optionValue } from '../options.ts';
 
+const plugTimeoutMs = 5000;
 const MiB = 2 ** 20;
 const GiB = 2 ** 30;
 const nothing: AddedDevices = { cpus: [], dimms: [] };
@@ -108,7 +110,7 @@ export class LiveSize {
 
   async #addDimm(size: number): Promise<void> {
     const { qmp } = this.#access;
-    const { memoryBytes, added: { dimms } = nothing } = this.#machine();
+    const { memoryBytes, settings = {}, added: { dimms } = nothing } = this.#machine();
     const blockBytes = memoryBlockBytes(memoryBytes);
     if (size % blockBytes !== 0) {
       throw guestFailed(
@@ -119,7 +121,9 @@ export class LiveSize {
     const dimm = dimmProperties(dimms.length);
     await this.#save({ dimms: [...dimms, size] });
     await qmp().execute('object-add', { 'qom-type': 'memory-backend-ram', id: dimm.memdev, size });
-    await qmp().execute('device_add', { driver: 'pc-dimm', ...dimm });
+    // With a PCI device, QEMU pins the memory before it answers.
+    const timeoutMs = plugTimeoutMs + pinningMs(settings, size);
+    await qmp().execute('device_add', { driver: 'pc-dimm', ...dimm }, timeoutMs);
   }
 
   #machine(): StartedMachine {

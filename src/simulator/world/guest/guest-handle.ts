@@ -14,6 +14,7 @@ import type {
 import type { BlockCopy } from '../../../ports/hypervisor/block-copy.ts';
 import type { DiskHotplug } from '../../../ports/hypervisor/disk-hotplug.ts';
 import type { GuestLayers } from '../../../ports/hypervisor/disk-layers.ts';
+import type { GuestAgent } from '../../../ports/hypervisor/guest-agent.ts';
 import type {
   GuestUsage,
   IncomingMigration,
@@ -22,6 +23,7 @@ import type {
   OutgoingRequest,
 } from '../../../ports/hypervisor/migration.ts';
 import type { GuestChecker } from '../../../ports/hypervisor/service-checks.ts';
+import { Stalls } from '../../../ports/hypervisor/stalls.ts';
 import type { Process } from '../process.ts';
 import type { VirtualGuest } from './guest.ts';
 
@@ -38,11 +40,13 @@ export class GuestHandle implements Guest {
   readonly #streams: Streams;
   readonly foundDeadlineMs: number;
   readonly wasMigrating: boolean;
+  readonly stalls: Stalls;
 
   constructor(guest: VirtualGuest, daemon: Process, streams: Streams) {
     this.#streams = streams;
     this.#guest = guest;
     this.#daemon = daemon;
+    this.stalls = new Stalls(daemon);
     this.foundDeadlineMs = guest.deadlineMs;
     this.wasMigrating = !guest.isIncoming && (guest.isSwitching || guest.isSaving);
   }
@@ -92,6 +96,14 @@ export class GuestHandle implements Guest {
   }
 
   readonly hasAgentStopped = false;
+
+  get agent(): GuestAgent | undefined {
+    return this.#guest.os.agentSeenBy(this.#daemon, this.stalls);
+  }
+
+  get thawProblem(): string | null {
+    return this.#guest.os.thawProblem;
+  }
 
   readonly checker: GuestChecker = {
     run: async () =>
@@ -206,6 +218,7 @@ export class GuestHandle implements Guest {
   handle(onEvent: (event: GuestEvent) => void): void {
     if (!this.#daemon.isAlive) return;
     this.#guest.attach(this.#daemon, onEvent);
+    this.#guest.os.takeOver(this.#daemon, this.stalls);
     this.#guest.passed.watch(this.#daemon);
   }
 

@@ -23,6 +23,7 @@ import { VirtualDevices } from './devices.ts';
 import { VirtualDiskSizes } from './disk-sizes.ts';
 import { VirtualHotplug } from './hotplug.ts';
 import type { GuestLoad } from './load.ts';
+import { VirtualOs } from './os.ts';
 import { PassedDevices } from './passed-devices.ts';
 import type { DeviceSlot, VirtualPassthrough } from './passthrough.ts';
 import {
@@ -96,6 +97,7 @@ export class VirtualGuest implements DiskWriter {
   wasHeard = false;
   readonly blockCopy: VirtualBlockCopy;
   readonly hotplug: VirtualHotplug;
+  readonly os: VirtualOs;
   readonly layers: VirtualLayers;
   readonly filters: VirtualFilters;
   readonly diskSizes: VirtualDiskSizes;
@@ -140,6 +142,7 @@ export class VirtualGuest implements DiskWriter {
         new GuestImage(ceph, ceph.newClient(host, this.#process, this), disk, failed),
       );
     }
+    this.os = new VirtualOs(surroundings.time, (event) => this.#tell(event));
     this.#program = this.#newProgram();
     const inside = { ...surroundings, guest: this, process: this.#process, program: this.#program };
     this.layers = new VirtualLayers(inside);
@@ -147,7 +150,9 @@ export class VirtualGuest implements DiskWriter {
     this.filters = new VirtualFilters(inside);
     this.diskSizes = new VirtualDiskSizes(inside);
     this.blockCopy = new VirtualBlockCopy(inside, (name) => this.#closeImage(name));
-    this.hotplug = new VirtualHotplug(inside, launch.absentDisks);
+    this.hotplug = new VirtualHotplug(inside, launch.absentDisks, (name) =>
+      this.#tell({ type: 'deviceLeft', name }),
+    );
     this.#isHeld = !isIncoming && (this.#images.size > 0 || launch.isPrestarted === true);
     if (!isIncoming && !this.#isHeld) this.#program.boot();
   }
@@ -226,7 +231,7 @@ export class VirtualGuest implements DiskWriter {
 
   memory(): GuestMemory {
     const service = { bootedAtMs: this.#bootedAtMs, isBroken: this.isServiceBroken };
-    return { ...this.#program.memory, wasHeard: this.wasHeard, service };
+    return { ...this.#program.memory, wasHeard: this.wasHeard, service, os: { ...this.os.memory } };
   }
 
   /** Makes an incoming guest an instance of the VM. False: its process has exited, or the deadline has passed. */
@@ -237,6 +242,7 @@ export class VirtualGuest implements DiskWriter {
     this.#bootedAtMs = memory.service?.bootedAtMs ?? 0;
     this.isServiceBroken = memory.service?.isBroken === true;
     this.wasHeard = memory.wasHeard === true;
+    Object.assign(this.os.memory, memory.os);
     this.#isIncoming = false;
     this.#deadlineMs = deadlineMs;
     this.#useImages();
@@ -272,7 +278,7 @@ export class VirtualGuest implements DiskWriter {
   }
 
   get doesNothing(): boolean {
-    return this.isHung || this.#hasGivenUp;
+    return this.isHung || this.#hasGivenUp || this.os.isStuck;
   }
 
   /** Its service would not answer even if Holdfast let the guest run. */
@@ -382,7 +388,7 @@ export class VirtualGuest implements DiskWriter {
   restarts = false;
 
   powerDown(): void {
-    if (this.isHung || this.isUnstoppable) return;
+    if (this.isHung || this.os.isStuck || this.isUnstoppable) return;
     this.#with.time.after(
       300,
       () => {
@@ -429,7 +435,7 @@ export class VirtualGuest implements DiskWriter {
     this.#enter('exited');
   }
 
-  /** The guest's kernel panics, and reports that. */
+  /** The guest crashes in such a way that it cannot continue. */
   panic(): void {
     this.#tell({ type: 'panicked' });
   }
@@ -456,6 +462,10 @@ export class VirtualGuest implements DiskWriter {
       this,
       {
         isHung: () => this.isHung,
+        mayWork: () => {
+          this.os.run();
+          return !this.os.isQuiet;
+        },
         read: () => {
           this.hasRead = true;
         },

@@ -14,8 +14,10 @@ export class VirtualHotplug {
   readonly #leaving = new Set<string>();
   /** The disks that the guest was started without. */
   readonly #expected: readonly string[];
+  readonly #onEjected: (name: string) => void;
 
-  constructor(inside: GuestInside, expected: readonly string[]) {
+  constructor(inside: GuestInside, expected: readonly string[], onEjected: (name: string) => void) {
+    this.#onEjected = onEjected;
     this.#with = inside;
     this.#expected = expected;
   }
@@ -56,13 +58,19 @@ export class VirtualHotplug {
     };
   }
 
-  #unplug(name: string): void {
+  /** The guest lets go of a disk unasked. */
+  eject(name: string): void {
+    this.#unplug(name, () => this.#onEjected(name));
+  }
+
+  #unplug(name: string, done?: () => void): void {
     if (!this.#changes.has(name)) this.#changes.set(name, 'other');
     if (!this.#with.guest.diskNames.includes(name) || this.#leaving.has(name)) return;
     this.#leaving.add(name);
     this.#with.guest.releaseDisk(name, () => {
       this.#leaving.delete(name);
       this.#changes.set(name, 'other');
+      done?.();
     });
   }
 }

@@ -18,6 +18,7 @@ import {
   type WriteToken,
 } from './disk-truth.ts';
 import { NbdClient } from './nbd-client.ts';
+import type { OsMemory } from './os.ts';
 
 /** How much a guest does with its disks. */
 export interface Workload {
@@ -70,6 +71,8 @@ export const numberOf = (name: string) => Number(name.replace(/^disk/, ''));
 
 export interface ProgramEvents {
   isHung(): boolean;
+  /** Called before each round. False: the guest does nothing for now. */
+  mayWork?(): boolean;
   read(): void;
   heartbeat(line: string): void;
   gaveUp(): void;
@@ -85,8 +88,11 @@ export interface GuestMemory {
   readonly isHung: boolean;
   /** The QEMU driver hands this over with the memory too. */
   readonly wasHeard?: boolean;
+  readonly os?: OsMemory;
   readonly service?: { readonly bootedAtMs: number; readonly isBroken: boolean };
 }
+
+const quietPollMs = 500;
 
 export class Program {
   /** While it is set, each write waits for it. */
@@ -351,6 +357,10 @@ export class Program {
 
   #work(): void {
     if (this.#isOver || this.#isBusy || this.isStopped || this.#events.isHung()) return;
+    if (this.#events.mayWork?.() === false) {
+      this.#nextRound = this.#with.time.after(quietPollMs, () => this.#work(), this.#process);
+      return;
+    }
     this.#isBusy = true;
     this.#round += 1;
     const { workload, random, truth } = this.#with;

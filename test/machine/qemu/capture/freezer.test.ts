@@ -17,7 +17,7 @@ async function bench() {
   /** `isStuck`: it reads no more commands. */
   const guest = { isFrozen: false, isStuck: false, sticksInFreeze: false, refusesFreeze: false };
   const thaw = { isRefused: false, takesMs: 0, failures: [] as string[] };
-  const host = { mayBeFrozen: false, isPolling: true, isGone: false };
+  const host = { mayBeFrozen: false, isPolling: true, isGone: false, isPortOpen: true };
   function answer({ execute, arguments: args }): object | null {
     if (guest.isStuck) return null;
     if (execute === 'guest-sync') return { return: args.id };
@@ -55,7 +55,7 @@ async function bench() {
       stop: () => void (host.isPolling = false),
     },
     onThawFailed: (why) => void thaw.failures.push(why),
-    isPortOpen: async () => true,
+    isPortOpen: async () => host.isPortOpen,
     isGone: () => host.isGone,
     mayBeFrozen: () => host.mayBeFrozen,
     record: async (value) => void (host.mayBeFrozen = value),
@@ -145,10 +145,10 @@ test('waits for the answer to a slow thaw, and calls that consistent', async () 
   thaw.takesMs = 65_000;
   const done = whileFrozen({ agent: freezer }, {}, async () => {});
   await go(60_000);
-  expect(freezer.isAgentBusy).toBe(true);
+  expect(freezer.mayBeFrozen).toBe(true);
   await go(20_000);
   expect((await done).consistency).toBe('filesystem');
-  expect([isAsBefore(), freezer.isAgentBusy, thaw.failures]).toEqual([true, false, []]);
+  expect([isAsBefore(), thaw.failures]).toEqual([true, []]);
 });
 
 test('soon repeats a thaw that the agent has lost', async () => {
@@ -167,4 +167,23 @@ test('reports once that the agent keeps refusing the thaw', async () => {
   await go(40_000);
   expect(consistencyNote).toBe('the guest agent has refused the thaw: no');
   expect(thaw.failures).toEqual([consistencyNote]);
+  expect(freezer.mayBeFrozen).toBe(true);
+});
+
+test('takes a refused thaw for done if the guest is thawed all the same', async () => {
+  const { guest, thaw, freezer, go, isAsBefore } = await bench();
+  thaw.isRefused = true;
+  await whileFrozen({ agent: freezer }, {}, async () => void (guest.isFrozen = false));
+  await go(2000);
+  expect([isAsBefore(), thaw.failures]).toEqual([true, []]);
+});
+
+test('soon reports an agent that has ended while the guest is frozen', async () => {
+  const { guest, host, thaw, freezer, go } = await bench();
+  void whileFrozen({ agent: freezer }, {}, async () => {
+    guest.isStuck = true;
+    host.isPortOpen = false;
+  });
+  await go(15_000);
+  expect(thaw.failures).toEqual(['the guest agent has ended']);
 });

@@ -70,6 +70,22 @@ test('simultaneous starts get different devices, which are reset', async () => {
   expect(await start('c', ['cards'])).toEqual([first]);
 });
 
+test('a card whose only reset is that of its bus is left to VFIO, unless it is alone there', async () => {
+  const system = new FakeSystem();
+  const files = { reset_method: 'bus\n' };
+  const paths = [
+    system.pci('0000:05:00.0', { kind: 'vga', files }),
+    system.pci('0000:05:00.1', { kind: 'audio', files }),
+    system.pci('0000:06:00.0', { kind: 'nvme', files }),
+  ];
+  const { start } = hostOf(
+    system,
+    ['0000:05:00.0', '0000:06:00.0'].map((it) => pciMember(it)),
+  );
+  expect(await start('a', ['cards', 'cards'])).toEqual(['0000:05:00.0', '0000:06:00.0']);
+  expect(paths.map((path) => system.read(`${path}/reset`))).toEqual(['', '', '1']);
+});
+
 test('required requests come first, and only they count in the offer', async () => {
   const { start, passthrough } = twoCards();
   expect(await start('a', ['cards:optional', 'cards:optional', 'cards'])).toEqual([

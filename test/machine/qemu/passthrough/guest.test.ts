@@ -181,7 +181,10 @@ test('a card with large BARs gets its functions, a window in OVMF, its group, an
   const system = new FakeSystem();
   const resource = '0x4000000000 0x4fffffffff 0x14220c\n0xe000 0xe07f 0x40101\n0x0 0x0 0x0\n';
   const paths = [
-    system.pci(card, { kind: 'vga', files: { resource } }),
+    system.pci(card, {
+      kind: 'vga',
+      files: { resource, 'iommu/intel-iommu/cap': 'd2008c40660462\n' },
+    }),
     system.pci('0000:01:00.1', { kind: 'audio' }),
   ];
   const claim = { ...pciMember(card), paths, groups: [7], reachesOutside: false };
@@ -202,6 +205,7 @@ test('a card with large BARs gets its functions, a window in OVMF, its group, an
     'vfio-pci,id=pci0-1,sysfsdev=/sys/bus/pci/devices/0000:01:00.1,bus=slot-pci0,addr=00.1',
     'name=opt/ovmf/X-PciMmio64Mb,string=131072',
     'x86_64-cpu.host-phys-bits=on',
+    'x86_64-cpu.host-phys-bits-limit=39',
   ]);
   expect(passthroughGuardOptions(launch)).toEqual(['--lock-memory', String(9 * 2 ** 30)]);
   expect(passthroughJailOptions(launch).join(' ')).toBe(

@@ -1,0 +1,29 @@
+// The lasting faults of a guest that runs, for the VM's note, the cluster's status and `vm why`.
+
+import type { RunningVm } from '../../runner/api.ts';
+import type { VmView } from '../../storage/api/storage.ts';
+
+export interface GuestFault {
+  readonly kind: 'hung' | 'frozen' | 'lacks-device';
+  /** A clause. */
+  readonly text: string;
+}
+
+export function hangEvidence({ hungBecause }: RunningVm): string {
+  return hungBecause ?? 'no heartbeat and no disk I/O';
+}
+
+export function guestFaults(view: VmView, guest: RunningVm): GuestFault[] {
+  if (guest.state !== 'running') return [];
+  const faults: GuestFault[] = [];
+  if (guest.hung) faults.push({ kind: 'hung', text: `its guest is hung: ${hangEvidence(guest)}` });
+  if (guest.thawProblem !== undefined) {
+    const text = `its file systems may be frozen: ${guest.thawProblem}`;
+    faults.push({ kind: 'frozen', text });
+  }
+  const disks = view.detached.filter((name) => !name.startsWith('cdrom'));
+  const lacked = [...disks, ...(guest.lackedNics ?? [])];
+  if (lacked.length > 0)
+    faults.push({ kind: 'lacks-device', text: `it is running without ${lacked.join(', ')}` });
+  return faults;
+}

@@ -1,0 +1,37 @@
+// What is under way inside a guest, and has to be known wherever its memory goes. The launch record keeps it for a later
+// daemon, and a migration or a suspend takes it along.
+
+import type { LaunchRecord } from '../run-files.ts';
+import type { LaunchChange } from './launch-file.ts';
+
+type Kept = 'hasPanicked' | 'isDumping' | 'watchdogExpired' | 'mayBeFrozen' | 'thawProblem';
+
+/** Clocks differ between hosts, so it has the time that is left. */
+export type Pending = Pick<LaunchRecord, Kept> & { readonly agentBusyForMs?: number };
+
+function keptOf(from: Pending): Pick<LaunchRecord, Kept> {
+  const { hasPanicked, isDumping, watchdogExpired, mayBeFrozen, thawProblem } = from;
+  return {
+    ...(hasPanicked && { hasPanicked }),
+    ...(isDumping && { isDumping }),
+    ...(watchdogExpired && { watchdogExpired }),
+    ...(mayBeFrozen && { mayBeFrozen }),
+    ...(thawProblem && { thawProblem }),
+  };
+}
+
+export function pendingOf(record: LaunchRecord | null, nowMs: number): Pending {
+  const untilMs = record?.agentBusyUntilMs;
+  return {
+    ...keptOf(record ?? {}),
+    ...(untilMs !== undefined && { agentBusyForMs: Math.max(0, untilMs - nowMs) }),
+  };
+}
+
+export function toLaunchChange(pending: Pending, nowMs: number): LaunchChange {
+  const { agentBusyForMs } = pending;
+  return {
+    ...keptOf(pending),
+    ...(agentBusyForMs !== undefined && { agentBusyUntilMs: nowMs + agentBusyForMs }),
+  };
+}

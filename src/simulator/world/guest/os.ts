@@ -1,0 +1,116 @@
+// The operating system of a simulated guest, as far as verdicts on it are concerned: an agent whose freeze hook may be slow,
+// or that may die before the thaw, and a kernel that may panic. It also keeps what a launch record has of these.
+
+import { pause } from '../../../ports/clock.ts';
+import type { GuestEvent } from '../../../ports/guests.ts';
+import type { GuestAgent } from '../../../ports/hypervisor/guest-agent.ts';
+import { type Stalls, stallKinds } from '../../../ports/hypervisor/stalls.ts';
+import type { Process } from '../process.ts';
+import type { ProgramSurroundings } from './program.ts';
+
+/** Its times are true times, so it can be copied to another host. */
+export interface OsMemory {
+  /** Null: it has no agent. */
+  agent: { readonly hookMs: number; readonly diesAtThaw: boolean } | null;
+  /** When it was asked for a freeze whose thaw it has not confirmed. */
+  frozenAtMs: number | null;
+  /** It sends no heartbeat and does no disk I/O until then, but will go on. */
+  quietUntilMs: number;
+  hasPanicked: boolean;
+}
+
+const freezeTimeoutMs = 30_000;
+const thawOverdueMs = 60_000;
+const pollMs = 500;
+/** Unlike infinity, JSON has it. */
+const never = Number.MAX_SAFE_INTEGER;
+
+export class VirtualOs {
+  readonly memory: OsMemory = {
+    agent: null,
+    frozenAtMs: null,
+    quietUntilMs: 0,
+    hasPanicked: false,
+  };
+  readonly #time: ProgramSurroundings['time'];
+  readonly #tell: (event: GuestEvent) => void;
+
+  constructor(time: ProgramSurroundings['time'], tell: (event: GuestEvent) => void) {
+    this.#time = time;
+    this.#tell = tell;
+  }
+
+  get isQuiet(): boolean {
+    return this.#time.now() < this.memory.quietUntilMs;
+  }
+
+  /** It is quiet for ever. */
+  get isStuck(): boolean {
+    return this.memory.quietUntilMs === never;
+  }
+
+  get thawProblem(): string | null {
+    const { agent, frozenAtMs } = this.memory;
+    const isOverdue = frozenAtMs !== null && this.#time.now() - frozenAtMs >= thawOverdueMs;
+    return isOverdue && agent !== null ? 'the guest agent has not confirmed the thaw' : null;
+  }
+
+  panic(rebootAfterMs: number): void {
+    this.memory.hasPanicked = true;
+    this.memory.quietUntilMs = Math.min(never, this.#time.now() + rebootAfterMs);
+    this.#tell({ type: 'dumping', isAnnounced: false });
+  }
+
+  /** Called before each round of the guest's program. */
+  run(): void {
+    if (!this.memory.hasPanicked || this.isQuiet) return;
+    this.memory.hasPanicked = false;
+    this.#tell({ type: 'reset' });
+  }
+
+  /** A daemon continues with what is pending. */
+  takeOver(daemon: Process, stalls: Stalls): void {
+    if (this.memory.hasPanicked) this.#tell({ type: 'dumping', isAnnounced: false });
+    if (this.memory.frozenAtMs !== null) void this.#thawUntilConfirmed(daemon, stalls);
+  }
+
+  agentSeenBy(daemon: Process, stalls: Stalls): GuestAgent | undefined {
+    const { memory } = this;
+    const { agent } = memory;
+    if (agent === null) return undefined;
+    return {
+      get mayBeFrozen() {
+        return memory.frozenAtMs !== null;
+      },
+      freeze: async () => {
+        if (memory.frozenAtMs !== null || this.isQuiet) return 'the guest agent does not answer';
+        memory.frozenAtMs = this.#time.now();
+        memory.quietUntilMs = Math.min(never, this.#time.now() + agent.hookMs);
+        stalls.set('freeze', true);
+        await pause(daemon, Math.min(agent.hookMs, freezeTimeoutMs));
+        return agent.hookMs < freezeTimeoutMs ? null : 'the guest agent does not answer';
+      },
+      thaw: async () => {
+        void this.#thawUntilConfirmed(daemon, stalls);
+        return memory.frozenAtMs === null ? null : 'the guest agent has not confirmed the thaw';
+      },
+      run: async () => ({ kind: 'refused', why: 'commands are not modelled' }),
+    };
+  }
+
+  async #thawUntilConfirmed(daemon: Process, stalls: Stalls): Promise<void> {
+    const { memory } = this;
+    let isReported = false;
+    while (memory.frozenAtMs !== null) {
+      stalls.set('freeze', true, memory.frozenAtMs + stallKinds.freeze.maxMs - this.#time.now());
+      if (!this.isQuiet && memory.agent?.diesAtThaw !== true) break;
+      const detail = this.thawProblem;
+      if (detail !== null && !isReported) this.#tell({ type: 'thawFailed', detail });
+      isReported = detail !== null;
+      await pause(daemon, pollMs);
+    }
+    memory.frozenAtMs = null;
+    stalls.set('freeze', false);
+    if (isReported) this.#tell({ type: 'thawed' });
+  }
+}
