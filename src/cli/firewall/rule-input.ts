@@ -1,6 +1,7 @@
 // Firewall rules from a command line or a file, and the place in them of a value that the cluster refuses.
 
 import type { FirewallRule } from '../../model/network/firewall.ts';
+import { firewallLimits } from '../../model/network/firewall-group.ts';
 import { parseRule, ruleSyntax } from '../../model/network/rule-text.ts';
 import { fileLabel } from '../../yaml/problems.ts';
 import { describeError, FileError, UsageError } from '../shell/failure.ts';
@@ -14,6 +15,17 @@ export interface GivenRule {
 
 const hint = `A rule is: ${ruleSyntax}`;
 
+const mistakesShown = 10;
+
+function assertFew(count: number, source: string): void {
+  const { rulesPerGroup, groupsPerCard } = firewallLimits;
+  if (count <= rulesPerGroup) return;
+  throw new UsageError(
+    `${source} has ${count} rules, and a group has at most ${rulesPerGroup}.`,
+    `Put several ports or addresses into one rule, or use more groups: a card can have ${groupsPerCard}.`,
+  );
+}
+
 export function givenRule(text: string): GivenRule {
   const [rule, place] = [parseRule(text), `Rule "${text}"`];
   if (typeof rule === 'string') throw new UsageError(`${place}: ${rule}.`, hint);
@@ -25,16 +37,20 @@ export async function givenRules(options: {
   file?: string;
 }): Promise<GivenRule[]> {
   const { rule = [], file } = options;
+  assertFew(rule.length, 'The command');
   if (file === undefined) return rule.map(givenRule);
-  const lines = (await readInput('The file of rules', file)).split('\n');
+  const text = await readInput('The file of rules', file);
+  const lines = [...text.split('\n').entries()].filter(([, line]) => !/^\s*(#|$)/.test(line));
+  assertFew(lines.length, fileLabel(file));
   const rules: GivenRule[] = [];
   const mistakes: string[] = [];
-  for (const [at, line] of lines.entries()) {
-    if (/^\s*(#|$)/.test(line)) continue;
+  for (const [at, line] of lines) {
     const [parsed, place] = [parseRule(line), `${fileLabel(file)}:${at + 1}`];
     if (typeof parsed === 'string') mistakes.push(`${place}: ${parsed}`);
     else rules.push({ rule: parsed, place });
   }
+  const more = mistakes.splice(mistakesShown).length;
+  if (more > 0) mistakes.push(`${fileLabel(file)}: and ${more} more`);
   if (mistakes.length > 0) throw new FileError(mistakes, hint);
   return rules;
 }

@@ -12,9 +12,12 @@ it('reads rules from a file, names the line of a mistake, and never empties a gr
     ['# ports\nin allow\nin allow tcp 9-1\n', 'bad.rules:3: expected a port'],
     ['in allow\nin permit\n', 'bad.rules:2: a rule begins'],
     ['\n', 'give --empty'],
+    ['in permit\n'.repeat(20_000), 'bad.rules has 20000 rules, and a group has at most 100.'],
+    ['in permit\n'.repeat(100), 'bad.rules: and 90 more'],
   ] as const) {
     const result = await run(`firewall set ssh --file ${file('bad.rules', content)}`);
     expect(result).toMatchObject({ status: 2, err: expect.stringContaining(said) });
+    expect(result.err.split('\n').length).toBeLessThan(15);
   }
   expect((await run('firewall remove-rule ssh 3')).err).toContain('has 2 rules');
   expect((await run('firewall add-rule ssh in drop --at 4')).err).toMatch(/--at: .* from 1 to 3/);
