@@ -187,7 +187,12 @@ async function gap(): Promise<void> {
   };
   console.log('Guests after `nft flush ruleset`');
   await measure(1);
-  await attachAll(true, () => measure(guests.length + 1));
+  await attachAll(true, async () => {
+    // Of guests with equally many rules, the newest gets them back last.
+    await setRules(1, false);
+    await setRules(1, true);
+    await measure(guests.length + 1);
+  });
 }
 
 sh('ip link add br0 up type bridge');

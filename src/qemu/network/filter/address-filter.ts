@@ -1,9 +1,16 @@
 // The nftables chains of a card's address filter. A frame that the card may send returns from them, and any other is
 // dropped. See "The address filter" in docs/internals/protocols/packet-filter.md.
 
-import type { AddressRange } from '../../../model/network/address-range.ts';
 import type { PortRules } from '../../../model/network/port-rules.ts';
-import { anyAddress, anyOf, checked, families, macPattern, rangesOf } from './syntax.ts';
+import {
+  anyAddress,
+  checked,
+  families,
+  macPattern,
+  matching,
+  rangesOf,
+  type Span,
+} from './syntax.ts';
 import { chain, type TableObject } from './table.ts';
 
 /** The target address of a neighbour solicitation or advertisement, for which nft has no name before 1.0.9. */
@@ -37,12 +44,12 @@ function linkLocalOf(mac: string): string {
   return `fe80::${bytes.toString('hex').replace(/(.{4})(?!$)/g, '$1:')}`;
 }
 
-function asNumbers({ first, last }: AddressRange): string {
+function asNumbers({ first, last }: Span): string {
   return [...new Set([first, last])].map((value) => `0x${value.toString(16)}`).join('-');
 }
 
 /** `tap`'s chain for the frames that claim an IPv6 address. */
-function claimChain(name: string, ranges: readonly AddressRange[]): TableObject {
+function claimChain(name: string, ranges: readonly Span[]): TableObject {
   return chain(name, [...ranges.map((range) => `${ndTarget} ${asNumbers(range)} return`), 'drop']);
 }
 
@@ -53,8 +60,9 @@ export function addressFilterOf(name: string, mac: string, rules: PortRules): Ta
     ...new Set([checked(mac, macPattern), ...floating.filter((one) => macPattern.test(one))]),
   ];
   const ofMac = [
-    `ether saddr != ${anyOf(macs)} drop`,
-    `arp saddr ether != ${anyOf(macs)} drop`,
+    ...['ether saddr', 'arp saddr ether'].map(
+      (field) => `${macs.map((one) => `${field} != ${one}`).join(' ')} drop`,
+    ),
     'ether daddr & 01:00:00:00:00:00 != 00:00:00:00:00:00 jump no_switch',
     ...(allow.includes('dhcp-server') ? [] : ['meta l4proto udp jump no_dhcp_server']),
     ...(allow.includes('router') ? [] : ['meta l4proto != tcp jump no_router']),
@@ -66,25 +74,26 @@ export function addressFilterOf(name: string, mac: string, rules: PortRules): Ta
     ...macs.map(linkLocalOf),
   ];
   const [v4 = [], v6 = []] = families.map((family) => rangesOf(own, family));
+  const [anyV4, anyV6] = [anyAddress(v4, families[0]), anyAddress(v6, families[1])];
   const ofIpv4 = [
-    `ip saddr ${anyAddress(v4)} return`,
-    `arp saddr ip ${anyAddress(v4)} return`,
-    `arp saddr ip 0.0.0.0 arp daddr ip ${anyAddress(v4)} return`,
-  ];
+    ...matching('ip saddr', anyV4),
+    ...matching('arp saddr ip', anyV4),
+    ...matching('arp daddr ip', anyV4).map((match) => `arp saddr ip 0.0.0.0 ${match}`),
+  ].map((match) => `${match} return`);
   const ofIpv6 = [
     `icmpv6 type nd-neighbor-advert jump ${name}_claim`,
-    `ip6 saddr ${anyAddress(v6)} return`,
+    ...matching('ip6 saddr', anyV6).map((match) => `${match} return`),
     `ip6 saddr :: icmpv6 type nd-neighbor-solicit goto ${name}_claim`,
   ];
   // A neighbour solicitation binds its source address to the sender, as ARP does.
   const forwarded = [
     'icmpv6 type 133-137 goto without_address',
-    'meta protocol { ip, ip6 } return',
+    ...families.map(({ header }) => `meta protocol ${header} return`),
   ];
   return [
     chain(name, [
       ...ofMac,
-      ...(v4.length === 0 ? [] : ofIpv4),
+      ...ofIpv4,
       ...ofIpv6,
       ...(allow.includes('router') ? forwarded : []),
       'goto without_address',

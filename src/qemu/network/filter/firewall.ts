@@ -6,7 +6,8 @@ import { type Direction, directions } from '../../../model/network/firewall.ts';
 import type { CountedRule, PortFirewall } from '../../../model/network/port-rules.ts';
 import { checkPriority } from '../../checks/priority.ts';
 import { passing } from './fast-path.ts';
-import { anyAddress, anyPort, checked, type Family, families, rangesOf } from './syntax.ts';
+import { matchesOf } from './matches.ts';
+import { checked, type Family, families } from './syntax.ts';
 import { chain, type TableObject } from './table.ts';
 
 /** The figures of Linux's own connection tracking. */
@@ -58,29 +59,18 @@ export const firewallObjects: readonly TableObject[] = [
   ]),
 ];
 
-function protocolMatch({ protocol }: CountedRule): string[] {
-  if (protocol === undefined) return [];
-  if (protocol === 'icmp') return ['meta l4proto { icmp, ipv6-icmp }'];
-  return [`meta l4proto ${checked(String(protocol), /^(tcp|udp|\d{1,3})$/)}`];
-}
-
-/** A match for each IP version of the rule's addresses, on a packet that travels in this direction. */
-function matchesOf(rule: CountedRule, travels: Direction): string[] {
-  const { direction, ports, addresses } = rule;
-  const port = travels === direction ? 'dport' : 'sport';
-  const common = [...protocolMatch(rule), ...(ports ? [`th ${port} ${anyPort(ports)}`] : [])];
-  if (addresses === undefined) return [common.join(' ')];
-  return families.flatMap((family) => {
-    const ranges = rangesOf(addresses, family);
-    const peer = `${family.header} ${travels === 'in' ? 'saddr' : 'daddr'} ${anyAddress(ranges)}`;
-    return ranges.length === 0 ? [] : [...common, peer].join(' ');
-  });
-}
+const sharedPrefix = 'rules_';
 
 /** Its name follows from its rules, so that all cards with the same rules share it. */
 function sharedChain(rules: readonly string[]): TableObject {
   const digest = createHash('sha256').update(rules.join('\n')).digest('hex');
-  return chain(`rules_${digest.slice(0, 24)}`, rules);
+  return chain(`${sharedPrefix}${digest.slice(0, 24)}`, rules);
+}
+
+/** Whether it is one of the objects that cards with the same rules share. They have no effect until a card's chains name
+ * them, and each names only those that `firewallOf` lists before it. */
+export function isOfPolicy({ kind, name }: TableObject): boolean {
+  return kind === 'counter' || name.startsWith(sharedPrefix);
 }
 
 /** The first chain returns from a packet of a connection's opener if the rules allow it, and drops any other. Of TCP it
@@ -107,26 +97,25 @@ function openerChains(firewall: PortFirewall, direction: Direction): [TableObjec
   return [counted, uncounted];
 }
 
-/** Accepts a TCP segment that may answer a connection in the other direction, and returns from any other. */
+/** Accepts a packet that may answer a connection in the other direction, and returns from any other. */
 function answerChain(firewall: PortFirewall, travels: Direction): TableObject {
   const verdict = (action: string): string => (action === 'allow' ? passing(travels) : 'return');
   const rules = firewall.rules
-    .filter(({ direction, protocol = 'tcp' }) => direction !== travels && protocol === 'tcp')
+    .filter(({ direction }) => direction !== travels)
     .flatMap((rule) => matchesOf(rule, travels).map((match) => `${match} ${verdict(rule.action)}`));
   return sharedChain([...rules, verdict(firewall[opposite[travels]])]);
 }
 
 /** Returns from a segment that a rule for its port allows: its sender has most likely opened the connection. The opener's
  * chains then record that, so that a later change of the rules can end it. Any other segment may be an answer. */
-function pickupChains(firewall: PortFirewall, travels: Direction): [TableObject, TableObject] {
-  const answer = answerChain(firewall, travels);
+function pickupChain(firewall: PortFirewall, travels: Direction, answer: TableObject): TableObject {
   const rules = firewall.rules
     .filter(({ direction, protocol = 'tcp' }) => direction === travels && protocol === 'tcp')
     .flatMap((rule) => {
       const verdict = rule.action === 'allow' && rule.ports ? 'return' : `goto ${answer.name}`;
       return matchesOf(rule, travels).map((match) => `${match} ${verdict}`);
     });
-  return [sharedChain([...rules, `goto ${answer.name}`]), answer];
+  return sharedChain([...rules, `goto ${answer.name}`]);
 }
 
 export const counterPrefix = 'rule_';
@@ -136,7 +125,9 @@ function counterName({ counter }: CountedRule): string {
 }
 
 /** The objects that cards with the same rules share, and the names of the chains to enter. */
-type Policy = Readonly<Record<Direction, { readonly opener: string; readonly pickup: string }>> & {
+type Policy = Readonly<
+  Record<Direction, Readonly<Record<'opener' | 'answer' | 'pickup', string>>>
+> & {
   readonly objects: readonly TableObject[];
 };
 
@@ -150,9 +141,11 @@ function policyOf(firewall: PortFirewall): Policy {
     (rule): TableObject => ({ kind: 'counter', name: counterName(rule) }),
   );
   const chains = (travels: Direction): Policy[Direction] => {
-    const [openers, pickups] = [openerChains(firewall, travels), pickupChains(firewall, travels)];
-    objects.push(...openers, ...pickups);
-    return { opener: openers[0].name, pickup: pickups[0].name };
+    const [counted, uncounted] = openerChains(firewall, travels);
+    const answer = answerChain(firewall, travels);
+    const pickup = pickupChain(firewall, travels, answer);
+    objects.push(uncounted, counted, answer, pickup);
+    return { opener: counted.name, answer: answer.name, pickup: pickup.name };
   };
   lastPolicy = { text, policy: { in: chains('in'), out: chains('out'), objects } };
   return lastPolicy.policy;
@@ -179,7 +172,7 @@ const hasNoPorts = 'meta l4proto != tcp meta l4proto != udp';
 
 function directionChains(tap: string, policy: Policy, travels: Direction): TableObject[] {
   const name = `${tap}_${travels}_firewall`;
-  const { opener, pickup } = policy[travels];
+  const { opener, answer, pickup } = policy[travels];
   const perFamily = (
     rule: (key: string, own: string, other: string) => string,
     hasPorts = true,
@@ -199,7 +192,7 @@ function directionChains(tap: string, policy: Policy, travels: Direction): Table
       ...perFamily((key, _, other) => `${key} ${other} goto ${name}_reply`),
       `icmp type != echo-reply goto ${name}_open`,
       `icmpv6 type != echo-reply goto ${name}_open`,
-      ...perFamily((key, _, other) => `${hasNoPorts} ${key} ${other} accept`, false),
+      ...perFamily((key, _, other) => `${hasNoPorts} ${key} ${other} jump ${answer}`, false),
       ...perFamily((key, own) => `${mayPickUp} ${key} != ${own} jump ${pickup}`),
       `goto ${name}_open`,
     ]),
@@ -210,6 +203,10 @@ function directionChains(tap: string, policy: Policy, travels: Direction): Table
       ),
       `tcp flags & (fin | rst) == 0 ${passing(travels)}`,
       ...perFamily((key, _, other) => `update ${other} { ${key} }`),
+      'meta l4proto tcp accept',
+      // Only TCP shows who opens. If the opener's rule is gone, this side may be opening an exchange of its own.
+      `jump ${answer}`,
+      `goto ${name}_open`,
     ]),
     chain(`${name}_open`, [
       `jump ${opener}`,

@@ -8,7 +8,8 @@ import { runTool } from '../../tool.ts';
 const memfdCreate = koffi.load('libc.so.6').func('int memfd_create(const char *name, uint flags)');
 const MFD_CLOEXEC = 1;
 
-const timeoutMs = 30_000;
+/** It grows with the script: a daemon that takes a table over writes the rules of all guests at once. */
+const timeLimit = { leastMs: 30_000, perLineMs: 2 };
 const maxComplaintLength = 200;
 
 export async function nft(options: readonly string[], script: readonly string[]): Promise<string> {
@@ -18,6 +19,7 @@ export async function nft(options: readonly string[], script: readonly string[])
   try {
     writeFileSync(fd, `${script.join('\n')}\n`);
     const path = `/proc/${readlinkSync('/proc/self')}/fd/${fd}`;
+    const timeoutMs = timeLimit.leastMs + script.length * timeLimit.perLineMs;
     return await runTool('nft', [...options, '--file', path], { timeoutMs });
   } catch (error) {
     // It repeats its complaint for each line of the script.

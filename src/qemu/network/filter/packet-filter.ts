@@ -6,6 +6,7 @@ import { Deferred } from '../../../model/primitives/deferred.ts';
 import { batched } from '../../../model/primitives/mutex.ts';
 import type { Log } from '../../../ports/log.ts';
 import { listLinks } from '../links.ts';
+import { nextBatch } from './batches.ts';
 import { connectionSet, pickupSet } from './firewall.ts';
 import { KernelTable } from './kernel-table.ts';
 import { closedPort, type Port, portObjects, sharedObjects } from './ports.ts';
@@ -18,6 +19,8 @@ interface GuestPorts {
   readonly content: TableContent;
   /** To compare them. */
   readonly text: string;
+  /** Set while the ports are closed because the table was lost: the rules that they get back. */
+  readonly lost?: GuestPorts;
 }
 
 /** By the prefix of the guest's taps. */
@@ -27,7 +30,11 @@ interface Request {
   readonly guest: string;
   readonly ports: GuestPorts;
   readonly newTaps: readonly string[];
-  readonly done: Deferred;
+  /** Absent: it restores lost rules. */
+  readonly done?: Deferred;
+  /** What has been loaded ahead of it. */
+  part?: TableContent | undefined;
+  isSuspect?: boolean;
 }
 
 const watchMs = 50;
@@ -58,14 +65,28 @@ export function packetFilterProblem(table = new KernelTable('')): Promise<string
 
 const sharedContent = contentOf(sharedObjects);
 
-function tableOf(guests: Guests): TableContent {
-  const table = new Map(guests.size === 0 ? [] : sharedContent);
-  for (const { content } of guests.values())
-    for (const [key, object] of content) table.set(key, object);
+function tableOf(guests: Guests, requests: readonly Request[] = []): TableContent {
+  const contents = [
+    ...[...guests.values()].map(({ content }) => content),
+    ...requests.flatMap(({ part }) => part ?? []),
+  ];
+  const table = new Map(contents.length === 0 ? [] : sharedContent);
+  for (const content of contents) for (const [key, object] of content) table.set(key, object);
   return table;
 }
 
-const tapsOf = (guests: Guests): string[] => [...guests.values()].flatMap(({ taps }) => taps);
+function closed(taps: readonly string[]): GuestPorts {
+  return { taps, content: contentOf(taps.flatMap(closedPort)), text: 'closed' };
+}
+
+function granting(before: Guests, requests: readonly Request[]): Guests {
+  const guests = new Map(before);
+  for (const { guest, ports } of requests) {
+    if (ports.taps.length === 0) guests.delete(guest);
+    else guests.set(guest, ports);
+  }
+  return guests;
+}
 
 /** The taps that have a firewall in this table. */
 function withFirewall(content: TableContent): string[] {
@@ -76,7 +97,12 @@ function withFirewall(content: TableContent): string[] {
 }
 
 /** A port that gets new sets picks up its guest's connections, unless it can have none. */
-function pickups(before: TableContent, after: TableContent, newTaps: readonly string[]): string[] {
+function pickups(
+  before: TableContent,
+  after: TableContent,
+  requests: readonly Request[],
+): string[] {
+  const newTaps = requests.flatMap((request) => request.newTaps);
   const known = new Set(withFirewall(before));
   return withFirewall(after)
     .filter((tap) => !known.has(tap))
@@ -95,7 +121,7 @@ export class PacketFilter {
   readonly #table: KernelTable;
   readonly #log: Log;
   readonly #load = batched(() => this.#loadRequests());
-  readonly #requests: Request[] = [];
+  #requests: Request[] = [];
   #guests: Guests = new Map();
   /** What the kernel has; `earlier`: whatever an earlier daemon has left; `lost`: it is not to be trusted. */
   #loaded: TableContent | 'earlier' | 'lost' = 'earlier';
@@ -103,6 +129,7 @@ export class PacketFilter {
   #isLoading = false;
   /** The guests that have said so before an earlier daemon's table was found. */
   readonly #withoutRules = new Set<string>();
+  #restoreAtMs = 0;
   #timer: NodeJS.Timeout | undefined;
   #isClosed = false;
   #failure: string | null = null;
@@ -169,54 +196,110 @@ export class PacketFilter {
   async #loadRequests(): Promise<void> {
     await this.#recovery;
     this.#isLoading = true;
-    const requests = [...this.#requests];
     try {
-      await this.#apply(requests);
-      this.#failure = null;
+      if (this.#loaded === 'earlier') await this.#takeOver();
+      if (performance.now() >= this.#restoreAtMs) this.#requestLost();
+      do await this.#loadBatch(await this.#trustedTable());
+      while (this.#requests.length > 0);
     } catch (error) {
-      const { message } = error as Error;
-      if (message !== this.#failure) this.#log.warn(`cannot load the rules of guests: ${message}`);
-      this.#failure = message;
-      // One guest's rules must not keep out those of the others.
-      for (const request of requests)
-        await this.#apply([request]).catch((problem: unknown) => request.done.reject(problem));
+      this.#logFailure(error);
+      for (const { done } of this.#requests.splice(0)) done?.reject(error);
     }
-    this.#requests.splice(0, requests.length);
     this.#isLoading = false;
     this.#watch();
   }
 
-  async #apply(requests: readonly Request[]): Promise<void> {
-    const found = this.#loaded === 'earlier' ? await this.#findEarlier() : null;
-    const guests = new Map(this.#guests);
-    for (const { guest, ports } of requests) {
-      if (ports.taps.length === 0) guests.delete(guest);
-      else guests.set(guest, ports);
+  /** Returns what the kernel has. If the table is lost, it closes all ports, which is quick however many rules they have. */
+  async #trustedTable(): Promise<TableContent> {
+    if (typeof this.#loaded !== 'string' && !this.#table.isTouched) return this.#loaded;
+    this.#loaded = 'lost';
+    const guests = [...this.#guests].map(([guest, ports]): [string, GuestPorts] => [
+      guest,
+      ports.text === 'closed' ? ports : { ...closed(ports.taps), lost: ports },
+    ]);
+    this.#guests = new Map(guests);
+    for (const request of this.#requests) request.part = undefined;
+    const table = tableOf(this.#guests);
+    await this.#table.replace(table);
+    this.#requestLost();
+    this.#loaded = table;
+    return table;
+  }
+
+  /** Ahead of all other requests, so that none of those is undone. */
+  #requestLost(): void {
+    const lost = [...this.#guests].flatMap(([guest, { lost: ports }]): Request[] =>
+      ports === undefined ? [] : [{ guest, ports, newTaps: [] }],
+    );
+    this.#requests = [...lost, ...this.#requests.filter(({ done }) => done !== undefined)];
+  }
+
+  async #loadBatch(before: TableContent): Promise<void> {
+    const firsts = new Map(this.#requests.toReversed().map((one) => [one.guest, one]));
+    const { loads, part } = nextBatch([...firsts.values()].reverse(), before);
+    if (part !== undefined) for (const one of loads) one.part = part;
+    const granted = part === undefined ? loads : [];
+    const guests = granting(this.#guests, granted);
+    const after = tableOf(
+      guests,
+      this.#requests.filter((one) => !granted.includes(one)),
+    );
+    const more = pickups(before, after, granted);
+    try {
+      if (before.size > 0 && after.size > 0) await this.#table.change(before, after, more);
+      else if (before.size + after.size > 0) await this.#table.replace(after, more);
+    } catch (error) {
+      if (loads.length === 0) throw error;
+      this.#refuse(loads, error);
+      return;
     }
-    if (
-      found?.size === 0 &&
-      requests.some(({ ports, newTaps }) => ports.taps.length > newTaps.length)
-    )
-      this.#log.warn("the guests' rules were missing from nftables; restoring them");
-    const after = tableOf(guests);
-    const newTaps = requests.flatMap((request) => request.newTaps);
-    const before = found ?? (this.#table.isTouched ? 'lost' : this.#loaded);
-    if (typeof before === 'string') {
-      this.#loaded = 'lost';
-      // Closing the ports is quick, however many rules they have.
-      if (guests.size > 0) await this.#table.replace(contentOf(tapsOf(guests).flatMap(closedPort)));
-      await this.#table.replace(after, pickups(new Map(), after, newTaps));
-    } else if (before.size === 0 || after.size === 0) {
-      if (before.size + after.size > 0)
-        await this.#table.replace(after, pickups(before, after, newTaps));
-    } else if (found === null) {
-      await this.#table.change(before, after, pickups(before, after, newTaps));
-    } else {
-      await this.#table.takeOver(before, after, pickups(before, after, newTaps));
-    }
+    this.#commit(guests, after, granted);
+  }
+
+  #commit(guests: Guests, table: TableContent, granted: readonly Request[]): void {
     this.#guests = guests;
-    this.#loaded = after;
-    for (const { done } of requests) done.resolve();
+    this.#loaded = table;
+    this.#requests = this.#requests.filter((one) => !granted.includes(one));
+    for (const { done } of granted) done?.resolve();
+    if (granted.some(({ done }) => done !== undefined)) this.#failure = null;
+  }
+
+  /** One guest's rules must not keep out those of the others, so a request is refused only when it has failed alone. */
+  #refuse(failed: readonly Request[], error: unknown): void {
+    this.#logFailure(error);
+    const refused = failed.filter(({ isSuspect }) => isSuspect);
+    for (const one of failed) Object.assign(one, { isSuspect: true, part: undefined });
+    this.#requests = this.#requests.filter((one) => !refused.includes(one));
+    for (const { done } of refused) done?.reject(error);
+    this.#restoreAtMs = performance.now() + idleWatchMs;
+  }
+
+  #logFailure(error: unknown): void {
+    const { message } = error as Error;
+    if (message !== this.#failure) this.#log.warn(`cannot load the rules of guests: ${message}`);
+    this.#failure = message;
+  }
+
+  /** Writes all rules anew in one transaction, which cuts no guest off. If it cannot, the table counts as lost. */
+  async #takeOver(): Promise<void> {
+    const found = await this.#findEarlier();
+    const requests = [...this.#requests];
+    if (found.size === 0) {
+      const open = requests.filter(({ ports, newTaps }) => ports.taps.length > newTaps.length);
+      if (open.length === 0) return this.#commit(this.#guests, found, []);
+      this.#log.warn("the guests' rules were missing from nftables; restoring them");
+      this.#guests = new Map(open.map(({ guest, ports }) => [guest, closed(ports.taps)]));
+      return;
+    }
+    const guests = granting(this.#guests, requests);
+    const after = tableOf(guests);
+    try {
+      if (after.size === 0) await this.#table.replace(after);
+      else await this.#table.takeOver(found, after, pickups(found, after, requests));
+      this.#commit(guests, after, requests);
+    } catch (error) {
+      this.#logFailure(error);
+    }
   }
 
   /** A tap that had rules stays closed until its guest names new ones: the guest's launch record may be lost. */
@@ -228,13 +311,17 @@ export class PacketFilter {
     for (const { name } of links.filter((link) => chains.has(`${link.name}_out`))) {
       const guest = name.replace(/\d+$/, '');
       if (this.#withoutRules.has(guest)) continue;
-      const taps = [...(guests.get(guest)?.taps ?? []), name];
-      guests.set(guest, { taps, content: contentOf(taps.flatMap(closedPort)), text: 'closed' });
+      guests.set(guest, closed([...(guests.get(guest)?.taps ?? []), name]));
     }
     this.#guests = guests;
     // If it cannot be taken over, it is replaced.
     this.#loaded = 'lost';
     return found;
+  }
+
+  #mayRestore(): boolean {
+    const hasLost = [...this.#guests.values()].some(({ lost }) => lost !== undefined);
+    return hasLost && performance.now() >= this.#restoreAtMs;
   }
 
   #watch(): void {
@@ -248,7 +335,7 @@ export class PacketFilter {
             "another program has changed the guests' rules in nftables; restoring them",
           );
         await this.#load();
-      }
+      } else if (!this.#isLoading && this.#mayRestore()) await this.#load();
       this.#watch();
     };
     this.#timer = setTimeout(() => void look(), isQuick ? watchMs : idleWatchMs).unref();

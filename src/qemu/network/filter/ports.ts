@@ -20,17 +20,11 @@ function baseChain(hook: string, rules: readonly string[]): TableObject {
   return { kind: 'chain', name: hook, declaration, rules };
 }
 
-function dispatch(isCached: boolean): TableObject[] {
-  return [
-    { kind: 'map', name: 'from_guest', declaration: 'type ifname : verdict;' },
-    { kind: 'map', name: 'to_guest', declaration: 'type ifname : verdict;' },
-    baseChain('prerouting', [...(isCached ? fastPath('out') : []), 'iifname vmap @from_guest']),
-    baseChain('postrouting', [...(isCached ? fastPath('in') : []), 'oifname vmap @to_guest']),
-  ];
-}
-
 export const sharedObjects: readonly TableObject[] = [
-  ...dispatch(true),
+  { kind: 'map', name: 'from_guest', declaration: 'type ifname : verdict;' },
+  { kind: 'map', name: 'to_guest', declaration: 'type ifname : verdict;' },
+  baseChain('prerouting', [...fastPath('out'), 'iifname vmap @from_guest']),
+  baseChain('postrouting', [...fastPath('in'), 'oifname vmap @to_guest']),
   ...fastPathObjects,
   // What would hide a header from the rules.
   chain('readable', [
@@ -71,9 +65,9 @@ export function portObjects({ tap, mac, rules }: Port): TableObject[] {
 /** Nothing passes through this port. */
 export function closedPort(tap: string): TableObject[] {
   return [
-    ...dispatch(false),
     chain(`${tap}_out`, ['drop']),
     entry('from_guest', tap, `jump ${tap}_out`),
-    entry('to_guest', tap, 'drop'),
+    chain(`${tap}_in`, ['drop']),
+    entry('to_guest', tap, `jump ${tap}_in`),
   ];
 }

@@ -156,6 +156,39 @@ describe.runIf(isRoot).each(versions)(
       expect(enters(tcp(443, 5000, 'PA'))).toBe(true);
     });
 
+    test.each([
+      ['UDP', 'udp', udp(9001, 9001)],
+      ['a protocol without ports', 50, [50, Buffer.alloc(16, 1)]],
+    ])('judges an exchange of %s anew when its rule is removed', async (_, protocol, packet) => {
+      const filter = await daemon();
+      const change = (...rules) => give(filter, a, firewall(rules), { isNew: false });
+      const exchange = () => [leaves(packet), enters(packet)];
+      await change(allow('in', protocol));
+      expect([enters(packet), leaves(packet)]).toEqual([true, true]);
+      await change(allow('out', protocol));
+      expect([enters(packet), ...exchange()]).toEqual([false, true, true]);
+      await change();
+      expect(exchange()).toEqual([false, false]);
+    });
+
+    test('matches exactly the ports and addresses of the longest lists', async () => {
+      const address = (n) => (version === 4 ? `198.51.100.${n}` : `2001:db8:7::${n.toString(16)}`);
+      // Gaps of no, one and several values, in no order.
+      const listed = Array.from({ length: 64 }, (_, n) => 1 + ((n * n * 7 + n) % 251));
+      const addresses = listed.map(address);
+      await give(
+        await daemon(),
+        a,
+        firewall([allow('in', 'udp', listed.map(String), { addresses })]),
+      );
+      const all = Array.from({ length: 255 }, (_, n) => n);
+      const expected = all.filter((n) => listed.includes(n));
+      for (const one of [expected[0], expected.at(-1)]) {
+        expect(all.filter((n) => enters(udp(4000, n), address(one)))).toEqual(expected);
+        expect(all.filter((n) => enters(udp(4000, one), address(n)))).toEqual(expected);
+      }
+    });
+
     test('picks up the connections of a guest that arrives, whoever speaks first, and opens none', async () => {
       const rules = [
         allow('in', 'tcp', ['22']),

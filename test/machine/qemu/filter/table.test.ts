@@ -1,6 +1,7 @@
 // The daemon's nftables table stays in force, and is the only one that it touches.
 
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { KernelTable } from '../../../../src/qemu/network/filter/kernel-table.ts';
 import { until } from '../support.ts';
 import { ip, tcp, udp } from './frames.ts';
 import { daemon, give, isRoot, passes, ports, run, useSegment } from './segment.ts';
@@ -23,6 +24,74 @@ const isInForce = () =>
   !enters(tcp(1, 23, 'S')) && !leaves(udp(1, 2), '192.0.2.11') && enters(tcp(1, 22, 'S'));
 const ruleset = () => run('nft --stateless --terse list ruleset');
 const tableName = () => /table (bridge holdfast_\w+)/.exec(ruleset())[1];
+
+/** About as many rules as a VM may have, each with lists. */
+const many = Array.from({ length: 380 }, (_, n) => ({
+  ...ssh,
+  ports: ['22', String(1000 + n)],
+  addresses: [peer, `10.0.${n >> 8}.${n & 255}`, 'fd::1', 'fd::3'],
+  counter: n.toString(16),
+}));
+const large = { firewall: { ...rules.firewall, rules: many } };
+const isLargeInForce = () => !enters(tcp(1, 23, 'S'), b) && enters(tcp(1, 1379, 'S'), b);
+
+/** Calls `before` ahead of each transaction that changes the table. */
+function onChange(before) {
+  const { change } = KernelTable.prototype;
+  const spy = vi.spyOn(KernelTable.prototype, 'change').mockImplementation(async function (
+    ...args
+  ) {
+    before(...args);
+    return change.apply(this, args);
+  });
+  onTestFinished(() => spy.mockRestore());
+}
+
+describe.runIf(isRoot)('a card with many rules', () => {
+  test('needs no more sets than one with few, and lets a later card go first', async () => {
+    const filter = await daemon();
+    const order = [];
+    let small;
+    onChange(() => (small ??= give(filter, a, rules).then(() => order.push('small'))));
+    await give(filter, b, large).then(() => order.push('large'));
+    expect([order, isInForce(), isLargeInForce()]).toEqual([['small', 'large'], true, true]);
+    // nft prints an anonymous set in braces.
+    const ofCards = ruleset()
+      .match(/chain (rules_|hf)[^]*?\n\t}/g)
+      .join('');
+    expect(ofCards).not.toMatch(/{[^\n]*,/);
+  });
+
+  test('lets a card with some of the same rules leave while it is being loaded', async () => {
+    const filter = await daemon();
+    await give(filter, a, { firewall: { ...rules.firewall, rules: many.slice(0, 3) } });
+    let leaving;
+    onChange((before) => {
+      const hasCounters = [...before.values()].some(({ rules = [] }) =>
+        rules.join().includes('"rule_17b"'),
+      );
+      if (hasCounters) leaving ??= give(filter, a, null);
+    });
+    await give(filter, b, large);
+    await expect(leaving).resolves.toBeUndefined();
+    expect([enters(tcp(1, 23, 'S')), isLargeInForce()]).toEqual([true, true]);
+  });
+
+  test('is restored after its neighbour, and stays closed alone while it cannot be', async () => {
+    const filter = await daemon();
+    await Promise.all([give(filter, b, large), give(filter, a, rules)]);
+    const seen = [];
+    onChange((_, after) => {
+      if (!after.has(`counter rule_${many.at(-1).counter} `)) return;
+      seen.push([isInForce(), enters(tcp(1, 22, 'S'), b)]);
+      if (seen.length <= 2) throw new Error('no memory');
+    });
+    run('nft flush ruleset');
+    await until(isLargeInForce);
+    expect(seen.length).toBeGreaterThan(2);
+    expect(seen).toEqual(seen.map(() => [true, false]));
+  });
+});
 
 describe.runIf(isRoot)("the daemon's table", () => {
   test.each([
