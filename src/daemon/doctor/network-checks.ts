@@ -11,6 +11,7 @@ import {
   parseAddress,
 } from '../../model/address.ts';
 import type { Member } from '../../platform/net/members.ts';
+import type { ClusterReply } from '../../schema/cluster/cluster.ts';
 import {
   chooseAddress,
   findOwnAddress,
@@ -126,6 +127,13 @@ export function judgeRoundTrip(
   return isSlow ? warning(`${text}; every write of a guest waits for this`, fix) : ok(text);
 }
 
+/** Another CA keeps the daemons from a session just as a wrong MTU does. A daemon of an older release sends no warnings. */
+function otherCaWarning(status: Partial<ClusterReply> | null, host: string) {
+  return status?.warnings?.find(
+    ({ code, subjects }) => code === 'ca-rotation' && subjects?.some(({ name }) => name === host),
+  );
+}
+
 /** Reports the verdict of the daemon's link probes. A probe that is dropped costs its session, so none is added. */
 export async function checkMtu(
   { status }: Subject,
@@ -145,6 +153,8 @@ export async function checkMtu(
     if (own?.blackHoles === undefined) {
       return skipped(`${path}; no daemon probes the path`, `Test it with ${ping}.`);
     }
+    const ofCa = otherCaWarning(status, peer.name);
+    if (ofCa !== undefined) return findingsOf('daemon').failed(ofCa.text, ofCa.fix);
     const other = info(peer.name);
     const fix = `Give both hosts and the switches between them the same MTU, and test it with ${ping}.`;
     if (own.blackHoles.includes(peer.name) || other?.blackHoles?.includes(own.name) === true) {
@@ -159,7 +169,10 @@ export async function checkMtu(
       const { outcome } = await probeTcp(addressOf(peer, 'storage'));
       if (outcome !== 'accepted') return skipped(`${path}; the daemon has no session to probe`);
       const text = `${path}; it accepts connections, but the daemons have no session on it`;
-      return warning(text, `${fix} If that passes, read the logs of both daemons.`);
+      return warning(
+        text,
+        `The logs of both daemons say if one refuses the other's certificate or release. If neither does, the MTU may be wrong. ${fix}`,
+      );
     }
     return ok(`${path}; the daemon's probes have found no loss of large frames`);
   };
