@@ -262,6 +262,7 @@ function probesOf(base: Base): NetworkProbes | undefined {
     peers: base.networks.peers,
     catalog: base.storage,
     bridges: () => guests.capabilities().bridges,
+    mayProbeMtus: () => base.upgrade.has('partialNetworkFaults'),
     log: base.log.child('network'),
   });
 }
@@ -280,6 +281,7 @@ function runnerOf(
     scratchFiles: ports.scratchFiles,
     peer: networks.storage,
     requireLevel: (feature) => upgrade.require(feature),
+    hasLevel: (feature) => upgrade.has(feature),
     log: log.child('runner'),
   });
 }

@@ -118,6 +118,7 @@ export const features = {
   sealedFiles: { level: 5, subject: 'Requiring the checksums of small files' },
   replicaFormat: { level: 5, subject: 'Format 2 of replicas' },
   blockAcceptance: { level: 5, subject: 'Accepting unreadable blocks' },
+  partialNetworkFaults: { level: 5, subject: "Reporting a host's firewall or MTU as a fault" },
 } as const;
 
 export type Feature = keyof typeof features;

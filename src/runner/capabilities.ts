@@ -1,39 +1,46 @@
 // The capabilities that this host advertises to the others. A fallback from KVM to emulation is reported once.
 
 import { knownNeeds } from '../model/feature-level.ts';
-import type { NetworkFault } from '../model/ha/guest-networks.ts';
+import { isPartial, type NetworkFault } from '../model/ha/guest-networks.ts';
 import type { HostCapabilities, Offer } from '../model/vm/capabilities.ts';
 import type { RunnerContext } from './context.ts';
 
-/** A fault that the links show explains the lost probes. */
-function withUnheard(
-  own: HostCapabilities,
-  unheard: readonly NetworkFault[] = [],
+/** A fault that the links show explains the lost probes. Older releases would take a partial fault for a whole one, and
+ * would pass for hosts without it. */
+function withProbed(
+  { networkFaults: shown = [], ...own }: HostCapabilities,
+  probed: readonly NetworkFault[] = [],
+  hasPartial: boolean,
 ): HostCapabilities {
-  const { networkFaults = [] } = own;
-  const added = unheard.filter(
-    ({ bridge, vlan }) =>
-      !networkFaults.some((one) => one.bridge === bridge && (one.vlan ?? vlan) === vlan),
-  );
-  return added.length === 0 ? own : { ...own, networkFaults: [...networkFaults, ...added] };
+  const explains = (one: NetworkFault, { bridge, vlan, mtu = 0 }: NetworkFault): boolean =>
+    one.bridge === bridge &&
+    (one.vlan ?? vlan) === vlan &&
+    one.cause !== 'firewall' &&
+    (one.mtu ?? 0) <= mtu;
+  const added = probed.filter((fault) => !shown.some((one) => explains(one, fault)));
+  const networkFaults = [...shown, ...added].filter((one) => hasPartial || !isPartial(one));
+  return networkFaults.length === 0 ? own : { ...own, networkFaults };
 }
 
 export function createOffer(context: RunnerContext): () => Offer | undefined {
   const { self, kind, guests, cephPools, networkProbes, emit } = context;
   let known: HostCapabilities | undefined;
   let unheard = networkProbes?.faults;
+  let hadPartial = false;
   let offer: Offer | undefined;
   return () => {
     if (kind === 'witness') return undefined;
     const now = guests.capabilities();
     const states = cephPools.states();
-    if (now === known && states === offer?.storages && unheard === networkProbes?.faults)
-      return offer;
+    const hasPartial = context.hasLevel('partialNetworkFaults');
+    const hasSameFaults = unheard === networkProbes?.faults && hasPartial === hadPartial;
+    if (now === known && states === offer?.storages && hasSameFaults) return offer;
+    hadPartial = hasPartial;
     const isFallback = now.fallbackReason !== undefined && known?.fallbackReason === undefined;
     known = now;
     unheard = networkProbes?.faults;
     offer = {
-      ...withUnheard(now, unheard),
+      ...withProbed(now, unheard, hasPartial),
       features: knownNeeds,
       ...(states === undefined ? {} : { storages: states }),
     };

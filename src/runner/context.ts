@@ -57,6 +57,7 @@ export interface RunnerContext {
   readonly peer: Peer;
   /** Throws if the cluster's feature level is lower. */
   readonly requireLevel: (feature: Feature) => void;
+  readonly hasLevel: (feature: Feature) => boolean;
   readonly clock: Clock;
   readonly log: Log;
   readonly probe: Probe;

@@ -6,6 +6,7 @@ import { within } from '../../platform/time-limit.ts';
 import { statePaths } from '../config.ts';
 import { readMachineNetwork } from '../setup/machine-network.ts';
 import { checkBonds } from './bond-checks.ts';
+import { checkBridgedTraffic } from './bridged-traffic-checks.ts';
 import { checkCeph } from './ceph-checks.ts';
 import { checkClock } from './clock-checks.ts';
 import { checkEncryption } from './encryption-checks.ts';
@@ -62,6 +63,11 @@ function guestChecks(subject: Subject): Check[] {
     { name: 'qemu', title: 'swtpm', run: () => checkTpm(subject) },
     { name: 'qemu', title: 'the jail', run: () => checkJail(subject) },
     { name: 'bridges', title: 'the bridges', run: bridges },
+    {
+      name: 'bridges',
+      title: 'the traffic on the bridges',
+      run: () => checkBridgedTraffic(subject),
+    },
     { name: 'bridges', title: 'the packet filter', run: checkPacketFilter },
     {
       name: 'passthrough',

@@ -4,7 +4,7 @@
 // No VM goes back and forth: the target has every path that works on the source, and one more.
 
 import { asHoldfastError } from '../../model/errors.ts';
-import { cutOff, networksOf } from '../../model/ha/guest-networks.ts';
+import { cutOff, faultsOn, networksOf, partsOf } from '../../model/ha/guest-networks.ts';
 import type { Migration } from '../../model/ha/migration.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { features, hasFeature } from '../../model/older-releases.ts';
@@ -30,7 +30,8 @@ export function faultyPaths(target: Target, paths: readonly Path[]): Path[] {
 }
 
 export function pathsOf(views: readonly VmView[]): Path[] {
-  return [storageLink, ...networksOf(views.flatMap(({ activeSpec }) => activeSpec.nics ?? []))];
+  const networks = networksOf(views.flatMap(({ activeSpec }) => activeSpec.nics ?? []));
+  return [storageLink, ...partsOf(networks)];
 }
 
 /** Null: no fault concerns the VM where it runs. */
@@ -50,7 +51,12 @@ export function escapeOf(
     .migratingWith(vm)
     .flatMap((it) => storage.vm(it) ?? []);
   const optedOut = group.find(({ spec }) => settingValue(spec, 'whenNetworkFails') === 'stay');
-  const reasons = optedOut === undefined ? faulty : faulty.filter((it) => it === storageLink);
+  const located = faulty.filter(
+    (it) => it === storageLink || faultsOn(source.offer, [it]).some((one) => !one.isUnlocated),
+  );
+  if (located.length === 0)
+    return stay('everywhere', 'the probes do not show which host has the fault');
+  const reasons = optedOut === undefined ? located : located.filter((it) => it === storageLink);
   if (reasons.length === 0) {
     const whose = optedOut?.vm === vm ? 'it' : 'a VM of its group';
     return stay('opted-out', `${whose} is set to stay when its network fails`);

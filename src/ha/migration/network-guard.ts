@@ -1,6 +1,6 @@
 // Keeps a migration from taking a VM to worse networks than it has.
 
-import { cutOff, faultsOn, faultText, networksOf } from '../../model/ha/guest-networks.ts';
+import { cutOff, faultsOn, faultText, networksOf, partsOf } from '../../model/ha/guest-networks.ts';
 import type { MigrationReason } from '../../model/ha/migration.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { VmView } from '../../storage/api/storage.ts';
@@ -25,7 +25,7 @@ export function guardRefusal(
   [source, target]: readonly [Target | undefined, Target],
 ): string | null {
   if (guard === undefined) return null;
-  const networks = networksOf(view.activeSpec.nics);
+  const networks = partsOf(networksOf(view.activeSpec.nics));
   const lost = guard === 'steady' ? [] : cutOff(source?.offer, networks);
   const working = networks.filter((it) => !lost.includes(it));
   const [fault] = faultsOn(target.offer, working);

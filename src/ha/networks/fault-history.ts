@@ -3,9 +3,9 @@
 
 import {
   concerns,
+  faultKey,
   type GuestNetwork,
   type NetworkFault,
-  networkText,
 } from '../../model/ha/guest-networks.ts';
 import type { HostId } from '../../model/ids.ts';
 
@@ -56,7 +56,7 @@ interface HostRecord {
   readonly episodes: Map<string, Episode[]>;
 }
 
-const keyOf = (fault: Fault): string => (fault === storageLink ? fault : networkText(fault));
+const keyOf = (fault: Fault): string => (fault === storageLink ? fault : faultKey(fault));
 
 const delayOf = ({ isFlapping }: Episode): number =>
   isFlapping ? faultLimits.flappingDelayMs : faultLimits.delayMs;

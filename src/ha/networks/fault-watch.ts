@@ -3,11 +3,11 @@
 
 import {
   concerns,
+  faultKey,
   faultsOn,
   faultText,
   type NetworkFault,
   networksOf,
-  networkText,
 } from '../../model/ha/guest-networks.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { LinkHealth } from '../../model/link-health.ts';
@@ -72,7 +72,7 @@ export class FaultWatch {
     for (const [host, episode] of this.history.latest()) {
       const { fault, isFlapping, endedAtMs } = episode;
       if (fault === storageLink) continue;
-      const key = `${networkText(fault)} on ${host}`;
+      const key = `${faultKey(fault)} on ${host}`;
       if (before.has(key)) {
         const mayRecurMs = hasLasted(episode, nowMs) ? 0 : faultLimits.flapWindowMs;
         const isOver = endedAtMs !== null && nowMs - endedAtMs >= mayRecurMs;
@@ -96,16 +96,16 @@ export class FaultWatch {
     const { bridge, vlan, cause } = fault;
     if (offer?.bridges.includes(bridge) !== true) return null;
     const ended = `The fault of ${key} has ended.`;
-    if (vlan === undefined && cause !== 'unheard') return ended;
+    if (vlan === undefined && cause !== 'unheard' && cause !== 'mtu') return ended;
     const cards = [...storage.vms()]
       .flatMap(({ activeSpec }) => activeSpec.nics ?? [])
       .filter((it) => networksOf([it]).some((one) => concerns(fault, one)));
     if (cards.length === 0)
       return `The fault of ${key} is no longer watched: no VM uses that network.`;
-    if (cause !== 'down') return ended;
+    if (cause !== 'down' && cause !== 'mtu') return ended;
     const mtu = offer.bridgeMtus?.[bridge] ?? Number.POSITIVE_INFINITY;
     const isTooSmall = cards.some((it) => 'mtu' in it && (it.mtu ?? 0) > mtu);
-    return isTooSmall || (vlan !== 0 && !offer.vlanBridges.includes(bridge)) ? null : ended;
+    return isTooSmall || (vlan && !offer.vlanBridges.includes(bridge)) ? null : ended;
   }
 
   #isUsed(episode: Episode, fault: NetworkFault, nowMs: number): boolean {

@@ -112,7 +112,7 @@ function vmOf(
   const { usb } = guest ?? one;
   const nextPci = one.pci ?? [];
   const pci = host === null ? nextPci : (guest?.pci ?? []);
-  const networks = networksOf(view.activeSpec.nics);
+  const networks = networksOf(view.activeSpec.nics).map(({ bridge, vlan }) => ({ bridge, vlan }));
   const disks = objectDisks(view.spec.disks);
   const objects = storage.objects(vm).map((object) => ({
     disk: object.kind === 'disk' ? object.name : null,

@@ -3,13 +3,17 @@
 import type { HaMigrations } from '../../ha/migration/api.ts';
 import { anyVm, hostSubject, type Subject, vmSubject } from '../../model/facts/subject.ts';
 import {
+  causeText,
   concerns,
+  faultKey,
   faultRemedy,
   faultsOn,
   faultText,
+  isPartial,
   type NetworkFault,
   networksOf,
   networkText,
+  sharedRemedy,
 } from '../../model/ha/guest-networks.ts';
 import type { HostId } from '../../model/ids.ts';
 import { counted } from '../../model/text/counted.ts';
@@ -40,9 +44,11 @@ export function usedFaults(hosts: readonly HostInfo[], vms: readonly VmInfo[]): 
 
 /** The hosts that have this network, if there are several and it is cut off on all of them; otherwise none. */
 export function hostsSharing(fault: NetworkFault, hosts: readonly HostInfo[]): HostId[] {
-  const { bridge, vlan } = fault;
+  const { bridge, ipVersion, mtu } = fault;
+  const isSame = (it: NetworkFault): boolean =>
+    faultKey(it) === faultKey(fault) && it.ipVersion === ipVersion && it.mtu === mtu;
   const has = ({ capabilities }: HostInfo): boolean =>
-    (capabilities?.networkFaults ?? []).some((it) => it.bridge === bridge && it.vlan === vlan);
+    (capabilities?.networkFaults ?? []).some(isSame);
   const all = hosts.filter(
     (it) => isHeard(it) && (has(it) || it.capabilities?.bridges.includes(bridge)),
   );
@@ -65,22 +71,28 @@ export function networkWarnings(
 }
 
 function everywhere(fault: NetworkFault, hosts: readonly HostId[]): Warning {
-  const text = `${capitalised(networkText(fault))} is cut off on all hosts, so no VM is migrated`;
-  const fix = 'The cause is probably the switch. Check its power and its configuration.';
+  const what = isPartial(fault) ? causeText(fault) : 'is cut off';
+  const text = `${capitalised(networkText(fault))} ${what} on all hosts, so no VM is migrated`;
+  const fix = isPartial(fault)
+    ? `${sharedRemedy(fault)}.`
+    : 'The cause is probably the switch. Check its power and its configuration.';
   return warning('network-down', text, fix, ...hosts.map(hostSubject));
 }
 
 function ofHost({ host, fault }: HostFault, count: number, stays: Stays): Warning {
-  const effect = count === 0 ? '' : `, which cuts off ${counted(count, 'VM')}`;
+  const verb = (fault.mtu ?? fault.ipVersion) === undefined ? 'cuts off' : 'affects';
+  const effect = count === 0 ? '' : `, which ${verb} ${counted(count, 'VM')}`;
   const now =
-    count === 0
-      ? [
-          `No VM is cut off now: HA migrates VMs on this network away from ${host}`,
-          '`holdfast vm migrations` lists them. They do not move back by themselves',
-        ]
-      : stays.sentences.length === 0
-        ? ['HA migrates these VMs to other hosts']
-        : stays.sentences;
+    count === 0 && fault.isUnlocated
+      ? ['No VM is affected here, and the fault may be at another host']
+      : count === 0
+        ? [
+            `No VM is cut off now: HA migrates VMs on this network away from ${host}`,
+            '`holdfast vm migrations` lists them. They do not move back by themselves',
+          ]
+        : stays.sentences.length === 0
+          ? ['HA migrates these VMs to other hosts']
+          : stays.sentences;
   const rest = count > vmsExplained ? ' `holdfast vm why` explains each of its VMs.' : '';
   const text = [`${capitalised(faultText(fault, host))}${effect}`, ...now];
   const fix = `${faultRemedy(fault, host)}.${rest}`;

@@ -1,7 +1,13 @@
 // The findings about a guest network that is cut off: for its host, and for the VMs that run there.
 
 import type { NetworkStay } from '../../ha/migration/api.ts';
-import { faultRemedy, faultsOn, faultText, networksOf } from '../../model/ha/guest-networks.ts';
+import {
+  faultRemedy,
+  faultsOn,
+  faultText,
+  networksOf,
+  sharedRemedy,
+} from '../../model/ha/guest-networks.ts';
 import type { VmReason } from '../../model/monitoring/explanation.ts';
 import { capitalised } from '../../model/text/state-words.ts';
 import type { Advice, Finding } from '../../schema/monitoring/why.ts';
@@ -9,8 +15,6 @@ import { hostsSharing } from '../warnings/networks.ts';
 import { byHand, finding, inspectHosts, run, sentence } from './finding.ts';
 import type { Condition, HostFacts } from './host-facts.ts';
 import type { VmFacts } from './vm-facts.ts';
-
-const checkSwitch = byHand('Check the power and the configuration of the switch');
 
 export function faultyNetworks({ host, hosts, usedNetworks }: HostFacts): Condition[] {
   const faults = faultsOn(host.capabilities, usedNetworks);
@@ -22,12 +26,14 @@ export function faultyNetworks({ host, hosts, usedNetworks }: HostFacts): Condit
         details: ['All other hosts have the same fault.'],
         next: 'No VM is migrated for it.',
         hosts: sharing,
-        actions: [checkSwitch],
+        actions: [byHand(sharedRemedy(fault))],
       };
       return { finding: finding('network-down', text, more) };
     }
     const found = finding('network-faulty', text, {
-      next: 'HA migrates the VMs that use that network to other hosts, and starts them here only if no other host can take them.',
+      next: fault.isUnlocated
+        ? 'No VM is migrated for it, because the fault may be at another host.'
+        : 'HA migrates the VMs that use that network to other hosts, and starts them here only if no other host can take them.',
       actions: [byHand(faultRemedy(fault, host.name))],
     });
     return { finding: found, vms: 'limited' };
@@ -65,7 +71,8 @@ export function networkRisk(facts: VmFacts): { clause: string; finding: Finding<
     next: stay === null ? leaves : outlooks[stay.cause],
     hosts: [host],
     subjects: stay?.cause === 'refused' ? bound : [],
-    actions: stay?.cause === 'everywhere' ? [checkSwitch] : [...repair, ...waysOut(facts)],
+    actions:
+      stay?.cause === 'everywhere' ? [byHand(sharedRemedy(fault))] : [...repair, ...waysOut(facts)],
   });
   return { clause, finding: found };
 }

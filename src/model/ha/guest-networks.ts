@@ -2,33 +2,68 @@
 // placement and for operators; no safety rule reads it.
 
 /** `down`: the bridge is switched off or gone. `no-uplink`: none of its uplinks has a carrier. `unheard`: the links are
- * up, but the probes of the other hosts do not arrive. */
-export type NetworkFaultCause = 'down' | 'no-uplink' | 'unheard';
+ * up, but the probes of the other hosts do not arrive. `firewall`: the host's own firewall drops bridged traffic. `mtu`:
+ * large packets are lost. */
+export const networkFaultCauses = ['down', 'no-uplink', 'unheard', 'firewall', 'mtu'] as const;
+export type NetworkFaultCause = (typeof networkFaultCauses)[number];
 
 export interface NetworkFault {
   readonly bridge: string;
   /** Only this VLAN is affected, or with 0 only the cards without a VLAN. Absent: the whole bridge is. */
   readonly vlan?: number;
   readonly cause: NetworkFaultCause;
+  /** With `firewall`: the other version passes. */
+  readonly ipVersion?: 4 | 6;
+  /** With `mtu`: only cards with at least this MTU are affected. */
+  readonly mtu?: number;
+  /** The fault may as well be at the other end of the host's probes, so no VM is migrated for it. */
+  readonly isUnlocated?: boolean;
 }
 
+export const defaultMtu = 1500;
+
+/** A fault can take these from a card one by one. So one that all hosts have does not hide another. */
+const networkParts = [4, 6, 'large packets'] as const;
+
 /** What a card is attached to. `vlan` is 0 for a card without a VLAN. */
-export type GuestNetwork = { readonly bridge: string; readonly vlan: number };
+export type GuestNetwork = {
+  readonly bridge: string;
+  readonly vlan: number;
+  readonly mtu?: number;
+  /** Absent: all of its traffic. */
+  readonly part?: (typeof networkParts)[number];
+};
 
 /** A host's offer, or its capabilities in a reply. */
 type Announced = { readonly networkFaults?: readonly NetworkFault[] } | null | undefined;
 
-/** The networks of these cards, each once. */
+/** The networks of these cards, each once, with the largest MTU. */
 export function networksOf(nics: readonly object[] = []): GuestNetwork[] {
   const networks = new Map<string, GuestNetwork>();
-  for (const { bridge, vlan = 0 } of nics as readonly Partial<GuestNetwork>[]) {
-    if (bridge !== undefined) networks.set(`${bridge}/${vlan}`, { bridge, vlan });
+  for (const { bridge, vlan = 0, mtu } of nics as readonly Partial<GuestNetwork>[]) {
+    if (bridge === undefined) continue;
+    const known = networks.get(`${bridge}/${vlan}`);
+    if (known === undefined || (mtu ?? defaultMtu) > (known.mtu ?? defaultMtu))
+      networks.set(`${bridge}/${vlan}`, { bridge, vlan, ...(mtu !== undefined && { mtu }) });
   }
   return [...networks.values()];
 }
 
-export function concerns(fault: NetworkFault, { bridge, vlan }: GuestNetwork): boolean {
-  return fault.bridge === bridge && (fault.vlan ?? vlan) === vlan;
+/** One that is a part already stays the same object. */
+export function partsOf(networks: readonly GuestNetwork[]): GuestNetwork[] {
+  return networks.flatMap((it) => (it.part ? it : networkParts.map((part) => ({ ...it, part }))));
+}
+
+/** Whether the bridge still forwards frames, and so may have another fault besides. */
+export function isPartial({ cause }: NetworkFault): boolean {
+  return cause === 'firewall' || cause === 'mtu';
+}
+
+export function concerns(fault: NetworkFault, network: GuestNetwork): boolean {
+  const { bridge, vlan, mtu = defaultMtu, part } = network;
+  if (fault.bridge !== bridge || (fault.vlan ?? vlan) !== vlan) return false;
+  const lost = fault.mtu === undefined ? fault.ipVersion : 'large packets';
+  return mtu >= (fault.mtu ?? 0) && (lost === undefined || part === undefined || lost === part);
 }
 
 /** The faults of a host that cut off one of these networks. */
@@ -36,35 +71,57 @@ export function faultsOn(host: Announced, networks: readonly GuestNetwork[]): Ne
   return (host?.networkFaults ?? []).filter((fault) => networks.some((it) => concerns(fault, it)));
 }
 
-/** Those of the networks that are cut off on a host. */
+/** The parts of these networks that are cut off on a host. */
 export function cutOff(host: Announced, networks: readonly GuestNetwork[] = []): GuestNetwork[] {
   const faults = host?.networkFaults;
   return faults === undefined
     ? []
-    : networks.filter((it) => faults.some((one) => concerns(one, it)));
+    : partsOf(networks).filter((it) => faults.some((one) => concerns(one, it)));
 }
 
-/** Such as `VLAN 20 of bridge br0`. It tells the faults of one host apart. */
+/** Tells the faults of one host apart. */
+export function faultKey(fault: NetworkFault): string {
+  return `${networkText(fault)}${isPartial(fault) ? ` (${fault.cause})` : ''}`;
+}
+
+/** Such as `VLAN 20 of bridge br0`. */
 export function networkText({ bridge, vlan }: Pick<NetworkFault, 'bridge' | 'vlan'>): string {
   if (vlan === undefined) return `bridge ${bridge}`;
   return `${vlan === 0 ? 'the untagged network' : `VLAN ${vlan}`} of bridge ${bridge}`;
 }
 
-const causeTexts: Readonly<Record<NetworkFaultCause, string>> = {
-  down: 'is down',
-  'no-uplink': 'has lost its uplink',
-  unheard: 'does not reach the other hosts',
-};
+/** Such as `has lost its uplink`. */
+export function causeText({ cause, ipVersion, mtu }: NetworkFault): string {
+  const texts: Readonly<Record<NetworkFaultCause, string>> = {
+    down: 'is down',
+    'no-uplink': 'has lost its uplink',
+    unheard: 'does not reach the other hosts',
+    firewall: `loses its ${ipVersion ? `IPv${ipVersion}` : 'IP'} traffic in the host's firewall`,
+    mtu: `loses packets of ${mtu} bytes or more`,
+  };
+  return texts[cause] ?? 'does not work';
+}
 
 /** Such as `bridge br0 on h2 has lost its uplink`. */
 export function faultText(fault: NetworkFault, host?: string): string {
-  return `${networkText(fault)}${host === undefined ? '' : ` on ${host}`} ${causeTexts[fault.cause] ?? 'does not work'}`;
+  return `${networkText(fault)}${host === undefined ? '' : ` on ${host}`} ${causeText(fault)}`;
 }
 
 /** What to do about the fault, as a sentence without its full stop. */
 export function faultRemedy({ bridge, vlan, cause }: NetworkFault, host: string): string {
   if (cause === 'down') return `Create bridge ${bridge} on ${host}, or set it up`;
+  if (cause === 'firewall')
+    return `Accept traffic from ${bridge} to ${bridge} in the firewall on ${host}; \`holdfast doctor\` there prints the command`;
+  if (cause === 'mtu')
+    return `Raise the MTU of ${bridge}, its uplink and their switch port on ${host}, or give the VMs' cards a lower \`mtu\``;
   if (cause === 'unheard' && vlan)
     return `Allow VLAN ${vlan} on the uplink of ${bridge} on ${host}, and on its switch port`;
   return `Check the cable and the switch port of the uplink of ${bridge} on ${host}`;
+}
+
+/** The same for a fault that all hosts have. */
+export function sharedRemedy(fault: NetworkFault | undefined): string {
+  return fault !== undefined && isPartial(fault)
+    ? faultRemedy(fault, 'each host')
+    : 'Check the power and the configuration of the switch';
 }

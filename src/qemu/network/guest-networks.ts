@@ -5,8 +5,10 @@ import type { NetworkFault } from '../../model/ha/guest-networks.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Tap } from '../run-files.ts';
 import type { BridgeWatch } from './bridge-watch.ts';
+import { FirewallWatch } from './host-firewall/firewall-watch.ts';
 import type { Link } from './links.ts';
 import { bridgeFor, needsRepair } from './taps.ts';
+import { mtuFault } from './uplink-mtu.ts';
 import { type BridgeHealth, Uplinks } from './uplinks.ts';
 
 export interface BridgedGuest {
@@ -21,6 +23,7 @@ const repairPauseMs = 2000;
 export class GuestNetworks {
   readonly #watch: Pick<BridgeWatch, 'links' | 'bridges'>;
   readonly #clock: Clock;
+  readonly #firewall: FirewallWatch;
   readonly #uplinks = new Uplinks();
   readonly #nextRepairMs = new WeakMap<BridgedGuest, number>();
   /** Guests whose bridge has a new uplink, behind which the switches do not know their addresses. */
@@ -32,6 +35,7 @@ export class GuestNetworks {
   constructor(watch: Pick<BridgeWatch, 'links' | 'bridges'>, clock: Clock) {
     this.#watch = watch;
     this.#clock = clock;
+    this.#firewall = new FirewallWatch(clock);
     this.check([]);
   }
 
@@ -54,7 +58,19 @@ export class GuestNetworks {
       }
       if (broken.length > stranded.length || this.#unannounced.has(guest)) this.#repair(guest);
     }
-    this.#faults = [...faults].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, fault]) => fault);
+    const sorted = [...faults].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, fault]) => fault);
+    this.#faults = [...sorted, ...this.#partialFaults(guests.flatMap(({ taps }) => taps))];
+  }
+
+  /** A bridge without an uplink has none: the host routes for its guests, and may keep them apart on purpose. */
+  #partialFaults(taps: readonly Tap[]): NetworkFault[] {
+    const { bridges, links } = this.#watch;
+    const uplinksOf = ({ name }: Link): readonly string[] => this.#health.get(name)?.uplinks ?? [];
+    const linked = bridges.filter((bridge) => uplinksOf(bridge).length > 0);
+    return [
+      ...this.#firewall.faultsOf(linked),
+      ...linked.flatMap((bridge) => mtuFault(bridge, uplinksOf(bridge), links, taps) ?? []),
+    ];
   }
 
   /** Returns the bridges that have gained an uplink. */

@@ -30,6 +30,8 @@ export interface Bridge extends Link {
   readonly defaultVlan: number;
   /** The EtherType of its VLAN tags. */
   readonly tagType: number;
+  /** It sends these IP versions through the host's firewall, even if other bridges do not. */
+  readonly firewalledVersions?: readonly (4 | 6)[];
 }
 
 interface IpLink {
@@ -48,6 +50,8 @@ interface IpLink {
       readonly vlan_default_pvid?: number;
       readonly vlan_protocol?: string;
       readonly link?: string;
+      readonly nf_call_iptables?: number;
+      readonly nf_call_ip6tables?: number;
     };
     readonly info_slave_data?: { readonly state?: string; readonly group_fwd_mask?: string };
   };
@@ -73,6 +77,9 @@ function linkOf(link: IpLink): Link | Bridge {
       filtersVlans: data?.vlan_filtering === 1,
       defaultVlan: data?.vlan_default_pvid ?? 0,
       tagType: data?.vlan_protocol === '802.1ad' ? 0x88a8 : 0x8100,
+      firewalledVersions: ([4, 6] as const).filter(
+        (version) => (version === 4 ? data?.nf_call_iptables : data?.nf_call_ip6tables) === 1,
+      ),
     }),
   };
 }

@@ -27,12 +27,12 @@ export interface Envelope {
   readonly tagType: number;
 }
 
-export function encodeProbe({ vlan, token }: ProbeFrame, envelope: Envelope): Buffer {
+export function encodeProbe({ vlan, token, mtu }: ProbeFrame, envelope: Envelope): Buffer {
   const { from, to, isBroadcast, tagType } = envelope;
   const words = vlan === 0 ? [etherType] : [tagType, vlan, etherType];
   const types = Buffer.from(words.flatMap((word) => [word >> 8, word & 0xff]));
   const parts = [isBroadcast ? broadcast : to, from, types, to, Buffer.from(token, 'hex')];
-  return Buffer.concat(parts, frameBytes);
+  return Buffer.concat(parts, mtu === undefined ? frameBytes : 12 + types.length + mtu);
 }
 
 /** Null for anything but a probe for `own`. */

@@ -82,6 +82,12 @@ class ProbeTaps implements ProbePorts {
     return link?.master === bridge && link.isForwarding ? port.vlans : [];
   }
 
+  mtuOf(bridge: string): number {
+    const port = this.#ports.get(bridge);
+    const own = this.#watch.links.get(port?.name ?? '')?.mtu ?? 0;
+    return Math.min(own, Math.max(0, ...(port?.uplinks ?? []).map(({ mtu }) => mtu)));
+  }
+
   send(bridge: string, host: HostId, frame: ProbeFrame, isBroadcast: boolean): void {
     const port = this.#ports.get(bridge);
     if (port === undefined) return;
@@ -116,14 +122,22 @@ class ProbeTaps implements ProbePorts {
     this.#plans = new Map();
     const health = this.#uplinks.judge([...links.values()], new Set(this.#wanted.keys()));
     for (const bridge of bridges) {
-      const { name, index, filtersVlans, defaultVlan, tagType } = bridge;
+      const { name, index, mtu, filtersVlans, defaultVlan, tagType } = bridge;
       const vlans = (this.#wanted.get(name) ?? []).filter((vlan) => vlan === 0 || filtersVlans);
       const { cause, uplinks: names = [] } = health.get(name) ?? {};
       if (vlans.length === 0 || cause !== null) continue;
       const uplinks = names.flatMap((one) => links.get(one) ?? []);
       // A tap would keep the bridge from following its uplinks to a higher MTU.
       const ofUplinks = uplinks.map((link) => [link.index, link.mtu]);
-      const key = JSON.stringify([index, filtersVlans, defaultVlan, tagType, vlans, ofUplinks]);
+      const key = JSON.stringify([
+        index,
+        mtu,
+        filtersVlans,
+        defaultVlan,
+        tagType,
+        vlans,
+        ofUplinks,
+      ]);
       this.#plans.set(name, { bridge, vlans, uplinks, key });
     }
   }

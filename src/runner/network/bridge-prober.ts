@@ -1,6 +1,8 @@
 // Probes the VLANs of one bridge, and answers the probes of other hosts. A VLAN that works costs one round trip with one
-// partner in each period. After a loss, several hosts are tried at once, in rounds without a pause.
+// partner in each period. After a loss, several hosts are tried at once, in rounds without a pause. Each size of frames has
+// a prober of its own.
 
+import type { NetworkFault } from '../../model/ha/guest-networks.ts';
 import type { HostId } from '../../model/ids.ts';
 import { backoffMs } from '../../model/primitives/backoff.ts';
 import { append } from '../../model/primitives/multimap.ts';
@@ -33,6 +35,8 @@ export class BridgeProber {
   readonly #bridge: string;
   readonly #context: ProberContext;
   readonly #inbox: Inbox;
+  /** Undefined: its frames are small. */
+  readonly #mtu: number | undefined;
   /** An exchange that takes longer proves nothing: the other host may have forgotten the frames. */
   readonly #maxExchangeMs: number;
   readonly #segments = new Map<number, Segment>();
@@ -42,24 +46,42 @@ export class BridgeProber {
   readonly #absent = new Map<HostId, { readonly times: number; readonly untilMs: number }>();
   #isProbing = false;
 
-  constructor(bridge: string, context: ProberContext) {
+  constructor(bridge: string, context: ProberContext, large?: { mtu: number; inbox: Inbox }) {
+    this.#mtu = large?.mtu;
     this.#bridge = bridge;
     this.#context = context;
     this.#maxExchangeMs = 2 * (context.transitMs + context.timeoutMs);
     const receive = () => context.ports.receive(bridge);
-    this.#inbox = new Inbox(receive, context.clock, this.#maxExchangeMs);
+    this.#inbox = large?.inbox ?? new Inbox(receive, context.clock, this.#maxExchangeMs);
+  }
+
+  /** A prober of the same bridge, with the largest frames of this MTU. */
+  withMtu(mtu: number): BridgeProber {
+    return new BridgeProber(this.#bridge, this.#context, { mtu, inbox: this.#inbox });
+  }
+
+  works(vlan: number): boolean {
+    return this.#segments.get(vlan)?.works === true;
   }
 
   setVlans(vlans: readonly number[]): void {
     for (const vlan of this.#segments.keys())
       if (!vlans.includes(vlan)) this.#segments.delete(vlan);
     for (const vlan of vlans)
-      if (!this.#segments.has(vlan)) this.#segments.set(vlan, new Segment(this.#context.periodMs));
+      if (!this.#segments.has(vlan))
+        this.#segments.set(vlan, new Segment(this.#context.periodMs, this.#mtu !== undefined));
   }
 
-  unheardVlans(): number[] {
+  faults(): NetworkFault[] {
+    const [bridge, mtu] = [this.#bridge, this.#mtu];
     const nowMs = this.#context.clock.now();
-    return [...this.#segments].flatMap(([vlan, one]) => (one.isUnheard(nowMs) ? [vlan] : []));
+    return [...this.#segments].flatMap(([vlan, segment]): NetworkFault[] => {
+      if (!segment.isUnheard(nowMs)) return [];
+      if (mtu === undefined) return [{ bridge, vlan, cause: 'unheard' }];
+      return [
+        { bridge, vlan, cause: 'mtu', mtu, ...(!segment.isSingledOut && { isUnlocated: true }) },
+      ];
+    });
   }
 
   /** Runs a round, and more while a verdict is open, unless that is under way. */
@@ -82,7 +104,8 @@ export class BridgeProber {
       const segment = ready.get(vlan);
       const hasArrived = this.#inbox.has(vlan, sent);
       if (segment === undefined || !(hasArrived || isComplete)) return [];
-      if (hasArrived) ports.send(this.#bridge, from, { vlan, token: echo }, isBroadcast);
+      if (hasArrived)
+        ports.send(this.#bridge, from, { vlan, token: echo, mtu: this.#mtu }, isBroadcast);
       const { contactAtMs } = segment;
       return {
         vlan,
@@ -141,13 +164,18 @@ export class BridgeProber {
   /** Returns the round trips that prove something, by VLAN. A host that is dead or stalled gives none. */
   async #exchange(host: HostId, challenges: readonly Challenge[]): Promise<Map<number, RoundTrip>> {
     const { ports, network, clock, transitMs, periodMs, timeoutMs } = this.#context;
-    const bridge = this.#bridge;
+    const [bridge, mtu] = [this.#bridge, this.#mtu];
     const startedAtMs = clock.now();
     for (const { vlan, sent, isBroadcast } of challenges)
-      ports.send(bridge, host, { vlan, token: sent }, isBroadcast);
+      ports.send(bridge, host, { vlan, token: sent, mtu }, isBroadcast);
     await pause(clock, transitMs);
     const testimonies = await network
-      .ask(host, 'network.probe', { bridge, challenges }, timeoutMs)
+      .ask(
+        host,
+        'network.probe',
+        { bridge, ...(mtu !== undefined && { mtu }), challenges },
+        timeoutMs,
+      )
       .catch(() => []);
     const answeredAtMs = clock.now();
     const trips = new Map<number, RoundTrip>();

@@ -20,7 +20,12 @@ export interface Testimony {
 
 export interface ProbeMessages {
   'network.probe': Message<
-    { readonly bridge: string; readonly challenges: readonly Challenge[] },
+    {
+      readonly bridge: string;
+      /** The frames are as large as this MTU allows. Absent: they are small. */
+      readonly mtu?: number;
+      readonly challenges: readonly Challenge[];
+    },
     readonly Testimony[]
   >;
 }

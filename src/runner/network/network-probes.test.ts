@@ -1,6 +1,6 @@
 // The probes of guest networks between hosts on one switch, with faults of the switch, of the hosts and by guests.
 
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { SilentLog } from '../../../test/support/silent-log.ts';
 import { VirtualClock } from '../../../test/support/virtual-ports.ts';
 import { HoldfastError } from '../../model/errors.ts';
@@ -20,8 +20,9 @@ class Segments {
   passes = () => true;
   sent = [];
 
-  constructor(count, vlans = [0, 20]) {
-    this.nics = vlans.map((vlan) => ({ bridge: 'br0', ...(vlan > 0 && { vlan }) }));
+  constructor(count, vlans = [0, 20], mtu = undefined) {
+    this.mtu = mtu;
+    this.nics = vlans.map((vlan) => ({ bridge: 'br0', mtu, ...(vlan > 0 && { vlan }) }));
     for (let n = 1; n <= count; n++) this.boot(`h${n}`);
   }
 
@@ -36,6 +37,7 @@ class Segments {
       peers: [this.#peer(name, host)],
       catalog: { vmIds: () => ['vm'], vm: () => ({ spec, activeSpec: spec }) },
       bridges: () => ['br0'],
+      mayProbeMtus: () => this.mtu !== undefined,
       timings: { heartbeatIntervalMs: 500, suspectAfterMs: 1500 },
       clock: this.clock,
       random: this.random,
@@ -48,6 +50,7 @@ class Segments {
     return {
       want: (vlans) => void (host.vlans = vlans.get('br0') ?? []),
       vlansOf: () => (host.hasLink ? host.vlans : []),
+      mtuOf: () => host.mtu ?? 9000,
       send: (_, to, frame, isBroadcast) => {
         const sent = { ...frame, from, to, isBroadcast };
         this.sent.push(sent);
@@ -195,6 +198,57 @@ test('a guest hides no fault with old frames, reflected ones, or those of anothe
     return vlan === 0 || ![from, to].includes('h2');
   };
   expect(await world.seen(7)).toEqual(['h2:20']);
+});
+
+describe('large frames', () => {
+  const lower = (world, ...hosts) =>
+    (world.passes = ({ from, to, mtu = 0 }) =>
+      mtu <= 1500 || !hosts.some((it) => it === from || it === to));
+  const faultsOf = (world) => [...world.hosts.values()].map(({ probes }) => probes.faults);
+  const tooSmall = { bridge: 'br0', vlan: 0, cause: 'mtu', mtu: 9000 };
+
+  test.each([0, 10])(
+    'that one switch port drops after %i s are the fault of its host',
+    async (seconds) => {
+      const world = new Segments(3, [0], 9000);
+      await world.clock.run(seconds * 1000);
+      lower(world, 'h2');
+      expect(await world.seen(25)).toEqual(['h2:0']);
+      expect(faultsOf(world)).toEqual([[], [tooSmall], []]);
+      lower(world);
+      await world.clock.run(3500);
+      expect(await world.seen(10)).toEqual([]);
+    },
+  );
+
+  test('that are lost between the only two hosts that probe them single out neither', async () => {
+    const world = new Segments(3, [0], 9000);
+    world.hosts.get('h3').mtu = 1500;
+    expect(await world.seen(10)).toEqual([]);
+    lower(world, 'h2', 'h3');
+    await world.clock.run(60_000);
+    const unlocated = [{ ...tooSmall, isUnlocated: true }];
+    expect(faultsOf(world)).toEqual([unlocated, unlocated, []]);
+  });
+
+  test('are not blamed for a dead switch port, nor while it comes back', async () => {
+    const world = await working(3, [0], 9000);
+    const causes = new Set();
+    for (let step = 0; step < 400; step++) {
+      if (step === 0) world.cut('h2');
+      if (step === 250) lower(world);
+      await world.clock.run(100);
+      for (const { cause } of faultsOf(world).flat()) causes.add(cause);
+    }
+    expect([...causes]).toEqual(['unheard']);
+  });
+
+  test('make one round trip in 6 s while they pass', async () => {
+    const world = await working(3, [0], 9000);
+    world.sent = [];
+    await world.clock.run(60_000);
+    expect(world.sent.filter(({ mtu }) => mtu === 9000).length).toBe(3 * 10 * 2);
+  });
 });
 
 test('64 hosts with 100 VLANs send 100 frames a second each, and find a dead rack', async () => {

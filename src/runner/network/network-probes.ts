@@ -1,5 +1,5 @@
-// Finds the faults of guest networks that no carrier shows: a VLAN that this host's switch port lacks, or a switch that
-// forwards nothing. See docs/internals/protocols/guest-probes.md.
+// Finds the faults of guest networks that no carrier shows: a VLAN that this host's switch port lacks, a switch that
+// forwards nothing, or one that drops large frames. See docs/internals/protocols/guest-probes.md.
 
 import type { NetworkFault } from '../../model/ha/guest-networks.ts';
 import type { HostId } from '../../model/ids.ts';
@@ -13,6 +13,7 @@ import type { Random } from '../../ports/random.ts';
 import type { StorageCatalog } from '../../storage/api/storage.ts';
 import { BridgeProber, type ProberContext } from './bridge-prober.ts';
 import type { ProbeMessages } from './messages.ts';
+import { MtuProbers } from './mtu-probers.ts';
 import { UsedVlans } from './used-vlans.ts';
 
 export interface NetworkProbesOptions {
@@ -22,6 +23,8 @@ export interface NetworkProbesOptions {
   readonly catalog: Pick<StorageCatalog, 'vmIds' | 'vm'>;
   /** The bridges of this host. */
   readonly bridges: () => readonly string[];
+  /** False while hosts of older releases may be there, which would answer with small frames. */
+  readonly mayProbeMtus: () => boolean;
   readonly timings: Pick<Timings, 'heartbeatIntervalMs' | 'suspectAfterMs'>;
   readonly clock: Clock;
   readonly random: Random;
@@ -34,7 +37,7 @@ export class NetworkProbes {
   readonly #options: NetworkProbesOptions;
   readonly #context: ProberContext;
   readonly #used: UsedVlans;
-  readonly #probers = new Map<string, BridgeProber>();
+  readonly #probers = new Map<string, MtuProbers>();
   #faults: readonly NetworkFault[] = [];
   #timer: Timer | null = null;
   #hasMetOthers = false;
@@ -56,8 +59,8 @@ export class NetworkProbes {
     };
     network.serve(
       'network.probe',
-      ({ bridge, challenges }, { from }) =>
-        this.#probers.get(bridge)?.answer(from, challenges) ?? [],
+      ({ bridge, mtu, challenges }, { from }) =>
+        this.#probers.get(bridge)?.of(mtu)?.answer(from, challenges) ?? [],
     );
   }
 
@@ -72,7 +75,7 @@ export class NetworkProbes {
     // A host that is a cluster by itself needs no ports.
     this.#hasMetOthers ||= this.#context.others().length > 0;
     this.#want(this.#used.of(this.#hasMetOthers ? bridges() : []));
-    for (const prober of this.#probers.values()) {
+    for (const prober of [...this.#probers.values()].flatMap(({ all }) => all)) {
       prober
         .probe(() => this.#collect())
         .catch((error: unknown) => log.warn(`cannot probe a guest network: ${String(error)}`));
@@ -85,24 +88,25 @@ export class NetworkProbes {
   }
 
   #want(vlans: ReadonlyMap<string, readonly number[]>): void {
-    this.#options.ports.want(vlans);
-    for (const [bridge, prober] of this.#probers) {
+    const { ports, mayProbeMtus } = this.#options;
+    ports.want(vlans);
+    for (const [bridge, { all }] of this.#probers) {
       if (vlans.has(bridge)) continue;
-      prober.setVlans([]);
+      for (const prober of all) prober.setVlans([]);
       this.#probers.delete(bridge);
     }
     for (const [bridge, list] of vlans) {
-      const prober = this.#probers.get(bridge) ?? new BridgeProber(bridge, this.#context);
-      this.#probers.set(bridge, prober);
-      prober.setVlans(list);
+      const probers =
+        this.#probers.get(bridge) ?? new MtuProbers(new BridgeProber(bridge, this.#context));
+      this.#probers.set(bridge, probers);
+      probers.small.setVlans(list);
+      if (mayProbeMtus()) probers.want(this.#used.byMtu(bridge), ports.mtuOf(bridge));
     }
     this.#collect();
   }
 
   #collect(): void {
-    const faults = [...this.#probers].flatMap(([bridge, prober]) =>
-      prober.unheardVlans().map((vlan): NetworkFault => ({ bridge, vlan, cause: 'unheard' })),
-    );
+    const faults = [...this.#probers.values()].flatMap((probers) => probers.review());
     if (JSON.stringify(faults) !== JSON.stringify(this.#faults)) this.#faults = faults;
   }
 }

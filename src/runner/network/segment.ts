@@ -14,21 +14,26 @@ export interface RoundTrip {
 /** Lost rounds in a row: from which frames are broadcast, for a verdict, and after which nobody seems to be there. */
 const losses = { broadcast: 2, verdict: 4, resigned: 12 };
 /** In periods: how far apart the last contacts of two hosts can be after one fault, how long a verdict stands without
- * new evidence, and the pause between the probes of a host that seems to be alone. */
-const periods = { sameFault: 5, standing: 15, resigned: 5 };
+ * new evidence, the pause between the probes of a host that seems to be alone, and the period of large frames. */
+const periods = { sameFault: 5, standing: 15, resigned: 5, large: 3 };
 
 export class Segment {
   /** The host of the last round trip, while that works. */
   partner: HostId | null = null;
   contactAtMs: number | null = null;
   readonly #periodMs: number;
+  readonly #isLarge: boolean;
   #losses = 0;
   #lostAtMs = Number.NEGATIVE_INFINITY;
   /** Lasts until the next contact, so that it outlives the restart of the host that gave it. */
   #hasEvidence = false;
+  #firstLostAtMs = 0;
+  #isSingledOut = false;
 
-  constructor(periodMs: number) {
-    this.#periodMs = periodMs;
+  /** `isLarge`: it is about large frames, on a VLAN where small ones pass. */
+  constructor(periodMs: number, isLarge = false) {
+    this.#periodMs = periodMs * (isLarge ? periods.large : 1);
+    this.#isLarge = isLarge;
   }
 
   /** The next round should follow at once. */
@@ -41,7 +46,19 @@ export class Segment {
     return this.#losses >= losses.broadcast;
   }
 
+  /** One lost round may be the partner's fault. */
+  get works(): boolean {
+    return this.contactAtMs !== null && !this.needsBroadcast;
+  }
+
+  /** A host that this one does not reach has reached a third since. */
+  get isSingledOut(): boolean {
+    return this.#isSingledOut;
+  }
+
   isDue(nowMs: number): boolean {
+    if (this.#isLarge && this.partner !== null)
+      return nowMs - (this.contactAtMs ?? 0) >= this.#periodMs - this.#periodMs / periods.large;
     const isAlone = this.#losses >= losses.resigned && !this.#hasEvidence;
     return !isAlone || nowMs - this.#lostAtMs >= periods.resigned * this.#periodMs;
   }
@@ -57,14 +74,19 @@ export class Segment {
       this.contactAtMs = nowMs;
       this.#losses = 0;
       this.#hasEvidence = false;
+      this.#isSingledOut = false;
       return;
     }
     if (this.#isStale(nowMs)) this.#losses = 0;
     if (trips.length === 0) return;
+    if (this.#losses === 0) this.#firstLostAtMs = nowMs;
     this.#losses += 1;
     this.#lostAtMs = nowMs;
     const sinceMs = (this.contactAtMs ?? -Infinity) - periods.sameFault * this.#periodMs;
-    this.#hasEvidence ||= trips.some(({ contactAtMs }) => (contactAtMs ?? -Infinity) > sinceMs);
+    const lastMs = Math.max(...trips.map(({ contactAtMs }) => contactAtMs ?? -Infinity));
+    // Small frames show that the hosts are connected, so large ones need not have passed before.
+    this.#hasEvidence ||= lastMs > sinceMs || (this.#isLarge && this.contactAtMs === null);
+    this.#isSingledOut ||= lastMs > this.#firstLostAtMs + this.#periodMs;
   }
 
   #isStale(nowMs: number): boolean {

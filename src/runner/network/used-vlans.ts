@@ -1,7 +1,9 @@
 // The bridges and VLANs of all VMs of the cluster: any of them may come to this host. Each call reads the new VMs and a
 // few of the others, so that a large cluster does not stall the heartbeats.
 
+import { defaultMtu } from '../../model/ha/guest-networks.ts';
 import type { VmId } from '../../model/ids.ts';
+import { append } from '../../model/primitives/multimap.ts';
 import { type BridgeNic, isBridged } from '../../model/vm/nic.ts';
 import type { StorageCatalog } from '../../storage/api/storage.ts';
 
@@ -30,6 +32,18 @@ export class UsedVlans {
       [...vlans].sort((a, b) => a - b).slice(0, maxVlansPerBridge);
     const here = [...used].filter(([bridge]) => bridges.includes(bridge));
     return new Map(here.map(([bridge, vlans]) => [bridge, ordered(vlans)]));
+  }
+
+  /** The VLANs whose cards have each MTU, as of the last call of `of`. Of many MTUs in a VLAN, the largest and the least count. */
+  byMtu(bridge: string): Map<number, number[]> {
+    const mtus = new Map<number, Set<number>>();
+    for (const cards of this.#cards.values())
+      for (const { vlan = 0, mtu = defaultMtu } of cards.filter((it) => it.bridge === bridge))
+        mtus.set(vlan, (mtus.get(vlan) ?? new Set<number>()).add(mtu));
+    const vlans = new Map<number, number[]>();
+    for (const [vlan, used] of mtus)
+      for (const mtu of new Set([Math.min(...used), Math.max(...used)])) append(vlans, mtu, vlan);
+    return vlans;
   }
 
   #read(): void {

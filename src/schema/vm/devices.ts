@@ -2,6 +2,7 @@
 
 import { Type } from 'typebox';
 import { basicCpuModels } from '../../model/cpu/cpu.ts';
+import { networkFaultCauses } from '../../model/ha/guest-networks.ts';
 import { maxRemovedKeys } from '../../model/vm/cloud-init.ts';
 import { ipv4Pattern } from '../../model/vm/ip.ts';
 import { maxNicQueues, maxNics, nicModels } from '../../model/vm/nic.ts';
@@ -248,8 +249,17 @@ export const CapabilitiesReply = closed({
         bridge: text('The bridge.'),
         vlan: optional(Type.Integer(), 'Only this VLAN, or with 0 only the cards without a VLAN.'),
         cause: field(
-          Type.Enum(['down', 'no-uplink', 'unheard']),
-          '`unheard`: the links are up, but the probes of the other hosts do not arrive.',
+          Type.Enum([...networkFaultCauses]),
+          "`unheard`: the links are up, but the probes of the other hosts do not arrive. `firewall`: the host's firewall drops bridged traffic. `mtu`: large packets are lost.",
+        ),
+        ipVersion: optional(Type.Enum([4, 6]), 'With `firewall`: only this IP version is dropped.'),
+        mtu: optional(
+          Type.Integer(),
+          'With `mtu`: only cards with at least this MTU are affected.',
+        ),
+        isUnlocated: optional(
+          Type.Boolean(),
+          'The fault may be at another host, so no VM is migrated for it.',
         ),
       }),
     ),

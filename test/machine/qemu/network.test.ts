@@ -8,6 +8,7 @@ import koffi from 'koffi';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { newHardware } from '../../../src/model/vm/hardware.ts';
 import { createQemuDriver } from '../../../src/qemu/driver.ts';
+import { readBridging } from '../../../src/qemu/network/host-firewall/host-firewall.ts';
 import { firstOf } from '../../support/effort.ts';
 import { patience } from '../../support/guest-conformance.ts';
 import { migrate, twoHosts } from '../../support/guest-migration.ts';
@@ -214,6 +215,31 @@ describe.runIf(isRoot)('a bridged card', { timeout: patience }, () => {
     ip('link del cable');
     await until(() => cause() !== undefined);
     expect(driver.capabilities().networkFaults).toEqual([{ bridge: 'br0', cause: 'no-uplink' }]);
+  });
+
+  test("has a fault while the uplink is too small for a guest, or the host's firewall drops its traffic", async () => {
+    addBridge();
+    ip('link add name cable up mtu 9000 master br0 type veth peer name switch');
+    onTestFinished(() => void ip('link del cable'));
+    ip('link set switch up');
+    const { driver } = await qemuHost();
+    const untilFaults = (...faults) =>
+      expect
+        .poll(() => driver.capabilities().networkFaults ?? [], { timeout: 60_000 })
+        .toEqual(faults);
+    await driver.start(withNic({ bridge: 'br0', mtu: 9000 }));
+    await until(learned);
+    ip('link set cable mtu 1500');
+    await untilFaults({ bridge: 'br0', cause: 'mtu', mtu: 1501 });
+    ip('link set cable mtu 9000');
+    await untilFaults();
+    if (readBridging() === null) return;
+    const nft = (command) => execFileSync('nft', [command]);
+    nft('table ip6 host { chain forward { type filter hook forward priority 0; policy drop; }; }');
+    onTestFinished(() => void nft('delete table ip6 host'));
+    await untilFaults({ bridge: 'br0', cause: 'firewall', ipVersion: 6 });
+    nft('add rule ip6 host forward ip6 saddr 2001:db8::/64 accept');
+    await untilFaults();
   });
 
   test.each([

@@ -73,6 +73,19 @@ test.runIf(process.getuid() === 0)(
     while (remote.read(buffer) > 0) arrived.push(decodeProbe(buffer, other, tagType));
     expect(arrived).toContainEqual(probe('f'));
 
+    expect(ports.mtuOf('br0')).toBe(1500);
+    const lengthOf = (mtu) => {
+      ports.send('br0', 'h2', { ...probe('a'), mtu }, false);
+      const lengths = [];
+      const large = Buffer.alloc(2048);
+      for (let length = remote.read(large); length > 0; length = remote.read(large))
+        if (decodeProbe(large, other, tagType) !== null) lengths.push(length);
+      return lengths;
+    };
+    expect(lengthOf(1500)).toEqual([1514]);
+    ip('link set port mtu 1400');
+    expect([lengthOf(1500), lengthOf(1400)]).toEqual([[], [1414]]);
+
     ports.want(new Map());
     await until(() => !ip('link show').includes('hfprobe'));
   },

@@ -1,7 +1,7 @@
 // Checks what HA does about guest networks. The uplinks that are cut when the faults stop stay cut, and every VM that can
 // leave them must. When all else has settled, a further uplink is cut, and its guests must leave with their memory.
 
-import { cutOff, networksOf } from '../../../model/ha/guest-networks.ts';
+import { cutOff, networksOf, partsOf } from '../../../model/ha/guest-networks.ts';
 import { settingValue } from '../../../model/vm/settings/values.ts';
 import { specOf } from '../../../model/vm/vm.ts';
 import type { Invariants } from '../../checkers/invariants.ts';
@@ -80,7 +80,7 @@ export class UplinkAudit implements Observer {
       .filter((it) => it.vm === guest.vm || (together && specOf(it).together === together))
       .map((it) => specOf(it));
     if (group.some((it) => settingValue(it, 'whenNetworkFails') === 'stay')) return false;
-    const networks = networksOf(group.flatMap((it) => it.nics ?? []));
+    const networks = partsOf(networksOf(group.flatMap((it) => it.nics ?? [])));
     const [here, there] = [cutOff(from.uplinks, networks), cutOff(to.uplinks, networks)];
     if (there.some((it) => !here.includes(it))) return false;
     const lost = cutOff(from.uplinks, networksOf(nics));

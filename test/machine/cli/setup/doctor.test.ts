@@ -19,6 +19,7 @@ import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { parseDocument } from 'yaml';
 import { findSubject } from '../../../../src/cli/setup/doctor-subject.ts';
 import { statePaths } from '../../../../src/daemon/config.ts';
+import { judgeMtus } from '../../../../src/daemon/doctor/bridged-traffic-checks.ts';
 import { checkClock } from '../../../../src/daemon/doctor/clock-checks.ts';
 import { runCheck } from '../../../../src/daemon/doctor/doctor.ts';
 import type { Finding, Subject } from '../../../../src/daemon/doctor/finding.ts';
@@ -34,6 +35,7 @@ import {
   judgeFileSystem,
   judgeSyncs,
 } from '../../../../src/daemon/doctor/storage-checks.ts';
+import { caRotationWarnings } from '../../../../src/manager/warnings/ca-key.ts';
 import { hostId } from '../../../../src/model/ids.ts';
 import { openLocalDisk } from '../../../../src/platform/disk/disk.ts';
 import { openMembers } from '../../../../src/platform/net/members.ts';
@@ -180,7 +182,39 @@ it.each([
   },
 );
 
+it('a host with another CA is named as such, and the MTU is not suspected', async () => {
+  const caMarks = () => ['h1', 'h2'].map((name) => ({ name, ca: name }));
+  const warnings = caRotationWarnings({
+    self: 'h1',
+    caMarks,
+    presentsOtherCa: () => false,
+  } as never);
+  const subject = withHosts({ name: 'h1', blackHoles: [] }, { name: 'h2', storage: 'unreachable' });
+  Object.assign(subject.status ?? {}, { warnings });
+  expect(await checkMtu(subject, [h2], machine([link('lo')]))).toEqual([
+    {
+      check: 'daemon',
+      status: 'failed',
+      text: expect.stringContaining('h2 has another CA than h1'),
+      fix: expect.stringContaining('rotate-ca request'),
+    },
+  ]);
+});
+
 describe('bridges', () => {
+  it("are warned of for the daemon's verdict on their MTU, and if another host has a larger one", () => {
+    const networkFaults = [{ bridge: 'br0', vlan: 20, cause: 'mtu', mtu: 1500 }];
+    const subject = withHosts(
+      { name: 'h1', capabilities: { networkFaults } },
+      { name: 'h2', capabilities: { bridgeMtus: { br0: 9000, br1: 1500 } } },
+    );
+    const bridges = ['br0', 'br1'].map((name) => ({ name, mtu: 1500 }));
+    expect(judgeMtus(subject, bridges, []).map(({ text }) => text)).toEqual([
+      'VLAN 20 of bridge br0 loses packets of 1500 bytes or more',
+      'br0 has an MTU of 1500 here, and of 9000 on h2',
+    ]);
+  });
+
   const br0 = { ...link('br0'), linkinfo: { info_kind: 'bridge' } };
   const uplink = { ...link('eno1'), master: 'br0' };
   const tap = { ...link('tap0'), master: 'br0', linkinfo: { info_kind: 'tun' } };

@@ -73,6 +73,42 @@ const warnings = () =>
     .warnings.filter(({ code }) => code.startsWith('network-'));
 const where = (...names: string[]) => names.map((name) => cluster.running(name).join());
 
+describe('a fault that takes only some traffic', () => {
+  const noIpv6: NetworkFault = { bridge: 'br0', cause: 'firewall', ipVersion: 6 };
+  const noJumbo: NetworkFault = { bridge: 'br0', vlan: 0, cause: 'mtu', mtu: 1501 };
+
+  it('moves nothing if all hosts have it, and hides no other fault', async () => {
+    await setUp({ web: { on: 1 } });
+    for (const number of [1, 2, 3]) announce(number, noIpv6);
+    await cluster.run(15_000);
+    expect(where('web')).toEqual(['host-1']);
+    expect(warnings()).toMatchObject([
+      {
+        code: 'network-down',
+        text: expect.stringContaining("loses its IPv6 traffic in the host's firewall on all hosts"),
+      },
+    ]);
+    announce(1, br0);
+    announce(2, { bridge: 'br0', cause: 'firewall' });
+    await cluster.untilOn('web', 3, 15_000);
+  });
+
+  it('of the MTU moves only the VMs with larger cards, and only when its host is known', async () => {
+    await setUp({ web: { on: 1 } });
+    for (const { virtual } of cluster.machines)
+      virtual.capabilities = { ...virtual.capabilities, bridgeMtus: { br0: 9000 } };
+    await cluster.run(1500);
+    await create('jumbo', { nics: [{ bridge: 'br0', mtu: 9000 }] }, 1);
+    announce(1, { ...noJumbo, isUnlocated: true });
+    await cluster.run(15_000);
+    expect(warnings()).toMatchObject([{ text: expect.stringContaining('which affects 1 VM') }]);
+    expect([where('jumbo'), stayOf('jumbo')?.cause]).toEqual([['host-1'], 'everywhere']);
+    for (const number of [1, 2]) announce(number, noJumbo);
+    await cluster.untilOn('jumbo', 3, 15_000);
+    expect(where('web')).toEqual(['host-1']);
+  });
+});
+
 describe('placement', () => {
   it('takes a faulty host last for a start and a failover, and never refuses it', async () => {
     const affinity = { hosts: ['host-2'] };

@@ -1,6 +1,7 @@
 // Gives the VMs of some plans network cards, and cuts the uplinks and VLANs of their hosts: for a while, again and again,
 // on all hosts one by one, or beyond the end of the other faults.
 
+import type { GuestNetwork } from '../../../../model/ha/guest-networks.ts';
 import type { ScenarioVm, Step } from '../../../../scenario/scenario.ts';
 import type { SeededRandom } from '../../../world/random.ts';
 import { extended, type Plan, withScenario } from '../../plan.ts';
@@ -26,7 +27,7 @@ export function withUplinkFaults(random: SeededRandom, plan: Plan): Plan {
 function drawFault(random: SeededRandom, { scenario }: Plan): Step[] {
   const hosts = scenario.cluster.hosts.filter(({ kind }) => kind === 'full').map((it) => it.name);
   const vm = random.pick(scenario.vms);
-  const { bridge, vlan } = random.pick(vm.networks ?? [plain]);
+  const { bridge, vlan } = random.pick<GuestNetwork>(vm.networks ?? [plain]);
   const only = vlan !== 0 && random.chance(0.7) ? { vlan } : {};
   const outage = (host: string, atMs: number, forMs: number): Step[] => [
     { atMs, kind: 'cutUplink', host, bridge, ...only },
