@@ -153,9 +153,11 @@ async function attach(): Promise<void> {
 }
 
 async function gap(): Promise<void> {
-  const [from, to] = [await OwnTap.create(tapOf(1)), await OwnTap.create('wire')];
-  for (const name of [tapOf(1), 'wire']) await attachTap({ name, bridge: 'br0' });
-  await setRules(1, true);
+  // The longest name and address make the longest rules, and those are restored last.
+  const watched = 0xffff;
+  const [from, to] = [await OwnTap.create(tapOf(watched)), await OwnTap.create('wire')];
+  for (const name of [tapOf(watched), 'wire']) await attachTap({ name, bridge: 'br0' });
+  await setRules(watched, true);
   // RARP from the card's own address always passes, and from another never.
   const passes = (mac: string): boolean => {
     const frame = Buffer.from(
@@ -179,7 +181,7 @@ async function gap(): Promise<void> {
       await sleep(1000 + Math.random() * 100);
       sh('nft flush ruleset');
       open.push(await msWhile(() => passes(macOf(2))));
-      closed.push(await msWhile(() => !passes(macOf(1))));
+      closed.push(await msWhile(() => !passes(macOf(watched))));
     }
     console.log(
       `  ${count} with rules: unfiltered for ${spread(open)} ms, then cut off for ${spread(closed)} ms`,
@@ -187,12 +189,7 @@ async function gap(): Promise<void> {
   };
   console.log('Guests after `nft flush ruleset`');
   await measure(1);
-  await attachAll(true, async () => {
-    // Of guests with equally many rules, the newest gets them back last.
-    await setRules(1, false);
-    await setRules(1, true);
-    await measure(guests.length + 1);
-  });
+  await attachAll(true, () => measure(guests.length + 1));
 }
 
 sh('ip link add br0 up type bridge');
