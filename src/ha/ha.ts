@@ -404,6 +404,10 @@ class HaModule implements Ha {
     const nowMs = this.#clock.now();
     if (!this.#isListening(nowMs)) return;
     if (!this.#membership.receiveList(from, list, nowMs)) return;
+    for (const vm of this.#membership.vms.pausedOn(this.#self)) {
+      const row = list.vms.find((one) => one.vm === vm);
+      if (row?.state === 'running') this.#options.runner.runsElsewhere(vm, row.epoch);
+    }
     // Agents only remember the list: with 64 hosts that are all starting VMs, lists arrive all the time.
     if (this.#master !== null || this.#recoveries.awaited(nowMs).size > 0) this.#turns.schedule();
   }

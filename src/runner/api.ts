@@ -232,6 +232,8 @@ export interface VmRunner {
     prepare(vm: VmId, forMs: number): void;
     discard(vm: VmId): Promise<void>;
   };
+  /** Another host runs the VM at this epoch. A paused guest of an earlier one can never resume, and is killed. */
+  runsElsewhere(vm: VmId, epoch: Epoch): void;
   /** How Holdfast keeps the VM's guest on this host from answering just now, if it does. */
   stallsOf(vm: VmId): readonly Stall[];
   /** Kills a hung guest, as if it had crashed. Rejects with `conflict`, and does nothing, if the guest is not hung (any

@@ -3,7 +3,7 @@
 // guest by itself at the last deadline that it got from here. A guest with a PCI device that can reach the outside is
 // killed where another is paused.
 
-import type { VmId } from '../model/ids.ts';
+import type { Epoch, VmId } from '../model/ids.ts';
 import type { LeaseEvents } from '../storage/api/storage.ts';
 import type { RunnerContext } from './context.ts';
 import type { LocalVm, LocalVms } from './local-vms.ts';
@@ -65,6 +65,17 @@ export class Fencing implements LeaseEvents {
     // it elsewhere.
     const hasExited = entry?.guest?.state === 'exited' && this.#context.storage.vm(vm) !== null;
     if (entry !== undefined && !hasExited) this.#queueKillLost(entry);
+  }
+
+  /** A later lock has been taken. In a split of the storage network the store cannot tell that, and the paused guest would keep
+   * its memory from other VMs until the split ends. */
+  superseded(vm: VmId, epoch: Epoch): void {
+    const entry = this.#vms.get(vm);
+    if (entry === undefined || entry.isLost || entry.epoch >= epoch) return;
+    // A lock transfer finds out by itself how it has ended.
+    if (!entry.life.is('paused') || entry.isYielded || this.#vms.isClosed) return;
+    this.#queueKillLost(entry);
+    this.#vms.step(entry, 'unlock', () => this.#teardown.releaseLock(entry, entry.epoch));
   }
 
   /** This host was removed from the cluster. */

@@ -170,6 +170,7 @@ export function createRunner(context: RunnerContext): Runner {
     onUnrecorded(record) {
       parts.recorder.recordElsewhere = record;
     },
+    runsElsewhere: (vm, epoch) => parts.fencing.superseded(vm, epoch),
     stallsOf: (vm) => parts.vms.get(vm)?.guest?.stalls.current ?? [],
     killHung: (vm, epoch) => killOnOrder(context, parts, vm, epoch),
 

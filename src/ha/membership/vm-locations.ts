@@ -168,6 +168,10 @@ export class VmLocations {
     return this.#paused.size > 0;
   }
 
+  pausedOn(host: HostId): readonly VmId[] {
+    return [...(this.#paused.get(host)?.keys() ?? [])];
+  }
+
   /** VMs that are paused on any host. */
   paused(): Set<VmId> {
     return new Set([...this.#paused.values()].flatMap((vms) => [...vms.keys()]));

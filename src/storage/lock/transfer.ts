@@ -19,16 +19,7 @@ import type { Heartbeats } from './heartbeat.ts';
 import type { LeaseHolder } from './holder.ts';
 import type { Locks } from './locks.ts';
 import { isLockedBy, withLockTaken, withMetadata } from './record-edits.ts';
-
-const ticketKey = 'handover';
-
-/** The serial is the revision of the record that the ticket was written with. */
-type StoredTicket = {
-  readonly epoch: Epoch;
-  readonly to: HostId;
-  readonly serial: number;
-  readonly isUsed?: true;
-};
+import { type StoredTicket, ticketIn, ticketKey } from './ticket.ts';
 
 interface TransferParts {
   readonly self: HostId;
@@ -147,10 +138,6 @@ export class LockTransfer {
       locks.hold(record);
     });
   }
-}
-
-function ticketIn({ metadata }: NamespaceRecord): StoredTicket | undefined {
-  return metadata[runnerService]?.[ticketKey] as StoredTicket | undefined;
 }
 
 /** The same record if it has no ticket for its present lock. */

@@ -22,6 +22,7 @@ import type { Clock } from '../../ports/clock.ts';
 import type { Probe } from '../../ports/probe.ts';
 import type { Admission } from '../register/admission.ts';
 import type { Heartbeat, VoterNumber } from './messages.ts';
+import { usesTicket } from './ticket.ts';
 
 interface Grant {
   /** The store that `incarnation` belongs to. Incarnations count the starts of one store and begin anywhere on a new
@@ -106,13 +107,15 @@ export class LeaseVoter implements Admission {
     this.#reliedOn.set(record.id, record.lock);
   }
 
-  /** Milliseconds for which the lock in `record` is still protected if `from` wants to take it; 0 for a free lock. */
-  remainingMs(record: NamespaceRecord, from?: HostId): number {
+  /** Milliseconds for which the lock in `record` is still protected if `from` wants to take it; 0 for a free lock.
+   * `isTransfer`: for a migration. */
+  remainingMs(record: NamespaceRecord, from?: HostId, isTransfer = false): number {
     const holder = record.lock.holder;
     if (holder === null) return 0;
     const now = this.#options.clock.now();
     const grant = this.#grants.get(holder);
     if (grant?.lapsed.has(record.vm)) {
+      if (isTransfer) return 0;
       // If this voter was cut off until a moment ago, the holder may have been cut off, too. Nobody has had the lock in
       // that time, and the holder's guest goes on as soon as it may. Taking the lock now would end it for nothing.
       const sinceMs = this.#majoritySince(record);
@@ -145,7 +148,8 @@ export class LeaseVoter implements Admission {
     if (holder === null) return 0;
     const isByHolder = proposer === holder && isOwnStep(current as NamespaceRecord, next);
     if (!isByHolder) {
-      const remaining = this.remainingMs(current as NamespaceRecord, proposer);
+      const record = current as NamespaceRecord;
+      const remaining = this.remainingMs(record, proposer, usesTicket(record, next));
       if (remaining > 0) return Math.ceil(remaining);
     }
     // From here on the holder's acknowledgements carry another number. So it cannot count this voter by a

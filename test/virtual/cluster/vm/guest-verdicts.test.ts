@@ -104,6 +104,16 @@ it('gives a guest back the disk that it has let go of', async () => {
   expect(guest().diskNames.toSorted()).toEqual(before);
 });
 
+it('frees the memory of a paused guest once its VM runs on the other side of a storage split', async () => {
+  await running();
+  const old = guest();
+  cluster.world.partition('storage', [['host-1'], ['host-2', 'host-3']]);
+  await cluster.until(() => old.state === 'paused', 10_000);
+  await cluster.until(() => old.state === 'exited', 30_000);
+  expect(cluster.running('web')).toHaveLength(1);
+  await cluster.until(() => cluster.machine('host-1').runner.running().length === 0, 20_000);
+});
+
 it.each([
   [{ shutdownGraceMs: 3000 }, 3000],
   [{ os: 'windows' }, 600_000],
