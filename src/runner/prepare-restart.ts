@@ -53,7 +53,13 @@ export async function prepareRestart(
     const text = `${self} is prepared for a restart of its daemon: ${count} guests may run for ${forMs / 1000} s without it`;
     emit('host.restartPrepared', text);
   }
-  return { host: self, forMs, leaseMs, vms: outcomes };
+  return {
+    host: self,
+    forMs,
+    leaseMs,
+    ...(storeProblem && { isStoreAtRisk: true }),
+    vms: outcomes,
+  };
 }
 
 /** A daemon that cannot open its store opens no disks, so no lease keeps its guests running. */

@@ -26,6 +26,10 @@ export const RestartPreparationSchema = closed({
   host: text('The host that answered.'),
   forMs: integer('How long its guests may run without the daemon.'),
   leaseMs: integer('If the host fails, HA restarts its VMs only this long after the request.'),
+  isStoreAtRisk: optional(
+    Flag,
+    'Present if the next daemon may be unable to open the store, so that a restart would reboot the guests.',
+  ),
   vms: objects('The VMs of this host.', {
     ...vmIdAndName,
     problem: textOrNull('Why it did not get the longer lease; null if it did.'),

@@ -31,6 +31,7 @@ it.each([
   ['true', 'echo /proc/7/fd/9', 0],
   ['false', 'true', 0],
   ['false', 'echo /proc/7/fd/9', 1],
+  [`echo '"isStoreAtRisk": true'; false`, 'true', 1],
 ])(
   'lets the package restart the daemon unless that could kill a guest (%s, %s)',
   (prepare, find, status) => {
