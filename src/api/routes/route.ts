@@ -62,6 +62,8 @@ export interface RouteDefinition {
   /** The host remembers the reply, for a retry with the same `Idempotency-Key`. Not for a reply with a token: a host
    * keeps no secret that it has issued. */
   readonly isReplayable?: true;
+  /** It may withdraw access. If no host could save that, the reply is an error, although the change is in force. */
+  readonly revokes?: true;
   /** Absent: a GET is not recorded, and any other request is a change. `creation`: of the VM in the body's `name`. */
   readonly audit?: 'none' | 'login' | 'console' | 'upload' | 'download' | 'creation';
   /** What an audit event says was done, where the summary's first clause does not serve. In both, `a VM` becomes

@@ -2,6 +2,7 @@
 
 import type { Manager } from '../../manager/api.ts';
 import { HoldfastError } from '../../model/errors.ts';
+import { type Saved, unsavedText } from '../../model/text/unsaved-text.ts';
 import type { TaskReply } from '../../schema/tasks.ts';
 import { type Route, routeList } from '../routes/route-list.ts';
 import type { RouteKey } from '../routes/table.ts';
@@ -56,9 +57,16 @@ export function bindRoutes<Table = never>(
   }
 }
 
+/** Access that a restart would give back must not look withdrawn to a script. */
+function assertSaved(saved: Saved): void {
+  const [text, hint] = (saved.durableOn?.length === 0 && unsavedText(saved)) || [];
+  if (text !== undefined) throw new HoldfastError('disk-error', text, { hint: hint ?? '' });
+}
+
 function withJsonReply(route: Route, handler: AnyHandler): AnyHandler {
   return async (request, reply) => {
     const value = await handler(request, reply);
+    if (route.revokes) assertSaved(value as Saved);
     if (route.taskResult) reply.header('holdfast-task', (value as TaskReply).id);
     return route.reply !== undefined || reply.statusCode === 202 ? value : {};
   };

@@ -48,7 +48,7 @@ export interface Members {
   list(): readonly Member[];
   /** All members, removed ones included, sorted by name. */
   all(): readonly Member[];
-  /** Marks a host as removed; resolves when that is durable, or if the device takes too long for it. */
+  /** Marks a host as removed; resolves when that is durable. If the device takes too long, it rejects and has no effect. */
   remove(name: HostId): Promise<void>;
   /** The member with this name, even if it was removed. */
   get(name: HostId): Member | undefined;
@@ -117,12 +117,17 @@ export async function openMembers(
       const member = known.get(name);
       if (member === undefined) return;
       const entries = [{ ...member, removed: true as const }];
-      const saved = merge(entries);
+      let isGivenUp = false;
+      const saved = changes.run(async () => {
+        if (!isGivenUp) await write(merged(known, entries, undefined));
+        if (!isGivenUp) hear(entries);
+      });
       if ((await Promise.race([saved, pause(savedWithinMs, null, { ref: false })])) !== null)
         return;
-      // The device hangs. The other hosts save it, too.
-      hear(entries);
-      saved.catch(writeSoon);
+      isGivenUp = true;
+      writeSoon(); // the write may still end, and then the file must say what is in effect
+      const text = `Cannot save the removal of ${name}: the device of ${path} does not answer`;
+      throw new HoldfastError('timeout', text);
     },
     get: (name) => known.get(name),
     onChange: (listener) => void listeners.push(listener),

@@ -1,41 +1,34 @@
 // The device of the host that removes another one hangs.
 
-import { join } from 'node:path';
-import { afterEach, expect, it, vi } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { hostId } from '../../../src/model/ids.ts';
+import { Deferred } from '../../../src/model/primitives/deferred.ts';
 import { openMembers } from '../../../src/platform/net/members.ts';
-import { temporaryFolder } from './fixture.ts';
-
-const { hangs } = vi.hoisted(() => ({ hangs: { isSo: false } }));
-
-vi.mock('../../../src/platform/disk/durable-file.ts', async (original) => {
-  const real = await original<typeof import('../../../src/platform/disk/durable-file.ts')>();
-  const writeFileDurably: typeof real.writeFileDurably = (...file) =>
-    hangs.isSo ? new Promise(() => {}) : real.writeFileDurably(...file);
-  return { ...real, writeFileDurably };
-});
 
 // The wait for the device takes a hundredth of its time.
-const waits = vi.hoisted((): number[] => []);
 vi.mock('node:timers/promises', async (original) => {
   const real = await original<typeof import('node:timers/promises')>();
-  const setTimeout: typeof real.setTimeout = (ms = 0, ...rest) => {
-    waits.push(ms);
-    return real.setTimeout(ms / 100, ...rest);
-  };
+  const setTimeout: typeof real.setTimeout = (ms = 0, ...rest) =>
+    real.setTimeout(ms / 100, ...rest);
   return { ...real, setTimeout };
 });
 
-afterEach(() => {
-  hangs.isSo = false;
-});
-
-it('the removal takes effect after 10 s, although it is not saved', async () => {
-  const members = await openMembers(join(await temporaryFolder(), 'members.json'));
+it('refuses the removal, which has no effect even if the write ends later', async () => {
+  const device = { text: '', answers: Promise.resolve() };
+  const members = await openMembers('members.json', {
+    read: async () => null,
+    async write(text) {
+      await device.answers;
+      device.text = text;
+    },
+  });
   const address = { storageAddress: '127.0.0.1:1', haAddress: '127.0.0.1:2' };
   await members.merge([{ name: hostId('a'), kind: 'full', ...address, issuer: false }]);
-  hangs.isSo = true;
-  await members.remove(hostId('a'));
-  expect(members.list()).toEqual([]);
-  expect(waits).toEqual([10_000]);
+  const before = device.text;
+  const recovery = new Deferred<void>();
+  device.answers = recovery.promise;
+  await expect(members.remove(hostId('a'))).rejects.toMatchObject({ code: 'timeout' });
+  recovery.resolve();
+  await members.merge([]);
+  expect([members.list().length, device.text]).toEqual([1, before]);
 });

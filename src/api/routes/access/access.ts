@@ -40,6 +40,7 @@ export const accessRoutes = {
       ifTrue: 'turn on remote access',
       ifFalse: 'turn off remote access',
     },
+    revokes: true,
   },
   'POST /v1/session': {
     role: 'anyone',
@@ -71,6 +72,7 @@ export const accessRoutes = {
     secretBody: 'the texts `currentPassword` and `password`',
     reply: UserChangeSchema,
     auditAs: 'change their own password',
+    revokes: true,
   },
   'GET /v1/users': {
     role: 'admin',
@@ -93,6 +95,7 @@ export const accessRoutes = {
     params: UserParamsSchema,
     body: RoleRequestSchema,
     reply: UserChangeSchema,
+    revokes: true,
   },
   'PUT /v1/users/:user/password': {
     role: 'admin',
@@ -101,12 +104,14 @@ export const accessRoutes = {
     body: PasswordRequestSchema,
     secretBody: 'a user, and the text `password`',
     reply: UserChangeSchema,
+    revokes: true,
   },
   'DELETE /v1/users/:user': {
     role: 'admin',
     summary: 'Remove a user, and end all tokens of that user.',
     params: UserParamsSchema,
     reply: UserChangeSchema,
+    revokes: true,
   },
   'GET /v1/tokens': {
     role: 'viewer',
@@ -130,5 +135,6 @@ export const accessRoutes = {
     params: TokenParamsSchema,
     reply: RevokedTokenSchema,
     auditAs: 'revoke a token',
+    revokes: true,
   },
 } satisfies RouteTable;

@@ -44,17 +44,20 @@ export const projectRoutes = {
   'DELETE /v1/projects/:project': {
     ...change,
     summary: 'Remove a project, which must have no VMs.',
+    revokes: true,
   },
   'POST /v1/projects/:project/grant': {
     ...change,
     summary: 'Grant a role in a project.',
     operationId: 'grantProjectRole',
     body: GrantRequestSchema,
+    revokes: true,
   },
   'POST /v1/projects/:project/revoke': {
     ...change,
     summary: 'Revoke a role in a project.',
     operationId: 'revokeProjectRole',
     body: RevokeRequestSchema,
+    revokes: true,
   },
 } satisfies RouteTable;

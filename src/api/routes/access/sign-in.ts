@@ -39,11 +39,13 @@ export const signInRoutes = {
       'an `issuer` without a login or query, texts for `clientId`, `clientSecret`, `ca`, `nameClaim` and `groupsClaim`, a `deviceClient` with a `clientId`, a list of `scopes`, and lists of `groups` by role; no text may be empty',
     maxBodyBytes: 65_536,
     reply: SsoChangeSchema,
+    revokes: true,
   },
   'DELETE /v1/sso': {
     role: 'admin',
     summary: 'Turn off single sign-on, which ends all logins through the provider.',
     reply: SsoChangeSchema,
+    revokes: true,
   },
   'POST /v1/sso/browser-flows': {
     role: 'anyone',
