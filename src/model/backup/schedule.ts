@@ -162,6 +162,12 @@ export function unreportedMiss(schedule: Schedule, now: number): number | null {
 export const isSameRun = (a: ScheduledRun | null, b: ScheduledRun): boolean =>
   a?.host === b.host && a.startedAt === b.startedAt;
 
+export const interruption = (run: ScheduledRun): RunResult => ({
+  ...run,
+  backup: null,
+  error: `It was interrupted on ${run.host}`,
+});
+
 /** A result also replaces an earlier one of the same run, which another host may have taken for interrupted. */
 export function finished(schedule: Schedule, result: RunResult): Schedule {
   const isRunning = isSameRun(schedule.running, result);

@@ -10,7 +10,7 @@ import {
   selects,
 } from '../../../model/backup/job.ts';
 import { isRunOpen, type JobMember } from '../../../model/backup/job-run.ts';
-import { type Schedule, stateOf } from '../../../model/backup/schedule.ts';
+import { finished, interruption, type Schedule, stateOf } from '../../../model/backup/schedule.ts';
 import type { HostId, VmId } from '../../../model/ids.ts';
 import { sameJson } from '../../../model/json.ts';
 import { isVmRecord } from '../../../model/names.ts';
@@ -97,7 +97,7 @@ export function changeProgress(
 export function jobInfo(context: RecordsContext, { job, members }: CoveredVms): BackupJobReply {
   const { name, settings, repositoryId, tag, project, exclude, parallel, retries } = job;
   const now = context.clock.wallTime();
-  const vms = sortedByName(members).map((member) => vmInfo(member, now));
+  const vms = sortedByName(members).map((member) => vmInfo(context, member, now));
   const isOpen = isRunOpen(job, now);
   return {
     name,
@@ -121,7 +121,20 @@ function restingState({ last }: Job, vms: readonly JobVmReply[]): BackupJobReply
   return last === null ? 'new' : 'ok';
 }
 
-function vmInfo({ vm, name, schedule }: JobMember, now: number): JobVmReply {
+/** The schedule as users see it. No host can record the interruption of a backup while the VM is inaccessible. */
+export function withLostRunEnded(
+  { storage }: RecordsContext,
+  vm: VmId,
+  stored: Schedule,
+): Schedule {
+  const { running } = stored;
+  if (running === null || storage.reachableHosts().includes(running.host)) return stored;
+  return storage.vm(vm)?.accessible.accessible ? stored : finished(stored, interruption(running));
+}
+
+function vmInfo(context: RecordsContext, member: JobMember, now: number): JobVmReply {
+  const { vm, name } = member;
+  const schedule = withLostRunEnded(context, vm, member.schedule);
   const { nextAt, last, lastSuccessAt } = schedule;
   const state = stateOf(schedule, now);
   const isWaiting = nextAt <= now && (state === 'new' || state === 'ok' || state === 'failed');

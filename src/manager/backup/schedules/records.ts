@@ -7,7 +7,7 @@ import type { JsonValue } from '../../../model/json.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import { changeValue, type RecordsContext, readValues } from '../metadata.ts';
 import type { ScheduleInfo } from './api.ts';
-import { type CoveredVms, changeProgress, readCovered } from './job-records.ts';
+import { type CoveredVms, changeProgress, readCovered, withLostRunEnded } from './job-records.ts';
 
 export interface VmSchedule {
   readonly vm: VmId;
@@ -63,14 +63,15 @@ export function scheduleInfos(
 ): ScheduleInfo[] {
   return ownSchedules(context).flatMap(({ vm, schedule }) => {
     const view = context.storage.vm(vm);
-    return view !== null && isWanted(view) ? infoOf(view, schedule, context.clock.wallTime()) : [];
+    return view !== null && isWanted(view) ? infoOf(context, view, schedule) : [];
   });
 }
 
-export function infoOf({ vm, name, spec }: VmView, stored: Schedule, now: number): ScheduleInfo {
+export function infoOf(context: RecordsContext, view: VmView, stored: Schedule): ScheduleInfo {
+  const { vm, name, spec } = view;
   const schedule = spec.standby
     ? { ...stored, running: null, paused: 'it is a standby VM' }
-    : stored;
+    : withLostRunEnded(context, vm, stored);
   const { plannedAt: _, missedAt: __, ...shown } = schedule;
-  return { vm, vmName: name, ...shown, state: stateOf(schedule, now) };
+  return { vm, vmName: name, ...shown, state: stateOf(schedule, context.clock.wallTime()) };
 }

@@ -5,6 +5,7 @@ import { isSummarised, settled } from '../../../model/backup/job.ts';
 import {
   claimed,
   finished,
+  interruption,
   isDue,
   isSameRun,
   planFrom,
@@ -224,9 +225,7 @@ export class Scheduler {
   }
 
   async #reportInterruption(view: VmView, schedule: Schedule, run: ScheduledRun): Promise<void> {
-    const error = `It was interrupted on ${run.host}`;
-    const result = { ...run, backup: null, error };
-    const ended = finished(schedule, result);
+    const ended = finished(schedule, interruption(run));
     const next = schedule.job ? settled(ended, this.#context.clock.wallTime()) : ended;
     if (!(await this.#replace(view, schedule, next)) || isSummarised(schedule, run.startedAt))
       return;

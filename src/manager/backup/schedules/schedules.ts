@@ -153,7 +153,7 @@ class Schedules {
   }
 
   #info(view: VmView, schedule: Schedule): ScheduleInfo {
-    return infoOf(view, schedule, this.#context.clock.wallTime());
+    return infoOf(this.#context, view, schedule);
   }
 }
 

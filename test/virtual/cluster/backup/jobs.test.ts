@@ -152,6 +152,19 @@ it('goes on when its coordinator dies, and retries the backup that was interrupt
   expect(jobs.told()).toEqual([finished('3 of 3 VMs backed up')]);
 });
 
+it('does not show a backup as running whose host has died with the only replica', async () => {
+  const jobs = await new JobCluster().with([]);
+  await jobs.add('a', { policy: 'single', hosts: [hostId('host-1')] });
+  jobs.backupMs = hour;
+  await jobs.stepTo(1, 2 * hour);
+  expect(await jobs.states()).toEqual({ a: 'running' });
+  jobs.cluster.machine('host-1').crash();
+  await jobs.cluster.run(15_000);
+  expect((await jobs.job()).vms).toMatchObject([
+    { state: 'failed', error: 'It was interrupted on host-1' },
+  ]);
+});
+
 it('backs up on the side of a partition that has the VMs, and the other side says what it misses', async () => {
   const jobs = await new JobCluster().with(['a', 'b']);
   jobs.cluster.world.isolate('both', 'host-1');
