@@ -24,6 +24,8 @@ const migrationKeys = ['startedAt', 'copyingAt', 'switchingAt'];
 const nestedKeys = ['election', 'restart'];
 /** Hosts that are in touch follow a step within this time. */
 const sameStepMs = 60_000;
+/** A daemon that was stalled sees steps in quick succession as one. */
+const maxMergedSteps = 4;
 
 export class TimeSteps {
   /** By run, in their order. */
@@ -35,11 +37,14 @@ export class TimeSteps {
     for (const { run, at, sequence, details } of events.toSorted((a, b) => a.sequence - b.sequence))
       if (details) append(recorded, run, { ...(details as TimeStepDetails), at, sequence });
     const named = [...recorded.values()].flat().flatMap(({ runs }) => runs);
+    const all = [...recorded.values()].flat();
+    const common = new Set(all.filter((step) => all.some((it) => it !== step && isSame(it, step))));
+    const isCommon = (step: Step): boolean => common.has(step);
     for (const run of new Set([...recorded.keys(), ...named])) {
       const own = recorded.get(run) ?? [];
       // A run that has ended takes the later steps from the daemon that has seen most of them.
       const [missed = []] = [...recorded.values()]
-        .map((steps) => steps.filter((it) => it.runs.includes(run) && !isAmong(it, own)))
+        .map((steps) => missedBy(run, own, steps, isCommon))
         .sort((a, b) => b.length - a.length);
       this.#ofRun.set(run, [...own, ...missed.map((it) => ({ ...it, sequence: Infinity }))]);
     }
@@ -85,8 +90,42 @@ export class TimeSteps {
   }
 }
 
-const isAmong = ({ at, byMs }: Step, own: readonly Step[]): boolean =>
-  own.some((it) => Math.abs(it.byMs - byMs) <= clockToleranceMs && it.at > at - sameStepMs);
+const isSame = (a: Step, b: Step): boolean =>
+  Math.abs(a.byMs - b.byMs) <= clockToleranceMs && Math.abs(a.at - b.at) < sameStepMs;
+
+/** Each short series of steps, taken as one. */
+function seriesOf(steps: readonly Step[]): { at: number; byMs: number; parts: Step[] }[] {
+  return steps.flatMap(({ at }, end) =>
+    Array.from({ length: Math.min(end + 1, maxMergedSteps) }, (_, more) => {
+      const parts = steps.slice(end - more, end + 1);
+      return { at, byMs: sum(parts.map(({ byMs }) => byMs)), parts };
+    }),
+  );
+}
+
+/** Those of another daemon's steps that apply to the run, and that it has not recorded itself. A step names no run if
+ * the daemon heard no majority just then. It counts all the same between two that do, or if other daemons took it too. */
+function missedBy(
+  run: string,
+  own: readonly Step[],
+  others: readonly Step[],
+  isCommon: (step: Step) => boolean,
+): Step[] {
+  const names = ({ runs }: Step): boolean => runs.includes(run);
+  const [first, last] = [others.findIndex(names), others.findLastIndex(names)];
+  if (first < 0) return [];
+  const ownSeries = seriesOf(own);
+  const recorded = seriesOf(others)
+    .filter(({ at, byMs }) =>
+      ownSeries.some(
+        (it) => Math.abs(it.byMs - byMs) <= clockToleranceMs && it.at > at - sameStepMs,
+      ),
+    )
+    .flatMap(({ parts }) => parts);
+  return others.filter(
+    (step, at) => at >= first && (at <= last || isCommon(step)) && !recorded.includes(step),
+  );
+}
 
 function movedBy(event: HistoryEvent, byMs: number): HistoryEvent {
   const moved = (values: object): object =>
