@@ -104,6 +104,8 @@ export const eventTypes = {
   'vm.protected': 'HA has recorded that it must restart the VM after a failure.',
   'vm.diskDetached': 'A VM was started without an optional disk that is inaccessible.',
   'vm.grown': 'vCPUs or memory were added to a running guest.',
+  'vm.cutOff': 'A running guest has been cut off from one of its networks for 3 s.',
+  'vm.reconnected': 'The networks of that guest work again on the same host.',
   'vm.nicAttached': 'A network card was hot-plugged.',
   'vm.nicDetached': 'A running guest has released a network card.',
   'vm.usbAttached': 'A running guest has got a USB device, or has got it back.',

@@ -5,6 +5,7 @@ import { loggingAs } from '../context/host.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import { ProblemAnnouncer } from '../health/announcer.ts';
 import { ClusterHealth } from '../health/health.ts';
+import { watchCutOffGuests } from '../history/availability/cut-off-watch.ts';
 import type { ClusterHistory } from '../history/history.ts';
 import { createHostDetails } from '../host/host-details.ts';
 import { createExplainer } from '../why/explainer.ts';
@@ -20,6 +21,7 @@ export function createObservers(
   const health = new ClusterHealth(context, capacity, history);
   const problems = () => health.problems();
   new ProblemAnnouncer(loggingAs(context, 'manager'), problems).start();
+  watchCutOffGuests(context);
   return {
     health,
     hostDetails: createHostDetails(context, health),

@@ -9,6 +9,7 @@ export const outageCauses = {
   shutdown: { title: 'host shutdown', isPlanned: true },
   migration: { title: 'migration', isPlanned: true },
   drill: { title: 'drill', isPlanned: true },
+  networkFailure: { title: 'cut off from its network', isPlanned: false },
 } as const;
 
 export type OutageCause = keyof typeof outageCauses;

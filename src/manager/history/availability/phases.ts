@@ -39,6 +39,7 @@ const causeOfFinding: Partial<Record<RestartCause, OutageCause>> = {
   guestEnded: 'guestFailure',
   guestHung: 'guestFailure',
   serviceFailed: 'serviceFailure',
+  cutOff: 'paused',
 };
 
 const stateAfter: Partial<Record<EventType, State>> = {
@@ -53,7 +54,9 @@ const verdictTypes: readonly string[] = ['vm.serving', 'vm.serviceFailing', 'vm.
 export const phaseTypes: readonly string[] = [
   ...Object.keys({ ...causeAfter, ...stateAfter }),
   ...verdictTypes,
-  ...'failover vm.started vm.ready vm.resumed vm.reset vm.migrated'.split(' '),
+  ...'failover vm.started vm.ready vm.resumed vm.reset vm.migrated vm.cutOff vm.reconnected'.split(
+    ' ',
+  ),
 ];
 
 export const isOutage = (state: State): state is OutageCause => state in outageCauses;
@@ -91,6 +94,8 @@ class Replay {
   /** What its checks last said, which holds again after a pause or a hang. Null: it has none. */
   #verdict: State | null = null;
   #isBooting = false;
+  /** When its host reported that the guest is cut off from a network; null if it is not. */
+  #cutOffAt: number | null = null;
 
   constructor(events: readonly HistoryEvent[], present: PresentVm | undefined, coverage: Coverage) {
     this.#events = events;
@@ -101,6 +106,7 @@ class Replay {
   event(event: HistoryEvent): void {
     const { type, at, host } = event;
     if (type.startsWith('failover.')) return;
+    this.#expireCutOff(at);
     if (type === 'vm.started') return this.#started(event);
     if (type === 'vm.created') this.#last.state = this.#isBlank ? 'absent' : this.#last.state;
     else if (type !== 'vm.removed')
@@ -114,6 +120,7 @@ class Replay {
 
   failover({ startedAt, from, parts, restart }: TimelineEntryReply): void {
     this.#assume('up', from);
+    this.#expireCutOff(startedAt);
     if (this.#last.host === null || (from ?? this.#host) !== this.#host) return;
     // The note says that no host saw the failure.
     if (parts[0]?.note != null) return this.#vanished(startedAt);
@@ -125,6 +132,7 @@ class Replay {
     const { power = 'off', host = null, service, trouble } = this.#present ?? {};
     const isUp = power === 'running' && (service?.state ?? 'serving') === 'serving';
     this.#assume(isUp ? 'up' : power === 'off' ? 'off' : 'unknown', host);
+    this.#expireCutOff(now);
     if (power === 'off' || trouble === 'down') this.#vanished(now);
     else if (power === 'running' && host !== this.#last.host && now - this.#last.at > slackMs) {
       this.#enter(this.#seenAt, 'unknown', null);
@@ -153,6 +161,7 @@ class Replay {
     this.#vanished(at);
     this.#host = host;
     this.#seenAt = at;
+    this.#cutOffAt = null;
     this.#isBooting = this.#awaitsChecks(event);
     if (!this.#isBooting) this.#verdict = null;
     this.#enter(at, this.#isBooting ? this.#last.state : 'up');
@@ -169,6 +178,9 @@ class Replay {
       if (state === 'hostFailure' && at - this.#last.at < slackMs) this.#last.state = 'drill';
       this.#enter(at, 'drill', null);
     } else if (cause !== undefined) {
+      // A host that pauses its guest is alive: the others have only lost contact with it.
+      if (cause === 'paused' && state === 'hostFailure' && at - this.#last.at < slackMs)
+        this.#last.state = cause;
       const mayRecover = type === 'vm.hung' || type === 'vm.panicked';
       if (runs) this.#fail(at, cause, mayRecover ? host : null);
     } else if (type === 'vm.resumed' || (type === 'vm.ready' && runs && state === 'guestFailure')) {
@@ -178,6 +190,12 @@ class Replay {
       if (state === 'up') this.#enter(at - (downtimeMs ?? 0), 'migration');
       this.#host = to;
       this.#enter(at, runs ? state : (this.#verdict ?? 'up'));
+      this.#reconnected(at);
+    } else if (type === 'vm.cutOff') {
+      this.#cutOffAt = at;
+      if (state === 'up') this.#enter(at - Number(details?.['forMs'] ?? 0), 'up');
+    } else if (type === 'vm.reconnected') {
+      this.#reconnected(at);
     } else if (type === 'vm.reset' && runs && this.#awaitsChecks(event)) {
       this.#isBooting = true;
       this.#fail(at, 'reboot', host);
@@ -197,6 +215,20 @@ class Replay {
     }
     this.#verdict = type === 'vm.serving' ? 'up' : details?.['removed'] === true ? null : 'unknown';
     this.#enter(at, this.#verdict ?? 'up');
+  }
+
+  #reconnected(at: number): void {
+    this.#cutOffAt = null;
+    if (this.#last.state === 'networkFailure' && this.#last.host !== null)
+      this.#enter(at, this.#verdict ?? 'up');
+  }
+
+  /** The next daemon of the host reports a fault that lasts, but not the end of one that it has never seen. */
+  #expireCutOff(at: number): void {
+    if (this.#cutOffAt === null) return;
+    const since = this.#cutOffAt;
+    const [own, next] = this.#coverage.of(this.#host).filter(({ to }) => to >= since);
+    if (own !== undefined && next !== undefined && next.from <= at) this.#reconnected(own.to);
   }
 
   /** Whether the VM had checks at this boot, and so was not up before their verdict. */
@@ -225,7 +257,9 @@ class Replay {
     this.#enter(at, isOutage(state) && !outageCauses[state].isPlanned ? state : cause, host);
   }
 
-  #enter(at: number, state: State, host = this.#host): void {
+  #enter(at: number, wanted: State, host = this.#host): void {
+    const isCutOff = this.#cutOffAt !== null && (wanted === 'up' || wanted === 'serviceFailure');
+    const state = isCutOff ? 'networkFailure' : wanted;
     this.#last = { at: Math.max(at, this.#last.at), state, host };
     this.#phases.push(this.#last);
   }

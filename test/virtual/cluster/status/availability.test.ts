@@ -33,6 +33,7 @@ async function withWeb(web: Partial<VmRequest> = {}) {
       remove: async (name: string) => void saved.delete(name),
     };
     virtual.load = { counters, files };
+    virtual.capabilities = { ...virtual.capabilities, bridges: ['br0'] };
   }
   await cluster.start();
   await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }], ...web });
@@ -108,6 +109,41 @@ it('blames the check for the restart that it has caused', async () => {
   await cluster.run(4000);
   expect(await report()).toMatchObject({ causes: [{ cause: 'serviceFailure', count: 1 }] });
 });
+
+it.each(['storage', 'both'] as const)(
+  'counts the pause and the restart after a split as one outage, and no host failure (%s)',
+  async (network) => {
+    const { cluster, report } = await withWeb();
+    await cluster.wait(cluster.machine('host-3').manager.ha.setSecondPath(false));
+    cluster.world.isolate(network, 'host-1');
+    await cluster.until(() => cluster.boots('web') === 2, 60_000);
+    cluster.world.heal(network);
+    await cluster.run(15_000);
+    expect(await report()).toMatchObject({ causes: [{ cause: 'paused', count: 1 }] });
+  },
+);
+
+it.each(['stay', 'migrate'] as const)(
+  'counts a guest as down while it is cut off from its network (%s)',
+  async (whenNetworkFails) => {
+    const { cluster, first, report } = await withWeb({
+      nics: [{ bridge: 'br0' }],
+      whenNetworkFails,
+    });
+    await cluster.run(15_000);
+    const { capabilities } = first.virtual;
+    const networkFaults = [{ bridge: 'br0', cause: 'no-uplink' as const }];
+    first.virtual.capabilities = { ...capabilities, networkFaults };
+    const failedMs = cluster.now();
+    await cluster.until(() => !first.isRunning('web') || cluster.now() > failedMs + 20_000, 30_000);
+    const downMs = expect.closeTo(cluster.now() - failedMs, -3.5);
+    first.virtual.capabilities = capabilities;
+    await cluster.run(10_000);
+    const { causes, ongoing } = await report();
+    expect(causes).toEqual([{ cause: 'networkFailure', isPlanned: false, count: 1, downMs }]);
+    expect(ongoing).toBeUndefined();
+  },
+);
 
 it('follows a VM through a migration', async () => {
   const { cluster, manager, first, report } = await withWeb({ checks: ['exec:true'] });
