@@ -81,6 +81,10 @@ function catalogApi(parts: StoreParts): StorageCatalog {
       const record = directory.namespace(vm);
       return record === null ? null : vmViews.vm(record);
     },
+    watchCatalog(listener) {
+      for (const vm of directory.vmIds()) listener(vm);
+      directory.onChange(({ kind, vm }) => kind === 'disk' || listener(vm));
+    },
     wasRemoved: (vm) => directory.isRemoved(vm),
     vmsNamed: (name) => directory.named(name).map((record) => vmViews.vm(record)),
     caughtUp: () => sync.caughtUp(),

@@ -21,6 +21,23 @@ export async function inSlices<Result>(
   }
 }
 
+export function atOnce<Result>(work: Work<Result>): Result {
+  for (;;) {
+    const step = work.next();
+    if (step.done === true) return step.value;
+  }
+}
+
+/** For a loop whose steps are asynchronous, but may never wait: await the returned function between them. */
+export function pacing(clock: Pick<Clock, 'now' | 'defer'>): () => Promise<void> {
+  let endMs = clock.now() + sliceMs;
+  return async () => {
+    if (clock.now() < endMs) return;
+    await new Promise<void>((resolve) => clock.defer(resolve));
+    endMs = clock.now() + sliceMs;
+  };
+}
+
 /** For items that take microseconds each. */
 export function* forEachOf<Item>(items: Iterable<Item>, visit: (item: Item) => void): Work<void> {
   let count = 0;
@@ -28,6 +45,15 @@ export function* forEachOf<Item>(items: Iterable<Item>, visit: (item: Item) => v
     visit(item);
     if (++count % 128 === 0) yield;
   }
+}
+
+export function* flatMapOf<Item, Result>(
+  items: Iterable<Item>,
+  map: (item: Item) => readonly Result[],
+): Work<Result[]> {
+  const all: Result[] = [];
+  yield* forEachOf(items, (item) => all.push(...map(item)));
+  return all;
 }
 
 export function* collect<Item>(items: Iterable<Item>): Work<Item[]> {

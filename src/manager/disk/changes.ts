@@ -66,7 +66,7 @@ export function createDiskChanges(context: ManagerContext) {
       const alone = { ...spec, disks: [change.add] };
       return identities.holding({ vm, name, values: externalDisksOf(alone.disks) }, () =>
         runner.diskChanges.add(vm, change.add, control, () => {
-          assertPathsFree(alone, () => storage.vms());
+          assertPathsFree(alone, identities.owners.besides(null));
           assertImagesFree(alone, () => storage.vms());
         }),
       );
@@ -198,7 +198,7 @@ export function policyOf({ disks }: VmSpec): StoragePolicy | undefined {
 
 /** Checks the disk as `vm create` would. It gets its name when the VM's lock is held. */
 export async function defineDisk(
-  { storage, runner, policies, peer, upgrade }: ManagerContext,
+  { identities, storage, runner, policies, peer, upgrade }: ManagerContext,
   view: VmView,
   asked: DiskRequest,
 ): Promise<DiskSpec> {
@@ -217,7 +217,7 @@ export async function defineDisk(
   }
   const alone = { ...view.spec, disks: [disk] };
   if (isPathDisk(disk)) {
-    assertPathsFree(alone, () => storage.vms());
+    assertPathsFree(alone, identities.owners.besides(null));
     // The VM's next start would fail without it.
     const problem = await runner.pathProblem(disk.path);
     if (problem !== null) {

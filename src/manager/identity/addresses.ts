@@ -2,14 +2,14 @@
 // network.
 
 import { parseAddress } from '../../model/address.ts';
-import { parseRange, rangesOverlap } from '../../model/network/address-range.ts';
+import { parseRange } from '../../model/network/address-range.ts';
 import { networkOf } from '../../model/settings/projects.ts';
 import { isBridged } from '../../model/vm/nic.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
 import { wantedAddress } from '../address/record.ts';
 import type { HostContext } from '../context/host.ts';
 
-const everywhere = 'any network';
+export const everywhere = 'any network';
 
 const addressValue = (range: string, network: string): string => `address ${range} on ${network}`;
 
@@ -44,14 +44,4 @@ export function clusterAddressValues(context: HostContext): string[] {
   });
   const own = wantedAddress(context)?.replace(/\/.*/, '') ?? [];
   return [own, ofHosts].flat().map((one) => addressValue(one, everywhere));
-}
-
-export function clashesWith(value: string): (other: string) => boolean {
-  const own = readAddressValue(value);
-  if (own === null) return (other) => other === value;
-  return (text) => {
-    const other = readAddressValue(text);
-    if (other === null || ![own.network, everywhere].includes(other.network)) return false;
-    return rangesOverlap(own.range, other.range);
-  };
 }

@@ -7,14 +7,19 @@ import type { HostId } from '../../model/ids.ts';
 import { AnyNetwork } from '../../peer/any-network.ts';
 import { pause } from '../../ports/clock.ts';
 import type { HostContext } from '../context/host.ts';
-import { clashesWith, clusterAddressValues, isAddressValue } from './addresses.ts';
-import { assertUnused, inUse, ownerOf, ownersAmong } from './identity.ts';
+import { clusterAddressValues, isAddressValue } from './addresses.ts';
+import { assertUnused, inUse, ownedBy } from './identity.ts';
 import type { Claim, IdentityMessages, Rival } from './messages.ts';
+import { VmOwners } from './owners.ts';
+import { ValueIndex } from './value-index.ts';
 
 const requestTimeoutMs = 2000;
 const retryMs = 50;
+/** One range may cover thousands of VMs, and one that the claimant does not know to have changed refuses the claim. */
+const maxAnsweredVms = 100;
 
 export class IdentityClaims {
+  readonly owners: VmOwners;
   readonly #context: HostContext;
   readonly #network: AnyNetwork<IdentityMessages>;
   /** With whether each is granted. */
@@ -22,15 +27,14 @@ export class IdentityClaims {
 
   constructor(context: HostContext) {
     const { storage } = context;
+    this.owners = new VmOwners(context);
     this.#context = context;
     this.#network = new AnyNetwork(context.peers);
-    this.#network.serve('identity.rivals', (claim) => {
-      const entries = storage.vms().flatMap((view) => {
-        const owned = ownersAmong([view]);
-        return claim.values.some((value) => ownerOf(value, owned))
-          ? [storage.exportEntries(view.vm)]
-          : [];
-      });
+    this.#network.serve('identity.rivals', async (claim) => {
+      await this.owners.refresh();
+      const entries = this.owners
+        .vmsWith(claim.values, maxAnsweredVms)
+        .map((vm) => storage.exportEntries(vm));
       return { rivals: this.#rivalsOf(claim), entries };
     });
   }
@@ -39,13 +43,10 @@ export class IdentityClaims {
   check(claim: Claim): void {
     const { values } = this.#gainOf(claim);
     if (values.length === 0) return;
-    assertUnused(
-      values,
-      ownersAmong(this.#context.storage.vms().filter(({ vm }) => vm !== claim.vm)),
-    );
+    assertUnused(values, this.owners.besides(claim.vm));
     if (!values.some(isAddressValue)) return;
     const cluster = { text: 'the cluster or one of its hosts', subjects: [] };
-    assertUnused(values, new Map(clusterAddressValues(this.#context).map((one) => [one, cluster])));
+    assertUnused(values, ValueIndex.of(clusterAddressValues(this.#context), cluster));
   }
 
   isFree(claim: Claim): boolean {
@@ -73,12 +74,13 @@ export class IdentityClaims {
   /** The values that the VM does not have yet. A duplicate that exists already must not block the VM's other changes. */
   #gainOf(claim: Claim): Claim {
     const view = claim.vm === null ? null : this.#context.storage.vm(claim.vm);
-    const owned = ownersAmong(view === null ? [] : [view]);
-    return { ...claim, values: claim.values.filter((value) => !owned.has(value)) };
+    const owned = view && ownedBy(view);
+    return { ...claim, values: claim.values.filter((value) => !owned?.has(value)) };
   }
 
   async #acquire(claim: Claim, gain: Claim): Promise<void> {
     const { self, ha, clock } = this.#context;
+    await this.owners.refresh();
     for (; ; await pause(clock, retryMs)) {
       this.#claims.delete(claim);
       let rivals = this.#rivalsOf(gain).map((rival) => ({ ...rival, host: self }));
@@ -103,7 +105,8 @@ export class IdentityClaims {
 
   #rivalsOf({ vm, values }: Claim): Rival[] {
     return [...this.#claims].flatMap(([other, isGranted]) => {
-      const value = values.find((one) => other.values.some(clashesWith(one)));
+      const claimed = ValueIndex.of(other.values, true);
+      const value = values.find((one) => claimed.get(one));
       const isSameVm = vm !== null && vm === other.vm;
       return value === undefined || isSameVm ? [] : { name: other.name, value, isGranted };
     });

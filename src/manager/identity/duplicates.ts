@@ -1,31 +1,31 @@
 // Reports VMs that share a UUID, a MAC address or an IP address. Hosts that could not reach each other may both have given it out.
 
+import { flatMapOf, forEachOf, type Work } from '../../ha/capacity/slices.ts';
 import { vmSubject } from '../../model/facts/subject.ts';
 import { type Warning, warning } from '../../model/warnings.ts';
-import type { VmView } from '../../storage/api/storage.ts';
 import { type VmInfo, warned } from '../vm/info.ts';
 import { firstFew } from '../warnings/vms.ts';
 import { addressValuesOf, isAddressValue, readAddressValue } from './addresses.ts';
-import { identityOf, identityText, isMac, ownerOf, ownersAmong } from './identity.ts';
+import { identityOf, identityText, isMac, type Owners } from './identity.ts';
 
 const code = 'vm-duplicate-identity';
 
-export function duplicateWarnings(vms: readonly VmInfo[]): Warning[] {
+export function* duplicateWarnings(vms: readonly VmInfo[]): Work<Warning[]> {
   const owners = new Map<string, VmInfo>();
   const warnings: Warning[] = [];
-  for (const vm of vms) {
+  yield* forEachOf(vms, (vm) => {
     for (const value of valuesOf(vm)) {
       const owner = owners.get(value);
       if (owner === undefined) owners.set(value, vm);
       else warnings.push(warningOf(value, owner, vm));
     }
-  }
-  return firstFew(code, [...warnings, ...addressWarnings(vms)]);
+  });
+  return firstFew(code, [...warnings, ...(yield* addressWarnings(vms))]);
 }
 
 /** Two ranges are apart, or one contains the other. So in this order, a range can lie only in the last outer one. */
-function addressWarnings(vms: readonly VmInfo[]): Warning[] {
-  const all = vms.flatMap((vm) =>
+function* addressWarnings(vms: readonly VmInfo[]): Work<Warning[]> {
+  const all = yield* flatMapOf(vms, (vm) =>
     addressValuesOf(vm.spec).flatMap((value) => {
       const read = readAddressValue(value);
       return read
@@ -35,21 +35,20 @@ function addressWarnings(vms: readonly VmInfo[]): Warning[] {
   );
   all.sort((a, b) => Number(a.first - b.first) || a.prefixLength - b.prefixLength);
   const outers = new Map<string, (typeof all)[number]>();
-  return all.flatMap((one) => {
+  return yield* flatMapOf(all, (one) => {
     const outer = outers.get(one.space);
     if (outer && one.first <= outer.last)
-      return outer.vm === one.vm ? [] : warningOf(one.value, outer.vm, one.vm);
+      return outer.vm === one.vm ? [] : [warningOf(one.value, outer.vm, one.vm)];
     outers.set(one.space, one);
     return [];
   });
 }
 
 /** Warns the user who starts the VM, unless its identity is its own. */
-export function withDuplicate(info: VmInfo, vms: readonly VmView[]): VmInfo {
-  const owners = ownersAmong(vms.filter(({ vm }) => vm !== info.id));
+export function withDuplicate(info: VmInfo, owners: Owners): VmInfo {
   const values = [...identityOf(info.spec, info.id), ...addressValuesOf(info.spec)];
-  const value = values.find((one) => ownerOf(one, owners)) ?? '';
-  const owner = ownerOf(value, owners);
+  const value = values.find((one) => owners.get(one)) ?? '';
+  const owner = owners.get(value);
   if (owner === undefined) return info;
   return warned(
     info,

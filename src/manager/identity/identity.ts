@@ -3,12 +3,13 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import { type Subject, vmSubject } from '../../model/facts/subject.ts';
+import type { VmId } from '../../model/ids.ts';
 import { withPresentSecurity } from '../../model/network/card-state.ts';
 import { backingOf } from '../../model/storage/backing.ts';
 import { uuidOf } from '../../model/vm/machine-settings.ts';
 import type { DiskSpec, VmSpec } from '../../model/vm/vm.ts';
 import type { VmView } from '../../storage/api/storage.ts';
-import { addressValuesOf, clashesWith, floatingValuesOf, isAddressValue } from './addresses.ts';
+import { addressValuesOf, floatingValuesOf, isAddressValue } from './addresses.ts';
 
 export interface Owner {
   /** Such as "nic0 of VM web". */
@@ -17,7 +18,9 @@ export interface Owner {
 }
 
 /** Who has which UUID, MAC address, IP address, file or image. */
-export type Owners = ReadonlyMap<string, Owner>;
+export interface Owners {
+  get(value: string): Owner | undefined;
+}
 
 /** Without `vm`, there is no default UUID. */
 export function identityOf(spec: Pick<VmSpec, 'uuid' | 'nics'>, vm = ''): string[] {
@@ -34,28 +37,20 @@ export function externalDisksOf(disks: readonly DiskSpec[]): string[] {
 }
 
 /** A guest keeps what it was started with, so a VM owns that too. */
-export function ownersAmong(vms: readonly VmView[]): Owners {
-  const owners = new Map<string, Owner>();
-  for (const { vm, name, spec, activeSpec } of vms) {
-    const subjects = [vmSubject({ vm, name })];
-    for (const value of externalDisksOf(spec.disks))
-      owners.set(value, { text: `VM ${name}`, subjects });
-    for (const one of new Set([activeSpec, spec])) {
-      for (const value of identityOf(one, vm)) {
-        const nic = one.nics?.find(({ mac }) => mac === value);
-        owners.set(value, { text: `${nic ? `${nic.name} of ` : ''}VM ${name}`, subjects });
-      }
-      const cards = withPresentSecurity(one, spec);
-      for (const value of [...floatingValuesOf(cards), ...addressValuesOf(cards)])
-        owners.set(value, { text: `VM ${name}`, subjects });
+export function ownedBy(view: VmView): Map<string, Owner & { readonly vm: VmId }> {
+  const { vm, name, spec, activeSpec } = view;
+  const whole = { vm, text: `VM ${name}`, subjects: [vmSubject({ vm, name })] };
+  const owned = new Map(externalDisksOf(spec.disks).map((value) => [value, whole]));
+  for (const one of new Set([activeSpec, spec])) {
+    for (const value of identityOf(one, vm)) {
+      const nic = one.nics?.find(({ mac }) => mac === value);
+      owned.set(value, nic ? { ...whole, text: `${nic.name} of ${whole.text}` } : whole);
     }
+    const cards = withPresentSecurity(one, spec);
+    for (const value of [...floatingValuesOf(cards), ...addressValuesOf(cards)])
+      owned.set(value, whole);
   }
-  return owners;
-}
-
-export function ownerOf(value: string, owners: Owners): Owner | undefined {
-  if (!isAddressValue(value)) return owners.get(value);
-  return owners.get([...owners.keys()].find(clashesWith(value)) ?? '');
+  return owned;
 }
 
 export const isMac = (value: string): boolean => !isAddressValue(value) && value.includes(':');
@@ -87,7 +82,7 @@ export function inUse(value: string, owner: Owner): HoldfastError {
 
 export function assertUnused(values: readonly string[], owners: Owners): void {
   for (const value of values) {
-    const owner = ownerOf(value, owners);
+    const owner = owners.get(value);
     if (owner !== undefined) throw inUse(value, owner);
   }
 }

@@ -37,6 +37,7 @@ function suspendTask(
 
 export function createSuspension(context: ManagerContext) {
   const { dispatcher, storage, runner, views, power } = context;
+  const { owners } = context.identities;
   const suspend = dispatcher.define(suspendTask(runner));
   const isSuspended = (nameOrId: string) => savedMemoryOf(views.find(nameOrId).spec) !== null;
 
@@ -57,8 +58,9 @@ export function createSuspension(context: ManagerContext) {
         }
       }
       const started = await power.start(nameOrId, how.on);
-      // Only a VM with a network card can disturb its twin, and the search goes through all VMs.
-      const info = started.spec.nics ? withDuplicate(started, storage.vms()) : started;
+      await owners.refresh();
+      // Only a VM with a network card can disturb its twin.
+      const info = started.spec.nics ? withDuplicate(started, owners.besides(started.id)) : started;
       return blockedCards(context, info.id).reduce((all, text) => warned(all, text, []), info);
     },
 

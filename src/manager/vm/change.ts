@@ -26,7 +26,7 @@ import {
 } from '../firmware/change.ts';
 import { assertFirmware } from '../firmware/request.ts';
 import { addressValuesOf } from '../identity/addresses.ts';
-import { identityOf, type Owners, ownersAmong } from '../identity/identity.ts';
+import { identityOf } from '../identity/identity.ts';
 import type { Claim } from '../identity/messages.ts';
 import { assertPoolsExist, withChangedRequests } from '../pools/vm-requests.ts';
 import type { VmChange } from '../requests.ts';
@@ -149,16 +149,10 @@ function merged(
 }
 
 /** The cloud-init address of a removed card stays, for the next card of that name. */
-function withChangedCards(
-  context: VmContext,
-  vm: VmId,
-  spec: VmSpec,
-  change: VmChange,
-  owners: Owners,
-): VmSpec {
+function withChangedCards(context: VmContext, vm: VmId, spec: VmSpec, change: VmChange): VmSpec {
   const { nics: current = [], ...rest } = spec;
   const setting = cardSetting(context, spec, { ...spec.cloudInit?.ip, ...change.cloudInit?.ip });
-  const nics = changedNics(vm, current, change, owners, setting);
+  const nics = changedNics(vm, current, change, context.identities.owners.besides(vm), setting);
   return withGroupCopies<VmSpec>(nics.length === 0 ? rest : { ...spec, nics }, context.settings);
 }
 
@@ -199,11 +193,11 @@ async function changeVm(
 }
 
 async function checkedEditor(context: VmContext, vm: VmId, wanted: VmChange): Promise<SpecEditor> {
-  const { storage, upgrade } = context;
+  const { identities, upgrade } = context;
   upgrade.require('definitionChange');
   if (wanted.cloudInit !== undefined) upgrade.require('cloudInitChange');
   if (wanted.boot !== undefined) await assertBootable(context, wanted.boot);
-  await storage.caughtUp(); // for the names and MAC addresses of other VMs
+  await identities.owners.caughtUp(); // for the names and MAC addresses of other VMs
   assertValues(context, vm, wanted);
   assertChecks(wanted);
   if (wanted.project && !context.settings.get('project', wanted.project))
@@ -241,9 +235,9 @@ function assertValues(
   });
 }
 
-/** Returns a pure function, because the register may call it several times. */
+/** Returns a function without effects, because the register may call it several times. */
 function editor(context: VmContext, vm: VmId, change: VmChange): (current: VmSpec) => VmSpec {
-  const { storage, ha, upgrade } = context;
+  const { ha, upgrade } = context;
   const { nics, addNics, machineType, cpuModel, cpuFlags, skipRuleCheck: _skip, ...rest } = change;
   const { disks, addTags = [], removeTags = [], newGeneration, cloudInit, ...withFirmware } = rest;
   const { firmware: _f, secureBoot: _s, tpm: _t, resetEfivars: _r, ...withSecurity } = withFirmware;
@@ -259,7 +253,6 @@ function editor(context: VmContext, vm: VmId, change: VmChange): (current: VmSpe
   const hosts = ha.hosts();
   const hypervisors = hypervisorsOf(hosts, context);
   const touchesNics = nics !== undefined || addNics !== undefined;
-  const owners = ownersAmong(touchesNics ? storage.vms().filter((one) => one.vm !== vm) : []);
   return (current) => {
     // The flag goes with the groups that it applies to.
     const implied = plain.separate === null ? { separateRequired: null } : {};
@@ -277,7 +270,7 @@ function editor(context: VmContext, vm: VmId, change: VmChange): (current: VmSpe
     assertTopology(spec);
     assertSettings(spec);
     if (plain.topology ?? plain.maxCpus) assertApicIds(spec);
-    if (touchesNics || nicSecurity) spec = withChangedCards(context, vm, spec, change, owners);
+    if (touchesNics || nicSecurity) spec = withChangedCards(context, vm, spec, change);
     if (cloudInit !== undefined) spec = withChangedCloudInit(spec, cloudInit);
     assertMachineLevel(spec, upgrade);
     assertPoolsExist(context, spec, current);

@@ -15,7 +15,7 @@ import { withDiskLayout, withDiskPlaces } from '../clone/layout.ts';
 import type { VmContext } from '../context/vm.ts';
 import { withGroupCopies } from '../firewall/copies.ts';
 import { addressValuesOf } from '../identity/addresses.ts';
-import { externalDisksOf, identityOf, ownersAmong } from '../identity/identity.ts';
+import { externalDisksOf, identityOf } from '../identity/identity.ts';
 import { knownFacts, sizedVm } from '../images/lookup.ts';
 import { assertPoolsExist } from '../pools/vm-requests.ts';
 import type { VmRequest } from '../requests.ts';
@@ -157,15 +157,15 @@ async function define(
   assertMachineLevel(base, upgrade);
   if (!isCopy) assertPoolsExist(context, base);
   if (base.uuid !== undefined) {
-    await storage.caughtUp();
+    await context.identities.owners.caughtUp();
     context.identities.check({ vm: origin.id ?? null, name: base.name, values: identityOf(base) });
   }
   await assertNotMedium(base.boot, runner);
   if (pathDisks(base.disks).length > 0) await assertPathFormats(request.disks, runner);
-  if (hasNics || hasImages) await storage.caughtUp(); // for the MAC addresses and images of other VMs
+  if (hasNics || hasImages) await context.identities.owners.caughtUp(); // for the MAC addresses and images of other VMs
   assertRules(base, ha.hosts());
   const others = () => storage.vms().filter(({ vm }) => vm !== origin.id);
-  assertPathsFree(base, others);
+  assertPathsFree(base, context.identities.owners.besides(origin.id ?? null));
   const id = origin.id ?? (hasNics || hasImages ? storage.newVmId() : undefined);
   if (hasImages) base = await withImages(base, id as VmId, runner.cephPools, others);
   if (hasImages && origin.isTakeOver !== true)
@@ -186,15 +186,15 @@ function withDevices(
   vm: VmId | undefined,
   { isTakeOver, isRebuilt }: Origin,
 ): VmSpec {
-  const { storage, ha, upgrade } = context;
+  const { identities, ha, upgrade } = context;
   const { nics: addNics = [], cloudInit: seed, bootOrder, layout, firewallGroups } = request;
   const named = layout?.nics.map((name, index) => [name, addNics[index] ?? null] as const);
   const cards = named === undefined ? { addNics } : { nics: Object.fromEntries(named) };
-  const others = () => storage.vms().filter((one) => one.vm !== vm);
   const owner = { ...base, ...(firewallGroups && { firewallGroups }) };
   const isCopy = (layout ?? request.isCopy ?? isTakeOver ?? isRebuilt) !== undefined;
   const setting = { ...cardSetting(context, owner, seed?.ip), isCopy };
-  const nics = vm === undefined ? [] : changedNics(vm, [], cards, ownersAmong(others()), setting);
+  const nics =
+    vm === undefined ? [] : changedNics(vm, [], cards, identities.owners.besides(vm), setting);
   const cloudInit = seed?.ip ? { ...seed, ip: byCardName(seed.ip, nics) } : seed;
   if (cloudInit !== undefined) assertCloudInit(cloudInit, nics);
   const devices = {

@@ -51,7 +51,7 @@ export function changedNics(
   }
   for (const [name, request] of wanted) {
     const isTaken = (mac: string): boolean =>
-      owners.has(mac) || [...cards.values()].some((card) => card.mac === mac);
+      owners.get(mac) !== undefined || [...cards.values()].some((card) => card.mac === mac);
     const mac = request.mac ?? cards.get(name)?.mac ?? derivedMac(vm, name, isTaken);
     const label = request.label ?? cards.get(name)?.label;
     const card = { ...toNic(name, checkedMac(name, mac), request), ...(label && { label }) };
@@ -135,6 +135,8 @@ function toNic(name: string, mac: string, request: NicRequest): Nic {
     ...(restrict === true ? { restrict } : {}),
   };
 }
+
+export const isGeneratedMac = (mac: string): boolean => mac.startsWith('52:48:');
 
 /** A locally administered address. It is derived, because a cluster without a quorum cannot allocate numbers. */
 function derivedMac(vm: VmId, name: string, isTaken: (mac: string) => boolean): string {

@@ -28,7 +28,7 @@ import {
 import type { VmView } from '../../storage/api/storage.ts';
 import { asScratchRequest } from '../disk/scratch.ts';
 import { assertFirmware, firmwareObjects } from '../firmware/request.ts';
-import { ownersAmong } from '../identity/identity.ts';
+import type { Owner, Owners } from '../identity/identity.ts';
 import type { Policies } from '../policy/policies.ts';
 import type { DiskRequest, IsoRequest, VmRequest } from '../requests.ts';
 import { assertApicIds } from './devices/cpu.ts';
@@ -199,12 +199,10 @@ function toRbdDisk(request: DiskRequest, key: string, name: string): RbdDisk {
 
 /** Throws if two VMs, or two disks of one VM, would write to the same path: nothing would keep them apart. This
  * catches mistakes and guarantees nothing: the directory may lag, and one file may have two paths. */
-export function assertPathsFree(spec: VmSpec, others: () => readonly VmView[]): void {
-  const disks = pathDisks(spec.disks);
-  if (disks.length === 0) return; // the usual case, and there may be thousands of other VMs
-  const users = new Map(ownersAmong(others()));
-  for (const { name, path } of disks) {
-    const user = users.get(`file ${path}`);
+export function assertPathsFree(spec: VmSpec, others: Owners): void {
+  const users = new Map<string, Owner>();
+  for (const { name, path } of pathDisks(spec.disks)) {
+    const user = users.get(`file ${path}`) ?? others.get(`file ${path}`);
     if (user !== undefined) {
       const text = `${name} of VM ${spec.name}: ${path} is already used by ${user.text}`;
       throw new HoldfastError('name-in-use', text, { subjects: user.subjects });

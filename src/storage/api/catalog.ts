@@ -105,6 +105,9 @@ export interface StorageCatalog {
   vm(vm: VmId): VmView | null;
   /** Ignores case. Returns more than one VM if hosts that could not reach each other each created one with this name. */
   vmsNamed(name: string): VmView[];
+  /** Names all owners of objects at once, and then each that is created, changed or removed. The listener runs in the
+   * middle of that change, so it may only take note. */
+  watchCatalog(listener: (vm: VmId) => void): void;
   /** Whether this cluster had the VM, and has removed it. */
   wasRemoved(vm: VmId): boolean;
   /** Resolves once this host knows every VM and object that any host it can reach knows. */
