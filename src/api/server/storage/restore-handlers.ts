@@ -21,8 +21,11 @@ export function restoreHandlers(manager: Manager): Handlers<typeof restoreRoutes
       const wanted = { ...body, isByMember: scopes.has(request) };
       return manager.restores.asNewVm(params.backup, wanted, checks, user);
     },
-    'POST /v1/vms/:vm/restore': ({ params, body, user }) =>
-      manager.restores.inPlace(params.vm, body, vmRequestProblem, user),
+    'POST /v1/vms/:vm/restore': (request) => {
+      const { params, body, user } = request;
+      const wanted = { ...body, isByMember: scopes.has(request) };
+      return manager.restores.inPlace(params.vm, wanted, vmRequestProblem, user);
+    },
     'POST /v1/backups/restore-all': ({ body, user }) => manager.restores.all(body, checks, user),
   };
 }

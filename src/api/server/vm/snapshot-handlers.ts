@@ -1,16 +1,37 @@
 // Handlers for the snapshots and clones of a VM.
 
+import type { FastifyRequest } from 'fastify';
 import type { Manager } from '../../../manager/api.ts';
+import { assertSnapshotGrantsNothing } from '../../../manager/projects/privileges.ts';
 import type { snapshotRoutes } from '../../routes/vm/snapshots.ts';
+import { callerOf } from '../access/callers.ts';
 import type { Handlers } from '../handlers.ts';
 
 export function snapshotHandlers(manager: Manager): Handlers<typeof snapshotRoutes> {
+  async function assertMayUse(
+    request: FastifyRequest,
+    { vm, snapshot }: { vm: string; snapshot?: string | undefined },
+    isClone: boolean,
+  ): Promise<void> {
+    if (snapshot === undefined || (callerOf(request)?.role ?? 'admin') === 'admin') return;
+    await manager.caughtUp();
+    const { spec } = await manager.showVm(vm);
+    const isFiltered = Boolean(manager.projects.stored(spec.project ?? '')?.filter);
+    assertSnapshotGrantsNothing(spec, snapshot, { isFiltered, isClone });
+  }
+
   return {
-    'POST /v1/vms/:vm/clone': ({ params, body, user }) => manager.cloneVm(params.vm, body, user),
+    'POST /v1/vms/:vm/clone': async (request) => {
+      const { params, body, user } = request;
+      await assertMayUse(request, { ...params, snapshot: body.snapshot }, true);
+      return manager.cloneVm(params.vm, body, user);
+    },
     'GET /v1/vms/:vm/snapshots': ({ params }) => manager.snapshots.list(params.vm),
     'POST /v1/vms/:vm/snapshots': ({ params, body, user }) =>
       manager.snapshots.create(params.vm, body, user),
-    'POST /v1/vms/:vm/snapshots/:snapshot/revert': ({ params, body, user }) => {
+    'POST /v1/vms/:vm/snapshots/:snapshot/revert': async (request) => {
+      const { params, body, user } = request;
+      await assertMayUse(request, params, false);
       const { removeLater = false } = body;
       return manager.snapshots.revert(params.vm, params.snapshot, removeLater, user);
     },

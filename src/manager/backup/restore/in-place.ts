@@ -33,6 +33,7 @@ import { withDefaultStorage, withImages } from '../../ceph/rbd-disks.ts';
 import { withDiskLayout } from '../../clone/layout.ts';
 import type { VmCopy } from '../../clone/vm-copy.ts';
 import type { ManagerContext } from '../../context/manager.ts';
+import { withoutBootImage } from '../../projects/privileges.ts';
 import type { DiskRequest } from '../../requests.ts';
 import { toSpec } from '../../vm/spec.ts';
 import { addressOf, betweenDisks, repositoriesOf } from '../repository/requests.ts';
@@ -92,13 +93,14 @@ export function createRestoreInPlace(context: ManagerContext) {
   );
   return async (
     vm: string,
-    request: ReplaceRequestBody,
+    { isByMember, ...request }: ReplaceRequestBody & { readonly isByMember?: boolean },
     check: RequestCheck,
     user: string | null,
   ) => {
     upgrade.require(feature);
     const detail = await repositoriesOf(context).read(addressOf(request), request.backup);
-    const copy = planRestore(detail, request, destinationOf(context), check);
+    const saved = planRestore(detail, request, destinationOf(context), check);
+    const copy = isByMember ? withoutBootImage(saved, context.views.find(vm).spec.boot) : saved;
     return begin(vm, request, { backup: detail.backup, copy }, user);
   };
 }

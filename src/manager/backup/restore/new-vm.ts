@@ -9,10 +9,10 @@ import type { RestoreTaskResult } from '../../../schema/backup/results.ts';
 import type { Task } from '../../../schema/tasks.ts';
 import type { RequestCheck } from '../../../schema/vm/vm-request-check.ts';
 import { blockedCards } from '../../cards/changes.ts';
-import { withoutExemptions } from '../../cards/copies.ts';
 import { copyPlacement, type VmCopy } from '../../clone/vm-copy.ts';
 import type { ManagerContext } from '../../context/manager.ts';
 import type { Remote } from '../../forward/forwarding.ts';
+import { withoutBootImage, withoutCardPrivileges } from '../../projects/privileges.ts';
 import { warnIfDegraded } from '../../tasks/degraded-warning.ts';
 import type { TaskControl } from '../../tasks/registry.ts';
 import { assertFitsOtherRules } from '../../vm/placement-rules.ts';
@@ -90,6 +90,7 @@ export class NewVmRestores {
             checks.vmProblem,
           ),
           request,
+          detail.backup.vm as VmId,
         ),
         request.project,
       );
@@ -121,15 +122,11 @@ export class NewVmRestores {
     };
   }
 
-  /** An admin may have withdrawn an exemption since the backup. */
-  #permitted(copy: VmCopy, { isByMember, project = '' }: RestoreRequest): VmCopy {
-    if (!isByMember || !this.#context.settings.get('project', project)?.filter) return copy;
-    const { request, layout } = copy;
-    const notes = [...copy.notes];
-    const nics = (request.nics ?? []).map((nic, at) =>
-      withoutExemptions(layout.nics[at] ?? '', nic, notes),
-    );
-    return { ...copy, request: { ...request, nics }, notes };
+  #permitted(copy: VmCopy, { isByMember, project = '' }: RestoreRequest, source: VmId): VmCopy {
+    if (!isByMember) return copy;
+    const { settings, storage } = this.#context;
+    const isFiltered = Boolean(settings.get('project', project)?.filter);
+    return withoutCardPrivileges(withoutBootImage(copy, storage.vm(source)?.spec.boot), isFiltered);
   }
 
   /** Since the backup, a name in its `after` may have gone to a VM outside the project that the request names. */
