@@ -10,6 +10,7 @@ import {
 import { maxWaiting } from '../../src/api/server/access/pipelining.ts';
 import { maxBodyBytes } from '../../src/api/server/app.ts';
 import { maxSecretBodyBytes } from '../../src/api/server/bind.ts';
+import { maxKeysPerObject } from '../../src/api/server/json-body.ts';
 import { maxUnsentBytes } from '../../src/api/server/monitoring/event-stream.ts';
 import { maxSockets, maxSocketsPerUser } from '../../src/api/server/vm/open-consoles.ts';
 import { taskLimits } from '../../src/model/operations/task.ts';
@@ -20,6 +21,7 @@ import { maxPendingHashes } from '../../src/platform/secrets.ts';
 import { code, table } from './markdown.ts';
 
 const always = {
+  'The keys of one object in a body': `${maxKeysPerObject}, except in the values of metadata`,
   'Any other body': `${formatSize(maxBodyBytes)}, or ${formatSize(maxSecretBodyBytes)} with a password. More is refused with status 413.`,
   'An upload over NBD': 'The size of its disk',
   'An event stream': `A client that falls ${formatSize(maxUnsentBytes)} behind is disconnected.`,

@@ -26,7 +26,7 @@ import { createDiskChanges } from './disk/changes.ts';
 import { conversionOf } from './disk/conversion.ts';
 import { createDiskBalancing } from './disk/disk-balancing.ts';
 import { createDiskMoving } from './disk/move.ts';
-import { findObject, listObjects } from './disk/objects.ts';
+import { eachObject, findObject, listObjects } from './disk/objects.ts';
 import { createPolicySetting } from './disk/policy.ts';
 import { createDiskResizing } from './disk/resize.ts';
 import { serveDisk } from './disk/serve.ts';
@@ -81,6 +81,7 @@ function diskRequests(context: ManagerContext) {
     unpinDisks: routed('unpinDisks', async (vm) => storage.unpin(context.views.find(vm).vm)),
     acceptBlocks: routed('acceptBlocks', acceptBlocks.bind(null, context)),
     objects: listObjects.bind(null, context),
+    eachObject: eachObject.bind(null, context),
     object: findObject.bind(null, context),
     conversion: conversionOf.bind(null, context),
   };
@@ -155,6 +156,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     // Hosts and the cluster
     projects: new Projects(context),
     status: context.status,
+    summary: context.summary,
     causesOf: context.causesOf,
     hosts: context.hosts,
     address: new ClusterAddress(background),

@@ -1,6 +1,7 @@
 // The status of the cluster and of its hosts: joins what HA, the store and the upgrade know of each host.
 
 import type { HaHostView, RunningVm } from '../ha/api.ts';
+import { atOnce, inSlices, type Work } from '../ha/capacity/slices.ts';
 import { ruleSubjects } from '../model/facts/rule-subjects.ts';
 import { hostSubject, type Subject } from '../model/facts/subject.ts';
 import { type VmId } from '../model/ids.ts';
@@ -80,7 +81,7 @@ export function createStatus(context: VmContext) {
     });
   }
 
-  function status(vms: readonly VmInfo[] = views.infos()): ClusterStatus {
+  function summary(vms: readonly VmInfo[]): Omit<ClusterStatus, 'warnings'> {
     const all = hosts();
     const profile = timingProfileOf(context.settings);
     const storages = [...context.settings.all('storage').keys()].map((name) => ({
@@ -88,7 +89,7 @@ export function createStatus(context: VmContext) {
       state: stateOf(hostAccess(name, all)),
     }));
     const address = addressStatus(context);
-    const status = {
+    return {
       cluster: context.cluster,
       answeredBy: self,
       master: ha.master(),
@@ -107,11 +108,23 @@ export function createStatus(context: VmContext) {
       migrations: ha.migrations.active(),
       ...(storages.length === 0 ? {} : { storages }),
     };
-    const warnings = clusterWarnings(context, status, vms, causesOf);
-    return { ...status, hosts: all.map(withoutCpu), warnings };
   }
 
-  return { status, hosts, causesOf };
+  function* withWarnings(vms: readonly VmInfo[]): Work<ClusterStatus> {
+    const status = summary(vms);
+    yield;
+    const warnings = yield* clusterWarnings(context, status, vms, causesOf);
+    return { ...status, hosts: status.hosts.map(withoutCpu), warnings };
+  }
+
+  return {
+    status: (vms: readonly VmInfo[] = views.infos()) => atOnce(withWarnings(vms)),
+    /** Like `status`, and other work runs in between. */
+    statusInSlices: (vms: readonly VmInfo[]) => inSlices(context.clock, withWarnings(vms)),
+    summary,
+    hosts,
+    causesOf,
+  };
 }
 
 /** The status is polled often, and the lists of CPU models and flags would be most of it. */

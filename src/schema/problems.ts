@@ -10,7 +10,7 @@ import { currentKeys } from './common.ts';
 // By default TypeBox reports eight errors, and all eight may be of the kinds that are filtered out here.
 Settings.Set({ maxErrors: 1000 });
 /** Finding errors takes 2 us per part of a value, and blocks the disk I/O of this host's guests meanwhile. */
-const maxParts = 100_000;
+const maxParts = 20_000;
 
 export interface Problem {
   /** Path from the value's root to the key, so that a caller can find its line in a file. */

@@ -40,6 +40,8 @@ export interface RouteDefinition {
   /** Absent: a POST takes only `{}`. */
   readonly body?: TSchema;
   readonly maxBodyBytes?: number;
+  /** The body holds the user's own JSON, whose objects may have any number of keys. */
+  readonly hasFreeJson?: true;
   /** For a body with a password: what a refusal says is expected. The usual one would quote the value. */
   readonly secretBody?: string;
 

@@ -16,7 +16,7 @@ export type App = FastifyInstance;
 
 export const maxBodyBytes = 256 * 1024;
 /** Enough for the names of ten thousand VMs in a URL. */
-const maxHeaderBytes = 1024 * 1024;
+export const maxHeaderBytes = 1024 * 1024;
 
 export function createApp(log: Log, keepAliveMs = 5000): App {
   const app = fastify({

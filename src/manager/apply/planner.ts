@@ -1,6 +1,7 @@
 // Plans a set of VM definitions against the cluster, for `holdfast apply`. It runs the checks of the real requests and
 // changes nothing. Like every answer from the directory, a plan may be out of date by the time it is carried out.
 
+import { pacing } from '../../ha/capacity/slices.ts';
 import { hasLabels } from '../../ha/placement/rule-index.ts';
 import { errorData, HoldfastError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
@@ -31,10 +32,14 @@ async function planVms(
   context: ManagerContext,
   definitions: readonly VmDefinition[],
 ): Promise<VmPlanReply[]> {
-  await context.storage.caughtUp();
+  await context.identities.owners.caughtUp();
   const planner = new Planner(context);
   const plans: VmPlanReply[] = [];
-  for (const definition of definitions) plans.push(await planner.plan(definition));
+  const pace = pacing(context.clock);
+  for (const definition of definitions) {
+    await pace();
+    plans.push(await planner.plan(definition));
+  }
   return withRulesCompared(context, definitions, plans);
 }
 

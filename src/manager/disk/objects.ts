@@ -12,16 +12,24 @@ function objectsOf({ storage }: VmContext, { vm, name }: VmView): ObjectInfo[] {
   return storage.objects(vm).map((view) => objectInfo(view, name));
 }
 
-/** Of one VM, or of all; with `problems` only those that are out of compliance with their policies. */
+/** Of one VM, or of all. The caller may pause in between. */
+export function* eachObject(context: VmContext, vm: string | undefined): Iterable<ObjectInfo> {
+  const { storage, views } = context;
+  const owners = vm === undefined ? storage.vms() : [views.findOwner(vm)];
+  for (const view of sortedByName(owners)) {
+    if (storage.vm(view.vm) === null) continue;
+    yield* objectsOf(context, view);
+  }
+}
+
+/** With `problems` only those that are out of compliance with their policies. */
 export function listObjects(
   context: VmContext,
   which: { readonly vm?: string; readonly problems?: boolean },
 ): ObjectInfo[] {
-  const views =
-    which.vm === undefined ? context.storage.vms() : [context.views.findOwner(which.vm)];
-  return sortedByName(views)
-    .flatMap((view) => objectsOf(context, view))
-    .filter((object) => which.problems !== true || object.problems.length > 0);
+  return [...eachObject(context, which.vm)].filter(
+    (object) => which.problems !== true || object.problems.length > 0,
+  );
 }
 
 /** By id, or as `VM/LABEL`. Throws `unknown-object`, `unknown-vm`. */

@@ -28,10 +28,7 @@ export function unknownGroup(name: string): HoldfastError {
 
 /** The VMs whose cards have any group. */
 export function vmsWithGroups({ storage }: Pick<HostContext, 'storage'>): VmView[] {
-  return storage.vmIds().flatMap((vm) => {
-    const view = storage.vm(vm);
-    return view === null || usedGroups(view.spec).length === 0 ? [] : view;
-  });
+  return storage.vms().filter(({ spec }) => spec.nics && usedGroups(spec).length > 0);
 }
 
 export class GroupEditor {

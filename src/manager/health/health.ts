@@ -1,6 +1,7 @@
 // The status as people get it: that of `status.ts`, with the forecast of failures, the outages of dead hosts, and the
 // problems.
 
+import { collect, inSlices } from '../../ha/capacity/slices.ts';
 import { getOrInsert } from '../../model/primitives/multimap.ts';
 import type { ClusterReply, HostReply, ProblemReply } from '../../schema/cluster/cluster.ts';
 import type { Capacity } from '../capacity/capacity.ts';
@@ -36,7 +37,7 @@ export class ClusterHealth {
     await this.#outages.prepare();
     const { tolerance, warnings } = await this.#capacity.forecast();
     const vms = await this.#vms();
-    const status = this.#context.status(vms);
+    const status = await this.#context.statusInSlices(vms);
     const hosts = this.#outages.addTo(status.hosts, () => vms);
     const whole = { ...status, hosts, tolerance, warnings: [...status.warnings, ...warnings] };
     return { ...whole, problems: this.problemsOf(whole, vms) };
@@ -44,8 +45,8 @@ export class ClusterHealth {
 
   /** While a host is down, with what another failure would do to each. That is too costly for each poll of a large cluster. */
   async #vms(): Promise<VmInfo[]> {
-    const { views, survivals, ha } = this.#context;
-    const vms = views.infos();
+    const { views, survivals, ha, clock } = this.#context;
+    const vms = await inSlices(clock, collect(views.eachInfo()));
     const isWanted = vms.length <= maxJudgedVms && !ha.hosts().every(isOnline);
     return isWanted ? survivals.addToAll(vms) : vms;
   }

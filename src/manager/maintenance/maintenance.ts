@@ -12,7 +12,7 @@ import { evacuationRefusal } from './evacuation-check.ts';
 import type { MaintenanceMessages } from './messages.ts';
 import type { Origins } from './origins.ts';
 import { restartForecast } from './restart-forecast.ts';
-import { absentHosts, findHost, stopBlockers } from './stop-check.ts';
+import { absentHosts, findHost, stopBlockersInSlices } from './stop-check.ts';
 
 /** Objects that a refusal names. */
 const maxNamed = 5;
@@ -56,13 +56,13 @@ export function createMaintenance(context: HostContext, origins: Origins): Maint
     const check = () =>
       isChecked ? null : (evacuateData ? refusalToEvacuate : refusalToStop)(context, host);
     await storage.caughtUp();
-    const early = check();
+    const early = await check();
     if (early !== null) throw early;
     const allowRestart = request.allowRestart ?? before?.allowRestart;
     const order = { since: clock.wallTime(), evacuateData, ...(allowRestart && { allowRestart }) };
     await settings.set('maintenance', order, host);
     // Settings have no quorum. Of two users who each take a host at once, at least one sees the other's by now.
-    const late = check();
+    const late = await check();
     if (late === null) return;
     await settings.set('maintenance', before, host);
     throw late;
@@ -80,7 +80,7 @@ export function createMaintenance(context: HostContext, origins: Origins): Maint
     async okToStop(names) {
       const hosts = [...new Set(names)].map((name) => findHost(context, name));
       await storage.caughtUp();
-      const blockers = stopBlockers(context, hosts);
+      const blockers = await stopBlockersInSlices(context, hosts);
       const stopping = ha.hosts().filter(({ host }) => hosts.includes(host));
       const vms = stopping.flatMap(({ running }) => running.map(({ name }) => name)).sort();
       return { hosts, ok: blockers.length === 0, blockers, vms };
@@ -100,8 +100,8 @@ function refusalToEvacuate(context: HostContext, host: HostId): HoldfastError | 
   return new HoldfastError('conflict', text, { hint: refusal.hint });
 }
 
-function refusalToStop(context: HostContext, host: HostId): HoldfastError | null {
-  const blockers = stopBlockers(context, [host]);
+async function refusalToStop(context: HostContext, host: HostId): Promise<HoldfastError | null> {
+  const blockers = await stopBlockersInSlices(context, [host]);
   if (blockers.length === 0) return null;
   const reasons = firstReasons(blockers.map(({ text }) => text));
   const away = [...absentHosts(context).keys()].filter((it) => it !== host);

@@ -1,5 +1,6 @@
 // Answers whether hosts may stop, from what this host knows of all hosts and objects.
 
+import { atOnce, flatMapOf, inSlices, type Work } from '../../ha/capacity/slices.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { drainText } from '../../model/ha/drain.ts';
 import type { HostId } from '../../model/ids.ts';
@@ -16,11 +17,20 @@ export function findHost({ ha }: HostContext, name: string): HostId {
   return found.host;
 }
 
-export function stopBlockers(
+type Question = Parameters<typeof findBlockers>;
+
+export const stopBlockers = (...question: Question): StopBlocker[] =>
+  atOnce(findBlockers(...question));
+
+/** Like `stopBlockers`, and other work runs in between. */
+export const stopBlockersInSlices = (...question: Question): Promise<StopBlocker[]> =>
+  inSlices(question[0].clock, findBlockers(...question));
+
+function findBlockers(
   context: HostContext,
   hosts: readonly HostId[],
   isIgnored: (object: ObjectView) => boolean = () => false,
-): StopBlocker[] {
+): Work<StopBlocker[]> {
   const absent = absentHosts(context);
   const members = context.members();
   return blockers(context, (name, object) => {
@@ -35,17 +45,18 @@ export function storedVms({ storage }: HostContext): VmView[] {
   return storage.vms().filter(({ lifecycle }) => lifecycle === 'ready' || lifecycle === 'creating');
 }
 
-function blockers(
+function* blockers(
   context: HostContext,
   check: (name: string, object: ObjectView) => StopBlocker | null,
-): StopBlocker[] {
-  return storedVms(context)
-    .flatMap(({ vm, name }) =>
-      context.storage.objects(vm).flatMap((object) => {
-        return check(object.kind === 'namespace' ? name : `${name}/${object.name}`, object) ?? [];
-      }),
-    )
-    .sort((a, b) => (a.object < b.object ? -1 : 1));
+): Work<StopBlocker[]> {
+  const { storage } = context;
+  const all = yield* flatMapOf(storedVms(context), ({ vm, name }) =>
+    (storage.vm(vm) === null ? [] : storage.objects(vm)).flatMap(
+      (object) =>
+        check(object.kind === 'namespace' ? name : `${name}/${object.name}`, object) ?? [],
+    ),
+  );
+  return all.sort((a, b) => (a.object < b.object ? -1 : 1));
 }
 
 export function absentHosts(context: HostContext): AbsentHosts {

@@ -71,7 +71,7 @@ export class HostMonitoring {
     ]);
     const vms: VmInfo[] = [];
     const objects = await inSlices(clock, this.#visitVms(vms));
-    const status = this.#context.status(vms);
+    const status = await this.#context.statusInSlices(vms);
     const reached = ha.hosts().filter((host) => isOnHaNetwork(host, timings));
     return {
       status: { ...status, warnings: [...status.warnings, ...(forecast?.warnings ?? [])] },

@@ -5,6 +5,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import { vmSubject } from '../../model/facts/subject.ts';
 import type { VmId } from '../../model/ids.ts';
 import { policyText } from '../../model/policy.ts';
+import { getOrInsert } from '../../model/primitives/multimap.ts';
 import {
   allows,
   allowsNetwork,
@@ -20,7 +21,7 @@ import type { VmCheckReply } from '../../schema/vm/plan.ts';
 import type { ChangeCheck, SpecEditor, VmView } from '../../storage/api/storage.ts';
 import { assertCardsAllowed } from './card-rules.ts';
 import { type LimitsContext, Quotas } from './quotas.ts';
-import { type Gain, gainOf, placeText, totalOf, usageOf } from './usage.ts';
+import { type Gain, gainOf, placeText, totalOf, type Usage, usageBy, usageOf } from './usage.ts';
 
 export class ProjectLimits {
   readonly #context: LimitsContext;
@@ -76,18 +77,34 @@ export class ProjectLimits {
   /** Returns a check of new and changed definitions, in which the earlier ones count. It reserves nothing. */
   trial(): (spec: VmSpec, present?: VmView) => Promise<Pick<VmCheckReply, 'gain'>> {
     const { settings, storage } = this.#context;
+    /** By project: what its VMs count. Each is added up when the first definition needs it. */
+    const totals = new Map<string, Usage>();
     const planned = new Map<string, { spec: VmSpec }>(storage.vms().map((view) => [view.vm, view]));
+    const usedBy = (project: string): Usage =>
+      getOrInsert(totals, project, () =>
+        totalOf([...planned.values()].filter(({ spec }) => spec.project === project).map(usageOf)),
+      );
+    function count(vm: { spec: VmSpec } | undefined, sign: 1 | -1): void {
+      const total = totals.get(vm?.spec.project ?? '');
+      if (vm?.spec.project === undefined || total === undefined) return;
+      const usage = usageOf(vm);
+      totals.set(
+        vm.spec.project,
+        usageBy((kind) => total[kind] + sign * usage[kind]),
+      );
+    }
     return async (spec, present) => {
       const { project = '' } = spec;
       const gain = gainOf(spec, present ? [present.spec] : [], guestOf(present));
       await this.#assertAllowed(present?.vm ?? null, spec, gain);
       const quota = settings.get('project', project)?.quota;
       for (const kind of quotaKinds.filter((one) => quota && gain.usage[one] > 0)) {
-        const others = [...planned.values()].filter((one) => one.spec.project === project);
-        const amount = totalOf([...others.map(usageOf), gain.usage])[kind];
+        const amount = usedBy(project)[kind] + gain.usage[kind];
         const limit = quota?.[kind] ?? Infinity;
         if (amount > limit) throw quotaExceeded(project, kind, amount, limit);
       }
+      count(planned.get(present?.vm ?? spec.name), -1);
+      count({ spec }, 1);
       planned.set(present?.vm ?? spec.name, { spec });
       return { gain: { project: spec.project ?? null, ...gain.usage } };
     };

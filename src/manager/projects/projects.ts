@@ -1,9 +1,11 @@
 // Projects and their grants, as cluster settings, and the project that a VM or a backup belongs to.
 
+import { atOnce, flatMapOf, inSlices, pacing, type Work } from '../../ha/capacity/slices.ts';
 import type { Backup } from '../../model/backup/backup.ts';
 import { isSameSite } from '../../model/backup/handover.ts';
 import { HoldfastError } from '../../model/errors.ts';
-import type { VmId } from '../../model/ids.ts';
+import { objectId, type VmId } from '../../model/ids.ts';
+import { append } from '../../model/primitives/multimap.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
 import {
   type ProjectRole,
@@ -13,6 +15,7 @@ import {
 } from '../../model/settings/projects.ts';
 import type { SettingWrite } from '../../model/settings/settings.ts';
 import type { ProjectChangeBody, ProjectReply } from '../../schema/access/projects.ts';
+import type { VmView } from '../../storage/api/storage.ts';
 import { repositoriesOf } from '../backup/repository/requests.ts';
 import { checkedRange } from '../cards/security.ts';
 import type { ManagerContext } from '../context/manager.ts';
@@ -43,8 +46,17 @@ export class Projects {
     this.#context = context;
   }
 
-  list(): ProjectReply[] {
-    return [...this.#context.settings.all('project').keys()].sort().map((name) => this.show(name));
+  async list(): Promise<ProjectReply[]> {
+    const { settings, storage, clock } = this.#context;
+    const vms = new Map<string | undefined, VmView[]>();
+    for (const view of storage.vms()) append(vms, view.spec.project, view);
+    const pace = pacing(clock);
+    const replies: ProjectReply[] = [];
+    for (const name of [...settings.all('project').keys()].sort()) {
+      await pace();
+      if (this.stored(name)) replies.push(await inSlices(clock, this.#reply(name, vms.get(name))));
+    }
+    return replies;
   }
 
   stored(name: string): StoredProject | null {
@@ -52,16 +64,29 @@ export class Projects {
   }
 
   show(name: string): ProjectReply {
-    const { settings, storage } = this.#context;
+    return atOnce(this.#reply(name, this.#vmsOf(name)));
+  }
+
+  /** Like `show`, and other work runs in between. */
+  showInSlices(name: string): Promise<ProjectReply> {
+    return inSlices(this.#context.clock, this.#reply(name, this.#vmsOf(name)));
+  }
+
+  #vmsOf(name: string): VmView[] {
+    return this.#context.storage.vms().filter(({ spec }) => spec.project === name);
+  }
+
+  *#reply(name: string, vms: readonly VmView[] = []): Work<ProjectReply> {
+    const { settings } = this.#context;
     const { id: _, ...project } = this.#find(name);
-    const vms = storage.vms().filter(({ spec }) => spec.project === name);
     const grants = this.#grants(name).flatMap(([, { kind, subject, role }]) => {
       const grantee = kind === 'user' ? settings.get('user', subject)?.name : subject;
       return grantee === undefined ? [] : { kind, name: grantee, role };
     });
     const { filter = null, addresses = [], pools = [] } = project;
-    const filtering = { filter, addresses, violations: violationsOf(project, vms) };
-    const used = totalOf(vms.map(usageOf));
+    const violations = yield* flatMapOf(vms, (vm) => violationsOf(project, [vm]));
+    const filtering = { filter, addresses, violations };
+    const used = totalOf(yield* flatMapOf(vms, (vm) => [usageOf(vm)]));
     return { name, ...project, pools, ...filtering, used, vms: vms.length, grants };
   }
 
@@ -88,7 +113,7 @@ export class Projects {
     const { settings, storage } = this.#context;
     return this.#inTurn(async () => {
       await storage.caughtUp();
-      const project = this.show(name);
+      const project = await this.showInSlices(name);
       if (project.vms > 0) {
         throw new HoldfastError('conflict', `Project ${name} still has VMs`, {
           hint: `Remove or move them first: \`holdfast vm list --project ${name}\` shows them.`,
@@ -117,7 +142,7 @@ export class Projects {
       for (const key of duplicates) await settings.set('projectGrant', null, key);
       const grant = role && { project: this.#find(name).id, ...grantee, role };
       const written = await settings.set('projectGrant', grant, first ?? random.id());
-      return { ...this.show(name), ...written };
+      return { ...(await this.showInSlices(name)), ...written };
     });
   }
 
@@ -128,11 +153,14 @@ export class Projects {
     return [...(byId === null ? [] : [byId]), ...storage.vmsNamed(nameOrId)];
   }
 
-  /** Whether a VM outside the project starts after this name. */
-  isAwaitedOutside(project: string, name: string): boolean {
-    return this.#context.storage
-      .vms()
-      .some(({ spec }) => spec.project !== project && spec.after?.includes(name));
+  /** The names after which VMs outside the project start. */
+  awaitedOutside(project: string): Set<string> {
+    const others = this.#context.storage.vms().filter(({ spec }) => spec.project !== project);
+    return new Set(others.flatMap(({ spec }) => spec.after ?? []));
+  }
+
+  ownerOfObject(id: string): VmId | undefined {
+    return this.#context.storage.object(objectId(id))?.vm;
   }
 
   /** Null: the VM is in no project. Undefined: this host knows no VM with this id. */
@@ -192,7 +220,7 @@ export class Projects {
       quota: { ...before.quota, ...change.quota },
     };
     const written = await this.#context.settings.set('project', project, name);
-    return { ...this.show(name), ...written };
+    return { ...(await this.showInSlices(name)), ...written };
   }
 }
 

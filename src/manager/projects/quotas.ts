@@ -95,28 +95,29 @@ export class Quotas {
     };
   }
 
-  /** A VM counts with its newest record, or with what is reserved for it if that is more. */
+  /** A VM counts with its newest record, or with what is reserved for it if that is more. This host's account is first. */
   #total(accounts: readonly Account[], reservations: readonly Reservation[]): Usage {
     const { storage } = this.#context;
-    const records = accounts
-      .flatMap(({ vms }) => vms)
+    const [own, ...others] = accounts.map(({ vms }) => vms);
+    const current = others
+      .flat()
       .filter(
         ({ vm, revision }) =>
           !storage.wasRemoved(vm) && revision >= (storage.vm(vm)?.revision ?? 0),
-      )
-      .sort((a, b) => a.revision - b.revision);
+      );
+    const records = [...(own ?? []), ...current].sort((a, b) => a.revision - b.revision);
     const present = new Map<string, Usage>(records.map(({ vm, usage }) => [vm, usage]));
     // A new VM's record appears while its reservation is granted, and never before.
     const keyOf = ({ vm, name, isGranted }: Reservation): string =>
       vm ?? records.find((one) => isGranted && one.name === name)?.vm ?? `new ${name}`;
     for (const key of new Set(reservations.map(keyOf))) {
-      const own = reservations.filter((one) => keyOf(one) === key);
-      const gain = totalOf(own.map((one) => one.gain));
+      const its = reservations.filter((one) => keyOf(one) === key);
+      const gain = totalOf(its.map((one) => one.gain));
       const now = present.get(key);
       present.set(
         key,
         usageBy((kind) =>
-          Math.max(now?.[kind] ?? 0, ...own.map(({ base }) => base[kind] + gain[kind])),
+          Math.max(now?.[kind] ?? 0, ...its.map(({ base }) => base[kind] + gain[kind])),
         ),
       );
     }

@@ -14,7 +14,7 @@ import type { Capacity } from '../capacity/capacity.ts';
 import type { HostContext } from '../context/host.ts';
 import type { Maintenance } from '../maintenance/api.ts';
 import { Origins } from '../maintenance/origins.ts';
-import { findHost, stopBlockers } from '../maintenance/stop-check.ts';
+import { findHost, stopBlockers, stopBlockersInSlices } from '../maintenance/stop-check.ts';
 import { dependsOn } from '../maintenance/stop-impact.ts';
 import { byName } from '../name-order.ts';
 import { faultOf } from './health.ts';
@@ -93,11 +93,11 @@ async function planHost(
     }));
   const { estimate, restarts } = await context.maintenance.status(name);
   const { vms, stuck } = await guestsOf(context, name);
-  const lasting = (isInherent: boolean): string[] =>
-    stopBlockers(context, [name], (object) => dependsOn(object, name) !== isInherent)
+  const lasting = async (isInherent: boolean): Promise<string[]> =>
+    (await stopBlockersInSlices(context, [name], (it) => dependsOn(it, name) !== isInherent))
       .filter(({ isResyncing }) => isInherent || !isResyncing)
       .map(({ text }) => text);
-  const [inherent, faults] = [lasting(true), lasting(false)];
+  const [inherent, faults] = [await lasting(true), await lasting(false)];
   const more = (texts: readonly string[]): string =>
     `${texts[0]}${texts.length > 1 ? `, and ${texts.length - 1} more` : ''}`;
   const names = stuck.map((vm) => vm.name);

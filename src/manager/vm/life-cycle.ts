@@ -54,6 +54,8 @@ export function createVmRequests(context: ManagerContext) {
   return {
     ...creationRequests(context),
     vms: () => sortedByName(views.infos()),
+    /** In no order, for a caller that pauses in between. */
+    eachVm: () => views.eachInfo(),
     /** Like `vms` with each VM's `survival`, and other work runs in between. */
     listVms: async () =>
       survivals.addToAll(sortedByName(await inSlices(clock, collect(views.eachInfo())))),

@@ -1,5 +1,6 @@
 // Reports VMs whose cards were there before their project came to demand a filter, or other addresses.
 
+import { flatMapOf, type Work } from '../../ha/capacity/slices.ts';
 import { vmSubject } from '../../model/facts/subject.ts';
 import type { ClusterSettings } from '../../model/settings/settings.ts';
 import { type Warning, warning } from '../../model/warnings.ts';
@@ -7,12 +8,12 @@ import { violationsOf } from '../projects/card-rules.ts';
 import type { VmInfo } from '../vm/info.ts';
 import { firstFew } from './vms.ts';
 
-export function projectWarnings(
+export function* projectWarnings(
   settings: Pick<ClusterSettings, 'get'>,
   vms: readonly VmInfo[],
-): Warning[] {
+): Work<Warning[]> {
   const code = 'vm-breaks-project';
-  const warnings = vms.flatMap((vm) => {
+  const warnings = yield* flatMapOf(vms, (vm) => {
     const project = settings.get('project', vm.spec.project ?? '');
     return (project ? violationsOf(project, [vm]) : [])
       .slice(0, 1)

@@ -1,5 +1,6 @@
 // Warnings about VMs. One failed host degrades hundreds of them, so only the first few of each code are listed.
 
+import { flatMapOf, type Work } from '../../ha/capacity/slices.ts';
 import { action, advise, type Hint } from '../../model/facts/action.ts';
 import { type Subject, vmSubject } from '../../model/facts/subject.ts';
 import { type VmId } from '../../model/ids.ts';
@@ -27,33 +28,31 @@ const consequences: readonly WarningCode[] = [
 type WaitingVm = ClusterReply['waiting'][number];
 
 /** `causesOf`: the failed hosts on which a VM depends. */
-export function vmWarnings(
+export function* vmWarnings(
   vms: readonly VmInfo[],
   waiting: readonly WaitingVm[],
   causesOf: (vm: VmId) => Subject[],
   hosts: HostCount,
   inService: HostCount,
-): Warning[] {
+): Work<Warning[]> {
   const reasons = new Map(waiting.map((one) => [one.vm, one]));
-  const all = vms
-    .map((vm) => ({
-      vm,
-      warnings: [
-        ...ofError(vm),
-        ...ofGuest(vm, reasons.get(vm.id)),
-        ...ofService(vm),
-        ...ofObjects(vm, hosts, inService, causesOf),
-      ],
-    }))
-    .filter(({ warnings }) => warnings.length > 0)
-    .sort((a, b) => mostExposedFirst(a.vm, b.vm))
-    .flatMap(({ vm, warnings }) =>
-      warnings.map((one) => ({
-        ...one,
-        subjects: [vmSubject(vm), ...one.subjects],
-        causes: consequences.includes(one.code) ? causesOf(vm.id) : [],
-      })),
-    );
+  const warned = yield* flatMapOf(vms, (vm) => {
+    const own = [
+      ...ofError(vm),
+      ...ofGuest(vm, reasons.get(vm.id)),
+      ...ofService(vm),
+      ...ofObjects(vm, hosts, inService, causesOf),
+    ];
+    return own.length === 0 ? [] : [{ vm, own }];
+  });
+  warned.sort((a, b) => mostExposedFirst(a.vm, b.vm));
+  const all = yield* flatMapOf(warned, ({ vm, own }) =>
+    own.map((one) => ({
+      ...one,
+      subjects: [vmSubject(vm), ...one.subjects],
+      causes: consequences.includes(one.code) ? causesOf(vm.id) : [],
+    })),
+  );
   return warningCodes.flatMap((code) => firstFew(code, all));
 }
 

@@ -1,6 +1,7 @@
 // Collects the warnings of the cluster status. Each source is a pure function of what the answering host knows, so a
 // warning ends when its cause does, and nothing is stored.
 
+import { type Work } from '../../ha/capacity/slices.ts';
 import { type Subject } from '../../model/facts/subject.ts';
 import type { VmId } from '../../model/ids.ts';
 import { countHosts } from '../../model/storage/shrinking.ts';
@@ -41,12 +42,12 @@ import { unreadableWarnings } from './unreadable.ts';
 import { vmWarnings } from './vms.ts';
 
 /** Causes come before their effects. */
-export function clusterWarnings(
+export function* clusterWarnings(
   context: VmContext,
   status: Omit<ClusterStatus, 'warnings'>,
   vms: readonly VmInfo[],
   causesOf: (vm: VmId) => Subject[],
-): Warning[] {
+): Work<Warning[]> {
   const { self, settings, storage, ha, clock } = context;
   const { hosts, waiting } = status;
   const damaged = storage.damagedDisks();
@@ -71,21 +72,21 @@ export function clusterWarnings(
     ...qemuWarnings(hosts, vms),
     ...storageWarnings(hosts),
     ...poolWarnings(context, vms),
-    ...vmWarnings(
+    ...(yield* vmWarnings(
       vms,
       waiting,
       causesOf,
       countHosts(context.members(), context.isWitness),
       hostsInService(context),
-    ),
-    ...duplicateWarnings(vms),
-    ...projectWarnings(settings, vms),
+    )),
+    ...(yield* duplicateWarnings(vms)),
+    ...(yield* projectWarnings(settings, vms)),
     ...ruleWarnings(ha.migrations.violations()),
     ...firewallWarnings(context.groupCopies.lagging()),
     ...backupWarnings(scheduleInfos(context)),
     ...caKeyWarnings(context.caKeyHolders(), hosts.length),
     ...caRotationWarnings(context),
-    ...jobWarnings(jobInfos(context)),
+    ...jobWarnings(yield* jobInfos(context)),
     ...updateWarnings(context),
     ...addressWarnings(context),
     ...standbyWarnings(standbys, followedTags(context)),

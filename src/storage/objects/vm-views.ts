@@ -2,7 +2,7 @@
 // directory and the heartbeats.
 
 import type { VmId } from '../../model/ids.ts';
-import type { Lock, NamespaceRecord } from '../../model/record.ts';
+import type { DiskRecord, Lock, NamespaceRecord } from '../../model/record.ts';
 import type { Quorum, Redundancy } from '../../model/redundancy.ts';
 import { specOf, type VmSpec } from '../../model/vm/vm.ts';
 import type { Accessibility, AccessScope } from '../api/access.ts';
@@ -29,6 +29,8 @@ export class VmViews {
   readonly #accessibleVms: AccessibleVms;
   /** Each record's specification is parsed once. */
   readonly #specs = new WeakMap<NamespaceRecord, VmSpec>();
+  /** Each record's last view, with the disks that it was built from. A request may go through all VMs several times. */
+  readonly #views = new WeakMap<NamespaceRecord, [VmView, readonly (DiskRecord | null)[]]>();
 
   constructor(directory: Directory, isReachable: StoreReachable, accessibleVms: AccessibleVms) {
     this.#directory = directory;
@@ -100,8 +102,21 @@ export class VmViews {
   }
 
   #view(record: NamespaceRecord, accessibility: Accessibility): VmView {
+    const disks = record.disks.map((object) => this.#directory.disk(object));
+    const [last, former] = this.#views.get(record) ?? [];
+    if (last?.accessible === accessibility && disks.every((disk, at) => disk === former?.[at]))
+      return last;
+    const view = this.#build(
+      record,
+      disks.filter((disk) => disk !== null),
+      accessibility,
+    );
+    this.#views.set(record, [view, disks]);
+    return view;
+  }
+
+  #build(record: NamespaceRecord, disks: DiskRecord[], accessibility: Accessibility): VmView {
     const spec = this.#specOf(record);
-    const disks = record.disks.flatMap((object) => this.#directory.disk(object) ?? []);
     return {
       vm: record.vm,
       name: record.name,

@@ -44,6 +44,7 @@ export const storageRoutes = {
     details: 'Each change succeeds or fails on its own. The body may have up to 1 MiB.',
     body: MetadataChangesSchema,
     maxBodyBytes: maxChangesBytes,
+    hasFreeJson: true,
     reply: [MetadataOutcomeSchema],
   },
   'GET /v1/policies': {

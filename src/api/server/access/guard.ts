@@ -2,6 +2,7 @@
 // for as long as it is open.
 
 import type { FastifyReply, FastifyRequest } from 'fastify';
+import { inSlices } from '../../../ha/capacity/slices.ts';
 import type { Access } from '../../../manager/access/access.ts';
 import type { TokenInfo } from '../../../manager/access/tokens.ts';
 import type { Manager } from '../../../manager/api.ts';
@@ -13,6 +14,7 @@ import { assertIntended, assertSameOrigin, sessionCookie } from '../browser/cook
 import { assertCardPrivileges } from '../projects/card-privileges.ts';
 import { checkRequest } from '../projects/request-checks.ts';
 import { Scope, scopes } from '../projects/scope.ts';
+import { turns } from '../turns.ts';
 import { isLocal, setToken } from './callers.ts';
 import { hostReach } from './host-reach.ts';
 import { markedFields } from './marked-fields.ts';
@@ -94,7 +96,7 @@ export function addGuard(
     const { role } = authorise(request, needed, hostReach(fields));
     const scope = scopes.get(request);
     if (scope !== undefined) await checkRequest(scope, request.method, fields);
-    if (role !== 'admin') assertCardPrivileges(manager.projects, fields);
+    if (role !== 'admin') await inSlices(turns, assertCardPrivileges(manager.projects, fields));
   });
 
   app.addHook('onSend', async (request, reply) => {

@@ -35,8 +35,22 @@ export function markedFields(request: FastifyRequest): MarkedField[] {
   );
 }
 
+const marked = new WeakMap<Schema, boolean>();
+
+/** Most of a large body is in parts without any mark, such as lists of addresses. */
+function hasMarks(schema: Schema): boolean {
+  const known = marked.get(schema);
+  if (known !== undefined) return known;
+  const { mark, anyOf = [], items, properties = {}, patternProperties = {} } = schema;
+  const parts = [anyOf, items ?? [], Object.values(properties), Object.values(patternProperties)];
+  const has = mark !== undefined || parts.flat().some(hasMarks);
+  marked.set(schema, has);
+  return has;
+}
+
 /** The value counts for every branch of a union, so that none is missed. */
 function fieldsAt(schema: Schema, holder: Holder, key: string, isInPath: boolean): MarkedField[] {
+  if (!hasMarks(schema)) return [];
   const { mark, anyOf, items, properties = {}, patternProperties = {} } = schema;
   if (anyOf) return anyOf.flatMap((branch) => fieldsAt(branch, holder, key, isInPath));
   const value = holder[key];

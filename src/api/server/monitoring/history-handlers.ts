@@ -8,6 +8,7 @@ import type { EventFilter } from '../../../model/monitoring/history.ts';
 import type { historyRoutes } from '../../routes/monitoring/history.ts';
 import type { Handlers } from '../handlers.ts';
 import { scopes } from '../projects/scope.ts';
+import { collected } from '../turns.ts';
 import type { EventStreams } from './event-stream.ts';
 
 const numberOf = (text: string | undefined) => (text === undefined ? undefined : Number(text));
@@ -61,7 +62,7 @@ export function historyHandlers(
       send(': live');
     },
     'GET /v1/availability': async ({ query }) => {
-      const report = await manager.history.availability(manager.vms(), {
+      const report = await manager.history.availability(await collected(manager.eachVm()), {
         ...filterOf(query),
         since: numberOf(query.since),
         until: numberOf(query.until),

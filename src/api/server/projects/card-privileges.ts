@@ -1,6 +1,7 @@
 // In a project that requires an address filter, only an admin decides what a card may send as: its exemptions, and its MAC
 // address, which could be a router's or a host's. Everybody else may repeat what the same card has on the same network.
 
+import { type Work } from '../../../ha/capacity/slices.ts';
 import type { Manager } from '../../../manager/api.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import { parseRange, rangeText } from '../../../model/network/address-range.ts';
@@ -15,11 +16,16 @@ type Projects = Manager['projects'];
 type Card = Pick<NicRequestBody, 'bridge' | 'vlan' | 'user' | 'mac' | 'allow' | 'floating'>;
 
 /** For a caller who is no admin. Call it after `checkRequest`, which gives a member's request its VM's id and its project. */
-export function assertCardPrivileges(projects: Projects, fields: readonly MarkedField[]): void {
+export function* assertCardPrivileges(
+  projects: Projects,
+  fields: readonly MarkedField[],
+): Work<void> {
   const inPath = fields.filter(({ isInPath }) => isInPath);
   assertVm(projects, textOf(inPath, 'vm') ?? '', fields, false);
-  for (const { mark, inner } of fields)
-    if (mark === 'plannedVm') assertVm(projects, textOf(inner, 'newVm') ?? '', inner, true);
+  for (const { inner } of fields.filter(({ mark }) => mark === 'plannedVm')) {
+    yield;
+    assertVm(projects, textOf(inner, 'newVm') ?? '', inner, true);
+  }
 }
 
 function textOf(fields: readonly MarkedField[], mark: Mark): string | undefined {

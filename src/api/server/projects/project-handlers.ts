@@ -21,9 +21,10 @@ export function projectHandlers(
     throw new HoldfastError('bad-request', 'Name either a user or a group');
   }
   return {
-    'GET /v1/projects': (request) => manager.projects.list().map((one) => shown(request, one)),
-    'GET /v1/projects/:project': (request) =>
-      shown(request, manager.projects.show(request.params.project)),
+    'GET /v1/projects': async (request) =>
+      (await manager.projects.list()).map((one) => shown(request, one)),
+    'GET /v1/projects/:project': async (request) =>
+      shown(request, await manager.projects.showInSlices(request.params.project)),
     'POST /v1/projects': ({ body: { name, ...settings } }) =>
       manager.projects.create(name, settings),
     'PATCH /v1/projects/:project': ({ params, body }) =>

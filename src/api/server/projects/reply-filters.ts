@@ -1,6 +1,8 @@
 // Narrows replies to the caller's projects, before they are paged. A list of VMs, or of what belongs to VMs, has the caller's
 // own. Any other hidden field is left out: a zero, a null or an empty list in its place would be a false fact.
 
+import { flatMapOf, inSlices } from '../../../ha/capacity/slices.ts';
+import type { VmInfo } from '../../../manager/vm/info.ts';
 import { backupWarnings, jobWarnings } from '../../../manager/warnings/backups.ts';
 import { unreadableWarnings } from '../../../manager/warnings/unreadable.ts';
 import { vmWarnings } from '../../../manager/warnings/vms.ts';
@@ -15,6 +17,7 @@ import type { FirewallGroupReply } from '../../../schema/network/firewall.ts';
 import type { ReplyOf } from '../../routes/call.ts';
 import type { RouteKey, Routes } from '../../routes/table.ts';
 import type { AnyHandler } from '../handlers.ts';
+import { collected, turns } from '../turns.ts';
 import { type Scope, scopes, withheld } from './scope.ts';
 
 type Filter<Reply> = (reply: Reply, scope: Scope) => Reply | Promise<Reply>;
@@ -37,11 +40,15 @@ export const replyFilters: { [Key in FilteredKey]: Filter<ReplyOf<Key>> | null }
   'GET /v1/cluster': ownStatus,
   'GET /v1/cluster/load': ({ vms }, scope) => ({ vms: ofOwnVms(vms, scope) }),
   'GET /v1/cluster/upgrade': ({ conversion: _, ...status }) => status,
-  'GET /v1/hosts': plainHosts,
+  'GET /v1/hosts': async (all, scope) => plainHosts(all, scope, await ownVms(scope)),
   'GET /v1/projects': (all, scope) => all.filter(({ name }) => scope.has(name)),
   'GET /v1/vms': (all, scope) => all.filter(({ spec }) => scope.has(spec.project)),
   'GET /v1/vms/:vm/why': ownExplanation,
-  'GET /v1/objects': ofOwnVms,
+  'GET /v1/objects': (all, scope) =>
+    inSlices(
+      turns,
+      flatMapOf(all, (one) => (scope.hasVm(one.vm) ? [one] : [])),
+    ),
   'GET /v1/migrations': (all, scope) =>
     ofOwnVms(all, scope).map((one) => (one.error ? scope.readable(one, { error: withheld }) : one)),
   'GET /v1/backup-schedules': ofOwnVms,
@@ -115,10 +122,17 @@ function ownJobs(jobs: readonly BackupJobReply[], scope: Scope): BackupJobReply[
   return jobs.map((job) => ownPartOf(job, scope)).filter(({ vms }) => vms.length > 0);
 }
 
-const ownVms = (scope: Scope) => scope.manager.vms().filter(({ spec }) => scope.has(spec.project));
+async function ownVms(scope: Scope): Promise<VmInfo[]> {
+  const all = await collected(scope.manager.eachVm());
+  return all.filter(({ spec }) => scope.has(spec.project));
+}
 
 /** What a host offers to the caller's VMs, without what others use of it. */
-function plainHosts(hosts: readonly HostReply[], scope: Scope, vms = ownVms(scope)): HostReply[] {
+function plainHosts(
+  hosts: readonly HostReply[],
+  scope: Scope,
+  vms: readonly VmInfo[],
+): HostReply[] {
   const networks = scope.allowed('networks').map((one) => one.split(':')[0]);
   const own = (bridges: readonly string[]) =>
     bridges.filter((one) => networks.includes(one) || networks.includes('*'));
@@ -166,8 +180,8 @@ const sharedWarnings = ['ha-disarmed', 'no-master', 'cluster-shutdown', 'host-do
 
 async function ownStatus(whole: ClusterReply, scope: Scope): Promise<ClusterReply> {
   const { cluster, answeredBy, master, accelerator, clusterAddress, timingProfile } = whole;
-  const vms = ownVms(scope);
-  const status = scope.manager.status(vms);
+  const vms = await ownVms(scope);
+  const status = scope.manager.summary(vms);
   const waiting = ofOwnVms(status.waiting, scope).map((one) =>
     scope.readable(one, { text: withheld }),
   );
@@ -191,18 +205,21 @@ async function ownStatus(whole: ClusterReply, scope: Scope): Promise<ClusterRepl
           unreadable.map(({ disk, bytes }) => ({ vm: id, disk: `${name}/${disk}`, bytes })),
         ),
       ),
-      ...vmWarnings(
-        vms,
-        waiting,
-        scope.manager.causesOf,
-        asFullHosts(whole.hosts),
-        asFullHosts(
-          whole.hosts.filter(
-            ({ drain, storage }) =>
-              drain == null && storage !== 'unreachable' && storage !== 'failed',
+      ...(await inSlices(
+        turns,
+        vmWarnings(
+          vms,
+          waiting,
+          scope.manager.causesOf,
+          asFullHosts(whole.hosts),
+          asFullHosts(
+            whole.hosts.filter(
+              ({ drain, storage }) =>
+                drain == null && storage !== 'unreachable' && storage !== 'failed',
+            ),
           ),
         ),
-      ),
+      )),
       ...backupWarnings(schedules),
       ...jobWarnings(jobs, true),
     ],

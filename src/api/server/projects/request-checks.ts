@@ -2,13 +2,16 @@
 // is foreign and what does not exist are refused by the same line. A VM's name is replaced by its id, so that the handler,
 // and any host that it forwards to, acts on the VM that was checked.
 
+import { pacing } from '../../../ha/capacity/slices.ts';
 import { HoldfastError, isError } from '../../../model/errors.ts';
 import { mayMemberCancel } from '../../../model/operations/task.ts';
 import { unknownPool } from '../../../model/passthrough/pool.ts';
+import { getOrInsert } from '../../../model/primitives/multimap.ts';
 import { notAllowed, unknownProject } from '../../../model/settings/projects.ts';
 import { separateLabels, type VmSpec } from '../../../model/vm/vm.ts';
 import type { Mark } from '../../../schema/marks.ts';
 import type { MarkedField } from '../access/marked-fields.ts';
+import { turns } from '../turns.ts';
 import type { Scope } from './scope.ts';
 
 /** A request, and what its checks have found so far. */
@@ -22,6 +25,9 @@ interface Checked {
   present?: VmSpec | undefined;
   /** The name that a VM gets from its backup. */
   restoredName?: string;
+  /** By project: the names after which VMs outside it start. */
+  readonly awaited: Map<string, ReadonlySet<string>>;
+  readonly pace: () => Promise<void>;
 }
 
 type Check = (request: Checked, field: MarkedField) => void | Promise<void>;
@@ -74,7 +80,7 @@ export const requestChecks: Record<Mark, Check | null> = {
   object: ifGiven(({ scope }, id, { holder, key }) => {
     const [, name, label] = /^([^/]*)\/(.*)$/s.exec(id) ?? [];
     if (name !== undefined) holder[key] = `${scope.findVm(name).vm}/${label}`;
-    else if (!scope.manager.objects({}).some(({ object, vm }) => object === id && scope.hasVm(vm)))
+    else if (!scope.hasVm(scope.manager.projects.ownerOfObject(id) ?? ''))
       throw new HoldfastError('unknown-object', `There is no object ${id}`);
   }),
 
@@ -118,8 +124,7 @@ export const requestChecks: Record<Mark, Check | null> = {
     else delete holder[key];
   },
 
-  newVm: ({ scope, restoredName }, { name }) =>
-    assertNameFree(scope, targetOf(scope).project, name ?? restoredName),
+  newVm: (request, { name }) => assertNameFree(request, name ?? request.restoredName),
 
   dependency: ifGiven(({ scope, planned, present }, name) => {
     const { project } = targetOf(scope);
@@ -176,12 +181,14 @@ export function checkRequest(
   method: string,
   fields: readonly MarkedField[],
 ): Promise<void> {
-  return checkFields({ scope, method, repositories: [], planned: [] }, fields);
+  const found = { repositories: [], planned: [], awaited: new Map() };
+  return checkFields({ scope, method, ...found, pace: pacing(turns) }, fields);
 }
 
 async function checkFields(request: Checked, fields: readonly MarkedField[]): Promise<void> {
   for (const [mark, check] of Object.entries(requestChecks)) {
     for (const field of fields.filter((one) => one.mark === mark)) {
+      await request.pace();
       await check?.(request, field);
       if (field.inner.length > 0) await checkFields(request, field.inner);
     }
@@ -203,12 +210,14 @@ function enterNamed(scope: Scope, name: string | undefined): string {
 
 /** Names are unique in the cluster, so this much is revealed. A name that looks like an id would catch the requests for
  * the VM with that id, and one that is left over in a foreign `after` would hold up that VM's restart. */
-function assertNameFree(scope: Scope, project: string, name: string | undefined): void {
+function assertNameFree({ scope, awaited }: Checked, name: string | undefined): void {
+  const { project } = targetOf(scope);
   if (name === undefined) return;
   const { projects } = scope.manager;
   const others = projects.vmsCalled(name);
   const isAwaited =
-    others.every((one) => one.name !== name) && projects.isAwaitedOutside(project, name);
+    others.every((one) => one.name !== name) &&
+    getOrInsert(awaited, project, () => projects.awaitedOutside(project)).has(name);
   if (!isAwaited && others.every(({ vm, spec }) => vm !== name && scope.sees(spec.project))) return;
   throw new HoldfastError('name-in-use', `The name ${name} is not available`, {
     hint: 'Choose another name.',

@@ -4,16 +4,15 @@ import type { Manager } from '../../../manager/api.ts';
 import { canonicalPolicy } from '../../../model/policy.ts';
 import type { storageRoutes } from '../../routes/storage/storage.ts';
 import type { Handlers } from '../handlers.ts';
+import { collected } from '../turns.ts';
 
 export function storageHandlers(manager: Manager): Handlers<typeof storageRoutes> {
   return {
     'GET /v1/objects': async ({ query }) => {
       const { vm, problems } = query;
       await manager.caughtUp();
-      return manager.objects({
-        ...(vm === undefined ? {} : { vm }),
-        problems: problems === 'true',
-      });
+      const all = await collected(manager.eachObject(vm));
+      return problems === 'true' ? all.filter((one) => one.problems.length > 0) : all;
     },
     'GET /v1/objects/:object': ({ params }) => manager.object(params.object),
     'GET /v1/metadata': ({ query }) => {

@@ -1,5 +1,6 @@
 // Reads backup jobs from the cluster's settings, and their progress from the VMs' records.
 
+import { atOnce, flatMapOf, type Work } from '../../../ha/capacity/slices.ts';
 import {
   type Job,
   type JobProgress,
@@ -35,12 +36,15 @@ export function readJobs(context: RecordsContext): Job[] {
   return names.flatMap((name) => readJob(context, name) ?? []);
 }
 
+export const readCovered = (...which: Parameters<typeof findCovered>): CoveredVms[] =>
+  atOnce(findCovered(...which));
+
 /** Each job with the VMs that it covers, of these or of all. */
-export function readCovered(
+export function* findCovered(
   context: RecordsContext,
   vms?: readonly VmId[],
   jobs: readonly Job[] = readJobs(context),
-): CoveredVms[] {
+): Work<CoveredVms[]> {
   if (jobs.length === 0) return [];
   const { storage, clock } = context;
   const now = clock.wallTime();
@@ -49,16 +53,19 @@ export function readCovered(
     ({ vm, name, lifecycle }) => lifecycle === 'ready' && isVmRecord(name) && !temporary.has(vm),
   );
   const reachable = new Set(storage.hosts().flatMap((it) => (it.reachable ? it.host : [])));
-  return jobs.map((job) => {
+  const covered: CoveredVms[] = [];
+  for (const job of jobs) {
+    yield;
     const values = readValues(context, progressKeyOf(job.name), vms);
     const stored = new Map(values.map(({ vm, value }) => [vm, value as JobProgress]));
-    const members = views
-      .filter(({ vm, spec }) => spec.standby === undefined && selects(job, vm, spec))
-      .map((view) =>
-        memberOf(view, scheduleOf(job, view.vm, stored.get(view.vm) ?? null, now), reachable),
-      );
-    return { job, members };
-  });
+    const members = yield* flatMapOf(views, (view) => {
+      const { vm, spec } = view;
+      if (spec.standby !== undefined || !selects(job, vm, spec)) return [];
+      return [memberOf(view, scheduleOf(job, vm, stored.get(vm) ?? null, now), reachable)];
+    });
+    covered.push({ job, members });
+  }
+  return covered;
 }
 
 /** Also of a standby VM, which a demotion or a promotion still or already takes for an ordinary one. */
@@ -94,10 +101,13 @@ export function changeProgress(
   });
 }
 
-export function jobInfo(context: RecordsContext, { job, members }: CoveredVms): BackupJobReply {
+export function* jobInfo(
+  context: RecordsContext,
+  { job, members }: CoveredVms,
+): Work<BackupJobReply> {
   const { name, settings, repositoryId, tag, project, exclude, parallel, retries } = job;
   const now = context.clock.wallTime();
-  const vms = sortedByName(members).map((member) => vmInfo(context, member, now));
+  const vms = yield* flatMapOf(sortedByName(members), (member) => [vmInfo(context, member, now)]);
   const isOpen = isRunOpen(job, now);
   return {
     name,
@@ -148,5 +158,8 @@ function vmInfo(context: RecordsContext, member: JobMember, now: number): JobVmR
   };
 }
 
-export const jobInfos = (context: RecordsContext): BackupJobReply[] =>
-  readCovered(context).map((covered) => jobInfo(context, covered));
+export function* jobInfos(context: RecordsContext): Work<BackupJobReply[]> {
+  const infos: BackupJobReply[] = [];
+  for (const covered of yield* findCovered(context)) infos.push(yield* jobInfo(context, covered));
+  return infos;
+}

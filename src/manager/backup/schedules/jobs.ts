@@ -1,5 +1,6 @@
 // `backup job set|list|run|pause|resume|remove`. A job is a cluster setting, so any host can change it.
 
+import { atOnce, inSlices } from '../../../ha/capacity/slices.ts';
 import {
   type Job,
   type JobPlan,
@@ -23,6 +24,7 @@ import type { ScheduleContext } from './context.ts';
 import {
   type CoveredVms,
   changeProgress,
+  findCovered,
   jobInfo,
   jobInfos,
   readCovered,
@@ -44,15 +46,15 @@ export class BackupJobs {
   async list(nameOrId?: string): Promise<BackupJobReply[]> {
     const context = this.#context;
     await context.storage.caughtUp();
-    if (nameOrId === undefined) return jobInfos(context);
+    if (nameOrId === undefined) return inSlices(context.clock, jobInfos(context));
     return readCovered(context, [context.views.find(nameOrId).vm])
       .filter(({ members }) => members.length > 0)
-      .map((covered) => jobInfo(context, covered));
+      .map((covered) => atOnce(jobInfo(context, covered)));
   }
 
   /** For the metrics, which do not wait for other hosts. */
   known(): BackupJobReply[] {
-    return jobInfos(this.#context);
+    return atOnce(jobInfos(this.#context));
   }
 
   /** Creates or replaces the job. */
@@ -111,7 +113,7 @@ export class BackupJobs {
     await changeProgress(context, view.vm, name, (it) =>
       it.nextAt <= now ? it : { ...it, nextAt: now, plannedAt: now },
     );
-    return jobInfo(context, this.#covered(name, [view.vm]));
+    return atOnce(jobInfo(context, this.#covered(name, [view.vm])));
   }
 
   /** Backups that have begun go on, but prune nothing. Runs that fall into the pause are not made up for. */
@@ -127,7 +129,7 @@ export class BackupJobs {
   /** Its backups stay. So does its progress in the record of an inaccessible VM, where it has no effect. */
   async remove(name: string): Promise<JobSavedReply> {
     const { settings, storage, emit } = this.#context;
-    const covered = this.#covered(name);
+    const covered = await this.#allCovered(name);
     const write = await settings.set('backupJob', null, name);
     await this.#summaries.cutShort(covered);
     emit('backup.jobRemoved', `Backup job ${name} was removed`, undefined, { job: name });
@@ -135,16 +137,27 @@ export class BackupJobs {
     const removal = { service: scheduleService, key: progressKeyOf(name), value: null };
     const { values } = storage.getMetadata(removal.service, removal.key);
     await storage.setAllMetadata(values.map(({ vm }) => ({ vm, ...removal, condition: {} })));
-    return { ...jobInfo(this.#context, covered), ...write };
+    return { ...(await this.#info(covered)), ...write };
   }
 
   async #save(name: string, job: StoredJob): Promise<JobSavedReply> {
     const { settings } = this.#context;
     const planBefore = settings.get('backupJob', name)?.plan ?? job.plan;
-    const replaced = planBefore.id === job.plan.id ? null : this.#covered(name);
+    const replaced = planBefore.id === job.plan.id ? null : await this.#allCovered(name);
     const write = await settings.set('backupJob', job, name);
     if (replaced !== null) await this.#summaries.cutShort(replaced);
-    return { ...jobInfo(this.#context, this.#covered(name)), ...write };
+    return { ...(await this.#info(await this.#allCovered(name))), ...write };
+  }
+
+  #info(covered: CoveredVms): Promise<BackupJobReply> {
+    return inSlices(this.#context.clock, jobInfo(this.#context, covered));
+  }
+
+  async #allCovered(name: string): Promise<CoveredVms> {
+    const context = this.#context;
+    this.#stored(name);
+    const work = findCovered(context, undefined, [readJob(context, name) as Job]);
+    return (await inSlices(context.clock, work))[0] as CoveredVms;
   }
 
   #plan(settings: ScheduleSettings): JobPlan {

@@ -1,6 +1,7 @@
 // Starts the backups that are due, and reports those that are missed or were interrupted. Each host has one scheduler,
 // which has no timer while the cluster has no schedule and no job. See docs/internals/protocols/backup-schedules.md.
 
+import { forEachOf, inSlices, type Work } from '../../../ha/capacity/slices.ts';
 import { isSummarised, settled } from '../../../model/backup/job.ts';
 import {
   claimed,
@@ -26,7 +27,7 @@ import { ScheduledChecks } from './checks.ts';
 import type { ScheduleContext } from './context.ts';
 import { ScheduledCopies } from './copies.ts';
 import { obstacleOf, responsibility } from './duty.ts';
-import { readCovered } from './job-records.ts';
+import { findCovered } from './job-records.ts';
 import { JobSlots } from './job-slots.ts';
 import type { JobSummaries } from './job-summaries.ts';
 import { changeSchedule, ownSchedules, type VmSchedule, withJobs } from './records.ts';
@@ -58,6 +59,7 @@ export class Scheduler {
   #foreignSinceMs = new Map<string, number>();
   #timer: Timer | null = null;
   #isWaking = false;
+  #isPolling = false;
 
   constructor(context: ScheduleContext, summaries: JobSummaries) {
     this.#context = context;
@@ -85,33 +87,44 @@ export class Scheduler {
   }
 
   #poll(): void {
-    const { clock, upSinceMs, upgrade } = this.#context;
+    const { clock, log } = this.#context;
     this.#isWaking = false;
-    const jobs = readCovered(this.#context);
-    const all = withJobs(ownSchedules(this.#context), jobs);
-    if (all.length === 0 && jobs.length === 0) return;
-    this.#timer = this.#context.timers.after(pollIntervalMs, () => this.#poll());
-    if (!upgrade.has('backupSchedule') || clock.now() - upSinceMs() < settleMs) return;
-    this.#visit(all);
-    this.#summaries.visit(jobs);
+    if (this.#isPolling) return this.#wake();
+    this.#isPolling = true;
+    inSlices(clock, this.#review())
+      .catch((error: unknown) => log.error(`cannot review the backup schedules: ${String(error)}`))
+      .finally(() => (this.#isPolling = false));
   }
 
-  #visit(all: readonly VmSchedule[]): void {
-    const { storage, clock, log } = this.#context;
+  /** A job may cover thousands of VMs. What has changed meanwhile is safe, because each step is a compare-and-swap. */
+  *#review(): Work<void> {
+    const { clock, upSinceMs, upgrade, isStopping } = this.#context;
+    const jobs = yield* findCovered(this.#context);
+    const all = withJobs(ownSchedules(this.#context), jobs);
+    if (all.length === 0 && jobs.length === 0) return;
+    if (!this.#isWaking)
+      this.#timer = this.#context.timers.after(pollIntervalMs, () => this.#poll());
+    if (!upgrade.has('backupSchedule') || clock.now() - upSinceMs() < settleMs) return;
+    yield* this.#visit(all);
+    if (!isStopping()) this.#summaries.visit(jobs);
+  }
+
+  *#visit(all: readonly VmSchedule[]): Work<void> {
+    const { storage, clock, log, isStopping } = this.#context;
     const now = clock.wallTime();
     const pending = all.filter(({ schedule }) => needsStep(schedule, now)).sort(inTurn);
     const foreignBefore = this.#foreignSinceMs;
     this.#foreignSinceMs = new Map();
     if (pending.length === 0) return;
     const isResponsible = responsibility(this.#context);
-    for (const { vm, schedule } of pending) {
-      const view = storage.vm(vm);
-      if (view === null || view.spec.standby !== undefined || !isResponsible(view)) continue;
+    yield* forEachOf(pending, ({ vm, schedule }) => {
+      const view = isStopping() ? null : storage.vm(vm);
+      if (view === null || view.spec.standby !== undefined || !isResponsible(view)) return;
       this.#step(view, schedule, foreignBefore).catch((error: unknown) => {
         const { message } = asHoldfastError(error);
         log.debug(`backup schedule ${schedule.name} of VM ${view.name} waits: ${message}`);
       });
-    }
+    });
   }
 
   async #step(view: VmView, schedule: Schedule, foreign: Map<string, number>): Promise<void> {
