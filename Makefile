@@ -161,8 +161,8 @@ test-%:
 $(BENCHMARKS:%=bench-%): bench-%: build
 	@$(RUN) $(NODE_FLAGS) bench/$*.ts $(ARGS)
 
-bench-api bench-failover bench-neighbour bench-snapshots bench-standby bench-web: packages-test
-bench-failover bench-neighbour bench-resize bench-snapshots bench-standby: guest
+bench-api bench-failover bench-neighbour bench-snapshots bench-stalls bench-standby bench-web: packages-test
+bench-failover bench-neighbour bench-resize bench-snapshots bench-stalls bench-standby: guest
 bench-storage: packages-bench $(if $(filter guest,$(ARGS)),guest)
 ifneq ($(filter --s3,$(ARGS)),)
 bench-backup: packages-bench minio
@@ -170,7 +170,7 @@ bench-backup: RUN := scripts/own-network.sh $(RUN)
 endif
 bench-firewall: packages-bench
 bench-terraform: tofu
-bench-firewall bench-terraform: RUN := scripts/own-network.sh $(RUN)
+bench-firewall bench-stalls bench-terraform: RUN := scripts/own-network.sh $(RUN)
 bench-sim: NODE_FLAGS := --max-semi-space-size=64
 
 bench-%:

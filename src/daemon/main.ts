@@ -68,11 +68,11 @@ const slowOpenMs = 5000;
 /** A new host has no space reserved for its votes, and an import can fill its device in seconds. */
 const spareAfterMs = 500;
 
-/** Resolves when the daemon has stopped on a signal; rejects if it cannot start. */
-export async function runDaemon(configFile: string): Promise<void> {
+/** Resolves when the daemon has stopped on a signal; rejects if it cannot start. `onHost` is for benchmarks. */
+export async function runDaemon(configFile: string, onHost?: (host: Host) => void): Promise<void> {
   const onLog = reopenLogOnHangup();
   try {
-    while ((await runOnce(configFile, onLog)) === 'again');
+    while ((await runOnce(configFile, onLog, onHost)) === 'again');
   } finally {
     leaveProcess();
   }
@@ -81,6 +81,7 @@ export async function runDaemon(configFile: string): Promise<void> {
 async function runOnce(
   configFile: string,
   onLog: (log: ReopenableLog) => void,
+  onHost?: (host: Host) => void,
 ): Promise<'stopped' | 'again'> {
   const configured = await readConfig(configFile);
   const log = createLog({ host: configured.name, ...configured.log });
@@ -151,6 +152,7 @@ async function runOnce(
     };
     host = await createHost(ports, { ...hostOptions(config, files), ...memberPorts });
     files.attach(host);
+    onHost?.(host);
     const end = await serveUntilStopped({
       restart: restartWanted,
       manager: host.manager,

@@ -11,6 +11,7 @@ import type { ClusterSettings } from '../model/settings/settings.ts';
 import { timingProfileOf } from '../model/settings/timing-profile.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { HostPorts } from '../ports/ports.ts';
+import type { StorageCatalog } from '../storage/api/storage.ts';
 import { type CaKeyShare, CaKeySharing } from './ca-key-sharing.ts';
 import { CaRotation } from './ca-rotation.ts';
 import { CertificateRotation, type RotatedCertificate } from './certificate-rotation.ts';
@@ -158,6 +159,11 @@ export class Host {
     this.#enforceFloor();
     this.#broadcastMembers();
     this.#modules.history.checkLevel();
+  }
+
+  /** For benchmarks, which fill the directory with made-up VMs. */
+  get catalog(): StorageCatalog {
+    return this.#base.storage;
   }
 
   /** Whether storage traffic to this host takes the HA network. */
