@@ -1,5 +1,6 @@
 // Reads backup jobs from the cluster's settings, and their progress from the VMs' records.
 
+import { atOnce, flatMapOf, type Work } from '../../../ha/capacity/slices.ts';
 import {
   type Job,
   type JobProgress,
@@ -10,7 +11,7 @@ import {
   selects,
 } from '../../../model/backup/job.ts';
 import { isRunOpen, type JobMember } from '../../../model/backup/job-run.ts';
-import { type Schedule, stateOf } from '../../../model/backup/schedule.ts';
+import { finished, interruption, type Schedule, stateOf } from '../../../model/backup/schedule.ts';
 import type { HostId, VmId } from '../../../model/ids.ts';
 import { sameJson } from '../../../model/json.ts';
 import { isVmRecord } from '../../../model/names.ts';
@@ -35,12 +36,15 @@ export function readJobs(context: RecordsContext): Job[] {
   return names.flatMap((name) => readJob(context, name) ?? []);
 }
 
+export const readCovered = (...which: Parameters<typeof findCovered>): CoveredVms[] =>
+  atOnce(findCovered(...which));
+
 /** Each job with the VMs that it covers, of these or of all. */
-export function readCovered(
+export function* findCovered(
   context: RecordsContext,
   vms?: readonly VmId[],
   jobs: readonly Job[] = readJobs(context),
-): CoveredVms[] {
+): Work<CoveredVms[]> {
   if (jobs.length === 0) return [];
   const { storage, clock } = context;
   const now = clock.wallTime();
@@ -49,16 +53,19 @@ export function readCovered(
     ({ vm, name, lifecycle }) => lifecycle === 'ready' && isVmRecord(name) && !temporary.has(vm),
   );
   const reachable = new Set(storage.hosts().flatMap((it) => (it.reachable ? it.host : [])));
-  return jobs.map((job) => {
+  const covered: CoveredVms[] = [];
+  for (const job of jobs) {
+    yield;
     const values = readValues(context, progressKeyOf(job.name), vms);
     const stored = new Map(values.map(({ vm, value }) => [vm, value as JobProgress]));
-    const members = views
-      .filter(({ vm, spec }) => spec.standby === undefined && selects(job, vm, spec))
-      .map((view) =>
-        memberOf(view, scheduleOf(job, view.vm, stored.get(view.vm) ?? null, now), reachable),
-      );
-    return { job, members };
-  });
+    const members = yield* flatMapOf(views, (view) => {
+      const { vm, spec } = view;
+      if (spec.standby !== undefined || !selects(job, vm, spec)) return [];
+      return [memberOf(view, scheduleOf(job, vm, stored.get(vm) ?? null, now), reachable)];
+    });
+    covered.push({ job, members });
+  }
+  return covered;
 }
 
 /** Also of a standby VM, which a demotion or a promotion still or already takes for an ordinary one. */
@@ -94,10 +101,13 @@ export function changeProgress(
   });
 }
 
-export function jobInfo(context: RecordsContext, { job, members }: CoveredVms): BackupJobReply {
+export function* jobInfo(
+  context: RecordsContext,
+  { job, members }: CoveredVms,
+): Work<BackupJobReply> {
   const { name, settings, repositoryId, tag, project, exclude, parallel, retries } = job;
   const now = context.clock.wallTime();
-  const vms = sortedByName(members).map((member) => vmInfo(member, now));
+  const vms = yield* flatMapOf(sortedByName(members), (member) => [vmInfo(context, member, now)]);
   const isOpen = isRunOpen(job, now);
   return {
     name,
@@ -121,7 +131,20 @@ function restingState({ last }: Job, vms: readonly JobVmReply[]): BackupJobReply
   return last === null ? 'new' : 'ok';
 }
 
-function vmInfo({ vm, name, schedule }: JobMember, now: number): JobVmReply {
+/** The schedule as users see it. No host can record the interruption of a backup while the VM is inaccessible. */
+export function withLostRunEnded(
+  { storage }: RecordsContext,
+  vm: VmId,
+  stored: Schedule,
+): Schedule {
+  const { running } = stored;
+  if (running === null || storage.reachableHosts().includes(running.host)) return stored;
+  return storage.vm(vm)?.accessible.accessible ? stored : finished(stored, interruption(running));
+}
+
+function vmInfo(context: RecordsContext, member: JobMember, now: number): JobVmReply {
+  const { vm, name } = member;
+  const schedule = withLostRunEnded(context, vm, member.schedule);
   const { nextAt, last, lastSuccessAt } = schedule;
   const state = stateOf(schedule, now);
   const isWaiting = nextAt <= now && (state === 'new' || state === 'ok' || state === 'failed');
@@ -135,5 +158,8 @@ function vmInfo({ vm, name, schedule }: JobMember, now: number): JobVmReply {
   };
 }
 
-export const jobInfos = (context: RecordsContext): BackupJobReply[] =>
-  readCovered(context).map((covered) => jobInfo(context, covered));
+export function* jobInfos(context: RecordsContext): Work<BackupJobReply[]> {
+  const infos: BackupJobReply[] = [];
+  for (const covered of yield* findCovered(context)) infos.push(yield* jobInfo(context, covered));
+  return infos;
+}
