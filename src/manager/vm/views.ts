@@ -104,13 +104,11 @@ export function createVmViews(context: HostContext, diskServices: DiskServices):
       ? `its disks cannot be reached from here; ask on ${host}`
       : noteOf(view, at, now, served, redundancy);
     const wait = now.waiting.get(view.vm);
-    const faults = at === null ? [] : guestFaults(view, at.guest);
     return {
       id: view.vm,
       name: view.name,
       power,
       ...troubleOf(context, view, at, now),
-      ...(faults.length > 0 && { faults }),
       host,
       ready: at?.guest.ready ?? false,
       ...(at?.guest.state === 'running' && at.guest.service && { service: at.guest.service }),
@@ -296,8 +294,11 @@ function troubleOf(
   view: VmView,
   at: Place | null,
   now: HaSnapshot,
-): Pick<VmInfo, 'trouble'> {
-  if (at !== null) return at.guest.hung ? { trouble: 'hung' } : {};
+): Pick<VmInfo, 'trouble' | 'faults'> {
+  if (at !== null) {
+    const faults = guestFaults(view, at.guest);
+    return { ...(at.guest.hung && { trouble: 'hung' }), ...(faults.length > 0 && { faults }) };
+  }
   const isLeft = view.lock.use === undefined && holderOf(view, now)?.state === 'hostDown';
   const isElsewhere = now.waiting.get(view.vm)?.runsOn !== undefined;
   const isLost = isLeft && !isElsewhere && isLockKnown(context, view);

@@ -20,7 +20,7 @@ class Segments {
   passes = () => true;
   sent = [];
 
-  constructor(count, vlans = [0, 20], mtu = undefined) {
+  constructor(count, vlans = [0, 20], mtu?) {
     this.mtu = mtu;
     this.nics = vlans.map((vlan) => ({ bridge: 'br0', mtu, ...(vlan > 0 && { vlan }) }));
     for (let n = 1; n <= count; n++) this.boot(`h${n}`);

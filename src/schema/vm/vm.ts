@@ -182,8 +182,8 @@ export const VmInfoSchema = closed({
   faults: optional(
     Type.Array(
       Type.Object({
-        kind: Type.Enum(['hung', 'frozen', 'lacks-device'], { description: 'Kind of the fault.' }),
-        text: Type.String({ description: 'What is wrong, and how that is known.' }),
+        kind: field(Type.Enum(['hung', 'frozen', 'lacks-device']), 'Kind of the fault.'),
+        text: text('What is wrong, and how that is known.'),
       }),
     ),
     'Lasting faults of its running guest; absent if it has none.',

@@ -91,9 +91,9 @@ function verdictOn(
 ): 'alike' | 'undecided' | { readonly outvoted: number } {
   const valid = entries.filter((_entry, at) => isValid[at]);
   if (valid.every((entry) => entry === valid[0])) return 'alike';
-  const winner = valid.find(
-    (entry) => 2 * valid.filter((one) => one === entry).length > entries.length,
-  );
+  const isMajority = (entry: number): boolean =>
+    2 * valid.filter((one) => one === entry).length > entries.length;
+  const winner = valid.find(isMajority);
   if (winner === undefined) return 'undecided';
   return { outvoted: entries.findIndex((entry) => entry !== winner) };
 }

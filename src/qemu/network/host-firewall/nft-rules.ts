@@ -54,8 +54,9 @@ export function isForward({ chain }: Listed): boolean {
 /** Null unless all are plain words or numbers. A named set is `@NAME`. */
 function valuesOf(right: unknown): string[] | null {
   const values = [(right as { set?: unknown } | null)?.set ?? right].flat();
-  const arePlain = values.every((one) => typeof one !== 'object' && !String(one).startsWith('@'));
-  return arePlain ? values.map(String) : null;
+  const isPlain = (one: unknown): boolean =>
+    typeof one === 'string' ? !one.startsWith('@') : typeof one !== 'object';
+  return values.every(isPlain) ? values.map(String) : null;
 }
 
 function equals({ meta, ct, payload }: Field, values: readonly string[]): Condition {

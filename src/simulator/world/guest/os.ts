@@ -6,7 +6,7 @@ import type { GuestEvent } from '../../../ports/guests.ts';
 import type { GuestAgent } from '../../../ports/hypervisor/guest-agent.ts';
 import { type Stalls, stallKinds } from '../../../ports/hypervisor/stalls.ts';
 import type { Process } from '../process.ts';
-import type { ProgramSurroundings } from './program.ts';
+import type { VirtualTime } from '../time.ts';
 
 /** Its times are true times, so it can be copied to another host. */
 export interface OsMemory {
@@ -32,10 +32,10 @@ export class VirtualOs {
     quietUntilMs: 0,
     hasPanicked: false,
   };
-  readonly #time: ProgramSurroundings['time'];
+  readonly #time: VirtualTime;
   readonly #tell: (event: GuestEvent) => void;
 
-  constructor(time: ProgramSurroundings['time'], tell: (event: GuestEvent) => void) {
+  constructor(time: VirtualTime, tell: (event: GuestEvent) => void) {
     this.#time = time;
     this.#tell = tell;
   }
