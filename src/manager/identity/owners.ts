@@ -9,6 +9,8 @@ import { ValueIndex } from './value-index.ts';
 
 type Context = Pick<HostContext, 'clock' | 'storage'>;
 
+const refreshAfterMs = 300_000;
+
 export class VmOwners {
   readonly #context: Context;
   readonly #index = new ValueIndex<Owner & { readonly vm: VmId }>();
@@ -18,7 +20,11 @@ export class VmOwners {
 
   constructor(context: Context) {
     this.#context = context;
-    context.storage.watchCatalog((vm) => this.#stale.add(vm));
+    context.storage.watchCatalog((vm) => {
+      // Or removed VMs would stay here until the next lookup.
+      if (this.#stale.size === 0) context.clock.after(refreshAfterMs, () => void this.refresh());
+      this.#stale.add(vm);
+    });
   }
 
   /** Like `storage.caughtUp`. It also reads the changed VMs in slices, which a lookup would do without a break. */

@@ -171,9 +171,11 @@ function powerOf(
 ): PowerState {
   if (at !== null) return at.guest.state;
   const holder = holderOf(view, now);
-  const isKnown =
-    holder === null ? isLockKnown(context, view) : isOnHaNetwork(holder, context.timings);
-  return isKnown ? 'off' : 'unknown';
+  const isHeard = (host: HaHostView): boolean => isOnHaNetwork(host, context.timings);
+  if (holder === null) return isLockKnown(context, view) ? 'off' : 'unknown';
+  if (!isHeard(holder)) return 'unknown';
+  // Beyond a split, another host may have taken the lock.
+  return isLockKnown(context, view) || [...now.hosts.values()].every(isHeard) ? 'off' : 'unknown';
 }
 
 function reportedPlace({ ha }: HostContext, view: VmView): Place | null {

@@ -41,7 +41,7 @@ function running() {
       record = { ...record, metadata: { ...record.metadata, [service]: { [key]: value } } };
     },
   };
-  const guest = { nics: first.nics, limits: {}, isMigrating: false };
+  const guest = { nics: first.nics, limits: {}, isMigrating: false, lacking: [], isFull: false };
   const devices = {
     async setDiskLimits(limits) {
       guest.limits = limits;
@@ -49,7 +49,8 @@ function running() {
     },
     nics: async () => guest.nics,
     async addNic(nic) {
-      if (nic.model === 'e1000e') throw new HoldfastError('guest-failed', 'no port');
+      if (nic.model === 'e1000e' || guest.isFull)
+        throw new HoldfastError('guest-failed', 'no port');
       guest.nics = [...guest.nics, nic];
     },
     async removeNic() {},
@@ -63,6 +64,7 @@ function running() {
       size: { sync: async () => true },
       track: (change) => change,
       isOver: () => false,
+      onLacking: (nics) => void (guest.lacking = nics),
       mustWait: () => guest.isMigrating,
     },
   );
@@ -115,4 +117,17 @@ it('says what the guest has not got, and notices a card that is released late', 
   await go(2500);
   expect(view().activeSpec.nics).toBeUndefined();
   expect(events).toEqual(['vm.nicDetached']);
+});
+
+it('gives back a card that the guest has let go of, or says that it cannot', async () => {
+  const { guest, sync, events, go } = running();
+  await go(4500);
+  guest.nics = [];
+  sync.onDeviceLeft();
+  await go(4500);
+  expect([guest.nics, guest.lacking, events]).toEqual([[card('nic0')], [], ['vm.nicAttached']]);
+  Object.assign(guest, { nics: [], isFull: true });
+  sync.onDeviceLeft();
+  await go(4500);
+  expect(guest.lacking).toEqual(['nic0']);
 });

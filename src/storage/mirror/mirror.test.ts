@@ -77,7 +77,7 @@ it('makes copies equal though the source fails while it is read block by block',
       component: { host, sizeBytes },
       content,
       flush: (landed: () => void) => landed(),
-      pieces: (_first: number, _count: number, done: (masks: null) => void) => done(null),
+      upkeep: { pieces: (_first, _count, done) => done(null) },
       copy(at: number, written: Uint8Array, _isRepair: boolean, landed: () => void) {
         content.set(written, at);
         landed();

@@ -1,6 +1,6 @@
 // `holdfast vm agent` and its routes, on a simulated cluster whose guests get a scripted agent.
 
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { hostId } from '../../../src/model/ids.ts';
 import type { AgentOutcome } from '../../../src/ports/hypervisor/guest-agent.ts';
 import { GuestHandle } from '../../../src/simulator/world/guest/guest-handle.ts';
@@ -25,8 +25,8 @@ function script(...outcomes: AgentOutcome[]): unknown[] {
     requests.push(request);
     return outcomes.shift() ?? nothing;
   }
-  Object.assign(GuestHandle.prototype, { agent: { run } });
-  onTestFinished(() => void Reflect.deleteProperty(GuestHandle.prototype, 'agent'));
+  const agent = vi.spyOn(GuestHandle.prototype, 'agent', 'get').mockReturnValue({ run });
+  onTestFinished(() => agent.mockRestore());
   return requests;
 }
 

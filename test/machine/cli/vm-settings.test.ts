@@ -33,6 +33,7 @@ const samples: Partial<Record<SettingKey, Sample>> = {
   description: { option: 'notes', value: 'notes' },
   checks: { option: 'tcp:22', value: ['tcp:22'] },
   checkIntervalMs: { option: '5s', file: '5s', value: 5000 },
+  shutdownGraceMs: { option: '20m', file: '20m', value: 1_200_000 },
   checkGraceMs: { option: '1m', file: '1m', value: 60_000 },
 };
 

@@ -2,7 +2,7 @@
 
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { it, onTestFinished } from 'vitest';
+import { it, onTestFinished, vi } from 'vitest';
 import type { AgentOutcome } from '../../../src/ports/hypervisor/guest-agent.ts';
 import { GuestHandle } from '../../../src/simulator/world/guest/guest-handle.ts';
 import type { Machine } from '../../support/cluster.ts';
@@ -127,8 +127,10 @@ it('operating/guest-agent.md', async () => {
     { kind: 'done', result: { pid: 7 } },
     { kind: 'done', result: { exitCode: 0, signal: null, stdout, stderr: stream('') } },
   ];
-  Object.assign(GuestHandle.prototype, { agent: { run: async () => answers.shift() } });
-  onTestFinished(() => void Reflect.deleteProperty(GuestHandle.prototype, 'agent'));
+  const agent = vi
+    .spyOn(GuestHandle.prototype, 'agent', 'get')
+    .mockReturnValue({ run: async () => answers.shift() });
+  onTestFinished(() => agent.mockRestore());
   await rest();
 });
 

@@ -34,6 +34,7 @@ async function bench(answers: Record<string, unknown>) {
     log,
     onAnswer: () => void guest.heartbeats++,
     onAddresses() {},
+    onCommand() {},
     onThawFailed() {},
     isGone: () => false,
     isRunning: () => guest.isRunning,

@@ -49,7 +49,7 @@ function hangingQemu(folder: string): string {
     const say = (to, what) => to.write(JSON.stringify(what) + '\\n');
     require('node:net').createServer((client) => {
       say(client, { QMP: { version: {}, capabilities: [] } });
-      client.on('data', (asked) => {
+      require('node:readline').createInterface({ input: client }).on('line', (asked) => {
         say(client, { return: {}, id: JSON.parse(asked).id });
         say(client, { event: 'SHUTDOWN', data: { guest: true, reason: 'guest-shutdown' } });
       });

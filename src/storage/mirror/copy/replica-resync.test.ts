@@ -35,8 +35,10 @@ function replica(state: Replica['state']) {
     },
     read: (at: number, length: number, _kind: string, done: (...all: unknown[]) => void) =>
       done(null, self.content.slice(at, at + length)),
-    pieces: (_first: number, count: number, done: (masks: Uint16Array) => void) =>
-      done(new Uint16Array(count).fill(self.marked, 0, 1)),
+    upkeep: {
+      pieces: (_first: number, count: number, done: (masks: Uint16Array) => void) =>
+        done(new Uint16Array(count).fill(self.marked, 0, 1)),
+    },
     flush: (done: () => void) => done(),
   };
   return self;

@@ -9,10 +9,18 @@ import { mustBeCalled } from '../../../support/must-happen.ts';
 const others = ['host-2', 'host-3', 'host-4', 'host-5'];
 afterEach(() => void vi.restoreAllMocks());
 
-/** `web` was restarted elsewhere, and stands still on host-1, which only the HA network reaches. */
+/** `web` was restarted elsewhere, and its old guest cannot be ended on host-1, which only the HA network reaches. */
 async function restarted(): Promise<Cluster> {
   const cluster = await Cluster.started({ hosts: 5 });
   await cluster.runWeb({ disks: [{ sizeBytes: 4 * MiB }] });
+  const unended = new HoldfastError('timeout', 'processes of VM web do not end');
+  const { epoch } = cluster.machine('host-1').guest('web');
+  const { kill } = GuestHandle.prototype;
+  mustBeCalled(vi.spyOn(GuestHandle.prototype, 'kill')).mockImplementation(function (
+    this: GuestHandle,
+  ) {
+    return this.epoch === epoch ? Promise.reject(unended) : kill.call(this);
+  });
   cluster.world.partition('storage', [['host-1'], others]);
   await cluster.until(() => cluster.running('web').some((host) => host !== 'host-1'), 30_000);
   await cluster.run(5000);
@@ -33,17 +41,9 @@ it('is not shown, and not switched off in place of the VM', async () => {
   expect(cluster.running('web')).toEqual([]);
 });
 
-/** The same, and the old guest can not be ended when its host hears of it. */
+/** The same after the split. */
 async function restartedBesideRemnant(): Promise<Cluster> {
   const cluster = await restarted();
-  const unended = new HoldfastError('timeout', 'processes of VM web do not end');
-  const { epoch } = cluster.machine('host-1').guest('web');
-  const { kill } = GuestHandle.prototype;
-  mustBeCalled(vi.spyOn(GuestHandle.prototype, 'kill')).mockImplementation(function (
-    this: GuestHandle,
-  ) {
-    return this.epoch === epoch ? Promise.reject(unended) : kill.call(this);
-  });
   cluster.world.heal('storage');
   await cluster.run(5000);
   return cluster;
@@ -70,15 +70,6 @@ it('keeps nobody from saying that the VM shall stay off', async () => {
 
 it('does not go on under a newer lock of its host', async () => {
   const cluster = await restarted();
-  // It can not be ended when its host hears of the restart.
-  const remnant = cluster.machine('host-1').guest('web');
-  const { kill } = GuestHandle.prototype;
-  mustBeCalled(vi.spyOn(GuestHandle.prototype, 'kill')).mockImplementation(function (
-    this: GuestHandle,
-  ) {
-    const unended = new HoldfastError('timeout', 'processes of VM web do not end');
-    return this.epoch === remnant.epoch ? Promise.reject(unended) : kill.call(this);
-  });
   cluster.world.heal('storage');
   await cluster.run(5000);
   const { manager } = cluster.machine('host-1');

@@ -210,7 +210,7 @@ it('does not count the VMs beyond a split of the HA network as down', async () =
   ]);
 });
 
-it('tells which VMs a split of the storage network has restarted, and counts each once', async () => {
+it('tells which VMs run beyond a split of the storage network, and counts each once', async () => {
   const { cluster, run, status } = await running({ hosts: 4 }, []);
   await run('moved', 'host-1', { hosts: ['host-3', 'host-4', 'host-1'] });
   await run('stays', 'host-3', { hosts: ['host-3', 'host-4', 'host-1'] });
@@ -221,10 +221,7 @@ it('tells which VMs a split of the storage network has restarted, and counts eac
   expect(problems).toMatchObject([
     {
       severity: 'warning',
-      effects: [
-        'VM moved was restarted on the side that has the disks.',
-        '2 VMs run on the side of host-3, host-4: moved, stays.',
-      ],
+      effects: ['2 VMs run on the side of host-3, host-4: moved, stays.'],
     },
   ]);
   expect(hosts.map(({ vms }) => vms).slice(0, 2)).toEqual([0, 0]);
@@ -233,7 +230,6 @@ it('tells which VMs a split of the storage network has restarted, and counts eac
   await cluster.run(20_000);
   expect((await status()).problems?.[0]?.effects.slice(1)).toEqual([
     '2 VMs cannot run on this side, and may be running on the other: moved, stays.',
-    'The guests of 1 of them are paused here.',
   ]);
 });
 

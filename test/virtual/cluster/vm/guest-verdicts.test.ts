@@ -111,7 +111,11 @@ it('frees the memory of a paused guest once its VM runs on the other side of a s
   await cluster.until(() => old.state === 'paused', 10_000);
   await cluster.until(() => old.state === 'exited', 30_000);
   expect(cluster.running('web')).toHaveLength(1);
-  await cluster.until(() => cluster.machine('host-1').host.runner.running().length === 0, 20_000);
+  const isFree = () =>
+    manager()
+      .hosts()
+      .find(({ name }) => name === 'host-1').vms === 0;
+  await cluster.until(isFree, 20_000);
 });
 
 it.each([

@@ -1,9 +1,8 @@
 // Service checks: their states, what waits for them, and when they restart a guest.
 
-import { afterEach, expect, it, onTestFinished } from 'vitest';
+import { afterEach, expect, it } from 'vitest';
 import { timelineOf } from '../../../../src/manager/history/timeline/timeline.ts';
 import { hostId } from '../../../../src/model/ids.ts';
-import { GuestHandle } from '../../../../src/simulator/world/guest/guest-handle.ts';
 import type { Cluster } from '../../../support/cluster.ts';
 import { disks, MiB, threeHosts } from './support.ts';
 
@@ -116,11 +115,8 @@ it.each<[string, () => Promise<void>]>([
   [
     'a freeze',
     async () => {
-      const agent = { mayBeFrozen: true };
-      Object.assign(GuestHandle.prototype, { agent });
-      onTestFinished(() => void Reflect.deleteProperty(GuestHandle.prototype, 'agent'));
-      await cluster.run(10_000);
-      agent.mayBeFrozen = false;
+      guest().os.memory.agent = { hookMs: 10_000, diesAtThaw: false };
+      await cluster.wait(manager().snapshots.create('web', { name: 'nightly' }, null));
     },
   ],
 ])('count the time to a restart anew after %s', async (_, disturb) => {

@@ -21,7 +21,7 @@ it('judges neither VMs nor hosts beyond a split of the storage network', async (
   await cluster.addVm('moved', 1, { ...far, memoryBytes: 5 * GiB });
   await cluster.addVm('stays', 2, { memoryBytes: 4 * GiB });
   await cluster.addVm('near', 1, { memoryBytes: 2 * GiB, priority: 'high' });
-  await cluster.addVm('stuck', 3, { memoryBytes: 5 * GiB });
+  await cluster.addVm('stuck', 3, { memoryBytes: 6.5 * GiB });
   cluster.world.partition('storage', [['host-3', 'host-4']]);
   await cluster.run(20_000);
   expect(await words(cluster)).toMatchObject({
