@@ -30,7 +30,7 @@ export class Resyncer {
   }
 
   /** Makes the in-sync replicas equal and durable where the last writer may have left them otherwise. */
-  reconcile(mirror: Mirror, { intact, isUnsettled }: OpenedReplicas): void {
+  reconcile(mirror: Mirror, { intact, settled, isUnsettled }: OpenedReplicas): void {
     const { reconciling } = this.state;
     const inSyncSet = mirror.replicas.filter((replica) => replica.state === 'inSync');
     const kept = inSyncSet.filter((replica) => intact.includes(replica));
@@ -38,7 +38,10 @@ export class Resyncer {
     // One with a lower version may have lost the last flush with its files.
     const highest = Math.max(...best.map(({ openedVersion }) => openedVersion));
     const newest = best.filter(({ openedVersion }) => openedVersion === highest);
-    const source = newest.find((replica) => replica.isLocal) ?? newest[0];
+    // One whose daemon has crashed cannot tell whether its files still have the writes since that flush.
+    const proven = newest.filter((replica) => settled.includes(replica));
+    const candidates = proven.length > 0 ? proven : newest;
+    const source = candidates.find((replica) => replica.isLocal) ?? candidates[0];
     const targets = inSyncSet.filter((replica) => replica !== source);
     const regions = mirror.activeRegions();
     if (regions.size === 0) return;

@@ -35,6 +35,8 @@ export interface OpenedReplicas {
   readonly unusable: readonly Replica[];
   /** Replicas that have lost no writes. */
   readonly intact: readonly Replica[];
+  /** Replicas whose hosts know what each block should hold, also one that was written since the last flush. */
+  readonly settled: readonly Replica[];
   /** A usable replica may have lost writes that were not flushed. */
   readonly mayHaveLost: boolean;
   /** A crash may have left blocks that do not match their checksums. */
@@ -78,6 +80,7 @@ export async function openReplicas(
   return {
     unusable: inSyncSet.filter((replica) => !usable.includes(replica)),
     intact: replicasOf(opened.filter((result) => !result.mayHaveLost)),
+    settled: replicasOf(opened.filter(({ marks }) => !marks.isUnsettled)),
     mayHaveLost: opened.some(({ replica, mayHaveLost }) => mayHaveLost && usable.includes(replica)),
     isUnsettled: opened.some(({ marks }) => marks.isUnsettled),
   };

@@ -145,4 +145,12 @@ export const replicaBugs: readonly PlantedBug[] = [
     replace: 'valid.find(isMajority) ?? valid[0]',
     ...ofDamage('do not overwrite each other'),
   },
+  {
+    name: 'proof: a replica whose daemon has died is as good a source as any',
+    why: 'a running guest loses a write that only the other replica still has',
+    file: 'storage/disk/resync.ts',
+    find: 'proven.length > 0 ? proven : newest',
+    replace: 'newest',
+    ...ofDamage('keeps an unflushed write'),
+  },
 ];

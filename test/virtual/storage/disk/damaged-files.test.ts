@@ -313,6 +313,19 @@ it('has the files of a replica checked when many of its blocks are bad, and repo
   expect(disk.world.record.inSync).toEqual(['disk.m1.s0']);
 });
 
+it('keeps an unflushed write that the data file has lost while its daemon, the writer, was dead', async () => {
+  const { disk } = await withPast(2);
+  await reopen(disk, 1);
+  await disk.writeAndFlush(3, MiB, block);
+  const older = contentOf(disk, 'data');
+  await disk.wait(disk.write(4, MiB, block));
+  disk.world.crash(disk.host(1), false);
+  disk.world.disk(disk.host(1)).substitute(nameOf('data'), older);
+  await start(disk, 1);
+  await reopen(disk, 1);
+  expect(await disk.wait(disk.read(MiB))).toBe(4);
+});
+
 describe('replicas that were damaged before their conversion', () => {
   async function converted(copies: number, lost = block) {
     const disk = await DiskInHand.open({ hosts: 4, copies, sizeBytes, format: 1 }, 4);
