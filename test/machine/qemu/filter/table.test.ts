@@ -106,8 +106,8 @@ describe.runIf(isRoot)("the daemon's table", () => {
     leaves(tcp(5000, 443, 'S'));
     run('nft', command.replace('TABLE', tableName()));
     expect(isInForce()).toBe(false);
-    await until(isInForce);
-    expect(enters(tcp(443, 5000, 'PA'))).toBe(true);
+    // The transaction that replaces a dormant table wakes it for an instant, before the ports are closed.
+    await until(() => isInForce() && enters(tcp(443, 5000, 'PA')));
   });
 
   test("can be saved with the host's rules, and an old copy is replaced", async () => {
