@@ -218,6 +218,9 @@ function drawStep(draw: Draw, hosts: readonly ScenarioHost[], vms: readonly Scen
       : [
           { kind: 'killGuest', vm },
           { kind: 'hangGuest', vm },
+          { kind: 'panicGuest', vm, rebootAfterMs: draw(fc.constantFrom(null, 5000)) },
+          { kind: 'startAgent', vm, hookMs: 40_000, diesAtThaw: true },
+          { kind: 'ignoreUnplug', vm, forMs: null },
           { kind: 'powerOff', vm, via },
           { kind: 'powerOn', vm, via },
           { kind: 'removeVm', vm, via },

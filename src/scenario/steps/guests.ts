@@ -2,9 +2,9 @@
 
 import type { ScenarioCluster } from '../cluster.ts';
 import { distinctList } from '../fields.ts';
-import { percentText } from '../values.ts';
+import { percentText, timeText } from '../values.ts';
 import { during, simulatorStep, step } from './definition.ts';
-import { forMs, optional, reference, share, vm } from './keys.ts';
+import { duration, flag, forMs, named, optional, reference, share, vm } from './keys.ts';
 
 const hosts = reference<readonly string[]>(({ fullHost }) => distinctList(fullHost, 1));
 
@@ -32,6 +32,14 @@ export const guestFaultSteps = {
     text: ({ vm }) => `the service of ${vm} stops answering`,
     affects: ({ vm }, stage) => stage.guests(vm).hosts(),
     apply: ({ vm }, stage) => stage.guests(vm).breakService(),
+  }),
+  /** Null: it does not reboot by itself. */
+  panicGuest: simulatorStep({
+    keys: { vm, rebootAfterMs: named('rebootAfter', optional(duration(1), null)) },
+    text: ({ vm, rebootAfterMs }) =>
+      `the guest of ${vm} panics${rebootAfterMs === null ? '' : `, and reboots after ${timeText(rebootAfterMs)}`}`,
+    affects: ({ vm }, stage) => stage.guests(vm).hosts(),
+    apply: ({ vm, rebootAfterMs }, stage) => stage.guests(vm).panic(rebootAfterMs),
   }),
 };
 
@@ -62,5 +70,19 @@ export const guestBehaviourSteps = {
     keys: { vm, forMs: optional(forMs, null) },
     text: ({ vm, forMs }) => `stops of ${vm} fail${during(forMs)}`,
     apply: ({ vm, forMs }, stage) => stage.guests(vm).failStops(forMs),
+  }),
+  /** The present guest gets an agent. It is silent while its freeze hook runs. */
+  startAgent: simulatorStep({
+    keys: { vm, hookMs: named('hook', optional(duration(), 0)), diesAtThaw: flag },
+    text: ({ vm, hookMs, diesAtThaw }) =>
+      `${vm} gets an agent that freezes in ${timeText(hookMs)}${diesAtThaw ? ', and then dies' : ''}`,
+    apply: ({ vm, hookMs, diesAtThaw }, stage) =>
+      stage.guests(vm).startAgent({ hookMs, diesAtThaw: diesAtThaw === true }),
+  }),
+  /** The present guest releases a disk only after this time (null: never). */
+  ignoreUnplug: simulatorStep({
+    keys: { vm, forMs: optional(forMs, null) },
+    text: ({ vm, forMs }) => `the guest of ${vm} releases no disk${during(forMs)}`,
+    apply: ({ vm, forMs }, stage) => stage.guests(vm).ignoreUnplugs(forMs),
   }),
 };

@@ -38,7 +38,7 @@ export interface SimulatedStage extends Stage {
     cut(bridge: string, vlan?: number): void;
     repair(bridge?: string): void;
   };
-  guests(vm: string): StageGuests & { failStops(forMs: number | null): void; breakService(): void };
+  guests(vm: string): SimulatedGuests;
   /** The request with which the VM was created at the beginning. */
   requestOf(vm: string): VmRequest;
   useDisk(via: string | null, vm: string, disk: string, forMs: number): Promise<unknown>;
@@ -47,6 +47,15 @@ export interface SimulatedStage extends Stage {
   /** Likewise for one run of a job, which backs up each of the scenario's VMs. */
   expectJob(manager: Manager): string;
   expectClone(manager: Manager, vm: string, clone: string): void;
+}
+
+/** A time of null: for ever. */
+interface SimulatedGuests extends StageGuests {
+  failStops(forMs: number | null): void;
+  breakService(): void;
+  startAgent(agent: { readonly hookMs: number; readonly diesAtThaw: boolean }): void;
+  panic(rebootAfterMs: number | null): void;
+  ignoreUnplugs(forMs: number | null): void;
 }
 
 export interface StageHost {

@@ -18,6 +18,7 @@ import { Bystanders } from './bystanders.ts';
 import { Disarm } from './disarm.ts';
 import { Guests } from './guests.ts';
 import { HardRules } from './hard-rules.ts';
+import { Kills } from './kills.ts';
 import { Ledger } from './ledger.ts';
 import { Passthrough } from './passthrough.ts';
 import { PortRules } from './port-rules.ts';
@@ -55,6 +56,7 @@ export class Invariants implements Observer {
   readonly #registers: Registers;
   readonly #votes: Votes;
   readonly #guests: Guests;
+  readonly #kills: Kills;
   readonly #disks: Disks;
   readonly #protection: Protection;
   readonly #removals: Removals;
@@ -70,6 +72,7 @@ export class Invariants implements Observer {
     this.#registers = new Registers(report);
     this.#votes = new Votes(report);
     this.#guests = new Guests(ledger, report);
+    this.#kills = new Kills(ledger, report);
     this.#disks = new Disks(ledger, copies, (vm) => this.#guests.readEpoch(vm), report);
     this.rules = new HardRules(ledger, world.machines, report);
     this.images = new Images(world.ceph, ledger, report);
@@ -171,6 +174,7 @@ export class Invariants implements Observer {
   guestChanged(machine: Machine, guest: VirtualGuest): void {
     this.#bystanders.guestChanged(guest);
     this.#guests.changed(machine.name, guest);
+    this.#kills.guestChanged(machine, guest);
     this.rules.guestChanged(machine, guest);
     this.portRules.guestChanged(machine, guest);
     this.#passthrough.guestChanged(machine, guest);
@@ -199,7 +203,9 @@ export class Invariants implements Observer {
     if (!writer.bypassesStore(stamp.disk)) this.#disks.acknowledged(writer, stamp, isDurable);
   }
 
-  emitted(_machine: Machine, { type, vm }: ClusterEvent): void {
+  emitted(machine: Machine, event: ClusterEvent): void {
+    const { type, vm } = event;
+    this.#kills.emitted(machine, event);
     if (type === 'vm.created' && vm !== undefined) this.#removals.made(vm);
   }
 

@@ -10,6 +10,8 @@ export const invariantNames = [
   'stopped-before-next-lock',
   /** A guest is ended for hanging only if it does nothing any more. */
   'ends-only-hung',
+  /** No guest that would have gone on is killed, except by fencing or by a user. Any other kill has its evidence. */
+  'spares-healthy-guests',
   /** A service check ends a guest only if its VM has opted in and its service is down, and no more often than its limit. */
   'ends-only-failing',
   /** HA takes the lock only of a VM that is protected at that very step. */

@@ -143,6 +143,7 @@ export class Budget implements Observer {
         // An empty disk in place of a good one would be a loss as well.
         return hasLostData(this.#disk(step.host, step.device)) ? step : null;
       case 'hangGuest':
+      case 'panicGuest':
         return this.#standsHang(step.vm) ? step : null;
       case 'breakService':
         this.#standsHang(step.vm); // its restart counts like that of a hung guest
@@ -337,6 +338,8 @@ function isDisturbance({ kind }: StepKind): boolean {
     'serveDisk',
     'imageDisk',
     'setClock',
+    'startAgent',
+    'ignoreUnplug',
     'prepareRestart',
     'cancelMigration',
     'ha',

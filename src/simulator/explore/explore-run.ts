@@ -24,6 +24,7 @@ import {
   reachable,
   snapshotProblems,
 } from './ending/expected-state.ts';
+import { mendGuestSystems } from './ending/guest-systems.ts';
 import { endOperations, MigrationLeftovers } from './ending/maintenance.ts';
 import { MemoryAudit } from './ending/memory-audit.ts';
 import { OperationAudit } from './ending/operation-audit.ts';
@@ -168,6 +169,7 @@ function recover(
     const due = expectedVms(ledger, isReachable, hasPlace);
     const isSettled = isWhole && cut === undefined;
     const urgent = [
+      ...mendGuestSystems(world),
       ...endOperations(world, (host) => isSettled && update.mustRelease(host)),
       ...liveness(world, due, invariants),
     ];

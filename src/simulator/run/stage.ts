@@ -106,6 +106,16 @@ function guestsOf(world: World, vm: string): ReturnType<SimulatedStage['guests']
     breakService() {
       for (const one of guests) one.isServiceBroken = true;
     },
+    startAgent(agent) {
+      for (const one of guests) one.os.memory.agent = agent;
+    },
+    panic(rebootAfterMs) {
+      for (const one of guests)
+        if (one.state === 'running') one.os.panic(rebootAfterMs ?? Number.POSITIVE_INFINITY);
+    },
+    ignoreUnplugs(forMs) {
+      for (const one of guests) one.os.keepDisks(forMs ?? Number.POSITIVE_INFINITY);
+    },
     setLoad({ cpu, memory }) {
       if (cpu !== null) world.load(vm).setCpuShare(cpu, time.now());
       if (memory !== null) world.load(vm).memoryShare = memory;

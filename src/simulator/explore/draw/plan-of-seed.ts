@@ -29,6 +29,7 @@ import { withWrongClocks } from './faults/clocks.ts';
 import { withDamagedReplica, withDamagedVotes } from './faults/damaged-files.ts';
 import { drawClasses, drawDeviceFaults, drawDevices } from './faults/devices.ts';
 import { drawFaultPoints, drawFaultPointsAtRequests } from './faults/fault-points.ts';
+import { withGuestSystems } from './faults/guest-systems.ts';
 import { withLinkFaults, withSecondPath } from './faults/links.ts';
 import { withPools } from './faults/pools.ts';
 import { drawSlowDevices } from './faults/slow-devices.ts';
@@ -54,11 +55,12 @@ export function planOf(seed: number): Plan {
   plan = withPools(random.stream('pools'), plan);
   plan = withDamagedVotes(random.stream('damaged votes'), plan);
   plan = withDamagedReplica(random.stream('damaged replica'), plan);
+  plan = withGuestSystems(random.stream('guest systems'), plan);
   return withWrongClocks(random.stream('clocks'), plan);
 }
 
-/** The plan without the second path, faults of uplinks, encryption, firewalls, device pools, damaged files and
- * wrong clocks. */
+/** The plan without the second path, faults of uplinks, encryption, firewalls, device pools, damaged files, faults
+ * inside guests and wrong clocks. */
 export function operatedPlanOf(seed: number): Plan {
   const random = new SeededRandom(`plan ${seed}`);
   let plan = withAdministration(random.stream('administration'), roomyPlanOf(seed));

@@ -145,7 +145,9 @@ export class GuestHandle implements Guest {
   }
 
   async expectRestart(isExpected: boolean): Promise<void> {
-    if (this.#daemon.isAlive) this.#guest.restarts = isExpected;
+    if (!this.#daemon.isAlive) return;
+    this.#guest.restarts = isExpected;
+    this.#guest.isWantedDown = true;
   }
 
   /** A simulated guest has neither firmware nor a CD-ROM drive: these two change nothing that is modelled. */
@@ -162,7 +164,10 @@ export class GuestHandle implements Guest {
   }
 
   async kill(): Promise<void> {
-    if (this.#daemon.isAlive) this.#stoppable().kill();
+    if (!this.#daemon.isAlive) return;
+    const guest = this.#stoppable();
+    if (guest.state !== 'exited' && !guest.isIncoming) guest.killedWhile = guest.state;
+    guest.kill();
   }
 
   #stoppable(): VirtualGuest {

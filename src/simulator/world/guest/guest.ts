@@ -89,6 +89,12 @@ export class VirtualGuest implements DiskWriter {
   /** How long after the boot its service answers. */
   serviceDelayMs = 2000;
   #bootedAtMs: number;
+  /** The state in which its daemon has killed it. */
+  killedWhile: Guest['state'] | null = null;
+  /** Its daemon has begun a shutdown or a reboot. */
+  isWantedDown = false;
+  /** Its processors will never run again. */
+  hasHalted = false;
   /** One of its disks failed, and the guest cannot continue. */
   #hasGivenUp = false;
   /** The guest has completed its first read since it was started. */
@@ -247,6 +253,7 @@ export class VirtualGuest implements DiskWriter {
     this.#deadlineMs = deadlineMs;
     this.#useImages();
     this.#program.resumeFrom(memory);
+    for (const number of memory.releasing ?? []) this.hotplug.continueRelease(`disk${number}`);
     this.#enter('running');
     this.#armGuard();
     this.#process.thaw();
@@ -278,7 +285,7 @@ export class VirtualGuest implements DiskWriter {
   }
 
   get doesNothing(): boolean {
-    return this.isHung || this.#hasGivenUp || this.os.isStuck;
+    return this.isHung || this.#hasGivenUp || this.os.isStuck || this.os.isLongDown;
   }
 
   /** Its service would not answer even if Holdfast let the guest run. */
@@ -388,6 +395,7 @@ export class VirtualGuest implements DiskWriter {
   restarts = false;
 
   powerDown(): void {
+    this.isWantedDown = true;
     if (this.isHung || this.os.isStuck || this.isUnstoppable) return;
     this.#with.time.after(
       300,
@@ -437,6 +445,7 @@ export class VirtualGuest implements DiskWriter {
 
   /** The guest crashes in such a way that it cannot continue. */
   panic(): void {
+    this.hasHalted = true;
     this.#tell({ type: 'panicked' });
   }
 
@@ -466,6 +475,7 @@ export class VirtualGuest implements DiskWriter {
           this.os.run();
           return !this.os.isQuiet;
         },
+        keepsDisks: () => this.os.keepsDisks,
         read: () => {
           this.hasRead = true;
         },

@@ -63,6 +63,15 @@ export class VirtualHotplug {
     this.#unplug(name, () => this.#onEjected(name));
   }
 
+  /** The guest was asked for that on another host, or before a suspend. Its daemon here does not know. */
+  continueRelease(name: string): void {
+    if (!this.#with.guest.diskNames.includes(name)) return;
+    this.#with.guest.releaseDisk(name, () => {
+      this.#changes.set(name, 'other');
+      this.#onEjected(name);
+    });
+  }
+
   #unplug(name: string, done?: () => void): void {
     if (!this.#changes.has(name)) this.#changes.set(name, 'other');
     if (!this.#with.guest.diskNames.includes(name) || this.#leaving.has(name)) return;

@@ -1,5 +1,6 @@
 // The operating system of a simulated guest, as far as verdicts on it are concerned: an agent whose freeze hook may be slow,
-// or that may die before the thaw, and a kernel that may panic. It also keeps what a launch record has of these.
+// or that may die before the thaw, and a kernel that may panic or ignore an unplug.
+// It also keeps what a launch record has of these.
 
 import { pause } from '../../../ports/clock.ts';
 import type { GuestEvent } from '../../../ports/guests.ts';
@@ -16,12 +17,16 @@ export interface OsMemory {
   frozenAtMs: number | null;
   /** It sends no heartbeat and does no disk I/O until then, but will go on. */
   quietUntilMs: number;
-  hasPanicked: boolean;
+  panickedAtMs: number | null;
+  /** It releases no disk until then. */
+  keepsDisksUntilMs: number;
 }
 
 const freezeTimeoutMs = 30_000;
 const thawOverdueMs = 60_000;
 const pollMs = 500;
+/** Kernels are usually told to reboot sooner after a panic. */
+const longDownMs = 12_000;
 /** Unlike infinity, JSON has it. */
 const never = Number.MAX_SAFE_INTEGER;
 
@@ -30,7 +35,8 @@ export class VirtualOs {
     agent: null,
     frozenAtMs: null,
     quietUntilMs: 0,
-    hasPanicked: false,
+    panickedAtMs: null,
+    keepsDisksUntilMs: 0,
   };
   readonly #time: VirtualTime;
   readonly #tell: (event: GuestEvent) => void;
@@ -49,6 +55,31 @@ export class VirtualOs {
     return this.memory.quietUntilMs === never;
   }
 
+  /** It has panicked long ago, and has not rebooted. */
+  get isLongDown(): boolean {
+    return this.#time.now() - (this.memory.panickedAtMs ?? never) >= longDownMs;
+  }
+
+  get willReboot(): boolean {
+    return this.memory.panickedAtMs !== null && !this.isStuck;
+  }
+
+  get keepsDisks(): boolean {
+    return this.#time.now() < this.memory.keepsDisksUntilMs;
+  }
+
+  keepDisks(forMs: number): void {
+    this.memory.keepsDisksUntilMs = Math.min(never, this.#time.now() + forMs);
+  }
+
+  /** Its freeze hook ends, and it releases disks again. */
+  endDelays(): void {
+    const { memory } = this;
+    memory.keepsDisksUntilMs = 0;
+    memory.agent &&= { ...memory.agent, hookMs: 0 };
+    if (memory.panickedAtMs === null) memory.quietUntilMs = 0;
+  }
+
   get thawProblem(): string | null {
     const { agent, frozenAtMs } = this.memory;
     const isOverdue = frozenAtMs !== null && this.#time.now() - frozenAtMs >= thawOverdueMs;
@@ -56,21 +87,22 @@ export class VirtualOs {
   }
 
   panic(rebootAfterMs: number): void {
-    this.memory.hasPanicked = true;
+    if (this.memory.panickedAtMs !== null) return;
+    this.memory.panickedAtMs = this.#time.now();
     this.memory.quietUntilMs = Math.min(never, this.#time.now() + rebootAfterMs);
     this.#tell({ type: 'dumping', isAnnounced: false });
   }
 
   /** Called before each round of the guest's program. */
   run(): void {
-    if (!this.memory.hasPanicked || this.isQuiet) return;
-    this.memory.hasPanicked = false;
+    if (this.memory.panickedAtMs === null || this.isQuiet) return;
+    Object.assign(this.memory, { panickedAtMs: null, frozenAtMs: null });
     this.#tell({ type: 'reset' });
   }
 
   /** A daemon continues with what is pending. */
   takeOver(daemon: Process, stalls: Stalls): void {
-    if (this.memory.hasPanicked) this.#tell({ type: 'dumping', isAnnounced: false });
+    if (this.memory.panickedAtMs !== null) this.#tell({ type: 'dumping', isAnnounced: false });
     if (this.memory.frozenAtMs !== null) void this.#thawUntilConfirmed(daemon, stalls);
   }
 

@@ -73,6 +73,8 @@ export interface ProgramEvents {
   isHung(): boolean;
   /** Called before each round. False: the guest does nothing for now. */
   mayWork?(): boolean;
+  /** It releases no disk for now. */
+  keepsDisks?(): boolean;
   read(): void;
   heartbeat(line: string): void;
   gaveUp(): void;
@@ -86,6 +88,8 @@ export interface GuestMemory {
   readonly known: readonly number[];
   readonly unflushed: readonly (readonly WriteToken[])[];
   readonly isHung: boolean;
+  /** Numbers of the disks that it was asked to release. */
+  readonly releasing?: readonly number[];
   /** The QEMU driver hands this over with the memory too. */
   readonly wasHeard?: boolean;
   readonly os?: OsMemory;
@@ -174,6 +178,7 @@ export class Program {
       known: this.#numbers.slice(0, this.#known),
       unflushed: this.#unflushed.map((tokens) => [...tokens]),
       isHung: this.#events.isHung(),
+      releasing: [...this.#releases.keys()],
     };
   }
 
@@ -371,7 +376,8 @@ export class Program {
       return this.#readAll(first, 0);
     }
     const [leaving] = this.#releases;
-    if (leaving !== undefined) return this.#release(...leaving);
+    if (leaving !== undefined && this.#events.keepsDisks?.() !== true)
+      return this.#release(...leaving);
     if (workload.blocks === 0 || this.#clients.length === 0) return this.#idle();
     const disk = workload.usesFirstOnly === true ? 0 : this.#round % this.#clients.length;
     const index = random.below(workload.blocks);
