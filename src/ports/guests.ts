@@ -108,6 +108,8 @@ export type GuestEvent =
       readonly clean: boolean;
       readonly detail: string;
       readonly isFenced?: true;
+      /** Why the driver has killed a process that could not go on, as a clause. */
+      readonly evidence?: string;
     }
   /** The guest has got a USB device, has lost one to a change of its definition, or one was pulled out of the host. */
   | {
@@ -123,16 +125,16 @@ export type GuestEvent =
   | { readonly type: 'panicked' }
   /** The guest has let go of this disk or network card, whether or not it was asked to. */
   | { readonly type: 'deviceLeft'; readonly name: string }
-  /** `thawProblem` has become null. */
-  | { readonly type: 'thawed' }
+  /** `thawProblem` has become null, or `isOutOfSpace` or `isWatchdogOff` has changed. */
+  | { readonly type: 'faultsChanged' }
   /** The guest agent keeps refusing or ignoring the request to thaw the file systems. */
   | { readonly type: 'thawFailed'; readonly detail: string }
   /** The guest has let its watchdog device expire since its last reset. It keeps running. */
   | { readonly type: 'watchdog' }
   /** `qemuVersion` has become known. */
   | { readonly type: 'identified' }
-  /** The guest has reset itself. */
-  | { readonly type: 'reset' }
+  /** The guest has reset itself. `isUnseen`: it may have done so while no daemon was connected. */
+  | { readonly type: 'reset'; readonly isUnseen?: true }
   /** The guest's agent has closed its port, so missing heartbeats no longer indicate a hang. */
   | { readonly type: 'mute' }
   /** A line on the heartbeat port, or an answer of the guest agent. */
@@ -175,6 +177,10 @@ export interface Guest {
   readonly stalls: Stalls;
   /** Why its file systems may still be frozen, long after a freeze. */
   readonly thawProblem?: string | null;
+  /** It is stopped until the storage of one of its disks has space again. */
+  readonly isOutOfSpace?: boolean;
+  /** Its watchdog has expired after a stall by Holdfast, and may not have been armed again. */
+  readonly isWatchdogOff?: boolean;
   /** What is under way inside the guest, for the `activate` of a migration's target. */
   readonly pending?: MachineState;
   /** Presses a key that does nothing, which wakes a guest that sleeps without its firmware. Never throws. */

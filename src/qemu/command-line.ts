@@ -113,7 +113,7 @@ function machineArguments(launch: MachineLaunch, accelerator: Accelerator): stri
     ...['-name', `guest=${escaped(launch.name)},process=holdfast:${escaped(launch.name)}`],
     ...(uuid === null ? [] : ['-uuid', uuid]),
     ...['-M', escaped(machineType), '-accel', acceleratorOption(accelerator, launch.memoryBytes)],
-    ...(hasPinnedDefaults(launch) ? pinnedDefaults(machineType) : []),
+    ...(hasPinnedDefaults(launch) ? pinnedDefaults(machineType, launch.qemuVersion) : []),
     ...['-cpu', [cpu, ...cpuFlags(launch, accelerator)].join(',')],
     ...['-smp', smpOption(launch), '-m', memoryOption(launch, accelerator)],
     ...['-nodefaults', '-no-user-config', '-display', 'none', '-rtc', rtcOption(launch)],

@@ -132,6 +132,10 @@ export interface LaunchRecord {
   readonly readsAtPanic?: number;
   /** The guest has let its watchdog device expire since its last reset. */
   readonly watchdogExpired?: boolean;
+  /** It has expired after a stall by Holdfast, which was ignored. An expired device does not count again. */
+  readonly isWatchdogOff?: boolean;
+  /** The guest has just arrived from a host that had stalled it. */
+  readonly wasStalled?: boolean;
   /** The guest has sent a heartbeat since its start or last reset; absent if not. */
   readonly heard?: boolean;
   /** The guest's agent has since closed its port. */

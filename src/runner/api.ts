@@ -55,8 +55,12 @@ export interface RunningVm extends Sizing {
   readonly hung: boolean;
   /** The evidence for that, as a clause. Absent before release 0.6.0. */
   readonly hungBecause?: string;
-  /** See `Guest.thawProblem`. */
+  /** It is hung after a panic, so `whenHung` does not apply. */
+  readonly isDownAfterPanic?: true;
+  /** See `Guest`. */
   readonly thawProblem?: string;
+  readonly isOutOfSpace?: true;
+  readonly isWatchdogOff?: true;
   /** The network cards of its definition that the guest has let go of, and cannot get back while it runs. */
   readonly lackedNics?: readonly string[];
   /** Absent if the VM has no service checks. */

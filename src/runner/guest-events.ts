@@ -96,7 +96,7 @@ export class GuestEvents {
         vms.changed(entry);
         return;
       case 'identified':
-      case 'thawed':
+      case 'faultsChanged':
         vms.changed(entry);
         return;
       case 'paused':
@@ -108,6 +108,8 @@ export class GuestEvents {
       case 'reset':
         log.info(`guest of ${entry.name} was reset`, { vm: entry.vm });
         entry.heartbeat.reset();
+        if (event.isUnseen && guest.hasSentHeartbeat && !guest.hasAgentStopped)
+          entry.heartbeat.expect();
         entry.hang.reset();
         entry.service.reset();
         entry.addresses = [];
@@ -163,6 +165,8 @@ export class GuestEvents {
         if (entry.onExit !== null) entry.onExit();
         else if (event.clean) this.#poweredItselfOff(entry, event.detail);
         else if (event.isFenced === true) fencing.ended(entry, event.detail);
+        else if (event.evidence !== undefined)
+          killUnable(teardown, entry, 'halted', event.evidence);
         else {
           emit('vm.exited', `The guest of VM ${entry.name} exited: ${event.detail}`, entry);
           teardown.crashed(entry);

@@ -72,6 +72,11 @@ export class HangWatch {
     return this.#panickedAtMs !== null;
   }
 
+  /** It has panicked, has announced no dump, and has not rebooted in time. Unlike other silence, that is no guess. */
+  get isDownAfterPanic(): boolean {
+    return this.#isHung && this.isDumpExpected && !this.#isDumpAnnounced;
+  }
+
   /** The guest has panicked. It is watched until it is reset or heard again. */
   expectDump(isAnnounced: boolean): void {
     this.#isDumpAnnounced ||= isAnnounced;

@@ -47,7 +47,8 @@ async function verdictOn({ storage }: RunnerContext, entry: LocalVm): Promise<Ki
     const time = roughDuration(service.failedForMs ?? 0);
     return { cause: 'failing', evidence: `its service check keeps failing, for ${time} now` };
   }
-  if (storage.vm(vm)?.spec.whenHung === 'leave' || !(await hang.isStillHung())) return null;
+  if (!(await hang.isStillHung())) return null;
+  if (storage.vm(vm)?.spec.whenHung === 'leave' && !hang.isDownAfterPanic) return null;
   if (guest === null || guest.stalls.current.length > 0) return null;
   return { cause: 'hung', evidence: `its guest is hung: ${hang.evidence}` };
 }

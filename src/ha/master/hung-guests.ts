@@ -70,7 +70,8 @@ export class HungGuests {
     const { vm, name, epoch } = row;
     const state = this.#world.state(vm);
     if (row.state !== 'running' || state?.protected !== true) return null;
-    if (state.whenHung === 'leave' && row.serviceFailedForMs === undefined) return null;
+    const isCertain = row.serviceFailedForMs !== undefined || row.isDownAfterPanic === true;
+    if (state.whenHung === 'leave' && !isCertain) return null;
     const history = this.#historyOf(vm, nowMs);
     if (nowMs < history.askAtMs) {
       this.#wakeAt(history.askAtMs);

@@ -36,6 +36,7 @@ const criticalCodes: readonly WarningCode[] = [
   'vm-paused',
   'vm-hung',
   'vm-frozen',
+  'vm-out-of-space',
   'vm-service-failing',
   'vm-runs-twice',
 ];
@@ -48,6 +49,8 @@ const ofSeveralVms: Readonly<Record<string, string>> = {
   'vm-paused': 'are paused',
   'vm-hung': 'are hung',
   'vm-frozen': 'may be frozen',
+  'vm-out-of-space': 'wait for space on their storage',
+  'vm-watchdog-off': 'have watchdogs that are off',
   'vm-lacks-device': 'lack a disk or a network card',
   'vm-service-failing': 'fail their service checks',
   'vm-service-unknown': 'have service checks that cannot run',

@@ -4,7 +4,7 @@ import type { RunningVm } from '../../runner/api.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 
 export interface GuestFault {
-  readonly kind: 'hung' | 'frozen' | 'lacks-device';
+  readonly kind: 'hung' | 'frozen' | 'out-of-space' | 'lacks-device' | 'watchdog-off';
   /** A clause. */
   readonly text: string;
 }
@@ -21,9 +21,13 @@ export function guestFaults(view: VmView, guest: RunningVm): GuestFault[] {
     const text = `its file systems may be frozen: ${guest.thawProblem}`;
     faults.push({ kind: 'frozen', text });
   }
+  if (guest.isOutOfSpace)
+    faults.push({ kind: 'out-of-space', text: 'it is stopped until its storage has space again' });
   const disks = view.detached.filter((name) => !name.startsWith('cdrom'));
   const lacked = [...disks, ...(guest.lackedNics ?? [])];
   if (lacked.length > 0)
     faults.push({ kind: 'lacks-device', text: `it is running without ${lacked.join(', ')}` });
+  if (guest.isWatchdogOff)
+    faults.push({ kind: 'watchdog-off', text: 'its watchdog expired in a pause, and is off' });
   return faults;
 }

@@ -132,6 +132,8 @@ function ofFaults({ name: vm, faults = [] }: VmInfo): Warning[] {
     hung: advise`${why} says whether HA restarts it. To reset it now: ${reset}.`,
     frozen: advise`Start the guest agent again, so that Holdfast can thaw the guest. If that is not possible, reset the VM: ${reset}.`,
     'lacks-device': advise`${why} says when the guest gets the device back.`,
+    'out-of-space': advise`Free space on the storage that has its disks. The guest then continues by itself.`,
+    'watchdog-off': advise`The guest arms it again when it boots: ${action('POST /v1/vms/:vm/reboot', { vm })}.`,
   };
   return faults.map(({ kind, text }) =>
     warning(`vm-${kind}`, `VM ${vm} is not healthy: ${text}`, fixes[kind]),

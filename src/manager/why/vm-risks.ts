@@ -330,7 +330,7 @@ function placement(facts: VmFacts): Risk[] {
 }
 
 function guestFaults({ place, ref }: VmFacts): Risk[] {
-  const { thawProblem, lackedNics = [] } = place?.guest ?? {};
+  const { thawProblem, isOutOfSpace, isWatchdogOff, lackedNics = [] } = place?.guest ?? {};
   const frozen = (why: string): Risk[] =>
     risk('its file systems may be frozen', 'frozen', `Its file systems may be frozen: ${why}`, {
       details: ['A frozen guest cannot write to its disks.'],
@@ -345,8 +345,30 @@ function guestFaults({ place, ref }: VmFacts): Risk[] {
       next: 'The card cannot be plugged in while the guest runs. The guest gets it at its next start.',
       actions: [run('Reboot it', 'POST /v1/vms/:vm/reboot', { vm: ref })],
     });
+  const waiting = (): Risk[] =>
+    risk(
+      'it waits for space',
+      'out-of-space',
+      'Its guest is stopped, because a write has found its storage full',
+      {
+        next: 'The guest continues by itself when there is space, and loses no write.',
+        actions: [byHand('Free space on the storage that has its disks')],
+      },
+    );
+  const unwatched = (): Risk[] =>
+    risk(
+      'its watchdog is off',
+      'watchdog-off',
+      'Its watchdog expired while Holdfast had paused or frozen the guest',
+      {
+        next: 'The device stays off until the guest arms it again, as it does when it boots.',
+        actions: [run('Reboot it', 'POST /v1/vms/:vm/reboot', { vm: ref })],
+      },
+    );
   return [
     ...(thawProblem === undefined ? [] : frozen(thawProblem)),
+    ...(isOutOfSpace ? waiting() : []),
+    ...(isWatchdogOff ? unwatched() : []),
     ...lackedNics.flatMap(lacking),
   ];
 }

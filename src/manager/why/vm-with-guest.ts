@@ -163,7 +163,7 @@ function hung(facts: VmFacts, place: Place): Finding<VmReason> {
   const { view, ref, disarmed } = facts;
   const reasons: [boolean, string][] = [
     [!isProtected(facts), 'the VM is not protected'],
-    [view.spec.whenHung === 'leave', 'its `whenHung` is `ignore`'],
+    [view.spec.whenHung === 'leave' && !place.guest.isDownAfterPanic, 'its `whenHung` is `ignore`'],
     [disarmed !== null, 'it is disarmed'],
     [!view.accessible.accessible, "the VM's objects are inaccessible"],
   ];

@@ -55,6 +55,8 @@ export const vmReasons = [
   'disk-detached',
   'nic-detached',
   'frozen',
+  'out-of-space',
+  'watchdog-off',
   'device-absent',
   'network-faulty',
   'storage-link-lost',

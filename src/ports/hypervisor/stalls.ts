@@ -81,6 +81,11 @@ export class Stalls {
     return this.#totalMs;
   }
 
+  /** A stall has just ended, or goes on, whose beginning this daemon has not seen. */
+  noteUnseen(): void {
+    this.#lastLongAtMs = this.#clock.now();
+  }
+
   /** Whether a stall in the last `ms` may have kept the guest from serving its watchdog. */
   mayHaveStarvedWatchdog(ms: number): boolean {
     this.#count();

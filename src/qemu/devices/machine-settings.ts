@@ -66,9 +66,11 @@ export function optionalDevices({ balloon, watchdog }: MachineSettings = {}): st
   ];
 }
 
-/** What QEMU would choose otherwise, to the harm of some guests. */
-export function pinnedDefaults(machineType: string): string[] {
-  const [major = 0, minor = 0] = (/(\d+)\.(\d+)$/.exec(machineType) ?? []).slice(1).map(Number);
+/** What QEMU would choose otherwise, to the harm of some guests. The type `q35` is the newest that this QEMU has, and a
+ * migration's target gets it by its full name. */
+export function pinnedDefaults(machineType: string, qemuVersion = ''): string[] {
+  const version = /(\d+)\.(\d+)$/.exec(machineType) ?? /^(\d+)\.(\d+)/.exec(qemuVersion) ?? [];
+  const [major = 0, minor = 0] = version.slice(1).map(Number);
   const offersUso = major > 8 || (major === 8 && minor >= 2);
   const globals = [
     // After a sleep, the power button of a guest with SeaBIOS no longer works.

@@ -67,7 +67,11 @@ export class GuestOs {
   /** Continues with what the launch record says, after a restart of the daemon or a move of the guest. */
   takeOver(): void {
     const { record, stalls, clock, emit } = this.#guest;
-    const { watchdogExpired, mayBeFrozen, agentBusyUntilMs } = record() ?? {};
+    const { watchdogExpired, mayBeFrozen, agentBusyUntilMs, wasStalled } = record() ?? {};
+    if (wasStalled === true) {
+      stalls.noteUnseen();
+      this.#guest.saveInBackground({ wasStalled: false });
+    }
     const leftMs = agentBusyUntilMs === undefined ? undefined : agentBusyUntilMs - clock.now();
     if (mayBeFrozen === true) stalls.set('freeze', true, leftMs);
     else if (leftMs !== undefined) stalls.set('command', true, leftMs);
@@ -84,7 +88,7 @@ export class GuestOs {
     if (!hasCrashed()) return;
     if (reads < 0 || reads !== (record()?.readsAtPanic ?? 0)) {
       this.#forgetPanic();
-      return emit({ type: 'reset' });
+      return emit({ type: 'reset', isUnseen: true });
     }
     this.#panickedAtMs = clock.now();
     emit({ type: 'dumping', isAnnounced: record()?.isDumping === true });
@@ -103,13 +107,20 @@ export class GuestOs {
     guest.emit({ type: 'mute' });
   }
 
+  /** Holdfast may have kept the guest from serving its watchdog. */
+  get wasStalled(): boolean {
+    return this.#guest.stalls.mayHaveStarvedWatchdog(watchdogMemoryMs);
+  }
+
   onWatchdogExpired(): void {
-    const { stalls, log, vm } = this.#guest;
-    if (stalls.mayHaveStarvedWatchdog(watchdogMemoryMs)) {
-      return log.warn(`the watchdog of ${vm} has expired after a stall by Holdfast; ignoring it`);
+    const { log, vm, saveInBackground, emit } = this.#guest;
+    if (this.wasStalled) {
+      log.warn(`the watchdog of ${vm} has expired after a stall by Holdfast; ignoring it`);
+      saveInBackground({ isWatchdogOff: true });
+      return emit({ type: 'faultsChanged' });
     }
-    this.#guest.saveInBackground({ watchdogExpired: true });
-    this.#guest.emit({ type: 'watchdog' });
+    saveInBackground({ watchdogExpired: true });
+    emit({ type: 'watchdog' });
   }
 
   onReset(): void {
@@ -117,6 +128,7 @@ export class GuestOs {
     this.#forgetPanic();
     this.#onAgentFree();
     if (record()?.watchdogExpired === true) saveInBackground({ watchdogExpired: false });
+    if (record()?.isWatchdogOff === true) saveInBackground({ isWatchdogOff: false });
     if (record()?.heard === true) saveInBackground({ heard: false, mute: false });
     emit({ type: 'reset' });
     this.agent?.onReset();
@@ -217,7 +229,7 @@ export class GuestOs {
     const agentBusyUntilMs = mayBeFrozen ? clock.now() + stallKinds.freeze.maxMs : undefined;
     stalls.set('freeze', mayBeFrozen);
     const saved = save({ mayBeFrozen, agentBusyUntilMs, thawProblem: undefined });
-    if (wasOverdue) emit({ type: 'thawed' });
+    if (wasOverdue) emit({ type: 'faultsChanged' });
     await saved;
   }
 

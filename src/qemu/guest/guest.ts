@@ -114,6 +114,8 @@ export class QemuGuest implements Guest {
   /** The agent may have got the request to shut down. */
   #hasAskedAgent = false;
   #killing: Promise<void> | null = null;
+  /** Why this driver has killed a QEMU that could not go on. */
+  #evidence: string | null = null;
 
   constructor(identity: Pick<Guest, 'vm' | 'name' | 'epoch'>, context: GuestContext) {
     const { files, clock, log, machine } = context;
@@ -134,6 +136,7 @@ export class QemuGuest implements Guest {
       pinningMs: pinningMs(this.settings ?? {}, this.memoryBytes),
       freeingMs: () => freeingMs(this.memoryBytes),
       isReleased: () => this.#isReleased,
+      killing: (evidence) => (this.#evidence = evidence),
     });
     const access = this.#createAccess(context);
     this.#os = this.#createOs(access);
@@ -155,7 +158,10 @@ export class QemuGuest implements Guest {
       streams: context.streams,
       setDeadline: (deadlineMs) => this.#setDeadline(deadlineMs),
       activated: () => this.#onActivated(),
-      crash: () => this.#process.requireGuard().kill(),
+      crash: (evidence) => {
+        this.#evidence = evidence;
+        return this.#process.requireGuard().kill();
+      },
     });
     this.blockCopy = new QemuBlockCopy(access);
     this.diskSizes = createDiskSizes(access.qmp, clock);
@@ -231,7 +237,16 @@ export class QemuGuest implements Guest {
   }
 
   get pending(): MachineState {
-    return pendingOf(this.#launch.record, this.#context.clock.now()) as MachineState;
+    const pending = pendingOf(this.#launch.record, this.#context.clock.now());
+    return { ...pending, ...(this.#os.wasStalled && { wasStalled: true }) } as MachineState;
+  }
+
+  get isOutOfSpace(): boolean {
+    return this.#monitor.isOutOfSpace;
+  }
+
+  get isWatchdogOff(): boolean {
+    return this.#launch.record?.isWatchdogOff === true;
   }
 
   /** QEMU has answered this daemon, which it does only when it has opened all disks. */
@@ -260,6 +275,7 @@ export class QemuGuest implements Guest {
     if (record?.ends !== undefined) this.#watchdog.watchExit();
     if (record?.restarts === true) this.#repeatPowerDown();
     this.stalls.set('lease', this.state === 'paused');
+    if (this.state === 'paused') this.stalls.noteUnseen();
     this.#os.takeOver();
     if (record?.ends !== undefined || this.state === 'exited') this.#os.onShutdown();
     this.rules.enforce().catch(() => undefined); // its devices repeat that
@@ -565,9 +581,10 @@ export class QemuGuest implements Guest {
     this.#up.reject(new HoldfastError(code, aboutVm(this.name, event.detail)));
     this.#migration.close(event.detail);
     const isReboot = event.clean && launch.record?.restarts === true && launch.record.off !== true;
-    this.#events.emit(
-      isReboot ? { ...event, clean: false, detail: 'it shut down for a reboot' } : event,
-    );
+    if (isReboot)
+      this.#events.emit({ ...event, clean: false, detail: 'it shut down for a reboot' });
+    else if (event.clean || this.#evidence === null) this.#events.emit(event);
+    else this.#events.emit({ ...event, evidence: this.#evidence });
   }
 
   #createAccess(context: GuestContext): GuestAccess {
@@ -610,6 +627,7 @@ export class QemuGuest implements Guest {
         connected: () => this.#monitor.ensureConnected(),
         paused: () => {
           this.stalls.set('lease', true);
+          this.stalls.noteUnseen(); // this daemon may have stalled since the deadline
           this.#up.resolve();
           this.#migration.paused();
           this.#events.emit({ type: 'paused' });
@@ -661,6 +679,7 @@ export class QemuGuest implements Guest {
             this.disks?.find((it) => node === it || node.startsWith(`${it}-`)) ?? 'unknown';
           this.#events.emit({ type: 'ioError', disk, detail });
         },
+        space: () => this.#events.emit({ type: 'faultsChanged' }),
         migration: (status) => this.#migration.report(status),
         shutdown: (ends) => {
           this.#os.onShutdown();

@@ -4,20 +4,22 @@
 import type { LaunchRecord } from '../run-files.ts';
 import type { LaunchChange } from './launch-file.ts';
 
-type Kept = 'hasPanicked' | 'isDumping' | 'watchdogExpired' | 'mayBeFrozen' | 'thawProblem';
+const kept = [
+  'hasPanicked',
+  'isDumping',
+  'watchdogExpired',
+  'isWatchdogOff',
+  'wasStalled',
+  'mayBeFrozen',
+  'thawProblem',
+] as const;
+type Kept = Pick<LaunchRecord, (typeof kept)[number]>;
 
 /** Clocks differ between hosts, so it has the time that is left. */
-export type Pending = Pick<LaunchRecord, Kept> & { readonly agentBusyForMs?: number };
+export type Pending = Kept & { readonly agentBusyForMs?: number };
 
-function keptOf(from: Pending): Pick<LaunchRecord, Kept> {
-  const { hasPanicked, isDumping, watchdogExpired, mayBeFrozen, thawProblem } = from;
-  return {
-    ...(hasPanicked && { hasPanicked }),
-    ...(isDumping && { isDumping }),
-    ...(watchdogExpired && { watchdogExpired }),
-    ...(mayBeFrozen && { mayBeFrozen }),
-    ...(thawProblem && { thawProblem }),
-  };
+function keptOf(from: Pending): Kept {
+  return Object.fromEntries(kept.filter((key) => from[key]).map((key) => [key, from[key]]));
 }
 
 export function pendingOf(record: LaunchRecord | null, nowMs: number): Pending {

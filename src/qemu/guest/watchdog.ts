@@ -19,6 +19,7 @@ export interface WatchdogOptions {
   readonly pinningMs: number;
   freeingMs(): number;
   isReleased(): boolean;
+  killing(evidence: string): void;
 }
 
 export class QemuWatchdog {
@@ -56,6 +57,7 @@ export class QemuWatchdog {
     const { name, log, process, isReleased } = this.#options;
     if (isReleased() || process.state === 'exited') return;
     log.warn(`QEMU hangs ${when}; killing it`, { vm: name });
+    this.#options.killing(`its QEMU hangs ${when}`);
     process.guard?.kill().catch((error: unknown) => {
       log.error(`cannot kill QEMU, which hangs ${when}`, { vm: name, error: String(error) });
     });

@@ -69,7 +69,7 @@ interface GuestMigrationOptions extends GuestAccess {
   /** The processors of an incoming guest have started. */
   activated(): void;
   /** Kills the guest in such a way that its exit is reported. */
-  crash(): Promise<void>;
+  crash(evidence: string): Promise<void>;
 }
 
 /** What this driver reads of a target's endpoint. */
@@ -408,7 +408,7 @@ export class GuestMigration {
         refusedAtMs ??= clock.now();
         if (clock.now() - refusedAtMs < refusalTimeoutMs) continue;
         log.error('QEMU refuses to let the guest run', { vm, error: String(error) });
-        await crash();
+        await crash(`QEMU refuses to start its processors: ${(error as Error).message}`);
         throw error;
       }
     }

@@ -8,6 +8,7 @@ import type { Log } from '../../ports/log.ts';
 import { hasNoListener } from '../line-socket.ts';
 import { QmpClient, type QmpObject, textOf } from './qmp.ts';
 import { ReportPorts } from './report-ports.ts';
+import { lacksOnlySpace, SpaceWait } from './space-wait.ts';
 
 export interface MonitorOptions {
   readonly path: string;
@@ -39,12 +40,16 @@ export interface MonitorOptions {
     reset(): void;
     /** The guest's processors have stopped after an error of this block node. */
     ioError(node: string, reason: string): void;
+    /** `isOutOfSpace` has changed. */
+    space(): void;
     /** QEMU has announced its shutdown. */
     shutdown(reason: string): void;
     /** The status of a migration has changed. */
     migration(status: string): void;
   };
 }
+
+type StoppedByItself = 'io-error' | 'watchdog' | 'suspended' | 'guest-panicked';
 
 const retryMs = 250;
 /** How late a port event may be: QEMU throttles the events of one port to one per second. */
@@ -55,6 +60,7 @@ const drainTimeoutMs = 1000;
 export class Monitor {
   readonly #options: MonitorOptions;
   readonly #ports = new ReportPorts();
+  readonly #space: SpaceWait;
   #client: QmpClient | null = null;
   #isConnecting = false;
   #isClosed = false;
@@ -67,6 +73,11 @@ export class Monitor {
 
   constructor(options: MonitorOptions) {
     this.#options = options;
+    this.#space = new SpaceWait(options.clock, () => options.on.space());
+  }
+
+  get isOutOfSpace(): boolean {
+    return this.#space.isWaiting;
   }
 
   /** Null while there is no connection. */
@@ -114,6 +125,7 @@ export class Monitor {
     this.#isClosed = true;
     this.#client?.close();
     this.#portCheck?.cancel();
+    this.#space.close();
   }
 
   async #connectUntilUp(): Promise<void> {
@@ -179,7 +191,12 @@ export class Monitor {
     this.#options.on.processors(status !== 'running');
     if (status === 'guest-panicked' && (await this.#panicked(true)))
       await this.#run(client, status);
-    if (status === 'io-error') this.#stoppedByError({});
+    if (status === 'running') this.#space.resumed();
+    if (status === 'io-error') {
+      if (!this.#isStoppedByError && (await lacksOnlySpace(client)))
+        this.#space.stopped(() => this.#runLater(client, status, 0));
+      else this.#stoppedByError({});
+    }
     if (status === 'watchdog') {
       // What follows is for HA to decide, as for any hung guest.
       this.#options.on.watchdogExpired();
@@ -198,18 +215,18 @@ export class Monitor {
 
   /** Starts the processors of a guest that has stopped by itself, unless its status has changed since. A hold finds such a
    * guest stopped already, and so does not start it at its end. */
-  async #run(
-    client: QmpClient,
-    from: 'io-error' | 'watchdog' | 'suspended' | 'guest-panicked',
-  ): Promise<void> {
-    const { vm, log, isHeld } = this.#options;
+  async #run(client: QmpClient, from: StoppedByItself): Promise<void> {
     const { status } = (await client.execute('query-status')) as QmpObject;
     if (status !== from) return;
-    if (await isHeld(client)) {
-      pause(this.#options.clock, retryMs)
-        .then(() => this.#ask(client, () => this.#run(client, from)))
-        .catch((error: unknown) => log.debug(`cannot continue ${vm}: ${String(error)}`));
-    } else await client.execute(from === 'suspended' ? 'system_wakeup' : 'cont');
+    if (await this.#options.isHeld(client)) this.#runLater(client, from, retryMs);
+    else await client.execute(from === 'suspended' ? 'system_wakeup' : 'cont');
+  }
+
+  #runLater(client: QmpClient, from: StoppedByItself, afterMs: number): void {
+    const { vm, clock, log } = this.#options;
+    pause(clock, afterMs)
+      .then(() => this.#ask(client, () => this.#run(client, from)))
+      .catch((error: unknown) => log.debug(`cannot continue ${vm}: ${String(error)}`));
   }
 
   #onEvent(name: string, data: QmpObject): void {
@@ -228,6 +245,7 @@ export class Monitor {
       this.#stopped();
     } else if (name === 'RESUME' || name === 'WAKEUP') {
       on.processors(false);
+      this.#space.resumed();
       this.#isStoppedByError = false;
       this.#panic = null;
     } else if (name === 'DEVICE_DELETED') {
@@ -239,7 +257,7 @@ export class Monitor {
     } else if (name === 'GUEST_CRASHLOADED') {
       on.dumpAnnounced();
     } else if (name === 'BLOCK_IO_ERROR' && data['action'] !== 'report') {
-      this.#stoppedByError(data);
+      if (data['nospace'] !== true) this.#stoppedByError(data); // else the event STOP follows
     }
   }
 
@@ -251,6 +269,7 @@ export class Monitor {
   #stoppedByError(data: QmpObject): void {
     if (this.#isStoppedByError) return;
     this.#isStoppedByError = true;
+    this.#space.close();
     this.#options.on.ioError(textOf(data['node-name'], ''), textOf(data['reason'], 'an I/O error'));
   }
 

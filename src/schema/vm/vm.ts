@@ -182,7 +182,10 @@ export const VmInfoSchema = closed({
   faults: optional(
     Type.Array(
       Type.Object({
-        kind: field(Type.Enum(['hung', 'frozen', 'lacks-device']), 'Kind of the fault.'),
+        kind: field(
+          Type.Enum(['hung', 'frozen', 'out-of-space', 'lacks-device', 'watchdog-off']),
+          'Kind of the fault.',
+        ),
         text: text('What is wrong, and how that is known.'),
       }),
     ),

@@ -211,6 +211,9 @@ test.each([
   expect(globals).toContain('ICH9-LPC.disable_s3=1');
   expect(globals.includes('virtio-net-device.host_uso=off')).toBe(hasUso);
   expect(argv({}).includes('smbios-entry-point-type=32')).toBe(hidesUuid);
+  const alias = { ...hardware, machineType: 'q35' };
+  const qemuVersion = `${machineType.slice('pc-q35-'.length)}.2`;
+  expect(values(argv({ hardware: alias, qemuVersion }), '-global')).toEqual(globals);
   // A guest that an older release has started keeps its machine.
   const incoming = { ramBytes: undefined, hasSparePorts: true };
   expect(values(argv({ incoming }), '-global')).toEqual([]);

@@ -89,15 +89,24 @@ test.each([
 
 test('a watchdog that expires after a long pause says nothing about the guest', async () => {
   const { daemon, go } = await bench();
-  const { os, stalls, events } = daemon();
+  const { os, stalls, events, record } = daemon();
   const resume = stalls.begin('lease');
   await go(60_000);
   resume();
   os.onWatchdogExpired();
-  expect(events).toEqual([]);
+  expect([events.splice(0), record.isWatchdogOff]).toEqual([['faultsChanged'], true]);
   await go(130_000);
   os.onWatchdogExpired();
   expect(events).toEqual(['watchdog']);
+  os.onReset();
+  expect(pendingOf(record, 0)).toEqual({});
+});
+
+test('nor does one that expires after a move from a host that had stalled the guest', async () => {
+  const { daemon } = await bench();
+  const { os, events, record } = daemon(toLaunchChange({ wasStalled: true }, 0));
+  os.onWatchdogExpired();
+  expect([events, pendingOf(record, 0)]).toEqual([['faultsChanged'], { isWatchdogOff: true }]);
 });
 
 test.each([

@@ -607,6 +607,22 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     ...ofLineage('whatever the clock said'),
   },
   {
+    name: 'guest is killed as soon as it panics',
+    why: 'it would have written its dump, or rebooted by itself',
+    file: 'runner/guest-events.ts',
+    find: 'entry.hang.expectDump(event.isAnnounced);',
+    replace: "killUnable(teardown, entry, 'halted', 'it has panicked');",
+    foundBy: ['spares-healthy-guests'],
+  },
+  {
+    name: 'guest is not excused while it is stalled',
+    why: 'a slow freeze hook gets its guest killed',
+    file: 'ports/hypervisor/stalls.ts',
+    find: 'this.#held.add(stall);',
+    replace: '',
+    foundBy: ['ends-only-hung'],
+  },
+  {
     name: 'cards are matched by position',
     why: "deleting one card's entry unplugs another card",
     file: 'model/vm/device-labels/cards.ts',

@@ -8,6 +8,11 @@ const pollMs = 1000;
 /** A shorter fault gets no events, so that a flapping link does not flood the history. VMs leave a host only later. */
 const reportAfterMs = 3000;
 
+/** A guest that loses only large packets, or the other version of IP, still serves. */
+function neededVersion(addresses: readonly string[]): 4 | 6 {
+  return addresses.length > 0 && addresses.every((address) => address.includes(':')) ? 6 : 4;
+}
+
 export function watchCutOffGuests(context: HostContext): void {
   const { clock, timers, runner, storage, emit } = context;
   let known = new Map<VmId, { readonly sinceMs: number; isReported: boolean }>();
@@ -18,8 +23,12 @@ export function watchCutOffGuests(context: HostContext): void {
     if (known.size === 0 && !offer?.networkFaults?.length) return;
     const before = known;
     known = new Map();
-    for (const view of runner.running().flatMap(({ vm }) => storage.vm(vm) ?? [])) {
-      const [network] = cutOff(offer, networksOf(view.activeSpec.nics));
+    for (const { vm, addresses = [] } of runner.running()) {
+      const view = storage.vm(vm);
+      if (view === null) continue;
+      const needed = neededVersion(addresses);
+      const lost = cutOff(offer, networksOf(view.activeSpec.nics));
+      const network = lost.find(({ part }) => part === needed);
       const state = before.get(view.vm) ?? { sinceMs: clock.now(), isReported: false };
       if (network === undefined) {
         if (state.isReported)

@@ -81,6 +81,14 @@ export class FirewallWatch {
       hasChanged ||= isAboutIp(datagram);
     });
     const hasFirstLegacy = !Number.isFinite(this.#readAtMs) && legacyVersions().length > 0;
-    return hasChanged || !isComplete || hasFirstLegacy || this.#clock.now() >= this.#readAtMs;
+    // A read may have met the middle of a reload, and VMs leave sooner than the next regular one.
+    const isInDoubt = Number.isFinite(this.#readAtMs) && this.#faults.length > 0;
+    return (
+      hasChanged ||
+      !isComplete ||
+      hasFirstLegacy ||
+      isInDoubt ||
+      this.#clock.now() >= this.#readAtMs
+    );
   }
 }

@@ -143,6 +143,6 @@ export class VirtualOs {
     }
     memory.frozenAtMs = null;
     stalls.set('freeze', false);
-    if (isReported) this.#tell({ type: 'thawed' });
+    if (isReported) this.#tell({ type: 'faultsChanged' });
   }
 }

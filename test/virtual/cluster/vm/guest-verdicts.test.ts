@@ -73,15 +73,20 @@ it('lets a guest reboot by itself after a panic', async () => {
   expect([cluster.boots('web'), kills(), warnings()]).toEqual([1, [], []]);
 });
 
-it('restarts a guest that stays down after a panic, and tells the evidence', async () => {
-  await running();
-  guest().os.panic(Number.POSITIVE_INFINITY);
-  await cluster.until(() => cluster.boots('web') === 2, 30_000);
-  await cluster.run(2000);
-  const evidence = expect.stringContaining('it has panicked, and has done no disk I/O for 15 s');
-  expect(kills()).toMatchObject([{ details: { cause: 'hung', evidence } }]);
-  expect(await why()).toMatch(/host-1 killed its guest .* ago: its guest is hung: it has panicked/);
-});
+it.each([{}, { whenHung: 'leave' }])(
+  'restarts a guest that stays down after a panic, and tells the evidence: %o',
+  async (settings) => {
+    await running(settings);
+    guest().os.panic(Number.POSITIVE_INFINITY);
+    await cluster.until(() => cluster.boots('web') === 2, 30_000);
+    await cluster.run(2000);
+    const evidence = expect.stringContaining('it has panicked, and has done no disk I/O for 15 s');
+    expect(kills()).toMatchObject([{ details: { cause: 'hung', evidence } }]);
+    expect(await why()).toMatch(
+      /host-1 killed its guest .* ago: its guest is hung: it has panicked/,
+    );
+  },
+);
 
 it('leaves such a guest alone if no restart would follow, and reports it', async () => {
   await running({ protected: false });
@@ -93,6 +98,19 @@ it('leaves such a guest alone if no restart would follow, and reports it', async
   expect(warnings()).toMatchObject([
     { code: 'vm-hung', text: expect.stringContaining('has panicked') },
   ]);
+});
+
+it('gives a guest back the disk that it lets go of after a refused removal and a migration', async () => {
+  await running({ disks: [...disks, ...disks] });
+  guest().os.keepDisks(Number.POSITIVE_INFINITY);
+  const { id } = await cluster.wait(manager().removeDisk('web', 'disk1', null));
+  await cluster.run(70_000);
+  expect(await cluster.wait(manager().tasks.get(id))).toMatchObject({ state: 'failed' });
+  await migrate('host-3');
+  guest().os.endDelays();
+  await cluster.until(() => !guest().diskNames.includes('disk1'), 5000);
+  await cluster.until(() => guest().diskNames.includes('disk1'), 5000);
+  expect(cluster.boots('web')).toBe(1);
 });
 
 it('gives a guest back the disk that it has let go of', async () => {
