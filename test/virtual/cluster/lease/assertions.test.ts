@@ -87,6 +87,8 @@ it('a paused guest is killed instead of resumed, and HA restarts its VM', async 
   for (const machine of others) machine.killDaemon();
   await cluster.until(() => guest.state === 'paused', 10_000);
   forgetLock();
+  // The host fences the guest, while the checker knows that its lock is valid.
+  cluster.allowViolation('spares-healthy-guests');
   for (const machine of others) await machine.boot();
   await cluster.until(() => guest.state !== 'paused', 20_000);
   expect(guest.state).toBe('exited');
