@@ -73,19 +73,17 @@ export class GuestOs {
       this.#guest.saveInBackground({ wasStalled: false });
     }
     const leftMs = agentBusyUntilMs === undefined ? undefined : agentBusyUntilMs - clock.now();
-    if (mayBeFrozen === true) stalls.set('freeze', true, leftMs);
-    else if (leftMs !== undefined) stalls.set('command', true, leftMs);
+    if (mayBeFrozen === true) this.#stall('freeze', leftMs);
+    else if (leftMs !== undefined) this.#stall('command', leftMs);
     if (watchdogExpired === true) emit({ type: 'watchdog' });
   }
 
   /** For a new connection to the monitor. A reset may have been missed, but a guest that has read nothing has not booted. */
   async checkPanic(): Promise<void> {
     const { record, clock, emit } = this.#guest;
-    const hasCrashed = (): boolean =>
-      record()?.hasPanicked === true || record()?.isDumping === true;
-    if (!hasCrashed()) return;
+    if (!this.#hasCrashed) return;
     const reads = await this.#reads();
-    if (!hasCrashed()) return;
+    if (!this.#hasCrashed) return;
     if (reads < 0 || reads !== (record()?.readsAtPanic ?? 0)) {
       this.#forgetPanic();
       return emit({ type: 'reset', isUnseen: true });
@@ -149,13 +147,12 @@ export class GuestOs {
   /** QEMU stops a guest at its report, so that no daemon misses it. Resolves with whether the guest is to go on: a kernel
    * reports first, and then writes its dump or reboots. */
   async onPanic(canContinue: boolean): Promise<boolean> {
-    const { hasAgentPort, clock, emit, save } = this.#guest;
+    const { hasAgentPort, emit, save } = this.#guest;
     if (!canContinue || !hasAgentPort) {
       this.#reportPanic();
       return false;
     }
-    this.#panickedAtMs = clock.now();
-    this.#guest.saveInBackground({ hasPanicked: true });
+    this.#noteCrash({ hasPanicked: true });
     emit({ type: 'dumping', isAnnounced: false });
     // Without the record a later daemon goes by the guest's silence.
     await save({ readsAtPanic: await this.#reads() }).catch(() => undefined);
@@ -163,8 +160,7 @@ export class GuestOs {
   }
 
   onDumpAnnounced(): void {
-    this.#panickedAtMs = this.#guest.clock.now();
-    this.#guest.saveInBackground({ isDumping: true });
+    this.#noteCrash({ isDumping: true });
     void this.#reads().then((readsAtPanic) => this.#guest.saveInBackground({ readsAtPanic }));
     this.#guest.emit({ type: 'dumping', isAnnounced: true });
   }
@@ -174,10 +170,26 @@ export class GuestOs {
     if (this.#guest.record()?.hasPanicked === true) this.#reportPanic();
   }
 
-  #forgetPanic(): void {
+  get #hasCrashed(): boolean {
     const { hasPanicked, isDumping } = this.#guest.record() ?? {};
-    if (hasPanicked === true || isDumping === true)
-      this.#guest.saveInBackground({ hasPanicked: false, isDumping: false });
+    return hasPanicked === true || isDumping === true;
+  }
+
+  #noteCrash(change: LaunchChange): void {
+    const { clock, stalls, saveInBackground } = this.#guest;
+    this.#panickedAtMs = clock.now();
+    saveInBackground(change);
+    this.#onAgentFree();
+    stalls.set('freeze', false);
+  }
+
+  /** A guest that has crashed is silent for that reason, whatever its agent was asked. */
+  #stall(kind: 'freeze' | 'command', forMs?: number): void {
+    if (!this.#hasCrashed) this.#guest.stalls.set(kind, true, forMs);
+  }
+
+  #forgetPanic(): void {
+    if (this.#hasCrashed) this.#guest.saveInBackground({ hasPanicked: false, isDumping: false });
   }
 
   #reportPanic(): void {
@@ -227,17 +239,18 @@ export class GuestOs {
     if (record() === null || isReleased()) throw guestFailed('a freeze cannot be recorded');
     const wasOverdue = record()?.thawProblem !== undefined;
     const agentBusyUntilMs = mayBeFrozen ? clock.now() + stallKinds.freeze.maxMs : undefined;
-    stalls.set('freeze', mayBeFrozen);
+    if (mayBeFrozen) this.#stall('freeze');
+    else stalls.set('freeze', false);
     const saved = save({ mayBeFrozen, agentBusyUntilMs, thawProblem: undefined });
     if (wasOverdue) emit({ type: 'faultsChanged' });
     await saved;
   }
 
   #onCommand(): void {
-    const { stalls, clock, saveInBackground } = this.#guest;
+    const { clock, saveInBackground } = this.#guest;
     const agentBusyUntilMs = clock.now() + stallKinds.command.maxMs;
     this.#onAgentFree();
-    stalls.set('command', true);
+    this.#stall('command');
     this.#commandTimer = clock.after(recordCommandAfterMs, () =>
       saveInBackground({ agentBusyUntilMs }),
     );

@@ -65,10 +65,31 @@ async function bench() {
   return { guest, clock, daemon, go };
 }
 
-test.each([
+const requests = [
   ['freeze', 'guest-fsfreeze-freeze', (agent) => agent.freeze(10_000).then(() => agent.thaw())],
   ['command', 'guest-info', (agent) => agent.run('info', null)],
-])(
+];
+
+test.each(requests)(
+  'a panic ends the stall of a %s, also after a move',
+  async (kind, command, ask) => {
+    const { guest, clock, daemon, go } = await bench();
+    const first = daemon();
+    guest.sticksIn = command;
+    void ask(first.os.agent);
+    await go(20_000);
+    expect(first.kinds()).toEqual([kind]);
+    await first.os.onPanic(true);
+    await go(20_000);
+    expect(first.kinds()).toEqual([]);
+    first.end();
+    const second = daemon(toLaunchChange(pendingOf(first.record, clock.now()), clock.now()));
+    await go(20_000);
+    expect(second.kinds()).toEqual([]);
+  },
+);
+
+test.each(requests)(
   'a slow %s is a stall until the agent answers, also after a move',
   async (kind, command, ask) => {
     const { guest, clock, daemon, go } = await bench();

@@ -134,7 +134,8 @@ export class VirtualOs {
     const { memory } = this;
     let isReported = false;
     while (memory.frozenAtMs !== null) {
-      stalls.set('freeze', true, memory.frozenAtMs + stallKinds.freeze.maxMs - this.#time.now());
+      const leftMs = memory.frozenAtMs + stallKinds.freeze.maxMs - this.#time.now();
+      stalls.set('freeze', memory.panickedAtMs === null, leftMs);
       if (!this.isQuiet && memory.agent?.diesAtThaw !== true) break;
       const detail = this.thawProblem;
       if (detail !== null && !isReported) this.#tell({ type: 'thawFailed', detail });
