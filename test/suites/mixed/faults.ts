@@ -5,6 +5,7 @@ import { ApiError } from '../../../src/api/client/client.ts';
 import type { LabHost } from '../../../src/lab/host.ts';
 import type { ErrorCode } from '../../../src/model/errors.ts';
 import type { SeededRandom } from '../../support/seeded-random.ts';
+import { agentErrors } from './moods.ts';
 import { leaseMs, type Testbed } from './testbed.ts';
 
 interface Fault {
@@ -26,6 +27,13 @@ const ofLostHost: readonly ErrorCode[] = [
   'not-running',
   'lock-held',
 ];
+
+/** The guest may be off or its agent away, and no answer ever comes. */
+async function panic(testbed: Testbed, program: 'panic' | 'panicAndStay'): Promise<void> {
+  await testbed.tellGuest(program).catch((error: unknown) => {
+    if (!(error instanceof ApiError && agentErrors.includes(error.code))) throw error;
+  });
+}
 
 const table = {
   power: {
@@ -66,6 +74,14 @@ const table = {
       await sleep(1000 + random.below(4000));
       await Promise.all(devices.map((device) => device.free()));
     },
+  },
+  /** The guest reboots by itself. */
+  panic: { errors: [], boots: true, inject: (testbed) => panic(testbed, 'panic') },
+  /** Only a kill brings the guest back. */
+  panicAndStay: {
+    errors: ['not-running', 'migration-failed'],
+    boots: true,
+    inject: (testbed) => panic(testbed, 'panicAndStay'),
   },
 } satisfies Record<string, Fault>;
 

@@ -23,6 +23,7 @@
 
 #include "../../../guest/devices.h"
 #include "../../../guest/kernel.h"
+#include "agent.h"
 
 /* From linux/fs.h, which conflicts with sys/mount.h. */
 #define BLKDISCARD _IO(0x12, 119)
@@ -166,10 +167,12 @@ static uint32_t round_run(uint32_t round)
 
 int main(void)
 {
+	mount("proc", "/proc", "proc", 0, NULL);
 	mount("sysfs", "/sys", "sysfs", 0, NULL);
 	mount("devtmpfs", "/dev", "devtmpfs", 0, NULL);
 	console.fd = open("/dev/console", O_WRONLY | O_NOCTTY);
 	modules_load("/modules/base");
+	agent_start();
 	while ((round_run(0) & 1) == 0)
 		pause_ms(10);
 	report_greeting("read %u", models[0].header.round);
@@ -177,5 +180,6 @@ int main(void)
 	for (uint32_t round = models[0].header.round;; round++) {
 		report("wrote %u %u %u", round, round_run(round), round);
 		pause_ms(0);
+		wait_while_frozen();
 	}
 }

@@ -10,13 +10,14 @@ import { testKernelLine } from '../../../src/model/vm/test-kernel-line.ts';
 const root = join(import.meta.dirname, '../../..');
 
 /** Returns the boot image for a host's configuration. */
-export async function buildGuest(folder: string, source = join(import.meta.dirname, 'guest.c')) {
+export async function buildGuest(folder: string, source?: string) {
+  const own = source ?? ['guest.c', 'agent.c'].map((name) => join(import.meta.dirname, name));
   const program = join(folder, 'mixed');
   const initrd = join(folder, 'initrd');
   const shared = readdirSync(join(root, 'guest'))
     .filter((name) => name.endsWith('.c') && name !== 'init.c')
     .map((name) => join(root, 'guest', name));
-  await run(['gcc', '-static', '-O1', '-s', '-o', program, source, ...shared]);
+  await run(['gcc', '-static', '-O1', '-s', '-o', program, own, shared].flat());
   await run([process.execPath, join(root, 'guest/cpio.mjs'), initrd, `mixed=${program}`]);
   const archives = [join(root, 'build/guest/initrd'), initrd].map((file) => readFileSync(file));
   writeFileSync(initrd, Buffer.concat(archives));
@@ -29,6 +30,8 @@ export interface Period {
   minRound: number;
   maxRound: number;
   boots: number;
+  /** Those that the test has asked for. */
+  panics: number;
   /** The rounds to which it has gone back. */
   readonly rewinds: number[];
   readonly errors: string[];
@@ -67,7 +70,9 @@ export class GuestWatch {
   /** A line that a migration or a kill has cut does not match, even if the rest of another one follows it. */
   #read(line: string): void {
     const { period } = this;
-    if (/holdfast: (error|verify bad)|Kernel panic/.test(line)) period.errors.push(line.trim());
+    if (line.includes('Kernel panic - not syncing: sysrq')) period.panics += 1;
+    else if (/holdfast: (error|verify bad)|Kernel panic/.test(line))
+      period.errors.push(line.trim());
     const [, read, wrote, disks] =
       /holdfast: (?:read (\d+)|wrote (\d+) (\d+) \2)\r?$/.exec(line) ?? [];
     if (read === undefined && wrote === undefined) return;
@@ -88,5 +93,5 @@ export class GuestWatch {
 }
 
 function periodFrom(round: number): Period {
-  return { minRound: round, maxRound: round + 2, boots: 0, rewinds: [], errors: [] };
+  return { minRound: round, maxRound: round + 2, boots: 0, panics: 0, rewinds: [], errors: [] };
 }

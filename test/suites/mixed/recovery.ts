@@ -14,6 +14,7 @@ export async function recover(testbed: Testbed, mayBeOff: boolean): Promise<VmRe
   await testbed.until('all tasks have ended', () => taskProblem(testbed));
   let vm = await client.vm(vmName);
   let reports = guest.reports;
+  let isCalm = false;
   await testbed.until('the VM runs, and nothing is left over', async () => {
     vm = await client.vm(vmName);
     if (mayBeOff && vm.power === 'off' && vm.protection.status !== 'protected') {
@@ -31,10 +32,16 @@ export async function recover(testbed: Testbed, mayBeOff: boolean): Promise<VmRe
     guest.poll();
     const problem = vmProblem(vm);
     if (problem !== null) reports = guest.reports;
+    // Saved memory may have brought an older mood back.
+    else if (!isCalm) {
+      await testbed.tellGuest('calm');
+      [isCalm, reports] = [true, guest.reports];
+    }
     return (
       problem ??
       (guest.reports < reports + 3 ? 'the guest does not write' : null) ??
       diskProblem(vm, guest.disks) ??
+      vm.faults?.[0]?.text ??
       (await objectProblem(testbed)) ??
       processProblem(testbed, vm.host) ??
       (await taskProblem(testbed))
@@ -83,7 +90,8 @@ async function taskProblem({ client }: Testbed): Promise<string | null> {
   return task === undefined ? (missing[0]?.text ?? null) : `${task.title}: ${task.progress.text}`;
 }
 
-function vmProblem({ power, protection, note, spec, migration }: VmReply): string | null {
+function vmProblem(vm: VmReply): string | null {
+  const { power, protection, note, spec, migration } = vm;
   if (power !== 'running') return `it is ${power} and ${protection.status}: ${note}`;
   if (protection.status !== 'protected') return `it is ${protection.status}`;
   if (migration !== undefined) return `its migration is ${migration.phase}`;

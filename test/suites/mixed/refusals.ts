@@ -8,8 +8,8 @@ import type { Step } from './steps.ts';
 interface Refusal {
   /** Absent: any operation. */
   readonly of?: readonly OperationName[];
-  /** The step's other operation, or its fault. Absent: any other operation. */
-  readonly beside?: readonly (OperationName | Step['fault'])[];
+  /** The step's other operation, its fault or its mood. Absent: any other operation. */
+  readonly beside?: readonly (OperationName | Step['fault'] | Step['mood'])[];
   /** Matches `CODE: MESSAGE`. */
   readonly error: RegExp;
 }
@@ -51,6 +51,7 @@ const refusals: readonly Refusal[] = [
     beside: ['migrate', 'maintenance', 'drainHost', 'update'],
     error: /^conflict.* migrat/,
   },
+  { of: ['removeDisk'], beside: ['ignoresUnplug'], error: /^conflict.* has not released it/ },
   { of: ['update'], beside: ['update'], error: /another update/ },
   { of: ['restore', 'prune'], beside: ['prune'], error: /^unknown-backup/ },
 ];
@@ -86,7 +87,7 @@ export function isExpected(
   if (hasUsb && other === 'drainHost' && ofRestart.test(`${code}: ${message}`)) return true;
   if (other === 'removeSnapshot' && fault === 'cancel' && message.endsWith('is partly removed'))
     return true;
-  const causes = [other, fault];
+  const causes = [other, fault, step.mood];
   if (hasUsb && other !== undefined && table[other].evacuates) causes.push('stop');
   return refusals.some(
     ({ of, beside, error }) =>

@@ -72,6 +72,8 @@ class Sequence {
   readonly #copies: Copies;
   #place = 'the start';
   #names = 0;
+  /** A snapshot may hold the memory of a guest that stays down. */
+  #hasSavedPanic = false;
 
   constructor(testbed: Testbed, options: SequenceOptions) {
     this.#testbed = testbed;
@@ -119,6 +121,7 @@ class Sequence {
     const stops = step.operations.some((name) => name === 'stop' || name === 'suspend');
     const after = await recover(testbed, stops || before.power === 'off');
     const period = testbed.guest.endPeriod();
+    this.#checkKills(step, period);
     checkGuest(period, step, outcomes, hasUsb(step, before));
     const disks = hardDisks(before)
       .filter(({ serial }) => hardDisks(after).some((disk) => disk.serial === serial))
@@ -134,10 +137,31 @@ class Sequence {
     return after;
   }
 
-  async #prepare({ power, isHostDown }: Step, random: SeededRandom): Promise<VmReply> {
+  /** No guest that would have gone on is killed, except by fencing or by a user. */
+  #checkKills({ operations: names, mood, fault }: Step, { panics }: Period): void {
+    const { findings } = this.#options;
+    if (mood !== undefined) findings.count(`moods: ${mood}`);
+    if (panics > 0) findings.count(`panics: ${fault}`);
+    const hasStayedDown = fault === 'panicAndStay' && panics > 0;
+    this.#hasSavedPanic ||= hasStayedDown && names.includes('memorySnapshot');
+    const reasons = [
+      (hasStayedDown || (this.#hasSavedPanic && names.includes('revert'))) && 'it has panicked',
+      names.includes('revert') && 'it is being reverted',
+      names.includes('drill') && 'in a drill',
+    ].filter((reason) => reason !== false);
+    for (const message of this.#testbed.takeKills()) {
+      const reason = reasons.find((one) => message.includes(one));
+      assert(reason !== undefined, `spares-healthy-guests: ${message}`);
+      findings.count(`kills: ${reason}`);
+    }
+  }
+
+  async #prepare({ power, mood, isHostDown }: Step, random: SeededRandom): Promise<VmReply> {
     const testbed = this.#testbed;
     const { client, hosts } = testbed;
     const { host } = await client.vm(vmName);
+    if (mood !== undefined)
+      await testbed.until('the guest has its mood', () => testbed.tellGuest(mood).then(() => null));
     if (power === 'off')
       await client.call('POST /v1/vms/:vm/stop', {
         vm: vmName,
@@ -163,16 +187,20 @@ class Sequence {
     const testbed = this.#testbed;
     const { findings, print } = this.#options;
     const [first] = step.operations as [OperationName];
-    const middleMs = () => random.next() * 0.7 * (durationsMs.get(first) ?? 500);
+    const isSlow = step.mood !== undefined && step.mood !== 'freezingAgent';
+    const middleMs = () =>
+      random.next() * 0.7 * (isSlow ? 30_000 : (durationsMs.get(first) ?? 500));
     const startsMs = [0, middleMs()];
     const faultMs = middleMs();
     let active = 0;
-    const outcomes = step.operations.map(async (_, index) => {
+    const outcomes: Promise<Outcome>[] = [];
+    const operate = async (index: number) => {
       const context = this.#context(step, vm, random.stream(String(index)));
-      await sleep(startsMs[index]);
+      await (step.isInTurn ? outcomes[0] : sleep(startsMs[index]));
       if (++active > 1) findings.count('pairs that overlapped');
       return this.#operate(step, index, context).finally(() => active--);
-    });
+    };
+    for (const index of step.operations.keys()) outcomes.push(operate(index));
     const inject = async ({ fault }: Step) => {
       if (fault === undefined) return;
       const isOwn = random.chance(0.6) && vm.host !== null;
@@ -222,7 +250,8 @@ class Sequence {
     findings.count('operations');
     try {
       const effect = await operations[operation].run(context);
-      if (index === 0 && !step.fault) durationsMs.set(operation, performance.now() - beganMs);
+      if (index === 0 && !step.fault && !step.mood)
+        durationsMs.set(operation, performance.now() - beganMs);
       findings.count(`succeeded: ${operation}`);
       return { operation, hasSucceeded: true, effect, instant };
     } catch (error) {

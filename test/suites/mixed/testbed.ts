@@ -35,7 +35,8 @@ export const usualIops = 20;
 
 /** The steps never run. They make the lab give each host a file system that can fill up and lose unsynced data. */
 const scenario = readScenario(`{name: Mixed operations, duration: 1s, vms: [],
-  cluster: {hosts: 3, options: {leaseDuration: ${leaseMs}ms, suspectAfter: 4s, failAfter: 6s, componentTimeout: 4s}},
+  cluster: {hosts: 3, options: {leaseDuration: ${leaseMs}ms, suspectAfter: 4s, failAfter: 6s, componentTimeout: 4s,
+    guestSilentAfter: 6s, guestHungAfter: 17s}},
   steps: [{at: 0s, fillDisk: h1}, {at: 0s, fillDisk: h2}, {at: 0s, fillDisk: h3}]}`);
 
 /** In the library. It is blank, because the guest has no driver for its drive. */
@@ -57,6 +58,7 @@ export class Testbed {
   readonly #sampler: Sampler;
   readonly #logs: readonly Tail[];
   readonly #problems: string[];
+  readonly #kills: string[] = [];
   #serials = 2;
 
   constructor(cluster: LabCluster, vm: string, problems: string[], signal: AbortSignal) {
@@ -86,12 +88,25 @@ export class Testbed {
   problems(): readonly string[] {
     for (const line of this.#logs.flatMap((log) => log.lines())) {
       // A kill can cut a line.
-      if (!line.includes('Error: ') || line.lastIndexOf('{"level"') !== 0) continue;
+      if (!/Error: |vm\.exited/.test(line) || line.lastIndexOf('{"level"') !== 0) continue;
       const { level, message, ...fields } = JSON.parse(line);
+      if (fields.event === 'vm.exited') this.#kills.push(message);
       const error = unexpectedErrorIn(level, message, fields);
       if (error !== null && !error.includes('ENOSPC')) this.#problems.push(error);
     }
     return this.#problems;
+  }
+
+  /** What the daemons have said since the last call about guests that were killed or have crashed. */
+  takeKills(): string[] {
+    this.problems();
+    return this.#kills.splice(0);
+  }
+
+  /** Gives the guest's agent an order (agent.c). */
+  async tellGuest(program: string): Promise<void> {
+    const body = { program, timeoutMs: 4000 };
+    await this.client.call('POST /v1/vms/:vm/agent/exec', { vm: vmName, body });
   }
 
   host(name: string | null): LabHost {
