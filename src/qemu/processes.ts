@@ -165,6 +165,8 @@ function signal(pid: number, name: 'SIGSTOP' | 'SIGKILL'): void {
   }
 }
 
+export const killTimeoutMs = 10_000;
+
 /** Kills the guest and its guard, whatever state they are in. Resolves to false if a process is left after `timeoutMs`.
  * `mayHaveSome` is false if the caller has already searched all processes and found none of this guest: with many
  * guests each search counts. */
@@ -172,7 +174,7 @@ export async function killProcessesOf(
   files: RunFiles,
   clock: Clock,
   mayHaveSome = true,
-  timeoutMs = 10_000,
+  timeoutMs: number = killTimeoutMs,
 ): Promise<boolean> {
   const giveUpAtMs = clock.now() + timeoutMs;
   for (let pids = mayHaveSome ? await processesOf(files) : []; ; pids = await processesOf(files)) {

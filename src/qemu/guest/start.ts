@@ -17,7 +17,7 @@ import {
   passthroughRefusal,
   refusedCards,
 } from '../passthrough/guest-arguments.ts';
-import { killProcessesOf } from '../processes.ts';
+import { killProcessesOf, killTimeoutMs } from '../processes.ts';
 import {
   deviceTimeout,
   guestFailed,
@@ -30,6 +30,7 @@ import {
 import { GuardClient, startGuard } from './guard-client.ts';
 import { QemuGuest } from './guest.ts';
 import type { GuestTable } from './guest-table.ts';
+import { freeingMs } from './process.ts';
 import { startError } from './start-error.ts';
 import { startTimeoutMs } from './watchdog.ts';
 
@@ -89,7 +90,8 @@ async function clear(table: GuestTable, launch: GuestLaunch, files: RunFiles): P
     guard = await table.connectGuard(files);
   } catch (error) {
     if (!hasNoListener(error)) throw error;
-    if (!(await killProcessesOf(files, table.options.clock))) {
+    const timeoutMs = killTimeoutMs + freeingMs(launch.memoryBytes);
+    if (!(await killProcessesOf(files, table.options.clock, true, timeoutMs))) {
       throw guestFailed(aboutVm(launch.name, 'processes of an earlier start do not exit'));
     }
     await removeRunFiles(files);
