@@ -84,6 +84,11 @@ async function takeSnapshot({ client, follow, name }: Context, memory: boolean):
   return (after) => lists(after, name);
 }
 
+async function wasCancelled({ client }: Testbed): Promise<boolean> {
+  const { tasks } = await client.call('GET /v1/tasks');
+  return tasks.some(({ kind, state }) => kind === 'host.drain-device' && state === 'cancelled');
+}
+
 async function setUsb({ client }: Context, usb: string[]): Promise<Effect> {
   await client.call('PATCH /v1/vms/:vm', { vm: vmName, body: { usb } });
   return ({ spec }) => (spec.usb ?? []).join() === usb.join();
@@ -277,7 +282,11 @@ const table = {
           target,
         );
         const left = replicas.find(({ state }) => state !== 'blocked');
-        return left === undefined ? null : `${left.disk} is ${left.state}`;
+        const hosts = await testbed.client.hosts();
+        const isOn = hosts.some(({ devices }) => devices.some(({ drain }) => drain));
+        return left === undefined || (!isOn && (await wasCancelled(testbed)))
+          ? null
+          : `${left.disk} is ${left.state}`;
       });
     },
     // With two devices drained, no new disk has a place.
