@@ -120,6 +120,14 @@ test('a guest with a GPU is paused, and finds it on the same bus whatever else i
   expect([guest.endsAtDeadline, guest.state, config()]).toEqual([false, 'paused', busMasterOn]);
 });
 
+test('QEMU has loaded the module for USB devices before an update can replace it', async () => {
+  const { daemon, launch, runDir } = await hostWith('nvme');
+  await (await daemon()).start(launch({ settings: {} }));
+  const maps = () =>
+    processesWith(`${runDir}/${launch().vm}/`).map((pid) => readFileSync(`/proc/${pid}/maps`));
+  expect(await until(() => maps().join().includes('hw-usb-host.so'))).toBe(true);
+});
+
 test('a jailed QEMU gets as far as opening a USB device, and a refusal sets it aside', async () => {
   const { daemon, launch } = await hostWith('vga', { qemuPath: undefined, jail: {} });
   const driver = await daemon();
