@@ -17,8 +17,12 @@ export interface ManagerMessages {
   /** Ends or awaits the receiver's operation on a stopped VM that is about to be started. The response has the record
    * with the released lock. Release 0.3.0 does not know it. */
   'manager.makeWay': Message<{ readonly vm: VmId }, VmAction>;
-  /** Powers the VM off. The response is `stopping` if the receiver has not been able to record that yet. */
-  'manager.stop': Message<{ readonly vm: VmId; readonly force: boolean }, PowerState>;
+  /** Powers the VM off. The response is `stopping` if the receiver has not been able to record that yet. With
+   * `tellKill`, it is `killed` in place of `off` if the guest did not shut down in time. */
+  'manager.stop': Message<
+    { readonly vm: VmId; readonly force: boolean; readonly tellKill?: true },
+    PowerState | 'killed'
+  >;
   /** Records a power-off at this epoch that the sender cannot record. */
   'manager.keepOff': Message<{ readonly vm: VmId; readonly epoch: Epoch }>;
   'manager.reboot': Message<VmAction>;

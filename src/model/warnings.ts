@@ -44,6 +44,7 @@ export const warningCodes = [
   'vm-waiting',
   'vm-paused',
   'vm-hung',
+  'vm-panicked',
   'vm-frozen',
   'vm-out-of-space',
   'vm-lacks-device',

@@ -55,6 +55,8 @@ export interface RunningVm extends Sizing {
   readonly hung: boolean;
   /** The evidence for that, as a clause. Absent before release 0.6.0. */
   readonly hungBecause?: string;
+  /** The guest has panicked, and has not come back yet. */
+  readonly hasPanicked?: true;
   /** It is hung after a panic, so `whenHung` does not apply. */
   readonly isDownAfterPanic?: true;
   /** See `Guest`. */
@@ -323,7 +325,7 @@ export interface Runner extends VmRunner, GuestControl, DrillControl {
   prepareRestart(forMs: number): Promise<RestartPreparationReply>;
   /** Powers a VM off, whether it runs here or HA is trying to start it. Its protection ends in the same change of the
    * record that releases its lock. */
-  stopVm(vm: VmId, options: { readonly force: boolean }): Promise<void>;
+  stopVm(vm: VmId, options: { readonly force: boolean }): Promise<{ readonly wasKilled: boolean }>;
   /** Shuts a guest of this host down, and kills it after `graceMs`. The VM stays protected, so HA starts it again. */
   shutDownProtected(vm: VmId, graceMs: number): Promise<void>;
   /** With a reason, the host refuses all starts and incoming migrations. */

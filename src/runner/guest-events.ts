@@ -89,7 +89,7 @@ export class GuestEvents {
     switch (event.type) {
       case 'heartbeat':
         entry.heartbeat.beat();
-        entry.hang.heard();
+        if (entry.hang.heard()) vms.changed(entry);
         return;
       case 'addresses':
         entry.addresses = event.addresses;
@@ -131,6 +131,7 @@ export class GuestEvents {
       case 'dumping':
         this.#reportPanic(entry, ', and may write a crash dump or reboot');
         entry.hang.expectDump(event.isAnnounced);
+        vms.changed(entry);
         return;
       case 'deviceLeft':
         this.#restoreDevices(entry, guest);

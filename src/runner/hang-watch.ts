@@ -85,9 +85,11 @@ export class HangWatch {
     this.begin();
   }
 
-  heard(): void {
-    if (this.#options.clock.now() > (this.#panickedAtMs ?? Infinity) + lateHeartbeatMs)
-      this.reset();
+  /** Returns whether that ends a panic. */
+  heard(): boolean {
+    const isBack = this.#options.clock.now() > (this.#panickedAtMs ?? Infinity) + lateHeartbeatMs;
+    if (isBack) this.reset();
+    return isBack;
   }
 
   /** The guest has booted again. */

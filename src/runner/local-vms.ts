@@ -326,6 +326,7 @@ export class LocalVms {
       state: life.state,
       hung: hang.isHung,
       ...(hang.isHung && { hungBecause: hang.evidence }),
+      ...(hang.isDumpExpected && { hasPanicked: true }),
       ...(hang.isDownAfterPanic && { isDownAfterPanic: true }),
       ...(entry.guest?.isOutOfSpace && { isOutOfSpace: true }),
       ...(entry.guest?.isWatchdogOff && { isWatchdogOff: true }),

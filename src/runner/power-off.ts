@@ -23,6 +23,7 @@ export class PowerOff {
   readonly #shutdowns = new Map<LocalVm, Promise<void>>();
   /** Those among them that are part of a reboot. */
   readonly #reboots = new Set<LocalVm>();
+  readonly #timedOut = new WeakSet<LocalVm>();
 
   constructor(context: RunnerContext, parts: Parts) {
     this.#context = context;
@@ -45,6 +46,11 @@ export class PowerOff {
       throw new HoldfastError('conflict', `VM ${entry.name} is ${entry.life.state}`);
     }
     return this.#track(entry, this.#shutDown(entry, force));
+  }
+
+  /** Whether a power-off has killed this guest, because it did not shut down in time. */
+  hasKilled(entry: LocalVm): boolean {
+    return this.#timedOut.has(entry);
   }
 
   /** Records that the VM was powered off, at this epoch, on another host that cannot record it. */
@@ -177,6 +183,7 @@ export class PowerOff {
 
   async #finish(entry: LocalVm, timedOut: boolean): Promise<void> {
     const { vms, recorder } = this.#parts;
+    if (timedOut) this.#timedOut.add(entry);
     const finish = async () => {
       if (entry.guest?.state !== 'exited') await powerOffGuest(entry);
       const how = timedOut ? 'was killed: its guest did not shut down' : 'was powered off';

@@ -153,7 +153,9 @@ export function createRunner(context: RunnerContext): Runner {
       // Wait for a start in progress. If it is HA's and fails, the user still wants the VM to stay off. Do not wait for
       // a start that has lost its lock: it may hang forever.
       if (entry === undefined || !isSuperseded(entry)) await starter.pending(vm);
+      const stopped = vms.get(vm);
       await powerOff.stop(vm, force);
+      return { wasKilled: stopped !== undefined && powerOff.hasKilled(stopped) };
     },
     async shutDownProtected(vm, graceMs) {
       await (operations.interrupt(vm, `${self} is shutting down`) ?? incoming.pending(vm));

@@ -60,11 +60,13 @@ export function addPowerCommands(vm: Command, session: Session): void {
       await forEachVm(session, names, {
         doing: 'stopping',
         concurrency: concurrentStops,
-        act: (name) =>
-          client.call('POST /v1/vms/:vm/stop', {
-            vm: name,
-            body: force === undefined ? {} : { force },
-          }),
+        async act(name) {
+          const body = force === undefined ? {} : { force };
+          const stopped = await client.call('POST /v1/vms/:vm/stop', { vm: name, body });
+          if (stopped.warning !== undefined)
+            session.tell(`warning: ${printable(stopped.warning)}.`);
+          return stopped;
+        },
         text: ({ name, power }) => `VM ${name} is ${power}.\n`,
       });
     });

@@ -4,7 +4,7 @@ import type { RunningVm } from '../../runner/api.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 
 export interface GuestFault {
-  readonly kind: 'hung' | 'frozen' | 'out-of-space' | 'lacks-device' | 'watchdog-off';
+  readonly kind: 'hung' | 'panicked' | 'frozen' | 'out-of-space' | 'lacks-device' | 'watchdog-off';
   /** A clause. */
   readonly text: string;
 }
@@ -17,6 +17,8 @@ export function guestFaults(view: VmView, guest: RunningVm): GuestFault[] {
   if (guest.state !== 'running') return [];
   const faults: GuestFault[] = [];
   if (guest.hung) faults.push({ kind: 'hung', text: `its guest is hung: ${hangEvidence(guest)}` });
+  else if (guest.hasPanicked)
+    faults.push({ kind: 'panicked', text: 'its guest has panicked, and has not rebooted yet' });
   if (guest.thawProblem !== undefined) {
     const text = `its file systems may be frozen: ${guest.thawProblem}`;
     faults.push({ kind: 'frozen', text });

@@ -130,6 +130,7 @@ function ofFaults({ name: vm, faults = [] }: VmInfo): Warning[] {
   const reset = action('POST /v1/vms/:vm/reset', { vm });
   const fixes = {
     hung: advise`${why} says whether HA restarts it. To reset it now: ${reset}.`,
+    panicked: advise`It may be writing a crash dump, and then reboots by itself. To give the dump up, reset the VM: ${reset}.`,
     frozen: advise`Start the guest agent again, so that Holdfast can thaw the guest. If that is not possible, reset the VM: ${reset}.`,
     'lacks-device': advise`${why} says when the guest gets the device back.`,
     'out-of-space': advise`Free space on the storage that has its disks. The guest then continues by itself.`,

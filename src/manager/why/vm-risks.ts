@@ -331,6 +331,11 @@ function placement(facts: VmFacts): Risk[] {
 
 function guestFaults({ place, ref }: VmFacts): Risk[] {
   const { thawProblem, isOutOfSpace, isWatchdogOff, lackedNics = [] } = place?.guest ?? {};
+  const panicked = (): Risk[] =>
+    risk('its guest has panicked', 'panicked', 'Its guest has panicked, and has not rebooted yet', {
+      next: 'It may write a crash dump and reboot by itself. If its disk I/O ends without a reboot, it counts as hung.',
+      actions: [run('Give the dump up, and reset it', 'POST /v1/vms/:vm/reset', { vm: ref })],
+    });
   const frozen = (why: string): Risk[] =>
     risk('its file systems may be frozen', 'frozen', `Its file systems may be frozen: ${why}`, {
       details: ['A frozen guest cannot write to its disks.'],
@@ -366,6 +371,7 @@ function guestFaults({ place, ref }: VmFacts): Risk[] {
       },
     );
   return [
+    ...(place?.guest.hasPanicked && !place.guest.hung ? panicked() : []),
     ...(thawProblem === undefined ? [] : frozen(thawProblem)),
     ...(isOutOfSpace ? waiting() : []),
     ...(isWatchdogOff ? unwatched() : []),

@@ -193,24 +193,28 @@ function migrating({ view, ref }: VmFacts, migration: Migration): Finding<VmReas
       ? []
       : [`${roundSize(progress.remainingBytes)} of ${roundSize(progress.totalBytes)} are left.`];
   const throttle = progress?.throttlePercent ?? 0;
-  return finding('migrating', `VM ${view.name} is running on ${from} and ${doing} to ${to}`, {
-    details: [
-      `The reason is \`${reason}\`, and the phase is \`${phase}\`.`,
-      ...(waitReason === undefined ? [] : [`The migration waits, because ${waitReason}.`]),
-      ...left,
-      ...(limit === undefined ? [] : [`Its bandwidth is limited to ${roundSize(limit)}/s.`]),
-      ...(throttle > 0 ? [`Its CPUs are throttled by ${throttle}% so that the copy ends.`] : []),
-    ],
-    since: startedAt,
-    next: `When its memory is copied, it pauses briefly and continues on ${to}.`,
-    hosts: [from, to],
-    actions: [
-      ...(waitTask === undefined
-        ? []
-        : [run('End the task that it waits for', 'POST /v1/tasks/:id/cancel', { id: waitTask })]),
-      ...(phase === 'switching'
-        ? []
-        : [run(`Keep it on ${from}`, 'POST /v1/vms/:vm/migrate/cancel', { vm: ref })]),
-    ],
-  });
+  const slowed = throttle > 0 ? `, which slows its guest by ${throttle}%` : '';
+  return finding(
+    'migrating',
+    `VM ${view.name} is running on ${from} and ${doing} to ${to}${slowed}`,
+    {
+      details: [
+        `The reason is \`${reason}\`, and the phase is \`${phase}\`.`,
+        ...(waitReason === undefined ? [] : [`The migration waits, because ${waitReason}.`]),
+        ...left,
+        ...(limit === undefined ? [] : [`Its bandwidth is limited to ${roundSize(limit)}/s.`]),
+      ],
+      since: startedAt,
+      next: `When its memory is copied, it pauses briefly and continues on ${to}.`,
+      hosts: [from, to],
+      actions: [
+        ...(waitTask === undefined
+          ? []
+          : [run('End the task that it waits for', 'POST /v1/tasks/:id/cancel', { id: waitTask })]),
+        ...(phase === 'switching'
+          ? []
+          : [run(`Keep it on ${from}`, 'POST /v1/vms/:vm/migrate/cancel', { vm: ref })]),
+      ],
+    },
+  );
 }

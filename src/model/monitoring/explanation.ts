@@ -54,6 +54,7 @@ export const vmReasons = [
   'unreadable',
   'disk-detached',
   'nic-detached',
+  'panicked',
   'frozen',
   'out-of-space',
   'watchdog-off',

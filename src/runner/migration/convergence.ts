@@ -11,6 +11,10 @@ import { roundSize } from '../../model/quantities.ts';
 
 /** How many times the guest's memory may be sent. Auto-converge needs many passes to reach its strongest throttle. */
 const maxPasses = { throttled: 25, plain: 5 } as const;
+/** QEMU's strongest throttle, under which a guest does no useful work. */
+const fullThrottlePercent = 99;
+/** Under that throttle, this many times the most that was left may be sent. So each pass must be a quarter shorter. */
+const maxPassesAtFullThrottle = 4;
 /** A small guest is given this time, however often it is sent: its load may be a short burst. */
 const minCopyMs = 30_000;
 const maxStallMs = 20_000;
@@ -23,6 +27,11 @@ export class Convergence {
   readonly #limits: MigrationLimits;
   #advancedAtMs: number;
   #progress: TransferProgress | null = null;
+  #fullThrottle: {
+    readonly sinceMs: number;
+    readonly sentBytes: number;
+    leftBytes: number;
+  } | null = null;
 
   constructor(limits: MigrationLimits, nowMs: number) {
     this.#isThrottled = limits.autoConverge ?? true;
@@ -34,6 +43,10 @@ export class Convergence {
   report(progress: TransferProgress, nowMs: number): void {
     if (progress.sentBytes > (this.#progress?.sentBytes ?? 0)) this.#advancedAtMs = nowMs;
     this.#progress = progress;
+    const { throttlePercent, sentBytes, remainingBytes } = progress;
+    if (throttlePercent < fullThrottlePercent) return;
+    this.#fullThrottle ??= { sinceMs: nowMs, sentBytes, leftBytes: 0 };
+    this.#fullThrottle.leftBytes = Math.max(this.#fullThrottle.leftBytes, remainingBytes);
   }
 
   /** Doubles with each further pass, so it is at its limit before auto-converge throttles hard. Null: not raised. */
@@ -53,7 +66,12 @@ export class Convergence {
     if (this.#progress === null || nowMs - this.#beganAtMs < minCopyMs) return null;
     const { sentBytes, totalBytes } = this.#progress;
     const passes = maxPasses[this.#isThrottled ? 'throttled' : 'plain'];
-    if (totalBytes === 0 || sentBytes < passes * totalBytes) return null;
+    const full = this.#fullThrottle;
+    const isThrottledInVain =
+      full !== null &&
+      nowMs - full.sinceMs >= minCopyMs &&
+      sentBytes - full.sentBytes > maxPassesAtFullThrottle * full.leftBytes;
+    if (!isThrottledInVain && (totalBytes === 0 || sentBytes < passes * totalBytes)) return null;
     const remedy = this.#isThrottled ? 'more bandwidth' : 'auto-converge, more bandwidth';
     return `the guest changes its memory faster than it is sent (${roundSize(sentBytes)} so far); it needs ${remedy} or a higher downtime limit`;
   }

@@ -183,7 +183,7 @@ export const VmInfoSchema = closed({
     Type.Array(
       Type.Object({
         kind: field(
-          Type.Enum(['hung', 'frozen', 'out-of-space', 'lacks-device', 'watchdog-off']),
+          Type.Enum(['hung', 'panicked', 'frozen', 'out-of-space', 'lacks-device', 'watchdog-off']),
           'Kind of the fault.',
         ),
         text: text('What is wrong, and how that is known.'),
@@ -228,7 +228,7 @@ export const VmInfoSchema = closed({
   ),
   warning: optional(
     Type.String(),
-    'In the reply to a start or a change: how it has broken the reserve of admission control, and what the running guest has not got.',
+    'In the reply to a start or a change: how it has broken the reserve of admission control, and what the running guest has not got. In the reply to a stop: that the guest was killed.',
   ),
   subjects,
   pending: objects('Changes that take effect at the next start.', {

@@ -45,9 +45,10 @@ export function servePowerRequests(context: HostContext): void {
     return { vm, knowledge: storage.exportEntries(vm) };
   });
 
-  peer.serve('manager.stop', async ({ vm, force }) => {
-    await runner.stopVm(vm, { force });
-    return runner.isHere(vm) ? 'stopping' : 'off';
+  peer.serve('manager.stop', async ({ vm, force, tellKill }) => {
+    const { wasKilled } = await runner.stopVm(vm, { force });
+    if (runner.isHere(vm)) return 'stopping';
+    return wasKilled && tellKill ? 'killed' : 'off';
   });
 
   peer.serve('manager.keepOff', ({ vm, epoch }) => runner.keepOff(vm, epoch));

@@ -230,11 +230,16 @@ export class VmPower {
       if (host === null) throw this.#notRunning(view);
       try {
         const timeoutMs = responseTimeoutMs + shutdownGraceOf(view.spec, timings);
-        const reported = await this.#peer.ask(host, 'manager.stop', { vm, force }, timeoutMs);
+        const request = { vm, force, tellKill: true } as const;
+        const reported = await this.#peer.ask(host, 'manager.stop', request, timeoutMs);
         // The response is more recent than that host's last VM list.
         const isRecorded = reported === 'stopping' && (await this.#recordElsewhere(vm, host));
-        const power = isRecorded ? 'off' : reported;
-        if (!this.#isStartedElsewhere(vm, host)) return { ...views.again(vm), power };
+        const power = isRecorded || reported === 'killed' ? 'off' : reported;
+        if (!this.#isStartedElsewhere(vm, host)) {
+          const info = { ...views.again(vm), power };
+          const text = `VM ${info.name} did not shut down in time, and was killed`;
+          return reported === 'killed' ? warned(info, text, []) : info;
+        }
         mayBeStopped = true;
       } catch (error) {
         if (mayBeStopped && isError(error, 'not-running')) return views.info(view);

@@ -13,7 +13,7 @@ const guest = () => cluster.machine(cluster.running('web')[0]).guest('web');
 const warnings = () =>
   manager()
     .status()
-    .warnings.filter(({ code }) => /^vm-(hung|frozen|lacks)/.test(code));
+    .warnings.filter(({ code }) => /^vm-(hung|panicked|frozen|lacks)/.test(code));
 const why = async () => JSON.stringify(await cluster.wait(manager().why.vm('web')));
 const kills = () => cluster.machine('host-1').events.filter(({ type }) => type === 'vm.exited');
 
@@ -66,9 +66,12 @@ it('reports a guest that may be frozen, wherever it runs, until it is thawed', a
   expect(warnings()).toEqual([]);
 });
 
-it('lets a guest reboot by itself after a panic', async () => {
+it('lets a guest reboot by itself after a panic, and reports it until then', async () => {
   await running();
   guest().os.panic(10_000);
+  await cluster.run(3000);
+  expect(warnings()).toMatchObject([{ code: 'vm-panicked' }]);
+  expect(await why()).toContain('but its guest has panicked');
   await cluster.run(60_000);
   expect([cluster.boots('web'), kills(), warnings()]).toEqual([1, [], []]);
 });
@@ -99,6 +102,19 @@ it('leaves such a guest alone if no restart would follow, and reports it', async
     { code: 'vm-hung', text: expect.stringContaining('has panicked') },
   ]);
 });
+
+it.each([
+  [0, undefined],
+  [Number.POSITIVE_INFINITY, 'VM web did not shut down in time, and was killed'],
+])(
+  'tells the user whether a stop was a kill: a guest that hangs for %d ms',
+  async (ms, warning) => {
+    await running({ protected: false, shutdownGraceMs: 5000 });
+    if (ms > 0) guest().os.panic(ms);
+    const stopped = await cluster.wait(manager().stopVm('web', { force: false }));
+    expect([stopped.power, stopped.warning]).toEqual(['off', warning]);
+  },
+);
 
 it('gives a guest back the disk that it lets go of after a refused removal and a migration', async () => {
   await running({ disks: [...disks, ...disks] });

@@ -32,7 +32,7 @@ const interruptions = [
     done: 'Shut down',
     icon: Power,
     run: (vm: string) => call('POST /v1/vms/:vm/stop', { vm }),
-    body: 'The guest is asked to shut down. HA does not restart it.',
+    body: 'The guest is asked to shut down, and is killed if it does not do so in time. HA does not restart it.',
   },
   {
     action: 'Reboot',
@@ -149,7 +149,16 @@ export function VmActions({ vm }: { vm: VmReply }) {
                 title: `${action} ${vm.name}?`,
                 body,
                 action,
-                run: () => void run(vm.id).then(() => toast(`${done} ${vm.name}`), toastError),
+                run: () =>
+                  void run(vm.id).then(
+                    ({ warning }) =>
+                      toast(
+                        `${done} ${vm.name}`,
+                        warning === undefined ? 'good' : 'warning',
+                        warning,
+                      ),
+                    toastError,
+                  ),
               })
             }
           >
