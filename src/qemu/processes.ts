@@ -47,6 +47,9 @@ function read(path: string): Promise<string | null> {
   return inTime;
 }
 
+/** The mapped files of a process; empty if it is gone, and null if they cannot be read in time. */
+export const mapsOf = (pid: number): Promise<string | null> => read(`/proc/${pid}/maps`);
+
 /** The arguments of a process; empty if it is gone, only waits to be reaped, or cannot be read in time. */
 async function argumentsOf(pid: string): Promise<string[]> {
   let argv = await read(`/proc/${pid}/cmdline`);

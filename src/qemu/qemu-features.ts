@@ -10,6 +10,7 @@ import { compareVersions } from '../model/qemu/version.ts';
 import { version } from '../model/version.ts';
 import { bootId } from '../platform/linux/boot-id.ts';
 import { type Accelerator, cpuOffer, featuresOf } from './devices/cpu.ts';
+import { moduleFolders } from './qmp/modules.ts';
 import { type QmpObject, textOf, versionIn } from './qmp/qmp.ts';
 
 export interface QemuFeatures extends CpuOffer {
@@ -37,8 +38,6 @@ const commands = [
     arguments: { driver: 'rbd', 'node-name': 'n', pool: 'p', image: 'i', conf: noConf },
   },
 ];
-/** Installing a module does not replace the program. */
-const moduleFolders = ['/usr/lib/x86_64-linux-gnu/qemu', '/usr/lib64/qemu', '/usr/lib/qemu'];
 
 /** Runs a QEMU without a machine, and returns the result of each command; of the last, its error. */
 async function query(qemu: string, accelerator: Accelerator): Promise<unknown[]> {
@@ -116,6 +115,7 @@ export async function qemuFeatures(
   accelerator: Accelerator,
   cacheFile: string,
 ): Promise<QemuFeatures> {
+  // Installing a module does not replace the program.
   const identities = await Promise.all([qemu, ...moduleFolders].map(identityOf));
   const key = [version, bootId(), accelerator, ...identities].join(' ');
   const cached = await readFile(cacheFile, 'utf8')

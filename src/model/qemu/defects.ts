@@ -62,7 +62,7 @@ const defects = {
     since: '10.2.0',
     fixedIn: ['11.0.2'],
     fix: '27b127d734',
-    remedy: "Holdfast finds out from QEMU's list of types whether it can encrypt a migration.",
+    remedy: 'Holdfast makes no credentials to find out whether QEMU can encrypt a migration.',
   },
   'job-pause': {
     effect: 'can abort when the guest is stopped or reset during a move or a merge',

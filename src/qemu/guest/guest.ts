@@ -41,6 +41,7 @@ import type { MigrationStreams } from '../migration/streams.ts';
 import { GuestRules } from '../network/filter/guest-rules.ts';
 import { type Assignment, endsAtDeadline, toPassedDevice } from '../passthrough/assignments.ts';
 import type { HostPassthrough } from '../passthrough/host-passthrough.ts';
+import { mapsOf } from '../processes.ts';
 import { guestMemory } from '../qmp/balloon.ts';
 import { blockActivity } from '../qmp/block-activity.ts';
 import { createDiskSizes } from '../qmp/disk-sizes.ts';
@@ -648,6 +649,7 @@ export class QemuGuest implements Guest {
       clock,
       log,
       hasAgentPort,
+      maps: async () => (this.#process.pid === null ? null : mapsOf(this.#process.pid)),
       isHeld: (client) => isHeld(client, () => this.#launch.record),
       isWanted: () => !this.#isReleased && this.state === 'running',
       on: {

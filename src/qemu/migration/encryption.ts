@@ -39,14 +39,25 @@ async function qemuRelease(qmp: QmpClient): Promise<string> {
   return `${qemu['major']}.${qemu['minor']}`;
 }
 
+/** Only this type needs GnuTLS to exist. It is no device, so QEMU refuses the question, but says if it lacks the type.
+ * Credentials made as a probe would crash a QEMU with the defect `tls-probe`, and its list of types one that was updated. */
+async function hasTls(qmp: QmpClient): Promise<boolean> {
+  try {
+    await qmp.execute('device-list-properties', { typename: 'tls-cipher-suites' });
+    return true;
+  } catch (error) {
+    ifRefused(error);
+    const said = String(error);
+    return !said.includes("Device 'tls-cipher-suites' not found");
+  }
+}
+
 /** Undefined if this QEMU was built without TLS. */
 export async function offerEncryption(
   qmp: QmpClient,
   { bandwidthBytesPerSecond = Number.POSITIVE_INFINITY }: MigrationLimits,
 ): Promise<EncryptionOffer | undefined> {
-  // Only this type needs GnuTLS to exist. Credentials made as a probe would crash a QEMU with the defect `tls-probe`.
-  const types = (await qmp.execute('qom-list-types', { implements: 'tls-creds' })) as QmpObject[];
-  if (!types.some(({ name }) => name === 'tls-cipher-suites')) return undefined;
+  if (!(await hasTls(qmp))) return undefined;
   const isFast = bandwidthBytesPerSecond >= minMultifdBytesPerSecond;
   return {
     qemuRelease: await qemuRelease(qmp),

@@ -6,6 +6,7 @@ import type { Clock, Timer } from '../../ports/clock.ts';
 import { pause } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import { hasNoListener } from '../line-socket.ts';
+import { assertLoadable, moduleOf } from './modules.ts';
 import { QmpClient, type QmpObject, textOf } from './qmp.ts';
 import { ReportPorts } from './report-ports.ts';
 import { lacksOnlySpace, SpaceWait } from './space-wait.ts';
@@ -22,6 +23,8 @@ export interface MonitorOptions {
   readonly isWanted: () => boolean;
   /** Whether the guest's processors must not be started now. */
   readonly isHeld: (client: QmpClient) => Promise<boolean>;
+  /** The files that QEMU has mapped. See `mapsOf`. */
+  readonly maps: () => Promise<string | null>;
   readonly on: {
     connected(): void;
     /** The guest has neither its heartbeat port nor its agent port open. */
@@ -145,13 +148,17 @@ export class Monitor {
   }
 
   async #connect(): Promise<void> {
-    const { path, clock, log, on } = this.#options;
+    const { path, clock, log, maps, on } = this.#options;
     const client = await QmpClient.connect(
       path,
       { clock, log },
       {
         event: (name, data) => this.#onEvent(name, data),
         busy: on.busy,
+        check(command, args) {
+          const module = moduleOf(command, args);
+          return module === null ? null : maps().then((text) => assertLoadable(module, text));
+        },
         closed: () => {
           this.#client = null;
           this.#onDisconnected?.();

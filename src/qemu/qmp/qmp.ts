@@ -16,6 +16,8 @@ export type QmpObject = Readonly<Record<string, unknown>>;
 export interface QmpEvents {
   /** A command was sent that may take longer than usual. Returns the function to call at its end. */
   readonly busy?: (forMs: number) => () => void;
+  /** Returns a promise if the command needs a check first, which rejects if it must not be sent. */
+  readonly check?: (command: string, args: QmpObject) => Promise<void> | null;
   /** An event of QEMU, by its name (`SHUTDOWN`, `GUEST_PANICKED`, ...) and its data. */
   event(name: string, data: QmpObject): void;
   /** The connection has ended; all requests under way have failed. */
@@ -117,6 +119,11 @@ export class QmpClient {
 
   /** Executes one command and resolves with its result; rejects with `guest-failed` if QEMU refuses. */
   execute(command: string, args: QmpObject = {}, timeoutMs = defaultTimeoutMs): Promise<unknown> {
+    const run = (): Promise<unknown> => this.#execute(command, args, timeoutMs);
+    return this.#events.check?.(command, args)?.then(run) ?? run();
+  }
+
+  #execute(command: string, args: QmpObject, timeoutMs: number): Promise<unknown> {
     if (!this.#open) {
       return Promise.reject(
         new HoldfastError('unreachable', `QEMU is disconnected; cannot send ${command}`),
