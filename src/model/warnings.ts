@@ -48,6 +48,7 @@ export const warningCodes = [
   'vm-frozen',
   'vm-out-of-space',
   'vm-lacks-device',
+  'vm-path-lost',
   'vm-watchdog-off',
   'vm-service-failing',
   'vm-service-unknown',

@@ -65,6 +65,8 @@ export interface RunningVm extends Sizing {
   readonly isWatchdogOff?: true;
   /** The network cards of its definition that the guest has let go of, and cannot get back while it runs. */
   readonly lackedNics?: readonly string[];
+  /** Why the path of one of its disks cannot be opened again, as a clause. */
+  readonly pathProblem?: string;
   /** Absent if the VM has no service checks. */
   readonly service?: ServiceStatus;
   /** The guest is to be restarted like a hung one: its checks had failed for this long when its host decided that. */

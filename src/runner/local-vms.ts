@@ -49,6 +49,8 @@ export interface LocalVm extends GuestWatch {
   operation: OperationRule | null;
   /** The network cards of its definition that the guest has let go of, and cannot get back. */
   lackedNics: readonly string[];
+  /** See path-watch.ts. */
+  pathProblem: string | null;
   isDrilled: boolean;
   /** The RBD images that this daemon serves to the guest, by the id of the move that has made each. */
   readonly relays: Map<string, { readonly disk: string; close(): Promise<void> }>;
@@ -162,6 +164,7 @@ export class LocalVms {
       migratingTo: null,
       operation: null,
       lackedNics: [],
+      pathProblem: null,
       isDrilled: false,
       relays: new Map(),
       isYielded: false,
@@ -332,6 +335,7 @@ export class LocalVms {
       ...(entry.guest?.isWatchdogOff && { isWatchdogOff: true }),
       ...(entry.guest?.thawProblem && { thawProblem: entry.guest.thawProblem }),
       ...(entry.lackedNics.length > 0 && { lackedNics: entry.lackedNics }),
+      ...(entry.pathProblem !== null && { pathProblem: entry.pathProblem }),
       ready: heartbeat.isReady,
       wasHeard: heartbeat.hasResponded,
       ...sizingOf(this.#sizeOf(entry)),

@@ -45,6 +45,7 @@ import { isSuperseded, LocalVms } from './local-vms.ts';
 import { IncomingMigrations } from './migration/incoming.ts';
 import { OutgoingMigrations } from './migration/outgoing.ts';
 import { Operations } from './operations/operations.ts';
+import { watchPaths } from './path-watch.ts';
 import { PowerOff } from './power-off.ts';
 import { PowerOffRecorder } from './power-off-recorder.ts';
 import { prepareRestart } from './prepare-restart.ts';
@@ -139,6 +140,7 @@ export function createRunner(context: RunnerContext): Runner {
     storage.vms().flatMap(({ spec }) => pathDisks(spec.disks).map(({ path }) => path)),
   );
   context.cephPools.onChange(() => vms.notify());
+  void watchPaths(context, vms);
 
   return {
     ...parts.control,

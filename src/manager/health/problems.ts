@@ -49,6 +49,7 @@ const ofSeveralVms: Readonly<Record<string, string>> = {
   'vm-waiting': 'are down, and wait for a restart',
   'vm-paused': 'are paused',
   'vm-hung': 'are hung',
+  'vm-path-lost': 'have a disk whose path cannot be opened',
   'vm-panicked': 'have panicked',
   'vm-frozen': 'may be frozen',
   'vm-out-of-space': 'wait for space on their storage',

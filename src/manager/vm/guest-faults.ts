@@ -4,7 +4,14 @@ import type { RunningVm } from '../../runner/api.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 
 export interface GuestFault {
-  readonly kind: 'hung' | 'panicked' | 'frozen' | 'out-of-space' | 'lacks-device' | 'watchdog-off';
+  readonly kind:
+    | 'hung'
+    | 'panicked'
+    | 'frozen'
+    | 'out-of-space'
+    | 'lacks-device'
+    | 'path-lost'
+    | 'watchdog-off';
   /** A clause. */
   readonly text: string;
 }
@@ -29,6 +36,7 @@ export function guestFaults(view: VmView, guest: RunningVm): GuestFault[] {
   const lacked = [...disks, ...(guest.lackedNics ?? [])];
   if (lacked.length > 0)
     faults.push({ kind: 'lacks-device', text: `it is running without ${lacked.join(', ')}` });
+  if (guest.pathProblem !== undefined) faults.push({ kind: 'path-lost', text: guest.pathProblem });
   if (guest.isWatchdogOff)
     faults.push({ kind: 'watchdog-off', text: 'its watchdog expired in a pause, and is off' });
   return faults;

@@ -131,6 +131,7 @@ function ofFaults({ name: vm, faults = [] }: VmInfo): Warning[] {
   const fixes = {
     hung: advise`${why} says whether HA restarts it. To reset it now: ${reset}.`,
     panicked: advise`It may be writing a crash dump, and then reboots by itself. To give the dump up, reset the VM: ${reset}.`,
+    'path-lost': advise`Bring the file or its mount back. Do not stop the VM until then: if the file was deleted, only the running guest has its data.`,
     frozen: advise`Start the guest agent again, so that Holdfast can thaw the guest. If that is not possible, reset the VM: ${reset}.`,
     'lacks-device': advise`${why} says when the guest gets the device back.`,
     'out-of-space': advise`Free space on the storage that has its disks. The guest then continues by itself.`,

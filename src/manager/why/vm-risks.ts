@@ -77,9 +77,10 @@ function lostData({ view, ref }: VmFacts): Risk[] {
   });
 }
 
-function service({ view, info, ref, disarmed }: VmFacts): Risk[] {
+function service({ view, info, ref, disarmed, place }: VmFacts): Risk[] {
   const { state = 'serving', problem = 'no check has ended yet' } = info.service ?? {};
-  if (state === 'serving') return [];
+  // A panic explains the failure, and holds off the restart.
+  if (state === 'serving' || place?.guest.hasPanicked) return [];
   const grace = roughDuration(settingValue(view.spec, 'checkGraceMs'));
   if (state === 'starting') {
     return risk(
@@ -100,7 +101,7 @@ function service({ view, info, ref, disarmed }: VmFacts): Risk[] {
         next: 'The service may well be up. HA does not restart the VM for this.',
         actions: [
           byHand(
-            "For tcp and http, give each host an address in the guest's subnet, or forward the port of a user-mode card; for exec, run qemu-guest-agent in the guest",
+            "For tcp and http, give each host an IPv4 address in the guest's subnet, or forward the port of a user-mode card; for exec, run qemu-guest-agent in the guest",
           ),
           run('Remove its checks', 'PATCH /v1/vms/:vm', { vm: ref, body: { checks: [] } }),
         ],
@@ -336,6 +337,13 @@ function guestFaults({ place, ref }: VmFacts): Risk[] {
       next: 'It may write a crash dump and reboot by itself. If its disk I/O ends without a reboot, it counts as hung.',
       actions: [run('Give the dump up, and reset it', 'POST /v1/vms/:vm/reset', { vm: ref })],
     });
+  const pathLost = (why: string): Risk[] =>
+    risk('the path of a disk is lost', 'path-lost', `On its host ${why}`, {
+      next: 'It cannot start again without the disk. If the file was deleted, its data is lost when the guest stops.',
+      actions: [
+        byHand("Bring the file or its mount back, or copy the disk's data out of the guest"),
+      ],
+    });
   const frozen = (why: string): Risk[] =>
     risk('its file systems may be frozen', 'frozen', `Its file systems may be frozen: ${why}`, {
       details: ['A frozen guest cannot write to its disks.'],
@@ -373,6 +381,7 @@ function guestFaults({ place, ref }: VmFacts): Risk[] {
   return [
     ...(place?.guest.hasPanicked && !place.guest.hung ? panicked() : []),
     ...(thawProblem === undefined ? [] : frozen(thawProblem)),
+    ...(place?.guest.pathProblem === undefined ? [] : pathLost(place.guest.pathProblem)),
     ...(isOutOfSpace ? waiting() : []),
     ...(isWatchdogOff ? unwatched() : []),
     ...lackedNics.flatMap(lacking),

@@ -57,6 +57,7 @@ export const vmReasons = [
   'panicked',
   'frozen',
   'out-of-space',
+  'path-lost',
   'watchdog-off',
   'device-absent',
   'network-faulty',

@@ -43,6 +43,7 @@ export function parseCheck(text: string): Check | string {
   }
   const [, kind, address = null, digits, path] =
     /^(tcp|http):(?:([^:/]+):)?(\d+)(\/.*)?$/s.exec(text) ?? [];
+  if (/^(tcp|http):\[/.test(text)) return 'an IPv4 address; check IPv6 with exec:COMMAND';
   if (kind !== 'http' && (kind !== 'tcp' || path !== undefined)) return checkSyntax;
   const port = Number(digits);
   if (port < 1 || port > 65535) return 'a port from 1 to 65535';

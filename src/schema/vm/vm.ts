@@ -183,7 +183,15 @@ export const VmInfoSchema = closed({
     Type.Array(
       Type.Object({
         kind: field(
-          Type.Enum(['hung', 'panicked', 'frozen', 'out-of-space', 'lacks-device', 'watchdog-off']),
+          Type.Enum([
+            'hung',
+            'panicked',
+            'frozen',
+            'out-of-space',
+            'lacks-device',
+            'path-lost',
+            'watchdog-off',
+          ]),
           'Kind of the fault.',
         ),
         text: text('What is wrong, and how that is known.'),

@@ -46,6 +46,22 @@ describe('a VM whose only disk is a path', () => {
     await cluster.makeWeb({ disks: [{ path, format: 'raw' }, { path: '/mnt/nfs/db-flat.vmdk' }] });
   });
 
+  it('is a problem in the status while its running guest has lost the path', async () => {
+    await run();
+    const codes = () =>
+      manager()
+        .status()
+        .warnings.map(({ code }) => code);
+    hide('host-1');
+    await cluster.until(() => codes().includes('vm-path-lost'), 65_000);
+    expect(JSON.stringify(await cluster.wait(manager().why.vm('web')))).toContain(
+      `its disk0, /mnt/nfs/web.img, cannot be opened again: ${unseen}`,
+    );
+    hide('host-1', null);
+    await cluster.until(() => codes().length === 0, 65_000);
+    expect(cluster.boots('web')).toBe(1);
+  });
+
   it('has the namespace object alone, and is failed over with what it wrote', async () => {
     await run();
     expect(web().objects.map(({ kind }) => kind)).toEqual(['namespace']);
