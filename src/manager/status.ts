@@ -1,11 +1,11 @@
 // The status of the cluster and of its hosts: joins what HA, the store and the upgrade know of each host.
 
 import type { HaHostView, RunningVm } from '../ha/api.ts';
-import { atOnce, inSlices, type Work } from '../ha/capacity/slices.ts';
 import { ruleSubjects } from '../model/facts/rule-subjects.ts';
 import { hostSubject, type Subject } from '../model/facts/subject.ts';
 import { type VmId } from '../model/ids.ts';
 import { timingProfileOf } from '../model/settings/timing-profile.ts';
+import { atOnce, inSlices, type Work } from '../ports/slices.ts';
 import type { StorageHostView } from '../storage/api/storage.ts';
 import { addressStatus } from './address/status.ts';
 import { capacityTotals } from './capacity/totals.ts';

@@ -1,6 +1,6 @@
 // The clock by which the API cuts its own long work into slices, so that the daemon serves its guests in between.
 
-import { collect, inSlices } from '../../ha/capacity/slices.ts';
+import { collect, inSlices } from '../../ports/slices.ts';
 
 export const turns = {
   now: (): number => performance.now(),

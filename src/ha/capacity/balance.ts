@@ -8,10 +8,10 @@ import { cutOff } from '../../model/ha/guest-networks.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { requiredNetworks } from '../../model/vm/capabilities.ts';
 import { affinityScore } from '../../model/vm/vm.ts';
+import type { Work } from '../../ports/slices.ts';
 import type { BalancePlanReply, BalancingMove, HostLoad } from '../../schema/cluster/capacity.ts';
 import { compareByRules, isSuited, type Target } from '../placement/placement.ts';
 import { FailureModel } from './failure-model.ts';
-import type { Work } from './slices.ts';
 import { relocated, type Snapshot, type SnapshotVm } from './snapshot.ts';
 import { reserveProblem } from './tolerance.ts';
 

@@ -3,12 +3,12 @@
 import { describe, expect, test } from 'vitest';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
 import { type HostId, hostId, vmId } from '../../model/ids.ts';
+import { inSlices, type Work } from '../../ports/slices.ts';
 import type { HostLoad } from '../../schema/cluster/capacity.ts';
 import { targetOf } from '../placement/placement.ts';
 import { type BalanceInput, planBalance } from './balance.ts';
 import { FailureModel } from './failure-model.ts';
 import { provesFit } from './fit-proof.ts';
-import { inSlices, type Work } from './slices.ts';
 import { relocated, type Snapshot, type SnapshotVm } from './snapshot.ts';
 import { combinations, toleranceOf } from './tolerance.ts';
 

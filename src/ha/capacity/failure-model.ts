@@ -14,12 +14,12 @@ import { append } from '../../model/primitives/multimap.ts';
 import type { Quorum } from '../../model/redundancy.ts';
 import { noAccessText } from '../../model/storage/problem.ts';
 import { separateLabels } from '../../model/vm/vm.ts';
+import { forEachOf, type Work } from '../../ports/slices.ts';
 import type { LostVm } from '../../schema/cluster/capacity.ts';
 import { isSuited, lessMemory, type Taken, type Target } from '../placement/placement.ts';
 import { type Refusal, refusedRestarts } from '../placement/restarts.ts';
 import { RuleCheck, type RuledVm } from '../placement/rule-check.ts';
 import { hasLabels } from '../placement/rule-index.ts';
-import { forEachOf, type Work } from './slices.ts';
 import type { Snapshot, SnapshotVm } from './snapshot.ts';
 
 export interface Outcome {

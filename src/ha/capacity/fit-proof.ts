@@ -9,11 +9,11 @@ import { footprintOf, hypervisorOf } from '../../model/ha/footprint.ts';
 import type { HostId } from '../../model/ids.ts';
 import { requiredDevices } from '../../model/passthrough/counts.ts';
 import { sum } from '../../model/primitives/totals.ts';
+import { forEachOf, type Work } from '../../ports/slices.ts';
 import { suitedTargets, type Target } from '../placement/placement.ts';
 import type { RuleCheck } from '../placement/rule-check.ts';
 import { hasLabels } from '../placement/rule-index.ts';
 import type { FailureModel } from './failure-model.ts';
-import { forEachOf, type Work } from './slices.ts';
 import type { SnapshotVm } from './snapshot.ts';
 
 export function* provesFit(model: FailureModel, failures: number): Work<boolean> {

@@ -23,6 +23,7 @@ import {
 } from '../../model/passthrough/counts.ts';
 import { append } from '../../model/primitives/multimap.ts';
 import type { Quorum } from '../../model/redundancy.ts';
+import { forEachOf, type Work } from '../../ports/slices.ts';
 import type {
   StorageCatalog,
   StorageMetadata,
@@ -38,7 +39,6 @@ import {
   type Target,
 } from '../placement/placement.ts';
 import type { MissingVm } from '../placement/restarts.ts';
-import { forEachOf, type Work } from './slices.ts';
 
 /** Its needs are those of its next start. */
 export interface SnapshotVm extends MissingVm {

@@ -3,10 +3,10 @@
 
 import type { HostId, VmId } from '../../model/ids.ts';
 import { type PoolCounts, requiredDevices, sharePool } from '../../model/passthrough/counts.ts';
+import type { Work } from '../../ports/slices.ts';
 import type { LostVm, Tolerance } from '../../schema/cluster/capacity.ts';
 import { type FailureModel, lostQuorumText } from './failure-model.ts';
 import { protectedBytes, provesFit } from './fit-proof.ts';
-import type { Work } from './slices.ts';
 
 /** Of one search among combinations of several hosts. Single hosts are always checked. */
 const budget = { plans: 1000, vms: 20_000 } as const;

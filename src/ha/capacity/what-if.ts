@@ -2,9 +2,9 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
+import type { Work } from '../../ports/slices.ts';
 import type { FailureOutcome, LostVm, WhatIfBody } from '../../schema/cluster/capacity.ts';
 import { FailureModel } from './failure-model.ts';
-import type { Work } from './slices.ts';
 import { type SnapshotSource, takeSnapshot } from './snapshot.ts';
 import { combinations } from './tolerance.ts';
 

@@ -1,7 +1,6 @@
 // Plans a set of VM definitions against the cluster, for `holdfast apply`. It runs the checks of the real requests and
 // changes nothing. Like every answer from the directory, a plan may be out of date by the time it is carried out.
 
-import { pacing } from '../../ha/capacity/slices.ts';
 import { hasLabels } from '../../ha/placement/rule-index.ts';
 import { errorData, HoldfastError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
@@ -9,6 +8,7 @@ import type { VmId } from '../../model/ids.ts';
 import { foldName } from '../../model/names.ts';
 import { vmEntityTag } from '../../model/vm/entity-tag.ts';
 import { pathDisks, rbdDisks, type VmSpec } from '../../model/vm/vm.ts';
+import { pacing } from '../../ports/slices.ts';
 import type { VmPlanReply } from '../../schema/vm/plan.ts';
 import type { Storage, VmView } from '../../storage/api/storage.ts';
 import type { ManagerContext } from '../context/manager.ts';

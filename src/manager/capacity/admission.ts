@@ -2,7 +2,6 @@
 // at a time, and counts each admitted one until its host lists it. HA's restarts do not come here.
 
 import { FailureModel } from '../../ha/capacity/failure-model.ts';
-import { inSlices, type Work } from '../../ha/capacity/slices.ts';
 import { grown, type Snapshot, takeSnapshot, withUsb } from '../../ha/capacity/snapshot.ts';
 import { reserveProblem } from '../../ha/capacity/tolerance.ts';
 import { HoldfastError } from '../../model/errors.ts';
@@ -19,6 +18,7 @@ import {
 import { Mutex } from '../../model/primitives/mutex.ts';
 import { canGrow } from '../../model/vm/machine-settings.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
+import { inSlices, type Work } from '../../ports/slices.ts';
 import type { AdmissionReply } from '../../schema/cluster/capacity.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { VmContext } from '../context/vm.ts';

@@ -9,13 +9,13 @@ import {
   suitability,
 } from '../../ha/capacity/balance.ts';
 import { FailureModel } from '../../ha/capacity/failure-model.ts';
-import { inSlices, type Work } from '../../ha/capacity/slices.ts';
 import { relocated, takeSnapshot } from '../../ha/capacity/snapshot.ts';
 import { reserveProblem } from '../../ha/capacity/tolerance.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { isDisarmed } from '../../model/settings/settings.ts';
+import { inSlices, type Work } from '../../ports/slices.ts';
 import type { BalancePlanReply } from '../../schema/cluster/capacity.ts';
 import type { VmContext } from '../context/vm.ts';
 import type { Loads } from './loads.ts';

@@ -1,8 +1,8 @@
 // Capacity management as users see it: what-if, admission control and balancing.
 
-import { inSlices } from '../../ha/capacity/slices.ts';
 import { whatIf } from '../../ha/capacity/what-if.ts';
 import { isDisarmed } from '../../model/settings/settings.ts';
+import { inSlices } from '../../ports/slices.ts';
 import type { WhatIfBody, WhatIfReply } from '../../schema/cluster/capacity.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import { sightOf } from '../context/sight.ts';

@@ -1,7 +1,6 @@
 // Describes the cluster for a rehearsal, which runs outside the daemon. It extends the snapshot of what-if.
 
 import type { HaHostView, RunningVm } from '../../ha/api.ts';
-import { forEachOf, type Work } from '../../ha/capacity/slices.ts';
 import { type SnapshotVm, takeSnapshot } from '../../ha/capacity/snapshot.ts';
 import type { Target } from '../../ha/placement/placement.ts';
 import { roomOf, totalBytes } from '../../model/ha/footprint.ts';
@@ -14,6 +13,7 @@ import { timingProfileOf } from '../../model/settings/timing-profile.ts';
 import { unmetRequirement } from '../../model/vm/capabilities.ts';
 import { settingValue } from '../../model/vm/settings/values.ts';
 import { objectDisks, rulesOf } from '../../model/vm/vm.ts';
+import { forEachOf, type Work } from '../../ports/slices.ts';
 import type { ClusterModel, ModelHost, ModelVm } from '../../schema/cluster/model.ts';
 import type { VmContext } from '../context/vm.ts';
 import { sortedByName } from '../name-order.ts';

@@ -2,7 +2,6 @@
 // Every answer starts from a new snapshot, and the last result is reused only if nothing in it has changed.
 
 import { FailureModel } from '../../ha/capacity/failure-model.ts';
-import { inSlices, type Work } from '../../ha/capacity/slices.ts';
 import { fingerprint, takeSnapshot } from '../../ha/capacity/snapshot.ts';
 import { reserveProblem, toleranceOf } from '../../ha/capacity/tolerance.ts';
 import { action, advise } from '../../model/facts/action.ts';
@@ -11,6 +10,7 @@ import { reserveText } from '../../model/ha/capacity.ts';
 import { batched } from '../../model/primitives/mutex.ts';
 import { isDisarmed } from '../../model/settings/settings.ts';
 import { type Warning, warning } from '../../model/warnings.ts';
+import { inSlices, type Work } from '../../ports/slices.ts';
 import type { Tolerance } from '../../schema/cluster/capacity.ts';
 import type { VmContext } from '../context/vm.ts';
 import { snapshotSource } from './snapshot-source.ts';

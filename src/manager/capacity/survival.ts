@@ -2,7 +2,6 @@
 // most cases; what-if says whether another host could take it.
 
 import { FailureModel } from '../../ha/capacity/failure-model.ts';
-import { forEachOf, inSlices, type Work } from '../../ha/capacity/slices.ts';
 import { type SnapshotVm, takeSnapshot } from '../../ha/capacity/snapshot.ts';
 import { fits } from '../../ha/placement/placement.ts';
 import type { LossCause } from '../../model/ha/capacity.ts';
@@ -13,6 +12,7 @@ import { isDisarmed } from '../../model/settings/settings.ts';
 import { counted } from '../../model/text/counted.ts';
 import { isDown } from '../../model/text/vm-words.ts';
 import { rbdDisks, restartPriorities } from '../../model/vm/vm.ts';
+import { forEachOf, inSlices, type Work } from '../../ports/slices.ts';
 import type { VmContext } from '../context/vm.ts';
 import type { VmInfo } from '../vm/info.ts';
 import { snapshotSource } from './snapshot-source.ts';

@@ -1,8 +1,8 @@
 // The status as people get it: that of `status.ts`, with the forecast of failures, the outages of dead hosts, and the
 // problems.
 
-import { collect, inSlices } from '../../ha/capacity/slices.ts';
 import { getOrInsert } from '../../model/primitives/multimap.ts';
+import { collect, inSlices } from '../../ports/slices.ts';
 import type { ClusterReply, HostReply, ProblemReply } from '../../schema/cluster/cluster.ts';
 import type { Capacity } from '../capacity/capacity.ts';
 import type { ManagerContext } from '../context/manager.ts';

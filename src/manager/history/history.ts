@@ -1,6 +1,5 @@
 // The history as users query it: the events of the whole cluster, and the timelines of VMs.
 
-import { inSlices } from '../../ha/capacity/slices.ts';
 import { HoldfastError, isError } from '../../model/errors.ts';
 import { eventTypes } from '../../model/events.ts';
 import type { HostId } from '../../model/ids.ts';
@@ -12,6 +11,7 @@ import {
   maxPageEvents,
 } from '../../model/monitoring/history.ts';
 import type { Peer } from '../../peer/peer.ts';
+import { inSlices } from '../../ports/slices.ts';
 import type { AvailabilityReply } from '../../schema/monitoring/availability.ts';
 import type { HistoryPage, VmTimelineReply } from '../../schema/monitoring/history.ts';
 import type { VmInfo } from '../vm/info.ts';

@@ -1,9 +1,9 @@
 // The repair as each device sees it: which of its replicas are being written, are being copied, or wait.
 
-import { forEachOf, type Work } from '../../ha/capacity/slices.ts';
 import { mainDeviceName } from '../../model/device.ts';
 import { getOrInsert } from '../../model/primitives/multimap.ts';
 import { sum } from '../../model/primitives/totals.ts';
+import { forEachOf, type Work } from '../../ports/slices.ts';
 import type { DeviceRepair } from '../../schema/cluster/host-system.ts';
 import type { ComponentView, ObjectView, Storage } from '../../storage/api/storage.ts';
 

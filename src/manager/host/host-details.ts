@@ -1,7 +1,7 @@
 // The hosts as `GET /v1/hosts` lists them: with what the status, which is polled, leaves out.
 
-import { inSlices } from '../../ha/capacity/slices.ts';
 import { hostUrlOf } from '../../model/host.ts';
+import { inSlices } from '../../ports/slices.ts';
 import type { HostReply } from '../../schema/cluster/cluster.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import type { ClusterHealth } from '../health/health.ts';

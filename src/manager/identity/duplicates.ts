@@ -1,8 +1,8 @@
 // Reports VMs that share a UUID, a MAC address or an IP address. Hosts that could not reach each other may both have given it out.
 
-import { flatMapOf, forEachOf, type Work } from '../../ha/capacity/slices.ts';
 import { vmSubject } from '../../model/facts/subject.ts';
 import { type Warning, warning } from '../../model/warnings.ts';
+import { flatMapOf, forEachOf, type Work } from '../../ports/slices.ts';
 import { type VmInfo, warned } from '../vm/info.ts';
 import { firstFew } from '../warnings/vms.ts';
 import { addressValuesOf, isAddressValue, readAddressValue } from './addresses.ts';

@@ -1,8 +1,8 @@
 // Which VM has which value of an identity, as far as this host's directory knows. Only VMs that have changed are read
 // again, so a check costs the same in a cluster of any size.
 
-import { atOnce, inSlices, type Work } from '../../ha/capacity/slices.ts';
 import type { VmId } from '../../model/ids.ts';
+import { atOnce, inSlices, type Work } from '../../ports/slices.ts';
 import type { HostContext } from '../context/host.ts';
 import { type Owner, type Owners, ownedBy } from './identity.ts';
 import { ValueIndex } from './value-index.ts';

@@ -1,10 +1,10 @@
 // Answers whether hosts may stop, from what this host knows of all hosts and objects.
 
-import { atOnce, flatMapOf, inSlices, type Work } from '../../ha/capacity/slices.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { drainText } from '../../model/ha/drain.ts';
 import type { HostId } from '../../model/ids.ts';
 import { countHosts, type HostCount } from '../../model/storage/shrinking.ts';
+import { atOnce, flatMapOf, inSlices, type Work } from '../../ports/slices.ts';
 import type { StopBlocker } from '../../schema/cluster/maintenance.ts';
 import type { ObjectView, VmView } from '../../storage/api/storage.ts';
 import type { HostContext } from '../context/host.ts';

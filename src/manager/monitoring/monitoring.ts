@@ -1,11 +1,11 @@
 // Takes the snapshots behind `/metrics`. VMs and objects are counted in time slices, and only the guests of this host are
 // measured one by one, so that a scrape neither delays heartbeats nor grows with the size of the cluster.
 
-import { forEachOf, inSlices, type Work } from '../../ha/capacity/slices.ts';
 import type { VmId } from '../../model/ids.ts';
 import { tally } from '../../model/primitives/totals.ts';
 import { isDisarmed } from '../../model/settings/settings.ts';
 import { within } from '../../ports/clock.ts';
+import { forEachOf, inSlices, type Work } from '../../ports/slices.ts';
 import type { Capacity } from '../capacity/capacity.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import type { VmInfo } from '../vm/info.ts';

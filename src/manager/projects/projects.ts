@@ -1,6 +1,5 @@
 // Projects and their grants, as cluster settings, and the project that a VM or a backup belongs to.
 
-import { atOnce, flatMapOf, inSlices, pacing, type Work } from '../../ha/capacity/slices.ts';
 import type { Backup } from '../../model/backup/backup.ts';
 import { isSameSite } from '../../model/backup/handover.ts';
 import { HoldfastError } from '../../model/errors.ts';
@@ -14,6 +13,7 @@ import {
   unknownProject,
 } from '../../model/settings/projects.ts';
 import type { SettingWrite } from '../../model/settings/settings.ts';
+import { atOnce, flatMapOf, inSlices, pacing, type Work } from '../../ports/slices.ts';
 import type { ProjectChangeBody, ProjectReply } from '../../schema/access/projects.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import { repositoriesOf } from '../backup/repository/requests.ts';

@@ -1,6 +1,5 @@
 // The requests that create, show, change, power and remove a VM. They take its name or id, and throw `unknown-vm`.
 
-import { collect, inSlices } from '../../ha/capacity/slices.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
 import { readRestartReason, restartKey } from '../../model/ha/restart.ts';
@@ -9,6 +8,7 @@ import { hostSourcesOf } from '../../model/images/image.ts';
 import { isDisarmed } from '../../model/settings/settings.ts';
 import { assertRemovable } from '../../model/vm/settings/removal-lock.ts';
 import { type Boot, runnerService, type VmSpec } from '../../model/vm/vm.ts';
+import { collect, inSlices } from '../../ports/slices.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import { assertSecurityLevel } from '../cards/changes.ts';
 import type { ManagerContext } from '../context/manager.ts';

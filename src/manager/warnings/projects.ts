@@ -1,9 +1,9 @@
 // Reports VMs whose cards were there before their project came to demand a filter, or other addresses.
 
-import { flatMapOf, type Work } from '../../ha/capacity/slices.ts';
 import { vmSubject } from '../../model/facts/subject.ts';
 import type { ClusterSettings } from '../../model/settings/settings.ts';
 import { type Warning, warning } from '../../model/warnings.ts';
+import { flatMapOf, type Work } from '../../ports/slices.ts';
 import { violationsOf } from '../projects/card-rules.ts';
 import type { VmInfo } from '../vm/info.ts';
 import { firstFew } from './vms.ts';

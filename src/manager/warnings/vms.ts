@@ -1,6 +1,5 @@
 // Warnings about VMs. One failed host degrades hundreds of them, so only the first few of each code are listed.
 
-import { flatMapOf, type Work } from '../../ha/capacity/slices.ts';
 import { action, advise, type Hint } from '../../model/facts/action.ts';
 import { type Subject, vmSubject } from '../../model/facts/subject.ts';
 import { type VmId } from '../../model/ids.ts';
@@ -12,6 +11,7 @@ import {
   stepBeforeMirroring,
 } from '../../model/storage/shrinking.ts';
 import { type Warning, type WarningCode, warning, warningCodes } from '../../model/warnings.ts';
+import { flatMapOf, type Work } from '../../ports/slices.ts';
 import { type ClusterReply, type WarningReply } from '../../schema/cluster/cluster.ts';
 import type { VmInfo } from '../vm/info.ts';
 

@@ -1,11 +1,11 @@
 // Collects the warnings of the cluster status. Each source is a pure function of what the answering host knows, so a
 // warning ends when its cause does, and nothing is stored.
 
-import { type Work } from '../../ha/capacity/slices.ts';
 import { type Subject } from '../../model/facts/subject.ts';
 import type { VmId } from '../../model/ids.ts';
 import { countHosts } from '../../model/storage/shrinking.ts';
 import type { Warning } from '../../model/warnings.ts';
+import { type Work } from '../../ports/slices.ts';
 import type { DamagedDisk } from '../../storage/api/storage.ts';
 import { addressWarnings } from '../address/status.ts';
 import { jobInfos } from '../backup/schedules/job-records.ts';

@@ -2,12 +2,12 @@
 // for as long as it is open.
 
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import { inSlices } from '../../../ha/capacity/slices.ts';
 import type { Access } from '../../../manager/access/access.ts';
 import type { TokenInfo } from '../../../manager/access/tokens.ts';
 import type { Manager } from '../../../manager/api.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import { includesRole, type Role } from '../../../model/settings/access.ts';
+import { inSlices } from '../../../ports/slices.ts';
 import type { Route } from '../../routes/route-list.ts';
 import type { App } from '../app.ts';
 import { assertIntended, assertSameOrigin, sessionCookie } from '../browser/cookie.ts';

@@ -1,13 +1,13 @@
 // In a project that requires an address filter, only an admin decides what a card may send as: its exemptions, and its MAC
 // address, which could be a router's or a host's. Everybody else may repeat what the same card has on the same network.
 
-import { type Work } from '../../../ha/capacity/slices.ts';
 import type { Manager } from '../../../manager/api.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import { parseRange, rangeText } from '../../../model/network/address-range.ts';
 import { plainMac } from '../../../model/vm/device-labels/cards.ts';
 import { isBridged } from '../../../model/vm/nic.ts';
 import type { VmSpec } from '../../../model/vm/vm.ts';
+import { type Work } from '../../../ports/slices.ts';
 import type { Mark } from '../../../schema/marks.ts';
 import type { NicRequestBody } from '../../../schema/vm/devices.ts';
 import type { MarkedField } from '../access/marked-fields.ts';

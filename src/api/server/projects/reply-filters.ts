@@ -1,7 +1,6 @@
 // Narrows replies to the caller's projects, before they are paged. A list of VMs, or of what belongs to VMs, has the caller's
 // own. Any other hidden field is left out: a zero, a null or an empty list in its place would be a false fact.
 
-import { flatMapOf, inSlices } from '../../../ha/capacity/slices.ts';
 import type { VmInfo } from '../../../manager/vm/info.ts';
 import { backupWarnings, jobWarnings } from '../../../manager/warnings/backups.ts';
 import { unreadableWarnings } from '../../../manager/warnings/unreadable.ts';
@@ -9,6 +8,7 @@ import { vmWarnings } from '../../../manager/warnings/vms.ts';
 import type { NetworkFault } from '../../../model/ha/guest-networks.ts';
 import { totalOf } from '../../../model/monitoring/availability.ts';
 import { allowsVlan } from '../../../model/settings/projects.ts';
+import { flatMapOf, inSlices } from '../../../ports/slices.ts';
 import type { BackupJobReply } from '../../../schema/backup/jobs.ts';
 import type { ClusterReply, HostReply } from '../../../schema/cluster/cluster.ts';
 import type { DevicePoolReply } from '../../../schema/cluster/device-pools.ts';

@@ -2,13 +2,13 @@
 // is foreign and what does not exist are refused by the same line. A VM's name is replaced by its id, so that the handler,
 // and any host that it forwards to, acts on the VM that was checked.
 
-import { pacing } from '../../../ha/capacity/slices.ts';
 import { HoldfastError, isError } from '../../../model/errors.ts';
 import { mayMemberCancel } from '../../../model/operations/task.ts';
 import { unknownPool } from '../../../model/passthrough/pool.ts';
 import { getOrInsert } from '../../../model/primitives/multimap.ts';
 import { notAllowed, unknownProject } from '../../../model/settings/projects.ts';
 import { separateLabels, type VmSpec } from '../../../model/vm/vm.ts';
+import { pacing } from '../../../ports/slices.ts';
 import type { Mark } from '../../../schema/marks.ts';
 import type { MarkedField } from '../access/marked-fields.ts';
 import { turns } from '../turns.ts';

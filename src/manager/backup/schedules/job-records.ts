@@ -1,6 +1,5 @@
 // Reads backup jobs from the cluster's settings, and their progress from the VMs' records.
 
-import { atOnce, flatMapOf, type Work } from '../../../ha/capacity/slices.ts';
 import {
   type Job,
   type JobProgress,
@@ -15,6 +14,7 @@ import { finished, interruption, type Schedule, stateOf } from '../../../model/b
 import type { HostId, VmId } from '../../../model/ids.ts';
 import { sameJson } from '../../../model/json.ts';
 import { isVmRecord } from '../../../model/names.ts';
+import { atOnce, flatMapOf, type Work } from '../../../ports/slices.ts';
 import type { BackupJobReply, JobVmReply } from '../../../schema/backup/jobs.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import { sortedByName } from '../../name-order.ts';

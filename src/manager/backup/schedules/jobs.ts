@@ -1,6 +1,5 @@
 // `backup job set|list|run|pause|resume|remove`. A job is a cluster setting, so any host can change it.
 
-import { atOnce, inSlices } from '../../../ha/capacity/slices.ts';
 import {
   type Job,
   type JobPlan,
@@ -18,6 +17,7 @@ import { HoldfastError } from '../../../model/errors.ts';
 import { action, advise } from '../../../model/facts/action.ts';
 import type { VmId } from '../../../model/ids.ts';
 import { unknownProject } from '../../../model/settings/projects.ts';
+import { atOnce, inSlices } from '../../../ports/slices.ts';
 import type { BackupJobBody, BackupJobReply, JobSavedReply } from '../../../schema/backup/jobs.ts';
 import { assertAccessible } from '../../vm/in-use.ts';
 import type { ScheduleContext } from './context.ts';

@@ -1,7 +1,6 @@
 // Starts the backups that are due, and reports those that are missed or were interrupted. Each host has one scheduler,
 // which has no timer while the cluster has no schedule and no job. See docs/internals/protocols/backup-schedules.md.
 
-import { forEachOf, inSlices, type Work } from '../../../ha/capacity/slices.ts';
 import { isSummarised, settled } from '../../../model/backup/job.ts';
 import {
   claimed,
@@ -21,6 +20,7 @@ import { asHoldfastError } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
 import { sameJson } from '../../../model/json.ts';
 import type { Timer } from '../../../ports/clock.ts';
+import { forEachOf, inSlices, type Work } from '../../../ports/slices.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import { compareTexts } from '../../name-order.ts';
 import { ScheduledChecks } from './checks.ts';

@@ -1,9 +1,9 @@
 // The availability report: adds up the phases of each VM, as far as somebody was observing them.
 
-import { forEachOf, type Work } from '../../../ha/capacity/slices.ts';
 import { uptimePercentOf } from '../../../model/monitoring/availability.ts';
 import type { HistoryEvent } from '../../../model/monitoring/history.ts';
 import { type OutageCause, outageCauses } from '../../../model/monitoring/outage-causes.ts';
+import { forEachOf, type Work } from '../../../ports/slices.ts';
 import type { VmAvailability } from '../../../schema/monitoring/availability.ts';
 import { byName } from '../../name-order.ts';
 import { inEpochOrder } from '../steps.ts';

@@ -1,7 +1,7 @@
 // Cooperative time slicing for long computations. Each is a generator that yields wherever it may be interrupted, so
 // that heartbeats and disk requests are served in between.
 
-import type { Clock } from '../../ports/clock.ts';
+import type { Clock } from './clock.ts';
 
 export type Work<Result> = Generator<void, Result, void>;
 
