@@ -2,10 +2,11 @@
 
 const octet = '(25[0-5]|2[0-4]\\d|1\\d\\d|[1-9]?\\d)';
 export const ipv4Pattern = `^${octet}(\\.${octet}){3}$`;
+const ipv4 = new RegExp(ipv4Pattern);
 
 /** Returns 4 or 6; null if the text is no address. IPv6 is taken in its hexadecimal form only. */
 export function ipVersion(text: string): 4 | 6 | null {
-  if (new RegExp(ipv4Pattern).test(text)) return 4;
+  if (ipv4.test(text)) return 4;
   const halves = text.split('::');
   const groups = halves.flatMap((half) => (half === '' ? [] : half.split(':')));
   const fits = halves.length === 1 ? groups.length === 8 : halves.length === 2 && groups.length < 8;

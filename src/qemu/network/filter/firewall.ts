@@ -4,9 +4,10 @@
 import { createHash } from 'node:crypto';
 import { type Direction, directions } from '../../../model/network/firewall.ts';
 import type { CountedRule, PortFirewall } from '../../../model/network/port-rules.ts';
+import { type Work } from '../../../ports/slices.ts';
 import { checkPriority } from '../../checks/priority.ts';
 import { passing } from './fast-path.ts';
-import { matchesOf } from './matches.ts';
+import { type Matches, matchesOf } from './matches.ts';
 import { checked, type Family, families } from './syntax.ts';
 import { chain, type TableObject } from './table.ts';
 
@@ -59,6 +60,10 @@ export const firewallObjects: readonly TableObject[] = [
   ]),
 ];
 
+interface MatchedFirewall extends PortFirewall {
+  readonly rules: readonly (CountedRule & { readonly matches: Matches })[];
+}
+
 const sharedPrefix = 'rules_';
 
 /** Its name follows from its rules, so that all cards with the same rules share it. */
@@ -75,12 +80,10 @@ export function isOfPolicy({ kind, name }: TableObject): boolean {
 
 /** The first chain returns from a packet of a connection's opener if the rules allow it, and drops any other. Of TCP it
  * counts only the SYN, because most other segments take the fast path. */
-function openerChains(firewall: PortFirewall, direction: Direction): [TableObject, TableObject] {
+function openerChains(firewall: MatchedFirewall, direction: Direction): [TableObject, TableObject] {
   const verdict = (action: string): string => (action === 'allow' ? 'return' : 'drop');
   const own = firewall.rules.filter((rule) => rule.direction === direction);
-  const matches = own.flatMap((rule) =>
-    matchesOf(rule, direction).map((match) => ({ match, rule })),
-  );
+  const matches = own.flatMap((rule) => rule.matches[direction].map((match) => ({ match, rule })));
   const last = verdict(firewall[direction]);
   const uncounted = sharedChain([
     ...matches.map(({ match, rule }) => `${match} ${verdict(rule.action)}`),
@@ -98,22 +101,26 @@ function openerChains(firewall: PortFirewall, direction: Direction): [TableObjec
 }
 
 /** Accepts a packet that may answer a connection in the other direction, and returns from any other. */
-function answerChain(firewall: PortFirewall, travels: Direction): TableObject {
+function answerChain(firewall: MatchedFirewall, travels: Direction): TableObject {
   const verdict = (action: string): string => (action === 'allow' ? passing(travels) : 'return');
   const rules = firewall.rules
     .filter(({ direction }) => direction !== travels)
-    .flatMap((rule) => matchesOf(rule, travels).map((match) => `${match} ${verdict(rule.action)}`));
+    .flatMap((rule) => rule.matches[travels].map((match) => `${match} ${verdict(rule.action)}`));
   return sharedChain([...rules, verdict(firewall[opposite[travels]])]);
 }
 
 /** Returns from a segment that a rule for its port allows: its sender has most likely opened the connection. The opener's
  * chains then record that, so that a later change of the rules can end it. Any other segment may be an answer. */
-function pickupChain(firewall: PortFirewall, travels: Direction, answer: TableObject): TableObject {
+function pickupChain(
+  firewall: MatchedFirewall,
+  travels: Direction,
+  answer: TableObject,
+): TableObject {
   const rules = firewall.rules
     .filter(({ direction, protocol = 'tcp' }) => direction === travels && protocol === 'tcp')
     .flatMap((rule) => {
       const verdict = rule.action === 'allow' && rule.ports ? 'return' : `goto ${answer.name}`;
-      return matchesOf(rule, travels).map((match) => `${match} ${verdict}`);
+      return rule.matches[travels].map((match) => `${match} ${verdict}`);
     });
   return sharedChain([...rules, `goto ${answer.name}`]);
 }
@@ -134,20 +141,27 @@ type Policy = Readonly<
 /** The guests of a failover often have the same rules. */
 let lastPolicy: { readonly text: string; readonly policy: Policy } | undefined;
 
-function policyOf(firewall: PortFirewall): Policy {
-  const text = JSON.stringify(firewall);
+function* policyOf(plain: PortFirewall): Work<Policy> {
+  const text = JSON.stringify(plain);
   if (lastPolicy?.text === text) return lastPolicy.policy;
+  const rules = [];
+  for (const rule of plain.rules) {
+    rules.push({ ...rule, matches: matchesOf(rule) });
+    yield;
+  }
+  const firewall: MatchedFirewall = { ...plain, rules };
   const objects = firewall.rules.map(
     (rule): TableObject => ({ kind: 'counter', name: counterName(rule) }),
   );
-  const chains = (travels: Direction): Policy[Direction] => {
+  function* chains(travels: Direction): Work<Policy[Direction]> {
     const [counted, uncounted] = openerChains(firewall, travels);
+    yield;
     const answer = answerChain(firewall, travels);
     const pickup = pickupChain(firewall, travels, answer);
     objects.push(uncounted, counted, answer, pickup);
     return { opener: counted.name, answer: answer.name, pickup: pickup.name };
-  };
-  lastPolicy = { text, policy: { in: chains('in'), out: chains('out'), objects } };
+  }
+  lastPolicy = { text, policy: { in: yield* chains('in'), out: yield* chains('out'), objects } };
   return lastPolicy.policy;
 }
 
@@ -224,7 +238,7 @@ function directionChains(tap: string, policy: Policy, travels: Direction): Table
 }
 
 /** The chains that a packet enters are `TAP_in_firewall` and `TAP_out_firewall`. */
-export function firewallOf(tap: string, firewall: PortFirewall): TableObject[] {
+export function* firewallOf(tap: string, firewall: PortFirewall): Work<TableObject[]> {
   const limits = `size ${maxConnections}; flags dynamic, timeout; timeout ${shortTimeout}; gc-interval 10s;`;
   const sets = directions.flatMap((opened) =>
     families.map((family): TableObject => {
@@ -233,7 +247,7 @@ export function firewallOf(tap: string, firewall: PortFirewall): TableObject[] {
       return { kind: 'set', name, declaration: `type ${key}; ${limits}` };
     }),
   );
-  const policy = policyOf(firewall);
+  const policy = yield* policyOf(firewall);
   return [
     ...policy.objects,
     ...sets,

@@ -4,9 +4,10 @@ import type { Direction } from '../../../model/network/firewall.ts';
 import type { CountedRule } from '../../../model/network/port-rules.ts';
 import { anyAddress, anyNumber, checked, families, matching, rangesOf } from './syntax.ts';
 
-type Matches = Readonly<Record<Direction, readonly string[]>>;
+/** A packet that travels in a direction has the rule's protocol, port and peer if it passes one of those matches. */
+export type Matches = Readonly<Record<Direction, readonly string[]>>;
 
-/** By the rule as JSON. A rule is in four chains of each card that has its group. */
+/** By the rule as JSON. All cards that have its group need it. */
 const known = new Map<string, Matches>();
 /** More than one VM can have. */
 const maxKnown = 2000;
@@ -36,11 +37,10 @@ function bothWays(rule: CountedRule): Matches {
   return { in: of('in'), out: of('out') };
 }
 
-/** A packet that travels in this direction has the rule's protocol, port and peer if it passes one of these. */
-export function matchesOf(rule: CountedRule, travels: Direction): readonly string[] {
+export function matchesOf(rule: CountedRule): Matches {
   const key = JSON.stringify(rule);
   const matches = known.get(key) ?? bothWays(rule);
   if (known.size >= maxKnown) known.clear();
   known.set(key, matches);
-  return matches[travels];
+  return matches;
 }

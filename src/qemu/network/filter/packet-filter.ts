@@ -5,11 +5,12 @@ import type { RuleCounts } from '../../../model/network/port-rules.ts';
 import { Deferred } from '../../../model/primitives/deferred.ts';
 import { batched } from '../../../model/primitives/mutex.ts';
 import type { Log } from '../../../ports/log.ts';
+import { atOnce, inSlices, pacing } from '../../../ports/slices.ts';
 import { listLinks } from '../links.ts';
 import { nextBatch } from './batches.ts';
 import { connectionSet, pickupSet } from './firewall.ts';
 import { KernelTable } from './kernel-table.ts';
-import { closedPort, type Port, portObjects, sharedObjects } from './ports.ts';
+import { closedPort, objectsOfPorts, type Port, sharedObjects } from './ports.ts';
 import { families } from './syntax.ts';
 import { contentOf, type TableContent } from './table.ts';
 
@@ -37,6 +38,14 @@ interface Request {
   isSuspect?: boolean;
 }
 
+/** A request whose rules have no text yet. */
+interface Unwritten extends Pick<Request, 'guest' | 'newTaps'> {
+  readonly ports: readonly Port[];
+  readonly text: string;
+  readonly done: Deferred;
+}
+
+const turns = { now: (): number => performance.now(), defer: setImmediate };
 const watchMs = 50;
 /** While no guest has rules, and after a failure. */
 const idleWatchMs = 1000;
@@ -57,7 +66,7 @@ const samplePort: Port = {
 
 /** Why this host cannot enforce rules, or null. */
 export function packetFilterProblem(table = new KernelTable('')): Promise<string | null> {
-  return table.check(contentOf([...sharedObjects, ...portObjects(samplePort)])).then(
+  return table.check(contentOf([...sharedObjects, ...atOnce(objectsOfPorts([samplePort]))])).then(
     () => null,
     (error: Error) => error.message,
   );
@@ -121,6 +130,7 @@ export class PacketFilter {
   readonly #table: KernelTable;
   readonly #log: Log;
   readonly #load = batched(() => this.#loadRequests());
+  readonly #unwritten: Unwritten[] = [];
   #requests: Request[] = [];
   #guests: Guests = new Map();
   /** What the kernel has; `earlier`: whatever an earlier daemon has left; `lost`: it is not to be trusted. */
@@ -163,18 +173,12 @@ export class PacketFilter {
    * `newTaps` have passed no frame yet, and their guest has no connections. */
   async set(guest: string, ports: readonly Port[], newTaps: readonly string[] = []): Promise<void> {
     const text = JSON.stringify(ports);
-    const waiting = this.#requests.some((one) => one.guest === guest);
+    const waiting = [...this.#unwritten, ...this.#requests].some((one) => one.guest === guest);
     const isSame = text === (this.#guests.get(guest)?.text ?? '[]');
     if (ports.length === 0 && this.#loaded === 'earlier') this.#withoutRules.add(guest);
     if (isSame && !waiting && (ports.length === 0 || this.#isIntact())) return;
-    const taps = ports.map(({ tap }) => tap);
     const done = new Deferred();
-    this.#requests.push({
-      guest,
-      ports: { taps, content: contentOf(ports.flatMap(portObjects)), text },
-      newTaps,
-      done,
-    });
+    this.#unwritten.push({ guest, ports, text, newTaps, done });
     void this.#load();
     await done.promise;
   }
@@ -199,14 +203,32 @@ export class PacketFilter {
     try {
       if (this.#loaded === 'earlier') await this.#takeOver();
       if (performance.now() >= this.#restoreAtMs) this.#requestLost();
-      do await this.#loadBatch(await this.#trustedTable());
-      while (this.#requests.length > 0);
+      do {
+        await this.#writeRules();
+        await this.#loadBatch(await this.#trustedTable());
+      } while (this.#requests.length > 0);
     } catch (error) {
       this.#logFailure(error);
       for (const { done } of this.#requests.splice(0)) done?.reject(error);
     }
     this.#isLoading = false;
     this.#watch();
+  }
+
+  /** The text of one guest's rules can have megabytes, so it is written in slices. The requests keep their order. */
+  async #writeRules(): Promise<void> {
+    const pace = pacing(turns);
+    for (const { ports, text, ...request } of [...this.#unwritten]) {
+      await pace();
+      try {
+        const content = contentOf(await inSlices(turns, objectsOfPorts(ports)));
+        const taps = ports.map(({ tap }) => tap);
+        this.#requests.push({ ...request, ports: { taps, content, text } });
+      } catch (error) {
+        request.done.reject(error);
+      }
+      this.#unwritten.shift();
+    }
   }
 
   /** Returns what the kernel has. If the table is lost, it closes all ports, which is quick however many rules they have. */
@@ -283,6 +305,7 @@ export class PacketFilter {
   /** Writes all rules anew in one transaction, which cuts no guest off. If it cannot, the table counts as lost. */
   async #takeOver(): Promise<void> {
     const found = await this.#findEarlier();
+    await this.#writeRules();
     const requests = [...this.#requests];
     if (found.size === 0) {
       const open = requests.filter(({ ports, newTaps }) => ports.taps.length > newTaps.length);

@@ -2,6 +2,7 @@
 // the ports that have rules. Frames between other ports, and the host's own, pass untouched.
 
 import type { PortRules } from '../../../model/network/port-rules.ts';
+import { type Work } from '../../../ports/slices.ts';
 import { addressFilterChains, addressFilterOf } from './address-filter.ts';
 import { fastPath, fastPathObjects, passing } from './fast-path.ts';
 import { firewallObjects, firewallOf } from './firewall.ts';
@@ -42,7 +43,13 @@ function entry(map: string, tap: string, verdict: string): TableObject {
 }
 
 /** Throws if the rules are malformed. */
-export function portObjects({ tap, mac, rules }: Port): TableObject[] {
+export function* objectsOfPorts(ports: readonly Port[]): Work<TableObject[]> {
+  const objects: TableObject[] = [];
+  for (const port of ports) objects.push(...(yield* portObjects(port)));
+  return objects;
+}
+
+function* portObjects({ tap, mac, rules }: Port): Work<TableObject[]> {
   const { filter, firewall } = rules;
   const outgoing = [
     chain(`${tap}_out`, [
@@ -58,7 +65,7 @@ export function portObjects({ tap, mac, rules }: Port): TableObject[] {
     ...outgoing,
     chain(`${tap}_in`, ['jump readable', `goto ${tap}_in_firewall`]),
     entry('to_guest', tap, `jump ${tap}_in`),
-    ...firewallOf(tap, firewall),
+    ...(yield* firewallOf(tap, firewall)),
   ];
 }
 

@@ -77,6 +77,12 @@ describe.runIf(isRoot)('a card with many rules', () => {
     expect([enters(tcp(1, 23, 'S')), isLargeInForce()]).toEqual([true, true]);
   });
 
+  test('gets the later of two changes, although the earlier takes longer to write', async () => {
+    const filter = await daemon();
+    await Promise.all([give(filter, a, large), give(filter, a, null)]);
+    expect(enters(tcp(1, 23, 'S'))).toBe(true);
+  });
+
   test('is restored after its neighbour, and stays closed alone while it cannot be', async () => {
     const filter = await daemon();
     await Promise.all([give(filter, b, large), give(filter, a, rules)]);
