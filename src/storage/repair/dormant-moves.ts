@@ -7,6 +7,7 @@ import type { DiskRecord, ObjectRecord } from '../../model/record.ts';
 import { dormantObjects } from '../../model/snapshots/dependence.ts';
 import { diskName, specOf } from '../../model/vm/vm.ts';
 import type { Timer } from '../../ports/clock.ts';
+import { forEachOf, Rounds } from '../../ports/slices.ts';
 import { objectAccessibility } from '../directory/accessibility.ts';
 import { isSupported } from '../directory/needs.ts';
 import { hasWork, isDegraded, type SessionOptions } from './offline-session.ts';
@@ -17,11 +18,13 @@ export class DormantMoves {
   readonly #options: Options;
   /** Disks whose replicas are to move or are moving, and those that have not been closed since. */
   readonly #pending = new Set<ObjectId>();
+  readonly #rounds: Rounds;
   #timer: Timer | null = null;
   #isRunning = false;
 
   constructor(options: Options) {
     this.#options = options;
+    this.#rounds = new Rounds(options.clock);
     options.directory.onChange((record) => this.#onRecord(record));
     options.relocations.onWanted((record) => this.#onRecord(record));
     options.audits.onDue((record) => this.#onRecord(record));
@@ -35,6 +38,7 @@ export class DormantMoves {
   stop(): void {
     this.#isRunning = false;
     this.#timer?.cancel();
+    this.#rounds.stop();
   }
 
   #onRecord(record: ObjectRecord): void {
@@ -57,7 +61,7 @@ export class DormantMoves {
     const { clock, timings } = this.#options;
     this.#timer ??= clock.after(timings.repairIntervalMs, () => {
       this.#timer = null;
-      for (const object of this.#pending) this.#check(object);
+      this.#rounds.begin(forEachOf(this.#pending, (object) => this.#check(object)));
       this.#schedule();
     });
   }

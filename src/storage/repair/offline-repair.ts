@@ -18,6 +18,7 @@ import {
   type ObjectRecord,
 } from '../../model/record.ts';
 import { atTick, type Timer } from '../../ports/clock.ts';
+import { flatMapOf, forEachOf, Rounds, type Work } from '../../ports/slices.ts';
 import type { BadBlock } from '../block/messages.ts';
 import { objectAccessibility } from '../directory/accessibility.ts';
 import { isSupported, withDisks } from '../directory/needs.ts';
@@ -82,6 +83,7 @@ class OfflineScheduler {
   /** When each VM's cooldown ends, in the order of the last attempts. */
   private readonly cooldowns = new Map<VmId, number>();
   private readonly backoffs = new Map<VmId, Backoff>();
+  private readonly rounds: Rounds;
   private devicesWithCapacity = '';
   private timer: Timer | null = null;
   private isStopped = false;
@@ -89,6 +91,7 @@ class OfflineScheduler {
   constructor(options: OfflineRepairOptions) {
     const { directory, locks, holder } = options;
     this.options = options;
+    this.rounds = new Rounds(options.clock);
     this.idleVms = new IdleVms(options);
     for (const record of directory.namespaces()) this.onRecord(record);
     directory.onChange((record) => this.onRecord(record));
@@ -112,6 +115,7 @@ class OfflineScheduler {
   async stop(): Promise<void> {
     this.isStopped = true;
     this.timer?.cancel();
+    this.rounds.stop();
     await Promise.all([...this.running.values()].map(({ ended }) => ended));
   }
 
@@ -169,25 +173,28 @@ class OfflineScheduler {
   }
 
   poll(): void {
-    const { cooldowns, pending } = this;
-    const { clock, timings, directory, absence } = this.options;
+    const { clock, timings } = this.options;
     this.timer = atTick(clock, timings.repairIntervalMs, () => this.poll());
+    this.rounds.begin(this.round());
+  }
+
+  private *round(): Work<void> {
+    const { cooldowns, pending } = this;
+    const { directory, absence } = this.options;
     const isAnythingGone = absence.isAnythingGone();
     if (!isAnythingGone && pending.size === 0) return;
     this.devicesWithCapacity = this.options.devicesWithCapacity().join();
-    const untried = isAnythingGone
-      ? [...directory.namespaces()]
-      : [...pending].flatMap((vm) => directory.namespace(vm) ?? []);
-    for (const vm of this.byDanger(untried.filter(({ vm }) => !cooldowns.has(vm))))
-      this.consider(vm);
+    const vms = isAnythingGone ? directory.vmIds() : [...pending];
+    const due = yield* this.byDanger(vms.filter((vm) => !cooldowns.has(vm)));
+    yield* forEachOf(due, (vm) => this.consider(vm));
     // VMs that were tried before come last, so that those that cannot be repaired do not starve the others.
-    for (const vm of cooldowns.keys()) {
-      if (isAnythingGone || pending.has(vm)) this.consider(directory.namespace(vm));
-    }
+    yield* forEachOf([...cooldowns.keys()], (vm) => {
+      if (isAnythingGone || pending.has(vm)) this.consider(vm);
+    });
   }
 
   /** The VMs that are due, beginning with those whose disks have the fewest usable replicas. */
-  private byDanger(vms: readonly NamespaceRecord[]): NamespaceRecord[] {
+  private *byDanger(vms: readonly VmId[]): Work<VmId[]> {
     if (this.isFull()) return [];
     const { directory, isStoreReachable } = this.options;
     const replicasOf = ({ blueprint, inSync }: DiskRecord) =>
@@ -196,17 +203,18 @@ class OfflineScheduler {
           ({ id, host, store }) => inSync.includes(id) && isStoreReachable(host, store),
         ),
       ).length;
-    return vms
-      .filter((vm) => this.isDue(vm))
-      .map((vm) => {
-        const disks = disksOf(directory, vm).filter((disk) => hasWork(this.options, disk));
-        return { vm, replicas: Math.min(Number.MAX_SAFE_INTEGER, ...disks.map(replicasOf)) };
-      })
-      .sort((a, b) => a.replicas - b.replicas)
-      .map(({ vm }) => vm);
+    const due = yield* flatMapOf(vms, (vm) => {
+      const record = directory.namespace(vm);
+      if (record === null || !this.isDue(record)) return [];
+      const disks = disksOf(directory, record).filter((disk) => hasWork(this.options, disk));
+      return [{ vm, replicas: Math.min(Number.MAX_SAFE_INTEGER, ...disks.map(replicasOf)) }];
+    });
+    return due.sort((a, b) => a.replicas - b.replicas).map(({ vm }) => vm);
   }
 
-  private consider(vm: NamespaceRecord | null): void {
+  /** It reads the record anew, which may have changed between two slices. */
+  private consider(id: VmId): void {
+    const vm = this.options.directory.namespace(id);
     if (vm === null || this.isFull() || this.running.has(vm.vm)) return;
     if (this.isDue(vm)) this.begin(vm);
   }

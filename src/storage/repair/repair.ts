@@ -15,6 +15,7 @@ import {
   votersOf,
 } from '../../model/record.ts';
 import { atTick, type Clock, type Timer } from '../../ports/clock.ts';
+import { forEachOf, Rounds, type Work } from '../../ports/slices.ts';
 import { isSupported } from '../directory/needs.ts';
 import type { LeaseHolder } from '../lock/holder.ts';
 import {
@@ -78,12 +79,14 @@ class RepairScheduler implements RepairStatus {
   private readonly pending = new Set<ObjectId>();
   /** In the order of the last attempts. */
   private readonly backoffs = new Map<ObjectId, Backoff>();
+  private readonly rounds: Rounds;
   private timer: Timer | null = null;
   /** At the last poll. */
   private stayingHosts: number;
 
   constructor(options: RepairOptions) {
     this.options = options;
+    this.rounds = new Rounds(options.clock);
     this.stayingHosts = options.relocations.stayingHosts();
   }
 
@@ -111,33 +114,40 @@ class RepairScheduler implements RepairStatus {
   }
 
   poll(): void {
-    const { backoffs, pending } = this;
-    const { clock, timings, directory, absence } = this.options;
+    const { clock, timings } = this.options;
     this.timer = atTick(clock, timings.repairIntervalMs, () => this.poll());
     this.checkSites();
     this.checkHosts();
     this.checkOpenDisks();
+    this.rounds.begin(this.round());
+  }
+
+  /** Each record is read in the slice that considers it. */
+  private *round(): Work<void> {
+    const { backoffs, pending } = this;
+    const { directory, absence } = this.options;
     // While nothing is gone, only pending objects can need a step, so the directory is not scanned.
     const isAnythingGone = absence.isAnythingGone();
     if (isAnythingGone) {
-      for (const { record } of directory.entries()) {
+      yield* forEachOf(directory.entries(), ({ record }) => {
         if (!backoffs.has(record.id)) this.consider(record);
-      }
+      });
     } else {
-      for (const object of pending) {
+      yield* forEachOf(pending, (object) => {
         if (!backoffs.has(object)) this.consider(directory.get(object)?.record);
-      }
+      });
     }
     // Objects whose repair fails come last, so that they do not starve the others.
-    for (const object of backoffs.keys()) {
+    yield* forEachOf([...backoffs.keys()], (object) => {
       const record = directory.get(object)?.record;
       if (!isRepairable(record)) backoffs.delete(object);
       else if (isAnythingGone || pending.has(object)) this.consider(record);
-    }
+    });
   }
 
   stop(): void {
     this.timer?.cancel();
+    this.rounds.stop();
   }
 
   /**

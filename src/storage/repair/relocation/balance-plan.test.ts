@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { sitesOf } from '../../../../test/support/sites.ts';
 import type { DiskRecord } from '../../../model/record.ts';
+import { atOnce } from '../../../ports/slices.ts';
 import type { PlacementHost } from '../../placement/placement.ts';
 import { planBalance, type RelocatableDisk } from './balance-plan.ts';
 
@@ -40,9 +41,9 @@ function plan(
     };
   });
   const sites = { ...sitesOf(), of: more.siteOf ?? (() => '') };
-  return planBalance(hosts as unknown as PlacementHost[], disks as RelocatableDisk[], sites).map(
-    ({ relocation }) => `${relocation.fromDevices.join()} > ${relocation.toDevices.join()}`,
-  );
+  return atOnce(
+    planBalance(hosts as unknown as PlacementHost[], disks as RelocatableDisk[], sites),
+  ).map(({ relocation }) => `${relocation.fromDevices.join()} > ${relocation.toDevices.join()}`);
 }
 
 const twice = [

@@ -6,6 +6,7 @@
 
 import type { HostId, StoreId } from '../../../model/ids.ts';
 import type { DiskRecord } from '../../../model/record.ts';
+import { forEachOf, type Work } from '../../../ports/slices.ts';
 import type { ReplicaRelocation } from '../../api/relocation.ts';
 import { devicesAt, type PlacementDevice } from '../../placement/offers.ts';
 import { hasSpace, type PlacementHost } from '../../placement/placement.ts';
@@ -36,15 +37,19 @@ interface Device {
   readonly replicas: { readonly disk: RelocatableDisk; readonly replica: ReplicaAt }[];
 }
 
-export function planBalance(
+export function* planBalance(
   hosts: readonly PlacementHost[],
   disks: readonly RelocatableDisk[],
   sites: Sites,
-): PlannedRelocation[] {
-  const planner = new BalancePlanner(hosts, disks, sites);
+): Work<PlannedRelocation[]> {
+  const planner = new BalancePlanner(hosts, sites);
+  const largestFirst = disks.toSorted(
+    (a, b) => b.record.sizeBytes - a.record.sizeBytes || (a.name < b.name ? -1 : 1),
+  );
+  yield* forEachOf(largestFirst, (disk) => planner.add(disk));
   const moves: PlannedRelocation[] = [];
   while (moves.length < maxRelocations) {
-    const next = planner.next();
+    const next = yield* planner.next();
     if (next === null) break;
     moves.push(next);
   }
@@ -61,25 +66,23 @@ class BalancePlanner {
   /** A disk relocates at most once in a plan. */
   readonly #moved = new Set<RelocatableDisk>();
 
-  constructor(hosts: readonly PlacementHost[], disks: readonly RelocatableDisk[], sites: Sites) {
+  constructor(hosts: readonly PlacementHost[], sites: Sites) {
     this.#sites = sites;
     for (const host of hosts.filter(({ kind }) => kind === 'full')) {
       for (const state of devicesAt(host))
         this.#devices.set(state.store, { host, state, replicas: [] });
     }
-    const largestFirst = disks.toSorted(
-      (a, b) => b.record.sizeBytes - a.record.sizeBytes || (a.name < b.name ? -1 : 1),
-    );
-    for (const disk of largestFirst) {
-      for (const replica of replicasOf(disk.record)) {
-        for (const { store } of replica.stripes)
-          this.#devices.get(store)?.replicas.push({ disk, replica });
-      }
+  }
+
+  add(disk: RelocatableDisk): void {
+    for (const replica of replicasOf(disk.record)) {
+      for (const { store } of replica.stripes)
+        this.#devices.get(store)?.replicas.push({ disk, replica });
     }
   }
 
   /** The largest replica that can go from the fullest device to the emptiest, or else between the next ones. */
-  next(): PlannedRelocation | null {
+  *next(): Work<PlannedRelocation | null> {
     const emptiestFirst = [...this.#devices.values()].sort((a, b) => shareOf(a) - shareOf(b));
     for (const source of emptiestFirst.toReversed()) {
       const limit = shareOf(source) * requiredRatio;
@@ -88,6 +91,7 @@ class BalancePlanner {
           shareOf(one) < limit && one.state.class === source.state.class && !one.state.isAvoided,
       );
       for (const target of targets) {
+        yield;
         for (const { disk, replica } of source.replicas) {
           if (shareOf(target, replica.stripes.at(-1)?.sizeBytes) > limit) continue;
           if (!this.#mayMove(disk, replica, target.host.host)) continue;

@@ -8,6 +8,7 @@ import { replicaCount } from '../../../model/policy.ts';
 import { components, type DiskRecord } from '../../../model/record.ts';
 import { isDisarmed } from '../../../model/settings/settings.ts';
 import { pause, type Timer } from '../../../ports/clock.ts';
+import { flatMapOf, inSlices, type Work } from '../../../ports/slices.ts';
 import type { BalanceRequest, DiskBalance } from '../../api/relocation.ts';
 import { isSupported } from '../../directory/needs.ts';
 import { devicesAt } from '../../placement/offers.ts';
@@ -37,11 +38,9 @@ export class Balancer {
   #isStopped = false;
 
   constructor(context: RelocationContext) {
-    const { peer, relocations } = context;
+    const { peer, clock, relocations } = context;
     this.#context = context;
-    peer.on('storage.balance', (_from, request, _payload, reply) =>
-      reply.ok(this.#answer(request)),
-    );
+    peer.serve('storage.balance', (request) => inSlices(clock, this.#answer(request)));
     peer.on('storage.isMoving', (_from, { disk }, _payload, reply) =>
       reply.ok(relocations.isOrdered(disk)),
     );
@@ -62,9 +61,9 @@ export class Balancer {
   }
 
   async request(request: BalanceRequest): Promise<DiskBalance> {
-    const { peer, timings } = this.#context;
+    const { peer, clock, timings } = this.#context;
     const coordinator = this.#coordinator();
-    if (coordinator === peer.self) return this.#answer(request);
+    if (coordinator === peer.self) return inSlices(clock, this.#answer(request));
     if (peer.isConnected(coordinator)) {
       return peer.ask(coordinator, 'storage.balance', request, timings.componentTimeoutMs);
     }
@@ -76,11 +75,13 @@ export class Balancer {
     return members().toSorted()[0] ?? peer.self;
   }
 
-  #answer({ apply, cancel }: BalanceRequest): DiskBalance {
+  *#answer({ apply, cancel }: BalanceRequest): Work<DiskBalance> {
     if (cancel) this.#queue = this.#queue.slice(0, 1);
+    const blocker = this.#queue.length > 0 ? null : this.#blocker();
+    const fresh = this.#queue.length === 0 && blocker === null ? yield* this.#plan() : [];
+    // Another plan may have begun between two slices.
     const wasRunning = this.#queue.length > 0;
-    const blocker = wasRunning ? null : this.#blocker();
-    const plan = wasRunning ? this.#queue : blocker === null ? this.#plan() : [];
+    const plan = wasRunning ? this.#queue : fresh;
     if (apply && !wasRunning) void this.#run(plan);
     const moves = plan.map(({ relocation }) => relocation);
     return { moves, isRunning: this.#queue.length > 0, blocker, error: this.#error };
@@ -96,14 +97,14 @@ export class Balancer {
     }
     const pauseMs = Math.max(timings.repairIntervalMs, timings.repairDelayMs * pauseShare);
     this.#timer = clock.after(pauseMs, () => {
-      void this.#run(this.#automaticPlan()).then(() => {
+      void inSlices(clock, this.#automaticRun()).then(() => {
         this.#timer = null;
         this.#schedule();
       });
     });
   }
 
-  #automaticPlan(): PlannedRelocation[] {
+  *#automaticRun(): Work<Promise<void>> {
     const { settings, clock, timings, peer, placementHosts } = this.#context;
     const nowMs = clock.now();
     const devices = placementHosts()
@@ -114,13 +115,15 @@ export class Balancer {
     for (const [disk, atMs] of this.#failedAtMs) {
       if (nowMs - atMs >= timings.repairDelayMs) this.#failedAtMs.delete(disk);
     }
-    const isDue =
+    const isDue = (): boolean =>
+      !this.#isStopped &&
       settings?.get('balancing')?.disks === true &&
       !isDisarmed(settings, clock.wallTime()) &&
       this.#coordinator() === peer.self &&
       this.#queue.length === 0 &&
       nowMs - this.#steady.sinceMs >= timings.repairDelayMs * settleShare;
-    return isDue && this.#blocker() === null ? this.#plan(this.#failedAtMs).slice(0, 1) : [];
+    const plan = isDue() && this.#blocker() === null ? yield* this.#plan(this.#failedAtMs) : [];
+    return this.#run(isDue() ? plan.slice(0, 1) : []);
   }
 
   /** Repair comes first, and the shares of the devices mean little while replicas are being copied. */
@@ -142,18 +145,17 @@ export class Balancer {
     return null;
   }
 
-  #plan(skipped: ReadonlyMap<ObjectId, unknown> = new Map()): PlannedRelocation[] {
+  *#plan(skipped: ReadonlyMap<ObjectId, unknown> = new Map()): Work<PlannedRelocation[]> {
     const { directory, placementHosts, sites } = this.#context;
-    const disks: RelocatableDisk[] = [];
-    for (const { record } of directory.entries()) {
-      if (record.kind !== 'disk' || record.pinned === true || skipped.has(record.id)) continue;
+    const disks = yield* flatMapOf(directory.entries(), ({ record }): RelocatableDisk[] => {
+      if (record.kind !== 'disk' || record.pinned === true || skipped.has(record.id)) return [];
       const vm = directory.namespace(record.vm);
       if (vm?.lifecycle !== 'ready' || ![vm, record].every(isSupported) || !isSettled(record))
-        continue;
+        return [];
       const runsOn = vm.lock.use === undefined ? vm.lock.holder : null;
-      disks.push({ record, name: this.#nameOf(record), runsOn });
-    }
-    return planBalance(placementHosts(), disks, sites);
+      return [{ record, name: this.#nameOf(record), runsOn }];
+    });
+    return yield* planBalance(placementHosts(), disks, sites);
   }
 
   #nameOf({ vm, name }: DiskRecord): string {

@@ -5,6 +5,7 @@ import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
 import type { HostId, StoreId } from '../../../model/ids.ts';
 import { roundSize } from '../../../model/quantities.ts';
 import type { Component, DiskRecord } from '../../../model/record.ts';
+import { type Work } from '../../../ports/slices.ts';
 import {
   availableBytesOn,
   devicesAt,
@@ -86,12 +87,12 @@ export interface PendingMove {
 }
 
 /** Places the replicas one after the other, the largest first. Returns the reason for each that finds no place. */
-export function misfits(
+export function* misfits(
   hosts: readonly PlacementHost[],
   sites: Sites,
   moves: readonly PendingMove[],
   excludedHosts: ReadonlySet<HostId>,
-): Map<PendingMove, string> {
+): Work<Map<PendingMove, string>> {
   const reasons = new Map<PendingMove, string>();
   const dataBytes = ({ leaving, usedShare }: PendingMove): number => leaving.sizeBytes * usedShare;
   const taken = new Map<StoreId, { readonly placed: number; readonly used: number }>();
@@ -101,6 +102,7 @@ export function misfits(
     return { ...device, freeBytes: freeBytes - used, placedBytes: placedBytes + placed };
   };
   for (const move of moves.toSorted((a, b) => dataBytes(b) - dataBytes(a))) {
+    yield;
     const { record, leaving, usedShare } = move;
     const stripeBytes = dataBytes(move) / leaving.stripes.length;
     const within = (hasRoom: (device: PlacementDevice) => boolean): PlacementHost[] =>

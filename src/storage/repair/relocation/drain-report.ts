@@ -4,6 +4,7 @@
 import type { HostId, ObjectId, StoreId } from '../../../model/ids.ts';
 import { replicaCount } from '../../../model/policy.ts';
 import { allComponents, components, type DiskRecord } from '../../../model/record.ts';
+import { flatMapOf, forEachOf, inSlices, type Work } from '../../../ports/slices.ts';
 import type { ReplicaOnDevice } from '../../api/relocation.ts';
 import { objectAccessibility } from '../../directory/accessibility.ts';
 import { isSupported } from '../../directory/needs.ts';
@@ -16,6 +17,8 @@ import type { RelocationContext } from './context.ts';
 import { drainedReplica, misfits, type PendingMove } from './drain-plan.ts';
 import { responsibleFor } from './rules.ts';
 
+type Leaver = ReplicaOnDevice & { readonly lacksSpace: boolean };
+
 /** As if the device were being drained, whether it is or not. */
 export async function replicasOn(
   context: RelocationContext,
@@ -24,9 +27,10 @@ export async function replicasOn(
   const { exclusions } = context;
   const replicas = await replicasLeaving(context, new Set([store]), exclusions.now);
   const note = exclusions.text();
-  return replicas.map(({ lacksSpace, ...one }) =>
+  const noted = flatMapOf(replicas, ({ lacksSpace, ...one }) => [
     lacksSpace && note !== null ? { ...one, problem: `${one.problem}; ${note}` } : one,
-  );
+  ]);
+  return inSlices(context.clock, noted);
 }
 
 /** As if all these devices were being drained, and none of the `excluded` hosts took a replica. */
@@ -34,44 +38,58 @@ export async function replicasLeaving(
   context: RelocationContext,
   stores: ReadonlySet<StoreId>,
   excluded: Excluded,
-): Promise<(ReplicaOnDevice & { readonly lacksSpace: boolean })[]> {
-  const { directory, relocations } = context;
-  const isDrained = (one: StoreId): boolean => stores.has(one) || relocations.isDrained(one);
+): Promise<Leaver[]> {
   const failures = await failedMoves(
     context,
-    disksOn(context, (one) => stores.has(one)),
+    await inSlices(context.clock, moversOf(context, stores)),
   );
+  return inSlices(context.clock, leaversOf(context, stores, excluded, failures));
+}
+
+function* leaversOf(
+  context: RelocationContext,
+  stores: ReadonlySet<StoreId>,
+  excluded: Excluded,
+  failures: ReadonlyMap<ObjectId, string>,
+): Work<Leaver[]> {
+  const { directory, relocations } = context;
+  const isDrained = (one: StoreId): boolean => stores.has(one) || relocations.isDrained(one);
   // The replicas of other drains compete for the same space.
-  const disks = disksOn(context, isDrained);
-  const obstacles = new Map(
-    disks.map((record) => [record, obstacleOf(context, record, isDrained)]),
-  );
+  const disks = yield* disksOn(context, isDrained);
+  const obstacles = new Map<DiskRecord, string | null>();
+  yield* forEachOf(disks, (one) => obstacles.set(one, obstacleOf(context, one, isDrained)));
   const unblocked = disks.filter((record) => obstacles.get(record) === null);
-  const shortages = shortagesOf(context, unblocked, isDrained, excluded.hosts);
-  return disks.flatMap((record) => {
+  const shares = yield* usedShares(context, disks);
+  const shortages = yield* shortagesOf(context, unblocked, shares, isDrained, excluded.hosts);
+  return yield* flatMapOf(disks, (record) => {
     const here = allComponents(record).filter((one) => stores.has(one.store));
     if (here.length === 0) return [];
     const vm = directory.namespace(record.vm);
     const obstacle = obstacles.get(record) ?? shortages.get(record.id) ?? null;
     const problem = obstacle ?? failures.get(record.id) ?? null;
     const isMoving = record.blueprint.mirrors.length > replicaCount(record.policy);
-    return {
-      object: record.id,
-      disk: vm === null ? record.id : objectName(record, vm),
-      sizeBytes: here.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
-      to: isMoving ? (record.blueprint.mirrors.at(-1)?.stripes[0]?.host ?? null) : null,
-      problem,
-      lacksSpace: shortages.has(record.id),
-    };
+    return [
+      {
+        object: record.id,
+        disk: vm === null ? record.id : objectName(record, vm),
+        sizeBytes: here.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0),
+        to: isMoving ? (record.blueprint.mirrors.at(-1)?.stripes[0]?.host ?? null) : null,
+        problem,
+        lacksSpace: shortages.has(record.id),
+      },
+    ];
   });
 }
 
+/** As of one moment, so that a replica that moves between two slices is not missed. */
 function disksOn(
   { directory }: RelocationContext,
   test: (store: StoreId) => boolean,
-): DiskRecord[] {
-  return [...directory.entries()].flatMap(({ record }) =>
-    record.kind === 'disk' && allComponents(record).some(({ store }) => test(store)) ? record : [],
+): Work<DiskRecord[]> {
+  return flatMapOf([...directory.entries()], ({ record }) =>
+    record.kind === 'disk' && allComponents(record).some(({ store }) => test(store))
+      ? [record]
+      : [],
   );
 }
 
@@ -101,12 +119,13 @@ function obstacleOf(
 }
 
 /** The reason for each disk whose replica has yet to begin its move, and would find no space. */
-function shortagesOf(
+function* shortagesOf(
   context: RelocationContext,
   disks: readonly DiskRecord[],
+  shares: ReadonlyMap<StoreId, number>,
   isDrained: (store: StoreId) => boolean,
   excludedHosts: ReadonlySet<HostId>,
-): Map<ObjectId, string> {
+): Work<Map<ObjectId, string>> {
   const hosts = context
     .placementHosts()
     .filter(({ host }) => !excludedHosts.has(host))
@@ -114,29 +133,27 @@ function shortagesOf(
       ...host,
       devices: devicesAt(host).filter(({ store }) => !isDrained(store)),
     }));
-  const shares = usedShares(context, isDrained);
-  const moves = disks.filter(hasPolicyLayout).flatMap((record): PendingMove[] => {
-    const leaving = drainedReplica(record, isDrained);
+  const moves = yield* flatMapOf(disks, (record): PendingMove[] => {
+    const leaving = hasPolicyLayout(record) ? drainedReplica(record, isDrained) : undefined;
     if (leaving === undefined) return [];
     const known = leaving.stripes.map(({ store }) => shares.get(store) ?? 0);
     return [{ record, leaving, usedShare: isOvercommitted(record) ? Math.max(...known) : 1 }];
   });
-  const reasons = misfits(hosts, context.sites, moves, excludedHosts);
+  const reasons = yield* misfits(hosts, context.sites, moves, excludedHosts);
   return new Map([...reasons].map(([{ record }, reason]) => [record.id, reason]));
 }
 
 /** How full the overcommitted disks on each device are, at least and on average: they hold what the other disks cannot
  * account for. The host that moves one measures it. */
-function usedShares(
+function* usedShares(
   context: RelocationContext,
-  isDrained: (store: StoreId) => boolean,
-): Map<StoreId, number> {
+  disks: readonly DiskRecord[],
+): Work<Map<StoreId, number>> {
   const sizes = new Map<StoreId, number>();
-  for (const { store, sizeBytes } of disksOn(context, isDrained)
-    .filter(isOvercommitted)
-    .flatMap(allComponents)) {
-    sizes.set(store, (sizes.get(store) ?? 0) + sizeBytes);
-  }
+  yield* forEachOf(disks.filter(isOvercommitted), (record) => {
+    for (const { store, sizeBytes } of allComponents(record))
+      sizes.set(store, (sizes.get(store) ?? 0) + sizeBytes);
+  });
   const shares = new Map<StoreId, number>();
   for (const device of context.workingHosts().flatMap(devicesAt)) {
     const { store, totalBytes = 0, freeBytes, placedBytes = 0 } = device;
@@ -148,17 +165,23 @@ function usedShares(
   return shares;
 }
 
-/** Asks the hosts that move these disks why their last attempts failed. */
-async function failedMoves(
-  { directory, isStoreReachable, peer, timings }: RelocationContext,
-  disks: readonly DiskRecord[],
-): Promise<Map<ObjectId, string>> {
+/** The hosts that move the disks on these devices. */
+function* moversOf(context: RelocationContext, stores: ReadonlySet<StoreId>): Work<Set<HostId>> {
+  const { directory, isStoreReachable } = context;
   const hosts = new Set<HostId>();
-  for (const { vm } of disks) {
+  yield* forEachOf(yield* disksOn(context, (one) => stores.has(one)), ({ vm }) => {
     const record = directory.namespace(vm);
     const host = record === null ? undefined : responsibleFor(record, isStoreReachable);
     if (host !== undefined) hosts.add(host);
-  }
+  });
+  return hosts;
+}
+
+/** Asks these hosts why their last attempts to move a disk failed. */
+async function failedMoves(
+  { peer, timings }: RelocationContext,
+  hosts: ReadonlySet<HostId>,
+): Promise<Map<ObjectId, string>> {
   const answers = await Promise.all(
     [...hosts].map((host) =>
       peer.ask(host, 'storage.failedMoves', null, timings.componentTimeoutMs).catch(() => []),

@@ -4,6 +4,7 @@
 import type { ObjectId } from '../../../model/ids.ts';
 import { hostsNeeded } from '../../../model/policy.ts';
 import { counted } from '../../../model/text/counted.ts';
+import { forEachOf, inSlices } from '../../../ports/slices.ts';
 import type { StuckObject } from '../../api/relocation.ts';
 import { objectAccessibility } from '../../directory/accessibility.ts';
 import { objectName } from '../steps.ts';
@@ -12,7 +13,7 @@ import { replicasLeaving } from './drain-report.ts';
 
 /** As if the cluster required encryption, whether it does or not. */
 export async function stuckUnencrypted(context: RelocationContext): Promise<StuckObject[]> {
-  const { directory, exclusions, relocations, isStoreReachable } = context;
+  const { clock, directory, exclusions, relocations, isStoreReachable } = context;
   const excluded = exclusions.ifRequired();
   const stuck = new Map<ObjectId, StuckObject>();
   const able = context
@@ -27,11 +28,11 @@ export async function stuckUnencrypted(context: RelocationContext): Promise<Stuc
         : `${problem}; only encrypted devices count`;
     stuck.set(object, { object: disk, problem: lacksSpace ? shortage : problem });
   }
-  for (const { record } of directory.entries()) {
-    if (record.kind === 'tombstone' || stuck.has(record.id)) continue;
+  const ofVotes = forEachOf([...directory.entries()], ({ record }) => {
+    if (record.kind === 'tombstone' || stuck.has(record.id)) return;
     const leaving = record.voters.filter(({ host }) => excluded.hosts.has(host)).length;
     const vm = directory.namespace(record.vm);
-    if (leaving === 0 || vm === null) continue;
+    if (leaving === 0 || vm === null) return;
     const access = objectAccessibility(record, isStoreReachable);
     const successors = able.filter(({ host }) => record.voters.every((one) => one.host !== host));
     const needed = hostsNeeded(relocations.votingPolicy(record));
@@ -43,6 +44,7 @@ export async function stuckUnencrypted(context: RelocationContext): Promise<Stuc
       const problem = `its votes need ${counted(needed, 'host')} with an encrypted main device, and ${have}`;
       stuck.set(record.id, { object, problem });
     }
-  }
+  });
+  await inSlices(clock, ofVotes);
   return [...stuck.values()].sort((a, b) => (a.object < b.object ? -1 : 1));
 }

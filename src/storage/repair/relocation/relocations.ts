@@ -18,6 +18,7 @@ import type { ClusterSettings } from '../../../model/settings/settings.ts';
 import { namespacePolicyOn } from '../../../model/storage/shrinking.ts';
 import { specOf } from '../../../model/vm/vm.ts';
 import type { Clock } from '../../../ports/clock.ts';
+import { forEachOf, inSlices } from '../../../ports/slices.ts';
 import type { StoreReachable } from '../../directory/accessibility.ts';
 import type { Directory } from '../../directory/directory.ts';
 import type { Excluded, Exclusions } from '../../placement/exclusions.ts';
@@ -254,7 +255,7 @@ export class Relocations {
   }
 
   #readSettings(): void {
-    const { settings, directory, exclusions } = this.#options;
+    const { clock, settings, directory, exclusions } = this.#options;
     const before = this.#evacuated;
     const hosts = [...(settings?.all('maintenance') ?? [])].filter(([, one]) => one.evacuateData);
     this.#evacuated = new Set(hosts.map(([host]) => host));
@@ -273,11 +274,13 @@ export class Relocations {
       hosts.every(([host]) => before.has(host))
     )
       return;
-    for (const { record } of directory.entries()) {
+    // A record that changes between two slices reaches the listeners through the directory.
+    const wanting = forEachOf(directory.entries(), ({ record }) => {
       const isWanted =
         this.hasLeavingVoter(record) || (record.kind === 'disk' && this.hasLeavingReplica(record));
       if (isWanted) for (const listener of this.#listeners) listener(record);
-    }
+    });
+    void inSlices(clock, wanting);
   }
 }
 
