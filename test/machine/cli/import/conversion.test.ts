@@ -135,6 +135,15 @@ it('keeps a named CPU model and each flag only if every host has it', () => {
   expect(cpuOn(2, newer)).toEqual([undefined, undefined]);
 });
 
+it('answers a long definition, which another thread converts, like a short one', async () => {
+  const { send } = await served();
+  const replyTo = async (definition: string) =>
+    JSON.parse((await send('POST /v1/conversions', JSON.stringify({ definition }))).body);
+  const padding = `<!--${'x'.repeat(100_000)}-->`;
+  for (const definition of [debian, '<other/>'])
+    expect(await replyTo(definition + padding)).toEqual(await replyTo(definition));
+});
+
 it('reads the default size of an OVF from VMware, through the API too', async () => {
   const { send } = await served();
   const payload = { definition: vmware, networks: { 'VM Network': 'br0' } };
