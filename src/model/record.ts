@@ -183,7 +183,10 @@ export interface Tombstone extends RecordBase {
 export type ObjectRecord = NamespaceRecord | DiskRecord | Tombstone;
 
 export function components(blueprint: Blueprint): Component[] {
-  return blueprint.mirrors.flatMap((mirror) => mirror.stripes);
+  // Scans call it for each disk, and `flatMap` takes ten times as long.
+  const all: Component[] = [];
+  for (const { stripes } of blueprint.mirrors) for (const one of stripes) all.push(one);
+  return all;
 }
 
 /** All components that take space, including those of the target layout. */

@@ -50,7 +50,7 @@ export const bucketCount = 1024;
 
 export function createDirectory(): Directory {
   const entries = new Map<ObjectId, DirectoryEntry>();
-  const namespaceOf = new Map<VmId, ObjectId>();
+  const namespaceOf = new Map<VmId, NamespaceRecord>();
   const removed = new Set<VmId>();
   /** The VMs by their folded names. */
   const vmsNamed = new Map<string, Set<VmId>>();
@@ -68,23 +68,20 @@ export function createDirectory(): Directory {
     digests[bucket] = (digests[bucket] as number) ^ value;
   }
 
-  function namespace(vm: VmId): NamespaceRecord | null {
-    const object = namespaceOf.get(vm);
-    const record = object === undefined ? undefined : entries.get(object)?.record;
-    return record?.kind === 'namespace' ? record : null;
-  }
+  const namespace = (vm: VmId): NamespaceRecord | null => namespaceOf.get(vm) ?? null;
 
   function index(record: ObjectRecord, previous: ObjectRecord | null): void {
     if (record.kind === 'tombstone' && record.endsVm === true) removed.add(record.vm);
     if (record.kind === 'namespace') {
-      if (previous?.kind !== 'namespace') namespaceOf.set(record.vm, record.id);
-      else if (previous.name === record.name) return;
-      else unindexName(previous);
+      const isNew = previous?.kind !== 'namespace';
+      if (isNew || namespace(record.vm) === previous) namespaceOf.set(record.vm, record);
+      if (!isNew && previous.name === record.name) return;
+      if (!isNew) unindexName(previous);
       const name = foldName(record.name);
       const vms = vmsNamed.get(name) ?? new Set();
       vmsNamed.set(name, vms.add(record.vm));
     } else if (previous?.kind === 'namespace') {
-      if (namespaceOf.get(previous.vm) === record.id) namespaceOf.delete(previous.vm);
+      if (namespace(previous.vm) === previous) namespaceOf.delete(previous.vm);
       unindexName(previous);
     }
   }
@@ -128,7 +125,7 @@ export function createDirectory(): Directory {
       excluded = objects;
     },
     namespace,
-    namespaces: () => [...namespaceOf.keys()].flatMap((vm) => namespace(vm) ?? []),
+    namespaces: () => [...namespaceOf.values()],
     vmIds: () => [...namespaceOf.keys()],
     named: (name) => [...(vmsNamed.get(foldName(name)) ?? [])].flatMap((vm) => namespace(vm) ?? []),
     disk(object) {

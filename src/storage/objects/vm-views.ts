@@ -2,7 +2,7 @@
 // directory and the heartbeats.
 
 import type { VmId } from '../../model/ids.ts';
-import type { DiskRecord, Lock, NamespaceRecord } from '../../model/record.ts';
+import type { DiskRecord, Lock, NamespaceRecord, ObjectRecord } from '../../model/record.ts';
 import type { Quorum, Redundancy } from '../../model/redundancy.ts';
 import { specOf, type VmSpec } from '../../model/vm/vm.ts';
 import type { Accessibility, AccessScope } from '../api/access.ts';
@@ -27,15 +27,25 @@ export class VmViews {
   readonly #directory: Directory;
   readonly #isReachable: StoreReachable;
   readonly #accessibleVms: AccessibleVms;
-  /** Each record's specification is parsed once. */
+  /** A specification is parsed once, and passes to the next record unless that changes it. */
   readonly #specs = new WeakMap<NamespaceRecord, VmSpec>();
-  /** Each record's last view, with the disks that it was built from. A request may go through all VMs several times. */
-  readonly #views = new WeakMap<NamespaceRecord, [VmView, readonly (DiskRecord | null)[]]>();
+  /** Each record's last view, until one of its disks changes. A request may go through all VMs several times. */
+  readonly #views = new WeakMap<NamespaceRecord, VmView>();
 
   constructor(directory: Directory, isReachable: StoreReachable, accessibleVms: AccessibleVms) {
     this.#directory = directory;
     this.#isReachable = isReachable;
     this.#accessibleVms = accessibleVms;
+    directory.onChange((record, previous) => this.#onRecord(record, previous));
+  }
+
+  #onRecord(record: ObjectRecord, previous: ObjectRecord | null): void {
+    const vm = this.#directory.namespace(record.vm);
+    if (vm === null) return;
+    this.#views.delete(vm);
+    if (previous?.kind !== 'namespace' || previous.files['vm.json'] !== vm.files['vm.json']) return;
+    const spec = this.#specs.get(previous);
+    if (spec !== undefined) this.#specs.set(vm, spec);
   }
 
   vm(record: NamespaceRecord): VmView {
@@ -102,16 +112,15 @@ export class VmViews {
   }
 
   #view(record: NamespaceRecord, accessibility: Accessibility): VmView {
+    const last = this.#views.get(record);
+    if (last?.accessible === accessibility) return last;
     const disks = record.disks.map((object) => this.#directory.disk(object));
-    const [last, former] = this.#views.get(record) ?? [];
-    if (last?.accessible === accessibility && disks.every((disk, at) => disk === former?.[at]))
-      return last;
     const view = this.#build(
       record,
       disks.filter((disk) => disk !== null),
       accessibility,
     );
-    this.#views.set(record, [view, disks]);
+    this.#views.set(record, view);
     return view;
   }
 
