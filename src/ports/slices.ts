@@ -72,7 +72,7 @@ export function* forEachOf<Item>(items: Iterable<Item>, visit: (item: Item) => v
   let count = 0;
   for (const item of items) {
     visit(item);
-    if (++count % 128 === 0) yield;
+    if (++count % 16 === 0) yield;
   }
 }
 

@@ -8,7 +8,7 @@ import type { VmId } from '../../model/ids.ts';
 import { foldName } from '../../model/names.ts';
 import { vmEntityTag } from '../../model/vm/entity-tag.ts';
 import { pathDisks, rbdDisks, type VmSpec } from '../../model/vm/vm.ts';
-import { pacing } from '../../ports/slices.ts';
+import { flatMapOf, inSlices, pacing, type Work } from '../../ports/slices.ts';
 import type { VmPlanReply } from '../../schema/vm/plan.ts';
 import type { Storage, VmView } from '../../storage/api/storage.ts';
 import type { ManagerContext } from '../context/manager.ts';
@@ -40,16 +40,16 @@ async function planVms(
     await pace();
     plans.push(await planner.plan(definition));
   }
-  return withRulesCompared(context, definitions, plans);
+  return inSlices(context.clock, withRulesCompared(context, definitions, plans));
 }
 
 /** Compares the placement rules as they will be when all plans are carried out. On the way there they may contradict
  * each other, as when two rivals swap their hosts, so the single requests are told not to compare them again. */
-function withRulesCompared(
+function* withRulesCompared(
   context: ManagerContext,
   definitions: readonly VmDefinition[],
   plans: readonly VmPlanReply[],
-): VmPlanReply[] {
+): Work<VmPlanReply[]> {
   const idOf = ({ id, name }: VmPlanReply): VmId => id ?? (name as VmId);
   const assertConsistent = ruleComparison(
     context,
@@ -59,7 +59,7 @@ function withRulesCompared(
     action === 'create' || (action === 'update' && contradictingFields.some((it) => it in change));
   const changing = plans.filter(changesRules);
   const hasDetour = changing.length > 1 && changing.some(({ action }) => action === 'update');
-  return plans.map((plan, index) => {
+  const compared = (plan: VmPlanReply, index: number): VmPlanReply => {
     if (!changesRules(plan)) return plan;
     try {
       assertConsistent(idOf(plan));
@@ -69,7 +69,8 @@ function withRulesCompared(
     const skips =
       hasDetour && context.upgrade.has('advancedPlacement') && hasLabels(definitions[index] ?? {});
     return skips ? { ...plan, change: { ...plan.change, skipRuleCheck: true } } : plan;
-  });
+  };
+  return yield* flatMapOf(plans.entries(), ([index, plan]) => [compared(plan, index)]);
 }
 
 class Planner {

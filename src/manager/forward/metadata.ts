@@ -23,9 +23,9 @@ interface Routing<Call extends (...args: never[]) => unknown> {
   readonly routes: Routes;
 }
 
-export function routedMetadata({ storage, views, forwarding }: ManagerContext) {
+export function routedMetadata({ storage, views, forwarding, clock }: ManagerContext) {
   const { proxies } = forwarding;
-  const local = createVmMetadata(storage, (name) => views.find(name));
+  const local = createVmMetadata(storage, (name) => views.find(name), clock);
   const read = forwarding.offer('readMetadata', local.metadata);
   const set = forwarding.offer('setMetadata', local.setMetadata);
   return {

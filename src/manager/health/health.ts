@@ -40,7 +40,7 @@ export class ClusterHealth {
     const status = await this.#context.statusInSlices(vms);
     const hosts = this.#outages.addTo(status.hosts, () => vms);
     const whole = { ...status, hosts, tolerance, warnings: [...status.warnings, ...warnings] };
-    return { ...whole, problems: this.problemsOf(whole, vms) };
+    return { ...whole, problems: await this.problemsOf(whole, vms) };
   }
 
   /** While a host is down, with what another failure would do to each. That is too costly for each poll of a large cluster. */
@@ -62,10 +62,10 @@ export class ClusterHealth {
       'answeredBy' | 'hosts' | 'waiting' | 'warnings' | 'tolerance' | 'migrations'
     >,
     vms: readonly VmInfo[],
-  ): ProblemReply[] {
+  ): Promise<ProblemReply[]> {
     const { storage, ha, clock, timings } = this.#context;
     const damaged = new Map<string, string[]>();
-    return problemsOf({
+    const problems = problemsOf({
       ...status,
       warnings: unabridged(status.warnings),
       vms: new Map(vms.map((vm) => [vm.id, vm])),
@@ -90,5 +90,6 @@ export class ClusterHealth {
       wallTimeMs: clock.wallTime(),
       repairDelayMs: timings.repairDelayMs,
     });
+    return inSlices(clock, problems);
   }
 }

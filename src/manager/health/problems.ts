@@ -8,6 +8,7 @@ import { namedStorageOf } from '../../model/storage/backing.ts';
 import { namesText } from '../../model/text/names-text.ts';
 import { capitalised } from '../../model/text/state-words.ts';
 import type { WarningCode } from '../../model/warnings.ts';
+import { forEachOf, type Work } from '../../ports/slices.ts';
 import type { ProblemReply, WarningReply } from '../../schema/cluster/cluster.ts';
 import { abridged } from '../warnings/vms.ts';
 import { sentence } from '../why/finding.ts';
@@ -95,7 +96,7 @@ function lackOfFailover(now: Situation): ProblemReply[] {
 }
 
 /** The critical ones first. */
-export function problemsOf(now: Situation): ProblemReply[] {
+export function* problemsOf(now: Situation): Work<ProblemReply[]> {
   const causes = [
     ...now.warnings
       .filter((it) => it.code === 'cluster-shutdown')
@@ -108,11 +109,11 @@ export function problemsOf(now: Situation): ProblemReply[] {
   ];
   const explained = new Map<Cause, WarningReply[]>();
   const byCode = new Map<string, WarningReply[]>();
-  for (const one of now.warnings) {
+  yield* forEachOf(now.warnings, (one) => {
     const cause = causes.find((it) => it.explains(one));
     if (cause === undefined) append(byCode, one.code, one);
     else append(explained, cause, one);
-  }
+  });
   const problems = [
     ...causes.flatMap((cause) => {
       const warnings = explained.get(cause);

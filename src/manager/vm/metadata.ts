@@ -8,6 +8,8 @@ import type { VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import { standbyService } from '../../model/standby/standby.ts';
 import { runnerService } from '../../model/vm/vm.ts';
+import type { Clock } from '../../ports/clock.ts';
+import { forEachOf, inSlices } from '../../ports/slices.ts';
 import type {
   MetadataOutcomeReply,
   MetadataRequest,
@@ -35,6 +37,7 @@ const ownServices: readonly string[] = [
 export function createVmMetadata(
   storage: StorageCatalog & StorageMetadata,
   find: (nameOrId: string) => VmView,
+  clock: Clock,
 ) {
   /** For the VMs named, or for all that are accessible. Throws `unknown-vm`. */
   function metadata(service: string, key: string, names?: readonly string[]): MetadataValuesReply {
@@ -68,14 +71,15 @@ export function createVmMetadata(
   async function setMetadata(changes: readonly MetadataRequest[]): Promise<MetadataOutcomeReply[]> {
     const outcomes = changes.map(({ vm }) => done(vm));
     const possible: { readonly at: number; readonly change: MetadataChange }[] = [];
-    for (const [at, request] of changes.entries()) {
+    const resolving = forEachOf(changes.entries(), ([at, request]) => {
       try {
         possible.push({ at, change: changeOf(find(request.vm).vm, request) });
       } catch (error) {
         if (!(error instanceof HoldfastError)) throw error;
         outcomes[at] = failed(request.vm, error);
       }
-    }
+    });
+    await inSlices(clock, resolving);
     const results = await storage.setAllMetadata(possible.map(({ change }) => change));
     for (const [index, { at }] of possible.entries()) {
       const error = results[index]?.error ?? null;

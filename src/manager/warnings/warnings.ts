@@ -57,6 +57,7 @@ export function* clusterWarnings(
       vms.filter((vm) => vm.host === host),
       ha.migrations,
     );
+  yield;
   return [
     ...settingWarnings(settings, self, clock.wallTime()),
     ...supersededWarnings(context),
@@ -67,11 +68,11 @@ export function* clusterWarnings(
     ...networkWarnings(hosts, vms, ha.migrations),
     ...clockWarnings(hosts),
     ...unreadableWarnings(damaged.map((one) => ({ ...one, mayAccept: mayAccept(context, one) }))),
-    ...conversionWarnings(context),
-    ...processorWarnings(hosts, vms),
-    ...qemuWarnings(hosts, vms),
+    ...(yield* step(() => conversionWarnings(context))),
+    ...(yield* step(() => processorWarnings(hosts, vms))),
+    ...(yield* step(() => qemuWarnings(hosts, vms))),
     ...storageWarnings(hosts),
-    ...poolWarnings(context, vms),
+    ...(yield* step(() => poolWarnings(context, vms))),
     ...(yield* vmWarnings(
       vms,
       waiting,
@@ -91,6 +92,12 @@ export function* clusterWarnings(
     ...addressWarnings(context),
     ...standbyWarnings(standbys, followedTags(context)),
   ];
+}
+
+/** For a source that goes through all VMs without a break. */
+function* step(source: () => readonly Warning[]): Work<readonly Warning[]> {
+  yield;
+  return source();
 }
 
 function mayAccept({ upgrade, storage }: VmContext, { vm, canBeOpened }: DamagedDisk): boolean {

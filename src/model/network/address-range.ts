@@ -57,8 +57,13 @@ export function rangesOverlap(one: AddressRange, other: AddressRange): boolean {
   return rangeContains(one, other) || rangeContains(other, one);
 }
 
+/** The ranges of a project are compared with every address of its VMs. */
+const parsedLists = new WeakMap<readonly string[], readonly (AddressRange | null)[]>();
+
 /** Whether one of the ranges contains the address or range. What is no range contains nothing. */
 export function isWithin(ranges: readonly string[], text: string): boolean {
   const inner = parseRange(text);
-  return ranges.map(parseRange).some((outer) => outer && inner && rangeContains(outer, inner));
+  const parsed = parsedLists.get(ranges) ?? ranges.map(parseRange);
+  parsedLists.set(ranges, parsed);
+  return parsed.some((outer) => outer && inner && rangeContains(outer, inner));
 }

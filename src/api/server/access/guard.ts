@@ -91,8 +91,8 @@ export function addGuard(
     if (isLocal(request) || request.is404) return;
     const needed = roleFor(request);
     if (needed === 'anyone') return;
+    const fields = await inSlices(turns, markedFields(request));
     // The token is checked again: it may have been revoked while the body arrived.
-    const fields = markedFields(request);
     const { role } = authorise(request, needed, hostReach(fields));
     const scope = scopes.get(request);
     if (scope !== undefined) await checkRequest(scope, request.method, fields);

@@ -1,6 +1,7 @@
 // Finds the fields of a request that their schemas mark as naming something.
 
 import type { FastifyRequest } from 'fastify';
+import { type Work } from '../../../ports/slices.ts';
 import type { Mark } from '../../../schema/marks.ts';
 
 type Holder = Record<string, unknown>;
@@ -27,12 +28,15 @@ interface Schema {
 }
 
 /** A query and a body that have failed their schemas are left out: the handler refuses them. */
-export function markedFields(request: FastifyRequest): MarkedField[] {
+export function* markedFields(request: FastifyRequest): Work<MarkedField[]> {
   const { params, query, body } = request;
   const parts = request.validationError === undefined ? { params, query, body } : { params };
-  return (Object.keys(parts) as (keyof typeof parts)[]).flatMap((part) =>
-    fieldsAt(request.routeOptions.config.route?.[part] ?? {}, parts, part, part === 'params'),
-  );
+  const found: MarkedField[] = [];
+  for (const part of Object.keys(parts) as (keyof typeof parts)[]) {
+    const schema = request.routeOptions.config.route?.[part] ?? {};
+    yield* fieldsAt(schema, parts, part, part === 'params', found);
+  }
+  return found;
 }
 
 const marked = new WeakMap<Schema, boolean>();
@@ -49,20 +53,28 @@ function hasMarks(schema: Schema): boolean {
 }
 
 /** The value counts for every branch of a union, so that none is missed. */
-function fieldsAt(schema: Schema, holder: Holder, key: string, isInPath: boolean): MarkedField[] {
-  if (!hasMarks(schema)) return [];
+function* fieldsAt(
+  schema: Schema,
+  holder: Holder,
+  key: string,
+  isInPath: boolean,
+  found: MarkedField[],
+): Work<void> {
   const { mark, anyOf, items, properties = {}, patternProperties = {} } = schema;
-  if (anyOf) return anyOf.flatMap((branch) => fieldsAt(branch, holder, key, isInPath));
+  for (const branch of anyOf?.filter(hasMarks) ?? [])
+    yield* fieldsAt(branch, holder, key, isInPath, found);
+  if (anyOf) return;
   const value = holder[key];
   const name = typeof value === 'string' ? value : undefined;
-  if (schema.type === 'string')
-    return mark ? [{ mark, isInPath, holder, key, name, inner: [] }] : [];
-  if (typeof value !== 'object' || value === null) return [];
-  const inner = [
-    ...Object.entries(properties),
-    ...(items ? [items] : Object.values(patternProperties)).flatMap((part) =>
-      Object.keys(value).map((one) => [one, part] as const),
-    ),
-  ].flatMap(([one, part]) => fieldsAt(part, value as Holder, one, isInPath));
-  return mark ? [{ mark, isInPath, holder, key, name, inner }] : inner;
+  if (schema.type === 'string' && mark)
+    found.push({ mark, isInPath, holder, key, name, inner: [] });
+  if (schema.type === 'string' || typeof value !== 'object' || value === null) return;
+  yield;
+  const inner = mark ? [] : found;
+  for (const [one, part] of Object.entries(properties))
+    if (hasMarks(part)) yield* fieldsAt(part, value as Holder, one, isInPath, inner);
+  for (const part of (items ? [items] : Object.values(patternProperties)).filter(hasMarks))
+    for (const one of Object.keys(value))
+      yield* fieldsAt(part, value as Holder, one, isInPath, inner);
+  if (mark) found.push({ mark, isInPath, holder, key, name, inner });
 }

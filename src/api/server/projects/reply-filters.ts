@@ -8,7 +8,7 @@ import { vmWarnings } from '../../../manager/warnings/vms.ts';
 import type { NetworkFault } from '../../../model/ha/guest-networks.ts';
 import { totalOf } from '../../../model/monitoring/availability.ts';
 import { allowsVlan } from '../../../model/settings/projects.ts';
-import { flatMapOf, inSlices } from '../../../ports/slices.ts';
+import { filterOf, inSlices } from '../../../ports/slices.ts';
 import type { BackupJobReply } from '../../../schema/backup/jobs.ts';
 import type { ClusterReply, HostReply } from '../../../schema/cluster/cluster.ts';
 import type { DevicePoolReply } from '../../../schema/cluster/device-pools.ts';
@@ -30,6 +30,15 @@ const ofOwnVms = <Item extends { readonly vm: string }>(
   scope: Scope,
 ): Item[] => items.filter(({ vm }) => scope.hasVm(vm));
 
+const ofOwnVmsInSlices = <Item extends { readonly vm: string }>(
+  items: readonly Item[],
+  scope: Scope,
+): Promise<Item[]> =>
+  inSlices(
+    turns,
+    filterOf(items, ({ vm }) => scope.hasVm(vm)),
+  );
+
 /** Null: the handler asks the scope itself, because it pages or streams. */
 export const replyFilters: { [Key in FilteredKey]: Filter<ReplyOf<Key>> | null } = {
   'GET /metrics': null,
@@ -44,18 +53,14 @@ export const replyFilters: { [Key in FilteredKey]: Filter<ReplyOf<Key>> | null }
   'GET /v1/projects': (all, scope) => all.filter(({ name }) => scope.has(name)),
   'GET /v1/vms': (all, scope) => all.filter(({ spec }) => scope.has(spec.project)),
   'GET /v1/vms/:vm/why': ownExplanation,
-  'GET /v1/objects': (all, scope) =>
-    inSlices(
-      turns,
-      flatMapOf(all, (one) => (scope.hasVm(one.vm) ? [one] : [])),
-    ),
+  'GET /v1/objects': ofOwnVmsInSlices,
   'GET /v1/migrations': (all, scope) =>
     ofOwnVms(all, scope).map((one) => (one.error ? scope.readable(one, { error: withheld }) : one)),
   'GET /v1/backup-schedules': ofOwnVms,
   'GET /v1/backup-jobs': ownJobs,
   'POST /v1/vms/:vm/backup-jobs/:job/run': ownPartOf,
-  'GET /v1/availability': (report, scope) => {
-    const vms = ofOwnVms(report.vms, scope);
+  'GET /v1/availability': async (report, scope) => {
+    const vms = await ofOwnVmsInSlices(report.vms, scope);
     return { ...report, vms, total: totalOf(vms) };
   },
   'GET /v1/firewall-groups': (all, scope) =>
@@ -228,7 +233,7 @@ async function ownStatus(whole: ClusterReply, scope: Scope): Promise<ClusterRepl
     const outage = whole.hosts.find(({ name }) => name === host.name)?.outage ?? null;
     return { ...host, outage: outage && { ...outage, vms: ofOwnVms(outage.vms, scope) } };
   });
-  return { ...own, problems: scope.manager.health.problemsOf({ ...own, hosts }, vms) };
+  return { ...own, problems: await scope.manager.health.problemsOf({ ...own, hosts }, vms) };
 }
 
 const asFullHosts = ({ length }: readonly unknown[]) => ({ all: length, full: length });

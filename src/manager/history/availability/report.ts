@@ -5,7 +5,7 @@ import type { HistoryEvent } from '../../../model/monitoring/history.ts';
 import { type OutageCause, outageCauses } from '../../../model/monitoring/outage-causes.ts';
 import { forEachOf, type Work } from '../../../ports/slices.ts';
 import type { VmAvailability } from '../../../schema/monitoring/availability.ts';
-import { byName } from '../../name-order.ts';
+import { sortedByName } from '../../name-order.ts';
 import { inEpochOrder } from '../steps.ts';
 import { type Coverage, overlapMs, type Span } from './coverage.ts';
 import { isOutage, type Phase, type PresentVm, phasesOf } from './phases.ts';
@@ -52,7 +52,7 @@ export function* availabilityOf(evidence: Evidence, period: Span): Work<VmAvaila
       rows.push({ vm, name, isRemoved, ...totals, ...(ongoing && { ongoing }) });
     yield;
   }
-  return rows.sort(byName);
+  return sortedByName(rows);
 }
 
 function ongoingOf(phases: readonly Phase[], vm: PresentVm | undefined): 'down' | 'unknown' | null {

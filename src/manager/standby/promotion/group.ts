@@ -6,6 +6,7 @@ import type { VmId } from '../../../model/ids.ts';
 import { Semaphore } from '../../../model/primitives/semaphore.ts';
 import type { RecoveryPoint } from '../../../model/standby/standby.ts';
 import { restartPriorities } from '../../../model/vm/vm.ts';
+import { flatMapOf, inSlices } from '../../../ports/slices.ts';
 import type { Outcome, Outcomes, PlanRequest } from '../../../schema/standby/promotion.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import type { ManagerContext } from '../../context/manager.ts';
@@ -23,7 +24,7 @@ export interface Report {
 
 /** `applies` filters only what `tag` and `all` select, and `kind` names those VMs. */
 export async function selected(
-  { storage, views, upgrade }: ManagerContext,
+  { storage, views, upgrade, clock }: ManagerContext,
   { vms, tag, all }: Pick<PlanRequest, 'vms' | 'tag' | 'all'>,
   kind = 'standby VM',
   applies = (view: VmView): boolean => view.spec.standby !== undefined,
@@ -37,9 +38,11 @@ export async function selected(
     view.lifecycle === 'ready' &&
     applies(view) &&
     (tag === undefined || view.spec.tags?.includes(tag) === true);
-  const found = [...ids]
-    .flatMap((vm) => storage.vm(vm) ?? [])
-    .filter((view) => vms !== undefined || isWanted(view));
+  const finding = flatMapOf(ids, (vm) => {
+    const view = storage.vm(vm);
+    return view !== null && (vms !== undefined || isWanted(view)) ? [view] : [];
+  });
+  const found = await inSlices(clock, finding);
   const rank = ({ spec }: VmView): number => restartPriorities.indexOf(spec.priority ?? 'medium');
   if (found.length > 0)
     return found.sort((a, b) => rank(a) - rank(b) || (a.name < b.name ? -1 : 1));

@@ -149,6 +149,7 @@ it('returns the metadata of a VM once, however often it is named', () => {
   const { metadata } = createVmMetadata(
     storage as never,
     () => ({ vm: 'id', name: 'web' }) as never,
+    {} as never,
   );
   expect(metadata('backup', 'plan', ['web', 'web', 'id']).values).toHaveLength(1);
 });
