@@ -77,12 +77,13 @@ export function stateOf(hosts: readonly HostAccess[]): StorageReply['state'] {
 }
 
 function common(name: string, hosts: readonly HostAccess[], { defaultStorage, vms }: StorageFacts) {
-  const disks = vms.flatMap((vm) =>
-    vm.spec.disks.flatMap((disk) => {
-      if (isPathDisk(disk) || backingOf(disk).storage !== name) return [];
-      return [{ vm: vm.name, sizeBytes: disk.sizeBytes }];
-    }),
-  );
+  const disks: { vm: string; sizeBytes: number }[] = [];
+  for (const vm of vms) {
+    for (const disk of vm.spec.disks) {
+      if (isPathDisk(disk) || backingOf(disk).storage !== name) continue;
+      disks.push({ vm: vm.name, sizeBytes: disk.sizeBytes });
+    }
+  }
   return {
     isDefault: name === defaultStorage,
     state: stateOf(hosts),

@@ -8,10 +8,10 @@ import { mapInPool } from '../../model/primitives/pool.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
 import { AnyNetwork } from '../../peer/any-network.ts';
 import { inTime, type Timer } from '../../ports/clock.ts';
+import { filterOf, inSlices } from '../../ports/slices.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { HostContext } from '../context/host.ts';
 import { type GroupSettings, newerCopy, usedGroups, withGroupCopies } from './copies.ts';
-import { vmsWithGroups } from './editor.ts';
 import type { FirewallMessages } from './messages.ts';
 
 const scanMs = 5000;
@@ -116,10 +116,12 @@ export class CopyUpdater {
   }
 
   async #scan(): Promise<void> {
-    const { settings, clock, log, isStopping } = this.#context;
-    const behind = vmsWithGroups(this.#context).filter(
+    const { storage, settings, clock, log, isStopping } = this.#context;
+    const finding = filterOf(
+      storage.vms(),
       ({ spec, lifecycle }) => lifecycle === 'ready' && isBehind(spec, settings),
     );
+    const behind = await inSlices(clock, finding);
     const nowMs = clock.now();
     const due: VmView[] = [];
     const before = this.#behind;

@@ -20,7 +20,7 @@ import { asHoldfastError } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
 import { sameJson } from '../../../model/json.ts';
 import type { Timer } from '../../../ports/clock.ts';
-import { forEachOf, inSlices, type Work } from '../../../ports/slices.ts';
+import { filterOf, forEachOf, inSlices, type Work } from '../../../ports/slices.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import { compareTexts } from '../../name-order.ts';
 import { ScheduledChecks } from './checks.ts';
@@ -112,7 +112,7 @@ export class Scheduler {
   *#visit(all: readonly VmSchedule[]): Work<void> {
     const { storage, clock, log, isStopping } = this.#context;
     const now = clock.wallTime();
-    const pending = all.filter(({ schedule }) => needsStep(schedule, now)).sort(inTurn);
+    const pending = (yield* filterOf(all, ({ schedule }) => needsStep(schedule, now))).sort(inTurn);
     const foreignBefore = this.#foreignSinceMs;
     this.#foreignSinceMs = new Map();
     if (pending.length === 0) return;
