@@ -6,13 +6,13 @@
 
 import assert from 'node:assert';
 import { FailureModel } from '../../src/ha/capacity/failure-model.ts';
-import { inSlices, type Work } from '../../src/ha/capacity/slices.ts';
 import { type SnapshotSource, takeSnapshot } from '../../src/ha/capacity/snapshot.ts';
 import { toleranceOf } from '../../src/ha/capacity/tolerance.ts';
 import { whatIf } from '../../src/ha/capacity/what-if.ts';
 import { targetOf } from '../../src/ha/placement/placement.ts';
 import { epoch, type HostId, hostId, incarnation, vmId } from '../../src/model/ids.ts';
 import type { ObjectRecord } from '../../src/model/record.ts';
+import { inSlices, type Work } from '../../src/ports/slices.ts';
 import type { RunningVm } from '../../src/runner/api.ts';
 import type { AccessibleVms } from '../../src/storage/directory/accessible-vms.ts';
 import {
