@@ -26,8 +26,8 @@ it('agrees with JSON.parse on all short texts', () => {
 
 it('agrees with JSON.parse on each change of one character', () => {
   const text = String.raw` {"a":[1,-2.50e+1,{},[[]],"\"]\\"],"2":{"\u00e9":null,"a":true},"a\n":0,"2":false}`;
-  const changed = [...text, ''].flatMap((_, at) =>
-    ['', ...'[]{},:"\\0-.x \n\0\u00a0\u2028'].flatMap((other) =>
+  const changed = [...text.split(''), ''].flatMap((_, at) =>
+    ['', ...'[]{},:"\\0-.x \n\0\u00a0\u2028'.split('')].flatMap((other) =>
       [at, at + 1].map((rest) => text.slice(0, at) + other + text.slice(rest)),
     ),
   );
