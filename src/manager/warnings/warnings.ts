@@ -1,11 +1,11 @@
 // Collects the warnings of the cluster status. Each source is a pure function of what the answering host knows, so a
 // warning ends when its cause does, and nothing is stored.
 
-import { type Work } from '../../ha/capacity/slices.ts';
 import { type Subject } from '../../model/facts/subject.ts';
 import type { VmId } from '../../model/ids.ts';
 import { countHosts } from '../../model/storage/shrinking.ts';
 import type { Warning } from '../../model/warnings.ts';
+import { type Work } from '../../ports/slices.ts';
 import type { DamagedDisk } from '../../storage/api/storage.ts';
 import { addressWarnings } from '../address/status.ts';
 import { jobInfos } from '../backup/schedules/job-records.ts';
@@ -57,6 +57,7 @@ export function* clusterWarnings(
       vms.filter((vm) => vm.host === host),
       ha.migrations,
     );
+  yield;
   return [
     ...settingWarnings(settings, self, clock.wallTime()),
     ...supersededWarnings(context),
@@ -67,11 +68,11 @@ export function* clusterWarnings(
     ...networkWarnings(hosts, vms, ha.migrations),
     ...clockWarnings(hosts),
     ...unreadableWarnings(damaged.map((one) => ({ ...one, mayAccept: mayAccept(context, one) }))),
-    ...conversionWarnings(context),
-    ...processorWarnings(hosts, vms),
-    ...qemuWarnings(hosts, vms),
+    ...(yield* step(() => conversionWarnings(context))),
+    ...(yield* step(() => processorWarnings(hosts, vms))),
+    ...(yield* step(() => qemuWarnings(hosts, vms))),
     ...storageWarnings(hosts),
-    ...poolWarnings(context, vms),
+    ...(yield* step(() => poolWarnings(context, vms))),
     ...(yield* vmWarnings(
       vms,
       waiting,
@@ -91,6 +92,12 @@ export function* clusterWarnings(
     ...addressWarnings(context),
     ...standbyWarnings(standbys, followedTags(context)),
   ];
+}
+
+/** For a source that goes through all VMs without a break. */
+function* step(source: () => readonly Warning[]): Work<readonly Warning[]> {
+  yield;
+  return source();
 }
 
 function mayAccept({ upgrade, storage }: VmContext, { vm, canBeOpened }: DamagedDisk): boolean {

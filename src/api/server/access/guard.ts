@@ -2,12 +2,12 @@
 // for as long as it is open.
 
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import { inSlices } from '../../../ha/capacity/slices.ts';
 import type { Access } from '../../../manager/access/access.ts';
 import type { TokenInfo } from '../../../manager/access/tokens.ts';
 import type { Manager } from '../../../manager/api.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import { includesRole, type Role } from '../../../model/settings/access.ts';
+import { inSlices } from '../../../ports/slices.ts';
 import type { Route } from '../../routes/route-list.ts';
 import type { App } from '../app.ts';
 import { assertIntended, assertSameOrigin, sessionCookie } from '../browser/cookie.ts';
@@ -91,8 +91,8 @@ export function addGuard(
     if (isLocal(request) || request.is404) return;
     const needed = roleFor(request);
     if (needed === 'anyone') return;
+    const fields = await inSlices(turns, markedFields(request));
     // The token is checked again: it may have been revoked while the body arrived.
-    const fields = markedFields(request);
     const { role } = authorise(request, needed, hostReach(fields));
     const scope = scopes.get(request);
     if (scope !== undefined) await checkRequest(scope, request.method, fields);
