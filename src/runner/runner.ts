@@ -131,16 +131,22 @@ function createParts(context: RunnerContext) {
   return { ...shared, features, starter, adopter, powerOff, control, outgoing, incoming };
 }
 
-export function createRunner(context: RunnerContext): Runner {
-  const { self, storage, guests } = context;
-  const parts = createParts(context);
-  const { vms, operations, fencing, admission, starter, powerOff, outgoing, incoming } = parts;
+/** Connects the parts to what changes around them. */
+function follow(context: RunnerContext, { vms, fencing }: ReturnType<typeof createParts>): void {
+  const { storage, guests } = context;
   storage.onLease(fencing);
   guests.passthrough?.protectDisks?.(() =>
     storage.vms().flatMap(({ spec }) => pathDisks(spec.disks).map(({ path }) => path)),
   );
   context.cephPools.onChange(() => vms.notify());
   void watchPaths(context, vms);
+}
+
+export function createRunner(context: RunnerContext): Runner {
+  const { self, guests } = context;
+  const parts = createParts(context);
+  const { vms, operations, fencing, admission, starter, powerOff, outgoing, incoming } = parts;
+  follow(context, parts);
 
   return {
     ...parts.control,

@@ -47,8 +47,8 @@ async function hasTls(qmp: QmpClient): Promise<boolean> {
     return true;
   } catch (error) {
     ifRefused(error);
-    const said = String(error);
-    return !said.includes("Device 'tls-cipher-suites' not found");
+    // oxlint-disable-next-line holdfast/no-message-matching -- QEMU's message
+    return !String(error).includes("Device 'tls-cipher-suites' not found");
   }
 }
 

@@ -59,6 +59,10 @@ const interruptions = [
   },
 ];
 
+function toastDone(text: string): (after: VmReply) => void {
+  return ({ warning }) => toast(text, warning === undefined ? 'good' : 'warning', warning);
+}
+
 function askToSuspend({ id, name }: VmReply): void {
   confirm({
     title: `Suspend ${name}?`,
@@ -112,8 +116,8 @@ export function VmActions({ vm }: { vm: VmReply }) {
   const notRunning = vm.power === 'running' ? null : `${vm.name} is not running.`;
 
   const start = async () => {
-    const { warning, host } = await call('POST /v1/vms/:vm/start', { vm: vm.id });
-    toast(`Started ${vm.name} on ${host}`, warning === undefined ? 'good' : 'warning', warning);
+    const started = await call('POST /v1/vms/:vm/start', { vm: vm.id });
+    toastDone(`Started ${vm.name} on ${started.host}`)(started);
   };
   const remove = () =>
     confirm({
@@ -149,16 +153,7 @@ export function VmActions({ vm }: { vm: VmReply }) {
                 title: `${action} ${vm.name}?`,
                 body,
                 action,
-                run: () =>
-                  void run(vm.id).then(
-                    ({ warning }) =>
-                      toast(
-                        `${done} ${vm.name}`,
-                        warning === undefined ? 'good' : 'warning',
-                        warning,
-                      ),
-                    toastError,
-                  ),
+                run: () => void run(vm.id).then(toastDone(`${done} ${vm.name}`), toastError),
               })
             }
           >
