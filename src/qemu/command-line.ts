@@ -65,9 +65,14 @@ const mebibyte = 1024 * 1024;
 
 /** TCG's cache of translated code is a quarter of the guest's memory, within limits. 32 MiB is enough for a kernel and
  * a small service, but a distribution overflows it a hundred times while it boots. QEMU's default is up to 1 GiB. */
-function acceleratorOption(accelerator: Accelerator, memoryBytes: number): string {
+function acceleratorOption(
+  accelerator: Accelerator,
+  { cpus, memoryBytes, settings }: MachineLaunch,
+): string {
   const cacheMebibytes = Math.min(256, Math.max(32, Math.floor(memoryBytes / mebibyte / 4)));
-  return accelerator === 'kvm' ? 'kvm' : `tcg,thread=multi,tb-size=${cacheMebibytes}`;
+  // QEMU aborts if the thread of an added vCPU finds that cache handed out (tcg/region.c).
+  const threads = (settings?.maxCpus ?? cpus) > cpus ? 'single' : 'multi';
+  return accelerator === 'kvm' ? 'kvm' : `tcg,thread=${threads},tb-size=${cacheMebibytes}`;
 }
 
 /** Under TCG the guest gets 8 KiB more. If the size is a multiple of 256 KiB, QEMU 7.2 collects dirty pages by a fast
@@ -112,7 +117,7 @@ function machineArguments(launch: MachineLaunch, accelerator: Accelerator): stri
   return [
     ...['-name', `guest=${escaped(launch.name)},process=holdfast:${escaped(launch.name)}`],
     ...(uuid === null ? [] : ['-uuid', uuid]),
-    ...['-M', escaped(machineType), '-accel', acceleratorOption(accelerator, launch.memoryBytes)],
+    ...['-M', escaped(machineType), '-accel', acceleratorOption(accelerator, launch)],
     ...(hasPinnedDefaults(launch) ? pinnedDefaults(machineType, launch.qemuVersion) : []),
     ...['-cpu', [cpu, ...cpuFlags(launch, accelerator)].join(',')],
     ...['-smp', smpOption(launch), '-m', memoryOption(launch, accelerator)],

@@ -17,6 +17,9 @@ const longSteps: readonly Step[] = [
   { operations: ['revert'] },
   { operations: ['removeSnapshot'], fault: 'daemon' },
   { operations: ['export'], power: 'suspended' },
+  { operations: ['snapshot', 'migrate'], isInTurn: true, mood: 'dyingAgent' },
+  { operations: ['migrate'], fault: 'panicAndStay' },
+  { operations: ['suspend'], fault: 'panicAndStay' },
 ];
 
 /** Without the steps that stop the guest and start it again, which cost the most. */

@@ -194,8 +194,12 @@ export class GuestMigration {
   /** Sends the guest into a memory object. Once the stream is as long as the guest's memory, the processors are
    * stopped, so it ends before it is twice as long. */
   async save(to: ServedDisk): Promise<OutgoingMigration> {
-    const machine = await this.machineState();
-    let stopAtBytes = this.#options.record()?.memoryBytes ?? 0;
+    const { record, clock } = this.#options;
+    const described = (await this.machineState()) as object;
+    // The guest runs while its memory is saved, and may panic.
+    const machine = (): MachineState =>
+      ({ ...described, pending: pendingOf(record(), clock.now()) }) as MachineState;
+    let stopAtBytes = record()?.memoryBytes ?? 0;
     const writer = new SavedMemoryWriter(await openMemoryObject(to), machine, (streamBytes) => {
       const qmp = this.#connectedQmp();
       if (streamBytes < stopAtBytes || writer.destroyed || qmp === null) return;

@@ -46,7 +46,7 @@ export interface RunningMachine {
   readonly facts?: MachineFacts | undefined;
   readonly hasSentHeartbeat: boolean;
   readonly hasAgentStopped: boolean;
-  /** As it was when the machine was described. Absent before release 0.6.0. */
+  /** As it was when the machine was described, or its memory was saved. Absent before release 0.6.0. */
   readonly pending?: Pending;
   /** The captures whose bitmaps it can send to a target that asks for them. */
   readonly keptViews?: LaunchRecord['keptViews'] | undefined;

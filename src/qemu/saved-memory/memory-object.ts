@@ -45,13 +45,18 @@ export class SavedMemoryWriter extends Duplex {
   /** Resolves when the stream has ended, and the saved memory is complete and durable. */
   readonly saved: Promise<void>;
   readonly #nbd: NbdClient;
-  readonly #machine: MachineState;
+  readonly #machine: () => MachineState;
   readonly #onProgress: (streamBytes: number) => void;
   readonly #writes: Promise<void>[] = [];
   #piece = Buffer.allocUnsafe(pieceBytes);
   #streamBytes = 0;
 
-  constructor(nbd: NbdClient, machine: MachineState, onProgress: (streamBytes: number) => void) {
+  /** `machine` is called when the stream has ended. */
+  constructor(
+    nbd: NbdClient,
+    machine: () => MachineState,
+    onProgress: (streamBytes: number) => void,
+  ) {
     super();
     this.#nbd = nbd;
     this.#machine = machine;
@@ -107,7 +112,7 @@ export class SavedMemoryWriter extends Duplex {
     const rest = this.#streamBytes % pieceBytes;
     if (rest > 0) await this.#writePiece(rest);
     await Promise.all(this.#writes);
-    const header: Header = { machine: this.#machine, streamBytes: this.#streamBytes };
+    const header: Header = { machine: this.#machine(), streamBytes: this.#streamBytes };
     const json = Buffer.from(JSON.stringify(header));
     const block = Buffer.alloc(inBlocks(prefixBytes + json.length));
     if (block.length > streamOffset) throw new HoldfastError('internal', 'its header is too large');

@@ -32,10 +32,18 @@ async function served() {
 it('reads saved memory as it was written', async () => {
   const object = await served();
   const memory = randomBytes(6_000_001);
-  const writer = new SavedMemoryWriter(await openMemoryObject(object), {}, () => {});
-  await writer.end(memory).saved;
+  let machine = {};
+  const writer = new SavedMemoryWriter(
+    await openMemoryObject(object),
+    () => machine,
+    () => {},
+  );
+  writer.write(memory);
+  machine = { pending: { hasPanicked: true } };
+  await writer.end().saved;
   writer.destroy();
   const reader = await SavedMemoryReader.open(object, clock, 60_000);
+  expect(reader.machine).toEqual(machine);
   expect((await buffer(reader.stream())).equals(memory)).toBe(true);
 });
 

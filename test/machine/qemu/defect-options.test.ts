@@ -24,3 +24,12 @@ test.each([
   const withoutTrim = words.filter((word) => word.includes('discard_granularity'));
   expect(withoutTrim).toEqual(lacksTrim ? [expect.stringContaining('ide-hd')] : []);
 });
+
+test.each([
+  [2, 'multi'],
+  [4, 'single'],
+])('an emulated guest with 2 of %i vCPUs has thread=%s', (maxCpus, threads) => {
+  const launch = launchOf(null, { cpus: 2, settings: { maxCpus } });
+  const words = commandLine(launch, runFiles('/run/a', launch.vm), 'tcg', null);
+  expect(words[words.indexOf('-accel') + 1]).toContain(`thread=${threads}`);
+});
