@@ -39,9 +39,9 @@ class Life {
     return this.open.get(id) as OpenComponent;
   }
 
-  async create(format: 2 | undefined, component = id) {
+  async create(format: 2 | undefined, component = id, size = sizeBytes) {
     const fence = { epoch: epoch(0), open: 0 };
-    const identity = { component, object: objectId('disk'), sizeBytes, fence };
+    const identity = { component, object: objectId('disk'), sizeBytes: size, fence };
     await this.clock.wait(createComponentFiles(this.device.attach(), identity, { format }));
   }
 
@@ -257,6 +257,16 @@ it('converts a component wherever the power fails, and changes no byte', async (
     expect([...life.device.files.keys()]).toHaveLength(2);
   }
   expect(formats.size).toBe(2);
+});
+
+it('converts an empty stripe, and opens it again', async () => {
+  const life = new Life('empty');
+  await life.create(undefined, id, 0);
+  await life.start();
+  await life.clock.wait(life.open.convert(id, life.component, life, () => {}));
+  await life.cutAfter(0, Promise.resolve());
+  await life.start();
+  expect(life.component.meta.proof).toBeDefined();
 });
 
 it('keeps serving in format 1 while the device has no room for the conversion', async () => {

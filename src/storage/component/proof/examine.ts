@@ -93,9 +93,11 @@ function brokenLink(
 /** Every release makes both files durably as long as the header says, before it writes that header. */
 function cutFile({ meta, header, data }: ComponentFiles): HoldfastError | null {
   const { component, sizeBytes } = meta;
-  const headBytes = isProven(meta)
-    ? summaryOffset + summaryBytes(sizeBytes)
-    : bitmapOffset + bitmapBytes(sizeBytes);
+  // A stripe of a small disk may be empty, and has no summary then.
+  const headBytes =
+    isProven(meta) && sizeBytes > 0
+      ? summaryOffset + summaryBytes(sizeBytes)
+      : bitmapOffset + bitmapBytes(sizeBytes);
   const check = (name: string, file: DiskFile, bytes: number): HoldfastError | null =>
     file.sizeBytes < bytes ? damaged(name, `it has ${file.sizeBytes} of its ${bytes} bytes`) : null;
   return (

@@ -43,6 +43,21 @@ async function webWith(disk: DiskRequest, isRunning = true) {
   return { web, cluster, owner, other, begin, resize, defined, actual, seen, fileSizes, isPending };
 }
 
+it('runs and grows a disk that is too small to fill all its stripes', async () => {
+  const policy = { failuresToTolerate: 1, stripes: 3 };
+  const { web, cluster, other, resize } = await webWith({ sizeBytes: 2 * MiB, policy });
+  const migrate = async () => {
+    const [migration] = await cluster.wait(other().migrations.start('web', {}));
+    await cluster.wait(other().migrations.wait(migration!.id));
+    await web.writes();
+  };
+  await migrate();
+  await resize({ sizeBytes: 4 * MiB });
+  await migrate();
+  const seen = [other().object('web/disk0').problems, web.events('storage.replicaDamaged')];
+  expect([cluster.boots('web'), ...seen]).toEqual([1, [], []]);
+});
+
 it('grows a striped disk under its guest, also after a migration, and refuses what it must', async () => {
   const policy = { failuresToTolerate: 1, stripes: 3 };
   const { web, cluster, other, begin, resize, defined, actual, seen } = await webWith({
