@@ -20,8 +20,10 @@ export const hosts = ['host-1', 'host-2', 'host-3'];
 export const patient = (config: string): string =>
   `${config}timings: {leaseDuration: 15s, suspectAfter: 6s, failAfter: 10s, componentTimeout: 6s}\n`;
 
+/** The bridge of a file that runs meanwhile has only a link-local address. */
 export function assertOwnNetwork(): void {
-  if (Object.keys(networkInterfaces()).join() !== 'lo') {
+  const addresses = Object.values(networkInterfaces()).flat();
+  if (addresses.some((one) => !one?.internal && !one?.address.startsWith('fe80:'))) {
     throw new Error('This suite needs a network namespace of its own: run `make test-terraform`');
   }
 }
