@@ -31,7 +31,7 @@ export function qemuPage(): string {
     `A guest keeps its QEMU binary through an update of the host, and gets the new one when it migrates or starts again.
 \`holdfast vm show\` names a guest's version, and Holdfast goes by that. \`holdfast cluster status\` and \`holdfast doctor\`
 name the guests whose QEMU has a defect that is marked "warning" below, and the migration that ends the warning.`,
-    `Such a guest cannot load the modules of the new QEMU. So until it has migrated or rebooted, it cannot get its first Ceph disk.`,
+    `If QEMU was updated while a guest ran, migrate or reboot that VM before you give it its first Ceph disk.`,
     '## Known defects',
     `These lose data, or crash or hang a guest, in the parts of QEMU that Holdfast uses. A version has a defect from "since" until
 the fix in its own series. A series that is not listed has no fix, unless it is later than all that are. 6.1.0 stands for
