@@ -3,6 +3,7 @@
 import { it } from 'vitest';
 import { thisBuild } from '../../../src/model/feature-level.ts';
 import { VirtualHistoryFiles } from '../../../src/simulator/world/disk/history-files.ts';
+import { virtualSoftware } from '../../../src/simulator/world/software.ts';
 import { examplesOf } from '../../support/manual-examples.ts';
 import { install } from '../../support/upgrades.ts';
 import { offer } from '../../virtual/cluster/vm/support.ts';
@@ -74,7 +75,10 @@ it('operating/maintenance.md', async () => {
 it('operating/upgrade.md', async () => {
   const cluster = manualCluster({ isFirstRelease: true });
   const older = { version: '0.5.0', supportedLevel: 4 };
-  for (const { virtual } of cluster.machines) virtual.build = older;
+  for (const { virtual } of cluster.machines) {
+    virtual.build = older;
+    virtual.software = virtualSoftware(virtual, cluster.world.time);
+  }
   await cluster.start();
   await cluster.run(3000);
   await cluster.wait(cluster.machine('h1').manager.upgrade.finish());
@@ -83,6 +87,7 @@ it('operating/upgrade.md', async () => {
   await runVm(page, 'web', 'h1');
   await runVm(page, 'db', 'h1');
   await page.prepare('vm create mail --memory 1G --disk 2G --storage-hosts h2,h3,h1');
+  await page.next('cluster update');
   await page.next('cluster upgrade status');
   for (const host of ['h2', 'h3']) await install(cluster, host, thisBuild);
   await page.prepare('cluster upgrade finish');

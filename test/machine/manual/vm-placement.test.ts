@@ -1,10 +1,7 @@
 // The examples of the pages about where VMs run, and when they move.
 
 import { it } from 'vitest';
-import { virtualSoftware } from '../../../src/simulator/world/software.ts';
-import { examplesOf } from '../../support/manual-examples.ts';
-import { served } from '../cli/served-cluster.ts';
-import { manual, manualCluster, runnerOf } from './manual.ts';
+import { manual } from './manual.ts';
 import { addDebian } from './uploads.ts';
 
 async function runVms(prepare: (line: string) => Promise<string>, host: string, names: string[]) {
@@ -50,15 +47,5 @@ it('operating/rules.md', async () => {
 it('operating/migration.md', async () => {
   const { prepare, rest } = await manual('operating/migration.md');
   await runVms(prepare, 'h1', ['web']);
-  await rest();
-});
-
-it('operating/automation.md', async () => {
-  const cluster = manualCluster();
-  for (const { virtual } of cluster.machines)
-    virtual.software = virtualSoftware(virtual, cluster.world.time);
-  const { prepare, rest } = examplesOf('operating/automation.md', runnerOf(await served(cluster)));
-  await runVms(prepare, 'h1', ['web1', 'web2']);
-  await runVms(prepare, 'h2', ['db']);
   await rest();
 });

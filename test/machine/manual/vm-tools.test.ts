@@ -86,3 +86,12 @@ it('operating/api.md', async () => {
   await prepare('vm migrate web --to h2');
   await rest();
 });
+
+it('operating/automation.md', async () => {
+  const { prepare, rest } = await manual('operating/automation.md');
+  await prepare(
+    'vm create web --memory 1G --disk 1G --nic bridge=br0 --ip 192.0.2.50/24 --tags prod',
+  );
+  await prepare('vm start web --on h2');
+  await rest();
+});
