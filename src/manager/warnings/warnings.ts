@@ -8,7 +8,7 @@ import type { Warning } from '../../model/warnings.ts';
 import { type Work } from '../../ports/slices.ts';
 import type { DamagedDisk } from '../../storage/api/storage.ts';
 import { addressWarnings } from '../address/status.ts';
-import { jobInfos } from '../backup/schedules/job-records.ts';
+import { jobInfos } from '../backup/jobs/job-records.ts';
 import { scheduleInfos } from '../backup/schedules/records.ts';
 import type { VmContext } from '../context/vm.ts';
 import { conversionWarnings } from '../disk/conversion.ts';

@@ -15,9 +15,9 @@ import type {
 import type { HostContext } from '../../context/host.ts';
 import { assertNotFollowed } from '../../standby/records.ts';
 import { refused } from '../../vm/refused.ts';
+import { readJobs } from '../jobs/job-records.ts';
 import { requireRepositories } from '../repository/access.ts';
 import type { ScheduleInfo } from '../schedules/api.ts';
-import { readJobs } from '../schedules/job-records.ts';
 import { scheduleInfos } from '../schedules/records.ts';
 import { openTarget } from '../target.ts';
 import { accessOf } from './definition.ts';

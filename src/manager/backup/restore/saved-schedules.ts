@@ -14,7 +14,7 @@ import { asHoldfastError } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
 import { labelRule } from '../../../model/names.ts';
 import type { ManagerContext } from '../../context/manager.ts';
-import { jobSchedulesOf } from '../schedules/job-records.ts';
+import { jobSchedulesOf } from '../jobs/job-records.ts';
 import { changeSchedule, ownSchedules } from '../schedules/records.ts';
 
 type Definition = ScheduleSettings & Pick<Schedule, 'name' | 'repositoryId'>;

@@ -5,9 +5,14 @@ import { type Schedule, schedulesKey, stateOf } from '../../../model/backup/sche
 import type { VmId } from '../../../model/ids.ts';
 import type { JsonValue } from '../../../model/json.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
+import {
+  type CoveredVms,
+  changeProgress,
+  readCovered,
+  withLostRunEnded,
+} from '../jobs/job-records.ts';
 import { changeValue, type RecordsContext, readValues } from '../metadata.ts';
 import type { ScheduleInfo } from './api.ts';
-import { type CoveredVms, changeProgress, readCovered, withLostRunEnded } from './job-records.ts';
 
 export interface VmSchedule {
   readonly vm: VmId;

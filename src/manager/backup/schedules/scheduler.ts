@@ -23,13 +23,13 @@ import type { Timer } from '../../../ports/clock.ts';
 import { filterOf, forEachOf, inSlices, type Work } from '../../../ports/slices.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import { compareTexts } from '../../name-order.ts';
+import { findCovered } from '../jobs/job-records.ts';
+import { JobSlots } from '../jobs/job-slots.ts';
+import type { JobSummaries } from '../jobs/job-summaries.ts';
 import { ScheduledChecks } from './checks.ts';
 import type { ScheduleContext } from './context.ts';
 import { ScheduledCopies } from './copies.ts';
 import { obstacleOf, responsibility } from './duty.ts';
-import { findCovered } from './job-records.ts';
-import { JobSlots } from './job-slots.ts';
-import type { JobSummaries } from './job-summaries.ts';
 import { changeSchedule, ownSchedules, type VmSchedule, withJobs } from './records.ts';
 import { carryOut } from './run.ts';
 

@@ -4,12 +4,12 @@ import { planFrom, type Schedule } from '../../../model/backup/schedule.ts';
 import { parseCalendar, runsPerDay } from '../../../model/calendar/calendar.ts';
 import type { Standby } from '../../../model/standby/standby.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
+import { jobSchedulesOf } from '../../backup/jobs/job-records.ts';
 import {
   restoreSchedules,
   type SavedSchedules,
   validSchedules,
 } from '../../backup/restore/saved-schedules.ts';
-import { jobSchedulesOf } from '../../backup/schedules/job-records.ts';
 import { changeSchedule, ownSchedules } from '../../backup/schedules/records.ts';
 import type { ManagerContext } from '../../context/manager.ts';
 import { namedAddress } from './ownership.ts';

@@ -14,8 +14,8 @@ import { utcText } from '../../../model/calendar/local-time.ts';
 import { asHoldfastError } from '../../../model/errors.ts';
 import { namesText } from '../../../model/text/names-text.ts';
 import { sortedByName } from '../../name-order.ts';
-import type { ScheduleContext } from './context.ts';
-import { coordinatorOf } from './duty.ts';
+import type { ScheduleContext } from '../schedules/context.ts';
+import { coordinatorOf } from '../schedules/duty.ts';
 import type { CoveredVms } from './job-records.ts';
 
 /** After a step of the clock or a restart, the VMs get this long to begin before their run is given up. */

@@ -6,8 +6,8 @@ import type { HostId, VmId } from '../../../model/ids.ts';
 import { AnyNetwork } from '../../../peer/any-network.ts';
 import type { Message } from '../../../peer/typed-peer.ts';
 import { readValues } from '../metadata.ts';
-import type { ScheduleContext } from './context.ts';
-import { coordinatorOf } from './duty.ts';
+import type { ScheduleContext } from '../schedules/context.ts';
+import { coordinatorOf } from '../schedules/duty.ts';
 import { readCovered, readJob } from './job-records.ts';
 
 type Request = {

@@ -20,7 +20,8 @@ import { unknownProject } from '../../../model/settings/projects.ts';
 import { atOnce, inSlices } from '../../../ports/slices.ts';
 import type { BackupJobBody, BackupJobReply, JobSavedReply } from '../../../schema/backup/jobs.ts';
 import { assertAccessible } from '../../vm/in-use.ts';
-import type { ScheduleContext } from './context.ts';
+import type { ScheduleContext } from '../schedules/context.ts';
+import { checkSettings, openRepository } from '../schedules/settings.ts';
 import {
   type CoveredVms,
   changeProgress,
@@ -31,7 +32,6 @@ import {
   readJob,
 } from './job-records.ts';
 import type { JobSummaries } from './job-summaries.ts';
-import { checkSettings, openRepository } from './settings.ts';
 
 export class BackupJobs {
   readonly #context: ScheduleContext;
