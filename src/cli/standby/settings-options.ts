@@ -1,7 +1,6 @@
 // The options for the settings of a standby VM.
 
 import { type Command, InvalidArgumentError } from '@commander-js/extra-typings';
-import { asHoldfastError } from '../../model/errors.ts';
 import { labelRule } from '../../model/names.ts';
 import { formatDuration } from '../../model/quantities.ts';
 import {
@@ -14,20 +13,8 @@ import { maxRecoveryPoints, standbyDefaults } from '../../model/standby/standby.
 import type { StandbyChange } from '../../schema/standby/standbys.ts';
 import { wholeNumber } from '../shell/arguments.ts';
 import { defined } from '../shell/settings.ts';
-import { each } from '../values/device-arguments.ts';
+import { listOf, poolOption } from '../values/mapping-options.ts';
 import { durationUpTo } from '../values/quantity-arguments.ts';
-
-/** The option may be repeated. */
-function listOf(parse: (text: string) => unknown) {
-  return each((text) => {
-    try {
-      parse(text);
-      return text;
-    } catch (error) {
-      throw new InvalidArgumentError(`${asHoldfastError(error).message}.`);
-    }
-  });
-}
 
 export function repositoryName(text: string): string {
   if (labelRule.allows(text)) return text;
@@ -58,11 +45,7 @@ export function withSettingsOptions<
       'use another VLAN here; none is untagged (repeatable)',
       listOf(parseVlans),
     )
-    .option(
-      '--pool <from=to>',
-      'use another device pool here; none does without the device (repeatable)',
-      listOf(parsePools),
-    )
+    .addOption(poolOption())
     .option(
       '--policy <[from=]to>',
       'use another storage policy here (repeatable)',

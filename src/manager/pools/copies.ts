@@ -3,9 +3,10 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import { action, advise, commandOf } from '../../model/facts/action.ts';
+import { labelRule } from '../../model/names.ts';
 import { type DeviceBus, deviceBuses } from '../../model/passthrough/host-device.ts';
 import { requestText } from '../../model/passthrough/immobility.ts';
-import { busNames } from '../../model/passthrough/pool.ts';
+import { busNames, unknownPool } from '../../model/passthrough/pool.ts';
 import {
   type DeviceRequest,
   type DeviceSettings,
@@ -13,6 +14,7 @@ import {
   storedRequests,
 } from '../../model/passthrough/requests.ts';
 import type { ClusterSettings } from '../../model/settings/settings.ts';
+import { refused } from '../vm/refused.ts';
 import { membersOf } from './members.ts';
 
 type Settings = Pick<ClusterSettings, 'get' | 'all'>;
@@ -34,6 +36,13 @@ export type PoolMapping = Readonly<Record<string, string | null>>;
 export function deviceCounts(settings: Settings): DeviceCount {
   return (bus, pool) =>
     settings.get('devicePool', pool)?.bus === bus ? membersOf(settings, pool).length : null;
+}
+
+export function assertPoolMapping(settings: Settings, mapping: PoolMapping = {}): void {
+  for (const [from, to] of Object.entries(mapping)) {
+    if (!labelRule.allows(from)) throw refused('pools', 'expected names of pools as keys');
+    if (to !== null && settings.get('devicePool', to) === null) throw unknownPool(to);
+  }
 }
 
 /** Adds to `notes`, as sentences without a full stop. */

@@ -3,9 +3,7 @@
 import type { LabelledBackup } from '../../model/backup/backup.ts';
 import { asHoldfastError, HoldfastError, reworded } from '../../model/errors.ts';
 import { advise } from '../../model/facts/action.ts';
-import { labelRule } from '../../model/names.ts';
 import { Control } from '../../model/operations/control.ts';
-import { unknownPool } from '../../model/passthrough/pool.ts';
 import {
   originOf,
   type StandbyTag,
@@ -26,6 +24,7 @@ import type { VmView } from '../../storage/api/storage.ts';
 import { repositoryNamed } from '../backup/named/resolving.ts';
 import { responsibility } from '../backup/schedules/duty.ts';
 import { byName } from '../name-order.ts';
+import { assertPoolMapping } from '../pools/copies.ts';
 import { removeVm } from '../vm/life-cycle.ts';
 import { refused } from '../vm/refused.ts';
 import { backupNamed, backupsTagged, createStandby } from './follow/first-copy.ts';
@@ -228,10 +227,7 @@ export class StandbyVms {
       throw refused('vlans', 'expected VLAN ids or `none` as keys');
     if (Object.keys(bridges).some((bridge) => !/^[\w.-]{1,15}$/.test(bridge)))
       throw refused('bridges', 'expected names of bridges as keys');
-    for (const [from, to] of Object.entries(pools)) {
-      context.upgrade.require('passthrough');
-      if (!labelRule.allows(from)) throw refused('pools', 'expected names of pools as keys');
-      if (to !== null && context.settings.get('devicePool', to) === null) throw unknownPool(to);
-    }
+    if (Object.keys(pools).length > 0) context.upgrade.require('passthrough');
+    assertPoolMapping(context.settings, pools);
   }
 }

@@ -1,4 +1,4 @@
-// The mappings of a standby VM as users write them: `FROM=TO`, separated by commas.
+// The mappings of a standby or restored VM as users write them: `FROM=TO`, separated by commas.
 
 import { HoldfastError } from '../errors.ts';
 import { labelRule } from '../names.ts';

@@ -16,6 +16,7 @@ import {
   integer,
   marked,
   Name,
+  nullable,
   number,
   objects,
   optional,
@@ -199,6 +200,11 @@ export const RestoreRequestSchema = closed({
   bridge: optional(
     marked('network', textUpTo(15, 'the name of a bridge')),
     'Connect all bridged network cards to this bridge.',
+  ),
+  pools: optional(
+    Type.Record(Type.String(), nullable(Name), { additionalProperties: false, maxProperties: 64 }),
+    "This cluster's device pool for each pool in the backup. With null the VM does without the device.",
+    'the pools of the same names',
   ),
   addresses: CopyAddresses,
   allowDegraded: optional(Flag, 'Create the VM even if too few hosts are up.', '`false`'),

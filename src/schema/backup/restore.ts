@@ -16,7 +16,7 @@ import {
 } from '../common.ts';
 import { BackupParamsSchema, RestoreRequestSchema, repositoryKeys } from './backups.ts';
 
-const { storage, policy, bridge, allowDegraded, salvage } = RestoreRequestSchema.properties;
+const { storage, policy, bridge, pools, allowDegraded, salvage } = RestoreRequestSchema.properties;
 
 export const ReplaceRequestSchema = closed({
   ...repositoryKeys,
@@ -47,6 +47,7 @@ export const RestoreAllRequestSchema = closed({
   storage,
   policy,
   bridge,
+  pools,
   allowDegraded,
   salvage,
   identity: optional(

@@ -2,6 +2,7 @@
 
 import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-typings';
 import { ApiError } from '../../../api/client/client.ts';
+import { parsePools } from '../../../model/standby/mappings.ts';
 import type { ReplaceRequestBody, RestoreAllRequestBody } from '../../../schema/backup/restore.ts';
 import type { RestoreTaskResult } from '../../../schema/backup/results.ts';
 import type { TaskReply } from '../../../schema/tasks.ts';
@@ -14,6 +15,7 @@ import { inline } from '../../shell/terminal.ts';
 import { counted, timeText } from '../../shell/texts.ts';
 import { resultOf } from '../../tasks/wait-for-task.ts';
 import { filterIpArgument } from '../../values/device-arguments.ts';
+import { poolOption } from '../../values/mapping-options.ts';
 import { backupId } from '../repository-commands.ts';
 import { repositoryCommand, repositoryKeys } from '../repository-options.ts';
 import { lossReport, outcomeTable } from './restore-text.ts';
@@ -30,6 +32,7 @@ export function addRestoreCommand(group: Command, session: Session): void {
       as: name,
       vm: vms,
       filterIp,
+      pool,
       ...plain
     } = options;
     if (!all && (plain.cluster ?? vms ?? plain.before ?? plain.dryRun) !== undefined) {
@@ -39,7 +42,11 @@ export function addRestoreCommand(group: Command, session: Session): void {
       throw new UsageError('--remove-snapshots needs --replace.');
     if ((backup === undefined) === !all)
       throw new UsageError('Give either the id of a backup, or --all.');
-    const body = { ...(await repositoryKeys(session, from, keyFile)), ...plain };
+    const body = {
+      ...(await repositoryKeys(session, from, keyFile)),
+      ...plain,
+      ...(pool && { pools: parsePools(pool.join()) }),
+    };
     if (backup === undefined) {
       const wanted = { ...body, ...defined({ vms }) };
       if (!wanted.dryRun) await showPlan(session, wanted, yes === true);
@@ -81,6 +88,7 @@ function restoreCommand(group: Command) {
       'IP addresses that the filter of a card allows: [nicN,]ADDRESS[,ADDRESS...] (repeatable)',
       filterIpArgument,
     )
+    .addOption(poolOption().conflicts('replace'))
     .addOption(identity.choices(['keep', 'new'] as const))
     .option('--allow-degraded', 'create it even if too few hosts are up for its policy')
     .option('--salvage', 'restore around damage, and list the lost ranges')

@@ -65,7 +65,11 @@ export function planRestore(
   const notes = storageNotes(source.spec, copy, wanted, hasStorage);
   const offers = hosts.flatMap(({ offer }) => offer ?? []);
   let request = withOfferedHardware(
-    withKnownHosts(withKnownPools(copy.request, countDevices, notes, pools), hosts, notes),
+    withKnownHosts(
+      withKnownPools(copy.request, countDevices, notes, wanted.pools ?? pools),
+      hosts,
+      notes,
+    ),
     offers,
     (what, value) => notes.push(`It has the default ${what}, because no host offers ${value}`),
   );

@@ -16,6 +16,7 @@ import type { RestoreTaskResult } from '../../../schema/backup/results.ts';
 import type { Task } from '../../../schema/tasks.ts';
 import type { ManagerContext } from '../../context/manager.ts';
 import { compareTexts } from '../../name-order.ts';
+import { assertPoolMapping } from '../../pools/copies.ts';
 import { originsHere } from '../../standby/follow/gaps.ts';
 import type { TaskControl } from '../../tasks/registry.ts';
 import { addressOf, repositoriesOf } from '../repository/requests.ts';
@@ -44,6 +45,7 @@ export async function restoreAll(
   user: string | null,
 ): Promise<Task<RestoreAllResult>> {
   const { storage, tasks, clock } = context;
+  assertPoolMapping(context.settings, request.pools);
   const at = addressOf(request);
   const list = await repositoriesOf(context).list(at);
   const handovers = await repositoriesOf(context).handovers(at);

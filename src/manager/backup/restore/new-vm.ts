@@ -12,6 +12,7 @@ import { blockedCards } from '../../cards/changes.ts';
 import { copyPlacement, type VmCopy } from '../../clone/vm-copy.ts';
 import type { ManagerContext } from '../../context/manager.ts';
 import type { Remote } from '../../forward/forwarding.ts';
+import { assertPoolMapping } from '../../pools/copies.ts';
 import { withoutBootImage, withoutCardPrivileges } from '../../projects/privileges.ts';
 import { warnIfDegraded } from '../../tasks/degraded-warning.ts';
 import type { TaskControl } from '../../tasks/registry.ts';
@@ -62,6 +63,7 @@ export class NewVmRestores {
     checks: BackupChecks,
     user: string | null,
   ): Promise<Task<RestoreTaskResult>> {
+    assertPoolMapping(this.#context.settings, request.pools);
     return this.begin(await this.order(id, request, checks), user);
   }
 

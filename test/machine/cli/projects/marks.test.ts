@@ -32,7 +32,7 @@ const plain: Readonly<Record<string, string>> = {
   'POST /v1/vms/:vm/check': `${change.replace(/\S+/g, 'change.$&')} ${definition.replace(/\S+/g, 'replacement.$&')}
     addDisks.label addDisks.serial disks.disk removeDisks`,
   'POST /v1/vms/:vm/clone': `${cloudInit} ${addresses} snapshot tags description addresses.*`,
-  'POST /v1/backups/:backup/restore': 'addresses.*',
+  'POST /v1/backups/:backup/restore': 'addresses.* pools.*',
   'POST /v1/vms/:vm/required': 'disk',
   'POST /v1/vms/:vm/start': 'on',
   'POST /v1/vms/:vm/resume': 'on',

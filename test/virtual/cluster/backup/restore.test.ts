@@ -7,6 +7,7 @@ import type { BackupRepositories } from '../../../../src/ports/backup-repositori
 import type { RestoreAllResult } from '../../../../src/schema/backup/restore.ts';
 import type { Task } from '../../../../src/schema/tasks.ts';
 import { Cluster } from '../../../support/cluster.ts';
+import { addPool } from '../../../support/device-pools.ts';
 import { onCeph } from '../ceph/web-on-ceph.ts';
 import { ended, MiB, repository } from '../tasks/support.ts';
 
@@ -221,4 +222,21 @@ it('points out the VMs that may not be wanted back', async () => {
       { outcome: 'present' },
     ],
   });
+});
+
+it('maps a device pool or drops it, and refuses one that does not exist', async () => {
+  const { cluster, manager, done, create, backUp } = await started();
+  for (const pool of ['gpu', 'spare']) await addPool(cluster, pool, 'gpu', ['host-1']);
+  await create('web', { pci: ['gpu'] });
+  const backup = await backUp('web');
+  await cluster.wait(manager.removeVm('web'));
+  const all = (gpu: string) => manager.restores.all({ repository, pools: { gpu } }, checks, null);
+  const one = (gpu: string | null) =>
+    manager.restores.asNewVm(backup, { repository, name: 'bare', pools: { gpu } }, checks, null);
+  await expect(all('typo')).rejects.toMatchObject({ code: 'unknown-pool' });
+  await expect(one('typo')).rejects.toMatchObject({ code: 'unknown-pool' });
+  await done(all('spare'));
+  expect(manager.vm('web').spec.pci).toEqual(['spare']);
+  expect(JSON.stringify(await done(one(null)))).toContain('it is mapped to none');
+  expect(manager.vm('bare').spec.pci).toBeUndefined();
 });

@@ -1,5 +1,6 @@
 // Restores the VMs of a lost cluster: a dry run, a question, and then the task.
 
+import { parsePools } from '../../../../../src/model/standby/mappings.ts';
 import type { BackupReply } from '../../../../../src/schema/backup/backups.ts';
 import type {
   RestoreAllRequestBody,
@@ -74,9 +75,10 @@ function clustersOf(backups: readonly BackupReply[]): Record<string, string> {
 
 export function RestoreAllDialog({ at, backups }: Props) {
   const clusters = clustersOf(backups);
-  const [{ isRehearsal, placement, ...form }, bind] = useForm({
+  const [{ isRehearsal, placement, pools, ...form }, bind] = useForm({
     cluster: Object.keys(clusters)[0] ?? '',
     bridge: '',
+    pools: '',
     placement: defaultPlacement,
     isRehearsal: false,
   });
@@ -89,13 +91,19 @@ export function RestoreAllDialog({ at, backups }: Props) {
     <Dialog
       title="Restore the missing VMs of a cluster"
       submitLabel="Continue"
-      onSubmit={() => askToRestore(body)}
+      onSubmit={async () => askToRestore({ ...body, ...(pools && { pools: parsePools(pools) }) })}
     >
       <SelectField label="Cluster" options={clusters} {...bind('cluster')} />
       <div class="grid fields">
         <PlacementFields {...bind('placement')} />
         <TextField label="Bridge" placeholder="Default" {...bind('bridge')} />
       </div>
+      <TextField
+        label="Device pools"
+        hint="Such as gpu=gpu-b, dongle=none."
+        placeholder="The same"
+        {...bind('pools')}
+      />
       <CheckField
         label="Rehearsal: give them new MAC addresses and UUIDs"
         {...bind('isRehearsal')}

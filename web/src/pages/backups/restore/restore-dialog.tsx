@@ -1,6 +1,7 @@
 // Restores one backup, as a new VM or over the disks of an existing one. It closes once the task has begun.
 
 import { lossLines, lossText } from '../../../../../src/model/backup/losses.ts';
+import { parsePools } from '../../../../../src/model/standby/mappings.ts';
 import type { BackupReply } from '../../../../../src/schema/backup/backups.ts';
 import type { ReplaceRequestBody } from '../../../../../src/schema/backup/restore.ts';
 import type { RestoreTaskResult } from '../../../../../src/schema/backup/results.ts';
@@ -60,14 +61,15 @@ export function RestoreDialog({ backup, name, at }: Props) {
     name,
     identity: '' as keyof typeof identities,
     bridge: '',
+    pools: '',
     project: '',
     placement: defaultPlacement,
   });
-  const { target, vm, salvage, placement, ...ofNewVm } = form;
+  const { target, vm, salvage, placement, pools, ...ofNewVm } = form;
   async function restore(): Promise<void> {
     const common = { ...repositoryKeys(at), ...given(placement), salvage };
     if (target === 'replace') return askToReplace(vm, backup, { ...common, backup: backup.id });
-    const body = { ...common, ...given(ofNewVm) };
+    const body = { ...common, ...given(ofNewVm), ...(pools && { pools: parsePools(pools) }) };
     const task = await call('POST /v1/backups/:backup/restore', { backup: backup.id, body });
     resultOf(task).then(report, toastError);
   }
@@ -87,6 +89,12 @@ export function RestoreDialog({ backup, name, at }: Props) {
             <ProjectField emptyLabel="That of the original" {...bind('project')} />
           )}
           <SelectField label="MAC addresses and UUID" options={identities} {...bind('identity')} />
+          <TextField
+            label="Device pools"
+            hint="Such as gpu=gpu-b, dongle=none."
+            placeholder="The same"
+            {...bind('pools')}
+          />
         </>
       )}
       <div class="grid fields">
