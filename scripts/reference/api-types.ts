@@ -21,17 +21,14 @@ import {
   ObjectInfoSchema,
   ObjectViewSchema,
 } from '../../src/schema/storage/object.ts';
+import { StoragePolicySchema } from '../../src/schema/storage/policy.ts';
 import { PolicyInfoSchema } from '../../src/schema/storage/storage.ts';
 import { TaskSchema } from '../../src/schema/tasks.ts';
 import { CloudInit, NicReply, NicRequest } from '../../src/schema/vm/devices.ts';
 import { MigrationSchema } from '../../src/schema/vm/migration.ts';
 import { VmDetailSchema, VmInfoSchema, VmSpecSchema } from '../../src/schema/vm/vm.ts';
 import { VmChangeSchema } from '../../src/schema/vm/vm-change.ts';
-import {
-  DiskRequestSchema,
-  StoragePolicySchema,
-  VmRequestSchema,
-} from '../../src/schema/vm/vm-request.ts';
+import { DiskRequestSchema, VmRequestSchema } from '../../src/schema/vm/vm-request.ts';
 import { type Key, keysOf, keyTable, type NamedTypes, type Schema } from './keys.ts';
 import { link } from './markdown.ts';
 

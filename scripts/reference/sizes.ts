@@ -5,9 +5,9 @@ import { firewallLimits } from '../../src/model/network/firewall-group.ts';
 import { poolLimits } from '../../src/model/passthrough/pool.ts';
 import { maxDevicesPerBus } from '../../src/model/passthrough/requests.ts';
 import { formatSize } from '../../src/model/quantities.ts';
-import { maxSnapshots } from '../../src/model/snapshots/snapshot.ts';
 import { maxTags } from '../../src/model/vm/machine-settings.ts';
 import { maxNics } from '../../src/model/vm/nic.ts';
+import { maxSnapshots } from '../../src/model/vm/snapshot.ts';
 import { apiLimitsSection } from './api-limits.ts';
 import { page, table } from './markdown.ts';
 

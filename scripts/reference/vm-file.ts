@@ -1,6 +1,6 @@
 // docs/reference/vm-file.md: the YAML file of `vm create -f`.
 
-import { FilePolicySchema, VmFileSchema } from '../../src/cli/vm/vm-file-schema.ts';
+import { FilePolicySchema, VmFileSchema } from '../../src/cli/create/vm-file-schema.ts';
 import { features } from '../../src/model/older-releases.ts';
 import { builtInPolicies, hostsNeeded, replicaCount } from '../../src/model/policy.ts';
 import { fileKeyOf, settingKeys, settingOf } from '../../src/model/vm/settings/values.ts';
@@ -95,7 +95,7 @@ export function vmFilePage(): string {
     code(name),
     ...[policy.failuresToTolerate, replicaCount(policy), hostsNeeded(policy)].map(String),
   ]);
-  return page('VM file', 'src/cli/vm/vm-file-schema.ts', [
+  return page('VM file', 'src/cli/create/vm-file-schema.ts', [
     '`holdfast vm create -f web.yaml` creates a VM from a YAML file. A name on the command line overrides `name`. [File syntax](file-syntax.md) has the rules for encodings, values, paths and errors.',
     block('yaml', exampleVmFile),
     `${valueTypes.name}\n${valueTypes.size}`,

@@ -187,7 +187,10 @@ export function partsFrom(seed: number): readonly Part[] {
     suite('package', [...packaging, ...formats, 'src/manager/update/']),
     fileOf('kvm', 'kvm', [...guests, 'packaging/']),
     fileOf('kvm', 'vlan', ['src/qemu/network/', 'src/runner/network/', 'src/ha/networks/']),
-    fileOf('kvm', 'firewall', ['src/qemu/network/', 'src/model/network/']),
+    fileOf('kvm', 'firewall', [
+      'src/qemu/network/',
+      ...under('src/model', 'network/', 'vm/card-state.ts', 'vm/port-rules.ts'),
+    ]),
     fileOf('kvm', 'encryption', ['src/platform/encryption/', 'docs/operating/encryption.md']),
     fileOf('kvm', 'passthrough', [
       'src/qemu/passthrough/',

@@ -1,6 +1,6 @@
 // What users ask of the manager.
 
-import type { StandbyMark } from '../model/standby/standby.ts';
+import type { StandbyMark } from '../model/vm/standby-mark.ts';
 import type { Idempotency, VmSpec } from '../model/vm/vm.ts';
 import type { VmChangeBody } from '../schema/vm/vm-change.ts';
 import type { VmRequestBody } from '../schema/vm/vm-request.ts';

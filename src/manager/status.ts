@@ -1,8 +1,8 @@
 // The status of the cluster and of its hosts: joins what HA, the store and the upgrade know of each host.
 
 import type { HaHostView, RunningVm } from '../ha/api.ts';
-import { ruleSubjects } from '../model/facts/rule-subjects.ts';
 import { hostSubject, type Subject } from '../model/facts/subject.ts';
+import { ruleSubjects } from '../model/ha/rule-subjects.ts';
 import { type VmId } from '../model/ids.ts';
 import { timingProfileOf } from '../model/settings/timing-profile.ts';
 import { atOnce, inSlices, type Work } from '../ports/slices.ts';

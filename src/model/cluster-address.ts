@@ -2,7 +2,7 @@
 // See docs/internals/protocols/cluster-address.md.
 
 import { HoldfastError } from './errors.ts';
-import { ipVersion } from './vm/ip.ts';
+import { ipVersion } from './network/ip.ts';
 
 /** No VM can have this name. */
 export const addressRecordName = 'cluster:address';

@@ -1,10 +1,9 @@
 // Cluster events, for people and for timelines. An event is a fact that one host observed; its text is a sentence that
 // names the VM, object or host.
 
-import { type Subject } from './facts/subject.ts';
+import type { Subject } from './facts/subject.ts';
 import type { HostId, VmId } from './ids.ts';
 import type { JsonValue } from './json.ts';
-import type { AuditRecord } from './settings/access.ts';
 
 /** Every event type, with what it means. */
 export const eventTypes = {
@@ -225,6 +224,22 @@ export const eventTypes = {
 export type EventType = keyof typeof eventTypes;
 
 export type EventDetails = { readonly [key: string]: JsonValue };
+
+/** Who made which request, from where, and with what result. */
+export type AuditRecord = {
+  /** Null: the owner of the host's socket, or an unknown name in a failed login. */
+  readonly user: string | null;
+  readonly userId: string | null;
+  readonly tokenId: string | null;
+  /** An IP address, or `socket`. */
+  readonly source: string;
+  readonly method: string;
+  readonly path: string;
+  /** Some fields of the body, which hold no secrets. */
+  readonly fields: Readonly<Record<string, string | number | boolean>>;
+  /** `ok`, `opened` for a console or stream, or the error code. */
+  readonly result: string;
+};
 
 export interface ClusterEvent {
   /** Milliseconds since 1970, by the clock of the host that saw it; for people, never for decisions. */

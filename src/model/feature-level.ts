@@ -6,12 +6,12 @@ import { packetFilterNeed } from './network/card-security.ts';
 import { crc32 } from './primitives/crc32.ts';
 import type { ObjectRecord } from './record.ts';
 import { savedMemoryNeed } from './snapshots/saved-memory.ts';
-import { snapshotsNeed } from './snapshots/snapshot.ts';
 import { standbyNeed } from './standby/standby.ts';
 import { rbdNeed } from './storage/storage.ts';
 import { version } from './version.ts';
 import { firmwareNeed } from './vm/firmware.ts';
 import { settingKeys, settingNeeds } from './vm/settings/values.ts';
+import { snapshotsNeed } from './vm/snapshot.ts';
 import { scratchNeed } from './vm/vm.ts';
 
 /** The highest level that this build supports. */

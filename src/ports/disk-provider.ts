@@ -16,8 +16,8 @@
 //     `outcome-unknown`   a change, which may have happened or may still happen at any later time
 
 import { type HoldfastError } from '../model/errors.ts';
-import type { StorageProblem } from '../model/storage/problem.ts';
 import type { CephAccess } from '../model/storage/storage.ts';
+import type { StorageProblem } from '../model/storage-problem.ts';
 
 export interface ProbeResult {
   /** Null: this host can use all the disks that it asked about. */

@@ -3,7 +3,6 @@
 
 import type { MigrationLimits } from '../model/ha/migration.ts';
 import type { Epoch, VmId } from '../model/ids.ts';
-import type { PortRulesByCard, RuleCounts } from '../model/network/port-rules.ts';
 import type { PassedDevice } from '../model/passthrough/requests.ts';
 import type { DeviceReservation } from '../model/passthrough/reservations.ts';
 import type { CephAccess } from '../model/storage/storage.ts';
@@ -14,6 +13,7 @@ import type { UefiBuild } from '../model/vm/firmware.ts';
 import type { Hardware } from '../model/vm/hardware.ts';
 import type { Nic } from '../model/vm/nic.ts';
 import type { PathDisk } from '../model/vm/path-disk.ts';
+import type { PortRulesByCard, RuleCounts } from '../model/vm/port-rules.ts';
 import type { MachineSettings } from '../model/vm/settings/values.ts';
 import type { BootDevice, CdromName } from '../model/vm/vm.ts';
 import type { CopyBeforeWrite } from './capture/copy-before-write.ts';

@@ -16,9 +16,9 @@ import {
   shortageOf,
 } from '../model/ha/footprint.ts';
 import { type HostId, type VmId } from '../model/ids.ts';
-import type { RuleCounts } from '../model/network/port-rules.ts';
 import { roundSize } from '../model/quantities.ts';
 import type { HostCapabilities } from '../model/vm/capabilities.ts';
+import type { RuleCounts } from '../model/vm/port-rules.ts';
 import { type Clock } from '../ports/clock.ts';
 import type { Guest, GuestDriver, GuestLaunch, ServedDisk } from '../ports/guests.ts';
 import type { LayerFormat } from '../ports/hypervisor/disk-layers.ts';

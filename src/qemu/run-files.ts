@@ -6,7 +6,6 @@ import { mkdir, open, readFile, rename, rm, rmdir, writeFile } from 'node:fs/pro
 import { basename, dirname, join } from 'node:path';
 import { aboutVm, HoldfastError, ifMissing, type Statement } from '../model/errors.ts';
 import type { Epoch, VmId } from '../model/ids.ts';
-import { mergedRules, type PortRules } from '../model/network/port-rules.ts';
 import {
   copyOf,
   judge,
@@ -15,6 +14,7 @@ import {
   unseal,
   type Verdict,
 } from '../model/primitives/seal.ts';
+import { mergedRules, type PortRules } from '../model/vm/port-rules.ts';
 import { bootId } from '../platform/linux/boot-id.ts';
 import { outlastingShortage } from '../platform/linux/shortage.ts';
 import { type Clock, inTime } from '../ports/clock.ts';

@@ -16,11 +16,11 @@ import type { PassedDevice } from '../model/passthrough/requests.ts';
 import type { DeviceReservation } from '../model/passthrough/reservations.ts';
 import type { SnapshotRequest } from '../model/snapshots/edits.ts';
 import type { Demotion } from '../model/standby/demotion.ts';
-import type { RecoveryPoint, Standby } from '../model/standby/standby.ts';
 import type { MoveDestination } from '../model/storage/disk-move.ts';
 import type { SizeChange } from '../model/storage/disk-resize.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
 import type { ServiceStatus } from '../model/vm/service-checks.ts';
+import type { RecoveryPoint, Standby } from '../model/vm/standby-mark.ts';
 import type {
   Boot,
   CdromName,

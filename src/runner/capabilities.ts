@@ -1,7 +1,7 @@
 // The capabilities that this host advertises to the others. A fallback from KVM to emulation is reported once.
 
 import { knownNeeds } from '../model/feature-level.ts';
-import { isPartial, type NetworkFault } from '../model/ha/guest-networks.ts';
+import { isPartial, type NetworkFault } from '../model/network/guest-networks.ts';
 import type { HostCapabilities, Offer } from '../model/vm/capabilities.ts';
 import type { RunnerContext } from './context.ts';
 

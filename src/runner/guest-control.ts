@@ -3,7 +3,7 @@
 import { asHoldfastError, HoldfastError } from '../model/errors.ts';
 import { haService, protectionKey, readProtection } from '../model/ha/protection.ts';
 import type { VmId } from '../model/ids.ts';
-import { movingCards } from '../model/network/card-state.ts';
+import { movingCards } from '../model/vm/card-state.ts';
 import { cdromNames, cdromOf } from '../model/vm/vm.ts';
 import type { Guest } from '../ports/guests.ts';
 import type { GuestControl } from './api.ts';

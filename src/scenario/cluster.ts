@@ -1,12 +1,12 @@
 // The cluster and the VMs of a scenario.
 
 import type { DeviceClass } from '../model/device.ts';
-import type { Reserve } from '../model/ha/capacity.ts';
-import type { GuestNetwork } from '../model/ha/guest-networks.ts';
 import type { HostKind } from '../model/host.ts';
+import type { GuestNetwork } from '../model/network/guest-networks.ts';
 import type { DeviceBus } from '../model/passthrough/host-device.ts';
 import type { DeviceSettings } from '../model/passthrough/requests.ts';
 import type { StoragePolicy } from '../model/policy.ts';
+import type { Reserve } from '../model/settings/settings.ts';
 import { type HaRules, type HostAffinity, type RestartPriority, rulesOf } from '../model/vm/vm.ts';
 import { present } from './values.ts';
 

@@ -1,8 +1,8 @@
 // Parses the VMs of a scenario. An entry with a count expands to that many VMs; they share its values, so that large
 // clusters take little memory.
 
-import type { GuestNetwork } from '../model/ha/guest-networks.ts';
 import { limits } from '../model/limits.ts';
+import type { GuestNetwork } from '../model/network/guest-networks.ts';
 import { maxDevicesPerBus, requestPattern } from '../model/passthrough/requests.ts';
 import { maxNics } from '../model/vm/nic.ts';
 import type { HostAffinity } from '../model/vm/vm.ts';

@@ -14,10 +14,10 @@ import { confirm, isInteractive } from '../shell/confirm.ts';
 import { describeError, Interrupted, UsageError } from '../shell/failure.ts';
 import { readInput } from '../shell/input.ts';
 import type { Io } from '../shell/io.ts';
+import { configFolder, isTokenText, loadLogin, loginPath, saveLogin } from '../shell/login-file.ts';
+import { learnRevocations } from '../shell/revocations.ts';
 import type { Session } from '../shell/session.ts';
-import { configFolder, isTokenText, loadLogin, loginPath, saveLogin } from './login-file.ts';
 import { ask, passwordFileOption, readPassword } from './prompts.ts';
-import { learnRevocations } from './revocations.ts';
 import { codeOption, logInAtProvider, logInByPassword } from './sign-in.ts';
 import { changeText, rolesText } from './texts.ts';
 

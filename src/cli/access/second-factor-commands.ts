@@ -3,8 +3,8 @@
 import { Argument, Command } from '@commander-js/extra-typings';
 import { isInteractive } from '../shell/confirm.ts';
 import { UsageError } from '../shell/failure.ts';
+import { type Login, loadLogin, saveLogin } from '../shell/login-file.ts';
 import type { Session } from '../shell/session.ts';
-import { type Login, loadLogin, saveLogin } from './login-file.ts';
 import { passwordFileOption, readPassword } from './prompts.ts';
 import { askCode, codeOption, enrol, recoveryText } from './sign-in.ts';
 import { changeText } from './texts.ts';

@@ -5,12 +5,12 @@ import { utcText } from '../../model/calendar/local-time.ts';
 import { accessLimits, roles } from '../../model/settings/access.ts';
 import type { ApiTokenReply } from '../../schema/access/access.ts';
 import type { Io } from '../shell/io.ts';
+import { isTokenText } from '../shell/login-file.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
 import { tableOf } from '../shell/tables.ts';
 import { showReply } from '../shell/watch.ts';
 import { durationUpTo } from '../values/quantity-arguments.ts';
-import { isTokenText } from './login-file.ts';
 import { changeText, rolesText } from './texts.ts';
 
 export function tokenCommands(session: Session): Command {

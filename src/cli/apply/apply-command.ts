@@ -4,11 +4,11 @@
 import { Command } from '@commander-js/extra-typings';
 import type { ApiClient } from '../../api/client/client.ts';
 import { HoldfastError } from '../../model/errors.ts';
+import { readVmFiles } from '../create/vm-file.ts';
 import type { VmSource } from '../images/import.ts';
 import { describeError, Interrupted, printVmFailure, UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
-import { readVmFiles } from '../vm/vm-file.ts';
 import { carryOut } from './carry-out.ts';
 import { withDirectoriesExpanded } from './files.ts';
 import { planText, summaryText } from './plan-text.ts';

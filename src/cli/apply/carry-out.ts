@@ -2,11 +2,11 @@
 
 import { updateVm } from '../../api/client/vm-update.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
+import { warnIfOneHost } from '../create/failover-warning.ts';
+import { createPlanned } from '../create/vm-create.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
 import { pendingLines, warnOfLag } from '../tables/vm-devices.ts';
-import { warnIfOneHost } from '../vm/failover-warning.ts';
-import { createPlanned } from '../vm/vm-create.ts';
 import type { Step } from './steps.ts';
 
 export async function carryOut(session: Session, step: Step): Promise<void> {

@@ -4,9 +4,9 @@ import { type ApiClient, ApiError } from '../../api/client/client.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { VmPlanReply } from '../../schema/vm/plan.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
+import { planCreation } from '../create/vm-create.ts';
 import { type ImportPlan, type VmSource, withoutImages } from '../images/import.ts';
 import type { Session } from '../shell/session.ts';
-import { planCreation } from '../vm/vm-create.ts';
 
 /** One VM of the files. */
 export interface Step {

@@ -1,9 +1,9 @@
 // Backup jobs as text.
 
 import { selectionText, summaryText } from '../../model/backup/job-run.ts';
+import { nextBackupText, standingOf } from '../../model/backup/job-standing.ts';
 import { isRepositoryName } from '../../model/backup/named-repository.ts';
 import { utcText } from '../../model/calendar/local-time.ts';
-import { nextBackupText, standingOf } from '../../model/text/job-standing.ts';
 import type { BackupJobReply } from '../../schema/backup/jobs.ts';
 import type { Io } from '../shell/io.ts';
 import { pairs, tableOf, withNotes } from '../shell/tables.ts';

@@ -1,13 +1,13 @@
 // `holdfast vm clone`: a full copy of a VM, template or snapshot.
 
 import { type Command, Option } from '@commander-js/extra-typings';
+import { cloudInitOf } from '../create/vm-create.ts';
 import { vmName } from '../shell/names.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
 import { resultOf } from '../tasks/wait-for-task.ts';
 import { each, filterIpArgument, ipArgument } from '../values/device-arguments.ts';
 import { tagsArgument } from '../values/setting-options.ts';
-import { cloudInitOf } from '../vm/vm-create.ts';
 
 export function addClone(vm: Command, session: Session): void {
   vm.command('clone')

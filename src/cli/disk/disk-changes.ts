@@ -3,12 +3,12 @@
 import type { Command } from '@commander-js/extra-typings';
 import { limits } from '../../model/limits.ts';
 import { roundSize } from '../../model/quantities.ts';
-import { addWithImage, type DiskSource, planImport } from '../images/import.ts';
+import { addWithImage, planImport } from '../images/import.ts';
 import { assertConfirmed, isInteractive } from '../shell/confirm.ts';
 import { interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
 import { resultOf, resultOrCancel } from '../tasks/wait-for-task.ts';
-import { diskArguments } from '../values/disk-argument.ts';
+import { type DiskSource, diskArguments } from '../values/disk-argument.ts';
 import { parseDiskName } from '../values/disk-name.ts';
 
 type Added = { readonly disk: string; readonly isAttached: boolean };

@@ -3,8 +3,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Command, Option } from '@commander-js/extra-typings';
 import { mainDeviceName } from '../../model/device.ts';
+import { driveText } from '../../model/monitoring/device-text.ts';
 import { roundSize } from '../../model/quantities.ts';
-import { driveText } from '../../model/text/device-text.ts';
 import { afterDrainFix, unreadableText } from '../../model/text/unreadable-text.ts';
 import type { DeviceDrainReply } from '../../schema/cluster/devices.ts';
 import { withProgressLine } from '../maintenance/drain-progress.ts';

@@ -11,28 +11,18 @@ import { efivarsName, tpmName } from '../../model/vm/firmware.ts';
 import { type CdromName, cdromNames } from '../../model/vm/vm.ts';
 import { copyImage } from '../../platform/images/copy.ts';
 import { type Image, inspectDiskImage, inspectIso } from '../../platform/images/inspect.ts';
-import type { ImageFormat } from '../../platform/images/qemu-img.ts';
 import { inspectUnpacked } from '../../platform/images/unpack.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
 import type { VmRequestBody } from '../../schema/vm/vm-request.ts';
-import { defaultScratchFolder, type ScratchFolder } from '../import/scratch-folder.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
+import type { DiskSource } from '../values/disk-argument.ts';
 import { inspectEfivars, inspectTpmState } from './firmware-state.ts';
 import { progressBar } from './progress.ts';
+import { defaultScratchFolder, type ScratchFolder } from './scratch-folder.ts';
 
 type DiskBody = VmRequestBody['disks'][number];
-
-/** A disk as the user describes it. `from` is the file, URL or `image:NAME` that a new disk gets its content from. */
-export type DiskSource = Omit<DiskBody, 'from'> & {
-  readonly from?: {
-    readonly file: string;
-    readonly format?: ImageFormat;
-    readonly backingFiles?: readonly string[];
-    readonly backingFormats?: readonly ImageFormat[];
-  };
-};
 
 /** A request whose images are still files. */
 export interface VmSource extends Omit<VmRequestBody, 'disks' | 'efivars' | CdromName> {

@@ -6,11 +6,11 @@ import { defaultMaxImageBytes, type ImageKind } from '../../model/images/image.t
 import { expectedChecksum } from '../../platform/images/checksum.ts';
 import { inspectLibraryFile } from '../../platform/images/library-file.ts';
 import type { ImageDownloadBody, ImageReply } from '../../schema/storage/images.ts';
-import { defaultScratchFolder } from '../import/scratch-folder.ts';
 import { UsageError } from '../shell/failure.ts';
 import { interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
 import { imageWriter } from './import.ts';
+import { defaultScratchFolder } from './scratch-folder.ts';
 
 export async function uploadImage(
   session: Session,

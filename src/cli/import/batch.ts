@@ -1,9 +1,9 @@
 // Imports one VM or several. One that fails does not stop the others.
 
 import { printable } from '../../model/text/printable.ts';
+import { ScratchFolder } from '../images/scratch-folder.ts';
 import { AlreadyReported, printVmFailure } from '../shell/failure.ts';
 import { complete, type Examined, examine, type ImportContext, type Imported } from './importer.ts';
-import { ScratchFolder } from './scratch-folder.ts';
 
 export async function importOne(file: string, context: ImportContext): Promise<void> {
   const scratch = new ScratchFolder(context.tempDir, context);

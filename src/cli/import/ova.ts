@@ -8,8 +8,8 @@ import { createGunzip } from 'node:zlib';
 import { extract, type Header } from 'tar-stream';
 import { memberName } from '../../import/ovf/references.ts';
 import { HoldfastError } from '../../model/errors.ts';
+import type { ScratchFolder } from '../images/scratch-folder.ts';
 import { UsageError } from '../shell/failure.ts';
-import type { ScratchFolder } from './scratch-folder.ts';
 
 const maxEntries = 1000;
 

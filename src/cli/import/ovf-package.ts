@@ -14,9 +14,9 @@ import { namedFiles } from '../../platform/images/named-files.ts';
 import type { NeededFile } from '../../schema/vm/conversion.ts';
 import { readText } from '../../yaml/text-file.ts';
 import { progressBar } from '../images/progress.ts';
+import type { ScratchFolder } from '../images/scratch-folder.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
-import type { ScratchFolder } from './scratch-folder.ts';
 
 const manifestKind = { what: 'a manifest', maxBytes: 2 ** 20 };
 const copyAgain = 'Download or copy it again.';

@@ -2,9 +2,10 @@
 
 import { formatSize } from '../../model/quantities.ts';
 import { bandwidthKeys } from '../../model/vm/disk-settings.ts';
-import type { DiskSource, VmSource } from '../images/import.ts';
+import type { VmSource } from '../images/import.ts';
 import { defined } from '../shell/settings.ts';
-import { yamlText } from '../values/yaml-text.ts';
+import { yamlText } from '../shell/yaml-text.ts';
+import type { DiskSource } from '../values/disk-argument.ts';
 import type { ForeignSource } from './source.ts';
 
 export function vmFileOf(vm: VmSource, { unpacked }: ForeignSource): object {

@@ -7,7 +7,7 @@ import { describeError, UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { textLines } from '../shell/tables.ts';
 import { showReply, watchOption } from '../shell/watch.ts';
-import { hostDeviceTable, poolTable, poolText } from './pool-text.ts';
+import { hostDeviceTable, poolTable, poolText } from '../tables/pools.ts';
 
 function poolCommand(parent: Command, verb: string) {
   return parent.command(verb).argument('<pool>', 'name of the pool');

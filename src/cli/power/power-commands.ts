@@ -5,9 +5,9 @@ import { ApiError } from '../../api/client/client.ts';
 import { mapInPool } from '../../model/primitives/pool.ts';
 import { printable } from '../../model/text/printable.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
+import { assertUnused } from '../create/existing-disks.ts';
 import { AlreadyReported, printVmFailure } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
-import { assertUnused } from '../vm/existing-disks.ts';
 import { waitForService } from './wait-for-service.ts';
 
 /** A guest may take minutes to shut down, so stops overlap. */

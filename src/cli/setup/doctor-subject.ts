@@ -16,8 +16,8 @@ import type { ClusterReply } from '../../schema/cluster/cluster.ts';
 import { builtInGuestSettings } from '../shell/built-in-guest.ts';
 import { findContext } from '../shell/context.ts';
 import { UsageError } from '../shell/failure.ts';
+import { startCommand } from '../shell/local-host.ts';
 import type { Session } from '../shell/session.ts';
-import { startCommand } from './local-host.ts';
 
 interface Place {
   readonly dir?: string;

@@ -3,9 +3,9 @@
 
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { configFolder, loadLogin } from '../access/login-file.ts';
-import { localContext } from '../setup/local-host.ts';
 import type { Context } from './context-file.ts';
+import { localContext } from './local-host.ts';
+import { configFolder, loadLogin } from './login-file.ts';
 
 export const defaultSocket = '/run/holdfast/api.sock';
 

@@ -7,7 +7,7 @@ let yamlText: (value: unknown) => string;
 
 /** Must precede output in the format. Few commands need the YAML library, and loading it takes time. */
 export async function loadFormat(format: OutputFormat): Promise<void> {
-  if (format === 'yaml') ({ yamlText } = await import('../values/yaml-text.ts'));
+  if (format === 'yaml') ({ yamlText } = await import('./yaml-text.ts'));
 }
 
 /** The one result of a command. */

@@ -2,7 +2,7 @@
 
 import { Command } from '@commander-js/extra-typings';
 import { ApiError } from '../../api/client/client.ts';
-import { maxSnapshots } from '../../model/snapshots/snapshot.ts';
+import { maxSnapshots } from '../../model/vm/snapshot.ts';
 import { assertConfirmed, isInteractive } from '../shell/confirm.ts';
 import type { Session } from '../shell/session.ts';
 import { showView, watchOption } from '../shell/watch.ts';

@@ -1,6 +1,6 @@
 // Snapshots as text.
 
-import { disksAddedSince } from '../../model/snapshots/snapshot.ts';
+import { disksAddedSince } from '../../model/vm/snapshot.ts';
 import type { SnapshotReply } from '../../schema/vm/snapshots.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
 import type { Io } from '../shell/io.ts';

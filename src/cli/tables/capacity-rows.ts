@@ -1,7 +1,7 @@
 // The cluster's capacity, as rows of its status. The member of a project gets none, and an older daemon sends none.
 
+import { trendOf } from '../../model/monitoring/forecast-text.ts';
 import { roundSize } from '../../model/quantities.ts';
-import { trendOf } from '../../model/text/forecast-text.ts';
 import type { ClusterReply } from '../../schema/cluster/cluster.ts';
 import type { Io } from '../shell/io.ts';
 import type { Pair } from '../shell/tables.ts';

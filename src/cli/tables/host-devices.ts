@@ -1,13 +1,13 @@
 // The devices of a host as text: a table, and below it the drives, the repair, the trend and what is provisioned of each.
 
-import { roundSize } from '../../model/quantities.ts';
 import {
   copyProgressText,
   driveText,
   repairRoles,
   repairText,
-} from '../../model/text/device-text.ts';
-import { forecastText } from '../../model/text/forecast-text.ts';
+} from '../../model/monitoring/device-text.ts';
+import { forecastText } from '../../model/monitoring/forecast-text.ts';
+import { roundSize } from '../../model/quantities.ts';
 import { lastScrubText, scrubProblems, scrubProgressText } from '../../model/text/scrub-text.ts';
 import type { Device, HostReply } from '../../schema/cluster/cluster.ts';
 import type { Io } from '../shell/io.ts';

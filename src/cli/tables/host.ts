@@ -1,9 +1,9 @@
 // Hosts and the cluster's status as text.
 
 import { offeredModels } from '../../model/cpu/cpu.ts';
-import { faultText } from '../../model/ha/guest-networks.ts';
 import { blackHoleText, detourText } from '../../model/link-health.ts';
 import { mayBeSplit } from '../../model/monitoring/split.ts';
+import { faultText } from '../../model/network/guest-networks.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { byFate } from '../../model/text/fate-text.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';

@@ -1,7 +1,7 @@
 // The ages of a VM's backups, for `vm list` and `vm show`.
 
 import { clusterTime } from '../../api/client/cluster-time.ts';
-import { backupFailureText, backupWord } from '../../model/text/vm-words.ts';
+import { backupFailureText, backupWord } from '../../model/vm/vm-words.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
 import type { Io } from '../shell/io.ts';
 import type { Pair } from '../shell/tables.ts';

@@ -1,6 +1,6 @@
 // A VM's state in the colour that the web UI gives it.
 
-import type { VmWord } from '../../model/text/vm-words.ts';
+import type { VmWord } from '../../model/vm/vm-words.ts';
 import type { Io } from '../shell/io.ts';
 
 const colours = { good: 'green', info: 'cyan', warning: 'yellow', danger: 'red' } as const;

@@ -3,6 +3,7 @@
 import { restartReasons } from '../../model/ha/restart.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { unreadableFix, unreadableText } from '../../model/text/unreadable-text.ts';
+import { type HostAffinity, separateLabels } from '../../model/vm/vm.ts';
 import {
   addressesOf,
   isDown,
@@ -10,10 +11,8 @@ import {
   sizeText,
   stateWord,
   survivalWord,
-} from '../../model/text/vm-words.ts';
-import { type HostAffinity, separateLabels } from '../../model/vm/vm.ts';
+} from '../../model/vm/vm-words.ts';
 import type { VmDetailReply, VmReply } from '../../schema/vm/vm.ts';
-import { passedLines } from '../pools/pool-text.ts';
 import type { Io } from '../shell/io.ts';
 import { columns, type Pair, pairs, tableOf, withNotes } from '../shell/tables.ts';
 import { counted, timeText } from '../shell/texts.ts';
@@ -21,6 +20,7 @@ import { snapshotNames } from '../snapshots/snapshot-text.ts';
 import { phaseText } from './migration.ts';
 import { replicas } from './object.ts';
 import { failures } from './policy.ts';
+import { passedLines } from './pools.ts';
 import { backupCell, backupRows } from './vm-backups.ts';
 import { deviceRows, pendingLines } from './vm-devices.ts';
 import { serviceCell, serviceRows } from './vm-service.ts';

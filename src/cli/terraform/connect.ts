@@ -7,10 +7,10 @@ import type { ConnectionSettings } from '../../terraform/connection.ts';
 import { AttributeError, codeOf } from '../../terraform/diagnostics.ts';
 import { snakeCase } from '../../terraform/schema/attributes.ts';
 import { urlOf } from '../access/login-commands.ts';
-import { configFolder, isTokenText } from '../access/login-file.ts';
-import { learnRevocations } from '../access/revocations.ts';
 import { findContext } from '../shell/context.ts';
 import type { Io } from '../shell/io.ts';
+import { configFolder, isTokenText } from '../shell/login-file.ts';
+import { learnRevocations } from '../shell/revocations.ts';
 
 const ways = ['endpoints', 'socket', 'context'] as const;
 const noAnswerHint =

@@ -4,12 +4,22 @@
 import { InvalidArgumentError } from '@commander-js/extra-typings';
 import { limits } from '../../model/limits.ts';
 import { diskFormats, isPlainPath } from '../../model/vm/path-disk.ts';
-import { imageFormats } from '../../platform/images/qemu-img.ts';
-import type { DiskSource } from '../images/import.ts';
+import { type ImageFormat, imageFormats } from '../../platform/images/qemu-img.ts';
+import type { VmRequestBody } from '../../schema/vm/vm-request.ts';
 import { plainName } from '../shell/arguments.ts';
 import { oneOf, Settings, withHome } from '../shell/settings.ts';
 import { diskSettingNames, diskSettingsArgument } from './disk-options.ts';
 import { diskSize, yesOrNo } from './quantity-arguments.ts';
+
+/** A disk as the user describes it. `from` is the file, URL or `image:NAME` that a new disk gets its content from. */
+export type DiskSource = Omit<VmRequestBody['disks'][number], 'from'> & {
+  readonly from?: {
+    readonly file: string;
+    readonly format?: ImageFormat;
+    readonly backingFiles?: readonly string[];
+    readonly backingFormats?: readonly ImageFormat[];
+  };
+};
 
 /** Ours, and those of QEMU and Proxmox that people may copy. */
 const knownOption =

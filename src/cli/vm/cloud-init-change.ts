@@ -43,7 +43,7 @@ function addressesOf(list: readonly CardAddress[]): Record<string, IpConfig | nu
 /** Returns the other options, and `cloudInit` if there is a change. */
 export async function withCloudInitChange<All extends Options>(options: All) {
   const { sshKey, addSshKey, removeSshKey, ip, userData, ...others } = options;
-  const files = () => import('./cloud-init-files.ts');
+  const files = () => import('../create/cloud-init-files.ts');
   const keys = async (paths: readonly string[] | undefined) =>
     paths && (await Promise.all(paths.map((await files()).readSshKeys))).flat();
   const isUnset = (option: (typeof cloudInitSettings)[number], value: unknown): boolean => {

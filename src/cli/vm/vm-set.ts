@@ -6,6 +6,8 @@ import { firmwareKinds } from '../../model/vm/firmware.ts';
 import { isRemovable, keysWhere, settingOf } from '../../model/vm/settings/values.ts';
 import type { NicRequestBody } from '../../schema/vm/devices.ts';
 import type { VmChangeBody } from '../../schema/vm/vm-change.ts';
+import { warnIfOneHost } from '../create/failover-warning.ts';
+import { readyWhenValue, ruleFields, ruleOptions, whenHungValue } from '../create/restart-rules.ts';
 import { wholeNumber } from '../shell/arguments.ts';
 import { UsageError } from '../shell/failure.ts';
 import { vmName } from '../shell/names.ts';
@@ -29,8 +31,6 @@ import {
   cloudInitSettings,
   withCloudInitChange,
 } from './cloud-init-change.ts';
-import { warnIfOneHost } from './failover-warning.ts';
-import { readyWhenValue, ruleFields, ruleOptions, whenHungValue } from './restart-rules.ts';
 
 /** Options that `--unset` takes, each with its field in the request and the value that removes it. */
 const removable: Readonly<Record<string, readonly [field: string, empty?: unknown]>> = {

@@ -3,7 +3,7 @@
 import { Command } from '@commander-js/extra-typings';
 import type { ApiClient } from '../../api/client/client.ts';
 import { roundSize } from '../../model/quantities.ts';
-import { matcherOf, vmTerms } from '../../model/text/search.ts';
+import { matcherOf, vmTerms } from '../../model/search.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
 import { type CommandGroup, loadParts, type Parts } from '../loading/parts.ts';
 import { assertConfirmed } from '../shell/confirm.ts';
@@ -15,7 +15,7 @@ import { vmTable, vmText } from '../tables/vm.ts';
 import { tagsArgument } from '../values/setting-options.ts';
 
 const parts: Parts = {
-  create: async () => (await import('./vm-create.ts')).addCreate,
+  create: async () => (await import('../create/vm-create.ts')).addCreate,
   import: async () => (await import('../import/import-command.ts')).addImport,
   clone: async () => (await import('../clone/clone-command.ts')).addClone,
   'start stop': async () => (await import('../power/power-commands.ts')).addPowerCommands,

@@ -5,7 +5,7 @@ import {
   faultRemedy,
   faultText,
   type NetworkFault,
-} from '../../model/ha/guest-networks.ts';
+} from '../../model/network/guest-networks.ts';
 import { capitalised } from '../../model/text/state-words.ts';
 import {
   dropsOf,

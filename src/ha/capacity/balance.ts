@@ -4,8 +4,8 @@
 // its target near an overload in any other respect.
 
 import { hasRoom, joint } from '../../model/ha/footprint.ts';
-import { cutOff } from '../../model/ha/guest-networks.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
+import { cutOff } from '../../model/network/guest-networks.ts';
 import { requiredNetworks } from '../../model/vm/capabilities.ts';
 import { affinityScore } from '../../model/vm/vm.ts';
 import type { Work } from '../../ports/slices.ts';

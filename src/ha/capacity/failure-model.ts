@@ -12,7 +12,7 @@ import {
 } from '../../model/passthrough/counts.ts';
 import { append } from '../../model/primitives/multimap.ts';
 import type { Quorum } from '../../model/redundancy.ts';
-import { noAccessText } from '../../model/storage/problem.ts';
+import { noAccessText } from '../../model/storage-problem.ts';
 import { separateLabels } from '../../model/vm/vm.ts';
 import { forEachOf, type Work } from '../../ports/slices.ts';
 import type { LostVm } from '../../schema/cluster/capacity.ts';

@@ -6,7 +6,7 @@ import { sizingOf } from '../../model/ha/footprint.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { asksForDevices } from '../../model/passthrough/counts.ts';
 import { backoffMs } from '../../model/primitives/backoff.ts';
-import { noAccessText } from '../../model/storage/problem.ts';
+import { noAccessText } from '../../model/storage-problem.ts';
 import type { LockStatus } from '../../storage/api/storage.ts';
 import { haLimits } from '../limits.ts';
 import { noHostText } from '../placement/no-host.ts';

@@ -1,8 +1,8 @@
 // Reports the steps of a master's failovers as events, with the details from which timelines are derived.
 
 import type { EventDetails } from '../../model/events.ts';
-import { ruleSubjects } from '../../model/facts/rule-subjects.ts';
 import { type Subject } from '../../model/facts/subject.ts';
+import { ruleSubjects } from '../../model/ha/rule-subjects.ts';
 import type { VmId } from '../../model/ids.ts';
 import type { FailureDetails } from '../../model/monitoring/history.ts';
 import type { Clock } from '../../ports/clock.ts';

@@ -7,7 +7,7 @@ import {
   type ImagesByStorage,
   noAccessText,
   type StorageStates,
-} from '../../model/storage/problem.ts';
+} from '../../model/storage-problem.ts';
 import type { Accessibility } from '../../storage/api/storage.ts';
 import type { Target } from '../placement/placement.ts';
 

@@ -4,9 +4,9 @@
 // No VM goes back and forth: the target has every path that works on the source, and one more.
 
 import { asHoldfastError } from '../../model/errors.ts';
-import { cutOff, faultsOn, networksOf, partsOf } from '../../model/ha/guest-networks.ts';
 import type { Migration } from '../../model/ha/migration.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
+import { cutOff, faultsOn, networksOf, partsOf } from '../../model/network/guest-networks.ts';
 import { features, hasFeature } from '../../model/older-releases.ts';
 import { settingValue } from '../../model/vm/settings/values.ts';
 import type { VmView } from '../../storage/api/storage.ts';

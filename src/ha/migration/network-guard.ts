@@ -1,8 +1,14 @@
 // Keeps a migration from taking a VM to worse networks than it has.
 
-import { cutOff, faultsOn, faultText, networksOf, partsOf } from '../../model/ha/guest-networks.ts';
 import type { MigrationReason } from '../../model/ha/migration.ts';
 import type { HostId } from '../../model/ids.ts';
+import {
+  cutOff,
+  faultsOn,
+  faultText,
+  networksOf,
+  partsOf,
+} from '../../model/network/guest-networks.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import { type Path, storageLink } from '../networks/fault-history.ts';
 import type { Target } from '../placement/placement.ts';

@@ -2,8 +2,8 @@
 // lost its storage link. `network-escape.ts` decides. It also reviews the migrations that a fault has overtaken.
 
 import { asHoldfastError } from '../../model/errors.ts';
-import { faultsOn, faultText, networksOf } from '../../model/ha/guest-networks.ts';
 import type { VmId } from '../../model/ids.ts';
+import { faultsOn, faultText, networksOf } from '../../model/network/guest-networks.ts';
 import { restartPriorities } from '../../model/vm/vm.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import { type Path, storageLink } from '../networks/fault-history.ts';

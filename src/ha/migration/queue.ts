@@ -3,7 +3,6 @@
 // migrations that its host's table has from the last master.
 
 import { aboutVm, asHoldfastError, HoldfastError } from '../../model/errors.ts';
-import { ruleSubjects } from '../../model/facts/rule-subjects.ts';
 import { anyVm, type Subject } from '../../model/facts/subject.ts';
 import { sizingOf } from '../../model/ha/footprint.ts';
 import {
@@ -13,6 +12,7 @@ import {
   type MigrationReason,
   withoutBandwidthLimit,
 } from '../../model/ha/migration.ts';
+import { ruleSubjects } from '../../model/ha/rule-subjects.ts';
 import { epoch, type HostId, type VmId } from '../../model/ids.ts';
 import { isDisarmed } from '../../model/settings/settings.ts';
 import { noPayload } from '../../peer/frame.ts';

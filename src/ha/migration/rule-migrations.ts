@@ -5,7 +5,7 @@
 // of them ends.
 
 import { asHoldfastError } from '../../model/errors.ts';
-import { ruleSubjects } from '../../model/facts/rule-subjects.ts';
+import { ruleSubjects } from '../../model/ha/rule-subjects.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { append } from '../../model/primitives/multimap.ts';
 import { affinityScore } from '../../model/vm/vm.ts';

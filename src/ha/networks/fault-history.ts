@@ -1,13 +1,13 @@
 // When the hosts' guest networks and storage links were faulty. Every host keeps this record of all hosts, so a new
 // master knows as much as the last. See docs/internals/protocols/moves.md, "Leaving a faulty network".
 
+import type { HostId } from '../../model/ids.ts';
 import {
   concerns,
   faultKey,
   type GuestNetwork,
   type NetworkFault,
-} from '../../model/ha/guest-networks.ts';
-import type { HostId } from '../../model/ids.ts';
+} from '../../model/network/guest-networks.ts';
 
 export const faultLimits = {
   /** How long a fault must last, and not spread to a further host, before VMs leave. */

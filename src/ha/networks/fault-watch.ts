@@ -1,6 +1,8 @@
 // Feeds the history of faults with what the hosts report, and emits an event when the fault of a guest network begins
 // or ends. Every host does so for every host that it hears, because the faulty one may be unable to notify anybody.
 
+import type { HostId } from '../../model/ids.ts';
+import type { LinkHealth } from '../../model/link-health.ts';
 import {
   concerns,
   faultKey,
@@ -8,9 +10,7 @@ import {
   faultText,
   type NetworkFault,
   networksOf,
-} from '../../model/ha/guest-networks.ts';
-import type { HostId } from '../../model/ids.ts';
-import type { LinkHealth } from '../../model/link-health.ts';
+} from '../../model/network/guest-networks.ts';
 import type { Offer } from '../../model/vm/capabilities.ts';
 import type { VmRunner } from '../../runner/api.ts';
 import type { HaStorage } from '../api.ts';

@@ -7,8 +7,8 @@ import {
   hypervisorOf,
   type Sizing,
 } from '../../model/ha/footprint.ts';
-import { networksOf } from '../../model/ha/guest-networks.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
+import { networksOf } from '../../model/network/guest-networks.ts';
 import { optionalDevices, type PoolCounts } from '../../model/passthrough/counts.ts';
 import { append } from '../../model/primitives/multimap.ts';
 import { type Labels, noLabels } from './label-counts.ts';

@@ -19,8 +19,8 @@ import {
   type Sizing,
   take,
 } from '../../model/ha/footprint.ts';
-import { cutOff, type GuestNetwork } from '../../model/ha/guest-networks.ts';
 import type { HostId } from '../../model/ids.ts';
+import { cutOff, type GuestNetwork } from '../../model/network/guest-networks.ts';
 import { added, grantedOf, optionalDevices } from '../../model/passthrough/counts.ts';
 import { type Offer, type Requirements, unmetRequirement } from '../../model/vm/capabilities.ts';
 import type { VmSize } from '../../model/vm/machine-settings.ts';

@@ -9,8 +9,8 @@
 // So a preference never costs another VM its restart, and a VM never loses its memory to one that comes after it.
 
 import { freed, hasMemory, hasRoom, shortageOf, take } from '../../model/ha/footprint.ts';
-import { cutOff } from '../../model/ha/guest-networks.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
+import { cutOff } from '../../model/network/guest-networks.ts';
 import {
   added,
   freeDevicesText,

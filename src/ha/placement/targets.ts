@@ -2,10 +2,10 @@
 // placed counts on its target, with its memory, CPUs and rules, until that VM is reported.
 
 import { footprintOf, less, type Sizing, sizingOf } from '../../model/ha/footprint.ts';
-import { networksOf } from '../../model/ha/guest-networks.ts';
 import { restartFacts } from '../../model/ha/protection.ts';
 import type { HostKind } from '../../model/host.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
+import { networksOf } from '../../model/network/guest-networks.ts';
 import {
   added,
   missingCount,

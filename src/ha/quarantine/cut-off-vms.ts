@@ -2,7 +2,7 @@
 // the guests wait for it where they are, and a restart would gain nothing.
 
 import type { HostId, VmId } from '../../model/ids.ts';
-import { imageProblem, problemText, type StorageProblemKind } from '../../model/storage/problem.ts';
+import { imageProblem, problemText, type StorageProblemKind } from '../../model/storage-problem.ts';
 import { imagesOf } from '../../model/vm/vm.ts';
 import type { VmRunner } from '../../runner/api.ts';
 import type { StorageCatalog } from '../../storage/api/storage.ts';

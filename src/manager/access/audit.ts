@@ -1,9 +1,8 @@
 // The audit log, as events. Refusals are limited, so that someone who may change nothing cannot push the changes out of
 // the bounded history.
 
-import type { ClusterEvent, EventType } from '../../model/events.ts';
+import type { AuditRecord, ClusterEvent, EventType } from '../../model/events.ts';
 import { hasFeature } from '../../model/older-releases.ts';
-import type { AuditRecord } from '../../model/settings/access.ts';
 import { printable } from '../../model/text/printable.ts';
 import type { AccessContext } from './context.ts';
 import { RateLimit } from './rate-limit.ts';

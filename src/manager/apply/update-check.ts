@@ -3,7 +3,7 @@
 import { errorData, HoldfastError } from '../../model/errors.ts';
 import { unknownProject } from '../../model/settings/projects.ts';
 import { withDisksNoted } from '../../model/snapshots/disk-history.ts';
-import { freeDiskNames, withAddedDisk, withRemovedDisk } from '../../model/vm/disk-list.ts';
+import { freeDiskNames, withAddedDisk, withRemovedDisk } from '../../model/storage/disk-list.ts';
 import { assertRemovable } from '../../model/vm/settings/removal-lock.ts';
 import { canBoot, cdromNames, hardDisks, objectDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { VmCheckBody, VmCheckReply } from '../../schema/vm/plan.ts';

@@ -15,7 +15,7 @@ import type { VmId } from '../../model/ids.ts';
 import { type JsonValue, sameJson } from '../../model/json.ts';
 import { append } from '../../model/primitives/multimap.ts';
 import type { BackupRepositories } from '../../ports/backup-repositories.ts';
-import type { BackupAges } from '../../schema/backup/ages.ts';
+import type { BackupAges } from '../../schema/vm/backup-ages.ts';
 import type { HostContext } from '../context/host.ts';
 import { changeValue, type RecordsContext, readValues } from './metadata.ts';
 import { readSchedules } from './schedules/records.ts';

@@ -7,7 +7,7 @@ import { reserveProblem } from '../../ha/capacity/tolerance.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
 import { anyVm } from '../../model/facts/subject.ts';
-import { type Reserve, reserveText } from '../../model/ha/capacity.ts';
+import { reserveText } from '../../model/ha/capacity.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import {
   allDevices,
@@ -16,6 +16,7 @@ import {
   requiredDevices,
 } from '../../model/passthrough/counts.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
+import { type Reserve } from '../../model/settings/settings.ts';
 import { canGrow } from '../../model/vm/machine-settings.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
 import { inSlices, type Work } from '../../ports/slices.ts';

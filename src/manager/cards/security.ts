@@ -8,11 +8,10 @@ import {
   type FilterKind,
   meetsFilter,
 } from '../../model/network/card-security.ts';
-import { networkOf } from '../../model/settings/projects.ts';
+import { ipVersion } from '../../model/network/ip.ts';
 import type { IpConfig } from '../../model/vm/cloud-init.ts';
 import { plainMac } from '../../model/vm/device-labels/cards.ts';
-import { ipVersion } from '../../model/vm/ip.ts';
-import type { BridgeNic } from '../../model/vm/nic.ts';
+import { type BridgeNic, networkOf } from '../../model/vm/nic.ts';
 import type { CardSecurityChangeBody } from '../../schema/vm/card-security.ts';
 import type { NicRequestBody } from '../../schema/vm/devices.ts';
 import { refused } from '../vm/refused.ts';

@@ -5,7 +5,7 @@ import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
 import { vmSubject } from '../../model/facts/subject.ts';
 import type { VmId } from '../../model/ids.ts';
-import { isNotProbed, problemText } from '../../model/storage/problem.ts';
+import { isNotProbed, problemText } from '../../model/storage-problem.ts';
 import { imageNameOf, type RbdDisk } from '../../model/vm/rbd-disk.ts';
 import { isRbdDisk, rbdDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { CephPools } from '../../runner/ceph/ceph-pools.ts';

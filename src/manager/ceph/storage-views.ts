@@ -2,8 +2,8 @@
 
 import { sum } from '../../model/primitives/totals.ts';
 import { backingOf } from '../../model/storage/backing.ts';
-import { isNotProbed, problemText } from '../../model/storage/problem.ts';
 import { builtInStorage, type StorageDefinition } from '../../model/storage/storage.ts';
+import { isNotProbed, problemText } from '../../model/storage-problem.ts';
 import { isPathDisk } from '../../model/vm/vm.ts';
 import type { PoolUsage } from '../../ports/disk-provider.ts';
 import type { HostAccess, StorageReply } from '../../schema/storage/ceph.ts';

@@ -1,7 +1,7 @@
 // What a copy of a VM keeps although no user's request can say it: the names of its disks and cards, which may have gaps.
 // A name gives the device's PCI address and a disk's default serial number, by which the guest finds it.
 
-import { diskNames } from '../../model/vm/disk-list.ts';
+import { diskNames } from '../../model/storage/disk-list.ts';
 import { withDiskPlace } from '../../model/vm/hardware.ts';
 import { nicNames } from '../../model/vm/nic.ts';
 import { hardDisks, type VmSpec } from '../../model/vm/vm.ts';

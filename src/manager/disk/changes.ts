@@ -5,8 +5,8 @@ import { action, advise } from '../../model/facts/action.ts';
 import { type StoragePolicy, strongestFirst } from '../../model/policy.ts';
 import { Deferred } from '../../model/primitives/deferred.ts';
 import { backingOf, namedStorageOf } from '../../model/storage/backing.ts';
+import { withRemovedDisk } from '../../model/storage/disk-list.ts';
 import { assertDistinctLabels } from '../../model/vm/device-labels/labels.ts';
-import { withRemovedDisk } from '../../model/vm/disk-list.ts';
 import { unusableText } from '../../model/vm/path-disk.ts';
 import { assertRemovable } from '../../model/vm/settings/removal-lock.ts';
 import {

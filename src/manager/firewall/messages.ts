@@ -2,8 +2,8 @@
 
 import type { FirewallRule } from '../../model/network/firewall.ts';
 import type { StoredGroup } from '../../model/network/firewall-group.ts';
-import type { RuleCounts } from '../../model/network/port-rules.ts';
 import type { SettingWrite } from '../../model/settings/settings.ts';
+import type { RuleCounts } from '../../model/vm/port-rules.ts';
 import type { Message } from '../../peer/typed-peer.ts';
 import type { VmAction } from '../messages.ts';
 

@@ -3,8 +3,7 @@
 
 import { parseAddress } from '../../model/address.ts';
 import { parseRange } from '../../model/network/address-range.ts';
-import { networkOf } from '../../model/settings/projects.ts';
-import { isBridged } from '../../model/vm/nic.ts';
+import { isBridged, networkOf } from '../../model/vm/nic.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
 import { wantedAddress } from '../address/record.ts';
 import type { HostContext } from '../context/host.ts';

@@ -4,8 +4,8 @@
 import { HoldfastError } from '../../model/errors.ts';
 import { type Subject, vmSubject } from '../../model/facts/subject.ts';
 import type { VmId } from '../../model/ids.ts';
-import { withPresentSecurity } from '../../model/network/card-state.ts';
 import { backingOf } from '../../model/storage/backing.ts';
+import { withPresentSecurity } from '../../model/vm/card-state.ts';
 import { uuidOf } from '../../model/vm/machine-settings.ts';
 import type { DiskSpec, VmSpec } from '../../model/vm/vm.ts';
 import type { VmView } from '../../storage/api/storage.ts';

@@ -1,8 +1,8 @@
 // The tasks of `vm cdrom insert` and `vm cdrom eject`.
 
 import { HoldfastError } from '../../model/errors.ts';
-import { hasDrive } from '../../model/images/drives.ts';
 import { publicSource } from '../../model/images/image.ts';
+import { hasDrive } from '../../model/vm/drives.ts';
 import type { CdromName } from '../../model/vm/vm.ts';
 import type { Inserted } from '../../schema/storage/images.ts';
 import type { ManagerContext } from '../context/manager.ts';

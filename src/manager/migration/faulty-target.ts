@@ -1,8 +1,8 @@
 // The warning for a user whose start or migration takes a VM to a host where its network is cut off.
 
 import type { Ha } from '../../ha/api.ts';
-import { faultsOn, faultText, networksOf } from '../../model/ha/guest-networks.ts';
 import type { HostId } from '../../model/ids.ts';
+import { faultsOn, faultText, networksOf } from '../../model/network/guest-networks.ts';
 import { settingValue } from '../../model/vm/settings/values.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
 

@@ -3,8 +3,8 @@
 import { HoldfastError } from '../../model/errors.ts';
 import { isWithin } from '../../model/network/address-range.ts';
 import { meetsFilter } from '../../model/network/card-security.ts';
-import { networkOf, notAllowed, type StoredProject } from '../../model/settings/projects.ts';
-import { type BridgeNic, isBridged, type Nic } from '../../model/vm/nic.ts';
+import { notAllowed, type StoredProject } from '../../model/settings/projects.ts';
+import { type BridgeNic, isBridged, type Nic, networkOf } from '../../model/vm/nic.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
 import type { ProjectReply } from '../../schema/access/projects.ts';
 

@@ -9,13 +9,13 @@ import { getOrInsert } from '../../model/primitives/multimap.ts';
 import {
   allows,
   allowsNetwork,
-  networkOf,
   notAllowed,
   quotaExceeded,
   quotaKinds,
 } from '../../model/settings/projects.ts';
 import type { MoveDestination } from '../../model/storage/disk-move.ts';
 import { builtInStorage } from '../../model/storage/storage.ts';
+import { networkOf } from '../../model/vm/nic.ts';
 import { separateLabels, type VmSpec } from '../../model/vm/vm.ts';
 import type { VmCheckReply } from '../../schema/vm/plan.ts';
 import type { ChangeCheck, SpecEditor, VmView } from '../../storage/api/storage.ts';

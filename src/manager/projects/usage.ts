@@ -3,11 +3,11 @@
 import { requestsOf } from '../../model/passthrough/requests.ts';
 import { policyText } from '../../model/policy.ts';
 import { sum } from '../../model/primitives/totals.ts';
-import { networkOf, type QuotaKind, quotaKinds } from '../../model/settings/projects.ts';
+import { type QuotaKind, quotaKinds } from '../../model/settings/projects.ts';
 import { sizeAt, withDisksOf } from '../../model/snapshots/disk-history.ts';
 import { sizeOf } from '../../model/standby/reshape.ts';
 import type { MoveDestination } from '../../model/storage/disk-move.ts';
-import type { Nic } from '../../model/vm/nic.ts';
+import { type Nic, networkOf } from '../../model/vm/nic.ts';
 import { isScratch, type VmSpec } from '../../model/vm/vm.ts';
 import { type CardGain, cardGainOf } from './card-rules.ts';
 

@@ -9,7 +9,7 @@ import {
   assertMaySnapshot,
   type SnapshotRequest,
 } from '../../model/snapshots/edits.ts';
-import { maxDescriptionLength } from '../../model/snapshots/snapshot.ts';
+import { maxDescriptionLength } from '../../model/vm/snapshot.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import { IdentityInUse, identityOf } from '../identity/identity.ts';
 import { assertPoolsHaveDevices, poolLackOf } from '../pools/copies.ts';

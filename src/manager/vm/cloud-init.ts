@@ -1,6 +1,7 @@
 // Checks and changes a VM's cloud-init settings. A mistake in them would show only as a guest that nobody can log in to.
 
 import { type JsonValue, sameJson } from '../../model/json.ts';
+import { inSameSubnet, ipVersion } from '../../model/network/ip.ts';
 import { formatSize } from '../../model/quantities.ts';
 import {
   type CloudInit,
@@ -13,7 +14,6 @@ import {
   type StaticAddress,
 } from '../../model/vm/cloud-init.ts';
 import { byCardName } from '../../model/vm/device-labels/cards.ts';
-import { inSameSubnet, ipVersion } from '../../model/vm/ip.ts';
 import type { Nic } from '../../model/vm/nic.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
 import type { VmChangeBody } from '../../schema/vm/vm-change.ts';

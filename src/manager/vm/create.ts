@@ -2,10 +2,10 @@
 
 import type { VmId } from '../../model/ids.ts';
 import { unknownProject } from '../../model/settings/projects.ts';
-import { withNextGeneration } from '../../model/snapshots/consistency.ts';
 import { byCardName } from '../../model/vm/device-labels/cards.ts';
 import { withoutDeviceLabels } from '../../model/vm/device-labels/labels.ts';
 import { isFirmwareState } from '../../model/vm/firmware.ts';
+import { withNextGeneration } from '../../model/vm/generation.ts';
 import { hardwareKeys, settingOf, usedKeys } from '../../model/vm/settings/values.ts';
 import { pathDisks, rbdDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { Creation } from '../../storage/api/storage.ts';

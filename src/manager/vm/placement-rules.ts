@@ -7,8 +7,8 @@ import { Contradictions, type DefinedVm } from '../../ha/placement/contradiction
 import { placeable } from '../../ha/placement/placement.ts';
 import { hasLabels } from '../../ha/placement/rule-index.ts';
 import { HoldfastError } from '../../model/errors.ts';
-import { ruleSubjects } from '../../model/facts/rule-subjects.ts';
 import { footprintOf, hypervisorOf } from '../../model/ha/footprint.ts';
+import { ruleSubjects } from '../../model/ha/rule-subjects.ts';
 import type { VmId } from '../../model/ids.ts';
 import { type HaRules, type HostAffinity, separateLabels } from '../../model/vm/vm.ts';
 import type { StorageCatalog } from '../../storage/api/storage.ts';

@@ -1,7 +1,7 @@
 // Checks of a VM's definition that creating and changing a VM share.
 
 import type { HaHostView } from '../../ha/api.ts';
-import { hasDrive } from '../../model/images/drives.ts';
+import { hasDrive } from '../../model/vm/drives.ts';
 import { formatProblem } from '../../model/vm/image-signature.ts';
 import { type Boot, type VmSpec } from '../../model/vm/vm.ts';
 import type { Runner } from '../../runner/api.ts';

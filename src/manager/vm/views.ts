@@ -4,9 +4,9 @@
 import { type HaHostView, type RunningVm, type Waiting } from '../../ha/api.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
-import { ruleSubjects } from '../../model/facts/rule-subjects.ts';
 import type { Migration } from '../../model/ha/migration.ts';
 import { offAndUnprotected, type ProtectionStatus } from '../../model/ha/protection.ts';
+import { ruleSubjects } from '../../model/ha/rule-subjects.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { isImageName } from '../../model/images/image.ts';
 import { type JsonValue, sameJson } from '../../model/json.ts';

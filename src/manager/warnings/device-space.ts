@@ -3,10 +3,10 @@
 import { type Action, action, advise, type Hint, shellWord } from '../../model/facts/action.ts';
 import { type Subject, vmSubject } from '../../model/facts/subject.ts';
 import { isFullSoon, type SpaceUsage } from '../../model/monitoring/device-space.ts';
+import { rateText, timeLeftText } from '../../model/monitoring/forecast-text.ts';
 import { isVmRecord, ownerText } from '../../model/names.ts';
 import { sum } from '../../model/primitives/totals.ts';
 import { roundSize } from '../../model/quantities.ts';
-import { rateText, timeLeftText } from '../../model/text/forecast-text.ts';
 import { capitalised } from '../../model/text/state-words.ts';
 import { type Warning, warning } from '../../model/warnings.ts';
 import type { DeviceView } from '../../storage/api/storage.ts';

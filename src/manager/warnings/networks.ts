@@ -2,6 +2,7 @@
 
 import type { HaMigrations } from '../../ha/migration/api.ts';
 import { anyVm, hostSubject, type Subject, vmSubject } from '../../model/facts/subject.ts';
+import type { HostId } from '../../model/ids.ts';
 import {
   causeText,
   concerns,
@@ -14,8 +15,7 @@ import {
   networksOf,
   networkText,
   sharedRemedy,
-} from '../../model/ha/guest-networks.ts';
-import type { HostId } from '../../model/ids.ts';
+} from '../../model/network/guest-networks.ts';
 import { counted } from '../../model/text/counted.ts';
 import { capitalised } from '../../model/text/state-words.ts';
 import { type Warning, warning } from '../../model/warnings.ts';

@@ -2,8 +2,8 @@
 
 import { action, advise } from '../../model/facts/action.ts';
 import { hostSubject } from '../../model/facts/subject.ts';
-import { isNotProbed, problemText, type StorageProblem } from '../../model/storage/problem.ts';
 import { remedyOf } from '../../model/storage/remedy.ts';
+import { isNotProbed, problemText, type StorageProblem } from '../../model/storage-problem.ts';
 import { type Warning, warning } from '../../model/warnings.ts';
 import type { HostInfo } from '../replies.ts';
 

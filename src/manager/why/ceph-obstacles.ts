@@ -1,14 +1,14 @@
 // What the hosts' probes of Ceph mean for a VM or a host.
 
 import { type Subject } from '../../model/facts/subject.ts';
+import { remedyOf } from '../../model/storage/remedy.ts';
 import {
   imageProblem,
   isNotProbed,
   noAccessText,
   problemText,
   type StorageProblem,
-} from '../../model/storage/problem.ts';
-import { remedyOf } from '../../model/storage/remedy.ts';
+} from '../../model/storage-problem.ts';
 import type { Advice } from '../../schema/monitoring/why.ts';
 import { byHand, finding, type Obstacle, run, sentence } from './finding.ts';
 import type { Condition, HostFacts } from './host-facts.ts';

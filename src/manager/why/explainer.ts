@@ -3,8 +3,8 @@
 // in one network.
 
 import { HoldfastError, isError } from '../../model/errors.ts';
-import { networksOf as cardNetworks } from '../../model/ha/guest-networks.ts';
 import type { VmId } from '../../model/ids.ts';
+import { networksOf as cardNetworks } from '../../model/network/guest-networks.ts';
 import type {
   ClusterNetworksReply,
   HostExplanationReply,

@@ -1,14 +1,14 @@
 // The findings about a guest network that is cut off: for its host, and for the VMs that run there.
 
 import type { NetworkStay } from '../../ha/migration/api.ts';
+import type { VmReason } from '../../model/monitoring/explanation.ts';
 import {
   faultRemedy,
   faultsOn,
   faultText,
   networksOf,
   sharedRemedy,
-} from '../../model/ha/guest-networks.ts';
-import type { VmReason } from '../../model/monitoring/explanation.ts';
+} from '../../model/network/guest-networks.ts';
 import { capitalised } from '../../model/text/state-words.ts';
 import type { Advice, Finding } from '../../schema/monitoring/why.ts';
 import { hostsSharing } from '../warnings/networks.ts';

@@ -1,10 +1,10 @@
 // All that the explanation of a host rests on, and the form of what is found.
 
-import type { GuestNetwork } from '../../model/ha/guest-networks.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { HostReason, Intake } from '../../model/monitoring/explanation.ts';
 import type { HostFaults } from '../../model/monitoring/host-faults.ts';
 import type { SystemRecord } from '../../model/monitoring/host-system.ts';
+import type { GuestNetwork } from '../../model/network/guest-networks.ts';
 import type { SettingValues } from '../../model/settings/settings.ts';
 import type { HostOutage } from '../../schema/cluster/outage.ts';
 import type { Finding } from '../../schema/monitoring/why.ts';

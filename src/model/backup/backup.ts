@@ -4,7 +4,8 @@
 import type { Consistency } from '../capture/capture.ts';
 import type { JsonValue } from '../json.ts';
 import { labelRule } from '../names.ts';
-import type { Handover, Position } from './handover.ts';
+import type { Position } from '../vm/moment.ts';
+import type { Handover } from './handover.ts';
 
 /** The unit of deduplication, and the best granularity for a dirty bitmap. */
 export const chunkBytes = 64 * 1024;

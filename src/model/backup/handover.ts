@@ -1,6 +1,8 @@
 // The handovers of a VM between its copies: a numbered log in the repository, in which each number is taken once. Its last
 // entry says which copy may run. See docs/internals/protocols/switchover.md.
 
+import type { Moment } from '../vm/moment.ts';
+
 /** `released`: the copy is off and cannot start, and `backup` has all its data. `promoted`: the copy may run, and no
  * other could. `forced`: it may run, though no other has made way. `releasedElsewhere`: the copy of a release from
  * another repository, where alone it can be taken up. */
@@ -8,22 +10,6 @@ export const handoverKinds = ['released', 'promoted', 'forced', 'releasedElsewhe
 
 /** A forced promotion may not have seen the latest entries, so it skips this many numbers. */
 export const forcedSkip = 1000;
-
-/** Orders the backups of a lineage without a clock. */
-export type Position = {
-  /** The number of the entry under which its copy ran; 0: none. */
-  readonly handover: number;
-  /** The revision of that copy's record. */
-  readonly sequence: number;
-};
-
-/** The content of a copy at one instant. It is the same for a backup and its copies in other repositories. */
-export type Moment = {
-  readonly vm: string;
-  readonly createdAt: number;
-  /** Absent below feature level 4. */
-  readonly position?: Position;
-};
 
 /** A cluster. Releases before 0.5.0 record only its name, which others may have too. */
 export type Site = { readonly cluster: string; readonly clusterId?: string };

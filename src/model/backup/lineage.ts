@@ -4,8 +4,9 @@
 import { HoldfastError } from '../errors.ts';
 import { foldName } from '../names.ts';
 import { append } from '../primitives/multimap.ts';
+import { type Moment } from '../vm/moment.ts';
 import type { Backup, LabelledBackup } from './backup.ts';
-import { type Handover, isRelease, lastHandover, type Moment } from './handover.ts';
+import { type Handover, isRelease, lastHandover } from './handover.ts';
 
 /** The clocks of two hosts may differ by this much. */
 export const maxClockLeadMs = 5 * 60_000;

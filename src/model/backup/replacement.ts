@@ -3,11 +3,11 @@
 import { HoldfastError } from '../errors.ts';
 import { action, advise } from '../facts/action.ts';
 import { coveredDisks, withoutSnapshots } from '../snapshots/chain.ts';
-import { withNextGeneration } from '../snapshots/consistency.ts';
 import { assertNotSuspended } from '../snapshots/saved-memory.ts';
+import { withAddedDisk } from '../storage/disk-list.ts';
 import { withLabelsYielded } from '../vm/device-labels/labels.ts';
-import { withAddedDisk } from '../vm/disk-list.ts';
 import { type FirmwareSettings, firmwareSettingsOf, isFirmwareState } from '../vm/firmware.ts';
+import { withNextGeneration } from '../vm/generation.ts';
 import { type DiskSpec, hardDisks, type VmSpec } from '../vm/vm.ts';
 
 /** The disks, and the settings without which they would not boot. */

@@ -1,8 +1,9 @@
 // Reads what a repository's files say of lineages. They are untrusted, and a field that is malformed counts as absent.
 
 import type { JsonValue } from '../json.ts';
+import { type Moment, type Position } from '../vm/moment.ts';
 import { type Backup, type BackupHeader, backupIdPattern } from './backup.ts';
-import { type Handover, handoverKinds, type Moment, type Position } from './handover.ts';
+import { type Handover, handoverKinds } from './handover.ts';
 
 /** Before the year 10000. */
 const maxTime = 253_402_300_800_000;

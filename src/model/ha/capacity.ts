@@ -1,14 +1,11 @@
 // Why failures would cost a VM, and the reserve for them.
 
-import type { SettingValues } from '../settings/settings.ts';
 import { counted } from '../text/counted.ts';
 
 /** `rules` also covers what a VM needs of its host, such as a bridge, or a pool of which the other hosts have too few
  * devices. `devices`: they have enough, but other VMs have or get them. */
 export const lossCauses = ['storage', 'memory', 'cpus', 'rules', 'unprotected', 'devices'] as const;
 export type LossCause = (typeof lossCauses)[number];
-
-export type Reserve = SettingValues['admission'];
 
 export function reserveText(hostFailures: number): string {
   return counted(hostFailures, 'host failure');

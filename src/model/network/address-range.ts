@@ -1,6 +1,6 @@
 // Ranges of IPv4 and IPv6 addresses in CIDR notation. A single address is a range too.
 
-import { ipVersion } from '../vm/ip.ts';
+import { ipVersion } from './ip.ts';
 
 export interface AddressRange {
   readonly version: 4 | 6;

@@ -54,22 +54,6 @@ export type StoredToken = {
   readonly revoked: boolean;
 };
 
-/** Who made which request, from where, and with what result. */
-export type AuditRecord = {
-  /** Null: the owner of the host's socket, or an unknown name in a failed login. */
-  readonly user: string | null;
-  readonly userId: string | null;
-  readonly tokenId: string | null;
-  /** An IP address, or `socket`. */
-  readonly source: string;
-  readonly method: string;
-  readonly path: string;
-  /** Some fields of the body, which hold no secrets. */
-  readonly fields: Readonly<Record<string, string | number | boolean>>;
-  /** `ok`, `opened` for a console or stream, or the error code. */
-  readonly result: string;
-};
-
 /** What to add when a user gets a role in a project; null unless the user has as much in the whole cluster. */
 export function idleGrantText(
   users: readonly { readonly id: string; readonly name: string; readonly role: ClusterRole }[],

@@ -3,7 +3,7 @@
 import { HoldfastError } from '../errors.ts';
 import type { FilterKind } from '../network/card-security.ts';
 import { roundSize } from '../quantities.ts';
-import { isBridged, type Nic } from '../vm/nic.ts';
+import { isBridged, type Nic, networkOf } from '../vm/nic.ts';
 
 export const projectRoles = ['viewer', 'operator'] as const;
 export type ProjectRole = (typeof projectRoles)[number];
@@ -68,11 +68,6 @@ export function usageText(
 
 export function allows(allowed: readonly string[], name: string, isDefault = false): boolean {
   return allowed.some((one) => one === '*' || one === name || (isDefault && one === 'default'));
-}
-
-export function networkOf(nic: Nic): string {
-  if (!isBridged(nic)) return 'user';
-  return nic.vlan === undefined ? nic.bridge : `${nic.bridge}:${nic.vlan}`;
 }
 
 /** A bridge alone allows only cards without a VLAN. */

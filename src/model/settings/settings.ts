@@ -202,3 +202,5 @@ export function hasSecondPath(settings: Pick<ClusterSettings, 'get'>): boolean {
 export function requiresEncryption(settings: Pick<ClusterSettings, 'get'> | undefined): boolean {
   return settings?.get('encryptedDevices')?.isRequired === true;
 }
+
+export type Reserve = SettingValues['admission'];

@@ -3,9 +3,10 @@
 
 import { HoldfastError } from '../errors.ts';
 import { action, advise } from '../facts/action.ts';
-import { revertedCards } from '../network/card-state.ts';
+import { revertedCards } from '../vm/card-state.ts';
 import { withAttachment } from '../vm/disk-settings.ts';
 import { withDiskPlace } from '../vm/hardware.ts';
+import { snapshotMedia } from '../vm/snapshot.ts';
 import {
   type DiskSpec,
   hardDisks,
@@ -17,7 +18,6 @@ import {
   type VmSnapshot,
   type VmSpec,
 } from '../vm/vm.ts';
-import { snapshotMedia } from './snapshot.ts';
 
 type Disks = Pick<VmSpec, 'disks'>;
 

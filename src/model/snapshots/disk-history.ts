@@ -4,6 +4,7 @@
 import { withLabelsYielded } from '../vm/device-labels/labels.ts';
 import { type FirmwareMedia, firmwareObject, isFirmwareState } from '../vm/firmware.ts';
 import { withoutPlace } from '../vm/hardware.ts';
+import { disksAddedSince } from '../vm/snapshot.ts';
 import {
   canBoot,
   type DiskSpec,
@@ -16,7 +17,6 @@ import {
   type VmSpec,
 } from '../vm/vm.ts';
 import { coveredDisks, partsOf, withHardwareOf, withoutSnapshots } from './chain.ts';
-import { disksAddedSince } from './snapshot.ts';
 
 type Sizes = NonNullable<VmSnapshot['disks']>;
 

@@ -3,9 +3,11 @@
 
 import { HoldfastError } from '../errors.ts';
 import { action, advise } from '../facts/action.ts';
-import { withPresentSecurity } from '../network/card-state.ts';
+import { withPresentSecurity } from '../vm/card-state.ts';
 import { attachmentsByDisk } from '../vm/disk-settings.ts';
+import { withNextGeneration } from '../vm/generation.ts';
 import { assertRemovable } from '../vm/settings/removal-lock.ts';
+import { disksAddedSince, maxSnapshots, type SnapshotState } from '../vm/snapshot.ts';
 import {
   isObjectDisk,
   isPathDisk,
@@ -15,9 +17,7 @@ import {
   type VmSpec,
 } from '../vm/vm.ts';
 import { assertNotReverting, coveredDisks, readySnapshot, withHardwareOf } from './chain.ts';
-import { withNextGeneration } from './consistency.ts';
 import { assertNotSuspended, withoutSavedMemory } from './saved-memory.ts';
-import { disksAddedSince, maxSnapshots, type SnapshotState } from './snapshot.ts';
 
 export type SnapshotRequest = {
   /** Absent: one is made up. */

@@ -10,9 +10,10 @@ import {
   type Newest,
   newestOf,
 } from '../backup/lineage.ts';
+import { type RecoveryPoint } from '../vm/standby-mark.ts';
 import type { VmSpec } from '../vm/vm.ts';
 import { recoveryPoints } from './recovery-points.ts';
-import { originOf, type RecoveryPoint, standbyOf } from './standby.ts';
+import { originOf, standbyOf } from './standby.ts';
 
 export type Choice = Newest<LabelledBackup>;
 

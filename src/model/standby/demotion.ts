@@ -2,7 +2,7 @@
 
 import { HoldfastError } from '../errors.ts';
 import { action, advise } from '../facts/action.ts';
-import type { Standby, StandbyMark } from './standby.ts';
+import type { Standby, StandbyMark } from '../vm/standby-mark.ts';
 
 export type Demotion = Pick<Standby, 'demotion' | 'demoting'>;
 

@@ -2,7 +2,7 @@
 
 import { HoldfastError } from '../errors.ts';
 import { labelRule } from '../names.ts';
-import type { StandbySettings } from './standby.ts';
+import type { StandbySettings } from '../vm/standby-mark.ts';
 
 function pairsIn(text: string, syntax: RegExp, example: string): [string, string][] {
   const items = text.split(',').map((item) => item.trim());

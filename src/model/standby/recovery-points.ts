@@ -1,10 +1,11 @@
 // The recovery points of a standby VM. Each is a snapshot that was taken after a backup had been applied in full.
 
 import { HoldfastError } from '../errors.ts';
-import { withNextGeneration } from '../snapshots/consistency.ts';
 import { withRevertBegun } from '../snapshots/edits.ts';
+import { withNextGeneration } from '../vm/generation.ts';
+import { type RecoveryPoint } from '../vm/standby-mark.ts';
 import type { VmSpec } from '../vm/vm.ts';
-import { type RecoveryPoint, standbyOf } from './standby.ts';
+import { standbyOf } from './standby.ts';
 
 /** `snapshot` is null while only the present disks have it. */
 export type KeptPoint = RecoveryPoint & { readonly snapshot: string | null };

@@ -2,8 +2,8 @@
 
 import { coveredDisks, deviceDisks } from '../snapshots/chain.ts';
 import { withDiskRetired, withDisksNoted } from '../snapshots/disk-history.ts';
+import { withAddedDisk } from '../storage/disk-list.ts';
 import { withoutLabel } from '../vm/device-labels/labels.ts';
-import { withAddedDisk } from '../vm/disk-list.ts';
 import { withDiskSettings } from '../vm/disk-settings.ts';
 import {
   type DiskSpec,

@@ -1,6 +1,6 @@
 // What an administrator does about each problem of a storage.
 
-import type { StorageProblem, StorageProblemKind } from './problem.ts';
+import type { StorageProblem, StorageProblemKind } from '../storage-problem.ts';
 
 const remedies: Readonly<Record<Exclude<StorageProblemKind, 'missing-package'>, string>> = {
   'bad-config': "Correct the storage's `ceph.conf`",

@@ -1,13 +1,13 @@
 // What a host can offer to guests, what a VM requires of its host, and whether the two match.
 
 import { type CpuOffer, type GuestCpu, unmetCpu } from '../cpu/cpu.ts';
-import type { GuestNetwork, NetworkFault } from '../ha/guest-networks.ts';
+import type { GuestNetwork, NetworkFault } from '../network/guest-networks.ts';
 import {
   type ImagesByStorage,
   imageProblem,
   problemText,
   type StorageStates,
-} from '../storage/problem.ts';
+} from '../storage-problem.ts';
 
 export type HostCapabilities = CpuOffer & {
   /** `kvm`, or `tcg` for emulation. Drivers without QEMU use other words. */

@@ -50,3 +50,8 @@ export type Nic = BridgeNic | UserNic;
 export function isBridged(nic: Nic): nic is BridgeNic {
   return 'bridge' in nic;
 }
+
+export function networkOf(nic: Nic): string {
+  if (!isBridged(nic)) return 'user';
+  return nic.vlan === undefined ? nic.bridge : `${nic.bridge}:${nic.vlan}`;
+}

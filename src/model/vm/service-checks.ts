@@ -1,7 +1,7 @@
 // Service checks tell whether a VM does its job, which a running guest alone does not prove. They exist from feature
 // level 3 on. See docs/internals/protocols/service-checks.md.
 
-import { ipVersion } from './ip.ts';
+import { ipVersion } from '../network/ip.ts';
 
 /** `starting` ends with the grace period at the latest. `unknown`: the host cannot run a check. */
 export const serviceStates = ['starting', 'serving', 'failing', 'unknown'] as const;

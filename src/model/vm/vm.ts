@@ -2,27 +2,27 @@
 
 import type { AddressMark } from '../cluster-address.ts';
 import { guestCpuOf } from '../cpu/cpu.ts';
-import { networksOf } from '../ha/guest-networks.ts';
 import type { ObjectId } from '../ids.ts';
 import type { ImageMark } from '../images/image.ts';
 import { limits } from '../limits.ts';
 import { hasSecurity } from '../network/card-security.ts';
 import type { GroupCopy } from '../network/firewall.ts';
+import { networksOf } from '../network/guest-networks.ts';
 import type { StoragePolicy } from '../policy.ts';
 import type { NamespaceRecord } from '../record.ts';
-import type { Generation } from '../snapshots/consistency.ts';
-import type { Snapshot, SnapshotMedia, SnapshotPart } from '../snapshots/snapshot.ts';
-import type { StandbyMark } from '../standby/standby.ts';
-import type { ImagesByStorage } from '../storage/problem.ts';
+import type { ImagesByStorage } from '../storage-problem.ts';
 import type { Requirements } from './capabilities.ts';
 import type { CloudInit } from './cloud-init.ts';
 import { type DiskAttachment, type DiskSettings, diskSettingsOf } from './disk-settings.ts';
 import { type FirmwareMedia, type FirmwareSettings, uefiBuildOf } from './firmware.ts';
+import type { Generation } from './generation.ts';
 import type { Hardware } from './hardware.ts';
 import { isBridged, maxNics, type Nic } from './nic.ts';
 import type { PathDisk } from './path-disk.ts';
 import type { RbdDisk } from './rbd-disk.ts';
 import { machineKeys, type StoredSettings } from './settings/values.ts';
+import type { Snapshot, SnapshotMedia, SnapshotPart } from './snapshot.ts';
+import type { StandbyMark } from './standby-mark.ts';
 
 /** `disk`: the firmware boots from the first disk. Anything else is the name of a boot image that the hosts'
  * configuration defines (kernel, initial RAM disk, command line). */

@@ -1,7 +1,7 @@
 // The calls between the daemon and its Ceph worker, a child process that has librados and librbd loaded.
 
 import type { ErrorCode } from '../../model/errors.ts';
-import type { StorageProblem } from '../../model/storage/problem.ts';
+import type { StorageProblem } from '../../model/storage-problem.ts';
 import type { ImageProvider, OpenImage } from '../../ports/disk-provider.ts';
 
 export interface Extent {

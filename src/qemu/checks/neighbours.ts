@@ -3,7 +3,7 @@
 
 import { readFile } from 'node:fs/promises';
 import { networkInterfaces } from 'node:os';
-import { inSameSubnet } from '../../model/vm/ip.ts';
+import { inSameSubnet } from '../../model/network/ip.ts';
 import type { BridgeNic } from '../../model/vm/nic.ts';
 import { mayBeGuestAddress } from '../../model/vm/service-checks.ts';
 import type { LinkAddress } from '../../platform/linux/link-socket.ts';

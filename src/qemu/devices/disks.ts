@@ -13,7 +13,7 @@
 // the next disk from taking its name. The last disk needs none, and gets an empty root port.
 
 import { hasDefect } from '../../model/qemu/defects.ts';
-import { diskNames } from '../../model/vm/disk-list.ts';
+import { diskNames } from '../../model/storage/disk-list.ts';
 import { diskPortAddress } from '../../model/vm/hardware.ts';
 import type { PathDisk } from '../../model/vm/path-disk.ts';
 import type { GuestDisk, ServedDisk } from '../../ports/guests.ts';

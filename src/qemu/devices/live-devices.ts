@@ -3,11 +3,11 @@
 // earlier one was doing when it died.
 
 import { isError } from '../../model/errors.ts';
-import type { PortRulesByCard } from '../../model/network/port-rules.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
 import type { DiskLimits } from '../../model/vm/disk-settings.ts';
 import type { VmSize } from '../../model/vm/machine-settings.ts';
 import type { Nic } from '../../model/vm/nic.ts';
+import type { PortRulesByCard } from '../../model/vm/port-rules.ts';
 import { type CdromName, cdromNames } from '../../model/vm/vm.ts';
 import type { Timer } from '../../ports/clock.ts';
 import type { ServedDisk } from '../../ports/guests.ts';

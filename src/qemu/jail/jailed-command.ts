@@ -4,7 +4,7 @@
 import { existsSync, realpathSync } from 'node:fs';
 import { basename, delimiter, dirname, join, resolve } from 'node:path';
 import { HoldfastError } from '../../model/errors.ts';
-import { diskNames } from '../../model/vm/disk-list.ts';
+import { diskNames } from '../../model/storage/disk-list.ts';
 import { isBridged } from '../../model/vm/nic.ts';
 import { type PathDisk, unusableText } from '../../model/vm/path-disk.ts';
 import type { Clock } from '../../ports/clock.ts';

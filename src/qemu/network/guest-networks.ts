@@ -1,7 +1,7 @@
 // Follows this host's bridges for one driver: finds their faults, and gives running guests back the ports that they have
 // lost, as when a restart of the host's network deletes a bridge and makes it again.
 
-import type { NetworkFault } from '../../model/ha/guest-networks.ts';
+import type { NetworkFault } from '../../model/network/guest-networks.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Tap } from '../run-files.ts';
 import type { BridgeWatch } from './bridge-watch.ts';

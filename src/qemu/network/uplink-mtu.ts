@@ -1,7 +1,7 @@
 // Finds a bridge whose uplink is too small for its guests' frames. A bridge forwards a frame if it fits the port by which it
 // leaves, so the bridge's own MTU only says what guests may expect.
 
-import { defaultMtu, type NetworkFault } from '../../model/ha/guest-networks.ts';
+import { defaultMtu, type NetworkFault } from '../../model/network/guest-networks.ts';
 import type { Tap } from '../run-files.ts';
 import type { Link } from './links.ts';
 

@@ -1,7 +1,7 @@
 // Judges each bridge by its uplinks: the ports that lead to other machines. The bridge's own carrier says nothing,
 // because any guest's tap keeps it up.
 
-import type { NetworkFault } from '../../model/ha/guest-networks.ts';
+import type { NetworkFault } from '../../model/network/guest-networks.ts';
 import { isBridge, type Link } from './links.ts';
 
 /** What Docker, Podman, LXC, Incus, systemd-nspawn and Proxmox call the host's end of a container's veth. */

@@ -2,9 +2,9 @@
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
-import { rbdSnapshotName } from '../../model/snapshots/snapshot.ts';
 import type { SpareDisk } from '../../model/storage/disk-move.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
+import { rbdSnapshotName } from '../../model/vm/snapshot.ts';
 import type { ImageProvider } from '../../ports/disk-provider.ts';
 import type { GuestDisk, ServedDisk } from '../../ports/guests.ts';
 import type { SettledSize } from '../../storage/api/disk-sizes.ts';

@@ -6,6 +6,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import type { Emit } from '../../model/events.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { ClusterSettings } from '../../model/settings/settings.ts';
+import { accessOf, type CephAccess, type StorageDefinition } from '../../model/storage/storage.ts';
 import {
   type ImageProblem,
   type ImagesByStorage,
@@ -16,8 +17,7 @@ import {
   type StorageProblem,
   type StorageState,
   type StorageStates,
-} from '../../model/storage/problem.ts';
-import { accessOf, type CephAccess, type StorageDefinition } from '../../model/storage/storage.ts';
+} from '../../model/storage-problem.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
 import type { CephPort, ImageProvider, ProbeResult } from '../../ports/disk-provider.ts';
 

@@ -7,10 +7,10 @@ import { aboutVm, asHoldfastError, HoldfastError, type Statement } from '../../m
 import type { VmId } from '../../model/ids.ts';
 import { Deferred } from '../../model/primitives/deferred.ts';
 import { sizeAt } from '../../model/snapshots/disk-history.ts';
-import { rbdSnapshotName } from '../../model/snapshots/snapshot.ts';
 import type { CephClient } from '../../model/storage/clients.ts';
-import { problemText } from '../../model/storage/problem.ts';
+import { problemText } from '../../model/storage-problem.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
+import { rbdSnapshotName } from '../../model/vm/snapshot.ts';
 import { imagesOf, isRbdDisk, rbdDisks, type VmSnapshot } from '../../model/vm/vm.ts';
 import { inTime, type Timer } from '../../ports/clock.ts';
 import type { OpenImage } from '../../ports/disk-provider.ts';

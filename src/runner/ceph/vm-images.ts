@@ -3,10 +3,10 @@
 
 import { HoldfastError, isError, reworded } from '../../model/errors.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
-import { rbdSnapshotName } from '../../model/snapshots/snapshot.ts';
 import { cephClientsKey, readClients } from '../../model/storage/clients.ts';
 import { ownerLabel } from '../../model/storage/image-metadata.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
+import { rbdSnapshotName } from '../../model/vm/snapshot.ts';
 import { isRbdDisk, runnerService, specOf } from '../../model/vm/vm.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';

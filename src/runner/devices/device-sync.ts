@@ -5,8 +5,8 @@
 import { asHoldfastError, isError } from '../../model/errors.ts';
 import { type JsonValue, sameJson } from '../../model/json.ts';
 import { withoutSecurity } from '../../model/network/card-security.ts';
-import { withPresentSecurity } from '../../model/network/card-state.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
+import { withPresentSecurity } from '../../model/vm/card-state.ts';
 import { limitsByDisk } from '../../model/vm/disk-settings.ts';
 import { withCards } from '../../model/vm/hardware.ts';
 import type { Nic } from '../../model/vm/nic.ts';

@@ -3,7 +3,7 @@
 
 import { asHoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
-import { presentRules } from '../../model/network/card-state.ts';
+import { presentRules } from '../../model/vm/card-state.ts';
 import { settlesWithin } from '../../ports/clock.ts';
 import type { Guest } from '../../ports/guests.ts';
 import type { GuestDevices } from '../../ports/hypervisor/guest-devices.ts';

@@ -8,8 +8,8 @@ import type { VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import type { Control } from '../../model/operations/control.ts';
 import { chainOf } from '../../model/snapshots/chain.ts';
+import { freeDiskNames, withAddedDisk, withRemovedDisk } from '../../model/storage/disk-list.ts';
 import { locationOf } from '../../model/storage/disk-move.ts';
-import { freeDiskNames, withAddedDisk, withRemovedDisk } from '../../model/vm/disk-list.ts';
 import { imageNameOf } from '../../model/vm/rbd-disk.ts';
 import {
   type CdromName,

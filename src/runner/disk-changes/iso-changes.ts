@@ -3,7 +3,7 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
-import { withEmptyDrive, withIso } from '../../model/images/drives.ts';
+import { withEmptyDrive, withIso } from '../../model/vm/drives.ts';
 import { type CdromName, cdromOf, type DiskSpec } from '../../model/vm/vm.ts';
 import type { FillDisk } from '../api.ts';
 import type { BackendOf } from '../backends/backend.ts';

@@ -2,7 +2,6 @@
 // any failure just ends the stream. source-transfer.ts has the part in which the lock is at stake.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
-import { ruleSubjects } from '../../model/facts/rule-subjects.ts';
 import {
   limitsOf,
   type Migration,
@@ -10,6 +9,7 @@ import {
   type TransferProgress,
   withoutBandwidthLimit,
 } from '../../model/ha/migration.ts';
+import { ruleSubjects } from '../../model/ha/rule-subjects.ts';
 import type { MigrationDetails } from '../../model/monitoring/history.ts';
 import { chainOf, deviceDisks } from '../../model/snapshots/chain.ts';
 import { efivarsName } from '../../model/vm/firmware.ts';

@@ -2,8 +2,8 @@
 // partner in each period. After a loss, several hosts are tried at once, in rounds without a pause. Each size of frames has
 // a prober of its own.
 
-import type { NetworkFault } from '../../model/ha/guest-networks.ts';
 import type { HostId } from '../../model/ids.ts';
+import type { NetworkFault } from '../../model/network/guest-networks.ts';
 import { backoffMs } from '../../model/primitives/backoff.ts';
 import { append } from '../../model/primitives/multimap.ts';
 import type { AnyNetwork } from '../../peer/any-network.ts';

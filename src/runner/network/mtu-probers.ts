@@ -1,7 +1,7 @@
 // The probers of one bridge that send large frames: one for each MTU that cards have. They probe only the VLANs in which
 // small frames pass, so that their losses are due to the size.
 
-import type { NetworkFault } from '../../model/ha/guest-networks.ts';
+import type { NetworkFault } from '../../model/network/guest-networks.ts';
 import type { BridgeProber } from './bridge-prober.ts';
 
 /** Bounds the frames of a round. */

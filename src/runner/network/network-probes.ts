@@ -1,9 +1,9 @@
 // Finds the faults of guest networks that no carrier shows: a VLAN that this host's switch port lacks, a switch that
 // forwards nothing, or one that drops large frames. See docs/internals/protocols/guest-probes.md.
 
-import type { NetworkFault } from '../../model/ha/guest-networks.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
+import type { NetworkFault } from '../../model/network/guest-networks.ts';
 import { AnyNetwork } from '../../peer/any-network.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { atTick, type Clock, type Timer } from '../../ports/clock.ts';

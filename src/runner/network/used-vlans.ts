@@ -1,8 +1,8 @@
 // The bridges and VLANs of all VMs of the cluster: any of them may come to this host. Each call reads the new VMs and a
 // few of the others, so that a large cluster does not stall the heartbeats.
 
-import { defaultMtu } from '../../model/ha/guest-networks.ts';
 import type { VmId } from '../../model/ids.ts';
+import { defaultMtu } from '../../model/network/guest-networks.ts';
 import { append } from '../../model/primitives/multimap.ts';
 import { type BridgeNic, isBridged } from '../../model/vm/nic.ts';
 import type { StorageCatalog } from '../../storage/api/storage.ts';

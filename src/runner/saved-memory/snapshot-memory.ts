@@ -4,7 +4,7 @@
 import { HoldfastError } from '../../model/errors.ts';
 import { withHardwareOf } from '../../model/snapshots/chain.ts';
 import { memoryName, memoryObject, newSavedMemory } from '../../model/snapshots/saved-memory.ts';
-import { partName } from '../../model/snapshots/snapshot.ts';
+import { partName } from '../../model/vm/snapshot.ts';
 import { hardDisks } from '../../model/vm/vm.ts';
 import type { RunnerContext } from '../context.ts';
 import type { SnapshotParticipant, SnapshotVm } from '../snapshots/participant.ts';

@@ -3,7 +3,7 @@
 import { HoldfastError } from '../../model/errors.ts';
 import { chainOf, coveredDisks, partsOf } from '../../model/snapshots/chain.ts';
 import { sizeAt, withDiskRetired, withDisksOf } from '../../model/snapshots/disk-history.ts';
-import { problemText } from '../../model/storage/problem.ts';
+import { problemText } from '../../model/storage-problem.ts';
 import { imagesOf, objectDisks, type VmSnapshot, type VmSpec } from '../../model/vm/vm.ts';
 import type { RunnerContext } from '../context.ts';
 import { layerFormatOf } from './guest-chains.ts';

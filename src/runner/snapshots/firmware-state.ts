@@ -1,8 +1,8 @@
 // The UEFI variables and the TPM's state in snapshots. They are small, so a snapshot has full copies.
 
 import { partsOf } from '../../model/snapshots/chain.ts';
-import { partName } from '../../model/snapshots/snapshot.ts';
 import { type FirmwareMedia, firmwareObject, isFirmwareState } from '../../model/vm/firmware.ts';
+import { partName } from '../../model/vm/snapshot.ts';
 import { type ObjectDisk, objectDisks } from '../../model/vm/vm.ts';
 import type { SnapshotParticipant, SnapshotVm } from './participant.ts';
 

@@ -30,10 +30,11 @@ import {
   withRevertBegun,
   withState,
 } from '../../model/snapshots/edits.ts';
-import { hasWork, type SnapshotState, snapshotWorkKey } from '../../model/snapshots/snapshot.ts';
 import { assertSameDemotion, type Demotion } from '../../model/standby/demotion.ts';
 import { snapshotFor, withPromotion } from '../../model/standby/recovery-points.ts';
-import { type Standby, standbyOf } from '../../model/standby/standby.ts';
+import { standbyOf } from '../../model/standby/standby.ts';
+import { hasWork, type SnapshotState, snapshotWorkKey } from '../../model/vm/snapshot.ts';
+import { type Standby } from '../../model/vm/standby-mark.ts';
 import { objectDisks, type VmSnapshot } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
 import type { NextPoint, Snapshotter } from '../api.ts';

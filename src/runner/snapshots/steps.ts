@@ -5,7 +5,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import { coveredDisks, partsOf } from '../../model/snapshots/chain.ts';
 import { snapshotsWith, withDiskDeleted } from '../../model/snapshots/disk-history.ts';
 import { withNewSnapshot, withoutSnapshot, withState } from '../../model/snapshots/edits.ts';
-import { partName } from '../../model/snapshots/snapshot.ts';
+import { partName } from '../../model/vm/snapshot.ts';
 import { isRemovedDisk, type ObjectDisk, objectDisks, type VmSnapshot } from '../../model/vm/vm.ts';
 import type { LayerFormat, ServedObject } from '../../ports/hypervisor/disk-layers.ts';
 import type { SnapshotStep } from '../../ports/probe.ts';

@@ -20,7 +20,8 @@ import {
   withDefinition,
   withSettingsOf,
 } from '../../model/standby/reshape.ts';
-import { type RecoveryPoint, type Standby, standbyOf } from '../../model/standby/standby.ts';
+import { standbyOf } from '../../model/standby/standby.ts';
+import { type RecoveryPoint, type Standby } from '../../model/vm/standby-mark.ts';
 import { isScratch, type VmSpec } from '../../model/vm/vm.ts';
 import type { NextPoint } from '../api.ts';
 import type { BackendOf } from '../backends/backend.ts';

@@ -23,7 +23,7 @@ import {
 import { settingsOf } from '../../model/passthrough/requests.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { savedMemoryOf } from '../../model/snapshots/saved-memory.ts';
-import { problemText } from '../../model/storage/problem.ts';
+import { problemText } from '../../model/storage-problem.ts';
 import { type Offer, unmetRequirement } from '../../model/vm/capabilities.ts';
 import { unusableText } from '../../model/vm/path-disk.ts';
 import { imagesOf, pathDisks, requirementsOf, type VmSpec } from '../../model/vm/vm.ts';

@@ -1,11 +1,11 @@
 // Turns a VM's specification and its open disks into what the guest driver starts.
 
 import { HoldfastError } from '../../model/errors.ts';
-import { hasDrive } from '../../model/images/drives.ts';
-import { portRulesOf } from '../../model/network/port-rules.ts';
 import { chainOf, deviceDisks, layersOf } from '../../model/snapshots/chain.ts';
 import { attachmentsByDisk, limitsByDisk } from '../../model/vm/disk-settings.ts';
+import { hasDrive } from '../../model/vm/drives.ts';
 import { uefiBuildOf } from '../../model/vm/firmware.ts';
+import { portRulesOf } from '../../model/vm/port-rules.ts';
 import { machineKeys, storedSettings } from '../../model/vm/settings/values.ts';
 import { cdromNames, cdromOf, hardDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';

@@ -5,10 +5,10 @@
 import { aboutVm, asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import { restartKey } from '../../model/ha/restart.ts';
 import type { Epoch, VmId } from '../../model/ids.ts';
-import { presentRules } from '../../model/network/card-state.ts';
 import { requestsOf } from '../../model/passthrough/requests.ts';
 import { savedMemoryOf } from '../../model/snapshots/saved-memory.ts';
 import { assertNoStandby } from '../../model/standby/standby.ts';
+import { presentRules } from '../../model/vm/card-state.ts';
 import { assertNoTemplate } from '../../model/vm/template.ts';
 import { isScratch, rbdDisks, runnerService, type VmSpec } from '../../model/vm/vm.ts';
 import { settlesWithin } from '../../ports/clock.ts';

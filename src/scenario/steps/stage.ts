@@ -1,10 +1,10 @@
 // What steps act on. The simulator and the lab both implement `Stage` and `Requests`.
 
 import type { Manager, VmRequest } from '../../manager/api.ts';
-import type { Reserve } from '../../model/ha/capacity.ts';
 import type { MigrationRequest } from '../../model/ha/migration.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
+import type { Reserve } from '../../model/settings/settings.ts';
 import type { TimingProfile } from '../../model/settings/timing-profile.ts';
 import type { NetworkChoice } from '../cluster.ts';
 

@@ -1,6 +1,6 @@
 // Steps that cut and repair the networks of a host's guests.
 
-import { networkText } from '../../model/ha/guest-networks.ts';
+import { networkText } from '../../model/network/guest-networks.ts';
 import { integer, line } from '../fields.ts';
 import { simulatorStep } from './definition.ts';
 import { host, key, optional } from './keys.ts';

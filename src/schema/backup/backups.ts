@@ -27,6 +27,7 @@ import {
   VmNameOrId,
 } from '../common.ts';
 import { CopyAddresses } from '../vm/card-security.ts';
+import { position } from '../vm/position.ts';
 
 const pathPattern = '^/[^\\x00-\\x1f]*$';
 
@@ -80,14 +81,6 @@ export const RetentionSchema = closed({
   weekly: optional(Count, 'Keep the newest backup of this many weeks, which begin on Monday.'),
   monthly: optional(Count, 'Keep the newest backup of this many months.'),
 });
-
-export const position = optional(
-  closed({
-    handover: integer('The number of the handover under which the VM ran; 0: none.'),
-    sequence: integer('A counter within that.'),
-  }),
-  'What orders the backups of a VM without a clock. Older releases do not record it.',
-);
 
 export const BackupSchema = closed({
   id: text('Id of the backup.'),

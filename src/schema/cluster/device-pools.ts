@@ -1,7 +1,6 @@
 // The PCI and USB devices of hosts, and the pools that they are in.
 
 import { Type } from 'typebox';
-import { deviceBuses } from '../../model/passthrough/host-device.ts';
 import { memberStates, poolLimits } from '../../model/passthrough/pool.ts';
 import {
   boolean,
@@ -25,8 +24,8 @@ import {
   vmIdAndName,
   written,
 } from '../common.ts';
+import { Bus } from '../vm/passed-device.ts';
 
-const Bus = Type.Enum([...deviceBuses], { description: 'pci or usb' });
 const Description = Type.String({
   maxLength: poolLimits.descriptionLength,
   description: `at most ${poolLimits.descriptionLength} characters`,
@@ -59,14 +58,6 @@ export const HostDeviceSchema = closed({
   usedBy: objectOrNull('The VM whose guest has it.', vmIdAndName),
 });
 export type HostDeviceReply = Infer<typeof HostDeviceSchema>;
-
-export const PassedDeviceSchema = closed({
-  bus: field(Bus, 'The bus of the request.'),
-  pool: text('The pool that it names.'),
-  isOptional: boolean('Whether the VM starts without the device.'),
-  address: textOrNull("The device's address on the VM's host. Null: the guest runs without one."),
-  isPresent: boolean('False without a device, and while a USB device is pulled out.'),
-});
 
 export const HostDeviceQuerySchema = closed({
   all: optional(

@@ -17,7 +17,7 @@ import {
   VmIdText,
   VmNameOrId,
 } from '../common.ts';
-import { gaps } from '../monitoring/history.ts';
+import { gaps } from './event-gaps.ts';
 
 const { awayMs, timeoutMs } = drillLimits;
 

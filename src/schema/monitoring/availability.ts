@@ -2,6 +2,7 @@
 
 import { Type } from 'typebox';
 import { outageCauseNames } from '../../model/monitoring/outage-causes.ts';
+import { gaps } from '../cluster/event-gaps.ts';
 import {
   boolean,
   closed,
@@ -14,7 +15,7 @@ import {
   optional,
   vmIdAndName,
 } from '../common.ts';
-import { gaps, List, Time } from './history.ts';
+import { List, Time } from './history.ts';
 
 export const AvailabilityQuerySchema = closed({
   since: optional(

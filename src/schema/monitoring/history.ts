@@ -3,13 +3,13 @@
 import { Type } from 'typebox';
 import {
   defaultPageEvents,
-  gapReasons,
   type HistoryEvent,
   maxPageEvents,
   timelineOutcomes,
   timelinePartNames,
 } from '../../model/monitoring/history.ts';
 import { ClusterEventSchema } from '../cluster/cluster.ts';
+import { type Gap, gaps } from '../cluster/event-gaps.ts';
 import {
   boolean,
   closed,
@@ -23,7 +23,6 @@ import {
   optional,
   text,
   textOrNull,
-  texts,
   vmIdAndName,
 } from '../common.ts';
 import { RestartReasonSchema } from '../vm/vm.ts';
@@ -76,18 +75,6 @@ export const HistoryEventSchema = closed({
   run: text("Id of the daemon's process. `host`, `run` and `sequence` identify the event."),
   sequence: integer('Counts the events of that run.'),
 });
-
-const Gap = closed({
-  host: text('Name of the host.'),
-  reason: field(
-    Type.Enum([...gapReasons]),
-    '`olderRelease`: it keeps no history. `upgradePending`: it was not asked, because the cluster is below feature level 2. `incomplete`: it answered, but cannot use all its files.',
-  ),
-  copiesOn: texts('The hosts whose copies of its events were searched.'),
-  copiedUntil: numberOrNull('The time of the last event in those copies.'),
-  text: text('The same as a sentence.'),
-});
-export const gaps = field(Type.Array(Gap), 'The hosts whose events may be missing.');
 
 export const HistoryPageSchema = closed({
   events: field(Type.Array(HistoryEventSchema), 'The events, in the order asked for.'),

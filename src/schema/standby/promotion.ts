@@ -18,7 +18,7 @@ import {
   texts,
   VmNameOrId,
 } from '../common.ts';
-import { Bridge, standbySettings } from './mark.ts';
+import { Bridge, standbySettings } from '../vm/standby-mark.ts';
 import { MissingStandbySchema } from './standbys.ts';
 
 const someVms = { minItems: 1, maxItems: 1000, description: 'a list of 1 to 1000 VMs' };

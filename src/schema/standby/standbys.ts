@@ -18,7 +18,7 @@ import {
   VmNameOrId,
 } from '../common.ts';
 import { Tag } from '../vm/settings.ts';
-import { recoveryPoint, standbySettings } from './mark.ts';
+import { recoveryPoint, standbySettings } from '../vm/standby-mark.ts';
 
 export const StandbySchema = closed({
   vm: text('Id of the standby VM.'),

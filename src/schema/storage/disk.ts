@@ -17,7 +17,7 @@ import {
   textUpTo,
   VmNameOrId,
 } from '../common.ts';
-import { Policy } from '../vm/vm-request.ts';
+import { Policy } from './policy.ts';
 
 export const DiskParamsSchema = closed({
   vm: VmNameOrId,

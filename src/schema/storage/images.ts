@@ -11,6 +11,7 @@ import {
   field,
   type Infer,
   integer,
+  marked,
   number,
   optional,
   text,
@@ -20,7 +21,16 @@ import {
   VmIdText,
   VmName,
 } from '../common.ts';
-import { HostSource, Policy, StoragePolicySchema } from '../vm/vm-request.ts';
+import { Policy, StoragePolicySchema } from './policy.ts';
+
+export const HostSource = marked(
+  'image',
+  Type.String({
+    pattern: '^(image:|[Hh][Tt][Tt][Pp][Ss]?://)\\S+$',
+    maxLength: 4096,
+    description: '`image:NAME`, or an HTTP or HTTPS URL',
+  }),
+);
 
 const Kind = field(
   Type.Enum([...imageKinds], { description: 'disk or iso' }),

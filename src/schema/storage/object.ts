@@ -13,7 +13,7 @@ import {
   textOrNull,
   texts,
 } from '../common.ts';
-import { StoragePolicySchema } from '../vm/vm-request.ts';
+import { StoragePolicySchema } from './policy.ts';
 
 const Accessibility = Type.Union([
   closed({ accessible: field(Type.Literal(true), 'Whether the object can be opened.') }),

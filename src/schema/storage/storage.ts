@@ -24,8 +24,8 @@ import {
   VmNameOrId,
   vmIdAndName,
 } from '../common.ts';
-import { policyKeys } from '../vm/vm-request.ts';
 import type { ObjectInfoSchema } from './object.ts';
+import { policyKeys } from './policy.ts';
 
 export const PolicyRequestSchema = closed({
   name: field(Name, 'Name of the policy.'),

@@ -15,10 +15,10 @@ import {
   VmIdText,
   VmName,
 } from '../common.ts';
+import { Policy } from '../storage/policy.ts';
 import { CopyAddresses } from './card-security.ts';
 import { cloudInit } from './devices.ts';
 import { settingSchemas } from './settings.ts';
-import { Policy } from './vm-request.ts';
 
 export const CloneRequestSchema = closed({
   name: field(marked('newVm', VmName), 'Name of the clone.'),

@@ -2,9 +2,9 @@
 
 import { Type } from 'typebox';
 import { basicCpuModels } from '../../model/cpu/cpu.ts';
-import { networkFaultCauses } from '../../model/ha/guest-networks.ts';
+import { networkFaultCauses } from '../../model/network/guest-networks.ts';
+import { ipv4Pattern } from '../../model/network/ip.ts';
 import { maxRemovedKeys } from '../../model/vm/cloud-init.ts';
-import { ipv4Pattern } from '../../model/vm/ip.ts';
 import { maxNicQueues, maxNics, nicModels } from '../../model/vm/nic.ts';
 import { bootDevices } from '../../model/vm/vm.ts';
 import {

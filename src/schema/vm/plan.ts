@@ -18,15 +18,10 @@ import {
   texts,
   VmIdText,
 } from '../common.ts';
+import { HostSource } from '../storage/images.ts';
+import { Policy, StoragePolicySchema } from '../storage/policy.ts';
 import { type VmChangeBody, VmChangeSchema } from './vm-change.ts';
-import {
-  DiskRequestSchema,
-  diskKeys,
-  HostSource,
-  Policy,
-  StoragePolicySchema,
-  VmRequestSchema,
-} from './vm-request.ts';
+import { DiskRequestSchema, diskKeys, VmRequestSchema } from './vm-request.ts';
 
 const maxPlannedVms = 1000;
 

@@ -18,8 +18,8 @@ import {
   VmIdText,
   VmName,
 } from '../common.ts';
+import { Policy } from '../storage/policy.ts';
 import { VmInfoSchema } from './vm.ts';
-import { Policy } from './vm-request.ts';
 
 const Survivor = closed({
   component: text('Id of the component.'),

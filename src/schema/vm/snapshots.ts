@@ -2,9 +2,9 @@
 
 import { Type } from 'typebox';
 import { vmNameRule } from '../../model/names.ts';
-import { maxDescriptionLength, snapshotStates } from '../../model/snapshots/snapshot.ts';
+import { maxDescriptionLength, snapshotStates } from '../../model/vm/snapshot.ts';
 import { closed, field, type Infer, integer, marked, number, optional, text } from '../common.ts';
-import { recoveryPoint } from '../standby/mark.ts';
+import { recoveryPoint } from './standby-mark.ts';
 
 const SnapshotName = Type.String({ pattern: vmNameRule.pattern, description: vmNameRule.syntax });
 

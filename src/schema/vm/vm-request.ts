@@ -7,7 +7,6 @@ import { restartPriorities } from '../../model/vm/vm.ts';
 import {
   between,
   closed,
-  DeviceClass,
   Flag,
   field,
   type Infer,
@@ -18,43 +17,12 @@ import {
   VmName,
   VmNameOrId,
 } from '../common.ts';
+import { HostSource } from '../storage/images.ts';
+import { Policy } from '../storage/policy.ts';
 import { BootOrder, CloudInit, NicRequests } from './devices.ts';
 import { efivarsKey, firmwareChoice } from './firmware.ts';
 import { diskSettings } from './machine.ts';
 import { MemoryBytes, settingSchemas } from './settings.ts';
-
-export const policyKeys = {
-  failuresToTolerate: field(
-    between(0, limits.maxFailuresToTolerate),
-    'Host failures that an object survives. f failures take f+1 replicas and 2f+1 hosts.',
-  ),
-  replicas: optional(
-    between(1, 2 * limits.maxFailuresToTolerate + 1),
-    'Copies of the data, from f+1 to 2f+1. More copies survive more lost devices, but a VM still needs f+1 of the 2f+1 hosts to run.',
-    'f+1',
-  ),
-  stripes: field(
-    between(1, limits.maxStripes),
-    'Components that each replica is striped over, all on one host.',
-  ),
-  thick: optional(Flag, 'Allocate all space when the object is created.', '`false`'),
-  deviceClass: optional(
-    DeviceClass,
-    'Use only devices of this class.',
-    '`large`, then `fast` if those are full',
-  ),
-};
-
-export const StoragePolicySchema = closed(policyKeys);
-
-export const Policy = Type.Union(
-  [marked('policy', Type.String({ minLength: 1 })), StoragePolicySchema],
-  {
-    description:
-      `the name of a storage policy, or failuresToTolerate (0 to ${limits.maxFailuresToTolerate}) ` +
-      `and stripes (1 to ${limits.maxStripes})`,
-  },
-);
 
 export const Priority = Type.Enum([...restartPriorities], {
   description: 'highest, high, medium, low or lowest',
@@ -161,14 +129,6 @@ const DiskPath = marked(
 
 export const DiskFormat = Type.Enum([...diskFormats], { description: diskFormats.join(' or ') });
 
-export const HostSource = marked(
-  'image',
-  Type.String({
-    pattern: '^(image:|[Hh][Tt][Tt][Pp][Ss]?://)\\S+$',
-    maxLength: 4096,
-    description: '`image:NAME`, or an HTTP or HTTPS URL',
-  }),
-);
 const from = optional(
   HostSource,
   'The host copies this image of the library, or downloads this URL, which needs the role admin.',

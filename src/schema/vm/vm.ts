@@ -2,10 +2,8 @@
 // manager's.
 
 import { Type } from 'typebox';
-import { survivalCauses } from '../../model/ha/survival.ts';
 import { redundancyStates } from '../../model/redundancy.ts';
-import { BackupAgesSchema } from '../backup/ages.ts';
-import { PassedDeviceSchema } from '../cluster/device-pools.ts';
+import { survivalCauses } from '../../model/vm/survival.ts';
 import {
   boolean,
   closed,
@@ -21,16 +19,19 @@ import {
   textOrNull,
   texts,
 } from '../common.ts';
-import { StandbyMarkSchema } from '../standby/mark.ts';
 import { ObjectViewSchema, UnreadableDiskSchema } from '../storage/object.ts';
+import { StoragePolicySchema } from '../storage/policy.ts';
+import { BackupAgesSchema } from './backup-ages.ts';
 import { BootOrder, CloudInit, HardwareReply, NicReply } from './devices.ts';
 import { firmwareReply } from './firmware.ts';
 import { diskSettings } from './machine.ts';
 import { MigrationSchema } from './migration.ts';
+import { PassedDeviceSchema } from './passed-device.ts';
 import { ServiceStatusSchema } from './service-checks.ts';
 import { storedSchemas } from './settings.ts';
 import { SnapshotSchema } from './snapshots.ts';
-import { DiskFormat, haRules, Priority, StoragePolicySchema } from './vm-request.ts';
+import { StandbyMarkSchema } from './standby-mark.ts';
+import { DiskFormat, haRules, Priority } from './vm-request.ts';
 
 const ProtectionStatus = Type.Union([
   closed({

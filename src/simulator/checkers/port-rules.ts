@@ -2,9 +2,9 @@
 
 import type { VmId } from '../../model/ids.ts';
 import { hasSecurity } from '../../model/network/card-security.ts';
-import { portRulesOf } from '../../model/network/port-rules.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
 import { isBridged } from '../../model/vm/nic.ts';
+import { portRulesOf } from '../../model/vm/port-rules.ts';
 import { specOf } from '../../model/vm/vm.ts';
 import type { VirtualGuest } from '../world/guest/guest.ts';
 import type { Machine } from '../world/machine.ts';

@@ -1,8 +1,8 @@
 // Finds the VMs of the simulated cluster that stay on a host whose uplink is cut, and what would let them leave.
 
 import { byHand, run } from '../../manager/why/finding.ts';
-import { faultsOn } from '../../model/ha/guest-networks.ts';
 import type { Weakness } from '../../model/ha/rehearsal.ts';
+import { faultsOn } from '../../model/network/guest-networks.ts';
 import { asksForDevices } from '../../model/passthrough/counts.ts';
 import type { ModelVm } from '../../schema/cluster/model.ts';
 import type { ClusterCopy } from './cluster-copy.ts';

@@ -1,7 +1,7 @@
 // The uplinks of a machine's guest bridges, and what its driver announces of them. A lost carrier is known at once, and
 // a missing VLAN when the probes have stayed away.
 
-import { type NetworkFault, networkText } from '../../model/ha/guest-networks.ts';
+import { type NetworkFault, networkText } from '../../model/network/guest-networks.ts';
 import type { HostCapabilities } from '../../model/vm/capabilities.ts';
 import type { VirtualTime } from './time.ts';
 

@@ -12,6 +12,7 @@ import {
   type VmId,
 } from '../../model/ids.ts';
 import { isImageName } from '../../model/images/image.ts';
+import { needsOf } from '../../model/needs.ts';
 import { hostsNeeded, type StoragePolicy } from '../../model/policy.ts';
 import {
   type Blueprint,
@@ -19,7 +20,6 @@ import {
   type DiskRecord,
   type NamespaceRecord,
 } from '../../model/record.ts';
-import { needsOf } from '../../model/vm/needs.ts';
 import { isObjectDisk, isScratch, objectDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Creation, VmPlacement } from '../api/catalog.ts';

@@ -7,17 +7,17 @@ import { haService, protectionKey, protectionOf, restartFacts } from '../../mode
 import type { Epoch } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import { ownerText } from '../../model/names.ts';
-import { withPresentSecurity } from '../../model/network/card-state.ts';
+import { needsOf } from '../../model/needs.ts';
 import type { NamespaceRecord } from '../../model/record.ts';
 import {
   assertNotSuspended,
   isSuspendedByUser,
   savedMemoryOf,
 } from '../../model/snapshots/saved-memory.ts';
-import { hasWork, snapshotWorkKey } from '../../model/snapshots/snapshot.ts';
 import { standbyKey, standbyService } from '../../model/standby/standby.ts';
+import { withPresentSecurity } from '../../model/vm/card-state.ts';
 import { attachmentOf, type DiskAttachment, withAttachment } from '../../model/vm/disk-settings.ts';
-import { needsOf } from '../../model/vm/needs.ts';
+import { hasWork, snapshotWorkKey } from '../../model/vm/snapshot.ts';
 import { templateMustBeOff } from '../../model/vm/template.ts';
 import {
   runnerService,

@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { beforeEach, expect, it, vi } from 'vitest';
-import { assertFormats, assertUnused } from '../../../src/cli/vm/existing-disks.ts';
+import { assertFormats, assertUnused } from '../../../src/cli/create/existing-disks.ts';
 import { patiently } from '../patience.ts';
 import { testFolder } from './run-cli.ts';
 

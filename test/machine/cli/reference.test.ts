@@ -7,8 +7,8 @@ import { silentProgram } from '../../../scripts/reference/command-tree.ts';
 import { exampleConfiguration } from '../../../scripts/reference/configuration.ts';
 import { referencePages } from '../../../scripts/reference/pages.ts';
 import { exampleVmFile } from '../../../scripts/reference/vm-file.ts';
+import { readVmFiles } from '../../../src/cli/create/vm-file.ts';
 import { scanLine } from '../../../src/cli/syntax/scan-line.ts';
-import { readVmFiles } from '../../../src/cli/vm/vm-file.ts';
 import { parseConfig } from '../../../src/daemon/config.ts';
 import { testFolder } from './run-cli.ts';
 

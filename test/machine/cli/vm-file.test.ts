@@ -4,8 +4,8 @@ import { mkdtempSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { homedir, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
+import { readVmFiles, type VmFileOptions } from '../../../src/cli/create/vm-file.ts';
 import { FileError } from '../../../src/cli/shell/failure.ts';
-import { readVmFiles, type VmFileOptions } from '../../../src/cli/vm/vm-file.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'hf-vm-file-'));
 const path = join(folder, 'vm.yaml');

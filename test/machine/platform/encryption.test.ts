@@ -4,7 +4,7 @@
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
-import { ScratchFolder } from '../../../src/cli/import/scratch-folder.ts';
+import { ScratchFolder } from '../../../src/cli/images/scratch-folder.ts';
 import type { Session } from '../../../src/cli/shell/session.ts';
 import type { HostConfig } from '../../../src/daemon/config.ts';
 import { checkEncryption } from '../../../src/daemon/doctor/encryption-checks.ts';

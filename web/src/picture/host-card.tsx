@@ -2,7 +2,7 @@
 
 import { Crown, Eye } from 'lucide-preact';
 import type { ComponentChildren } from 'preact';
-import { powerWords } from '../../../src/model/text/vm-words.ts';
+import { powerWords } from '../../../src/model/vm/vm-words.ts';
 import { path } from '../api/client.ts';
 import type { Tone } from '../components/badge.tsx';
 import type { Card } from './layout.ts';

@@ -1,7 +1,7 @@
 // The scene of a real cluster, as the answering host sees it.
 
 import { footprintOf } from '../../../src/model/ha/footprint.ts';
-import { stateWord } from '../../../src/model/text/vm-words.ts';
+import { stateWord } from '../../../src/model/vm/vm-words.ts';
 import type { ClusterReply, HostReply } from '../../../src/schema/cluster/cluster.ts';
 import type { ClusterNetworksReply } from '../../../src/schema/monitoring/why.ts';
 import type { VmReply } from '../../../src/schema/vm/vm.ts';

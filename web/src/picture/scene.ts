@@ -2,7 +2,7 @@
 
 import type { NetworkPartitions } from '../../../src/model/ha/partitions.ts';
 import { append } from '../../../src/model/primitives/multimap.ts';
-import type { VmWord } from '../../../src/model/text/vm-words.ts';
+import type { VmWord } from '../../../src/model/vm/vm-words.ts';
 
 export type NetworkName = 'ha' | 'storage';
 

@@ -2,7 +2,7 @@
 
 import { BrickWall, type LucideIcon, Monitor, Server, Usb } from 'lucide-preact';
 import { busNames, idsText } from '../../../src/model/passthrough/pool.ts';
-import { matcherOf, type Term, term, vmTerms } from '../../../src/model/text/search.ts';
+import { matcherOf, type Term, term, vmTerms } from '../../../src/model/search.ts';
 import type { HostReply } from '../../../src/schema/cluster/cluster.ts';
 import type { DevicePoolReply } from '../../../src/schema/cluster/device-pools.ts';
 import type { FirewallGroupReply } from '../../../src/schema/network/firewall.ts';

@@ -5,7 +5,7 @@ import type { FastifyRequest } from 'fastify';
 import type { Access } from '../../../manager/access/access.ts';
 import type { AuditedVm, AuditKind } from '../../../manager/access/audit.ts';
 import type { Manager } from '../../../manager/api.ts';
-import type { AuditRecord } from '../../../model/settings/access.ts';
+import type { AuditRecord } from '../../../model/events.ts';
 import type { App } from '../app.ts';
 import { errorReply } from '../error-replies.ts';
 import { loginText, requestText } from './audit-text.ts';

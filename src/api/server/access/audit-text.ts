@@ -1,7 +1,7 @@
 // The sentence of an audit event, derived from the route table: "Start a VM, or resume a suspended one." becomes
 // "root on h1 started VM db". Values that the sentence has no place for follow in parentheses.
 
-import type { AuditRecord } from '../../../model/settings/access.ts';
+import type { AuditRecord } from '../../../model/events.ts';
 import { inWords } from '../../../model/text/state-words.ts';
 import type { Route } from '../../routes/route-list.ts';
 

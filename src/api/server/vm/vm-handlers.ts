@@ -4,7 +4,7 @@ import type { Manager, VmRequest } from '../../../manager/api.ts';
 import { createVmTask } from '../../../manager/tasks/vm-tasks.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import { hostId } from '../../../model/ids.ts';
-import { matcherOf, vmTerms } from '../../../model/text/search.ts';
+import { matcherOf, vmTerms } from '../../../model/search.ts';
 import type { VmRequestBody } from '../../../schema/vm/vm-request.ts';
 import type { vmRoutes } from '../../routes/vm/vms.ts';
 import { replyAfterAction, replyAfterTask } from '../conventions/task-replies.ts';

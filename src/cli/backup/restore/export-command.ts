@@ -13,7 +13,7 @@ import {
 import { newestBackupOf } from '../../../model/backup/lineage.ts';
 import type { Losses } from '../../../model/backup/losses.ts';
 import { HoldfastError, isError } from '../../../model/errors.ts';
-import { diskNames } from '../../../model/vm/disk-list.ts';
+import { diskNames } from '../../../model/storage/disk-list.ts';
 import { formatOfName } from '../../../platform/images/qemu-img.ts';
 import { formatOption, type ImageFile, writeImageFile } from '../../images/image-file.ts';
 import { progressBar } from '../../images/progress.ts';

@@ -6,7 +6,6 @@ import {
   type Handover,
   isLaterEntry,
   isRelease,
-  type Moment,
   momentOf,
 } from '../../../model/backup/handover.ts';
 import {
@@ -18,6 +17,7 @@ import {
 } from '../../../model/backup/lineage.ts';
 import type { VmId } from '../../../model/ids.ts';
 import { originOf } from '../../../model/standby/standby.ts';
+import { type Moment } from '../../../model/vm/moment.ts';
 import type { ManagerContext } from '../../context/manager.ts';
 import {
   changeOwnership,

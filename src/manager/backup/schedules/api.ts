@@ -2,7 +2,7 @@
 
 import type { Schedule, ScheduleState } from '../../../model/backup/schedule.ts';
 import type { VmId } from '../../../model/ids.ts';
-import type { BackupAges } from '../../../schema/backup/ages.ts';
+import type { BackupAges } from '../../../schema/vm/backup-ages.ts';
 
 export type ScheduleInfo = Omit<
   Schedule,

@@ -1,7 +1,7 @@
 // Records when a guest of this host is cut off from one of its networks, which the events of the host's faults do not say.
 
-import { cutOff, networksOf, networkText } from '../../../model/ha/guest-networks.ts';
 import type { VmId } from '../../../model/ids.ts';
+import { cutOff, networksOf, networkText } from '../../../model/network/guest-networks.ts';
 import type { HostContext } from '../../context/host.ts';
 
 const pollMs = 1000;

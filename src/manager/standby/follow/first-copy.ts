@@ -5,12 +5,8 @@ import { isSameSite } from '../../../model/backup/handover.ts';
 import { isCalled, type Listing } from '../../../model/backup/lineage.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import type { Control } from '../../../model/operations/control.ts';
-import {
-  originOf,
-  pointOf,
-  type StandbySettings,
-  settingsOf,
-} from '../../../model/standby/standby.ts';
+import { originOf, pointOf, settingsOf } from '../../../model/standby/standby.ts';
+import { type StandbySettings } from '../../../model/vm/standby-mark.ts';
 import type { StandbyRequest, StandbysAdded } from '../../../schema/standby/standbys.ts';
 import { repositoriesOf } from '../../backup/repository/requests.ts';
 import { restoreVm } from '../../backup/repository/restore-job.ts';

@@ -11,11 +11,11 @@ import { type Choice, nextBackup } from '../../../model/standby/choice.ts';
 import { isUnfinished } from '../../../model/standby/recovery-points.ts';
 import {
   originOf,
-  type StandbySettings,
   type StandbyTag,
   standbyOf,
   standbyService,
 } from '../../../model/standby/standby.ts';
+import { type StandbySettings } from '../../../model/vm/standby-mark.ts';
 import { pause, type Timer } from '../../../ports/clock.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import { responsibility } from '../../backup/schedules/duty.ts';

@@ -7,12 +7,8 @@ import { HoldfastError, isError } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
 import { sameJson } from '../../../model/json.ts';
 import { hasSameDisks, withDefinition } from '../../../model/standby/reshape.ts';
-import {
-  pointOf,
-  type Standby,
-  type StandbySettings,
-  standbyOf,
-} from '../../../model/standby/standby.ts';
+import { pointOf, standbyOf } from '../../../model/standby/standby.ts';
+import { type Standby, type StandbySettings } from '../../../model/vm/standby-mark.ts';
 import type { VmSpec } from '../../../model/vm/vm.ts';
 import { repositoriesOf } from '../../backup/repository/requests.ts';
 import type { Refill } from '../../backup/repository/restore-job.ts';

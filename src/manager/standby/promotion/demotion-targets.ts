@@ -3,7 +3,8 @@
 import { lastHandover } from '../../../model/backup/handover.ts';
 import { type Listing, lineageIn } from '../../../model/backup/lineage.ts';
 import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
-import { type StandbySettings, standbyDefaults } from '../../../model/standby/standby.ts';
+import { standbyDefaults } from '../../../model/standby/standby.ts';
+import { type StandbySettings } from '../../../model/vm/standby-mark.ts';
 import type { DemoteRequest } from '../../../schema/standby/promotion.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import { repositoryNamed } from '../../backup/named/resolving.ts';

@@ -12,12 +12,8 @@ import {
 } from '../../../model/errors.ts';
 import { advise } from '../../../model/facts/action.ts';
 import { assertSameDemotion } from '../../../model/standby/demotion.ts';
-import {
-  pointOf,
-  type Standby,
-  type StandbySettings,
-  standbyOf,
-} from '../../../model/standby/standby.ts';
+import { pointOf, standbyOf } from '../../../model/standby/standby.ts';
+import { type Standby, type StandbySettings } from '../../../model/vm/standby-mark.ts';
 import { isPathDisk } from '../../../model/vm/vm.ts';
 import type { DemoteRequest, Outcomes } from '../../../schema/standby/promotion.ts';
 import type { Task } from '../../../schema/tasks.ts';

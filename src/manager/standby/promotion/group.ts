@@ -4,7 +4,7 @@ import { haLimits } from '../../../ha/limits.ts';
 import { asHoldfastError, errorData, HoldfastError } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
 import { Semaphore } from '../../../model/primitives/semaphore.ts';
-import type { RecoveryPoint } from '../../../model/standby/standby.ts';
+import type { RecoveryPoint } from '../../../model/vm/standby-mark.ts';
 import { restartPriorities } from '../../../model/vm/vm.ts';
 import { flatMapOf, inSlices } from '../../../ports/slices.ts';
 import type { Outcome, Outcomes, PlanRequest } from '../../../schema/standby/promotion.ts';

@@ -1,17 +1,14 @@
 // What a VM's record knows of its handovers, so that a start can be decided without the repository.
 
 import type { BackupHeader, RepositoryAddress } from '../../../model/backup/backup.ts';
-import {
-  type Handover,
-  isRelease,
-  type Moment,
-  type Site,
-} from '../../../model/backup/handover.ts';
+import { type Handover, isRelease, type Site } from '../../../model/backup/handover.ts';
 import { utcText } from '../../../model/calendar/local-time.ts';
 import { vmSubject } from '../../../model/facts/subject.ts';
 import type { VmId } from '../../../model/ids.ts';
 import { recoveryPoints } from '../../../model/standby/recovery-points.ts';
-import { originOf, type StandbySettings } from '../../../model/standby/standby.ts';
+import { originOf } from '../../../model/standby/standby.ts';
+import { type Moment } from '../../../model/vm/moment.ts';
+import { type StandbySettings } from '../../../model/vm/standby-mark.ts';
 import { type Warning, warning } from '../../../model/warnings.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import { changeValue, type RecordsContext, readValues } from '../../backup/metadata.ts';

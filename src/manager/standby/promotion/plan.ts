@@ -10,13 +10,9 @@ import { type Listing, lineageIn, maxClockLeadMs } from '../../../model/backup/l
 import { HoldfastError } from '../../../model/errors.ts';
 import { nextBackup, pointStatusOf } from '../../../model/standby/choice.ts';
 import { type KeptPoint, recoveryPoints } from '../../../model/standby/recovery-points.ts';
-import {
-  originOf,
-  pointOf,
-  type RecoveryPoint,
-  standbyOf,
-} from '../../../model/standby/standby.ts';
+import { originOf, pointOf, standbyOf } from '../../../model/standby/standby.ts';
 import { roughDuration } from '../../../model/text/rough-duration.ts';
+import { type RecoveryPoint } from '../../../model/vm/standby-mark.ts';
 import type { PlanRequest, PromotionPlan } from '../../../schema/standby/promotion.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import { takeoverText } from './ownership.ts';

@@ -10,7 +10,8 @@ import type { VmId } from '../../../model/ids.ts';
 import type { Control } from '../../../model/operations/control.ts';
 import { assertSameDemotion, type Demotion } from '../../../model/standby/demotion.ts';
 import { type KeptPoint, recoveryPoints } from '../../../model/standby/recovery-points.ts';
-import { originOf, type RecoveryPoint, settingsOf } from '../../../model/standby/standby.ts';
+import { originOf, settingsOf } from '../../../model/standby/standby.ts';
+import { type RecoveryPoint } from '../../../model/vm/standby-mark.ts';
 import type {
   Outcomes,
   PlanRequest,

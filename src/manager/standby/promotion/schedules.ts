@@ -2,7 +2,7 @@
 
 import { planFrom, type Schedule } from '../../../model/backup/schedule.ts';
 import { parseCalendar, runsPerDay } from '../../../model/calendar/calendar.ts';
-import type { Standby } from '../../../model/standby/standby.ts';
+import type { Standby } from '../../../model/vm/standby-mark.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import { jobSchedulesOf } from '../../backup/jobs/job-records.ts';
 import {

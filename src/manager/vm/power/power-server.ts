@@ -3,7 +3,7 @@
 
 import type { HaHostView } from '../../../ha/api.ts';
 import { HoldfastError, isError } from '../../../model/errors.ts';
-import { ruleSubjects } from '../../../model/facts/rule-subjects.ts';
+import { ruleSubjects } from '../../../model/ha/rule-subjects.ts';
 import { typedPeer } from '../../../peer/typed-peer.ts';
 import type { HostContext } from '../../context/host.ts';
 import type { ManagerMessages } from '../../messages.ts';

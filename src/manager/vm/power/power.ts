@@ -15,14 +15,14 @@ import {
   reworded,
 } from '../../../model/errors.ts';
 import { action, advise } from '../../../model/facts/action.ts';
-import { ruleSubjects } from '../../../model/facts/rule-subjects.ts';
 import { drainText } from '../../../model/ha/drain.ts';
 import { footprintText, hypervisorOf, sizingOf } from '../../../model/ha/footprint.ts';
+import { ruleSubjects } from '../../../model/ha/rule-subjects.ts';
 import type { Epoch, HostId, VmId } from '../../../model/ids.ts';
 import { pinningMs } from '../../../model/passthrough/pinning.ts';
 import { nextStartSpec, savedMemoryOf } from '../../../model/snapshots/saved-memory.ts';
 import { assertNoStandby } from '../../../model/standby/standby.ts';
-import { imageProblem, isNotProbed, noAccessText } from '../../../model/storage/problem.ts';
+import { imageProblem, isNotProbed, noAccessText } from '../../../model/storage-problem.ts';
 import { unmetRequirement, unmetText } from '../../../model/vm/capabilities.ts';
 import { shutdownGraceOf } from '../../../model/vm/shutdown-grace.ts';
 import { assertNoTemplate } from '../../../model/vm/template.ts';

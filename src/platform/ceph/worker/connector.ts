@@ -1,6 +1,6 @@
 // Keeps the worker's connection. It is made on first use, and replaced if it is blocklisted or stays silent.
 
-import type { StorageProblem } from '../../../model/storage/problem.ts';
+import type { StorageProblem } from '../../../model/storage-problem.ts';
 import { monotonicMs, type Setup } from '../calls.ts';
 import { Connection, noMonitors } from './connection.ts';
 import { errno, hasErrno, isDenied, StorageError } from './errors.ts';

@@ -3,7 +3,7 @@
 import { constants } from 'node:os';
 import { getSystemErrorMap } from 'node:util';
 import { type ErrorCode, HoldfastError } from '../../../model/errors.ts';
-import type { StorageProblem } from '../../../model/storage/problem.ts';
+import type { StorageProblem } from '../../../model/storage-problem.ts';
 
 /** ESHUTDOWN is what a blocklisted client gets. */
 export const errno = { ...constants.errno, ESHUTDOWN: 108 };

@@ -3,7 +3,7 @@
 // the number of images.
 
 import { Semaphore } from '../../../model/primitives/semaphore.ts';
-import type { StorageProblem } from '../../../model/storage/problem.ts';
+import type { StorageProblem } from '../../../model/storage-problem.ts';
 import { monotonicMs } from '../calls.ts';
 import { type Connection, noMonitors } from './connection.ts';
 import { errno, hasErrno, must } from './errors.ts';

@@ -1,6 +1,6 @@
 // The root ports of a guest's disks. `diskN` always has port N, so a hot-plugged disk is where the next start puts it.
 
-import { diskNames } from '../../../model/vm/disk-list.ts';
+import { diskNames } from '../../../model/storage/disk-list.ts';
 import { diskPortAddress } from '../../../model/vm/hardware.ts';
 import type { DiskLayout, MachineLaunch } from '../../machine-launch.ts';
 import { diskOrderOf } from '../pci.ts';

@@ -3,7 +3,7 @@
 
 import { realpath } from 'node:fs/promises';
 import { asHoldfastError, isError } from '../../../model/errors.ts';
-import { diskNames } from '../../../model/vm/disk-list.ts';
+import { diskNames } from '../../../model/storage/disk-list.ts';
 import { attachmentOf } from '../../../model/vm/disk-settings.ts';
 import { withDiskPlace, withoutPlace } from '../../../model/vm/hardware.ts';
 import type { PathDisk } from '../../../model/vm/path-disk.ts';

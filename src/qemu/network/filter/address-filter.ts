@@ -1,7 +1,7 @@
 // The nftables chains of a card's address filter. A frame that the card may send returns from them, and any other is
 // dropped. See "The address filter" in docs/internals/protocols/packet-filter.md.
 
-import type { PortRules } from '../../../model/network/port-rules.ts';
+import type { PortRules } from '../../../model/vm/port-rules.ts';
 import {
   anyAddress,
   checked,

@@ -3,7 +3,7 @@
 
 import { createHash } from 'node:crypto';
 import { type Direction, directions } from '../../../model/network/firewall.ts';
-import type { CountedRule, PortFirewall } from '../../../model/network/port-rules.ts';
+import type { CountedRule, PortFirewall } from '../../../model/vm/port-rules.ts';
 import { type Work } from '../../../ports/slices.ts';
 import { checkPriority } from '../../checks/priority.ts';
 import { passing } from './fast-path.ts';

@@ -1,7 +1,7 @@
 // The rules of one guest's cards. They are kept in its launch record, from which a later daemon loads them again.
 
 import { isDeepStrictEqual } from 'node:util';
-import { mergedRules, type PortRulesByCard } from '../../../model/network/port-rules.ts';
+import { mergedRules, type PortRulesByCard } from '../../../model/vm/port-rules.ts';
 import type { GuestAccess } from '../../guest/access.ts';
 import { guestFailed, type LaunchRecord, type Tap } from '../../run-files.ts';
 import { attachTap, setLinkLocalForwarding, tapPrefix } from '../taps.ts';

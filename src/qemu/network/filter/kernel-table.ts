@@ -1,7 +1,7 @@
 // The daemon's nftables table in the kernel. It outlives the daemon, and nothing outside it is ever changed.
 
 import { createHash } from 'node:crypto';
-import type { RuleCounts } from '../../../model/network/port-rules.ts';
+import type { RuleCounts } from '../../../model/vm/port-rules.ts';
 import { counterPrefix } from './firewall.ts';
 import { nft } from './nft.ts';
 import { changeScript, contentOf, type TableContent, type TableObject } from './table.ts';

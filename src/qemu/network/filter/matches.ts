@@ -1,7 +1,7 @@
 // The nftables matches of one firewall rule.
 
 import type { Direction } from '../../../model/network/firewall.ts';
-import type { CountedRule } from '../../../model/network/port-rules.ts';
+import type { CountedRule } from '../../../model/vm/port-rules.ts';
 import { anyAddress, anyNumber, checked, families, matching, rangesOf } from './syntax.ts';
 
 /** A packet that travels in a direction has the rule's protocol, port and peer if it passes one of those matches. */

@@ -1,9 +1,9 @@
 // Keeps the rules of this host's guests in force: loads them in batches, takes over an earlier daemon's table, and restores
 // the table when another program has changed it. See docs/internals/protocols/packet-filter.md.
 
-import type { RuleCounts } from '../../../model/network/port-rules.ts';
 import { Deferred } from '../../../model/primitives/deferred.ts';
 import { batched } from '../../../model/primitives/mutex.ts';
+import type { RuleCounts } from '../../../model/vm/port-rules.ts';
 import type { Log } from '../../../ports/log.ts';
 import { atOnce, inSlices, pacing } from '../../../ports/slices.ts';
 import { listLinks } from '../links.ts';

@@ -1,7 +1,7 @@
 // The content of the daemon's nftables table: the base chains, which look up the port of each frame, and the chains of
 // the ports that have rules. Frames between other ports, and the host's own, pass untouched.
 
-import type { PortRules } from '../../../model/network/port-rules.ts';
+import type { PortRules } from '../../../model/vm/port-rules.ts';
 import { type Work } from '../../../ports/slices.ts';
 import { addressFilterChains, addressFilterOf } from './address-filter.ts';
 import { fastPath, fastPathObjects, passing } from './fast-path.ts';

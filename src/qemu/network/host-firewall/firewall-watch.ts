@@ -1,7 +1,7 @@
 // Keeps the verdict on the host's firewall current. Its rules are read only while it sees the traffic of a bridge, and again
 // only after the kernel has announced a change.
 
-import type { NetworkFault } from '../../../model/ha/guest-networks.ts';
+import type { NetworkFault } from '../../../model/network/guest-networks.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import type { Bridge } from '../links.ts';
 import { NetlinkGroup } from '../netlink.ts';

@@ -2,7 +2,7 @@
 // would have to know the addresses and ports that the guests use, and that the firewall may accept.
 
 import { readFileSync } from 'node:fs';
-import type { NetworkFault } from '../../../model/ha/guest-networks.ts';
+import type { NetworkFault } from '../../../model/network/guest-networks.ts';
 import { runTool } from '../../tool.ts';
 import type { Bridge } from '../links.ts';
 import { dropsOf, type ForwardChain, type IpVersion } from './chains.ts';

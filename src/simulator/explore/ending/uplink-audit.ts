@@ -1,7 +1,7 @@
 // Checks what HA does about guest networks. The uplinks that are cut when the faults stop stay cut, and every VM that can
 // leave them must. When all else has settled, a further uplink is cut, and its guests must leave with their memory.
 
-import { cutOff, networksOf, partsOf } from '../../../model/ha/guest-networks.ts';
+import { cutOff, networksOf, partsOf } from '../../../model/network/guest-networks.ts';
 import { settingValue } from '../../../model/vm/settings/values.ts';
 import { specOf } from '../../../model/vm/vm.ts';
 import type { Invariants } from '../../checkers/invariants.ts';

@@ -3,8 +3,8 @@
 
 import { HoldfastError } from '../../../model/errors.ts';
 import type { HostId } from '../../../model/ids.ts';
-import type { StorageProblem } from '../../../model/storage/problem.ts';
 import type { CephAccess, StorageDefinition } from '../../../model/storage/storage.ts';
+import type { StorageProblem } from '../../../model/storage-problem.ts';
 import type { StorageCheck } from '../../../ports/disk-provider.ts';
 import { scenarioCeph } from '../../../scenario/cluster.ts';
 import type { Process } from '../process.ts';

@@ -2,9 +2,9 @@
 // disks have no limits.
 
 import { HoldfastError } from '../../../model/errors.ts';
-import type { PortRulesByCard } from '../../../model/network/port-rules.ts';
 import { canGrow } from '../../../model/vm/machine-settings.ts';
 import { isBridged } from '../../../model/vm/nic.ts';
+import type { PortRulesByCard } from '../../../model/vm/port-rules.ts';
 import type { GuestLaunch } from '../../../ports/guests.ts';
 import type { GuestDevices } from '../../../ports/hypervisor/guest-devices.ts';
 import type { Process } from '../process.ts';

@@ -3,8 +3,8 @@
 
 import { HoldfastError } from '../../../model/errors.ts';
 import type { HostId, VmId } from '../../../model/ids.ts';
-import type { RuleCounts } from '../../../model/network/port-rules.ts';
 import type { HostCapabilities } from '../../../model/vm/capabilities.ts';
+import type { RuleCounts } from '../../../model/vm/port-rules.ts';
 import type { Guest, GuestDriver, GuestLaunch, ServedDisk } from '../../../ports/guests.ts';
 import type { IncomingRequest, OutgoingRequest } from '../../../ports/hypervisor/migration.ts';
 import { virtualLayerFormat } from '../layers/format.ts';

@@ -10,13 +10,12 @@ import { hasFeature } from '../../../model/older-releases.ts';
 import { sum } from '../../../model/primitives/totals.ts';
 import {
   allowsNetwork,
-  networkOf,
   notAllowed,
   quotaExceeded,
   quotaKinds,
 } from '../../../model/settings/projects.ts';
 import { withoutLabel } from '../../../model/vm/device-labels/labels.ts';
-import type { Nic } from '../../../model/vm/nic.ts';
+import { type Nic, networkOf } from '../../../model/vm/nic.ts';
 import type { VmCheckBody, VmCheckReply } from '../../../schema/vm/plan.ts';
 import type { VmReply } from '../../../schema/vm/vm.ts';
 import type { VmChangeBody } from '../../../schema/vm/vm-change.ts';

@@ -17,8 +17,8 @@ import { buffer } from 'node:stream/consumers';
 import { gzipSync } from 'node:zlib';
 import { pack } from 'tar-stream';
 import { afterAll, expect, it } from 'vitest';
+import { readVmFiles } from '../../../../src/cli/create/vm-file.ts';
 import { planImport } from '../../../../src/cli/images/import.ts';
-import { readVmFiles } from '../../../../src/cli/vm/vm-file.ts';
 import { runCaptured } from '../run-cli.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'hf-vm-import-'));

@@ -8,8 +8,8 @@ import {
   firstHostAddresses,
   joiningAddresses,
 } from '../../../../src/cli/setup/defaults.ts';
-import { localContext } from '../../../../src/cli/setup/local-host.ts';
 import { hasItsPlace } from '../../../../src/cli/setup/start-host.ts';
+import { localContext } from '../../../../src/cli/shell/local-host.ts';
 import { chooseAddress, stableAddress } from '../../../../src/daemon/setup/machine-network.ts';
 import { unitFor } from '../../../../src/daemon/setup/service.ts';
 import { testFolder } from '../run-cli.ts';

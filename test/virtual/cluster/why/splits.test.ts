@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { hostTable, hostText } from '../../../../src/cli/tables/host.ts';
 import { vmTable } from '../../../../src/cli/tables/vm.ts';
 import { hostId } from '../../../../src/model/ids.ts';
-import { safetyWord, stateWord } from '../../../../src/model/text/vm-words.ts';
+import { safetyWord, stateWord } from '../../../../src/model/vm/vm-words.ts';
 import { commandsOf, GiB, WhyCluster } from './fixture.ts';
 
 const io = { style: (_: unknown, text: string) => text } as never;

@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { hostId } from '../../../../src/model/ids.ts';
-import { safetyWord, stateWord } from '../../../../src/model/text/vm-words.ts';
+import { safetyWord, stateWord } from '../../../../src/model/vm/vm-words.ts';
 import { WebOnCeph } from '../ceph/web-on-ceph.ts';
 import { GiB, MiB, WhyCluster } from './fixture.ts';
 

@@ -1,7 +1,7 @@
 // How old a VM's last good and last tested backup are.
 
 import { capitalised } from '../../../../src/model/text/state-words.ts';
-import { backupWord } from '../../../../src/model/text/vm-words.ts';
+import { backupWord } from '../../../../src/model/vm/vm-words.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { Badge } from '../../components/badge.tsx';
 import { formatDuration, formatTime } from '../../format.ts';

@@ -3,15 +3,15 @@
 import { HardDrive } from 'lucide-preact';
 import { useLocation } from 'preact-iso';
 import { mainDeviceName } from '../../../../src/model/device.ts';
-import { roundSize } from '../../../../src/model/quantities.ts';
-import { encryptionWords } from '../../../../src/model/storage/encryption.ts';
 import {
   copyProgressText,
   driveText,
   repairRoles,
   repairText,
-} from '../../../../src/model/text/device-text.ts';
-import { forecastText } from '../../../../src/model/text/forecast-text.ts';
+} from '../../../../src/model/monitoring/device-text.ts';
+import { forecastText } from '../../../../src/model/monitoring/forecast-text.ts';
+import { roundSize } from '../../../../src/model/quantities.ts';
+import { encryptionWords } from '../../../../src/model/storage/encryption.ts';
 import {
   lastScrubText,
   scrubProblems,

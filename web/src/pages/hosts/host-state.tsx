@@ -1,8 +1,8 @@
 // A host's state in vSphere's words.
 
-import { faultText } from '../../../../src/model/ha/guest-networks.ts';
 import { hasWrongClock, offsetText } from '../../../../src/model/monitoring/clocks.ts';
 import { mayBeSplit } from '../../../../src/model/monitoring/split.ts';
+import { faultText } from '../../../../src/model/network/guest-networks.ts';
 import { capitalised, hostStateText } from '../../../../src/model/text/state-words.ts';
 import type { HostReply } from '../../../../src/schema/cluster/cluster.ts';
 import { cluster } from '../../api/live.ts';

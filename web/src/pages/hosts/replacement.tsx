@@ -6,7 +6,7 @@ import type { ComponentChildren } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import { useLocation } from 'preact-iso';
 import { mainDeviceName } from '../../../../src/model/device.ts';
-import { driveText } from '../../../../src/model/text/device-text.ts';
+import { driveText } from '../../../../src/model/monitoring/device-text.ts';
 import type { Device, HostReply } from '../../../../src/schema/cluster/cluster.ts';
 import { path } from '../../api/client.ts';
 import { Badge } from '../../components/badge.tsx';

@@ -1,6 +1,6 @@
 // What the hosts have, how much of it the VMs take, and when storage will be full.
 
-import { trendOf } from '../../../../src/model/text/forecast-text.ts';
+import { trendOf } from '../../../../src/model/monitoring/forecast-text.ts';
 import { capitalised } from '../../../../src/model/text/state-words.ts';
 import type { ClusterReply } from '../../../../src/schema/cluster/cluster.ts';
 import type { ClusterCapacity } from '../../../../src/schema/cluster/space.ts';

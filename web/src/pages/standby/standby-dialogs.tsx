@@ -8,11 +8,8 @@ import {
   parsePools,
   parseVlans,
 } from '../../../../src/model/standby/mappings.ts';
-import {
-  maxRecoveryPoints,
-  type StandbySettings,
-  standbyDefaults,
-} from '../../../../src/model/standby/standby.ts';
+import { maxRecoveryPoints, standbyDefaults } from '../../../../src/model/standby/standby.ts';
+import { type StandbySettings } from '../../../../src/model/vm/standby-mark.ts';
 import type { StandbyReply, StandbyTagReply } from '../../../../src/schema/standby/standbys.ts';
 import { call } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';

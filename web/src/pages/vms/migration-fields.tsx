@@ -1,11 +1,11 @@
 // The fields for the target of a migration, and for the limits of one or of all.
 
-import { faultText } from '../../../../src/model/ha/guest-networks.ts';
 import {
   downtimeRange,
   type MigrationLimits,
   maxBandwidthBytesPerSecond,
 } from '../../../../src/model/ha/migration.ts';
+import { faultText } from '../../../../src/model/network/guest-networks.ts';
 import { cluster } from '../../api/live.ts';
 import { type Bound, binder, NumberField, SelectField } from '../../components/fields.tsx';
 

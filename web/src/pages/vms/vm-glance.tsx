@@ -7,7 +7,7 @@ import {
   isDown,
   sizeText,
   survivalWord,
-} from '../../../../src/model/text/vm-words.ts';
+} from '../../../../src/model/vm/vm-words.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { path } from '../../api/client.ts';
 import { isMember } from '../../api/session.ts';

@@ -2,7 +2,7 @@
 
 import { Fragment } from 'preact';
 import { capitalised } from '../../../../src/model/text/state-words.ts';
-import { safetyWord, stateWord, type VmWord } from '../../../../src/model/text/vm-words.ts';
+import { safetyWord, stateWord, type VmWord } from '../../../../src/model/vm/vm-words.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import type { Word } from '../../components/badge.tsx';
 

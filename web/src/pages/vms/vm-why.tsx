@@ -1,7 +1,7 @@
 // The answer of `vm why`: one sentence, then what happens next and what a person can do. The evidence is folded.
 
 import { freshAdvice } from '../../../../src/model/monitoring/explanation.ts';
-import { safetyWord, stateWord, tones } from '../../../../src/model/text/vm-words.ts';
+import { safetyWord, stateWord, tones } from '../../../../src/model/vm/vm-words.ts';
 import type { VmExplanationReply } from '../../../../src/schema/monitoring/why.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import type { Tone } from '../../components/badge.tsx';

@@ -1,7 +1,7 @@
 // Gives the VMs of some plans network cards, and cuts the uplinks and VLANs of their hosts: for a while, again and again,
 // on all hosts one by one, or beyond the end of the other faults.
 
-import type { GuestNetwork } from '../../../../model/ha/guest-networks.ts';
+import type { GuestNetwork } from '../../../../model/network/guest-networks.ts';
 import type { ScenarioVm, Step } from '../../../../scenario/scenario.ts';
 import type { SeededRandom } from '../../../world/random.ts';
 import { extended, type Plan, withScenario } from '../../plan.ts';

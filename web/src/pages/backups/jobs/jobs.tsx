@@ -3,7 +3,7 @@
 import { CalendarClock, Play, Plus } from 'lucide-preact';
 import { useState } from 'preact/hooks';
 import { selectionText } from '../../../../../src/model/backup/job-run.ts';
-import { nextBackupText, standingOf } from '../../../../../src/model/text/job-standing.ts';
+import { nextBackupText, standingOf } from '../../../../../src/model/backup/job-standing.ts';
 import type { BackupJobReply as Job, JobVmReply } from '../../../../../src/schema/backup/jobs.ts';
 import { call } from '../../../api/client.ts';
 import { useResource } from '../../../api/resource.ts';

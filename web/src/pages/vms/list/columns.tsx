@@ -1,7 +1,7 @@
 // The columns of the list of VMs.
 
 import { roundSize } from '../../../../../src/model/quantities.ts';
-import { addressesOf, isDown } from '../../../../../src/model/text/vm-words.ts';
+import { addressesOf, isDown } from '../../../../../src/model/vm/vm-words.ts';
 import type { ClusterLoadReply } from '../../../../../src/schema/monitoring/stats.ts';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import { path } from '../../../api/client.ts';

@@ -1,7 +1,7 @@
 // How many VMs are in each state that needs attention, the gravest first. A click shows only those.
 
 import { useMemo } from 'preact/hooks';
-import { tones } from '../../../../../src/model/text/vm-words.ts';
+import { tones } from '../../../../../src/model/vm/vm-words.ts';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import { Badge, type Tone, type Word } from '../../../components/badge.tsx';
 import { safetyOf, stateOf } from '../vm-state.tsx';

@@ -1,7 +1,7 @@
 // The dialogs that take, revert to and remove a snapshot. Each closes once its task has begun.
 
 import { roundSize } from '../../../../../src/model/quantities.ts';
-import { disksAddedSince } from '../../../../../src/model/snapshots/snapshot.ts';
+import { disksAddedSince } from '../../../../../src/model/vm/snapshot.ts';
 import type { SnapshotReply } from '../../../../../src/schema/vm/snapshots.ts';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import { call } from '../../../api/client.ts';

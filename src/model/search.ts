@@ -1,7 +1,7 @@
 // Finds VMs, hosts and pages by what a user types. The API and the web UI's search share these rules.
 
-import { isWithin, parseRange } from '../network/address-range.ts';
-import { addressesOf } from './vm-words.ts';
+import { isWithin, parseRange } from './network/address-range.ts';
+import { addressesOf } from './vm/vm-words.ts';
 
 /** `name` also stands for tags and titles. */
 export type TermKind = 'name' | 'id' | 'ip' | 'mac';

@@ -5,8 +5,8 @@ import { mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { isRemote, registerRemote } from '../../api/client/remote/transport.ts';
-import { FileError } from '../shell/failure.ts';
-import type { Io } from '../shell/io.ts';
+import { FileError } from './failure.ts';
+import type { Io } from './io.ts';
 
 export interface Login {
   readonly urls: readonly string[];

@@ -1,6 +1,6 @@
 // Why a host cannot use a storage, or a disk on it.
 
-import { namesText } from '../text/names-text.ts';
+import { namesText } from './text/names-text.ts';
 
 export type StorageProblemKind =
   /** librados, librbd or QEMU's rbd driver is not installed. */

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { dayMs } from '../monitoring/device-space.ts';
+import { dayMs } from './device-space.ts';
 import { timeLeftText, trendOf } from './forecast-text.ts';
 
 const place = { host: 'h2', device: 'main' };

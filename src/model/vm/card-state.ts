@@ -1,11 +1,10 @@
 // The security of a VM's cards over time. A running guest, a saved memory and a snapshot have cards of their own, but
 // only the definition says what a card may send.
 
-import { networkOf } from '../settings/projects.ts';
-import { isBridged, type Nic } from '../vm/nic.ts';
-import type { VmSpec } from '../vm/vm.ts';
-import { securityOf, withoutSecurity } from './card-security.ts';
+import { securityOf, withoutSecurity } from '../network/card-security.ts';
+import { isBridged, type Nic, networkOf } from './nic.ts';
 import { type PortRulesByCard, portRulesOf } from './port-rules.ts';
+import type { VmSpec } from './vm.ts';
 
 type Cards = Pick<VmSpec, 'nics'>;
 

@@ -2,8 +2,8 @@
 
 import { Type } from 'typebox';
 import { maxRecoveryPoints, standbyDefaults } from '../../model/standby/standby.ts';
-import { position } from '../backup/backups.ts';
 import { between, closed, field, Name, nullable, number, optional, text } from '../common.ts';
+import { position } from './position.ts';
 
 export const recoveryPoint = {
   backup: text('Id of the backup.'),

@@ -1,12 +1,12 @@
 // The one name and the one colour of each state of a VM, for the CLI and the web UI. A VM that is out of service, or that
 // no failover could save, is `danger`. One that only lacks a copy is `warning`.
 
-import type { Survival } from '../ha/survival.ts';
 import { roundSize } from '../quantities.ts';
 import type { Redundancy } from '../redundancy.ts';
-import type { PowerState, VmSpec } from '../vm/vm.ts';
-import { counted } from './counted.ts';
-import { protectionWords } from './state-words.ts';
+import { counted } from '../text/counted.ts';
+import { protectionWords } from '../text/state-words.ts';
+import type { Survival } from './survival.ts';
+import type { PowerState, VmSpec } from './vm.ts';
 
 /** From the best to the worst. */
 export const tones = ['good', 'neutral', 'info', 'warning', 'danger'] as const;

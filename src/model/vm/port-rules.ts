@@ -1,9 +1,9 @@
 // What a host enforces on the bridge port of each card of a guest. It follows from the VM's definition alone.
 
-import { isBridged } from '../vm/nic.ts';
-import type { VmSpec } from '../vm/vm.ts';
-import { type CardFirewall, type CardSecurity, hasSecurity } from './card-security.ts';
-import { counterOf, type Direction, type FirewallRule, type Verdict } from './firewall.ts';
+import { type CardFirewall, type CardSecurity, hasSecurity } from '../network/card-security.ts';
+import { counterOf, type Direction, type FirewallRule, type Verdict } from '../network/firewall.ts';
+import { isBridged } from './nic.ts';
+import type { VmSpec } from './vm.ts';
 
 export type CountedRule = Omit<FirewallRule, 'comment'> & { readonly counter: string };
 

@@ -1,8 +1,8 @@
 // The forecast of storage in words, for the status, the web UI and warnings alike.
 
-import { dayMs, isFullSoon, type SpaceForecast } from '../monitoring/device-space.ts';
 import { roundSize } from '../quantities.ts';
-import { roughDuration } from './rough-duration.ts';
+import { roughDuration } from '../text/rough-duration.ts';
+import { dayMs, isFullSoon, type SpaceForecast } from './device-space.ts';
 
 const yearMs = 365 * dayMs;
 

@@ -1,6 +1,6 @@
 // Edits of a VM's CD-ROM drives. A drive stays when its image goes, because a guest cannot get one while it runs.
 
-import { type CdromName, cdromNames, cdromOf, type DiskSpec, type VmSpec } from '../vm/vm.ts';
+import { type CdromName, cdromNames, cdromOf, type DiskSpec, type VmSpec } from './vm.ts';
 
 export function hasDrive(spec: Pick<VmSpec, 'disks' | 'drives'>, drive: CdromName): boolean {
   return spec.drives?.includes(drive) === true || cdromOf(spec, drive) !== null;

@@ -1,15 +1,15 @@
 // The features that a host must know to run a VM, as its record lists them in `needs`.
 
-import { hasSecurity, packetFilterNeed } from '../network/card-security.ts';
-import { savedMemoryNeed } from '../snapshots/saved-memory.ts';
-import { snapshotsNeed } from '../snapshots/snapshot.ts';
-import { standbyNeed } from '../standby/standby.ts';
-import { backingOf } from '../storage/backing.ts';
-import { firmwareNeed, isFirmwareState } from './firmware.ts';
-import { guestDevicesNeed } from './machine-settings.ts';
-import { isBridged } from './nic.ts';
-import { settingNeeds, usedKeys } from './settings/values.ts';
-import { isScratch, scratchNeed, usesGuestDevices, type VmSpec } from './vm.ts';
+import { hasSecurity, packetFilterNeed } from './network/card-security.ts';
+import { savedMemoryNeed } from './snapshots/saved-memory.ts';
+import { standbyNeed } from './standby/standby.ts';
+import { backingOf } from './storage/backing.ts';
+import { firmwareNeed, isFirmwareState } from './vm/firmware.ts';
+import { guestDevicesNeed } from './vm/machine-settings.ts';
+import { isBridged } from './vm/nic.ts';
+import { settingNeeds, usedKeys } from './vm/settings/values.ts';
+import { snapshotsNeed } from './vm/snapshot.ts';
+import { isScratch, scratchNeed, usesGuestDevices, type VmSpec } from './vm/vm.ts';
 
 export function needsOf(spec: VmSpec): string[] {
   const needs = [

@@ -6,14 +6,14 @@ import { betterCpu } from '../../model/cpu/baseline.ts';
 import { guestCpuOf } from '../../model/cpu/cpu.ts';
 import { footprintOf, hasRoom, roomOf } from '../../model/ha/footprint.ts';
 import { lackText } from '../../model/passthrough/counts.ts';
-import { imageProblem } from '../../model/storage/problem.ts';
+import { imageProblem } from '../../model/storage-problem.ts';
 import { printable } from '../../model/text/printable.ts';
 import { type Offer, unmetRequirement, unmetText } from '../../model/vm/capabilities.ts';
 import { requirementsOf, type VmSpec } from '../../model/vm/vm.ts';
 import type { HostReply } from '../../schema/cluster/cluster.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
-import { idleSettings } from '../pools/pool-text.ts';
 import type { Session } from '../shell/session.ts';
+import { idleSettings } from '../tables/pools.ts';
 
 export async function warnIfOneHost(session: Session, vm: VmReply): Promise<void> {
   if (session.json) return;

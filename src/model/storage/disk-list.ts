@@ -5,9 +5,9 @@ import { action, advise, type Hint } from '../facts/action.ts';
 import { limits } from '../limits.ts';
 import { assertNotReverting } from '../snapshots/chain.ts';
 import { withDiskDeleted, withDiskRetired, withDisksNoted } from '../snapshots/disk-history.ts';
-import { assertDistinctLabels } from './device-labels/labels.ts';
-import { withDiskPlace, withoutPlace } from './hardware.ts';
-import { type DiskSpec, hardDisks, isRemovedDisk, type VmSpec } from './vm.ts';
+import { assertDistinctLabels } from '../vm/device-labels/labels.ts';
+import { withDiskPlace, withoutPlace } from '../vm/hardware.ts';
+import { type DiskSpec, hardDisks, isRemovedDisk, type VmSpec } from '../vm/vm.ts';
 
 export const diskNames: readonly string[] = Array.from(
   { length: limits.maxDisks },

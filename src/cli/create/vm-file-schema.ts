@@ -8,16 +8,11 @@ import type { SettingType } from '../../model/vm/settings/setting.ts';
 import { fileKeyOf, settingKeys, settingOf } from '../../model/vm/settings/values.ts';
 import { imageFormats } from '../../platform/images/qemu-img.ts';
 import { closed, field, formerName, type KeyNotes, optional } from '../../schema/common.ts';
+import { Policy, policyKeys } from '../../schema/storage/policy.ts';
 import { cloudInit } from '../../schema/vm/devices.ts';
 import { Iops, limitsMeaning, limitsSchema } from '../../schema/vm/machine.ts';
 import { settingSchema } from '../../schema/vm/settings.ts';
-import {
-  bootMeaning,
-  diskKeys,
-  Policy,
-  policyKeys,
-  VmRequestSchema,
-} from '../../schema/vm/vm-request.ts';
+import { bootMeaning, diskKeys, VmRequestSchema } from '../../schema/vm/vm-request.ts';
 
 const notesOf = (schema: object): KeyNotes => schema;
 

@@ -1,8 +1,8 @@
 // How a backup job stands, for the CLI and the web UI alike. The API calls a job `running` for as long as its run is open,
 // also while that only waits to try its failed VMs again.
 
-import type { JobSummary } from '../backup/job.ts';
-import { summaryText } from '../backup/job-run.ts';
+import type { JobSummary } from './job.ts';
+import { summaryText } from './job-run.ts';
 
 interface Member {
   readonly state: string;

@@ -1,9 +1,9 @@
 // The other VMs that a sentence about a VM's placement can name: those that it starts after, and those to which hard rules
 // bind it, directly or through others.
 
+import { type Subject, vmSubject } from '../facts/subject.ts';
 import { append } from '../primitives/multimap.ts';
 import { separateLabels, type VmSpec } from '../vm/vm.ts';
-import { type Subject, vmSubject } from './subject.ts';
 
 interface Ruled {
   readonly vm: string;

@@ -1,9 +1,9 @@
 // The drives and the repair of a device in a few words, for the CLI and the web UI.
 
-import type { Drive } from '../monitoring/host-system.ts';
 import { roundSize } from '../quantities.ts';
-import { counted } from './counted.ts';
-import { roughDuration } from './rough-duration.ts';
+import { counted } from '../text/counted.ts';
+import { roughDuration } from '../text/rough-duration.ts';
+import type { Drive } from './host-system.ts';
 
 interface Copying {
   readonly bytesDone: number;

@@ -1,8 +1,8 @@
 // A VM's snapshots, which form a line. Its definition lists them, and their storage is among its disk objects. See
 // docs/internals/protocols/snapshots.md.
 
-import type { RecoveryPoint } from '../standby/standby.ts';
-import type { DiskAttachment } from '../vm/disk-settings.ts';
+import type { DiskAttachment } from './disk-settings.ts';
+import type { RecoveryPoint } from './standby-mark.ts';
 
 /** The entry in a record's `needs`. */
 export const snapshotsNeed = 'snapshots';

@@ -1,0 +1,18 @@
+// The schema of the hosts whose events a reply may lack.
+
+import { Type } from 'typebox';
+import { gapReasons } from '../../model/monitoring/history.ts';
+import { closed, field, numberOrNull, text, texts } from '../common.ts';
+
+export const Gap = closed({
+  host: text('Name of the host.'),
+  reason: field(
+    Type.Enum([...gapReasons]),
+    '`olderRelease`: it keeps no history. `upgradePending`: it was not asked, because the cluster is below feature level 2. `incomplete`: it answered, but cannot use all its files.',
+  ),
+  copiesOn: texts('The hosts whose copies of its events were searched.'),
+  copiedUntil: numberOrNull('The time of the last event in those copies.'),
+  text: text('The same as a sentence.'),
+});
+
+export const gaps = field(Type.Array(Gap), 'The hosts whose events may be missing.');
