@@ -27,6 +27,7 @@ const backups = [
   'src/manager/backup/',
   'src/model/backup/',
   'src/runner/capture/',
+  'src/runner/snapshots/freeze.ts',
   'src/qemu/capture/',
 ];
 const api = ['src/api/', 'src/schema/'];

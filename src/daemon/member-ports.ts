@@ -5,10 +5,10 @@ import type { CaKeyStore, CaRotationStore } from '../host/options.ts';
 import { mappedList } from '../model/primitives/mapped-list.ts';
 import { type Member, type Members, readMembers } from '../platform/net/members.ts';
 import type { Log } from '../ports/log.ts';
+import type { HostCredentials } from './ca/host-credentials.ts';
 import { RotationStore } from './ca/rotation-store.ts';
 import { hasForeignCaKey, readCaKey, requireCaKey, saveCaKey, sharedCaKeyPath } from './ca-key.ts';
 import type { HostConfig } from './config.ts';
-import type { HostCredentials } from './host-credentials.ts';
 import { confirmCaKey, correctOwnEntry, markCa } from './own-entry.ts';
 
 /** Corrects this host's entry at once, so call it only when the host listens on its addresses. */

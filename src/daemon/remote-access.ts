@@ -13,8 +13,8 @@ import { createSecrets } from '../platform/secrets.ts';
 import { createIdentityProvider } from '../platform/sign-in/identity-provider.ts';
 import { totp } from '../platform/sign-in/totp.ts';
 import type { Random } from '../ports/random.ts';
+import type { HostCredentials } from './ca/host-credentials.ts';
 import type { HostConfig } from './config.ts';
-import type { HostCredentials } from './host-credentials.ts';
 import { configuredUrl, hostUrls, publishUrl } from './host-urls.ts';
 
 const webFolder = fileURLToPath(new URL('../../dist/web/', import.meta.url));

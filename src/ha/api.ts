@@ -15,7 +15,7 @@ import type {
   StorageMetadata,
   StorageRelocation,
 } from '../storage/api/storage.ts';
-import type { HaMigrations } from './migration/api.ts';
+import type { HaMigrations } from './migration-api.ts';
 import type { Measurement } from './placement/measured-load.ts';
 import type { Target } from './placement/placement.ts';
 

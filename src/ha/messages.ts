@@ -15,7 +15,6 @@ import type { Message } from '../peer/typed-peer.ts';
 import type { IncomingVm } from '../runner/api.ts';
 import type { LockStatus } from '../storage/api/storage.ts';
 import type { RunningVm, Waiting } from './api.ts';
-import type { ClockReport } from './membership/cluster-clock.ts';
 import type { HaState } from './view/protection-view.ts';
 import type { SeenVm } from './view/vm-access.ts';
 
@@ -184,3 +183,13 @@ export const unknownOutcomes: readonly ErrorCode[] = [
   'outcome-unknown',
   'stopped',
 ];
+
+/** What a host says about its machine's clock. */
+export interface ClockReport {
+  readonly wallTime: number;
+  /** Identifies the daemon's events in the history. */
+  readonly run: string;
+  /** How often the clock has stepped while this daemon ran; absent: never. */
+  readonly steps?: number;
+  readonly isSynchronised?: true;
+}

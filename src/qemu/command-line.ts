@@ -8,13 +8,13 @@
 import { basename, dirname } from 'node:path';
 import { type VmId, vmId } from '../model/ids.ts';
 import { memorySlots, uuidOf } from '../model/vm/machine-settings.ts';
+import { addedArguments } from './devices/added-size.ts';
 import { type BootIndexes, bootIndexesOf } from './devices/boot-order.ts';
 import { cdromArguments } from './devices/cdrom.ts';
 import { type Accelerator, cpuOption } from './devices/cpu.ts';
 import { controllerArguments, controllersOf, ioThreadId } from './devices/disk-buses.ts';
 import { diskArguments, diskPortCount, type ImageLayer } from './devices/disks.ts';
 import { firmwareArguments } from './devices/firmware.ts';
-import { addedArguments } from './devices/live/live-size.ts';
 import {
   cpuFlags,
   generationDevice,
@@ -36,6 +36,7 @@ import {
 } from './machine-launch.ts';
 import { passthroughArguments } from './passthrough/guest-arguments.ts';
 import type { PathKind } from './path-kind.ts';
+import { portId, reportPorts } from './qmp/report-ports.ts';
 import { type RunFiles, runFiles } from './run-files.ts';
 
 export interface BootImage {
@@ -55,11 +56,6 @@ export interface Inherited {
 
 /** The virtio ports on which a guest reports: Holdfast's own, and that of the QEMU guest agent. */
 const portNames = { heartbeat: 'org.holdfast.heartbeat', agent: 'org.qemu.guest_agent.0' };
-
-/** Ports on which a guest reports, named like their character devices. Each port has an id, because QEMU reports the
- * opening and closing only of ports with an id. */
-export const reportPorts = ['heartbeat', 'agent'] as const;
-export const portId = (port: (typeof reportPorts)[number]): string => `port-${port}`;
 
 const mebibyte = 1024 * 1024;
 

@@ -5,7 +5,6 @@ import type { GuestLaunch } from '../ports/guests.ts';
 import type { LayerFormat } from '../ports/hypervisor/disk-layers.ts';
 import type { BootImage } from './command-line.ts';
 import type { MachineLaunch, StartedMachine } from './machine-launch.ts';
-import type { MachineFacts } from './migration/machine-state.ts';
 import type { PacketFilter } from './network/filter/packet-filter.ts';
 import type { BridgedGuest } from './network/guest-networks.ts';
 import type { PathKind } from './path-kind.ts';
@@ -19,6 +18,22 @@ export interface GuestCommand {
   readonly argv: readonly string[];
   /** The files that the guard opens for each disk at a path, by the disk's name. */
   readonly diskFiles?: ReadonlyMap<string, readonly string[]>;
+}
+
+/** Release 0.3.0 writes and compares only `hostProcessor`. */
+export interface CpuFacts {
+  readonly cpuVendor?: string;
+  /** For the model `host`: the guest's CPUID features, and under KVM its family and model. */
+  readonly hostCpu?: { readonly features: readonly string[]; readonly generation: string };
+  /** For the model `host`: a digest of all of QEMU's properties, which differs between its versions. */
+  readonly hostProcessor?: string;
+}
+
+/** What only a running QEMU knows. */
+export interface MachineFacts extends CpuFacts {
+  /** Never an alias such as `q35`. */
+  readonly machineType: string;
+  readonly ramBytes: number;
 }
 
 export interface GuestMachine {

@@ -1,9 +1,9 @@
 // A launch as the driver's machines see it: the host's request, and what a migration adds to it.
 
+import type { DeviceIdentity } from '../model/passthrough/host-device.ts';
+import type { DeviceRequest } from '../model/passthrough/requests.ts';
 import type { VmSize } from '../model/vm/machine-settings.ts';
 import type { GuestLaunch, ServedDisk } from '../ports/guests.ts';
-import type { Assignment } from './passthrough/assignments.ts';
-import type { SystemTree } from './passthrough/system-tree.ts';
 
 /** How many controllers of each kind a guest has. They stay when its disks are removed. */
 export interface DiskControllers {
@@ -36,13 +36,32 @@ export interface AddedDevices {
   readonly dimms: readonly number[];
 }
 
+/** What a guest takes of the host with one PCI card or USB device. */
+export type Claim = DeviceIdentity & {
+  /** The folders of its functions below /sys/devices, in the order of their addresses. */
+  readonly paths: readonly string[];
+  readonly groups: readonly number[];
+  readonly reachesOutside: boolean;
+  /** Only a USB device has one. */
+  readonly node?: string;
+};
+
+/** A part of the launch record. */
+export type Assignment = DeviceRequest & {
+  /** Its place in the guest: the number of its root port, or of its USB port. */
+  readonly port: number;
+  readonly claim: Claim | null;
+  /** The USB device is pulled out, and stays reserved. */
+  readonly isPulled?: boolean;
+};
+
 export interface PassedHardware {
   readonly assignments: readonly Assignment[];
   /** By the number of the root port: what its card needs of the guest's address spaces. */
   readonly windows: readonly { readonly memoryBytes: number; readonly hasIo: boolean }[];
   /** The width of the addresses that the IOMMU of every card translates; absent: unknown. */
   readonly iommuBits?: number;
-  readonly tree: Pick<SystemTree, 'path'>;
+  readonly tree: { path(path: string): string };
 }
 
 export interface MachineLaunch extends GuestLaunch {

@@ -18,15 +18,15 @@ import { mergedRules, type PortRules } from '../model/vm/port-rules.ts';
 import { bootId } from '../platform/linux/boot-id.ts';
 import { outlastingShortage } from '../platform/linux/shortage.ts';
 import { type Clock, inTime } from '../ports/clock.ts';
-import type { GuestLaunch } from '../ports/guests.ts';
+import type { GuestLaunch, ServedDisk } from '../ports/guests.ts';
 import { writeSecureBootTemplate } from './firmware/secure-boot.ts';
 import {
+  type Assignment,
   type MachineLaunch,
   presentSize,
   type StartedMachine,
   waitsAtStart,
 } from './machine-launch.ts';
-import type { Assignment } from './passthrough/assignments.ts';
 import { sizeOf, withReservedSpace } from './reserved-space.ts';
 
 const fileNames = {
@@ -270,6 +270,8 @@ async function prepareFolder(
 
 const labelOf = ({ dir }: RunFiles): string => `launch.json ${basename(dir)}`;
 
+export type LaunchChange = Partial<Omit<LaunchRecord, 'vm'>>;
+
 /** Replaces `launch.json`, whole or not at all, and then its copy. */
 export async function writeRecord(files: RunFiles, record: LaunchRecord): Promise<void> {
   // A guest does not outlive its machine's boot, so the time since then orders the records of all daemons.
@@ -366,4 +368,11 @@ async function readTail(path: string, offset: number): Promise<string> {
 /** The error for a guest or guard that could not be started or used. */
 export function guestFailed(message: Statement, cause?: unknown): HoldfastError {
   return new HoldfastError('guest-failed', message, cause === undefined ? {} : { cause });
+}
+
+export const linkName = (disk: string): string => `${disk}.nbd`;
+
+/** The disk as a jailed guest sees it. `jail` is `RunFiles.jail`. */
+export function diskInJail(jail: string, { name }: ServedDisk): ServedDisk {
+  return { name, socket: join(dirname(jail), linkName(name)) };
 }

@@ -38,8 +38,8 @@ import type { Stall } from '../ports/hypervisor/stalls.ts';
 import type { RestartPreparationReply } from '../schema/cluster/restart.ts';
 import type { AddedDisk, DiskResized } from '../schema/storage/disk.ts';
 import type { ReadChain } from '../storage/api/salvage.ts';
-import type { CephPools } from './ceph/ceph-pools.ts';
 import type { ImageWriters } from './ceph/image-writers.ts';
+import type { CephPools } from './ceph-pools.ts';
 
 /** One row of a host's VM list. Hosts send these rows to each other. */
 export interface RunningVm extends Sizing {

@@ -25,7 +25,7 @@ import type {
   StorageMetadata,
   VmView,
 } from '../storage/api/storage.ts';
-import type { CephPools } from './ceph/ceph-pools.ts';
+import type { CephPools } from './ceph-pools.ts';
 import type { NetworkProbes } from './network/network-probes.ts';
 
 export type RunnerStorage = StorageLocks &

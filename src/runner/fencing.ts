@@ -5,9 +5,9 @@
 
 import type { Epoch, VmId } from '../model/ids.ts';
 import type { LeaseEvents } from '../storage/api/storage.ts';
+import { assertMayRun } from './assertions.ts';
 import type { RunnerContext } from './context.ts';
 import type { LocalVm, LocalVms } from './local-vms.ts';
-import { assertMayRun } from './start/assertions.ts';
 import { killAndCloseDisks, type Teardown } from './teardown.ts';
 
 /** How long a guest with the isolation response `kill` stays paused first. In this time the master learns that it was

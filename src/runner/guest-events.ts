@@ -4,12 +4,12 @@ import { haService } from '../model/ha/protection.ts';
 import type { Guest, GuestEvent } from '../ports/guests.ts';
 import type { RunnerContext } from './context.ts';
 import { DeviceSync } from './devices/device-sync.ts';
-import { SizeSync } from './devices/size-sync.ts';
 import type { Fencing } from './fencing.ts';
 import type { GuestDisks } from './guest-disks.ts';
 import { killUnable } from './kills.ts';
 import { changeHardware, type LocalVm, type LocalVms } from './local-vms.ts';
 import type { PowerOffRecorder } from './power-off-recorder.ts';
+import { SizeSync } from './size-sync.ts';
 import type { Teardown } from './teardown.ts';
 
 interface Parts {

@@ -18,7 +18,7 @@ import type { DeviceSync } from './devices/device-sync.ts';
 import { activityOf, type GuestWatch, watchGuest } from './guest-watch.ts';
 import { LifeCycle } from './life-cycle.ts';
 import { ServiceWatch } from './service/service-watch.ts';
-import type { StartCancellation } from './start/cancellation.ts';
+import type { StartCancellation } from './start-cancellation.ts';
 
 export interface LocalVm extends GuestWatch {
   readonly vm: VmId;

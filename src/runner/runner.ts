@@ -26,14 +26,13 @@ import type { PowerListener, Runner } from './api.ts';
 import { createBackendOf } from './backends/backend-of.ts';
 import { createOffer } from './capabilities.ts';
 import { Captures } from './capture/captures.ts';
-import { ImageSnapshots } from './ceph/image-snapshots.ts';
 import { ImageWriters } from './ceph/image-writers.ts';
 import type { RunnerContext } from './context.ts';
 import { DiskChanges } from './disk-changes/disk-changes.ts';
 import { DiskSets } from './disk-changes/disk-set.ts';
 import { changeFirmware } from './disk-changes/firmware-objects.ts';
+import { MoveGarbage } from './disk-changes/garbage.ts';
 import { DiskMoves } from './disk-move/disk-moves.ts';
-import { MoveGarbage } from './disk-move/garbage.ts';
 import { DiskResizes } from './disk-resize/disk-resizes.ts';
 import { createDrillControl } from './drill-control.ts';
 import { Fencing } from './fencing.ts';
@@ -53,7 +52,9 @@ import { memoryParticipant } from './saved-memory/snapshot-memory.ts';
 import { Suspensions } from './saved-memory/suspensions.ts';
 import { firmwareParticipant } from './snapshots/firmware-state.ts';
 import { flatten } from './snapshots/flatten.ts';
+import { ImageSnapshots } from './snapshots/image-snapshots.ts';
 import { Snapshots } from './snapshots/snapshots.ts';
+import { StandbyUpdate } from './standby/update.ts';
 import { Admission } from './start/admission.ts';
 import { PrestartedGuests } from './start/prestarted-guests.ts';
 import { Starter } from './start/start.ts';
@@ -103,6 +104,8 @@ function createParts(context: RunnerContext) {
   const prestartedGuests = new PrestartedGuests(context, shared);
   const snapshots: Snapshots = new Snapshots(context, {
     ...shared,
+    standbyUpdate: (steps, operation, readers) =>
+      new StandbyUpdate(context, { steps, diskSets, backendOf }, operation, readers),
     participants: [
       firmwareParticipant(),
       new ImageSnapshots(context, writers),

@@ -25,7 +25,7 @@ import {
 import { isSignedBy } from '../../platform/net/trust.ts';
 import { readCaKey } from '../ca-key.ts';
 import type { HostConfig } from '../config.ts';
-import { type HostCredentials, identityOf } from '../host-credentials.ts';
+import { type HostCredentials, identityOf } from './host-credentials.ts';
 import { assertReplaceable, type NextCa } from './next-ca.ts';
 
 type Config = Pick<HostConfig, 'name' | 'cluster' | 'dataDir' | 'tls'>;

@@ -10,9 +10,9 @@ import { copyOf, type FileDamage } from '../../model/primitives/seal.ts';
 import { smallFile, writeFileDurably } from '../../platform/disk/durable-file.ts';
 import type { TlsCredentials } from '../../platform/net/identity.ts';
 import { isSignedBy } from '../../platform/net/trust.ts';
+import { assertOwnCertificate, nextKeyPath } from '../ca/host-credentials.ts';
 import { readNextCa } from '../ca/next-ca.ts';
 import type { HostConfig } from '../config.ts';
-import { assertOwnCertificate, nextKeyPath } from '../host-credentials.ts';
 
 type Config = Pick<HostConfig, 'name' | 'file' | 'dataDir' | 'tls'>;
 type Certificates = Pick<TlsCredentials, 'ca' | 'certificate'>;

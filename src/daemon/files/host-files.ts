@@ -10,9 +10,9 @@ import { copyOf, type FileDamage } from '../../model/primitives/seal.ts';
 import type { Members } from '../../platform/net/members.ts';
 import { clusterIdOf } from '../../platform/net/pki.ts';
 import type { Log } from '../../ports/log.ts';
+import { HostCredentials } from '../ca/host-credentials.ts';
 import { readCaKey, sharedCaKeyPath } from '../ca-key.ts';
 import { type HostConfig, statePaths } from '../config.ts';
-import { HostCredentials } from '../host-credentials.ts';
 import { checkCredentialFiles, keepCertificateCopies } from './credential-files.ts';
 import { openMemberList, openStateFiles, type StateFiles } from './state-files.ts';
 

@@ -7,10 +7,10 @@ import { writeFileDurably } from '../../platform/disk/durable-file.ts';
 import { installationOf } from '../../platform/net/members.ts';
 import { clusterIdOf, createHostRequest, signHost } from '../../platform/net/pki.ts';
 import { isSignedBy } from '../../platform/net/trust.ts';
+import { identityOf } from '../ca/host-credentials.ts';
 import { readNextCa } from '../ca/next-ca.ts';
 import { isCaKey, readCaKey } from '../ca-key.ts';
 import { type HostConfig, readConfig, statePaths } from '../config.ts';
-import { identityOf } from '../host-credentials.ts';
 import {
   candidatesFor,
   checkCredentialFiles,

@@ -16,7 +16,6 @@ import type { Probe } from '../../ports/probe.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Waiting } from '../api.ts';
 import { haLimits } from '../limits.ts';
-import type { AbsentMember, FailoverState } from '../migration/context.ts';
 import { AttemptLog, type AttemptsToSave, type Protection } from './attempts.ts';
 import type { Candidate } from './candidate.ts';
 import { Entry, type Stage } from './entry.ts';
@@ -29,6 +28,7 @@ import { progressOf } from './progress.ts';
 import { RestartList } from './restart-list.ts';
 import { StartOutcomes } from './start-outcomes.ts';
 import { StartThrottle } from './start-throttle.ts';
+import type { AbsentMember, FailoverState } from './state.ts';
 import { WaitList } from './wait-list.ts';
 
 export class Failover {

@@ -3,8 +3,8 @@
 
 import type { HostId } from '../../model/ids.ts';
 import type { TypedPeer } from '../../peer/typed-peer.ts';
-import type { HaMessages } from '../messages.ts';
-import { type ClockReport, type ClusterClock, precisionMs } from './cluster-clock.ts';
+import type { ClockReport, HaMessages } from '../messages.ts';
+import { type ClusterClock, precisionMs } from './cluster-clock.ts';
 
 /** Heartbeats that have waited in a queue arrive in a burst, and differ by their interval. */
 const sameOffsetMs = 100;

@@ -6,16 +6,7 @@
 import type { HostId } from '../../model/ids.ts';
 import { clockToleranceMs, type TimeStepDetails } from '../../model/monitoring/clocks.ts';
 import type { Clock, Timer } from '../../ports/clock.ts';
-
-/** What a host says about its machine's clock. */
-export interface ClockReport {
-  readonly wallTime: number;
-  /** Identifies the daemon's events in the history. */
-  readonly run: string;
-  /** How often the clock has stepped while this daemon ran; absent: never. */
-  readonly steps?: number;
-  readonly isSynchronised?: true;
-}
+import type { ClockReport } from '../messages.ts';
 
 /** A clock, by how far it is ahead of this host's steady time: its wall clock without the steps. */
 interface Vote extends Pick<ClockReport, 'steps' | 'isSynchronised'> {

@@ -1,6 +1,5 @@
 // What the parts of the migration queue get from the rest of HA.
 
-import type { WaitReason } from '../../model/ha/recovery.ts';
 import type { HostKind } from '../../model/host.ts';
 import type { HostId } from '../../model/ids.ts';
 import { type ClusterSettings, isDisarmed } from '../../model/settings/settings.ts';
@@ -9,13 +8,12 @@ import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Random } from '../../ports/random.ts';
 import type { VmRunner } from '../../runner/api.ts';
-import type { HaStorage, Waiting } from '../api.ts';
-import { type Emit } from '../events.ts';
-import type { Candidate } from '../failover/candidate.ts';
+import type { HaStorage } from '../api.ts';
+import type { Emit } from '../events.ts';
 import type { Membership } from '../membership/membership.ts';
 import type { FaultHistory } from '../networks/fault-history.ts';
 import type { Target } from '../placement/placement.ts';
-import type { Targets } from '../placement/targets.ts';
+import type { Targets } from '../targets.ts';
 import type { MigrationMessages } from './messages.ts';
 
 export interface MigrationContext {
@@ -42,25 +40,6 @@ export interface MigrationContext {
   readonly hasStalledSince: (atMs: number) => boolean;
   readonly emit: Emit;
   readonly scheduleTurn: () => void;
-}
-
-/** What the queue needs to know of the master's failovers. */
-export interface FailoverState {
-  /** Every host has reported its VMs or has failed. */
-  readonly isReady: boolean;
-  /** VMs are about to be restarted. */
-  readonly isBusy: boolean;
-  readonly lackingCapacity: readonly Pick<Waiting, 'vm' | 'name'>[];
-  readonly absentMembers: readonly AbsentMember[];
-}
-
-/** A member of a `together` group that is under failover. */
-export interface AbsentMember {
-  readonly candidate: Candidate;
-  /** Null: it is not on the wait list. */
-  readonly wait: WaitReason | null;
-  /** Hosts where it failed to start or to keep running. */
-  readonly failedHosts: readonly HostId[];
 }
 
 /** Why nothing is migrated automatically; null if VMs may be. */

@@ -4,8 +4,9 @@
 
 import { asHoldfastError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
+import { type AbsentMember } from '../failover/state.ts';
 import { holds, isSuited } from '../placement/placement.ts';
-import { type AbsentMember, type MigrationContext, standstillOf } from './context.ts';
+import { type MigrationContext, standstillOf } from './context.ts';
 import { migrationLimits } from './limits.ts';
 import type { MigrationQueue } from './queue.ts';
 

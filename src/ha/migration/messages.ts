@@ -4,7 +4,7 @@ import type { Migration, MigrationReason, MigrationRequest } from '../../model/h
 import type { VmId } from '../../model/ids.ts';
 import type { Message } from '../../peer/typed-peer.ts';
 import type { HaMessages } from '../messages.ts';
-import type { RuleViolation } from './api.ts';
+import type { RuleViolation } from '../migration-api.ts';
 import type { MigrationOrder } from './order.ts';
 
 export interface MigrationMessages extends Pick<HaMessages, 'ha.canReach'> {

@@ -10,9 +10,9 @@ import { cutOff, faultsOn, networksOf, partsOf } from '../../model/network/guest
 import { features, hasFeature } from '../../model/older-releases.ts';
 import { settingValue } from '../../model/vm/settings/values.ts';
 import type { VmView } from '../../storage/api/storage.ts';
+import type { NetworkStay } from '../migration-api.ts';
 import { type Path, storageLink } from '../networks/fault-history.ts';
 import type { Target } from '../placement/placement.ts';
-import type { NetworkStay } from './api.ts';
 import { type MigrationContext, standstillOf } from './context.ts';
 import type { MigrationPlanner } from './planner.ts';
 

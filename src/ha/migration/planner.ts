@@ -18,7 +18,7 @@ import type { VmView } from '../../storage/api/storage.ts';
 import type { RunningVm } from '../api.ts';
 import { compareHosts, jointSize, type Target } from '../placement/placement.ts';
 import type { RuleCheck } from '../placement/rule-check.ts';
-import { lessStarts } from '../placement/targets.ts';
+import { lessStarts } from '../targets.ts';
 import type { MigrationContext } from './context.ts';
 import { guardRefusal } from './network-guard.ts';
 import { type MigrationOrder, type NetworkGuard, reservationOf } from './order.ts';

@@ -1,7 +1,7 @@
 // Copies the master's migrations to its agents, so that any host can show them and any can succeed the master. It is
 // silent while there is nothing to copy.
 
-import type { RuleViolation } from './api.ts';
+import type { RuleViolation } from '../migration-api.ts';
 import type { MigrationContext } from './context.ts';
 import { migrationLimits } from './limits.ts';
 import type { MigrationOrder } from './order.ts';

@@ -11,7 +11,7 @@ import {
   ownerText,
 } from '../../model/storage/image-metadata.ts';
 import { type DiskSpec, isPathDisk, isRbdDisk } from '../../model/vm/vm.ts';
-import type { CephPools } from '../../runner/ceph/ceph-pools.ts';
+import type { CephPools } from '../../runner/ceph-pools.ts';
 import type { StorageRecoveryReply } from '../../schema/storage/ceph.ts';
 import { type DefinitionCopy, parseCopy } from './definition-copy.ts';
 

@@ -13,7 +13,7 @@ import {
   ownerOf,
   removalOf,
 } from '../../model/storage/image-metadata.ts';
-import type { CephPools } from '../../runner/ceph/ceph-pools.ts';
+import type { CephPools } from '../../runner/ceph-pools.ts';
 import type { ImagePlace, OwnedImage } from './image-scan.ts';
 
 /** The former guest may be frozen, and wake up at any time. */

@@ -1,7 +1,7 @@
 // Says beforehand which VMs of a host leave it only by a restart, and where HA would start each of them.
 
 import { holds } from '../../ha/placement/placement.ts';
-import { lessStarts } from '../../ha/placement/targets.ts';
+import { lessStarts } from '../../ha/targets.ts';
 import { type Sizing, sizingOf } from '../../model/ha/footprint.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import {

@@ -1,6 +1,6 @@
 // Warnings about guest networks that are cut off. A fault counts only if some VM has a card on that network.
 
-import type { HaMigrations } from '../../ha/migration/api.ts';
+import type { HaMigrations } from '../../ha/migration-api.ts';
 import { anyVm, hostSubject, type Subject, vmSubject } from '../../model/facts/subject.ts';
 import type { HostId } from '../../model/ids.ts';
 import {

@@ -1,6 +1,6 @@
 // Warnings about running VMs that break a hard placement rule, and that HA cannot migrate.
 
-import type { RuleViolation } from '../../ha/migration/api.ts';
+import type { RuleViolation } from '../../ha/migration-api.ts';
 import { action, advise } from '../../model/facts/action.ts';
 import { hostSubject, vmSubject } from '../../model/facts/subject.ts';
 import { type Warning, warning } from '../../model/warnings.ts';

@@ -1,6 +1,6 @@
 // The findings about a guest network that is cut off: for its host, and for the VMs that run there.
 
-import type { NetworkStay } from '../../ha/migration/api.ts';
+import type { NetworkStay } from '../../ha/migration-api.ts';
 import type { VmReason } from '../../model/monitoring/explanation.ts';
 import {
   faultRemedy,

@@ -1,7 +1,7 @@
 // All that the explanation of a VM rests on, and its collection from the modules of this host.
 
 import type { FailoverProgress, Ha, HaHostView, RunningVm } from '../../ha/api.ts';
-import type { NetworkStay, RuleViolation } from '../../ha/migration/api.ts';
+import type { NetworkStay, RuleViolation } from '../../ha/migration-api.ts';
 import { type Need, placeable, type Target } from '../../ha/placement/placement.ts';
 import type { GuestCpu } from '../../model/cpu/cpu.ts';
 import { mainDeviceName } from '../../model/device.ts';

@@ -11,7 +11,7 @@ import type {
   BlockCopyTarget,
 } from '../../ports/hypervisor/block-copy.ts';
 import { nbdNode, pathNode } from '../devices/disks.ts';
-import type { GuestAccess } from '../guest/access.ts';
+import type { GuestAccess } from '../guest-access.ts';
 import { importDisk } from '../jail/sockets.ts';
 import {
   awaitStep,
@@ -23,11 +23,11 @@ import {
   stepTimeoutMs,
   stopBesideJob,
 } from '../qmp/block-job.ts';
-import { MirrorScan } from '../qmp/mirror-scan.ts';
 import { ifRefused } from '../qmp/qmp.ts';
 import { insertedDisk } from '../qmp/queries.ts';
 import { guestFailed } from '../run-files.ts';
 import { runTool } from '../tool.ts';
+import { MirrorScan } from './mirror-scan.ts';
 
 const jobId = 'disk-move';
 const what = 'the copy';

@@ -9,12 +9,11 @@ import { Mutex } from '../../model/primitives/mutex.ts';
 import { type CopyBeforeWrite, clusterBytes } from '../../ports/capture/copy-before-write.ts';
 import { pause } from '../../ports/clock.ts';
 import type { ServedObject } from '../../ports/hypervisor/disk-layers.ts';
-import { deviceId } from '../devices/disk-buses.ts';
-import type { GuestAccess } from '../guest/access.ts';
+import type { GuestAccess } from '../guest-access.ts';
 import { importDisk } from '../jail/sockets.ts';
 import { findJob, stepTimeoutMs } from '../qmp/block-job.ts';
 import { ifRefused, type QmpObject, textOf } from '../qmp/qmp.ts';
-import { blockNodes } from '../qmp/queries.ts';
+import { blockNodes, deviceId } from '../qmp/queries.ts';
 import { guestFailed, type LaunchRecord } from '../run-files.ts';
 
 const filterNode = (disk: string): string => `${disk}-cbw`;

@@ -3,11 +3,10 @@
 
 import type { DiskAttachment } from '../../model/vm/disk-settings.ts';
 import type { DiskControllers, MachineLaunch } from '../machine-launch.ts';
+import { deviceId } from '../qmp/queries.ts';
 import { device, type Properties } from './options.ts';
 import { fixedAddresses, slotId } from './pci.ts';
 
-/** The same on every bus. */
-export const deviceId = (disk: string): string => `virtio-${disk}`;
 const scsiControllerId = 'scsi';
 /** The thread that serves the guest's virtio disks. It is no part of the machine that the guest sees. */
 export const ioThreadId = 'disk-io';

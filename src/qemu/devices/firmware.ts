@@ -8,9 +8,8 @@ import type { HostCapabilities } from '../../model/vm/capabilities.ts';
 import { efivarsName, tpmName, type UefiBuild, uefiBuilds } from '../../model/vm/firmware.ts';
 import type { GuestLaunch, ServedDisk } from '../../ports/guests.ts';
 import { missingFiles, ovmfFiles } from '../firmware/ovmf.ts';
-import { diskInJail } from '../jail/sockets.ts';
 import type { MachineLaunch } from '../machine-launch.ts';
-import { guestFailed, type RunFiles } from '../run-files.ts';
+import { diskInJail, guestFailed, type RunFiles } from '../run-files.ts';
 import { nbdNode } from './disks.ts';
 import { blockdev, device } from './options.ts';
 

@@ -8,7 +8,7 @@ import type { CloudInit, IpConfig } from '../../model/vm/cloud-init.ts';
 import { canGrow } from '../../model/vm/machine-settings.ts';
 import type { Nic } from '../../model/vm/nic.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
-import { keysHook, onlineHook } from './live/boot-hooks.ts';
+import { keysHook, onlineHook } from './boot-hooks.ts';
 
 export type SeedSource = Pick<GuestLaunch, 'vm' | 'name' | 'nics' | 'settings'>;
 

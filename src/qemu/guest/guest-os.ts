@@ -7,11 +7,10 @@ import type { Guest, GuestEvent } from '../../ports/guests.ts';
 import { type Stalls, stallKinds } from '../../ports/hypervisor/stalls.ts';
 import { AgentPort } from '../agent/agent-port.ts';
 import { HeartbeatReader } from '../agent/heartbeat.ts';
+import type { GuestAccess } from '../guest-access.ts';
 import { readRequests } from '../qmp/block-activity.ts';
 import { isAgentPortOpen } from '../qmp/report-ports.ts';
-import { guestFailed } from '../run-files.ts';
-import type { GuestAccess } from './access.ts';
-import { type LaunchChange } from './launch-file.ts';
+import { guestFailed, type LaunchChange } from '../run-files.ts';
 
 interface GuestOsOptions extends GuestAccess {
   readonly hasAgentPort: boolean;

@@ -31,18 +31,21 @@ import { AgentPort } from '../agent/agent-port.ts';
 import { QemuBlockCopy } from '../block-copy/block-copy.ts';
 import { LiveFilters } from '../capture/live-filters.ts';
 import { createChecker } from '../checks/checker.ts';
-import { LiveDisks } from '../devices/live/live-disks.ts';
-import { LiveDevices } from '../devices/live-devices.ts';
+import { guestMemory } from '../devices/balloon.ts';
+import type { GuestAccess } from '../guest-access.ts';
 import type { GuestMachine } from '../guest-machine.ts';
+import { LiveDevices } from '../hotplug/live-devices.ts';
+import { LiveDisks } from '../hotplug/live-disks.ts';
 import { LiveLayers } from '../layers/live-layers.ts';
+import type { Assignment } from '../machine-launch.ts';
 import { GuestMigration, takesPending } from '../migration/guest-migration.ts';
 import type { RunningMachine } from '../migration/machine-state.ts';
+import { pendingOf } from '../migration/pending.ts';
 import type { MigrationStreams } from '../migration/streams.ts';
 import { GuestRules } from '../network/filter/guest-rules.ts';
-import { type Assignment, endsAtDeadline, toPassedDevice } from '../passthrough/assignments.ts';
+import { endsAtDeadline, toPassedDevice } from '../passthrough/assignments.ts';
 import type { HostPassthrough } from '../passthrough/host-passthrough.ts';
 import { mapsOf } from '../processes.ts';
-import { guestMemory } from '../qmp/balloon.ts';
 import { blockActivity } from '../qmp/block-activity.ts';
 import { createDiskSizes } from '../qmp/disk-sizes.ts';
 import { isHeld } from '../qmp/holds.ts';
@@ -51,18 +54,17 @@ import type { QmpClient } from '../qmp/qmp.ts';
 import {
   deviceTimeout,
   guestFailed,
+  type LaunchChange,
   type LaunchRecord,
   removeRunFiles,
   type Tap,
 } from '../run-files.ts';
 import type { SavedMemoryReader } from '../saved-memory/memory-object.ts';
-import type { GuestAccess } from './access.ts';
 import { GuestEventQueue } from './event-queue.ts';
 import { type Exited, exitEvent } from './exit.ts';
 import type { GuardStatus, GuestExit } from './guard-client.ts';
 import { GuestOs } from './guest-os.ts';
-import { type LaunchChange, LaunchFile } from './launch-file.ts';
-import { pendingOf } from './pending.ts';
+import { LaunchFile } from './launch-file.ts';
 import { freeingMs, GuestProcess } from './process.ts';
 import { processUsage } from './usage.ts';
 import { QemuWatchdog } from './watchdog.ts';

@@ -2,9 +2,7 @@
 // memory at once; the writes are serialised.
 
 import { Mutex } from '../../model/primitives/mutex.ts';
-import { type LaunchRecord, type RunFiles, writeRecord } from '../run-files.ts';
-
-export type LaunchChange = Partial<Omit<LaunchRecord, 'vm'>>;
+import { type LaunchChange, type LaunchRecord, type RunFiles, writeRecord } from '../run-files.ts';
 
 export class LaunchFile {
   readonly #files: RunFiles;

@@ -20,10 +20,9 @@ import { type MachineLaunch, servedObjects } from '../machine-launch.ts';
 import { tapsOf } from '../network/taps.ts';
 import { passthroughJailOptions } from '../passthrough/guest-arguments.ts';
 import type { PathKind } from '../path-kind.ts';
-import type { RunFiles } from '../run-files.ts';
+import { diskInJail, linkName, type RunFiles } from '../run-files.ts';
 import { imageChain } from './image-chain.ts';
 import type { JailSettings } from './jailer.ts';
-import { diskInJail, linkName } from './sockets.ts';
 import { defaultFirstUid } from './uids.ts';
 
 export interface JailedMachine {

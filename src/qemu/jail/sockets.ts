@@ -4,13 +4,7 @@
 import { lchown, link, rename, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import type { ServedDisk } from '../../ports/guests.ts';
-
-export const linkName = (disk: string): string => `${disk}.nbd`;
-
-/** The disk as the guest sees it. `jail` is `RunFiles.jail`. */
-export function diskInJail(jail: string, { name }: ServedDisk): ServedDisk {
-  return { name, socket: join(dirname(jail), linkName(name)) };
-}
+import { diskInJail, linkName } from '../run-files.ts';
 
 /** Gives a socket or file of the daemon to the guest, under this name in its own directory. */
 export async function importSocket(

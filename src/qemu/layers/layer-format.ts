@@ -11,10 +11,10 @@ import type {
   OfflineMerge,
   ServedObject,
 } from '../../ports/hypervisor/disk-layers.ts';
+import { flushLayer } from '../devices/layer-nodes.ts';
 import { stepTimeoutMs } from '../qmp/block-job.ts';
 import type { QmpObject } from '../qmp/qmp.ts';
 import { CommitJob } from './commit-job.ts';
-import { flushLayer } from './nodes.ts';
 import { type PathExportOptions, servePath } from './path-export.ts';
 import {
   exportIds,

@@ -8,15 +8,21 @@ import type {
   MergeProgress,
   ServedObject,
 } from '../../ports/hypervisor/disk-layers.ts';
+import { MirrorScan } from '../block-copy/mirror-scan.ts';
 import { nbdNode } from '../devices/disks.ts';
-import type { GuestAccess } from '../guest/access.ts';
+import {
+  flushLayer,
+  type GuestChain,
+  guestChains,
+  layerNames,
+  layerNode,
+} from '../devices/layer-nodes.ts';
+import type { GuestAccess } from '../guest-access.ts';
 import { importDisk } from '../jail/sockets.ts';
 import { closeNode, continueGuest, holdForJob, stepTimeoutMs } from '../qmp/block-job.ts';
-import { MirrorScan } from '../qmp/mirror-scan.ts';
 import { type QmpObject } from '../qmp/qmp.ts';
 import { guestFailed, type LaunchRecord } from '../run-files.ts';
 import { CommitJob, mergeJob } from './commit-job.ts';
-import { flushLayer, type GuestChain, guestChains, layerNames, layerNode } from './nodes.ts';
 
 type Work = NonNullable<LaunchRecord['layerWork']>;
 

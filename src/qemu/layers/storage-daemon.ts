@@ -11,10 +11,10 @@ import { answers } from '../../platform/linux/socket-probe.ts';
 import { type Clock, pause, settlesWithin } from '../../ports/clock.ts';
 import type { ServedObject } from '../../ports/hypervisor/disk-layers.ts';
 import type { Log } from '../../ports/log.ts';
+import { chainNodes } from '../devices/layer-nodes.ts';
 import { toolJailOptions } from '../jail/jailed-command.ts';
 import type { JailSettings } from '../jail/jailer.ts';
 import { QmpClient } from '../qmp/qmp.ts';
-import { chainNodes } from './nodes.ts';
 
 const storageDaemonProgram = 'qemu-storage-daemon';
 

@@ -4,7 +4,7 @@
 
 import { clusterBytes } from '../../ports/capture/copy-before-write.ts';
 import { bitmapOf } from '../capture/live-filters.ts';
-import { guestChains } from '../layers/nodes.ts';
+import { guestChains } from '../devices/layer-nodes.ts';
 import { ifRefused, type QmpClient, type QmpObject } from '../qmp/qmp.ts';
 import { nodeSizes } from '../qmp/queries.ts';
 import type { LaunchRecord } from '../run-files.ts';

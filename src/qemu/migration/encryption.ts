@@ -8,7 +8,7 @@ import { basename, join } from 'node:path';
 import { aboutVm } from '../../model/errors.ts';
 import type { MigrationLimits } from '../../model/ha/migration.ts';
 import { pause } from '../../ports/clock.ts';
-import type { GuestAccess } from '../guest/access.ts';
+import type { GuestAccess } from '../guest-access.ts';
 import { importSocket } from '../jail/sockets.ts';
 import { ifRefused, type QmpClient, type QmpObject } from '../qmp/qmp.ts';
 import { guestFailed } from '../run-files.ts';

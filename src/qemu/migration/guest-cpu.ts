@@ -5,17 +5,9 @@
 import { createHash } from 'node:crypto';
 import { namesText } from '../../model/text/names-text.ts';
 import { featuresOf, hostModel } from '../devices/cpu.ts';
+import type { CpuFacts } from '../guest-machine.ts';
 import type { StartedMachine } from '../machine-launch.ts';
 import { type QmpClient, type QmpObject, textOf } from '../qmp/qmp.ts';
-
-/** Release 0.3.0 writes and compares only `hostProcessor`. */
-export interface CpuFacts {
-  readonly cpuVendor?: string;
-  /** For the model `host`: the guest's CPUID features, and under KVM its family and model. */
-  readonly hostCpu?: { readonly features: readonly string[]; readonly generation: string };
-  /** For the model `host`: a digest of all of QEMU's properties, which differs between its versions. */
-  readonly hostProcessor?: string;
-}
 
 /** QEMU derives the first two from the topology, and only newer versions list them. No real processor has had the
  * third, which the emulator has dropped. */

@@ -16,12 +16,11 @@ import type {
   OutgoingRequest,
 } from '../../ports/hypervisor/migration.ts';
 import { drivesOf } from '../devices/cdrom.ts';
+import { layerNames } from '../devices/layer-nodes.ts';
 import { unsentNetworks } from '../devices/nics.ts';
 import { restoreBackend, type UserNetwork, unplugBackend } from '../devices/user-networks.ts';
-import type { GuestAccess } from '../guest/access.ts';
-import { type Pending, pendingOf, toLaunchChange } from '../guest/pending.ts';
+import type { GuestAccess } from '../guest-access.ts';
 import type { GuestMachine } from '../guest-machine.ts';
-import { layerNames } from '../layers/nodes.ts';
 import type { QmpClient } from '../qmp/qmp.ts';
 import { guestFailed } from '../run-files.ts';
 import {
@@ -57,6 +56,7 @@ import {
   outgoingChannels,
   unlimitedBytesPerSecond,
 } from './outgoing.ts';
+import { type Pending, pendingOf, toLaunchChange } from './pending.ts';
 import { tryToRun } from './processors.ts';
 import { MigrationStatus, setCapabilities } from './status.ts';
 import type { MigrationStreams } from './streams.ts';

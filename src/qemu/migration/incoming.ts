@@ -6,7 +6,7 @@ import type { Readable } from 'node:stream';
 import { aboutVm } from '../../model/errors.ts';
 import { pause } from '../../ports/clock.ts';
 import type { StreamEndpoint } from '../../ports/hypervisor/migration.ts';
-import type { GuestAccess } from '../guest/access.ts';
+import type { GuestAccess } from '../guest-access.ts';
 import { guestFailed } from '../run-files.ts';
 import type { Encryption } from './encryption.ts';
 import { type Relay, startRelay } from './relay.ts';

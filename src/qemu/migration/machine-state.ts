@@ -7,11 +7,11 @@ import type { Hardware } from '../../model/vm/hardware.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
 import type { MachineState } from '../../ports/hypervisor/migration.ts';
 import { isInDrive } from '../devices/cdrom.ts';
-import { controllersOf, deviceId } from '../devices/disk-buses.ts';
+import { controllersOf } from '../devices/disk-buses.ts';
+import { diskLayoutOf } from '../devices/disk-layout.ts';
 import { emptyNodeName } from '../devices/disks.ts';
-import { diskLayoutOf } from '../devices/live/disk-layout.ts';
 import { diskOrderOf, hardwareOf } from '../devices/pci.ts';
-import type { Pending } from '../guest/pending.ts';
+import type { MachineFacts } from '../guest-machine.ts';
 import {
   hasPinnedDefaults,
   hasSparePorts,
@@ -19,17 +19,11 @@ import {
   type StartedMachine,
 } from '../machine-launch.ts';
 import { type QmpClient, type QmpObject, textOf } from '../qmp/qmp.ts';
-import { blockNodes, deviceIds } from '../qmp/queries.ts';
+import { blockNodes, deviceId, deviceIds } from '../qmp/queries.ts';
 import type { LaunchRecord } from '../run-files.ts';
 import type { EncryptionOffer } from './encryption.ts';
-import { type CpuFacts, queryCpu } from './guest-cpu.ts';
-
-/** What only a running QEMU knows. */
-export interface MachineFacts extends CpuFacts {
-  /** Never an alias such as `q35`. */
-  readonly machineType: string;
-  readonly ramBytes: number;
-}
+import { queryCpu } from './guest-cpu.ts';
+import type { Pending } from './pending.ts';
 
 export interface RunningMachine {
   readonly format: 1;

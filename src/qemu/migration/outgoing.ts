@@ -6,7 +6,7 @@ import { rm } from 'node:fs/promises';
 import { createServer, type Server, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { firstDowntimeMs, type MigrationLimits } from '../../model/ha/migration.ts';
-import type { GuestAccess } from '../guest/access.ts';
+import type { GuestAccess } from '../guest-access.ts';
 import { importSocket } from '../jail/sockets.ts';
 import { type Relay, startRelay } from './relay.ts';
 import { type MigrationStatus, setCapabilities } from './status.ts';

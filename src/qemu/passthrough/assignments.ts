@@ -6,27 +6,9 @@ import type {
   HostDevice,
   PoolMember,
 } from '../../model/passthrough/host-device.ts';
-import type { DeviceRequest, PassedDevice } from '../../model/passthrough/requests.ts';
+import type { PassedDevice } from '../../model/passthrough/requests.ts';
+import type { Assignment, Claim } from '../machine-launch.ts';
 import { isWithin } from './system-tree.ts';
-
-/** What a guest takes of the host with one PCI card or USB device. */
-export type Claim = DeviceIdentity & {
-  /** The folders of its functions below /sys/devices, in the order of their addresses. */
-  readonly paths: readonly string[];
-  readonly groups: readonly number[];
-  readonly reachesOutside: boolean;
-  /** Only a USB device has one. */
-  readonly node?: string;
-};
-
-/** A part of the launch record. */
-export type Assignment = DeviceRequest & {
-  /** Its place in the guest: the number of its root port, or of its USB port. */
-  readonly port: number;
-  readonly claim: Claim | null;
-  /** The USB device is pulled out, and stays reserved. */
-  readonly isPulled?: boolean;
-};
 
 export type FoundDevice = Omit<HostDevice, 'usedBy'> & {
   readonly claim: Claim;

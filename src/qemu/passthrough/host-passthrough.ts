@@ -16,10 +16,9 @@ import { atTick, type Clock, inTime, type Timer } from '../../ports/clock.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
 import type { Passthrough } from '../../ports/hypervisor/passthrough.ts';
 import type { Log } from '../../ports/log.ts';
+import { type Assignment, type Claim } from '../machine-launch.ts';
 import {
-  type Assignment,
   assign,
-  type Claim,
   countByPool,
   type FoundDevice,
   freeDevices,

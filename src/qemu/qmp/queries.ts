@@ -1,8 +1,10 @@
 // QMP queries for a running QEMU's block nodes and devices.
 
-import { deviceId } from '../devices/disk-buses.ts';
 import { guestFailed } from '../run-files.ts';
 import { type QmpClient, type QmpObject, textOf } from './qmp.ts';
+
+/** The id of a disk's device, whichever bus it is on. */
+export const deviceId = (disk: string): string => `virtio-${disk}`;
 
 /** The names of the block nodes. The statistics are the only list for which QEMU does no I/O. For the others it reads
  * from each RBD image, and the guest is stalled until Ceph has answered. */

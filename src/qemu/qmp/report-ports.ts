@@ -1,8 +1,13 @@
 // Tracks whether the guest has its heartbeat port or agent port open. An agent that exits closes its port, and so does
 // a reboot; a hung guest keeps it open. That distinguishes a hung guest from one whose agent was stopped on purpose.
 
-import { portId, reportPorts } from '../command-line.ts';
 import type { QmpClient, QmpObject } from './qmp.ts';
+
+/** Ports on which a guest reports, named like their character devices. Each port has an id, because QEMU reports the
+ * opening and closing only of ports with an id. */
+export const reportPorts = ['heartbeat', 'agent'] as const;
+
+export const portId = (port: (typeof reportPorts)[number]): string => `port-${port}`;
 
 export async function isAgentPortOpen(qmp: QmpClient): Promise<boolean> {
   const devices = (await qmp.execute('query-chardev')) as readonly QmpObject[];

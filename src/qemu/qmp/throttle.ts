@@ -2,8 +2,8 @@
 // hold for every kind of storage, stay when the disk moves, and do not slow down the copying of a move.
 
 import type { DiskLimits } from '../../model/vm/disk-settings.ts';
-import { deviceId } from '../devices/disk-buses.ts';
 import { type QmpClient, type QmpObject, textOf } from './qmp.ts';
+import { deviceId } from './queries.ts';
 
 /** Returns the disks that have no device yet. Empty limits lift those that a disk had. */
 export async function throttle(

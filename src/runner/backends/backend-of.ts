@@ -1,10 +1,10 @@
 // Chooses the back end of a disk.
 
 import { isPathDisk, isRbdDisk } from '../../model/vm/vm.ts';
-import { CephBackend } from '../ceph/backend.ts';
 import type { ImageWriters } from '../ceph/image-writers.ts';
 import type { RunnerContext } from '../context.ts';
 import type { BackendOf } from './backend.ts';
+import { CephBackend } from './ceph.ts';
 import { pathBackend } from './path.ts';
 import { storeBackend } from './store.ts';
 

@@ -6,8 +6,8 @@ import type { CopyBeforeWrite } from '../../ports/capture/copy-before-write.ts';
 import type { Guest } from '../../ports/guests.ts';
 import type { ServedObject } from '../../ports/hypervisor/disk-layers.ts';
 import type { DiskReader } from '../../storage/api/local-nbd.ts';
+import { whileFrozen } from '../snapshots/freeze.ts';
 import { ClusterSet } from './cluster-set.ts';
-import { whileFrozen } from './freeze.ts';
 import { PreservedDisk, sink } from './preserved-disk.ts';
 import type { CaptureScope } from './scope.ts';
 

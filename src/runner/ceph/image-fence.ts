@@ -4,7 +4,7 @@
 import { HoldfastError, isError } from '../../model/errors.ts';
 import type { CephClient } from '../../model/storage/clients.ts';
 import { type Clock, inTime } from '../../ports/clock.ts';
-import type { CephPools } from './ceph-pools.ts';
+import type { CephPools } from '../ceph-pools.ts';
 import { otherOwner } from './image-ownership.ts';
 
 /** For a process that may be frozen, and wake up at any time. */

@@ -11,7 +11,7 @@ import { isRbdDisk, runnerService, specOf } from '../../model/vm/vm.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { VmImages } from '../../storage/api/storage.ts';
-import type { CephPools } from './ceph-pools.ts';
+import type { CephPools } from '../ceph-pools.ts';
 import { ImageFence } from './image-fence.ts';
 import { claimImage, releaseImage } from './image-ownership.ts';
 

@@ -14,17 +14,12 @@ import type { SparePlacement } from '../../storage/api/disk-moves.ts';
 import type { BackendOf } from '../backends/backend.ts';
 import type { LockedVm } from '../ceph/image-writers.ts';
 import type { RunnerContext } from '../context.ts';
-import type { MoveGarbage } from '../disk-move/garbage.ts';
+import type { HeldVm } from '../operations/held.ts';
+import type { MoveGarbage } from './garbage.ts';
 
 const askAgainMs = 200;
 const lateCreationPollMs = 30_000;
 const lateCreationRemovals = 3;
-
-/** A VM whose lock this host holds, and on which it does no other change or move of disks. */
-export interface HeldVm extends LockedVm {
-  /** True once the lock is lost or about to be released. */
-  readonly isOver: () => boolean;
-}
 
 export interface DiskSetChange {
   /** Returns the definition with the new list of disks. It may be called several times, and may throw. */

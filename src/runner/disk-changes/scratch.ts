@@ -5,7 +5,8 @@ import { asHoldfastError, isError } from '../../model/errors.ts';
 import { isScratch } from '../../model/vm/vm.ts';
 import type { RunnerContext } from '../context.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
-import type { DiskSets, HeldVm } from './disk-set.ts';
+import type { HeldVm } from '../operations/held.ts';
+import type { DiskSets } from './disk-set.ts';
 
 const gatherIntervalMs = 5000;
 

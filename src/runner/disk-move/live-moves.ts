@@ -10,11 +10,11 @@ import type { BlockCopy, BlockCopyTarget } from '../../ports/hypervisor/block-co
 import type { OpenDisks } from '../../storage/api/storage.ts';
 import type { BackendOf } from '../backends/backend.ts';
 import type { RunnerContext } from '../context.ts';
+import type { MoveGarbage } from '../disk-changes/garbage.ts';
 import { killUnable } from '../kills.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
 import { hasEnded, type RunningGuest } from '../operations/held.ts';
 import { closeRelays, type Teardown } from '../teardown.ts';
-import type { MoveGarbage } from './garbage.ts';
 import type { Move } from './move.ts';
 
 const pollMs = 200;

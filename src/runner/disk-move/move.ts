@@ -10,8 +10,8 @@ import { pause } from '../../ports/clock.ts';
 import type { DiskMoveOrder } from '../api.ts';
 import type { BackendOf } from '../backends/backend.ts';
 import type { RunnerContext } from '../context.ts';
+import type { MoveGarbage } from '../disk-changes/garbage.ts';
 import type { Operation } from '../operations/held.ts';
-import type { MoveGarbage } from './garbage.ts';
 
 const askAgainMs = 200;
 

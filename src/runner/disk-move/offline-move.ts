@@ -9,8 +9,8 @@ import { CaptureScope } from '../capture/scope.ts';
 import type { RunnerContext } from '../context.ts';
 import type { DiskSets } from '../disk-changes/disk-set.ts';
 import { fillTarget } from '../disk-changes/fill.ts';
+import type { MoveGarbage } from '../disk-changes/garbage.ts';
 import { VmObjects } from '../snapshots/objects.ts';
-import type { MoveGarbage } from './garbage.ts';
 import type { Move } from './move.ts';
 
 export interface OfflineParts {

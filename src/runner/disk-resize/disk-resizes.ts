@@ -13,10 +13,11 @@ import type { DiskSets } from '../disk-changes/disk-set.ts';
 import { explained } from '../operations/explained.ts';
 import type { Operation, RunningGuest } from '../operations/held.ts';
 import type { Operations } from '../operations/operations.ts';
+import { pendingResize } from '../operations/readiness.ts';
 import type { Sweepable } from '../operations/sweep.ts';
 import { VmObjects } from '../snapshots/objects.ts';
 import type { SnapshotVm } from '../snapshots/participant.ts';
-import { pendingResize, Resizer } from './resizer.ts';
+import { Resizer } from './resizer.ts';
 
 type Work<Result> = (resizer: Resizer) => Promise<Result>;
 

@@ -3,7 +3,6 @@
 
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
-import type { VmId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import { hasDefect } from '../../model/qemu/defects.ts';
 import { isRelease } from '../../model/qemu/version.ts';
@@ -14,7 +13,6 @@ import { withSize } from '../../model/snapshots/edits.ts';
 import {
   diskResizeKey,
   type PendingResize,
-  readPendingResize,
   type SizeChange,
 } from '../../model/storage/disk-resize.ts';
 import {
@@ -25,18 +23,14 @@ import {
   runnerService,
 } from '../../model/vm/vm.ts';
 import type { DiskResized } from '../../schema/storage/disk.ts';
-import { knownValue } from '../../storage/api/metadata.ts';
 import type { BackendOf, DiskHolder } from '../backends/backend.ts';
-import type { RunnerContext, RunnerStorage } from '../context.ts';
+import type { RunnerContext } from '../context.ts';
+import { pendingResize } from '../operations/readiness.ts';
 import { growChain, prepareChainGrowth } from '../snapshots/growth.ts';
 import type { SnapshotVm } from '../snapshots/participant.ts';
 
 interface Holder extends DiskHolder {
   readonly locked: SnapshotVm;
-}
-
-export function pendingResize(storage: RunnerStorage, vm: VmId): PendingResize | null {
-  return readPendingResize(knownValue(storage, runnerService, diskResizeKey, vm));
 }
 
 export class Resizer {

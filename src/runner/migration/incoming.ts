@@ -5,21 +5,22 @@ import type { HostId, VmId } from '../../model/ids.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import { settlesWithin } from '../../ports/clock.ts';
 import type { RunnerContext } from '../context.ts';
+import { type StartParts } from '../start/parts.ts';
 import type { Arrived, Attempt, MigrationMessages, Preparation, Prepared } from './messages.ts';
-import { MigrationTarget, type TargetParts } from './target.ts';
+import { MigrationTarget } from './target.ts';
 
 const endedKept = 100;
 
 export class IncomingMigrations {
   readonly #context: RunnerContext;
-  readonly #parts: TargetParts;
+  readonly #parts: StartParts;
   readonly #peer: TypedPeer<MigrationMessages>;
   readonly #active = new Map<VmId, MigrationTarget>();
   /** Recent attempts, oldest first: a source may ask again for an answer that it has missed. */
   readonly #known = new Map<string, MigrationTarget>();
   #refusal = { why: '', untilMs: Number.NEGATIVE_INFINITY };
 
-  constructor(context: RunnerContext, parts: TargetParts) {
+  constructor(context: RunnerContext, parts: StartParts) {
     this.#context = context;
     this.#parts = parts;
     this.#peer = typedPeer<MigrationMessages>(context.peer);

@@ -12,23 +12,15 @@ import type { Guest } from '../../ports/guests.ts';
 import type { IncomingMigration } from '../../ports/hypervisor/migration.ts';
 import type { MigrationStep } from '../../ports/probe.ts';
 import type { ParkedDisks, TransferTicket } from '../../storage/api/storage.ts';
-import type { PowerListener } from '../api.ts';
-import type { BackendOf } from '../backends/backend.ts';
-import type { ImageWriters } from '../ceph/image-writers.ts';
+import { assertMayRun } from '../assertions.ts';
 import type { RunnerContext } from '../context.ts';
 import { catchUpRules } from '../devices/port-rule-sync.ts';
 import { gatherScratchDisks } from '../disk-changes/scratch.ts';
-import type { Fencing } from '../fencing.ts';
-import type { GuestDisks } from '../guest-disks.ts';
-import type { GuestEvents } from '../guest-events.ts';
 import { killUnable } from '../kills.ts';
-import type { LocalVm, LocalVms } from '../local-vms.ts';
-import type { Admission } from '../start/admission.ts';
-import { assertMayRun } from '../start/assertions.ts';
-import { StartCancellation } from '../start/cancellation.ts';
+import type { LocalVm } from '../local-vms.ts';
 import { launchOf } from '../start/launch.ts';
-import type { PrestartedGuests } from '../start/prestarted-guests.ts';
-import type { Teardown } from '../teardown.ts';
+import type { StartParts } from '../start/parts.ts';
+import { StartCancellation } from '../start-cancellation.ts';
 import { Abort } from './abort.ts';
 import type { Commit, Preparation, Prepared } from './messages.ts';
 
@@ -36,19 +28,6 @@ import type { Commit, Preparation, Prepared } from './messages.ts';
 const receiveForMs = 60_000;
 /** After this time without a lease, other hosts are told that the VM is starting here. */
 const unlistedMs = 100;
-
-export interface TargetParts {
-  readonly vms: LocalVms;
-  readonly admission: Admission;
-  readonly prestartedGuests: PrestartedGuests;
-  readonly writers: ImageWriters;
-  readonly backendOf: BackendOf;
-  readonly teardown: Teardown;
-  readonly fencing: Fencing;
-  readonly disks: GuestDisks;
-  readonly guestEvents: GuestEvents;
-  readonly onPoweredOn: PowerListener;
-}
 
 /** What waits for the commit. */
 interface Receiver {
@@ -62,7 +41,7 @@ export class MigrationTarget {
   readonly from: HostId;
   readonly request: Preparation;
   readonly #context: RunnerContext;
-  readonly #parts: TargetParts;
+  readonly #parts: StartParts;
   /** Called once, when nothing is left of this attempt but, perhaps, a running VM. */
   readonly #onEnded: () => void;
   readonly #abort = new Abort();
@@ -79,7 +58,7 @@ export class MigrationTarget {
 
   constructor(
     context: RunnerContext,
-    parts: TargetParts,
+    parts: StartParts,
     { from, request, onEnded }: { from: HostId; request: Preparation; onEnded: () => void },
   ) {
     this.#context = context;

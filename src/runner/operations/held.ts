@@ -5,9 +5,15 @@ import type { VmId } from '../../model/ids.ts';
 import type { OperationRule } from '../../model/operations/conflicts.ts';
 import type { Guest } from '../../ports/guests.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
+import type { LockedVm } from '../ceph/image-writers.ts';
 import type { RunnerContext } from '../context.ts';
-import type { HeldVm } from '../disk-changes/disk-set.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
+
+/** A VM whose lock this host holds, and on which it does no other change or move of disks. */
+export interface HeldVm extends LockedVm {
+  /** True once the lock is lost or about to be released. */
+  readonly isOver: () => boolean;
+}
 
 export interface RunningGuest {
   readonly entry: LocalVm;

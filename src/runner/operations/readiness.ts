@@ -3,9 +3,14 @@
 import type { VmId } from '../../model/ids.ts';
 import { type OperationKind, operationRules } from '../../model/operations/conflicts.ts';
 import { chainOf } from '../../model/snapshots/chain.ts';
-import { imagesOf } from '../../model/vm/vm.ts';
-import type { RunnerContext } from '../context.ts';
-import { pendingResize } from '../disk-resize/resizer.ts';
+import {
+  diskResizeKey,
+  type PendingResize,
+  readPendingResize,
+} from '../../model/storage/disk-resize.ts';
+import { imagesOf, runnerService } from '../../model/vm/vm.ts';
+import { knownValue } from '../../storage/api/metadata.ts';
+import type { RunnerContext, RunnerStorage } from '../context.ts';
 import type { LocalVm } from '../local-vms.ts';
 
 export interface Blocker {
@@ -54,6 +59,10 @@ export function stallOf(
     .objects(vm)
     .find(({ name, accessible }) => !accessible.accessible && used.includes(name));
   return away === undefined ? null : `its ${away.name} is not accessible`;
+}
+
+export function pendingResize(storage: RunnerStorage, vm: VmId): PendingResize | null {
+  return readPendingResize(knownValue(storage, runnerService, diskResizeKey, vm));
 }
 
 /** A copy would have another size than its definition. A migration's target would have the new size from the start, and so

@@ -9,7 +9,8 @@ import {
   withoutSavedMemory,
 } from '../../model/snapshots/saved-memory.ts';
 import type { RunnerContext } from '../context.ts';
-import type { DiskSets, HeldVm } from '../disk-changes/disk-set.ts';
+import type { DiskSets } from '../disk-changes/disk-set.ts';
+import type { HeldVm } from '../operations/held.ts';
 
 export function namespaceOf({ storage }: RunnerContext, vm: VmId) {
   const namespace = storage.objects(vm).find(({ kind }) => kind === 'namespace');

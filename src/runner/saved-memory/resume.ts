@@ -8,12 +8,13 @@ import { cdromNames, cdromOf } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
 import type { Guest, GuestLaunch } from '../../ports/guests.ts';
 import type { OpenDisks } from '../../storage/api/storage.ts';
+import { assertMayRun } from '../assertions.ts';
 import type { RunnerContext } from '../context.ts';
 import { catchUpRules } from '../devices/port-rule-sync.ts';
-import type { DiskSets, HeldVm } from '../disk-changes/disk-set.ts';
+import type { DiskSets } from '../disk-changes/disk-set.ts';
 import { gatherScratchDisks } from '../disk-changes/scratch.ts';
 import { changeHardware, type LocalVm, type LocalVms } from '../local-vms.ts';
-import { assertMayRun } from '../start/assertions.ts';
+import type { HeldVm } from '../operations/held.ts';
 import { consumeSavedMemory } from './record.ts';
 import { watched } from './watched.ts';
 

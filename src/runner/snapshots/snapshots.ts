@@ -34,20 +34,19 @@ import { assertSameDemotion, type Demotion } from '../../model/standby/demotion.
 import { snapshotFor, withPromotion } from '../../model/standby/recovery-points.ts';
 import { standbyOf } from '../../model/standby/standby.ts';
 import { hasWork, type SnapshotState, snapshotWorkKey } from '../../model/vm/snapshot.ts';
-import { type Standby } from '../../model/vm/standby-mark.ts';
+import type { Standby } from '../../model/vm/standby-mark.ts';
 import { objectDisks, type VmSnapshot } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
 import type { NextPoint, Snapshotter } from '../api.ts';
 import type { BackendOf } from '../backends/backend.ts';
 import { type RunnerContext, viewOf } from '../context.ts';
-import type { DiskSets, HeldVm } from '../disk-changes/disk-set.ts';
+import type { DiskSets } from '../disk-changes/disk-set.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
 import { explained } from '../operations/explained.ts';
-import { type Operation, withoutGuest } from '../operations/held.ts';
+import { type HeldVm, type Operation, withoutGuest } from '../operations/held.ts';
 import type { Operations } from '../operations/operations.ts';
 import type { Sweepable } from '../operations/sweep.ts';
 import { Turn } from '../operations/turn.ts';
-import { StandbyUpdate } from '../standby/update.ts';
 import type { Teardown } from '../teardown.ts';
 import { assertRevertible } from './disk-revert.ts';
 import { GuestChains } from './guest-chains.ts';
@@ -70,6 +69,11 @@ interface Parts {
   readonly participants: readonly SnapshotParticipant[];
   /** Kills the guest and starts the VM again here, as a reboot does. `prepare` runs once that start is known to fit. */
   readonly restart: (vm: VmId, prepare: () => Promise<void>) => Promise<void>;
+  readonly standbyUpdate: (
+    steps: SnapshotSteps,
+    operation: Operation,
+    readers?: Readers,
+  ) => { run(seen: Standby, next: NextPoint | null): Promise<boolean> };
 }
 
 export class Snapshots implements Snapshotter {
@@ -168,11 +172,11 @@ export class Snapshots implements Snapshotter {
     next: NextPoint | null,
     control: Control,
   ): Promise<boolean> {
-    const parts = { ...this.#parts, steps: this.#steps };
+    const { standbyUpdate, operations } = this.#parts;
     const work = (operation: Operation, readers?: Readers): Promise<boolean> =>
-      new StandbyUpdate(this.#context, parts, operation, readers).run(seen, next);
+      standbyUpdate(this.#steps, operation, readers).run(seen, next);
     if (this.#readers.has(vm)) return next !== null && this.#readers.update(vm, control, work);
-    return parts.operations.run(vm, 'standbyUpdate', control, work);
+    return operations.run(vm, 'standbyUpdate', control, work);
   }
 
   async promote(vm: VmId, backup: string, control: Control, seen?: Demotion): Promise<void> {

@@ -16,24 +16,24 @@ import type { Guest } from '../../ports/guests.ts';
 import type { LockOptions, OpenDisks, VmView } from '../../storage/api/storage.ts';
 import { recordAbsentDisks } from '../absent-disks.ts';
 import type { StartOptions } from '../api.ts';
+import { assertMayRun, assertNoEntry } from '../assertions.ts';
 import type { RunnerContext } from '../context.ts';
 import type { DiskSets } from '../disk-changes/disk-set.ts';
 import { renewScratchDisks } from '../disk-changes/scratch.ts';
 import type { LocalVm } from '../local-vms.ts';
-import { type TargetParts } from '../migration/target.ts';
 import { discardLostSavedMemory } from '../saved-memory/record.ts';
 import { Resume } from '../saved-memory/resume.ts';
 import type { Snapshots } from '../snapshots/snapshots.ts';
+import { StartCancellation } from '../start-cancellation.ts';
 import { closeDisks } from '../teardown.ts';
-import { assertMayRun, assertNoEntry } from './assertions.ts';
-import { StartCancellation } from './cancellation.ts';
 import { launchOf, missingDisks } from './launch.ts';
+import { type StartParts } from './parts.ts';
 import type { PrestartedGuest } from './prestarted-guests.ts';
 
 /** How long a stopping daemon waits for starts in progress. */
 const drainTimeoutMs = 10_000;
 
-interface Parts extends TargetParts {
+interface Parts extends StartParts {
   readonly diskSets: DiskSets;
   readonly snapshots: Pick<Snapshots, 'completeRevert'>;
 }

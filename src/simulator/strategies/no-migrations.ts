@@ -1,6 +1,6 @@
 // Live migrations need a master. A strategy without one refuses them.
 
-import type { HaMigrations } from '../../ha/migration/api.ts';
+import type { HaMigrations } from '../../ha/migration-api.ts';
 import { HoldfastError } from '../../model/errors.ts';
 
 const text = 'This HA strategy has no master, and does not migrate VMs';

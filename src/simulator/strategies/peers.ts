@@ -17,7 +17,7 @@ import { HostStates } from '../../ha/membership/host-states.ts';
 import { describe, stateOf, viewOf } from '../../ha/membership/host-view.ts';
 import { Membership } from '../../ha/membership/membership.ts';
 import type { HaMessages, Heartbeat } from '../../ha/messages.ts';
-import { Targets } from '../../ha/placement/targets.ts';
+import { Targets } from '../../ha/targets.ts';
 import { TurnLoop } from '../../ha/turn-loop.ts';
 import { ProtectionView } from '../../ha/view/protection-view.ts';
 import { ownVmAccess } from '../../ha/view/vm-access.ts';

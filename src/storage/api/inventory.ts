@@ -11,7 +11,6 @@ import type {
 import type { HostFaults } from '../../model/monitoring/host-faults.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
 import type { UnreadableDisk } from '../../model/text/unreadable-text.ts';
-import type { ScrubReport } from '../devices/report.ts';
 import type { Accessibility } from './access.ts';
 import type { Progress } from './progress.ts';
 
@@ -65,6 +64,20 @@ export interface ObjectView {
   readonly acceptingFrom?: HostId;
   /** What keeps the object from complying with its policy, one sentence each; empty: it complies. */
   readonly problems: readonly string[];
+}
+
+export interface ScrubReport {
+  /** Of the present pass, from 0 to 1. */
+  readonly progress: number;
+  /** Time since the last complete pass ended; without `completed`, since the first one began. */
+  readonly ageMs: number;
+  readonly completed: boolean;
+  /** `ageMs` exceeds this host's scrub interval. */
+  readonly overdue: boolean;
+  /** Some of the components that this pass or the one before could not scrub. */
+  readonly skipped: readonly ComponentId[];
+  /** False: the last attempt to save the position has failed. */
+  readonly saved: boolean;
 }
 
 export interface DeviceView {

@@ -8,7 +8,7 @@ import type { Clock } from '../../ports/clock.ts';
 import type { DevicePort } from '../../ports/device.ts';
 import type { LocalDisk } from '../../ports/disk.ts';
 import type { Log } from '../../ports/log.ts';
-import type { StoreUsage } from '../placement/usage.ts';
+import type { StoreUsage } from '../directory/usage.ts';
 import { type FullnessThresholds, watchFullness } from './fullness.ts';
 import type { MeasuredDisk } from './measured-disk.ts';
 import { currentSpace, PooledDevice, rounded, spaceOf } from './pooled-device.ts';

@@ -13,7 +13,7 @@ import type { Clock, Timer } from '../../ports/clock.ts';
 import type { DevicePort, OpenedDevice } from '../../ports/device.ts';
 import { DiskError, type LocalDisk } from '../../ports/disk.ts';
 import { tryDevice } from '../../ports/disk-calls.ts';
-import type { StoreUsage } from '../placement/usage.ts';
+import type { StoreUsage } from '../directory/usage.ts';
 import { countLoss, type DeviceIdentity, readIdentity } from './identity.ts';
 import { type MeasuredDisk, measured } from './measured-disk.ts';
 import { ProbeTimer, watchShortages } from './probe-timer.ts';

@@ -9,7 +9,7 @@ import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import { type Clock, pause } from '../../ports/clock.ts';
 import type { DeviceRemoval, StorageDevices } from '../api/devices.ts';
-import type { Usage } from '../placement/usage.ts';
+import type { Usage } from '../directory/usage.ts';
 import type { DeviceMessages } from './messages.ts';
 import type { HostDevices } from './pool.ts';
 import type { PooledDevice } from './pooled-device.ts';

@@ -6,24 +6,11 @@ import {
   type Encryption,
   mainDeviceName,
 } from '../../model/device.ts';
-import type { ComponentId, StoreId } from '../../model/ids.ts';
+import type { StoreId } from '../../model/ids.ts';
 import type { SpaceOutlook } from '../../model/monitoring/device-space.ts';
 import type { HostFaults } from '../../model/monitoring/host-faults.ts';
+import type { ScrubReport } from '../api/inventory.ts';
 import type { FullnessThresholds } from './fullness.ts';
-
-export interface ScrubReport {
-  /** Of the present pass, from 0 to 1. */
-  readonly progress: number;
-  /** Time since the last complete pass ended; without `completed`, since the first one began. */
-  readonly ageMs: number;
-  readonly completed: boolean;
-  /** `ageMs` exceeds this host's scrub interval. */
-  readonly overdue: boolean;
-  /** Some of the components that this pass or the one before could not scrub. */
-  readonly skipped: readonly ComponentId[];
-  /** False: the last attempt to save the position has failed. */
-  readonly saved: boolean;
-}
 
 /** A host of an older release sends no outlook. */
 export interface DeviceReport extends SpaceOutlook {

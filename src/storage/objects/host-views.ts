@@ -15,10 +15,10 @@ import {
   type StoreReport,
 } from '../devices/report.ts';
 import type { StoreReachable } from '../directory/accessibility.ts';
+import type { Usage } from '../directory/usage.ts';
 import type { Heartbeats } from '../lock/heartbeat.ts';
 import type { Exclusions } from '../placement/exclusions.ts';
 import type { PlacementDevice, PlacementHost } from '../placement/placement.ts';
-import type { Usage } from '../placement/usage.ts';
 
 export interface StoreMember {
   readonly host: HostId;

@@ -7,8 +7,8 @@ import type { Timings } from '../../model/limits.ts';
 import type { Clock } from '../../ports/clock.ts';
 import { fullnessOf } from '../devices/fullness.ts';
 import { devicesOf, deviceWith } from '../devices/report.ts';
+import type { Usage } from '../directory/usage.ts';
 import type { Heartbeats } from '../lock/heartbeat.ts';
-import type { Usage } from '../placement/usage.ts';
 
 /** A host in maintenance is given this many times `repairDelay`. It is expected back, but may die all the same. */
 const maintenanceDelayFactor = 6;

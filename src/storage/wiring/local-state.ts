@@ -24,9 +24,9 @@ import { RollbackDetector } from '../devices/rollback-detector.ts';
 import { SpaceOutlooks } from '../devices/space-outlooks.ts';
 import { createDirectory } from '../directory/directory.ts';
 import { DirectorySync } from '../directory/sync.ts';
+import { trackUsage } from '../directory/usage.ts';
 import { LongestLease } from '../lock/longest-lease.ts';
 import { type StoreMember } from '../objects/host-views.ts';
-import { trackUsage } from '../placement/usage.ts';
 
 export interface StoreOptions extends DeviceOptions {
   readonly peer: Peer;

@@ -2,8 +2,8 @@
 
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { HostCredentials } from '../../../src/daemon/ca/host-credentials.ts';
 import { RotationStore } from '../../../src/daemon/ca/rotation-store.ts';
-import { HostCredentials } from '../../../src/daemon/host-credentials.ts';
 import { CaRotation } from '../../../src/host/ca-rotation.ts';
 import { type HostId, hostId } from '../../../src/model/ids.ts';
 import { createPeer } from '../../../src/peer/peer.ts';

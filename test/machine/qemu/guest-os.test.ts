@@ -6,7 +6,7 @@ import { setImmediate as turn } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
 import { Stalls } from '../../../src/ports/hypervisor/stalls.ts';
 import { GuestOs } from '../../../src/qemu/guest/guest-os.ts';
-import { pendingOf, toLaunchChange } from '../../../src/qemu/guest/pending.ts';
+import { pendingOf, toLaunchChange } from '../../../src/qemu/migration/pending.ts';
 import { log } from '../../support/guests.ts';
 import { VirtualClock } from '../../support/virtual-ports.ts';
 import { tempFolder } from './support.ts';

@@ -3,9 +3,9 @@
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
-import { LiveSize } from '../../../src/qemu/devices/live/live-size.ts';
 import { GuardClient } from '../../../src/qemu/guest/guard-client.ts';
 import { freeingMs } from '../../../src/qemu/guest/process.ts';
+import { LiveSize } from '../../../src/qemu/hotplug/live-size.ts';
 import { VirtualClock } from '../../support/virtual-ports.ts';
 import { tempFolder } from './support.ts';
 

@@ -47,7 +47,7 @@ const ofRelearning = ofFile('src/storage/register/relearning.test.ts');
 export const unguardedMirror: Patch = {
   name: 'a mirror job is trusted on every QEMU',
   why: 'writes during its first scan are lost',
-  file: 'qemu/qmp/mirror-scan.ts',
+  file: 'qemu/block-copy/mirror-scan.ts',
   find: "!hasDefect(version, 'mirror-scan')",
   replace: 'true',
 };

@@ -15,8 +15,8 @@ import {
   type DirectoryEntry,
 } from '../../../src/storage/directory/directory.ts';
 import { DirectorySync } from '../../../src/storage/directory/sync.ts';
+import { trackUsage } from '../../../src/storage/directory/usage.ts';
 import { Values } from '../../../src/storage/directory/values.ts';
-import { trackUsage } from '../../../src/storage/placement/usage.ts';
 import { LeaseWorld } from '../../support/lease-world.ts';
 import { SeededRandom } from '../../support/seeded-random.ts';
 import { SilentLog } from '../../support/silent-log.ts';

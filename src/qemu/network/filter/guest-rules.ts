@@ -2,7 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { mergedRules, type PortRulesByCard } from '../../../model/vm/port-rules.ts';
-import type { GuestAccess } from '../../guest/access.ts';
+import type { GuestAccess } from '../../guest-access.ts';
 import { guestFailed, type LaunchRecord, type Tap } from '../../run-files.ts';
 import { attachTap, setLinkLocalForwarding, tapPrefix } from '../taps.ts';
 import type { PacketFilter } from './packet-filter.ts';

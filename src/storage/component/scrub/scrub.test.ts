@@ -4,7 +4,7 @@ import { TestDisk, VirtualClock } from '../../../../test/support/virtual-ports.t
 import { type ComponentId, componentId } from '../../../model/ids.ts';
 import { type Clock, pause } from '../../../ports/clock.ts';
 import type { LocalDisk } from '../../../ports/disk.ts';
-import type { ScrubReport } from '../../devices/report.ts';
+import type { ScrubReport } from '../../api/inventory.ts';
 import type { BorrowedComponent } from '../open-components.ts';
 import { CacheWindow } from './cache-window.ts';
 import { countPieces } from './pieces.ts';

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { connect, createServer, type TLSSocket } from 'node:tls';
 import { expect, it, onTestFinished } from 'vitest';
 import { presentedChain } from '../../../../src/api/client/remote/certificate.ts';
-import { HostCredentials } from '../../../../src/daemon/host-credentials.ts';
+import { HostCredentials } from '../../../../src/daemon/ca/host-credentials.ts';
 import { hostId } from '../../../../src/model/ids.ts';
 import type { Member } from '../../../../src/platform/net/members.ts';
 import { createAuthority, createHostRequest, signHost } from '../../../../src/platform/net/pki.ts';

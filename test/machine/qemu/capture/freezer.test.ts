@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { setImmediate as turn } from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { Freezer } from '../../../../src/qemu/agent/freezer.ts';
-import { whileFrozen } from '../../../../src/runner/capture/freeze.ts';
+import { whileFrozen } from '../../../../src/runner/snapshots/freeze.ts';
 import { log } from '../../../support/guests.ts';
 import { VirtualClock } from '../../../support/virtual-ports.ts';
 import { tempFolder } from '../support.ts';

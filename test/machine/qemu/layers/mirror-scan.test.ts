@@ -4,8 +4,8 @@
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { MirrorScan } from '../../../../src/qemu/block-copy/mirror-scan.ts';
 import { holdForJob } from '../../../../src/qemu/qmp/block-job.ts';
-import { MirrorScan } from '../../../../src/qemu/qmp/mirror-scan.ts';
 import { QmpClient } from '../../../../src/qemu/qmp/qmp.ts';
 import { clock, log } from '../../../support/guests.ts';
 import { run, tempFolder, until } from '../support.ts';

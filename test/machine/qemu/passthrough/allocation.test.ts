@@ -5,7 +5,7 @@ import { vmId } from '../../../../src/model/ids.ts';
 import type { PoolMember } from '../../../../src/model/passthrough/host-device.ts';
 import { Mutex } from '../../../../src/model/primitives/mutex.ts';
 import type { GuestEvent } from '../../../../src/ports/guests.ts';
-import type { Assignment } from '../../../../src/qemu/passthrough/assignments.ts';
+import type { Assignment } from '../../../../src/qemu/machine-launch.ts';
 import { HostPassthrough } from '../../../../src/qemu/passthrough/host-passthrough.ts';
 import { firstAssignments, LiveUsb } from '../../../../src/qemu/passthrough/live-usb.ts';
 import { launchOf, log, clock as realClock } from '../../../support/guests.ts';

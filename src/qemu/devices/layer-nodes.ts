@@ -1,8 +1,8 @@
 // The block nodes of a chain of layers. Every link is given to QEMU, which never follows a name in an image's header.
 
 import { layerTableBytes } from '../../model/storage/layer-image.ts';
-import { deviceId } from '../devices/disk-buses.ts';
 import { type QmpClient, type QmpObject, textOf } from '../qmp/qmp.ts';
+import { deviceId } from '../qmp/queries.ts';
 
 const fileNodeName = (layer: string): string => `${layer}-file`;
 

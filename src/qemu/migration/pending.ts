@@ -1,8 +1,7 @@
 // What is under way inside a guest, and has to be known wherever its memory goes. The launch record keeps it for a later
 // daemon, and a migration or a suspend takes it along.
 
-import type { LaunchRecord } from '../run-files.ts';
-import type { LaunchChange } from './launch-file.ts';
+import type { LaunchChange, LaunchRecord } from '../run-files.ts';
 
 const kept = [
   'hasPanicked',

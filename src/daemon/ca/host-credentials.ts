@@ -2,23 +2,27 @@
 //
 // They are two files, which cannot be replaced in one step. So the new key is first saved beside the old one, and
 // replacing the certificate commits the change. Whenever the daemon is killed, one of the two keys fits the certificate,
-// and the next start keeps that one. A rotation of the CA replaces more files, and has a log for that (ca/next-ca.ts).
+// and the next start keeps that one. A rotation of the CA replaces more files, and has a log for that (next-ca.ts).
 
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFile, realpath, rename, rm, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import type { CertificateStore } from '../host/options.ts';
-import { HoldfastError } from '../model/errors.ts';
-import type { HostId } from '../model/ids.ts';
-import { Mutex } from '../model/primitives/mutex.ts';
-import { type CertificateVersion, isOlder } from '../model/revocation.ts';
-import { smallFile, syncFolder, writeFileDurably } from '../platform/disk/durable-file.ts';
-import { type HostIdentity, readIdentity, type TlsCredentials } from '../platform/net/identity.ts';
-import { installationOf, type Members } from '../platform/net/members.ts';
-import { clusterIdOf, createHostRequest, isIssuedFor, signHost } from '../platform/net/pki.ts';
-import { installNextCa, type NextCa, readNextCa, saveNextCa } from './ca/next-ca.ts';
-import { assertNoCaRotation, requireCaKey } from './ca-key.ts';
-import type { HostConfig } from './config.ts';
+import type { CertificateStore } from '../../host/options.ts';
+import { HoldfastError } from '../../model/errors.ts';
+import type { HostId } from '../../model/ids.ts';
+import { Mutex } from '../../model/primitives/mutex.ts';
+import { type CertificateVersion, isOlder } from '../../model/revocation.ts';
+import { smallFile, syncFolder, writeFileDurably } from '../../platform/disk/durable-file.ts';
+import {
+  type HostIdentity,
+  readIdentity,
+  type TlsCredentials,
+} from '../../platform/net/identity.ts';
+import { installationOf, type Members } from '../../platform/net/members.ts';
+import { clusterIdOf, createHostRequest, isIssuedFor, signHost } from '../../platform/net/pki.ts';
+import { assertNoCaRotation, requireCaKey } from '../ca-key.ts';
+import type { HostConfig } from '../config.ts';
+import { installNextCa, type NextCa, readNextCa, saveNextCa } from './next-ca.ts';
 
 type Config = Pick<HostConfig, 'name' | 'dataDir' | 'tls'>;
 type MemberEntries = Pick<Members, 'get' | 'mergeInBackground'>;

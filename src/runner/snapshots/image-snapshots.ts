@@ -14,10 +14,10 @@ import { rbdSnapshotName } from '../../model/vm/snapshot.ts';
 import { imagesOf, isRbdDisk, rbdDisks, type VmSnapshot } from '../../model/vm/vm.ts';
 import { inTime, type Timer } from '../../ports/clock.ts';
 import type { OpenImage } from '../../ports/disk-provider.ts';
+import { ImageFence } from '../ceph/image-fence.ts';
+import type { ImageWriters } from '../ceph/image-writers.ts';
 import type { RunnerContext } from '../context.ts';
-import type { SnapshotParticipant, SnapshotVm } from '../snapshots/participant.ts';
-import { ImageFence } from './image-fence.ts';
-import type { ImageWriters } from './image-writers.ts';
+import type { SnapshotParticipant, SnapshotVm } from './participant.ts';
 
 const watchMs = 1000;
 /** The guest is held meanwhile. A healthy Ceph takes up to a second. */

@@ -9,6 +9,12 @@ import type { ImageProvider } from '../../ports/disk-provider.ts';
 import type { GuestDisk, ServedDisk } from '../../ports/guests.ts';
 import type { SettledSize } from '../../storage/api/disk-sizes.ts';
 import type { DiskReader, ExportAddress } from '../../storage/api/export-copy.ts';
+import { ImageFence } from '../ceph/image-fence.ts';
+import { claimImage, releaseImage } from '../ceph/image-ownership.ts';
+import type { ImageWriters, LockedVm } from '../ceph/image-writers.ts';
+import type { RunnerContext } from '../context.ts';
+import type { LocalVm } from '../local-vms.ts';
+import { closeRelays } from '../teardown.ts';
 import type {
   Announce,
   DiskBackend,
@@ -19,14 +25,8 @@ import type {
   ReadScope,
   RelayName,
   ServedGuest,
-} from '../backends/backend.ts';
-import type { RunnerContext } from '../context.ts';
-import type { LocalVm } from '../local-vms.ts';
-import { closeRelays } from '../teardown.ts';
-import { ImageFence } from './image-fence.ts';
-import { claimImage, releaseImage } from './image-ownership.ts';
-import type { ImageWriters, LockedVm } from './image-writers.ts';
-import { openRelay } from './relays.ts';
+} from './backend.ts';
+import { openRelay } from './ceph-relays.ts';
 
 export class CephBackend implements DiskBackend {
   readonly #context: RunnerContext;

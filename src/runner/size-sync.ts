@@ -1,16 +1,16 @@
 // Adds vCPUs and memory to a running guest when its VM's definition has more. The larger size is reserved and recorded
 // before the guest gets it, so placement, migration and saved memory never count less than the guest has.
 
-import { asHoldfastError, isError } from '../../model/errors.ts';
-import { footprintOf } from '../../model/ha/footprint.ts';
-import type { JsonValue } from '../../model/json.ts';
-import { formatSize, roundSize } from '../../model/quantities.ts';
-import { canGrow, type VmSize, withSize } from '../../model/vm/machine-settings.ts';
-import { runnerService, startedWithKey, type VmSpec } from '../../model/vm/vm.ts';
-import type { GuestDevices } from '../../ports/hypervisor/guest-devices.ts';
-import type { VmView } from '../../storage/api/storage.ts';
-import type { RunnerContext } from '../context.ts';
-import type { LocalVm, LocalVms } from '../local-vms.ts';
+import { asHoldfastError, isError } from '../model/errors.ts';
+import { footprintOf } from '../model/ha/footprint.ts';
+import type { JsonValue } from '../model/json.ts';
+import { formatSize, roundSize } from '../model/quantities.ts';
+import { canGrow, type VmSize, withSize } from '../model/vm/machine-settings.ts';
+import { runnerService, startedWithKey, type VmSpec } from '../model/vm/vm.ts';
+import type { GuestDevices } from '../ports/hypervisor/guest-devices.ts';
+import type { VmView } from '../storage/api/storage.ts';
+import type { RunnerContext } from './context.ts';
+import type { LocalVm, LocalVms } from './local-vms.ts';
 
 const resources = [
   { key: 'cpus', max: 'maxCpus', text: (count: number) => `${count} vCPUs` },

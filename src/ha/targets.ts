@@ -1,28 +1,28 @@
 // The hosts on which a VM could be started now, with the capacity that they report. A user's VM that this host has just
 // placed counts on its target, with its memory, CPUs and rules, until that VM is reported.
 
-import { footprintOf, less, type Sizing, sizingOf } from '../../model/ha/footprint.ts';
-import { restartFacts } from '../../model/ha/protection.ts';
-import type { HostKind } from '../../model/host.ts';
-import type { HostId, VmId } from '../../model/ids.ts';
-import { networksOf } from '../../model/network/guest-networks.ts';
+import { footprintOf, less, type Sizing, sizingOf } from '../model/ha/footprint.ts';
+import { restartFacts } from '../model/ha/protection.ts';
+import type { HostKind } from '../model/host.ts';
+import type { HostId, VmId } from '../model/ids.ts';
+import { networksOf } from '../model/network/guest-networks.ts';
 import {
   added,
   missingCount,
   optionalDevices,
   requiredDevices,
-} from '../../model/passthrough/counts.ts';
-import { nextStartSpec } from '../../model/snapshots/saved-memory.ts';
-import type { VmRunner } from '../../runner/api.ts';
+} from '../model/passthrough/counts.ts';
+import { nextStartSpec } from '../model/snapshots/saved-memory.ts';
+import type { VmRunner } from '../runner/api.ts';
 import type {
   StorageAccess,
   StorageCatalog,
   StorageInventory,
   VmView,
-} from '../../storage/api/storage.ts';
-import { haLimits } from '../limits.ts';
-import type { Membership } from '../membership/membership.ts';
-import type { MeasuredLoad } from './measured-load.ts';
+} from '../storage/api/storage.ts';
+import { haLimits } from './limits.ts';
+import type { Membership } from './membership/membership.ts';
+import type { MeasuredLoad } from './placement/measured-load.ts';
 import {
   choose,
   fits,
@@ -33,9 +33,9 @@ import {
   placeable,
   type Target,
   targetOf,
-} from './placement.ts';
-import { obstacleText, type RuleCheck } from './rule-check.ts';
-import { hasLabels, RuleIndex, type VmRules } from './rule-index.ts';
+} from './placement/placement.ts';
+import { obstacleText, type RuleCheck } from './placement/rule-check.ts';
+import { hasLabels, RuleIndex, type VmRules } from './placement/rule-index.ts';
 
 /** A start that is under way. */
 interface Start extends Sizing {

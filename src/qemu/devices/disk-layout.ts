@@ -1,9 +1,9 @@
 // The root ports of a guest's disks. `diskN` always has port N, so a hot-plugged disk is where the next start puts it.
 
-import { diskNames } from '../../../model/storage/disk-list.ts';
-import { diskPortAddress } from '../../../model/vm/hardware.ts';
-import type { DiskLayout, MachineLaunch } from '../../machine-launch.ts';
-import { diskOrderOf } from '../pci.ts';
+import { diskNames } from '../../model/storage/disk-list.ts';
+import { diskPortAddress } from '../../model/vm/hardware.ts';
+import type { DiskLayout, MachineLaunch } from '../machine-launch.ts';
+import { diskOrderOf } from './pci.ts';
 
 /** Free ports behind the last disk. Each one costs the guest a little time when it boots. */
 const sparePorts = 4;

@@ -7,8 +7,7 @@
 import { HoldfastError, isError } from '../../model/errors.ts';
 import { hasDefect } from '../../model/qemu/defects.ts';
 import { pause } from '../../ports/clock.ts';
-import type { GuestAccess } from '../guest/access.ts';
-import { guestFailed } from '../run-files.ts';
+import type { GuestAccess } from '../guest-access.ts';
 import {
   continueGuest,
   endJob,
@@ -16,8 +15,9 @@ import {
   type JobName,
   stepTimeoutMs,
   stopBesideJob,
-} from './block-job.ts';
-import { ifRefused, type QmpObject } from './qmp.ts';
+} from '../qmp/block-job.ts';
+import { ifRefused, type QmpObject } from '../qmp/qmp.ts';
+import { guestFailed } from '../run-files.ts';
 
 const name = 'mirror-scan';
 /** Only whether a bit is set matters. */

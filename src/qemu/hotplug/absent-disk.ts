@@ -3,10 +3,10 @@
 
 import type { DiskAttachment } from '../../model/vm/disk-settings.ts';
 import type { ServedDisk } from '../../ports/guests.ts';
-import { deviceId, diskDevice } from '../devices/disk-buses.ts';
+import { diskDevice } from '../devices/disk-buses.ts';
 import { emptyNodeName, lateNodeName, nbdNode, placeholderNode } from '../devices/disks.ts';
-import type { QmpClient } from './qmp.ts';
-import { blockNodes, deviceIds, hasIoThread, nodeSizes } from './queries.ts';
+import type { QmpClient } from '../qmp/qmp.ts';
+import { blockNodes, deviceId, deviceIds, hasIoThread, nodeSizes } from '../qmp/queries.ts';
 
 /** Rejects with `guest-failed` if QEMU refuses the disk; then nothing of it is left in QEMU. */
 export async function plugIn(

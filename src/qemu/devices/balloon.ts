@@ -1,8 +1,8 @@
 // Reads what a guest reports of its memory through its balloon device (QEMU's docs/interop/virtio-balloon-stats.rst).
 
 import type { GuestUsage } from '../../ports/hypervisor/migration.ts';
-import { balloonId, balloonPollSeconds } from '../devices/machine-settings.ts';
-import type { QmpClient, QmpObject } from './qmp.ts';
+import type { QmpClient, QmpObject } from '../qmp/qmp.ts';
+import { balloonId, balloonPollSeconds } from './machine-settings.ts';
 
 /** The other measurements of the guest wait for this one. */
 const timeoutMs = 500;

@@ -2,11 +2,11 @@
 // is probed as a whole, so the cost does not depend on the number of images. Nothing waits for a probe: placement and
 // admission read its last result. Without a storage, this does nothing and loads nothing.
 
-import { HoldfastError } from '../../model/errors.ts';
-import type { Emit } from '../../model/events.ts';
-import type { HostId } from '../../model/ids.ts';
-import type { ClusterSettings } from '../../model/settings/settings.ts';
-import { accessOf, type CephAccess, type StorageDefinition } from '../../model/storage/storage.ts';
+import { HoldfastError } from '../model/errors.ts';
+import type { Emit } from '../model/events.ts';
+import type { HostId } from '../model/ids.ts';
+import type { ClusterSettings } from '../model/settings/settings.ts';
+import { accessOf, type CephAccess, type StorageDefinition } from '../model/storage/storage.ts';
 import {
   type ImageProblem,
   type ImagesByStorage,
@@ -17,9 +17,9 @@ import {
   type StorageProblem,
   type StorageState,
   type StorageStates,
-} from '../../model/storage-problem.ts';
-import type { Clock, Timer } from '../../ports/clock.ts';
-import type { CephPort, ImageProvider, ProbeResult } from '../../ports/disk-provider.ts';
+} from '../model/storage-problem.ts';
+import type { Clock, Timer } from '../ports/clock.ts';
+import type { CephPort, ImageProvider, ProbeResult } from '../ports/disk-provider.ts';
 
 const probeIntervalMs = 2000;
 /** While there is a problem, VMs may be waiting for its end. */

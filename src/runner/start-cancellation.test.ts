@@ -1,8 +1,8 @@
 // Which reason cancels a start at which stage.
 
 import { expect, it } from 'vitest';
-import type { HoldfastError } from '../../model/errors.ts';
-import { StartCancellation, type StartStage } from './cancellation.ts';
+import type { HoldfastError } from '../model/errors.ts';
+import { StartCancellation, type StartStage } from './start-cancellation.ts';
 
 const stages: readonly StartStage[] = ['admit', 'lock', 'openDisks', 'launch', 'run'];
 

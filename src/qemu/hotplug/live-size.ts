@@ -1,61 +1,24 @@
 // Adds vCPUs and DIMMs to a running guest, by ACPI hot-plug. The launch record lists each from before it is plugged, and
 // `settle` drops those that QEMU does not have, so a daemon may die at any step.
 
-import { pinningMs } from '../../../model/passthrough/pinning.ts';
-import { formatSize } from '../../../model/quantities.ts';
-import { memorySlots, type VmSize } from '../../../model/vm/machine-settings.ts';
-import type { GuestAccess } from '../../guest/access.ts';
-import {
-  type AddedDevices,
-  type MachineLaunch,
-  presentSize,
-  type StartedMachine,
-} from '../../machine-launch.ts';
-import { ifRefused, type QmpObject, textOf } from '../../qmp/qmp.ts';
-import { deviceIds } from '../../qmp/queries.ts';
-import { guestFailed } from '../../run-files.ts';
-import { possibleTopology } from '../machine-settings.ts';
-import { device, optionValue } from '../options.ts';
+import { pinningMs } from '../../model/passthrough/pinning.ts';
+import { formatSize } from '../../model/quantities.ts';
+import { memorySlots, type VmSize } from '../../model/vm/machine-settings.ts';
+import { cpuProperties, dimmProperties, nothingAdded } from '../devices/added-size.ts';
+import type { GuestAccess } from '../guest-access.ts';
+import { type AddedDevices, presentSize, type StartedMachine } from '../machine-launch.ts';
+import { ifRefused, type QmpObject, textOf } from '../qmp/qmp.ts';
+import { deviceIds } from '../qmp/queries.ts';
+import { guestFailed } from '../run-files.ts';
 
 const plugTimeoutMs = 5000;
 const MiB = 2 ** 20;
 const GiB = 2 ** 30;
-const nothing: AddedDevices = { cpus: [], dimms: [] };
 
 /** Linux ignores memory that does not fill its blocks. They have up to 2 GiB if its boot memory ends at 64 GiB or above,
  * which includes the hole of 2 GiB for PCI. */
 function memoryBlockBytes(bootBytes: number): number {
   return bootBytes < 62 * GiB ? 128 * MiB : 2 * GiB;
-}
-
-/** `index` counts the added vCPUs. */
-function cpuProperties(machine: Pick<MachineLaunch, 'cpus' | 'settings'>, index: number) {
-  const { cores, threads } = possibleTopology(machine);
-  const cpu = machine.cpus + index;
-  return {
-    id: `vcpu${cpu}`,
-    'socket-id': Math.floor(cpu / (cores * threads)),
-    'core-id': Math.floor(cpu / threads) % cores,
-    'thread-id': cpu % threads,
-  };
-}
-
-/** QEMU puts a DIMM at the first free address, so the same order gives the same addresses. */
-function dimmProperties(slot: number) {
-  return { id: `dimm${slot}`, memdev: `dimm${slot}-ram`, slot };
-}
-
-/** For a guest that arrives with devices that were added to it. */
-export function addedArguments(launch: MachineLaunch): string[] {
-  const { cpus, dimms } = launch.added ?? nothing;
-  return [
-    ...cpus.flatMap((driver, index) => device(driver, cpuProperties(launch, index))),
-    ...dimms.flatMap((size, slot) => {
-      const dimm = dimmProperties(slot);
-      const backend = optionValue('memory-backend-ram', { id: dimm.memdev, size });
-      return ['-object', backend, ...device('pc-dimm', dimm)];
-    }),
-  ];
 }
 
 /** The caller runs one method at a time. */
@@ -95,7 +58,7 @@ export class LiveSize {
   async #addCpus(count: number): Promise<void> {
     const { qmp } = this.#access;
     const machine = this.#machine();
-    const { cpus } = machine.added ?? nothing;
+    const { cpus } = machine.added ?? nothingAdded;
     const { cores = 1, threads = 1 } = machine.settings?.topology ?? {};
     if ((cpus.length + count) % (cores * threads) !== 0) {
       throw guestFailed(`it was started with sockets of ${cores * threads} vCPUs`);
@@ -110,7 +73,7 @@ export class LiveSize {
 
   async #addDimm(size: number): Promise<void> {
     const { qmp } = this.#access;
-    const { memoryBytes, settings = {}, added: { dimms } = nothing } = this.#machine();
+    const { memoryBytes, settings = {}, added: { dimms } = nothingAdded } = this.#machine();
     const blockBytes = memoryBlockBytes(memoryBytes);
     if (size % blockBytes !== 0) {
       throw guestFailed(
@@ -134,7 +97,7 @@ export class LiveSize {
 
   #save(change: Partial<AddedDevices>): Promise<void> {
     const before = this.#machine();
-    const machine = { ...before, added: { ...nothing, ...before.added, ...change } };
+    const machine = { ...before, added: { ...nothingAdded, ...before.added, ...change } };
     return this.#access.save({ machine, memoryBytes: presentSize(machine).memoryBytes });
   }
 }

@@ -4,11 +4,11 @@
 import { HoldfastError } from '../../model/errors.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
 import type { ServedDisk } from '../../ports/guests.ts';
-import type { RelayName } from '../backends/backend.ts';
 import { ImageFence } from '../ceph/image-fence.ts';
 import type { ImageWriters } from '../ceph/image-writers.ts';
 import type { RunnerContext } from '../context.ts';
 import type { LocalVm } from '../local-vms.ts';
+import type { RelayName } from './backend.ts';
 
 /** Adds the relay to `entry.relays`, under the id of its move or hot-plug. After `onError` all its requests fail. */
 export async function openRelay(

@@ -1,8 +1,8 @@
 // Live migrations as the layers above HA see them. See docs/internals/protocols/moves.md.
 
-import { type Subject } from '../../model/facts/subject.ts';
-import type { Migration, MigrationReason, MigrationRequest } from '../../model/ha/migration.ts';
-import type { HostId, VmId } from '../../model/ids.ts';
+import { type Subject } from '../model/facts/subject.ts';
+import type { Migration, MigrationReason, MigrationRequest } from '../model/ha/migration.ts';
+import type { HostId, VmId } from '../model/ids.ts';
 
 /** A running VM that breaks a placement rule, and that HA cannot migrate at present. */
 export interface RuleViolation {

@@ -1,7 +1,7 @@
 // The cancellation token of one VM start. A start waits for paths, the lock, the disks and the guest's process, and any
 // of these can take long. It asks this token before each stage whether it may continue.
 
-import { aboutVm, HoldfastError } from '../../model/errors.ts';
+import { aboutVm, HoldfastError } from '../model/errors.ts';
 
 type Reason = 'requesterGone' | 'daemonStopping' | 'lockLost' | 'writesLost';
 

@@ -2,17 +2,9 @@
 // last, and `settle` drops each one whose device QEMU does not have. So a daemon may die at any step, and a guest may
 // release a card at any time: the record describes the machine again before a migration reads it.
 
-import { withCards } from '../../../model/vm/hardware.ts';
-import { isBridged, type Nic } from '../../../model/vm/nic.ts';
-import type { GuestAccess } from '../../guest/access.ts';
-import type { NicLayout, StartedMachine } from '../../machine-launch.ts';
-import type { GuestRules } from '../../network/filter/guest-rules.ts';
-import { tapPrefix, tapsOf } from '../../network/taps.ts';
-import { ifRefused } from '../../qmp/qmp.ts';
-import { deviceIds } from '../../qmp/queries.ts';
-import { guestFailed, type Tap } from '../../run-files.ts';
-import { runTool } from '../../tool.ts';
-import { checkNics } from '../nic-problems.ts';
+import { withCards } from '../../model/vm/hardware.ts';
+import { isBridged, type Nic } from '../../model/vm/nic.ts';
+import { checkNics } from '../devices/nic-problems.ts';
 import {
   cardDevice,
   cardId,
@@ -21,9 +13,17 @@ import {
   nicNumber,
   type TapMode,
   tapMode,
-} from '../nics.ts';
-import { addUserNetwork, netdevId, unplugBackend, userNetworks } from '../user-networks.ts';
-import { canUseVhost, vhostDevice } from '../vhost.ts';
+} from '../devices/nics.ts';
+import { addUserNetwork, netdevId, unplugBackend, userNetworks } from '../devices/user-networks.ts';
+import { canUseVhost, vhostDevice } from '../devices/vhost.ts';
+import type { GuestAccess } from '../guest-access.ts';
+import type { NicLayout, StartedMachine } from '../machine-launch.ts';
+import type { GuestRules } from '../network/filter/guest-rules.ts';
+import { tapPrefix, tapsOf } from '../network/taps.ts';
+import { ifRefused } from '../qmp/qmp.ts';
+import { deviceIds } from '../qmp/queries.ts';
+import { guestFailed, type Tap } from '../run-files.ts';
+import { runTool } from '../tool.ts';
 
 const noFreePort = 'the guest was started without a free port for it';
 

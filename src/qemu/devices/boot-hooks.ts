@@ -2,7 +2,7 @@
 // boot, before its modules. See "cloud-init seed" in docs/internals/guest-hardware.md.
 
 import { createHash } from 'node:crypto';
-import type { CloudInit } from '../../../model/vm/cloud-init.ts';
+import type { CloudInit } from '../../model/vm/cloud-init.ts';
 
 const quoted = (word: string): string => `'${word.replaceAll("'", `'\\''`)}'`;
 

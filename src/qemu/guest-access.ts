@@ -1,11 +1,10 @@
 // What the parts of a guest (devices, layers, block copies, migration) share: its monitor and its launch record.
 
-import { HoldfastError } from '../../model/errors.ts';
-import type { Clock } from '../../ports/clock.ts';
-import type { Log } from '../../ports/log.ts';
-import type { QmpClient } from '../qmp/qmp.ts';
-import { type LaunchRecord, type RunFiles } from '../run-files.ts';
-import { type LaunchChange } from './launch-file.ts';
+import { HoldfastError } from '../model/errors.ts';
+import type { Clock } from '../ports/clock.ts';
+import type { Log } from '../ports/log.ts';
+import type { QmpClient } from './qmp/qmp.ts';
+import type { LaunchChange, LaunchRecord, RunFiles } from './run-files.ts';
 
 export interface GuestAccess {
   /** Names of the VM and of this host, for messages. */

@@ -1,10 +1,10 @@
 // The cheap invariants, asserted in production wherever a guest is about to run. None can fail unless
 // Holdfast has a bug. Then only that VM fails: its start is torn down, or its paused guest is killed.
 
-import { aboutVm, HoldfastError } from '../../model/errors.ts';
-import type { VmId } from '../../model/ids.ts';
-import type { RunnerContext } from '../context.ts';
-import type { LocalVm, LocalVms } from '../local-vms.ts';
+import { aboutVm, HoldfastError } from '../model/errors.ts';
+import type { VmId } from '../model/ids.ts';
+import type { RunnerContext } from './context.ts';
+import type { LocalVm, LocalVms } from './local-vms.ts';
 
 /** A host has at most one guest of a VM. Call this before an entry is added. */
 export function assertNoEntry(context: RunnerContext, vms: LocalVms, vm: VmId): void {

@@ -7,8 +7,8 @@ import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Duplex } from 'node:stream';
-import { toolJailOptions } from '../jail/jailed-command.ts';
-import type { JailSettings } from '../jail/jailer.ts';
+import { toolJailOptions } from './jail/jailed-command.ts';
+import type { JailSettings } from './jail/jailer.ts';
 
 export interface Jail {
   readonly guardPath: string;

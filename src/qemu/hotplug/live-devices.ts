@@ -12,17 +12,17 @@ import { type CdromName, cdromNames } from '../../model/vm/vm.ts';
 import type { Timer } from '../../ports/clock.ts';
 import type { ServedDisk } from '../../ports/guests.ts';
 import type { GuestDevices } from '../../ports/hypervisor/guest-devices.ts';
-import { refuseWhileMigrating } from '../guest/access.ts';
+import { addImage, closeImage, drivesOf, isInDrive, updateDrive } from '../devices/cdrom.ts';
+import { nicUnusable } from '../devices/nic-problems.ts';
+import { refuseWhileMigrating } from '../guest-access.ts';
 import { importDisk } from '../jail/sockets.ts';
 import type { GuestRules } from '../network/filter/guest-rules.ts';
 import { LiveUsb, type LiveUsbOptions } from '../passthrough/live-usb.ts';
-import { plugIn } from '../qmp/hotplug.ts';
 import { throttle } from '../qmp/throttle.ts';
 import { guestFailed } from '../run-files.ts';
-import { addImage, closeImage, drivesOf, isInDrive, updateDrive } from './cdrom.ts';
-import { LiveNics } from './live/live-nics.ts';
-import { LiveSize } from './live/live-size.ts';
-import { nicUnusable } from './nic-problems.ts';
+import { plugIn } from './absent-disk.ts';
+import { LiveNics } from './live-nics.ts';
+import { LiveSize } from './live-size.ts';
 
 interface LiveDevicesOptions extends LiveUsbOptions {
   /** A process guest cannot. */

@@ -3,7 +3,7 @@
 
 import type { HostId, StoreId } from '../../model/ids.ts';
 import { allComponents, components, type ObjectRecord, votersOf } from '../../model/record.ts';
-import type { Directory } from '../directory/directory.ts';
+import type { Directory } from './directory.ts';
 
 export interface StoreUsage {
   /** Bytes that the components there may grow to. */

@@ -2,27 +2,27 @@
 // closed it. Meanwhile the disk counts as one that the guest was started without, so a migration asks QEMU about it.
 
 import { realpath } from 'node:fs/promises';
-import { asHoldfastError, isError } from '../../../model/errors.ts';
-import { diskNames } from '../../../model/storage/disk-list.ts';
-import { attachmentOf } from '../../../model/vm/disk-settings.ts';
-import { withDiskPlace, withoutPlace } from '../../../model/vm/hardware.ts';
-import type { PathDisk } from '../../../model/vm/path-disk.ts';
-import { type DiskSpec, isPathDisk } from '../../../model/vm/vm.ts';
-import type { ServedDisk } from '../../../ports/guests.ts';
-import type { DiskHotplug, DiskPresence } from '../../../ports/hypervisor/disk-hotplug.ts';
-import { type GuestAccess, refuseWhileMigrating } from '../../guest/access.ts';
-import { imageChain } from '../../jail/image-chain.ts';
-import { importDisk } from '../../jail/sockets.ts';
-import { chainNodes } from '../../layers/nodes.ts';
-import type { StartedMachine } from '../../machine-launch.ts';
-import { PathProbes } from '../../path-probes.ts';
-import { ifRefused } from '../../qmp/qmp.ts';
-import { blockNodes, deviceIds, hasIoThread } from '../../qmp/queries.ts';
-import { throttle } from '../../qmp/throttle.ts';
-import { guestFailed, type LaunchRecord } from '../../run-files.ts';
-import { runTool } from '../../tool.ts';
-import { deviceId, diskDevice } from '../disk-buses.ts';
-import { emptyNodeName, type ImageLayer, nbdNode, pathNode } from '../disks.ts';
+import { asHoldfastError, isError } from '../../model/errors.ts';
+import { diskNames } from '../../model/storage/disk-list.ts';
+import { attachmentOf } from '../../model/vm/disk-settings.ts';
+import { withDiskPlace, withoutPlace } from '../../model/vm/hardware.ts';
+import type { PathDisk } from '../../model/vm/path-disk.ts';
+import { type DiskSpec, isPathDisk } from '../../model/vm/vm.ts';
+import type { ServedDisk } from '../../ports/guests.ts';
+import type { DiskHotplug, DiskPresence } from '../../ports/hypervisor/disk-hotplug.ts';
+import { diskDevice } from '../devices/disk-buses.ts';
+import { emptyNodeName, type ImageLayer, nbdNode, pathNode } from '../devices/disks.ts';
+import { chainNodes } from '../devices/layer-nodes.ts';
+import { type GuestAccess, refuseWhileMigrating } from '../guest-access.ts';
+import { imageChain } from '../jail/image-chain.ts';
+import { importDisk } from '../jail/sockets.ts';
+import type { StartedMachine } from '../machine-launch.ts';
+import { PathProbes } from '../path-probes.ts';
+import { ifRefused } from '../qmp/qmp.ts';
+import { blockNodes, deviceId, deviceIds, hasIoThread } from '../qmp/queries.ts';
+import { throttle } from '../qmp/throttle.ts';
+import { guestFailed, type LaunchRecord } from '../run-files.ts';
+import { runTool } from '../tool.ts';
 
 interface LiveDisksOptions extends GuestAccess {
   /** False for a process guest, which takes any disk and has no limits. */
