@@ -2,6 +2,7 @@
 //
 // The core decides, and imports neither Node nor a package, so the simulator runs it unchanged. Modules that touch the
 // machine are outside of it. Where a module shows others only a part of itself, that part is named. Tests may import anything.
+// scripts/folder-cycles.ts forbids cycles between the folders inside a module.
 
 import { machineTests } from './scripts/test-groups.ts';
 

@@ -86,6 +86,7 @@ const staticChecks = [
     'test',
     'web/src',
   ),
+  check('folder cycles', tsNode, 'scripts/folder-cycles.ts'),
   tool('unused code', 'knip/bin/knip.js', '--no-progress', '--no-config-hints'),
   check('planted bugs apply', tsNode, 'scripts/planted-bugs.ts', '--check'),
 ];
