@@ -38,8 +38,8 @@ const VmSampleSchema = closed({
     'Reads from its disk objects; not those at a path or on Ceph.',
   ),
   diskWriteBytesPerSecond: numberOrNull('Writes to its disk objects.'),
-  networkReceiveBytesPerSecond: numberOrNull('Traffic to the guest, on its bridged NICs.'),
-  networkTransmitBytesPerSecond: numberOrNull('Traffic from the guest, on its bridged NICs.'),
+  networkReceiveBytesPerSecond: numberOrNull('Traffic to the guest, on its bridged cards.'),
+  networkTransmitBytesPerSecond: numberOrNull('Traffic from the guest, on its bridged cards.'),
   memoryUsedBytes: optional(
     Type.Integer(),
     'Memory that the guest cannot free, if it reports that through a balloon device.',
