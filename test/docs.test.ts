@@ -14,7 +14,6 @@ const pages = [
   'CHANGELOG.md',
   'CONTRIBUTING.md',
   'bench/README.md',
-  'bench/further-results.md',
   'web/README.md',
   ...readdirSync(join(root, 'src'))
     .map((module) => `src/${module}/README.md`)
