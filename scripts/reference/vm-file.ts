@@ -3,7 +3,14 @@
 import { FilePolicySchema, VmFileSchema } from '../../src/cli/create/vm-file-schema.ts';
 import { features } from '../../src/model/older-releases.ts';
 import { builtInPolicies, hostsNeeded, replicaCount } from '../../src/model/policy.ts';
-import { fileKeyOf, settingKeys, settingOf } from '../../src/model/vm/settings/values.ts';
+import { checkSettings } from '../../src/model/vm/settings/checks.ts';
+import {
+  ruleKeys,
+  type SettingKey,
+  settingKeys,
+  settingOf,
+} from '../../src/model/vm/settings/values.ts';
+import { fileKeyOf } from '../../src/model/vm/settings/words.ts';
 import { formerNamesTable, keysOf, keyTable, valueTypes } from './keys.ts';
 import { block, code, page, table } from './markdown.ts';
 
@@ -46,32 +53,38 @@ const sections: Readonly<Record<string, readonly string[]>> = {
   Disks: ['disks', 'policy', 'storageHosts', 'objectHosts', 'cdrom'],
   'Network cards': ['nics'],
   'cloud-init': ['cloudInit'],
-  'Service checks': ['checks', 'checkInterval', 'checkGrace', 'whenFailing'],
-  'High availability': [
-    'protected',
-    'priority',
-    'after',
-    'readyWhen',
-    'antiAffinity',
-    'separateRequired',
-    'together',
-    'affinity',
-    'maxRestarts',
-    'isolationResponse',
-    'whenHung',
-  ],
+  'Service checks': Object.keys(checkSettings).map(fileKeyOf),
+  'High availability': ['protected', ...ruleKeys].map(fileKeyOf),
+};
+
+const effects = { now: 'at once', start: 'at the next start', off: 'only while the VM is off' };
+
+const growing = { effect: 'at the next start; growth up to the maximum at once' };
+const group = { inCopy: 'kept, but not in a clone' };
+
+type Cells = Partial<Record<'effect' | 'ifAbsent' | 'inCopy' | 'level', string>>;
+
+/** The cells for which the declaration alone would mislead. */
+const ownCells: Partial<Record<SettingKey, Cells>> = {
+  cpus: growing,
+  memoryBytes: { ...growing, ifAbsent: 'refused' },
+  separate: { ...group, level: '0; 2 for several groups' },
+  separateRequired: group,
+  together: group,
+  affinity: { level: '0; 2 with ranks or failback' },
 };
 
 function settingsTable(): string {
   const rows = settingKeys.map((key) => {
     const { option, applies, isChosen, copy, feature } = settingOf(key);
+    const own = ownCells[key] ?? {};
     return [
       code(fileKeyOf(key)),
       code(option.replace(/ .*/, '')),
-      applies === 'now' ? 'at once' : 'at the next start',
-      isChosen ? 'kept' : 'reset',
-      copy === 'kept' ? 'kept' : 'kept only with the identity',
-      String(features[feature].level),
+      own.effect ?? effects[applies],
+      own.ifAbsent ?? (isChosen ? 'kept' : 'reset'),
+      own.inCopy ?? (copy === 'kept' ? 'kept' : 'kept only with the identity'),
+      own.level ?? String(feature ? features[feature].level : 0),
     ];
   });
   const header = [
@@ -108,7 +121,7 @@ export function vmFilePage(): string {
     ]),
     "A guest's heartbeat is what it writes to its virtio port `org.holdfast.heartbeat`, or an answer of its QEMU guest agent, which is polled every 5 s. A guest with neither is never considered hung.",
     '## Changes and copies',
-    'For the settings below, the table says when a change reaches a running guest, what `holdfast apply` does if the file lacks the key, what a clone or a restored VM has, and which [feature level](feature-levels.md) the cluster needs. A snapshot records the settings that apply at the next start, and a revert restores them. A clone is a template only if you ask for that. [What a VM keeps](vm-settings.md) covers the other keys.',
+    'For the settings below, the table says when a change reaches a running guest, what `holdfast apply` does if the file lacks the key, what a clone or a restored VM has, and which [feature level](feature-levels.md) the cluster needs. A snapshot records the firmware and the settings that apply at the next start, and a revert restores them. A clone is a template only if you ask for that. [What a VM keeps](vm-settings.md) covers the other keys, and the exceptions.',
     settingsTable(),
     '## Several VMs',
     'A file can hold several VMs: as documents separated by `---`, as a list, or as a list under `vms`. `-f` can also be repeated.',

@@ -3,7 +3,7 @@
 
 import { limits } from '../model/limits.ts';
 import { vmNameRule } from '../model/names.ts';
-import { type FirmwareSettings, firmwareSettingsOf } from '../model/vm/firmware.ts';
+import { firmwareSettingsOf } from '../model/vm/firmware.ts';
 import { cpusOf, maxDescriptionLength, maxTags, tagPattern } from '../model/vm/machine-settings.ts';
 import { maxNics, type NicModel, nicModels } from '../model/vm/nic.ts';
 import { type StoredSettings, storedSettings } from '../model/vm/settings/values.ts';
@@ -56,7 +56,7 @@ type ConvertedNic = Partial<{
   NonNullable<ForeignNic['security']>;
 
 /** A request to create a VM, without the sizes that only its files tell. */
-export interface ConvertedVm extends StoredSettings, FirmwareSettings {
+export interface ConvertedVm extends StoredSettings {
   readonly name: string;
   readonly cpus: number;
   readonly cpuModel?: string;

@@ -5,7 +5,7 @@ import { deviceBuses } from '../../model/passthrough/host-device.ts';
 import { policyText, type StoragePolicy } from '../../model/policy.ts';
 import { formatDuration, formatSize } from '../../model/quantities.ts';
 import { cpusOf } from '../../model/vm/machine-settings.ts';
-import { fileKeyOf } from '../../model/vm/settings/values.ts';
+import { fileKeyOf, wordOf } from '../../model/vm/settings/words.ts';
 import type { HostAffinity } from '../../model/vm/vm.ts';
 import type { VmPlanReply } from '../../schema/vm/plan.ts';
 import type { ImportPlan } from '../images/import.ts';
@@ -73,8 +73,7 @@ function creationLines({ body, images }: ImportPlan): string[] {
 }
 
 function differenceLine({ key, from, to }: VmPlanReply['differences'][number]): string {
-  const name = key === 'separate' ? 'antiAffinity' : fileKeyOf(key);
-  return `${name}: ${valueText(key, from)} -> ${valueText(key, to)}`;
+  return `${fileKeyOf(key)}: ${valueText(key, from)} -> ${valueText(key, to)}`;
 }
 
 function valueText(key: string, value: unknown): string {
@@ -83,8 +82,6 @@ function valueText(key: string, value: unknown): string {
   if (key.endsWith('.limits')) return limitsText(value);
   if (key.endsWith('Bytes')) return formatSize(value as number);
   if (key.endsWith('Ms')) return formatDuration(value as number);
-  if (key === 'readyWhen' && value === 'heard') return 'heartbeat';
-  if (key === 'whenHung' && value === 'leave') return 'ignore';
   if (key.endsWith('.policy')) return `{${policyText(value as StoragePolicy)}}`;
   if (key.startsWith('nic')) return nicText(value as Parameters<typeof nicText>[0]);
   if (key === 'affinity') {
@@ -93,5 +90,5 @@ function valueText(key: string, value: unknown): string {
     return `${rankedHosts(affinity).join(',')}${flags.length === 0 ? '' : ` (${flags.join(', ')})`}`;
   }
   if (Array.isArray(value)) return value.join(',');
-  return typeof value === 'string' ? value : JSON.stringify(value);
+  return typeof value === 'string' ? wordOf(key, value) : JSON.stringify(value);
 }

@@ -2,14 +2,13 @@
 
 import { type Command, Option } from '@commander-js/extra-typings';
 import { hostSourcesOf } from '../../model/images/image.ts';
-import { limits } from '../../model/limits.ts';
 import { blockedCardNotes } from '../../model/network/blocked-cards.ts';
-import { firmwareKinds } from '../../model/vm/firmware.ts';
-import { type RestartPriority, restartPriorities } from '../../model/vm/vm.ts';
+import { type SettingKey, settingKeys } from '../../model/vm/settings/values.ts';
+import { restartPriorities } from '../../model/vm/vm.ts';
 import type { CloudInitBody } from '../../schema/vm/devices.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
 import { createWithImages, type ImportPlan, planImport, type VmSource } from '../images/import.ts';
-import { hostNames, wholeNumber } from '../shell/arguments.ts';
+import { hostNames } from '../shell/arguments.ts';
 import { builtInGuest } from '../shell/built-in-guest.ts';
 import { UsageError } from '../shell/failure.ts';
 import { vmName } from '../shell/names.ts';
@@ -17,21 +16,13 @@ import { interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
 import { defined, withHome } from '../shell/settings.ts';
 import { resultOrCancel } from '../tasks/wait-for-task.ts';
-import {
-  bootArgument,
-  bootOrderArgument,
-  each,
-  ipArgument,
-  nicArgument,
-} from '../values/device-arguments.ts';
+import { bootArgument, each, ipArgument, nicArgument } from '../values/device-arguments.ts';
 import { diskArguments } from '../values/disk-argument.ts';
 import { accumulated } from '../values/option-rules.ts';
-import { memorySize } from '../values/quantity-arguments.ts';
 import { addSettingOptions, settingsIn } from '../values/setting-options.ts';
 import { readSshKeys, readUserData } from './cloud-init-files.ts';
 import { assertFormats } from './existing-disks.ts';
 import { warnIfOneHost } from './failover-warning.ts';
-import { ruleFields, ruleOptions } from './restart-rules.ts';
 import { createEach, planEach } from './several-vms.ts';
 import { readVmFiles } from './vm-file.ts';
 
@@ -78,13 +69,11 @@ function createCommand(vm: Command) {
       'create the VMs in this YAML file, or - for standard input (repeatable); excludes the other options but --allow-degraded',
       each(String),
     )
-    .option('--memory <size>', 'memory size, such as 1GiB (required without --file)', memorySize)
     .option(
       '--disk <disk>',
       'a disk; see below (repeatable; required without --file)',
       diskArguments,
     )
-    .option('--cpus <number>', 'number of vCPUs (default: 1)', wholeNumber(1, limits.maxCpus))
     .option('--nic <card>', 'a network card; see below (repeatable)', each(nicArgument))
     .option(
       '--cdrom <file>',
@@ -111,22 +100,12 @@ function createCommand(vm: Command) {
       '--boot <image>',
       `\`disk\` to boot through the firmware, or the name of a kernel in the host configuration (default: \`disk\`; with only empty disks, the built-in test guest \`${builtInGuest}\`)`,
       bootArgument,
-    )
-    .option(
-      '--boot-order <devices>',
-      'boot order of disk, cdrom, cdrom2, net, or single devices such as disk1 and nic0 (default: disk,cdrom)',
-      accumulated(bootOrderArgument),
     );
 }
 
 function withFirmwareAndPlacement(command: ReturnType<typeof createCommand>) {
   return (
     command
-      .addOption(
-        new Option('--firmware <firmware>', 'firmware; without it, BIOS').choices(firmwareKinds),
-      )
-      .option('--secure-boot', 'start only signed boot loaders; implies --firmware uefi')
-      .option('--tpm', 'add a TPM 2.0')
       .option(
         '--efivars <file>',
         "import UEFI variables, such as libvirt's nvram file; implies --firmware uefi",
@@ -146,13 +125,6 @@ function withFirmwareAndPlacement(command: ReturnType<typeof createCommand>) {
       )
       // No `choices` here: the host refuses a wrong value, and scripts rely on that exit status.
       .option('--priority <priority>', `HA restart priority: ${restartPriorities.join(', ')}`)
-      .addOption(ruleOptions.after)
-      .addOption(ruleOptions.antiAffinity)
-      .addOption(ruleOptions.formerAntiAffinity)
-      .addOption(ruleOptions.separateRequired)
-      .addOption(ruleOptions.together)
-      .addOption(ruleOptions.affinity)
-      .addOption(ruleOptions.maxRestarts)
       .option('--unprotected', 'disable HA: do not restart it after a failure')
       .option(
         '--allow-degraded',
@@ -163,9 +135,22 @@ function withFirmwareAndPlacement(command: ReturnType<typeof createCommand>) {
 
 type CreateOptions = ReturnType<ReturnType<typeof withFirmwareAndPlacement>['opts']>;
 
+/** `vm create` has options of its own for the first two, and takes the others only from a file. */
+const omittedKeys: readonly SettingKey[] = [
+  'protected',
+  'priority',
+  'readyWhen',
+  'isolationResponse',
+  'whenHung',
+];
+
 export function addCreate(vm: Command, session: Session): void {
   const command = createCommand(vm);
-  addSettingOptions(command, 'create');
+  addSettingOptions(
+    command,
+    'create',
+    settingKeys.filter((key) => !omittedKeys.includes(key)),
+  );
   withFirmwareAndPlacement(command)
     .addHelpText('after', syntax)
     .examples(
@@ -273,22 +258,19 @@ async function sourcesOf(
 }
 
 async function sourceOf(name: string | undefined, options: CreateOptions): Promise<VmSource> {
-  const { memory, disk, cpus, nic, cdrom, cdrom2, policy, boot, bootOrder, after } = options;
-  const { firmware, secureBoot, tpm, efivars, tpmState } = options;
-  const priority = options.priority as RestartPriority | undefined;
+  const { disk, nic, cdrom, cdrom2, policy, boot, efivars, tpmState } = options;
+  const { memoryBytes, ...settings } = settingsIn(options);
   const hosts = options.storageHosts ?? options.hosts;
   if (name === undefined) throw new UsageError('The name of the VM is missing.');
-  if (memory === undefined) throw new UsageError('--memory is missing.');
+  if (memoryBytes === undefined) throw new UsageError('--memory is missing.');
   if (disk === undefined) throw new UsageError('--disk is missing.');
   return {
     name,
-    memoryBytes: memory,
+    memoryBytes,
     disks: disk,
-    ...defined({ cpus, nics: nic, cdrom, cdrom2, policy, boot, bootOrder }),
-    ...defined({ hosts, priority, after, cloudInit: await cloudInitOf(options) }),
-    ...settingsIn(options),
-    ...ruleFields(options),
-    ...defined({ firmware, secureBoot, tpm, efivars, tpmState }),
+    ...defined({ nics: nic, cdrom, cdrom2, policy, boot, efivars, tpmState }),
+    ...defined({ hosts, cloudInit: await cloudInitOf(options) }),
+    ...settings,
     ...(options.unprotected ? { protected: false } : {}),
   };
 }

@@ -5,7 +5,8 @@ import { limits } from '../../model/limits.ts';
 import { defaultPolicy } from '../../model/policy.ts';
 import { durationSyntax, sizeSyntax } from '../../model/quantities.ts';
 import type { SettingType } from '../../model/vm/settings/setting.ts';
-import { fileKeyOf, settingKeys, settingOf } from '../../model/vm/settings/values.ts';
+import { settingKeys, settingOf } from '../../model/vm/settings/values.ts';
+import { fileKeyOf, wordsOf } from '../../model/vm/settings/words.ts';
 import { imageFormats } from '../../platform/images/qemu-img.ts';
 import { closed, field, formerName, type KeyNotes, optional } from '../../schema/common.ts';
 import { Policy, policyKeys } from '../../schema/storage/policy.ts';
@@ -41,16 +42,19 @@ function policyKey(like: object) {
   return optional(FilePolicy, meaning, defaultText);
 }
 
-/** How a file writes the types that have a unit. */
-const withUnit: Partial<Record<SettingType['kind'], TSchema>> = {
-  memory: Size,
-  duration: Type.String({ description: durationSyntax }),
-};
+/** How a file writes the values of a type; undefined: as the API does. */
+function fileSchemaOf(type: SettingType): TSchema | undefined {
+  if (type.kind === 'memory') return Size;
+  if (type.kind === 'duration') return Type.String({ description: durationSyntax });
+  if (type.kind !== 'choice' || type.words === undefined) return undefined;
+  const words = wordsOf(type);
+  return Type.Enum([...words, ...Object.keys(type.words)], { description: words.join(' or ') });
+}
 
 const settings: Record<never, TSchema> = Object.fromEntries(
   settingKeys.map((key) => {
     const setting = settingOf(key);
-    return [fileKeyOf(key), settingSchema(setting, withUnit[setting.type.kind])];
+    return [fileKeyOf(key), settingSchema(setting, fileSchemaOf(setting.type))];
   }),
 );
 
@@ -112,7 +116,7 @@ const CloudInit = closed({
 
 export const VmFileSchema = closed({
   name: api.name,
-  cpus: api.cpus,
+  ...settings,
   memory: field(Size, 'Memory size: 16 MiB to 8 TiB.'),
   disks: field(
     Type.Array(Disk, {
@@ -135,11 +139,6 @@ export const VmFileSchema = closed({
     bootMeaning,
     '`disk`; `counter` with only empty disks and neither `cdrom` nor `bootOrder`',
   ),
-  bootOrder: api.bootOrder,
-  ...settings,
-  firmware: api.firmware,
-  secureBoot: api.secureBoot,
-  tpm: api.tpm,
   efivars: optional(
     File,
     "UEFI variables to import at creation: libvirt's nvram file, or Proxmox's efidisk0. Implies `firmware: uefi`.",
@@ -152,25 +151,6 @@ export const VmFileSchema = closed({
   cloudInit: optional(
     CloudInit,
     'Gives the guest a NoCloud seed, with the name of the VM as host name. Operators can read it.',
-  ),
-  protected: api.protected,
-  priority: api.priority,
-  after: api.after,
-  readyWhen: optional(
-    Type.Enum(['started', 'heartbeat', 'heard'], { description: 'started or heartbeat' }),
-    "What VMs that start after this one wait for: its start, or its guest's first heartbeat.",
-    '`started`',
-  ),
-  antiAffinity: api.separate,
-  separateRequired: api.separateRequired,
-  together: api.together,
-  affinity: api.affinity,
-  maxRestarts: api.maxRestarts,
-  isolationResponse: api.isolationResponse,
-  whenHung: optional(
-    Type.Enum(['restart', 'ignore', 'leave'], { description: 'restart or ignore' }),
-    'What happens to a guest that has stopped sending heartbeats and does no disk I/O.',
-    '`restart`',
   ),
   separate: formerName('antiAffinity', api.separate),
   hosts: formerName('storageHosts', api.hosts),

@@ -11,7 +11,9 @@ import { defaultPolicy } from '../../model/policy.ts';
 import { formatDuration } from '../../model/quantities.ts';
 import { bandwidthKeys, bandwidthRange, type DiskLimits } from '../../model/vm/disk-settings.ts';
 import { diskFormats } from '../../model/vm/path-disk.ts';
-import { fileKeyOf, settingKeys, settingOf } from '../../model/vm/settings/values.ts';
+import type { SettingType } from '../../model/vm/settings/setting.ts';
+import { settingKeys, settingOf } from '../../model/vm/settings/values.ts';
+import { choiceOf, fileKeyOf } from '../../model/vm/settings/words.ts';
 import type { CloudInitBody } from '../../schema/vm/devices.ts';
 import type { VmRequestBody } from '../../schema/vm/vm-request.ts';
 import { YamlFile } from '../../yaml/documents.ts';
@@ -27,10 +29,10 @@ import { mistakesOf } from '../shell/input.ts';
 import { defined } from '../shell/settings.ts';
 import { type DiskSource } from '../values/disk-argument.ts';
 import { readSshKeys, readUserData } from './cloud-init-files.ts';
-import { readyWhenValue, whenHungValue } from './restart-rules.ts';
 import { RenamedVmFileSchema, type VmFile, VmFileSchema } from './vm-file-schema.ts';
 
 const vmFileKind = { what: 'a VM file', maxBytes: 2 ** 20 };
+const settingsByFileKey = new Map(settingKeys.map((key) => [fileKeyOf(key), key]));
 
 export interface VmFileOptions {
   /** Overrides the name in the file, which must then have only one VM. */
@@ -104,13 +106,14 @@ async function readVm(place: Place, file: string, batch: Batch): Promise<VmSourc
     if (batch.needsImages && !existsSync(near(path))) at.report(`there is no file ${near(path)}`);
     return near(path);
   };
-  const { memory: _, disks, cdrom, cdrom2, cloudInit, policy, ...rest } = withApiNames(spec);
+  const { memory: _, disks, cdrom, cdrom2, cloudInit, policy, storageHosts, ...rest } = spec;
   const vm: VmSource = {
-    ...withUnitsRead(place, rest),
+    ...withApiSettings(place, rest),
     name: batch.name ?? spec.name,
     memoryBytes: memorySizeAt(place.child('memory')) ?? limits.minMemoryBytes,
     disks: disks.map((disk, index) => readDisk(place.at(['disks', index]), disk, image)),
     ...defined({
+      hosts: storageHosts,
       policy: wholePolicy(policy),
       cdrom: cdrom && image(place.child('cdrom'), cdrom),
       cdrom2: cdrom2 && image(place.child('cdrom2'), cdrom2),
@@ -143,30 +146,21 @@ async function readVm(place: Place, file: string, batch: Batch): Promise<VmSourc
   return vm;
 }
 
-/** The API, like the stored definition, keeps the names and values of the first release. */
-function withApiNames({ antiAffinity, storageHosts, readyWhen, whenHung, ...rest }: VmFile) {
-  return {
-    ...rest,
-    ...defined({
-      separate: antiAffinity,
-      hosts: storageHosts,
-      readyWhen: readyWhen && readyWhenValue(readyWhen),
-      whenHung: whenHung && whenHungValue(whenHung),
-    }),
-  };
-}
-
-/** Replaces the settings that a file writes with a unit by the API's, which are in bytes and milliseconds. */
-function withUnitsRead<Keys extends object>(place: Place, given: Keys): Keys {
-  const entries = Object.entries(given).flatMap(([name, text]) => {
-    const key = settingKeys.find((one) => one !== name && fileKeyOf(one) === name);
-    if (key === undefined) return [[name, text]];
-    const { type } = settingOf(key);
-    const at = place.child(name);
-    const value = type.kind === 'duration' ? durationIn(at, type) : memorySizeAt(at);
+/** Gives the settings the keys, words and units of the API. */
+function withApiSettings<Keys extends object>(place: Place, given: Keys): Keys {
+  const entries = Object.entries(given).flatMap(([name, written]) => {
+    const key = settingsByFileKey.get(name);
+    if (key === undefined) return [[name, written]];
+    const value = apiValue(place.child(name), settingOf(key).type, written);
     return value === undefined ? [] : [[key, value]];
   });
   return Object.fromEntries(entries) as Keys;
+}
+
+function apiValue(place: Place, type: SettingType, written: unknown): unknown {
+  if (type.kind === 'duration') return durationIn(place, type);
+  if (type.kind === 'memory') return memorySizeAt(place);
+  return type.kind === 'choice' ? choiceOf(type, written) : written;
 }
 
 function durationIn(place: Place, { min, max }: { min: number; max: number }): number | undefined {

@@ -3,6 +3,7 @@
 import { formatSize, roundSize } from '../../model/quantities.ts';
 import { type DiskLimits, type DiskSettings, limitKeys } from '../../model/vm/disk-settings.ts';
 import { uuidOf } from '../../model/vm/machine-settings.ts';
+import { basicSettings } from '../../model/vm/settings/basics.ts';
 import type { AnyValue } from '../../model/vm/settings/setting.ts';
 import {
   keysWhere,
@@ -76,11 +77,12 @@ export function machineStartSettings(spec: Spec): Row[] {
 
 export function machineRows({ id, spec }: Pick<VmReply, 'spec'> & { readonly id?: string }): Row[] {
   const uuid = spec.uuid ?? uuidOf(id ?? '');
+  const keys = storedKeys.filter((key) => !(key in basicSettings));
   const special = spec.disks.filter(
     ({ label, bus, serial, limits }) => label ?? bus ?? serial ?? limits,
   );
   return [
-    ...settingRows({ ...spec, ...(uuid && { uuid }) }, storedKeys),
+    ...settingRows({ ...spec, ...(uuid && { uuid }) }, keys),
     ['Generation', spec.generation?.toString()],
     ...special.map((disk): Row => [disk.name, diskSettingsText(disk)]),
   ];

@@ -1,7 +1,6 @@
 // A VM's network cards, hardware, cloud-init settings and pending changes, as text for people.
 
 import { withoutSecurity } from '../../model/network/card-security.ts';
-import { formatSize } from '../../model/quantities.ts';
 import { withoutLabel } from '../../model/vm/device-labels/labels.ts';
 import { hardwareKeys } from '../../model/vm/settings/values.ts';
 import type { NicRequestBody } from '../../schema/vm/devices.ts';
@@ -93,11 +92,8 @@ export function deviceRows(vm: AnyVm): Pair[] {
 /** The settings that wait for a start, each under the name that people know. */
 function startSettings(spec: Spec): Map<string, string | undefined> {
   return new Map([
-    ['memory', formatSize(spec.memoryBytes)],
-    ['CPUs', String(spec.cpus)],
-    ['boot', spec.boot],
-    ['boot order', spec.bootOrder?.join(',')],
     ...machineStartSettings(spec),
+    ['boot', spec.boot],
     ['base CPU flags', spec.hardware?.baseCpuFlags?.join(',')],
     ...(spec.nics ?? []).map(
       (nic) => [nic.name, nicText(withoutSecurity(withoutLabel(nic)))] as const,

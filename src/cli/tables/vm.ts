@@ -3,6 +3,7 @@
 import { restartReasons } from '../../model/ha/restart.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { unreadableFix, unreadableText } from '../../model/text/unreadable-text.ts';
+import { wordOf } from '../../model/vm/settings/words.ts';
 import { type HostAffinity, separateLabels } from '../../model/vm/vm.ts';
 import {
   addressesOf,
@@ -178,7 +179,7 @@ function rules(spec: VmDetailReply['spec']): Pair[] {
   const required = spec.separateRequired === true ? ' (required)' : '';
   return [
     ['Starts after', after.length === 0 ? undefined : after.join(', ')],
-    ['Ready when', readyWhen === 'heard' ? 'heartbeat' : readyWhen],
+    ['Ready when', readyWhen && wordOf('readyWhen', readyWhen)],
     ['Anti-affinity', spec.separate && `${separateLabels(spec).join(', ')}${required}`],
     ['Together', spec.together],
     [
@@ -188,7 +189,7 @@ function rules(spec: VmDetailReply['spec']): Pair[] {
     ['Failback', affinity?.failback === true ? 'yes' : undefined],
     ['Max restarts', spec.maxRestarts?.toString()],
     ['On isolation', isolationResponse],
-    ['When hung', whenHung === 'leave' ? 'ignore' : whenHung],
+    ['When hung', whenHung && wordOf('whenHung', whenHung)],
   ];
 }
 

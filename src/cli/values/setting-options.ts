@@ -7,7 +7,8 @@ import { limits } from '../../model/limits.ts';
 import { requestPattern } from '../../model/passthrough/requests.ts';
 import { type Topology, tagPattern } from '../../model/vm/machine-settings.ts';
 import { parseCheck } from '../../model/vm/service-checks.ts';
-import type { AnyValue, SettingType } from '../../model/vm/settings/setting.ts';
+import { normalGroups } from '../../model/vm/settings/ha.ts';
+import type { Affinity, ChoiceType, SettingType } from '../../model/vm/settings/setting.ts';
 import {
   byKey,
   type SettingKey,
@@ -15,15 +16,21 @@ import {
   settingKeys,
   settingOf,
 } from '../../model/vm/settings/values.ts';
-import { wholeNumber } from '../shell/arguments.ts';
-import { Settings } from '../shell/settings.ts';
-import { each } from './device-arguments.ts';
+import { choiceOf, wordsOf } from '../../model/vm/settings/words.ts';
+import { vmNames, wholeNumber } from '../shell/arguments.ts';
+import { defined, Settings } from '../shell/settings.ts';
+import { affinityArgument, joinedAffinity } from './affinity-argument.ts';
+import { bootOrderArgument, each } from './device-arguments.ts';
+import { accumulated } from './option-rules.ts';
 import { durationBetween, memorySize, yesOrNo } from './quantity-arguments.ts';
 
-type Parser = (text: string, earlier: never) => AnyValue;
+type Parser = (text: string, earlier: never) => unknown;
+
+const groupArgument = accumulated((group) => [group]);
 
 /** The settings that have a syntax of their own. The others are read as their type says. */
 const parsers: Partial<Record<SettingKey, Parser>> = {
+  bootOrder: accumulated(bootOrderArgument),
   cpuModel: cpuModelArgument,
   cpuFlags: cpuFlagsArgument,
   topology: topologyArgument,
@@ -31,6 +38,9 @@ const parsers: Partial<Record<SettingKey, Parser>> = {
   checks: each(checkArgument),
   pci: poolsArgument,
   usb: poolsArgument,
+  after: accumulated(vmNames),
+  separate: groupArgument,
+  affinity: each(affinityArgument),
 };
 
 /** The command's options have each value under the key of the API. They stay out of the command's type: one chain of
@@ -44,27 +54,67 @@ export function addSettingOptions(
     const { type, default: absent, option: flags, help, changeHelp = help } = settingOf(key);
     const isSwitch = purpose === 'create' && absent === false;
     const option: Option = new Option(
-      type.kind === 'flag' && !isSwitch ? `${flags} <yes|no>` : flags,
+      isSwitch || flags.includes('<') ? flags : `${flags} <yes|no>`,
       purpose === 'create' ? help : changeHelp,
     );
-    const parse = isSwitch ? undefined : (parsers[key] ?? parserOf(type));
-    if (parse !== undefined) option.argParser(parse as (text: string) => AnyValue);
-    if (type.kind === 'choice') option.choices(type.choices);
+    if (type.kind === 'choice') option.choices(wordsOf(type));
+    const parse = option.required && (parsers[key] ?? parserOf(type));
+    if (parse) option.argParser(parse as (text: string) => unknown);
     option.attributeName = () => key;
     command.addOption(option);
+    if (key === 'separate') command.addOption(formerAntiAffinity());
   }
 }
 
+function formerAntiAffinity() {
+  const option = new Option('--separate <group>').argParser(groupArgument);
+  option.attributeName = () => 'formerSeparate';
+  return option.hideHelp().conflicts('separate');
+}
+
+/** The repeatable options whose values a request spells differently. */
+interface Collected {
+  readonly separate?: readonly string[];
+  readonly formerSeparate?: readonly string[];
+  readonly affinity?: readonly Affinity[];
+}
+
+/** Returns all of a command's options, with the settings among them as a request has them. */
+export function withSettingsRead<Options extends object>(options: Options) {
+  const {
+    formerSeparate,
+    separate = formerSeparate,
+    affinity,
+    ...rest
+  }: Options & Collected = options;
+  return {
+    ...rest,
+    ...defined({
+      separate: separate && normalGroups(separate),
+      affinity: affinity?.reduce(joinedAffinity),
+    }),
+  };
+}
+
+/** Returns only the settings among a command's options. */
 export function settingsIn(options: object): SettingsRequest {
-  return byKey(settingKeys, (key) => (options as SettingsRequest)[key]) as SettingsRequest;
+  const given: SettingsRequest = withSettingsRead(options);
+  return byKey(settingKeys, (key) => given[key]) as SettingsRequest;
 }
 
 function parserOf(type: SettingType): Parser | undefined {
   if (type.kind === 'flag') return yesOrNo;
+  if (type.kind === 'choice') return (word) => choiceArgument(type, word);
   if (type.kind === 'memory') return memorySize;
   if (type.kind === 'count') return wholeNumber(type.min, type.max);
   if (type.kind === 'list') return each(String);
   return type.kind === 'duration' ? durationBetween(type.min, type.max) : undefined;
+}
+
+function choiceArgument(type: ChoiceType, word: string): string {
+  const choice = choiceOf(type, word);
+  if (choice !== undefined) return choice;
+  throw new InvalidArgumentError(`Allowed choices are ${wordsOf(type).join(', ')}.`);
 }
 
 function cpuModelArgument(text: string): string {

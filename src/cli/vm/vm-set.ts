@@ -1,14 +1,11 @@
 // `holdfast vm set`: changes to an existing VM.
 
 import { type Command, Option } from '@commander-js/extra-typings';
-import { limits } from '../../model/limits.ts';
-import { firmwareKinds } from '../../model/vm/firmware.ts';
+import type { Setting } from '../../model/vm/settings/setting.ts';
 import { isRemovable, keysWhere, settingOf } from '../../model/vm/settings/values.ts';
 import type { NicRequestBody } from '../../schema/vm/devices.ts';
 import type { VmChangeBody } from '../../schema/vm/vm-change.ts';
 import { warnIfOneHost } from '../create/failover-warning.ts';
-import { readyWhenValue, ruleFields, ruleOptions, whenHungValue } from '../create/restart-rules.ts';
-import { wholeNumber } from '../shell/arguments.ts';
 import { UsageError } from '../shell/failure.ts';
 import { vmName } from '../shell/names.ts';
 import type { Session } from '../shell/session.ts';
@@ -16,15 +13,18 @@ import { defined, oneOf } from '../shell/settings.ts';
 import { changedText, warnOfLag } from '../tables/vm-devices.ts';
 import {
   bootArgument,
-  bootOrderArgument,
   each,
   nicArgument,
   nicSecurityArgument,
   splitCardName,
 } from '../values/device-arguments.ts';
-import { accumulated } from '../values/option-rules.ts';
-import { memorySize, yesOrNo } from '../values/quantity-arguments.ts';
-import { addSettingOptions, poolsArgument, tagsArgument } from '../values/setting-options.ts';
+import { yesOrNo } from '../values/quantity-arguments.ts';
+import {
+  addSettingOptions,
+  poolsArgument,
+  tagsArgument,
+  withSettingsRead,
+} from '../values/setting-options.ts';
 import {
   addCloudInitOptions,
   type CloudInitOptions,
@@ -32,23 +32,16 @@ import {
   withCloudInitChange,
 } from './cloud-init-change.ts';
 
-/** Options that `--unset` takes, each with its field in the request and the value that removes it. */
-const removable: Readonly<Record<string, readonly [field: string, empty?: unknown]>> = {
-  after: ['after'],
-  'anti-affinity': ['separate'],
-  together: ['together'],
-  affinity: ['affinity'],
-  'max-restarts': ['maxRestarts'],
-  'boot-order': ['bootOrder'],
-  ...Object.fromEntries(
-    keysWhere((it) => isRemovable(it) || it.default === '' || it.type.kind === 'list').map(
-      (key) => {
-        const { option, default: empty } = settingOf(key);
-        return [new Option(option).name(), [key, empty]];
-      },
-    ),
-  ),
-};
+/** Whether a VM can be without the setting. One whose default is a real value is set to that value instead. */
+function canBeUnset(setting: Setting): boolean {
+  if (setting.default === undefined) return isRemovable(setting);
+  return setting.default === '' || setting.type.kind === 'list';
+}
+
+/** The settings that `--unset` takes, by the names of their options. */
+const removable = Object.fromEntries(
+  keysWhere(canBeUnset).map((key) => [new Option(settingOf(key).option).name(), key]),
+);
 
 const unsettable = [...Object.keys(removable), ...cloudInitSettings];
 
@@ -57,15 +50,13 @@ function removableOption(text: string): string {
   return oneOf(unsettable)(text);
 }
 
-/** The command, with the options for the VM's name, hardware and tags. */
+/** The command, with the options that do not follow from the table of settings. */
 function setCommand(vm: Command) {
   return vm
     .command('set')
     .description("Change a VM's name, size, hardware, cloud-init, tags or HA settings")
     .argument('<name>', 'name or id of the VM')
     .option('--name <name>', 'new name', vmName)
-    .option('--memory <size>', 'memory size, such as 2GiB', memorySize)
-    .option('--cpus <number>', 'number of vCPUs', wholeNumber(1, limits.maxCpus))
     .option(
       '--nic <card>',
       'replace a network card, keeping its MAC address: [nicN,] (default: nic0) and then as for `vm create` (repeatable)',
@@ -86,24 +77,6 @@ function setCommand(vm: Command) {
       '--boot <image>',
       '`disk`, or the name of a kernel in the host configuration',
       bootArgument,
-    )
-    .option(
-      '--boot-order <devices>',
-      'boot order, such as cdrom,disk',
-      accumulated(bootOrderArgument),
-    )
-    .addOption(
-      new Option('--firmware <firmware>', 'firmware of a VM that is off').choices(firmwareKinds),
-    )
-    .option(
-      '--secure-boot <yes|no>',
-      'start only signed boot loaders; needs --reset-efivars if the VM has UEFI variables',
-      yesOrNo,
-    )
-    .option(
-      '--tpm <yes|no>',
-      'whether it has a TPM 2.0; the state of a removed one is kept',
-      yesOrNo,
     )
     .option(
       '--reset-efivars',
@@ -131,47 +104,12 @@ function addPoolOptions(command: Pick<Command<unknown[]>, 'addOption'>): void {
     );
 }
 
-function withHaOptions(command: ReturnType<typeof setCommand>) {
-  return command
-    .option('--protected <yes|no>', 'whether HA restarts it after a failure', yesOrNo)
-    .addOption(ruleOptions.priority)
-    .addOption(ruleOptions.after)
-    .addOption(
-      new Option(
-        '--ready-when <event>',
-        "what VMs that start after it wait for: its start, or its guest's first heartbeat",
-      )
-        .choices(['started', 'heartbeat'])
-        .argParser(readyWhenValue),
-    )
-    .addOption(ruleOptions.antiAffinity)
-    .addOption(ruleOptions.formerAntiAffinity)
-    .addOption(ruleOptions.separateRequired)
-    .addOption(ruleOptions.together)
-    .addOption(ruleOptions.affinity)
-    .addOption(ruleOptions.maxRestarts)
-    .addOption(
-      new Option(
-        '--isolation-response <action>',
-        'action when its host is isolated from the cluster',
-      ).choices(['pause', 'kill'] as const),
-    )
-    .addOption(
-      new Option(
-        '--when-hung <action>',
-        'action when the guest stops sending heartbeats and doing disk I/O',
-      )
-        .choices(['restart', 'ignore'])
-        .argParser(whenHungValue),
-    );
-}
-
 export function addSet(vm: Command, session: Session): void {
   const command = setCommand(vm);
   addSettingOptions(command, 'change');
   addPoolOptions(command);
   addCloudInitOptions(command);
-  withHaOptions(command)
+  command
     .option(
       '--unset <option>',
       `remove a setting: ${unsettable.join(', ')} (repeatable)`,
@@ -206,11 +144,9 @@ export function addSet(vm: Command, session: Session): void {
         unset = [],
         ...given
       } = await withCloudInitChange<typeof options & CloudInitOptions>(options);
-      const { memory, nic = [], addNic, setNic, removeNic = [], ...rest } = given;
-      const { antiAffinity, separate, affinity, ...plain } = rest;
+      const { nic = [], addNic, setNic, removeNic = [], ...plain } = withSettingsRead(given);
       const change: VmChangeBody = {
-        ...defined({ ...plain, memoryBytes: memory, addNics: addNic }),
-        ...ruleFields({ antiAffinity, separate, affinity }),
+        ...defined({ ...plain, addNics: addNic }),
         ...nicChanges(nic, removeNic),
         ...(setNic && { nicSecurity: byCard(setNic) }),
       };
@@ -234,9 +170,9 @@ export function addSet(vm: Command, session: Session): void {
 
 function withUnset(change: VmChangeBody, unset: readonly string[]): VmChangeBody {
   const fields = Object.entries(removable).filter(([option]) => unset.includes(option));
-  const [both] = fields.find(([, [field]]) => field in change) ?? [];
+  const [both] = fields.find(([, field]) => field in change) ?? [];
   if (both !== undefined) throw new UsageError(`--${both} and --unset ${both} exclude each other.`);
-  const empty = fields.map(([, [field, value = null]]) => [field, value] as const);
+  const empty = fields.map(([, field]) => [field, settingOf(field).default ?? null] as const);
   return { ...change, ...Object.fromEntries(empty) };
 }
 

@@ -8,6 +8,8 @@ import { type DiskSettings, diskSettingsOf, limitKeys } from '../../model/vm/dis
 import {
   type AnySettings,
   byKey,
+  givenValue,
+  type SettingKey,
   settingKeys,
   settingOf,
   settingValue,
@@ -25,9 +27,14 @@ export function diffMachine(
 ): { readonly differences: Difference[]; readonly change: VmChange } {
   const { cpuModel, ...others } = request;
   const asked: AnySettings = cpuModel === autoCpuModel ? others : request;
-  const keys = settingKeys.filter((key) => asked[key] !== undefined || !settingOf(key).isChosen);
-  const valuesOf = (vm: AnySettings) => byKey(keys, (key) => settingValue(vm, key)) as Values;
-  const own = differencesOf(valuesOf(spec), valuesOf(asked));
+  const keys = settingKeys.filter(
+    (key) => givenValue(asked, key) !== undefined || !settingOf(key).isChosen,
+  );
+  const valuesOf = (vm: AnySettings) => byKey(keys, (key) => comparableValue(vm, key)) as Values;
+  const own = differencesOf(
+    { ...valuesOf(spec), boot: spec.boot },
+    { ...valuesOf(asked), boot: request.boot ?? spec.boot },
+  );
   const disks = matchDisks(hardDisks(spec.disks), request.disks).flatMap((disk, index) => {
     const wanted = request.disks[index];
     const differences = disk && wanted && differencesOf(diskValues(disk), diskValues(wanted));
@@ -50,6 +57,12 @@ export function diffMachine(
       ...(disks.length === 0 ? {} : { disks: Object.fromEntries(changes) }),
     },
   };
+}
+
+function comparableValue(vm: AnySettings, key: SettingKey): JsonValue {
+  const { comparable } = settingOf(key);
+  const value = settingValue(vm, key);
+  return value === null || comparable === undefined ? value : comparable(value as never);
 }
 
 function differencesOf(current: Values, wanted: Values): Difference[] {

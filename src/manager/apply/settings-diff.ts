@@ -5,7 +5,6 @@
 import { type JsonValue, sameJson } from '../../model/json.ts';
 import type { CloudInit } from '../../model/vm/cloud-init.ts';
 import { addressesByCard, cardNames, matchCards } from '../../model/vm/device-labels/cards.ts';
-import { cpusOf } from '../../model/vm/machine-settings.ts';
 import { type Nic, nicNames } from '../../model/vm/nic.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
 import type { Difference } from '../../schema/vm/plan.ts';
@@ -15,7 +14,6 @@ import type { HostContext } from '../context/host.ts';
 import { withGroupCopies } from '../firewall/copies.ts';
 import type { VmChange, VmRequest } from '../requests.ts';
 import { changedNics } from '../vm/nics.ts';
-import { normalised } from '../vm/placement-rules.ts';
 import { diffCloudInit } from './cloud-init-diff.ts';
 import { diffMachine } from './machine-diff.ts';
 
@@ -33,23 +31,6 @@ export function diffSettings(
   request: VmRequest,
 ): SettingsDiff {
   const { spec } = view;
-  const chosen = {
-    boot: spec.boot,
-    firmware: spec.firmware ?? 'bios',
-    secureBoot: spec.secureBoot ?? false,
-    tpm: spec.tpm ?? false,
-  };
-  const current: Readonly<Record<string, unknown>> = { ...withDefaults(spec), ...chosen };
-  const wanted = {
-    ...withDefaults(request),
-    boot: request.boot ?? chosen.boot,
-    firmware: request.firmware ?? (request.secureBoot === true ? 'uefi' : chosen.firmware),
-    secureBoot: request.secureBoot ?? (request.firmware !== 'bios' && chosen.secureBoot),
-    tpm: request.tpm ?? chosen.tpm,
-  };
-  const plain = Object.entries(wanted)
-    .map(([key, to]) => ({ key, from: current[key], to }))
-    .filter(({ from, to }) => !isSame(from, to));
   const machine = diffMachine(spec, request);
   const cards = diffNics(context, view, request);
   const { cloudInit } = request;
@@ -60,9 +41,8 @@ export function diffSettings(
       : keptSeed(spec, cards.named),
   );
   return {
-    differences: [...plain, ...machine.differences, ...cards.differences, ...seed.differences],
+    differences: [...machine.differences, ...cards.differences, ...seed.differences],
     change: {
-      ...(Object.fromEntries(plain.map(({ key, to }) => [key, to])) as VmChange),
       ...machine.change,
       ...seed.change,
       ...(cards.differences.length === 0 ? {} : { nics: cards.nics }),
@@ -83,29 +63,6 @@ function keptSeed(
     (name) => has(nics, name) === has(cards, name),
   );
   return isAsBefore ? undefined : { ...cloudInit, ip: Object.fromEntries(kept) };
-}
-
-/** One form for all spellings of a setting. Null removes it in a change. */
-function withDefaults(vm: VmRequest | VmView['spec']) {
-  const { after = [], separate, separateRequired, affinity } = normalised(vm);
-  const { required, ...preferred } = affinity ?? {};
-  return {
-    cpus: vm.cpus ?? cpusOf(vm.topology),
-    memoryBytes: vm.memoryBytes,
-    bootOrder: vm.bootOrder ?? null,
-    protected: vm.protected ?? true,
-    priority: vm.priority ?? 'medium',
-    after: after.length === 0 ? null : after,
-    readyWhen: vm.readyWhen ?? 'started',
-    separate: separate ?? null,
-    separateRequired: separateRequired ?? false,
-    together: vm.together ?? null,
-    affinity:
-      affinity === undefined ? null : { ...preferred, ...(required === true ? { required } : {}) },
-    maxRestarts: vm.maxRestarts ?? null,
-    isolationResponse: vm.isolationResponse ?? 'pause',
-    whenHung: vm.whenHung ?? 'restart',
-  };
 }
 
 /** `named` has the cards in the order of the definition. */

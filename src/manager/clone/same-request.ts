@@ -2,9 +2,8 @@
 // recovered one. The callers add disks, cards and cloud-init, in which these differ.
 
 import { cpuChoiceOf } from '../../model/cpu/cpu.ts';
-import { firmwareSettingsOf } from '../../model/vm/firmware.ts';
 import { copiedSettings } from '../../model/vm/settings/values.ts';
-import { rulesOf, type VmSpec } from '../../model/vm/vm.ts';
+import { type VmSpec } from '../../model/vm/vm.ts';
 import { importedCopies } from '../firewall/copies.ts';
 import type { VmRequest } from '../requests.ts';
 
@@ -12,15 +11,12 @@ export function sameRequest(
   spec: VmSpec,
   identity: 'keep' | 'new',
 ): Omit<VmRequest, 'name' | 'disks'> {
-  const { cpus, memoryBytes, hardware } = spec;
+  const { hardware } = spec;
+  // The boot order may name devices that the new VM does not get.
+  const { bootOrder: _, ...settings } = copiedSettings(spec, identity);
   const firewallGroups = importedCopies(spec);
   return {
-    cpus,
-    memoryBytes,
-    protected: spec.protected,
-    ...rulesOf(spec),
-    ...copiedSettings(spec, identity),
-    ...firmwareSettingsOf(spec),
+    ...settings,
     ...(Object.keys(firewallGroups).length > 0 && { firewallGroups }),
     ...(hardware && { machineType: hardware.machineType, ...cpuChoiceOf(hardware) }),
   };

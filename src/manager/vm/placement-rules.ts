@@ -10,9 +10,11 @@ import { HoldfastError } from '../../model/errors.ts';
 import { footprintOf, hypervisorOf } from '../../model/ha/footprint.ts';
 import { ruleSubjects } from '../../model/ha/rule-subjects.ts';
 import type { VmId } from '../../model/ids.ts';
-import { type HaRules, type HostAffinity, separateLabels } from '../../model/vm/vm.ts';
+import { ruleKeys } from '../../model/vm/settings/values.ts';
+import { type HaRules, type VmSpec } from '../../model/vm/vm.ts';
 import type { StorageCatalog } from '../../storage/api/storage.ts';
 import type { Upgrade } from '../settings/upgrade.ts';
+import { assertSettingLevels, withStoredSettings } from './devices/machine.ts';
 import { refused } from './refused.ts';
 
 type Rules = Omit<HaRules, 'priority'>;
@@ -27,41 +29,14 @@ export const contradictingFields = [
 ] as const;
 
 /** One form for all spellings. What only spells out a default is dropped, so that older releases can read the rest. */
-export function normalised<Some extends Rules>(from: Some): Some {
-  const { separateRequired, affinity } = from;
-  const labels = [...new Set(separateLabels(from))];
-  const all = {
-    ...from,
-    separate: labels.length > 1 ? labels : labels[0],
-    separateRequired: separateRequired === true ? true : undefined,
-    affinity: affinity && normalisedAffinity(affinity),
-  };
-  return Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined)) as Some;
-}
-
-function normalisedAffinity({ ranks = {}, failback, ...rest }: HostAffinity): HostAffinity {
-  const ranked = Object.entries(ranks).filter(([, rank]) => rank !== 0);
-  return {
-    ...rest,
-    ...(ranked.length === 0 ? {} : { ranks: Object.fromEntries(ranked) }),
-    ...(failback === true ? { failback } : {}),
-  };
+export function normalised(spec: VmSpec): VmSpec {
+  return withStoredSettings(spec);
 }
 
 /** Checks normalised rules by themselves. */
 export function assertPlacementRules(rules: Rules, upgrade: Pick<Upgrade, 'require'>): void {
-  const { separate, separateRequired, together, affinity, maxRestarts } = rules;
-  const advanced = {
-    'More than one anti-affinity group': Array.isArray(separate) ? separate : undefined,
-    'Required anti-affinity': separateRequired,
-    'A together group': together,
-    'An affinity with ranks': affinity?.ranks,
-    Failback: affinity?.failback,
-    'A restart limit': maxRestarts,
-  };
-  for (const [subject, value] of Object.entries(advanced)) {
-    if (value !== undefined) upgrade.require('advancedPlacement', subject);
-  }
+  const { separate, separateRequired, affinity } = rules;
+  assertSettingLevels(rules, upgrade, ruleKeys);
   if (separateRequired === true && separate === undefined) {
     const hint = 'Give it one with `--anti-affinity GROUP`, or with `antiAffinity` in its file.';
     throw refused('separateRequired', 'the VM has no anti-affinity group', hint);

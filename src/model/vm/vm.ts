@@ -4,7 +4,6 @@ import type { AddressMark } from '../cluster-address.ts';
 import { guestCpuOf } from '../cpu/cpu.ts';
 import type { ObjectId } from '../ids.ts';
 import type { ImageMark } from '../images/image.ts';
-import { limits } from '../limits.ts';
 import { hasSecurity } from '../network/card-security.ts';
 import type { GroupCopy } from '../network/firewall.ts';
 import { networksOf } from '../network/guest-networks.ts';
@@ -17,10 +16,20 @@ import { type DiskAttachment, type DiskSettings, diskSettingsOf } from './disk-s
 import { type FirmwareMedia, type FirmwareSettings, uefiBuildOf } from './firmware.ts';
 import type { Generation } from './generation.ts';
 import type { Hardware } from './hardware.ts';
-import { isBridged, maxNics, type Nic } from './nic.ts';
+import { isBridged, type Nic } from './nic.ts';
 import type { PathDisk } from './path-disk.ts';
 import type { RbdDisk } from './rbd-disk.ts';
-import { machineKeys, type StoredSettings } from './settings/values.ts';
+import { bootKinds } from './settings/basics.ts';
+import { ruleSettings } from './settings/ha.ts';
+import {
+  byKey,
+  type CompleteSettings,
+  type RuleKey,
+  ruleKeys,
+  type SettingValue,
+  type StoredSettings,
+  startKeys,
+} from './settings/values.ts';
 import type { Snapshot, SnapshotMedia, SnapshotPart } from './snapshot.ts';
 import type { StandbyMark } from './standby-mark.ts';
 
@@ -63,16 +72,7 @@ export const cdromName = 'cdrom';
 export const cdromNames = [cdromName, 'cdrom2'] as const;
 export type CdromName = (typeof cdromNames)[number];
 
-/** `disk` and `net` stand for all disks and all network cards. */
-const bootKinds = ['disk', 'cdrom', 'net'] as const;
-export type BootDevice = (typeof bootKinds)[number] | 'cdrom2' | `disk${number}` | `nic${number}`;
-
-export const bootDevices: readonly BootDevice[] = [
-  ...bootKinds,
-  'cdrom2',
-  ...Array.from({ length: limits.maxDisks }, (_, index) => `disk${index}` as const),
-  ...Array.from({ length: maxNics }, (_, index) => `nic${index}` as const),
-];
+export type BootDevice = SettingValue<'bootOrder'>[number];
 
 export type DiskSpec = ObjectDisk | PathDisk | RbdDisk;
 
@@ -165,42 +165,16 @@ export function pathDisks(disks: readonly DiskSpec[]): PathDisk[] {
   return disks.filter(isPathDisk);
 }
 
-export const restartPriorities = ['highest', 'high', 'medium', 'low', 'lowest'] as const;
+export const restartPriorities = ruleSettings.priority.type.choices;
 export type RestartPriority = (typeof restartPriorities)[number];
 
 /** Rules that HA follows when it restarts a VM or when the VM's host is cut off. They are part of the VM's protection
  * state, from which any master can read them. */
-export interface HaRules {
+export interface HaRules extends Pick<StoredSettings, RuleKey> {
   readonly priority: RestartPriority;
-  /** Names of VMs that must run before HA starts this one. HA does not wait for those that are not protected. */
-  readonly after?: readonly string[];
-  /** When this VM counts as running for VMs that start after it; absent: `started`. */
-  readonly readyWhen?: 'started' | 'heard';
-  /** VMs that share a label are placed on different hosts where possible. A single label is stored as a string. */
-  readonly separate?: string | readonly string[];
-  /** The VM never shares a host with one that shares a `separate` label. This binds the other VM as well. */
-  readonly separateRequired?: boolean;
-  /** VMs with the same label run on one host, and the placement rules of each bind all. */
-  readonly together?: string;
-  readonly affinity?: HostAffinity;
-  /** What happens to the guest when its lease lapses; absent: `pause`. */
-  readonly isolationResponse?: 'pause' | 'kill';
-  /** What happens to the guest if it hangs; absent: `restart`. */
-  readonly whenHung?: 'restart' | 'leave';
-  /** How often in a row HA tries to restart the VM before it leaves it in the error state; absent: without limit. */
-  readonly maxRestarts?: number;
 }
 
-export type HostAffinity = {
-  /** Hosts on which HA starts the VM if it can. */
-  readonly hosts: readonly string[];
-  /** HA starts the VM on no other host. */
-  readonly required?: boolean;
-  /** By host of `hosts`: a higher rank is preferred; absent: 0. */
-  readonly ranks?: Readonly<Record<string, number>>;
-  /** The running VM is migrated to a host that it prefers, once that host is stable. */
-  readonly failback?: boolean;
-};
+export type HostAffinity = SettingValue<'affinity'>;
 
 export function separateLabels({ separate }: Pick<HaRules, 'separate'>): readonly string[] {
   return typeof separate === 'string' ? [separate] : (separate ?? []);
@@ -213,20 +187,10 @@ export function affinityScore(affinity: HostAffinity | undefined, host: string):
   return typeof rank === 'number' ? 1 + rank : 1;
 }
 
-export interface VmSpec
-  extends HaRules,
-    StoredSettings,
-    StandbyMark,
-    ImageMark,
-    AddressMark,
-    FirmwareSettings,
-    Generation {
+export interface VmSpec extends CompleteSettings, StandbyMark, ImageMark, AddressMark, Generation {
   readonly name: string;
-  readonly cpus: number;
-  readonly memoryBytes: number;
   readonly boot: Boot;
   readonly disks: readonly DiskSpec[];
-  readonly protected: boolean;
   // The fields below exist from feature level 1 on.
   /** Absent: the VM has the hardware of level 0 (`legacyHardware`), on the host's newest machine type. */
   readonly hardware?: Hardware;
@@ -238,8 +202,6 @@ export interface VmSpec
   readonly cloudInit?: CloudInit;
   /** Counts the changes of `cloudInit`, which is too large and too secret to be among the `startFields` itself. */
   readonly cloudInitRevision?: number;
-  /** What the firmware tries, if `boot` is `disk`; absent: the disks, then the CD-ROM. */
-  readonly bootOrder?: readonly BootDevice[];
   /** The CD-ROM drives that it has even without an image. From feature level 3 on. */
   readonly drives?: readonly CdromName[];
   /** Counts the changes that HA must know of; absent: 0. */
@@ -254,19 +216,7 @@ export interface VmSpec
 export type Idempotency = { readonly key: string; readonly request: string };
 
 /** The fields whose changes take effect at the VM's next start. */
-export const startFields = [
-  'cpus',
-  'memoryBytes',
-  'boot',
-  'bootOrder',
-  'nics',
-  'hardware',
-  ...machineKeys,
-  'firmware',
-  'secureBoot',
-  'tpm',
-  'cloudInitRevision',
-] as const;
+export const startFields = [...startKeys, 'boot', 'nics', 'hardware', 'cloudInitRevision'] as const;
 
 export type VmSnapshot = Snapshot<Pick<VmSpec, (typeof startFields)[number]>>;
 
@@ -328,20 +278,7 @@ export function requirementsOf(
 
 /** Returns only the HA rules of `from`. */
 export function rulesOf(from: HaRules): HaRules {
-  const { priority, after, readyWhen, separate, affinity, isolationResponse, whenHung } = from;
-  const { separateRequired, together, maxRestarts } = from;
-  return {
-    priority,
-    ...(after === undefined ? {} : { after }),
-    ...(readyWhen === undefined ? {} : { readyWhen }),
-    ...(separate === undefined ? {} : { separate }),
-    ...(separateRequired === undefined ? {} : { separateRequired }),
-    ...(together === undefined ? {} : { together }),
-    ...(affinity === undefined ? {} : { affinity }),
-    ...(isolationResponse === undefined ? {} : { isolationResponse }),
-    ...(whenHung === undefined ? {} : { whenHung }),
-    ...(maxRestarts === undefined ? {} : { maxRestarts }),
-  };
+  return byKey(ruleKeys, (key) => from[key]) as HaRules;
 }
 
 /** What a VM's guest does on the host that answers for it. */

@@ -18,7 +18,7 @@ import {
   textOrNull,
   texts,
 } from '../common.ts';
-import { haRules } from '../vm/vm-request.ts';
+import { haRules } from '../vm/settings.ts';
 
 const Size = closed({ cpus: integer('Number of CPUs.'), memoryBytes: number('Memory.') });
 

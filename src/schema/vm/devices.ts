@@ -6,7 +6,6 @@ import { networkFaultCauses } from '../../model/network/guest-networks.ts';
 import { ipv4Pattern } from '../../model/network/ip.ts';
 import { maxRemovedKeys } from '../../model/vm/cloud-init.ts';
 import { maxNicQueues, maxNics, nicModels } from '../../model/vm/nic.ts';
-import { bootDevices } from '../../model/vm/vm.ts';
 import {
   between,
   closed,
@@ -180,13 +179,6 @@ export const CloudInitChange = closed({
     'Replaces the user data, all of which the guest then runs; null removes it.',
   ),
 });
-
-export const BootOrder = Type.Array(
-  Type.Enum([...bootDevices], {
-    description: 'disk, cdrom, cdrom2, net, or a name such as disk1 or nic0',
-  }),
-  { minItems: 1, maxItems: bootDevices.length, description: 'a list of boot devices' },
-);
 
 export const HardwareReply = closed({
   machineType: text('QEMU machine type.'),

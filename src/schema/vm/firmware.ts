@@ -1,35 +1,8 @@
 // Schemas of a VM's firmware and TPM.
 
 import { Type } from 'typebox';
-import { efivarsBytes, firmwareKinds } from '../../model/vm/firmware.ts';
-import { closed, Flag, field, optional } from '../common.ts';
-
-export const firmwareChoice = {
-  firmware: optional(
-    Type.Enum([...firmwareKinds], { description: firmwareKinds.join(' or ') }),
-    'The firmware. With `uefi` the VM gets the object `efivars` for its variables.',
-    '`bios`; `uefi` with `secureBoot`',
-  ),
-  secureBoot: optional(
-    Flag,
-    "The UEFI firmware starts only signed boot loaders. New variables have Microsoft's and Debian's keys.",
-    '`false`',
-  ),
-  tpm: optional(Flag, 'Adds a TPM 2.0, and the object `tpm` for its state.', '`false`'),
-};
-
-export const firmwareChange = {
-  firmware: optional(firmwareChoice.firmware, 'The firmware. The VM must be off.', 'unchanged'),
-  secureBoot: optional(
-    Flag,
-    'The VM must be off. If it has UEFI variables, this needs `resetEfivars`.',
-  ),
-  tpm: optional(Flag, 'The VM must be off. The state of a removed TPM is kept.'),
-  resetEfivars: optional(
-    Flag,
-    "Replaces the UEFI variables with the firmware's template. The VM must be off.",
-  ),
-};
+import { efivarsBytes } from '../../model/vm/firmware.ts';
+import { closed, field, optional } from '../common.ts';
 
 export const efivarsKey = optional(
   closed({

@@ -8,13 +8,14 @@ import {
   byKey,
   type ChangedValue,
   isRemovable,
+  ruleKeys,
   type SettingKey,
   type SettingValue,
   settingKeys,
   settingOf,
   storedKeys,
 } from '../../model/vm/settings/values.ts';
-import { between, closed, Flag, optional, orNull } from '../common.ts';
+import { between, closed, Flag, field, optional, orNull } from '../common.ts';
 
 export const MemoryBytes = Type.Integer({
   minimum: limits.minMemoryBytes,
@@ -23,6 +24,24 @@ export const MemoryBytes = Type.Integer({
 });
 
 const Count = between(1, limits.maxCpus);
+
+const Affinity = closed({
+  hosts: field(
+    Type.Array(Type.String({ minLength: 1 }), { minItems: 1, description: 'a list of hosts' }),
+    'Hosts that the VM prefers.',
+  ),
+  required: optional(Flag, 'Run the VM on no other host.', '`false`'),
+  ranks: optional(
+    Type.Record(Type.String(), between(0, limits.maxAffinityRank)),
+    'Ranks of some of these hosts, by name. A higher rank is preferred.',
+    '0 for each host',
+  ),
+  failback: optional(
+    Flag,
+    'Migrate the running VM to a host that it prefers, once that host is stable.',
+    '`false`',
+  ),
+});
 
 function schemaOf(type: SettingType): TSchema {
   switch (type.kind) {
@@ -34,18 +53,24 @@ function schemaOf(type: SettingType): TSchema {
     case 'duration':
       return between(type.min, type.max);
     case 'choice': {
-      const description = type.choices.join(', ').replace(/, (?=[^,]*$)/, ' or ');
+      const { description = type.choices.join(', ').replace(/, (?=[^,]*$)/, ' or ') } = type;
       return Type.Enum([...type.choices], { description });
     }
     case 'text': {
       const { kind: _, ...rules } = type;
       return Type.String(rules);
     }
-    case 'list':
-      return Type.Array(schemaOf(type.item), {
-        maxItems: type.maxItems,
-        description: type.description,
-      });
+    case 'list': {
+      const { kind: _, item, ...rules } = type;
+      return Type.Array(schemaOf(item), rules);
+    }
+    case 'oneOrList': {
+      const { maxItems, description } = type;
+      const item = schemaOf(type.item);
+      return Type.Union([item, Type.Array(item, { minItems: 1, maxItems })], { description });
+    }
+    case 'affinity':
+      return Affinity;
     case 'topology':
       return closed({
         sockets: optional(Count, 'Number of sockets.', '`1`'),
@@ -77,16 +102,16 @@ function changeSchema(setting: Setting): TSchema {
 
 type Schemas<Keys extends SettingKey> = { [Key in Keys]: TOptional<TUnsafe<SettingValue<Key>>> };
 
-export const settingSchemas = byKey(settingKeys, (key) =>
-  settingSchema(settingOf(key)),
-) as Schemas<SettingKey>;
+const schemasOf = <Key extends SettingKey>(keys: readonly Key[]) =>
+  byKey(keys, (key) => settingSchema(settingOf(key))) as unknown as Schemas<Key>;
 
-export const storedSchemas = byKey(storedKeys, (key) => settingSchemas[key]) as Schemas<
-  (typeof storedKeys)[number]
->;
+export const settingSchemas = schemasOf(settingKeys);
+export const storedSchemas = schemasOf(storedKeys);
+export const haRules = schemasOf(ruleKeys);
 
 export const changeSchemas = byKey(settingKeys, (key) => changeSchema(settingOf(key))) as {
   [Key in SettingKey]: TOptional<TUnsafe<ChangedValue<Key>>>;
 };
 
 export const Tag = schemaOf(vmSettings.tags.type.item) as TUnsafe<string>;
+export const Priority = schemaOf(vmSettings.priority.type) as TUnsafe<SettingValue<'priority'>>;

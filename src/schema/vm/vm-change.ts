@@ -14,18 +14,17 @@ import {
   text,
 } from '../common.ts';
 import { CardSecurityChange } from './card-security.ts';
-import { BootOrder, CloudInitChange, NicRequest, NicRequests } from './devices.ts';
-import { firmwareChange } from './firmware.ts';
+import { CloudInitChange, NicRequest, NicRequests } from './devices.ts';
 import { Bandwidth, diskSettings, Iops, limitsSchema } from './machine.ts';
 import { changeSchemas, settingSchemas } from './settings.ts';
 import type { VmReply } from './vm.ts';
-import { haRules, VmRequestSchema } from './vm-request.ts';
+import { VmRequestSchema } from './vm-request.ts';
 
 function removable<Schema extends TSchema>(schema: Schema, expected: string) {
   return optional(orNull(schema, expected), 'As at creation; null removes the setting.');
 }
 
-const { name, cpus, memoryBytes, boot, protected: isProtected } = VmRequestSchema.properties;
+const { name, boot } = VmRequestSchema.properties;
 
 const DiskChange = closed({
   label: removable(diskSettings.label, 'a label'),
@@ -39,13 +38,12 @@ const DiskChange = closed({
 
 export const VmChangeSchema = closed({
   name: optional(name, 'The new name.'),
-  memoryBytes: Type.Optional(memoryBytes),
-  cpus,
   boot,
-  protected: isProtected,
-  priority: haRules.priority,
   ...changeSchemas,
-  ...firmwareChange,
+  resetEfivars: optional(
+    Flag,
+    "Replaces the UEFI variables with the firmware's template. The VM must be off.",
+  ),
   cloudInit: optional(CloudInitChange, 'Changes that the guest applies at its next start.'),
   addTags: optional(settingSchemas.tags, 'Tags to add.'),
   removeTags: optional(settingSchemas.tags, 'Tags to remove.'),
@@ -61,19 +59,6 @@ export const VmChangeSchema = closed({
     Type.Record(Type.String(), DiskChange),
     'Settings of disks, by name. Bus and serial number take effect at the next start.',
   ),
-  bootOrder: removable(BootOrder, 'a list of boot devices'),
-  after: removable(haRules.after, 'a list of VM names'),
-  readyWhen: removable(haRules.readyWhen, 'started, heard'),
-  separate: removable(haRules.separate, 'a group name, a list of them'),
-  separateRequired: removable(haRules.separateRequired, 'true, false'),
-  together: removable(haRules.together, 'a group name'),
-  maxRestarts: removable(haRules.maxRestarts, 'a whole number from 0 to 1000'),
-  affinity: removable(
-    haRules.affinity,
-    '`hosts` and optionally `required`, `ranks` and `failback`',
-  ),
-  isolationResponse: removable(haRules.isolationResponse, 'pause, kill'),
-  whenHung: removable(haRules.whenHung, 'restart, leave'),
   skipRuleCheck: VmRequestSchema.properties.skipRuleCheck,
   nics: optional(
     Type.Record(Type.String(), orNull(NicRequest, 'a network card')),

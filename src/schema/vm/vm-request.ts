@@ -3,9 +3,8 @@
 import { Type } from 'typebox';
 import { limits } from '../../model/limits.ts';
 import { diskFormats } from '../../model/vm/path-disk.ts';
-import { restartPriorities } from '../../model/vm/vm.ts';
+import { vmSettings } from '../../model/vm/settings/table.ts';
 import {
-  between,
   closed,
   Flag,
   field,
@@ -19,88 +18,10 @@ import {
 } from '../common.ts';
 import { HostSource } from '../storage/images.ts';
 import { Policy } from '../storage/policy.ts';
-import { BootOrder, CloudInit, NicRequests } from './devices.ts';
-import { efivarsKey, firmwareChoice } from './firmware.ts';
+import { CloudInit, NicRequests } from './devices.ts';
+import { efivarsKey } from './firmware.ts';
 import { diskSettings } from './machine.ts';
 import { MemoryBytes, settingSchemas } from './settings.ts';
-
-export const Priority = Type.Enum([...restartPriorities], {
-  description: 'highest, high, medium, low or lowest',
-});
-
-const GroupName = marked(
-  'separate',
-  textUpTo(limits.maxNameLength, `a group name of 1 to ${limits.maxNameLength} characters`),
-);
-
-const GroupNames = Type.Array(GroupName, { minItems: 1, maxItems: limits.maxSeparateLabels });
-
-/** The restart rules; see `HaRules`. */
-export const haRules = {
-  priority: optional(Priority, 'Order in which HA restarts VMs.', '`medium`'),
-  after: optional(
-    Type.Array(marked('dependency', VmName), {
-      maxItems: limits.maxDependencies,
-      description: `a list of at most ${limits.maxDependencies} VM names`,
-    }),
-    'HA restarts the VM only after these VMs run. It does not wait for unprotected ones.',
-  ),
-  readyWhen: optional(
-    Type.Enum(['started', 'heard'], { description: 'started or heard' }),
-    'What VMs that start after this one wait for: its start, or the first heartbeat of its guest (`heard`).',
-    '`started`',
-  ),
-  separate: optional(
-    Type.Union([GroupName, GroupNames], {
-      description: `a group name of 1 to ${limits.maxNameLength} characters, or a list of at most ${limits.maxSeparateLabels}`,
-    }),
-    'Anti-affinity group, or several: VMs of one group are placed on different hosts where possible.',
-  ),
-  separateRequired: optional(
-    Flag,
-    'Never share a host with a VM of its anti-affinity groups: the VM waits instead.',
-    '`false`',
-  ),
-  together: optional(
-    marked('together', GroupName),
-    'VMs with the same label run on one host. They fail over and migrate as one.',
-  ),
-  affinity: optional(
-    closed({
-      hosts: field(
-        Type.Array(Type.String({ minLength: 1 }), { minItems: 1, description: 'a list of hosts' }),
-        'Hosts that the VM prefers.',
-      ),
-      required: optional(Flag, 'Run the VM on no other host.', '`false`'),
-      ranks: optional(
-        Type.Record(Type.String(), between(0, limits.maxAffinityRank)),
-        'Ranks of some of these hosts, by name. A higher rank is preferred.',
-        '0 for each host',
-      ),
-      failback: optional(
-        Flag,
-        'Migrate the running VM to a host that it prefers, once that host is stable.',
-        '`false`',
-      ),
-    }),
-    'Host affinity.',
-  ),
-  isolationResponse: optional(
-    Type.Enum(['pause', 'kill'], { description: 'pause or kill' }),
-    'What happens to the guest when its host is isolated and cannot renew the lease.',
-    '`pause`',
-  ),
-  whenHung: optional(
-    Type.Enum(['restart', 'leave'], { description: 'restart or leave' }),
-    'What happens to a guest that has stopped sending heartbeats and does no disk I/O.',
-    '`restart`',
-  ),
-  maxRestarts: optional(
-    between(0, limits.maxRestartLimit),
-    'Restarts in a row that may fail, or end with a guest that exits, before HA leaves the VM in the error state.',
-    'no limit',
-  ),
-};
 
 const Boot = marked(
   'bootImage',
@@ -181,12 +102,8 @@ export const DiskRequestSchema = closed(diskKeys);
 
 export const VmRequestSchema = closed({
   name: field(marked('newVm', VmName), 'Name of the VM, unique in the cluster.'),
-  cpus: optional(
-    between(1, limits.maxCpus),
-    'Number of vCPUs.',
-    '`1`, or as many as `topology` has',
-  ),
-  memoryBytes: field(MemoryBytes, 'Memory size.'),
+  ...settingSchemas,
+  memoryBytes: field(MemoryBytes, vmSettings.memoryBytes.meaning),
   disks: field(
     Type.Array(closed(diskKeys), {
       minItems: 1,
@@ -201,27 +118,18 @@ export const VmRequestSchema = closed({
     "the cluster's default policy",
   ),
   boot: optional(Boot, bootMeaning, '`disk` with `from`, `cdrom` or `secureBoot`, else `counter`'),
-  protected: optional(Flag, 'Whether HA restarts the VM after a failure.', '`true`'),
   nics: optional(NicRequests, 'The network cards, named `nic0`, `nic1` and so on.'),
   cdrom: optional(Iso, 'Adds the disk object `cdrom` for an ISO image.'),
   cdrom2: optional(Iso, 'Adds the disk object `cdrom2` for an ISO image in a second drive.'),
-  bootOrder: optional(
-    BootOrder,
-    'What the firmware tries, in this order: `disk` (all disks), `cdrom`, `cdrom2`, `net` (all cards), or single devices such as `disk1` and `nic0`.',
-    '`[disk, cdrom]`',
-  ),
   cloudInit: optional(
     CloudInit,
     'Gives the guest a NoCloud seed, with the name of the VM as host name. Operators can read it.',
   ),
-  ...settingSchemas,
   baseCpuFlags: optional(
     settingSchemas.cpuFlags,
     'With `cpuModel`, to copy the processor of another VM: its `hardware.baseCpuFlags`.',
   ),
-  ...firmwareChoice,
   efivars: efivarsKey,
-  ...haRules,
   skipRuleCheck: optional(
     Flag,
     'Accept placement rules that contradict those of other VMs. A plan sets it where its later steps resolve that.',

@@ -22,16 +22,16 @@ import {
 import { ObjectViewSchema, UnreadableDiskSchema } from '../storage/object.ts';
 import { StoragePolicySchema } from '../storage/policy.ts';
 import { BackupAgesSchema } from './backup-ages.ts';
-import { BootOrder, CloudInit, HardwareReply, NicReply } from './devices.ts';
+import { CloudInit, HardwareReply, NicReply } from './devices.ts';
 import { firmwareReply } from './firmware.ts';
 import { diskSettings } from './machine.ts';
 import { MigrationSchema } from './migration.ts';
 import { PassedDeviceSchema } from './passed-device.ts';
 import { ServiceStatusSchema } from './service-checks.ts';
-import { storedSchemas } from './settings.ts';
+import { Priority, storedSchemas } from './settings.ts';
 import { SnapshotSchema } from './snapshots.ts';
 import { StandbyMarkSchema } from './standby-mark.ts';
-import { DiskFormat, haRules, Priority } from './vm-request.ts';
+import { DiskFormat } from './vm-request.ts';
 
 const ProtectionStatus = Type.Union([
   closed({
@@ -118,13 +118,14 @@ const DiskSpec = Type.Union([
   }),
 ]);
 
+const { cpus: _cpus, memoryBytes: _memoryBytes, ...otherSettings } = storedSchemas;
+
 export const VmSpecSchema = closed({
   name: text('Name of the VM.'),
   cpus: integer('Number of vCPUs.'),
   memoryBytes: integer('Memory size.'),
   boot: text('`disk`, or the name of a boot image.'),
   disks: field(Type.Array(DiskSpec), 'Disk objects, and disks at paths and on Ceph.'),
-  protected: boolean('Whether HA restarts the VM after a failure.'),
   hardware: optional(
     HardwareReply,
     'The pinned virtual hardware; absent for a VM created at feature level 0.',
@@ -135,9 +136,11 @@ export const VmSpecSchema = closed({
     Type.Integer(),
     'Changes with `cloudInit`, and stands for it in `pending`.',
   ),
-  bootOrder: optional(BootOrder, 'What the firmware tries, in this order.'),
+  ...otherSettings,
+  // A definition always has the next two, and never the defaults of the firmware.
+  protected: boolean('Whether HA restarts the VM after a failure.'),
+  priority: field(Priority, 'Order in which HA restarts VMs.'),
   ...firmwareReply,
-  ...storedSchemas,
   drives: optional(
     Type.Array(Type.Enum(['cdrom', 'cdrom2'])),
     'The CD-ROM drives that it has even without an image.',
@@ -165,8 +168,6 @@ export const VmSpecSchema = closed({
     }),
     'Present if the VM was created with that header. A viewer does not get it.',
   ),
-  ...haRules,
-  priority: field(Priority, 'Order in which HA restarts VMs.'),
 });
 
 export const VmInfoSchema = closed({

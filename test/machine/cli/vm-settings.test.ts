@@ -3,12 +3,12 @@
 import { expect, it } from 'vitest';
 import { stringify } from 'yaml';
 import {
-  fileKeyOf,
   ownValue,
   type SettingKey,
   settingKeys,
   settingOf,
 } from '../../../src/model/vm/settings/values.ts';
+import { fileKeyOf, wordOf } from '../../../src/model/vm/settings/words.ts';
 import { vmAttributes } from '../../../src/terraform/resources/vm/attributes.ts';
 import { valuesOf } from '../../../src/terraform/resources/vm/definition.ts';
 import { machineOf, machineRequest } from '../../../web/src/pages/vms/hardware/machine-values.ts';
@@ -18,8 +18,19 @@ import { served } from './served-cluster.ts';
 
 type Sample = { readonly option: string; readonly value: unknown; readonly file?: unknown };
 
-/** A flag or a choice needs none. Other tests cover the hardware and projects, which need more of the cluster. */
+/** A flag or a choice needs none. */
 const samples: Partial<Record<SettingKey, Sample>> = {
+  cpus: { option: '2', value: 2 },
+  bootOrder: { option: 'disk0', value: ['disk0'] },
+  after: { option: 'dns,ntp', value: ['dns', 'ntp'] },
+  separate: { option: 'data', file: ['data', 'data'], value: 'data' },
+  together: { option: 'shop', value: 'shop' },
+  affinity: {
+    option: 'host-1:0',
+    file: { hosts: ['host-1'], required: false },
+    value: { hosts: ['host-1'] },
+  },
+  maxRestarts: { option: '0', value: 0 },
   uuid: {
     option: '3F2504E0-4F89-41D3-9A0C-0305E82C3301',
     value: '3f2504e0-4f89-41d3-9a0c-0305e82c3301',
@@ -42,10 +53,25 @@ function sampleOf(key: SettingKey): Sample {
   if (type.kind === 'flag') return { option: absent ? 'no' : 'yes', value: !absent };
   if (type.kind !== 'choice') return samples[key] as Sample;
   const other = type.choices.find((choice) => choice !== absent) as string;
-  return { option: other, value: other };
+  return { option: wordOf(key, other), file: wordOf(key, other), value: other };
 }
 
-const keys = settingKeys.filter((key) => key !== 'project' && !settingOf(key).isHardware);
+/** Other tests cover these and the hardware, which need other settings or more of the cluster. */
+const omitted: readonly SettingKey[] = [
+  'memoryBytes',
+  'project',
+  'firmware',
+  'secureBoot',
+  'tpm',
+  'separateRequired',
+];
+const keys = settingKeys.filter((key) => !omitted.includes(key) && !settingOf(key).isHardware);
+const onlyInVmSet: readonly SettingKey[] = [
+  'protected',
+  'readyWhen',
+  'isolationResponse',
+  'whenHung',
+];
 
 it.each(keys)('%s follows from its declaration', async (key) => {
   const cluster = new Cluster({ hosts: 3 });
@@ -67,19 +93,21 @@ it.each(keys)('%s follows from its declaration', async (key) => {
   };
 
   const given = setting.default === false ? [flag] : [flag, option];
-  await run('vm', 'create', 'db', '--memory', '96MiB', '--disk', '1MiB', ...given);
+  if (onlyInVmSet.includes(key)) await apply({ [fileKeyOf(key)]: file });
+  else await run('vm', 'create', 'db', '--memory', '96MiB', '--disk', '1MiB', ...given);
   expect(stored()).toEqual(value);
   expect(await apply({ [fileKeyOf(key)]: file })).toContain('1 unchanged');
-  if (setting.shownAs)
+  if (setting.shownAs && key !== 'cpus')
     expect(await run('vm', 'show', 'db')).toMatch(new RegExp(`^${setting.shownAs}\\b`, 'im'));
 
   const vm = host.manager.vm('db');
   expect(vmAttributes[key]?.use).toBe(setting.isChosen ? 'chosen' : 'optional');
-  expect(valuesOf({ ...vm, objects: [] }, {})[key]).toEqual(value);
-  if (setting.form) expect(machineRequest(machineOf(vm.spec))[key]).toEqual(value);
+  expect(valuesOf({ ...vm, objects: [] }, {})[key]).toEqual(key === 'separate' ? [value] : value);
+  if (setting.form) expect(machineRequest(machineOf(vm.spec))).toHaveProperty([key], value);
 
   await run('vm', 'clone', 'db', 'copy', ...(key === 'template' ? [flag] : []));
-  expect(stored('copy')).toEqual(setting.copy === 'kept' ? value : undefined);
+  const isGroup = key === 'separate' || key === 'together'; // a clone joins no group
+  expect(stored('copy')).toEqual(setting.copy === 'kept' && !isGroup ? value : undefined);
 
   await apply({});
   expect(stored()).toEqual(setting.isChosen ? value : undefined);

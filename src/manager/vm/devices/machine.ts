@@ -12,7 +12,9 @@ import { cpusOf, type VmSize } from '../../../model/vm/machine-settings.ts';
 import { parseCheck } from '../../../model/vm/service-checks.ts';
 import { vmSettings } from '../../../model/vm/settings/table.ts';
 import {
+  type AnySettings,
   ownValue,
+  type SettingKey,
   type StoredSettings,
   settingOf,
   storedSettings,
@@ -77,8 +79,21 @@ export function assertChecks({ checks = [] }: Pick<StoredSettings, 'checks'>): v
   }
 }
 
+/** Without `keys`, it checks all settings but those of the hardware. */
+export function assertSettingLevels(
+  vm: AnySettings,
+  upgrade: Pick<Upgrade, 'require'>,
+  keys?: readonly SettingKey[],
+): void {
+  for (const key of usedKeys(vm, keys)) {
+    const { feature, featureUse } = settingOf(key);
+    const subject = featureUse?.(ownValue(vm, key) as never);
+    if (feature !== undefined && subject !== null) upgrade.require(feature, subject);
+  }
+}
+
 export function assertMachineLevel(spec: VmSpec, upgrade: Pick<Upgrade, 'require'>): void {
-  for (const key of usedKeys(spec)) upgrade.require(settingOf(key).feature);
+  assertSettingLevels(spec, upgrade);
   if (spec.cloudInit?.removedKeys ?? spec.cloudInit?.userDataRevision)
     upgrade.require('cloudInitChange');
   if (usesGuestDevices(spec)) upgrade.require('guestDevices');

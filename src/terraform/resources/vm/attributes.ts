@@ -20,9 +20,6 @@ const request = adjusted(routeAttributes('POST /v1/vms', 'body'), {
     keysWhere((it) => it.isChosen),
     () => chosen,
   ),
-  firmware: chosen,
-  secureBoot: chosen,
-  tpm: chosen,
   project: {
     ...chosen,
     meaning: 'The project that the VM belongs to. `""` takes it out of its project.',

@@ -2,6 +2,7 @@
 
 import { Fragment } from 'preact';
 import { type CardSecurity, hasSecurity } from '../../../../src/model/network/card-security.ts';
+import { vmSettings } from '../../../../src/model/vm/settings/table.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { cluster } from '../../api/live.ts';
 import {
@@ -29,7 +30,6 @@ import {
 import { cpusOf, type Machine } from './hardware/machine-values.ts';
 
 export const mebibyte = 2 ** 20;
-const priorities = ['highest', 'high', 'medium', 'low', 'lowest'] as const;
 
 export interface Settings {
   readonly name: string;
@@ -53,7 +53,7 @@ export function SettingsFields({ value, onChange }: Bound<Settings>) {
         <NumberField label="Memory (MiB)" min={16} step="any" required {...bind('memoryMiB')} />
         <SelectField
           label="Restart priority"
-          options={namedOptions(priorities)}
+          options={namedOptions(vmSettings.priority.type.choices)}
           {...bind('priority')}
         />
       </div>

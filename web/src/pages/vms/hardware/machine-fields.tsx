@@ -1,13 +1,7 @@
 // The folded parts of a VM's form: its firmware and devices, its service checks, and its tags and description.
 
 import type { ComponentChildren } from 'preact';
-import {
-  binder,
-  CheckField,
-  Folded,
-  NumberField,
-  SelectField,
-} from '../../../components/fields.tsx';
+import { binder, Folded, NumberField } from '../../../components/fields.tsx';
 import { ProjectField } from '../../projects/project-field.tsx';
 import { CpuFields } from './cpu-fields.tsx';
 import { cpusOf } from './machine-values.ts';
@@ -34,20 +28,13 @@ export function MachineFields({ value, onChange, isOpen, isRunning, children }: 
         {...{ value, onChange }}
       />
       <fieldset class="stack vm-group" disabled={isRunning}>
-        <SelectField
-          label="Firmware"
+        <SettingField
+          name="firmware"
           hint={isRunning && 'Shut the VM down to change its firmware or TPM.'}
-          options={{ bios: 'BIOS', uefi: 'UEFI' }}
-          {...bind('firmware')}
+          {...{ value, onChange }}
         />
-        {value.firmware === 'uefi' && (
-          <CheckField
-            label="Secure boot"
-            hint="Start only signed boot loaders."
-            {...bind('secureBoot')}
-          />
-        )}
-        <CheckField label="TPM 2.0" {...bind('tpm')} />
+        {value.firmware === 'uefi' && <SettingField name="secureBoot" {...{ value, onChange }} />}
+        <SettingField name="tpm" {...{ value, onChange }} />
       </fieldset>
       <CpuFields value={value} onChange={onChange} />
       <div class="grid fields">

@@ -23,9 +23,6 @@ export const formKeys = keysWhere((it) => it.form) as readonly FormKey[];
 type Fields = { readonly [Key in FormKey]: SettingValue<Key> extends boolean ? boolean : string };
 
 export interface Machine extends Fields {
-  readonly firmware: 'bios' | 'uefi';
-  readonly secureBoot: boolean;
-  readonly tpm: boolean;
   readonly cpuModel: string;
   readonly sockets: string;
   readonly cores: string;
@@ -60,12 +57,9 @@ function settingIn(machine: Machine, key: SettingKey): AnyValue | null {
 }
 
 export function machineOf(spec: Spec): Machine {
-  const { firmware = 'bios', secureBoot = false, tpm = false, topology } = spec;
+  const { topology } = spec;
   return {
     ...(byKey(formKeys, (key) => fieldOf(spec, key)) as Fields),
-    firmware,
-    secureBoot,
-    tpm,
     // An existing VM without recorded hardware has the host's processor.
     cpuModel: spec.hardware?.cpuModel ?? (spec.name === undefined ? 'auto' : 'host'),
     sockets: `${topology?.sockets ?? ''}`,
@@ -90,14 +84,12 @@ export function cpusOf(form: Machine): number | null {
   return topology && topology.sockets * topology.cores * topology.threads;
 }
 
-type Changes = Pick<VmChangeBody, SettingKey | 'firmware' | 'secureBoot' | 'tpm'>;
+type Changes = Pick<VmChangeBody, FormKey | 'cpuModel' | 'project' | 'topology'>;
 
 function valuesOf(form: Machine): Readonly<Record<string, unknown>> {
-  const { firmware, tpm, cpuModel } = form;
+  const { firmware, cpuModel } = form;
   return {
     ...byKey(formKeys, (key) => settingIn(form, key)),
-    firmware,
-    tpm,
     cpuModel,
     project: form.project || null,
     secureBoot: form.secureBoot && firmware === 'uefi',

@@ -1,0 +1,41 @@
+// The value of `--affinity`, which may be given several times.
+
+import { InvalidArgumentError } from '@commander-js/extra-typings';
+import { limits } from '../../model/limits.ts';
+import { type HostAffinity } from '../../model/vm/vm.ts';
+import { hostNames, wholeNumber } from '../shell/arguments.ts';
+import { UsageError } from '../shell/failure.ts';
+import { defined } from '../shell/settings.ts';
+import { yesOrNo } from './quantity-arguments.ts';
+
+export function joinedAffinity(earlier: HostAffinity, next: HostAffinity): HostAffinity {
+  for (const key of ['required', 'failback'] as const) {
+    if (earlier[key] === next[key]) continue;
+    throw new UsageError(`--affinity is given both with and without ${key}=yes.`, '');
+  }
+  const ranks = (earlier.ranks ?? next.ranks) ? { ...earlier.ranks, ...next.ranks } : undefined;
+  return { ...next, hosts: [...new Set([...earlier.hosts, ...next.hosts])], ...defined({ ranks }) };
+}
+
+export function affinityArgument(text: string): HostAffinity {
+  const syntax = 'Expected HOST[:RANK],...[,required=yes][,failback=yes].';
+  const hosts = new Set<string>();
+  const ranks = new Map<string, number>();
+  const flags = new Map<string, boolean>();
+  for (const word of hostNames(text)) {
+    const [, key, value = ''] = /^(required|failback)=(.*)$/s.exec(word) ?? [];
+    const [, host, rank] = /^([^:=]+)(?::([^:=]*))?$/s.exec(word) ?? [];
+    if (key !== undefined && !flags.has(key)) flags.set(key, yesOrNo(value));
+    else if (host === undefined) throw new InvalidArgumentError(syntax);
+    else hosts.add(host);
+    if (host !== undefined && rank !== undefined) {
+      ranks.set(host, wholeNumber(0, limits.maxAffinityRank)(rank));
+    }
+  }
+  if (hosts.size === 0) throw new InvalidArgumentError(syntax);
+  return {
+    hosts: [...hosts],
+    ...Object.fromEntries([...flags].filter(([, isSet]) => isSet)),
+    ...(ranks.size === 0 ? {} : { ranks: Object.fromEntries(ranks) }),
+  };
+}
