@@ -60,7 +60,7 @@ const sections: Readonly<Record<string, readonly string[]>> = {
 const effects = { now: 'at once', start: 'at the next start', off: 'only while the VM is off' };
 
 const growing = { effect: 'at the next start; growth up to the maximum at once' };
-const group = { inCopy: 'kept, but not in a clone' };
+const group = { inCopy: 'kept; in a clone only from a template' };
 
 type Cells = Partial<Record<'effect' | 'ifAbsent' | 'inCopy' | 'level', string>>;
 

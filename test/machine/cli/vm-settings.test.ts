@@ -106,7 +106,7 @@ it.each(keys)('%s follows from its declaration', async (key) => {
   if (setting.form) expect(machineRequest(machineOf(vm.spec))).toHaveProperty([key], value);
 
   await run('vm', 'clone', 'db', 'copy', ...(key === 'template' ? [flag] : []));
-  const isGroup = key === 'separate' || key === 'together'; // a clone joins no group
+  const isGroup = key === 'separate' || key === 'together'; // only a template passes these on
   expect(stored('copy')).toEqual(setting.copy === 'kept' && !isGroup ? value : undefined);
 
   await apply({});
