@@ -11,11 +11,13 @@ import { sizesPage } from './sizes.ts';
 import { terraformPage } from './terraform.ts';
 import { timingsPage } from './timings.ts';
 import { vmFilePage } from './vm-file.ts';
+import { vmSettingsPage } from './vm-settings.ts';
 
 export const referencePages: Readonly<Record<string, () => string>> = {
   'cli.md': cliPage,
   'configuration.md': configurationPage,
   'vm-file.md': vmFilePage,
+  'vm-settings.md': vmSettingsPage,
   ...apiPages,
   'terraform.md': terraformPage,
   'events.md': eventsPage,

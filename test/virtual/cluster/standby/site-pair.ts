@@ -8,7 +8,7 @@ import type { JsonValue } from '../../../../src/model/json.ts';
 import { originOf } from '../../../../src/model/standby/standby.ts';
 import type { BackupRepositories } from '../../../../src/ports/backup-repositories.ts';
 import type { Task } from '../../../../src/schema/tasks.ts';
-import { Cluster } from '../../../support/cluster.ts';
+import { Cluster, type ClusterOptions } from '../../../support/cluster.ts';
 
 export type Step = 'read log' | 'back up' | 'add entry' | 'confirm entry';
 
@@ -44,11 +44,16 @@ export class Site extends Cluster {
 }
 
 export class SitePair {
-  readonly first = new Site({ hosts: 3, seed: 1, writeIntervalMs: 5000 });
-  readonly second = new Site({ hosts: 3, seed: 2, writeIntervalMs: 5000 });
+  readonly first: Site;
+  readonly second: Site;
   readonly log: Handover[] = [];
   readonly #backups = new Map<string, { backup: LabelledBackup; definition: JsonValue }>();
   mayRunTwice = false;
+
+  constructor(options: Partial<ClusterOptions> = {}) {
+    this.first = new Site({ hosts: 3, seed: 1, writeIntervalMs: 5000, ...options });
+    this.second = new Site({ hosts: 3, seed: 2, writeIntervalMs: 5000, ...options });
+  }
 
   /** The VMs run in the first cluster, and have standbys in the second. */
   async start(vms: Record<string, Partial<VmRequest>> = { web: {} }): Promise<this> {
