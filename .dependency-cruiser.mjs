@@ -92,7 +92,7 @@ const mayImport = {
     'api/client/',
     'import',
     'daemon',
-    'manager/vm/offline-check.ts',
+    'manager/definition/offline-check.ts',
     'backup/repositories.ts',
     'platform/disk/temporary-folder.ts',
     'platform/encryption/folders.ts',

@@ -9,7 +9,8 @@ import {
   type Origin,
   origins,
 } from '../../src/manager/definition/origins.ts';
-import { fileKeyOf, keysWhere } from '../../src/model/vm/settings/values.ts';
+import { keysWhere } from '../../src/model/vm/settings/values.ts';
+import { fileKeyOf } from '../../src/model/vm/settings/words.ts';
 import { code, page, table } from './markdown.ts';
 
 type Copy = Exclude<Origin, 'request'>;

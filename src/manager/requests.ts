@@ -5,8 +5,6 @@ import type { Idempotency, VmSpec } from '../model/vm/vm.ts';
 import type { VmChangeBody } from '../schema/vm/vm-change.ts';
 import type { VmRequestBody } from '../schema/vm/vm-request.ts';
 import type { VmPlacement } from '../storage/api/storage.ts';
-import type { DeviceLayout } from './clone/layout.ts';
-import type { TemporaryMark } from './temporary/mark.ts';
 
 /** A new disk (`sizeBytes`), an existing RBD `image`, or what exists at `path` on each host. */
 export type DiskRequest = VmRequestBody['disks'][number];
@@ -19,12 +17,8 @@ export type IsoRequest = Pick<DiskRequest, 'sizeBytes' | 'from'>;
 export interface VmRequest extends Omit<VmRequestBody, keyof VmPlacement>, VmPlacement {
   /** If a VM was created with this key, the result is that VM. */
   readonly idempotency?: Idempotency;
-  /** For a copy of another VM. */
-  readonly layout?: DeviceLayout;
   /** For a copy of another VM, from `importedCopies`. Its cards name these by id. */
   readonly firewallGroups?: VmSpec['firewallGroups'];
-  /** For a copy that goes with its task. */
-  readonly temporary?: TemporaryMark;
   /** For a standby VM. */
   readonly follows?: StandbyMark;
   /** For a VM that is restored in place of its original: the first VM of their lineage. */

@@ -24,3 +24,12 @@ export function sameJson(a: JsonValue | undefined, b: JsonValue | undefined): bo
   for (const _ in ofB) more -= 1;
   return more === 0;
 }
+
+/** In a change, null removes a key. */
+export function withoutNulls<Value>(
+  values: Readonly<Record<string, Value | null>>,
+): Record<string, Value> {
+  return Object.fromEntries(
+    Object.entries(values).filter((entry): entry is [string, Value] => entry[1] !== null),
+  );
+}

@@ -12,11 +12,12 @@ import { flatMapOf, inSlices, pacing, type Work } from '../../ports/slices.ts';
 import type { VmPlanReply } from '../../schema/vm/plan.ts';
 import type { Storage, VmView } from '../../storage/api/storage.ts';
 import type { ManagerContext } from '../context/manager.ts';
+import { contradictingFields, ruleComparison } from '../definition/contradictions.ts';
+import { checkDraft, requested } from '../definition/create.ts';
 import { addressValuesOf } from '../identity/addresses.ts';
 import { identityOf, identityText } from '../identity/identity.ts';
+import { refused } from '../refused.ts';
 import type { VmDefinition, VmRequest } from '../requests.ts';
-import { contradictingFields, ruleComparison } from '../vm/placement-rules.ts';
-import { refused } from '../vm/refused.ts';
 import { diffDisks } from './disks-diff.ts';
 import { diffSettings } from './settings-diff.ts';
 import { assertCurrent, checkVm, updated } from './update-check.ts';
@@ -101,7 +102,7 @@ class Planner {
   }
 
   async #create(request: VmDefinition): Promise<VmPlanReply> {
-    const spec = await this.#context.creation.check(request);
+    const spec = await checkDraft(this.#context, requested(request));
     this.#takeDevices(spec);
     const gain = await this.#admit(spec);
     this.#place(spec, request);

@@ -9,11 +9,11 @@ import { type Nic, nicNames } from '../../model/vm/nic.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
 import type { Difference } from '../../schema/vm/plan.ts';
 import type { VmView } from '../../storage/api/storage.ts';
+import { changedNics } from '../cards/nics.ts';
 import { cardSetting, withGroupNames } from '../cards/setting.ts';
 import type { HostContext } from '../context/host.ts';
 import { withGroupCopies } from '../firewall/copies.ts';
 import type { VmChange, VmRequest } from '../requests.ts';
-import { changedNics } from '../vm/nics.ts';
 import { diffCloudInit } from './cloud-init-diff.ts';
 import { diffMachine } from './machine-diff.ts';
 

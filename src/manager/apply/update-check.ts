@@ -1,7 +1,6 @@
 // Runs the checks of the requests that update or replace a VM, and changes nothing.
 
 import { errorData, HoldfastError } from '../../model/errors.ts';
-import { unknownProject } from '../../model/settings/projects.ts';
 import { withDisksNoted } from '../../model/snapshots/disk-history.ts';
 import { freeDiskNames, withAddedDisk, withRemovedDisk } from '../../model/storage/disk-list.ts';
 import { assertRemovable } from '../../model/vm/settings/removal-lock.ts';
@@ -9,15 +8,17 @@ import { canBoot, cdromNames, hardDisks, objectDisks, type VmSpec } from '../../
 import type { VmCheckBody, VmCheckReply } from '../../schema/vm/plan.ts';
 import type { Storage, VmView } from '../../storage/api/storage.ts';
 import type { ManagerContext } from '../context/manager.ts';
+import { assertFreeName, checkChange } from '../definition/change.ts';
+import { assertFitsOtherRules, contradictingFields } from '../definition/contradictions.ts';
+import { checkDraft, requested } from '../definition/create.ts';
+import { assertNotScratch } from '../definition/scratch.ts';
+import { assertObjectDisk } from '../definition/spec.ts';
 import { defineDisk } from '../disk/changes.ts';
 import { destinationOf } from '../disk/move.ts';
-import { assertNotScratch } from '../disk/scratch.ts';
 import { assertKind, knownFacts, sizedDisk } from '../images/lookup.ts';
+import { refused } from '../refused.ts';
 import type { VmRequest } from '../requests.ts';
 import { assertAccessible } from '../vm/in-use.ts';
-import { assertFitsOtherRules, contradictingFields } from '../vm/placement-rules.ts';
-import { refused } from '../vm/refused.ts';
-import { assertObjectDisk } from '../vm/spec.ts';
 
 type Update = Omit<VmCheckBody, 'replacement'>;
 type DiskUpdate = NonNullable<Update['disks']>[number];
@@ -49,17 +50,14 @@ export async function checkVm(
 }
 
 async function replaced(
-  { storage, creation, settings }: ManagerContext,
+  context: ManagerContext,
   { vm, spec }: VmView,
   request: VmRequest,
 ): Promise<VmSpec> {
   assertRemovable(spec);
-  if (request.project && !settings.get('project', request.project))
-    throw unknownProject(request.project);
-  if (storage.vmsNamed(request.name).some((other) => other.vm !== vm)) {
-    throw new HoldfastError('name-in-use', `There is a VM named ${request.name} already`);
-  }
-  return creation.check({ ...(spec.project && { project: spec.project }), ...request }, { id: vm });
+  assertFreeName(context, request.name, vm);
+  const draft = requested({ ...(spec.project && { project: spec.project }), ...request });
+  return checkDraft(context, { ...draft, id: vm });
 }
 
 /** Returns the definition after the update, in which disks are added first and removed last. */
@@ -83,7 +81,7 @@ export async function updated(
     assertKind(from, knownFacts(context)(from), 'iso');
     spec = { ...spec, drives: [...(spec.drives ?? []), drive] };
   }
-  if (Object.keys(change).length > 0) spec = await context.changes.check({ ...view, spec }, change);
+  if (Object.keys(change).length > 0) spec = await checkChange(context, { ...view, spec }, change);
   for (const disk of disks) spec = await withUpdatedDisk(context, { ...view, spec }, disk);
   for (const name of removeDisks) {
     assertRemovable(view.spec, name);

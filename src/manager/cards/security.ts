@@ -14,7 +14,7 @@ import { plainMac } from '../../model/vm/device-labels/cards.ts';
 import { type BridgeNic, networkOf } from '../../model/vm/nic.ts';
 import type { CardSecurityChangeBody } from '../../schema/vm/card-security.ts';
 import type { NicRequestBody } from '../../schema/vm/devices.ts';
-import { refused } from '../vm/refused.ts';
+import { refused } from '../refused.ts';
 
 export type SecurityRequest = Pick<NicRequestBody, keyof CardSecurity>;
 
@@ -24,8 +24,8 @@ export interface CardSetting {
   readonly required?: FilterKind | null | undefined;
   /** The VM's cloud-init addresses, by the label or the name of the card. */
   readonly ip?: Readonly<Record<string, IpConfig | null>> | undefined;
-  /** The VM is made from another. It gets the required filter whatever that had, and may be left without an address. */
-  readonly isCopy?: boolean;
+  /** For a copy of a VM: the card gets the required filter whatever its source had, and may be left without an address. */
+  readonly isLenient?: boolean;
   /** Throws for an unknown group. Absent: the names stay. */
   readonly groupIds?: (names: readonly string[]) => readonly string[];
 }
@@ -41,8 +41,8 @@ export function securityFor(
   setting: CardSetting,
 ): CardSecurity {
   const { name } = card;
-  const { required, isCopy = false } = setting;
-  const asked = isCopy && !meetsFilter(request.filter, required) ? undefined : request.filter;
+  const { required, isLenient = false } = setting;
+  const asked = isLenient && !meetsFilter(request.filter, required) ? undefined : request.filter;
   const filter = asked ?? defaultFilter(card, former, required);
   const floating = distinct((request.floating ?? []).map((one) => floatingText(name, one)));
   const allow = exemptions.filter((one) => request.allow?.includes(one));
@@ -53,7 +53,7 @@ export function securityFor(
   const given = request.addresses ?? staticAddressOf(card, setting.ip);
   const addresses =
     filter === 'ip' ? distinct([given ?? []].flat().map((it) => ipText(name, it))) : [];
-  const mayHaveNone = isCopy || (former?.filter === 'ip' && former.addresses === undefined);
+  const mayHaveNone = isLenient || (former?.filter === 'ip' && former.addresses === undefined);
   if (filter === 'ip' && given === undefined && !mayHaveNone && floating.every(isMacAddress))
     throw withoutAddress(name, request.filter === undefined);
   const { groups = [], in: inbound = 'drop', out = 'allow' } = request.firewall ?? {};

@@ -3,12 +3,18 @@
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { foldName } from '../../model/names.ts';
-import { requestsOf } from '../../model/passthrough/requests.ts';
 import { mapInPool } from '../../model/primitives/pool.ts';
 import { ownerLabel } from '../../model/storage/image-metadata.ts';
 import { builtInStorage } from '../../model/storage/storage.ts';
 import { efivarsName } from '../../model/vm/firmware.ts';
-import { cdromName, isRbdDisk, restartPriorities } from '../../model/vm/vm.ts';
+import {
+  cdromName,
+  hardDisks,
+  isRbdDisk,
+  isScratch,
+  restartPriorities,
+  type VmSpec,
+} from '../../model/vm/vm.ts';
 import type {
   FoundVm,
   StorageRecoveryBody,
@@ -16,9 +22,11 @@ import type {
 } from '../../schema/storage/ceph.ts';
 import type { RequestCheck } from '../../schema/vm/vm-request-check.ts';
 import type { ManagerContext } from '../context/manager.ts';
-import { deviceCounts, withKnownPools } from '../pools/copies.ts';
+import { planCopy, type VmCopy } from '../definition/copy.ts';
+import { checkDraft, createVm } from '../definition/create.ts';
+import { isBootImage, reachesHost } from '../projects/privileges.ts';
+import { refused } from '../refused.ts';
 import type { VmRequest } from '../requests.ts';
-import { refused } from '../vm/refused.ts';
 import {
   ImageScan,
   type OwnedImage,
@@ -26,10 +34,9 @@ import {
   type ScannedDisk,
   type ScannedVm,
 } from './image-scan.ts';
-import { rebuiltRequest } from './rebuilt-request.ts';
 import { assertUnused, TakeOver } from './take-over.ts';
 
-type Draft = { -readonly [Key in keyof FoundVm]: FoundVm[Key] };
+type Report = { -readonly [Key in keyof FoundVm]: FoundVm[Key] };
 
 /** Each VM is recovered or refused on its own. */
 export async function recoverVms(
@@ -83,9 +90,9 @@ class Recovery {
   }
 
   /** Never rejects: one VM's trouble must not stop the others. */
-  async recover(scanned: ScannedVm): Promise<Draft> {
+  async recover(scanned: ScannedVm): Promise<Report> {
     const { formerId, copy } = scanned;
-    const vm: Draft = {
+    const vm: Report = {
       name: copy.spec.name,
       formerId,
       cluster: copy.cluster,
@@ -108,8 +115,8 @@ class Recovery {
     return vm;
   }
 
-  async #rebuild(scanned: ScannedVm, vm: Draft): Promise<void> {
-    const { runner, creation, hosts } = this.#context;
+  async #rebuild(scanned: ScannedVm, vm: Report): Promise<void> {
+    const context = this.#context;
     const { request: wanted, check } = this.#run;
     const disks = await this.#locate(scanned);
     vm.disks = disks.map((disk) =>
@@ -119,30 +126,36 @@ class Recovery {
     );
     const images = disks.flatMap((disk) => ('image' in disk ? [disk] : []));
     if (images.length === 0) throw new HoldfastError('conflict', 'none of its disks is left');
-    await assertUnused(runner.cephPools, images);
+    await assertUnused(context.runner.cephPools, images);
     this.#assertNameFree(scanned);
-    const rebuilt = rebuiltRequest(scanned, disks, hosts(), check);
-    const notes: string[] = [];
-    const request = withKnownPools(rebuilt.request, deviceCounts(this.#context.settings), notes);
-    // A note keeps the VM from being started, so devices that it still has get none.
-    const hasLostDevices = requestsOf(request).length < requestsOf(rebuilt.request).length;
+    // A note keeps the VM from being started, and a lost ISO image must not.
+    const former = scanned.copy.spec;
+    const spec = { ...former, disks: hardDisks(former.disks) };
+    const source = {
+      vm: scanned.formerId,
+      spec,
+      disks: images,
+      saved: { place: 'its images', check },
+    };
+    const copy = planCopy(context, 'cephRecovery', source, { name: spec.name });
     vm.notes = [
-      ...rebuilt.notes,
-      ...(hasLostDevices ? notes.map((it) => it.replace('It', 'it')) : []),
+      ...copy.notes.map((it) => it.replace('It', 'it')),
+      ...cautions(former, copy.request),
     ];
-    await creation.check(request, { isTakeOver: true });
+    await checkDraft(context, copy);
     if (lacksDisk(vm) && wanted.acceptDataLoss !== true) {
       const text = 'it would lack a disk; add --accept-data-loss to recover it all the same';
       throw new HoldfastError('conflict', text);
     }
-    if (wanted.dryRun !== true) await this.#create(request, images, vm);
+    if (wanted.dryRun !== true) await this.#create(copy, images, vm);
     vm.outcome = wanted.dryRun === true ? 'recoverable' : 'recovered';
   }
 
   #locate({ formerId, copy }: ScannedVm): Promise<ScannedDisk[]> {
     const { from, scan } = this.#run;
     const names = [...new Set([from, ...this.#context.settings.all('storage').keys()])];
-    return Promise.all(copy.spec.disks.map((disk) => scan.locate(formerId, disk, names)));
+    const disks = copy.spec.disks.filter((disk): boolean => !isScratch(disk));
+    return Promise.all(disks.map((disk) => scan.locate(formerId, disk, names)));
   }
 
   #assertNameFree({ formerId, copy }: ScannedVm): void {
@@ -158,14 +171,18 @@ class Recovery {
     throw new HoldfastError('name-in-use', text);
   }
 
-  async #create(request: VmRequest, images: readonly OwnedImage[], vm: Draft): Promise<void> {
-    const { cluster, storage, runner, creation, emit } = this.#context;
-    const { name } = request;
+  async #create(
+    copy: VmCopy,
+    images: readonly (OwnedImage & ScannedDisk)[],
+    vm: Report,
+  ): Promise<void> {
+    const { cluster, storage, runner, emit } = this.#context;
+    const { name } = copy.request;
     const id = storage.newVmId();
     const takeOver = new TakeOver(runner.cephPools, id);
     try {
       await takeOver.run(images, ownerLabel(name, cluster));
-      await creation.createWithId(request, id);
+      await createVm(this.#context, { ...copy, id });
     } catch (error) {
       // A VM that has a record gives its images back when it is cleaned up.
       if (storage.vm(id) === null && !(await takeOver.undo())) {
@@ -185,8 +202,9 @@ class Recovery {
     await storage
       .changeSpec(id, (spec) => ({
         ...spec,
-        disks: spec.disks.map((disk, index) => {
-          if (!isRbdDisk(disk) || images[index]?.isAdopted !== false) return disk;
+        disks: spec.disks.map((disk) => {
+          if (!isRbdDisk(disk) || images.find((one) => one.name === disk.name)?.isAdopted !== false)
+            return disk;
           const { adopted: _, ...own } = disk;
           return own;
         }),
@@ -197,6 +215,24 @@ class Recovery {
   }
 }
 
+/** What the VM has lost with its cluster, and what only an admin may give to a VM. */
+function cautions(
+  { snapshots }: VmSpec,
+  { firmware, tpm, boot = 'disk', nics = [] }: VmRequest,
+): string[] {
+  return [
+    firmware && 'its UEFI variables are reset',
+    tpm && 'it gets a new TPM, without the former keys',
+    snapshots?.some(({ state }) => state === 'reverting') &&
+      'a revert was in progress: complete it with `rbd snap rollback` before a start',
+    nics.some(({ allow, floating }) => allow ?? floating) &&
+      'a card has exemptions from its address filter',
+    isBootImage(boot) && `it boots the hosts' image ${boot}`,
+    nics.some((nic) => nic.forwards?.length || reachesHost(nic)) &&
+      "its user networking reaches its host's ports",
+  ].filter((note) => typeof note === 'string');
+}
+
 function lacksDisk({ disks }: FoundVm): boolean {
   return disks.some(
     ({ name, image }) => image === null && name !== efivarsName && !name.startsWith(cdromName),
@@ -204,11 +240,11 @@ function lacksDisk({ disks }: FoundVm): boolean {
 }
 
 /** By priority, and each VM after those that it names in `after`. */
-async function startProtected({ storage, power }: ManagerContext, vms: Draft[]): Promise<void> {
+async function startProtected({ storage, power }: ManagerContext, vms: Report[]): Promise<void> {
   const waiting = new Set(vms.filter((vm) => vm.outcome === 'recovered' && vm.wasProtected));
-  const specOf = ({ id }: Draft) => (id === null ? undefined : storage.vm(id)?.spec);
-  const rank = (vm: Draft): number => restartPriorities.indexOf(specOf(vm)?.priority ?? 'medium');
-  async function startOne(vm: Draft): Promise<void> {
+  const specOf = ({ id }: Report) => (id === null ? undefined : storage.vm(id)?.spec);
+  const rank = (vm: Report): number => restartPriorities.indexOf(specOf(vm)?.priority ?? 'medium');
+  async function startOne(vm: Report): Promise<void> {
     if (!waiting.delete(vm) || vm.id === null) return;
     const after = specOf(vm)?.after ?? [];
     for (const other of vms.filter(({ name }) => after.includes(name))) await startOne(other);

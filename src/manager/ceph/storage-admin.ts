@@ -21,7 +21,7 @@ import type {
   StorageSavedReply,
 } from '../../schema/storage/ceph.ts';
 import type { ManagerContext } from '../context/manager.ts';
-import { refused } from '../vm/refused.ts';
+import { refused } from '../refused.ts';
 import { vmsWithRelays, vmsWithSpareImages } from './disk-move-users.ts';
 import { agreedFsid, HostCheck } from './host-check.ts';
 import { builtInInfo, cephInfo, type StorageFacts, stateOf } from './storage-views.ts';

@@ -4,18 +4,16 @@
 import type { VmCapture } from '../../model/capture/capture.ts';
 import { HoldfastError, reworded } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
-import { withAffinityAmong } from '../../model/ha/affinity.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { CloneRequestBody, CloneResult } from '../../schema/vm/clone.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import { blockedCards } from '../cards/changes.ts';
 import type { ManagerContext } from '../context/manager.ts';
-import { copyWithKnownPools } from '../pools/copies.ts';
-import { cancellableFill } from '../tasks/cancellable-fill.ts';
+import { createCopy, type VmCopy } from '../definition/copy.ts';
+import type { CopySource } from '../definition/part.ts';
 import type { TaskControl } from '../tasks/registry.ts';
 import type { VmImport } from '../vm/import.ts';
 import { isCopied, planClone } from './clone-plan.ts';
-import { createCopy, type VmCopy } from './vm-copy.ts';
 
 type Work = Omit<VmImport, 'finish'>;
 
@@ -23,18 +21,18 @@ export class CloneJob {
   readonly #context: ManagerContext;
   readonly #request: CloneRequestBody;
   readonly #task: TaskControl;
-  readonly #adapt: (copy: VmCopy) => VmCopy;
+  readonly #plan: (source: CopySource) => VmCopy;
 
   constructor(
     context: ManagerContext,
     request: CloneRequestBody,
     task: TaskControl,
-    adapt = (copy: VmCopy): VmCopy => copy,
+    plan = (source: CopySource): VmCopy => planClone(context, source, request),
   ) {
     this.#context = context;
     this.#request = request;
     this.#task = task;
-    this.#adapt = adapt;
+    this.#plan = plan;
   }
 
   async run(source: VmView): Promise<CloneResult> {
@@ -65,14 +63,11 @@ export class CloneJob {
   }
 
   async #create(capture: VmCapture) {
-    const spec = withAffinityAmong(capture.spec, this.#context.members());
-    const planned = planClone({ ...capture, spec }, this.#request);
-    const copy = this.#adapt(copyWithKnownPools(planned, this.#context.settings));
+    const copy = this.#plan(capture);
     this.#task.progress('Creating the disks');
-    const fill = cancellableFill(copy.request.name, this.#task.control, (work) =>
+    const vm = await createCopy(this.#context, copy, this.#task.control, (work) =>
       this.#fill(capture, work),
     );
-    const vm = await createCopy(this.#context, copy, fill);
     const { consistency, consistencyNote: why } = capture;
     const crash = `Its disks are as after a power cut${why === null ? '' : `: ${why}`}`;
     const blocked = blockedCards(this.#context, vm);

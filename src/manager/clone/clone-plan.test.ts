@@ -1,10 +1,11 @@
 import { expect, it } from 'vitest';
 import { newHardware } from '../../model/vm/hardware.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
+import { planCopy } from '../definition/copy.ts';
+import { withDiskLayout, withDiskPlaces } from '../definition/layout.ts';
 import { planClone } from './clone-plan.ts';
-import { withDiskLayout, withDiskPlaces } from './layout.ts';
-import { planCopy } from './vm-copy.ts';
 
+const context = { members: () => [], runner: { cephPools: { isUndefined: () => false } } };
 const sizeBytes = 2 ** 24;
 const policy = { failuresToTolerate: 2, stripes: 1 };
 const forward = {
@@ -39,7 +40,7 @@ const spec: VmSpec = {
 const source = { vm: 'id', spec, disks: ['disk0', 'disk3'].map((name) => ({ name, sizeBytes })) };
 
 it('gives a clone nothing that identifies its source, and says so', () => {
-  const { request, notes } = planClone(source, { name: 'test' });
+  const { request, notes } = planClone(context, source, { name: 'test' });
   expect(JSON.stringify(request)).not.toMatch(
     /3f2504e0|52:54|192\.0|2222|legacy|instance|shop|"db"/,
   );
@@ -50,19 +51,23 @@ it('gives a clone nothing that identifies its source, and says so', () => {
     disks: [{ storage: 'fast' }, { storage: 'builtin', policy, serial: 'data' }],
     cloudInit: { userData: '#cloud-config', ip: { nic2: 'dhcp' } },
   });
-  expect(notes.join('\n')).toMatch(/no disk1.*\n.*DHCP.*\n.*ports.*\n.*groups\n.*new TPM/);
+  expect(notes.join('\n')).toMatch(/no disk1.*\n.*ports.*\n.*DHCP.*\n.*groups\n.*new TPM/);
 });
 
 it("keeps a template's groups, and takes the address that is asked for", () => {
   const ip = { nic2: { address: '192.0.2.6/24' } };
   const template = { ...source, spec: { ...spec, template: true } as const };
-  const { request, notes } = planClone(template, { name: 'db2', cloudInit: { ip }, keepTpm: true });
+  const { request, notes } = planClone(context, template, {
+    name: 'db2',
+    cloudInit: { ip },
+    keepTpm: true,
+  });
   expect(request).toMatchObject({ template: false, separate: 'db', cloudInit: { ip } });
   expect(notes).toHaveLength(2);
 });
 
 it('keeps the identity of a restored VM', () => {
-  const { request } = planCopy(source, { name: 'db', identity: 'keep' });
+  const { request } = planCopy(context, 'restore', source, { name: 'db' });
   expect(request).toMatchObject({
     uuid: spec.uuid,
     nics: [{ mac: '52:54:00:00:00:01', forwards: [forward] }],
@@ -71,7 +76,7 @@ it('keeps the identity of a restored VM', () => {
 });
 
 it('keeps the names and addresses of disks across a gap, and refuses other names', () => {
-  const { layout } = planClone(source, { name: 'test' });
+  const { layout } = planClone(context, source, { name: 'test' });
   const created = { ...spec, disks: spec.disks.slice(0, 2) };
   const { disks, hardware } = withDiskPlaces(withDiskLayout(created, layout), layout);
   expect(disks.map(({ name }) => hardware?.pci[name]?.address)).toEqual(['04.0', '04.3']);

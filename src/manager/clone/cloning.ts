@@ -1,15 +1,14 @@
 // The task of `vm clone`.
 
 import { HoldfastError } from '../../model/errors.ts';
-import { vmSubject } from '../../model/facts/subject.ts';
-import { withAffinityAmong } from '../../model/ha/affinity.ts';
 import { limits } from '../../model/limits.ts';
 import { deviceDisks, readySnapshot } from '../../model/snapshots/chain.ts';
 import { definitionAt } from '../../model/snapshots/disk-history.ts';
 import type { CloneRequestBody, CloneResult } from '../../schema/vm/clone.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { ManagerContext } from '../context/manager.ts';
-import { copyWithKnownPools } from '../pools/copies.ts';
+import { assertFreeName } from '../definition/change.ts';
+import { checkDraft } from '../definition/create.ts';
 import { assertAccessible } from '../vm/in-use.ts';
 import { CloneJob } from './clone-job.ts';
 import { planClone } from './clone-plan.ts';
@@ -32,7 +31,7 @@ export function createCloning(context: ManagerContext) {
 
 /** Refuses a mistake before the source is frozen or waited for. The creation checks again. */
 async function check(
-  { storage, creation, members, settings }: ManagerContext,
+  context: ManagerContext,
   view: VmView,
   request: CloneRequestBody,
 ): Promise<void> {
@@ -40,12 +39,7 @@ async function check(
     throw new HoldfastError('conflict', `VM ${view.name} is being created or removed`);
   }
   assertAccessible(view);
-  const [other] = storage.vmsNamed(request.name);
-  if (other !== undefined) {
-    throw new HoldfastError('name-in-use', `There is a VM named ${other.name} already`, {
-      subjects: [vmSubject(other)],
-    });
-  }
+  assertFreeName(context, request.name);
   const spec =
     request.snapshot === undefined
       ? view.spec
@@ -53,7 +47,5 @@ async function check(
   const disks = deviceDisks(spec.disks).map((disk) => {
     return { sizeBytes: limits.minDiskBytes, ...disk };
   });
-  const source = { vm: view.vm, spec: withAffinityAmong(spec, members()), disks };
-  const { request: wanted, layout } = copyWithKnownPools(planClone(source, request), settings);
-  await creation.check({ ...wanted, layout });
+  await checkDraft(context, planClone(context, { vm: view.vm, spec, disks }, request));
 }

@@ -8,8 +8,6 @@ import { Forwarding } from '../forward/forwarding.ts';
 import { ImageSources } from '../images/sources.ts';
 import { createStatus } from '../status.ts';
 import { TaskDispatcher } from '../tasks/dispatcher.ts';
-import { createVmChanges } from '../vm/change.ts';
-import { createVmCreation } from '../vm/create.ts';
 import { VmPower } from '../vm/power/power.ts';
 import type { HostContext } from './host.ts';
 import { createVmContext } from './vm.ts';
@@ -25,8 +23,6 @@ export function createManagerContext(host: HostContext) {
     admission,
     survivals: new Survivals(context),
     power: new VmPower(context, admission),
-    creation: createVmCreation(context),
-    changes: createVmChanges(context),
     captures: createCaptures(context),
     listings: new Listings(context),
     imageSources: new ImageSources(context),

@@ -21,23 +21,23 @@ import {
 import type { FillDisk } from '../../runner/api.ts';
 import type { AddedDisk } from '../../schema/storage/disk.ts';
 import type { ObjectView, VmView } from '../../storage/api/storage.ts';
+import type { ManagerContext } from '../context/manager.ts';
+import { assertPathFormats, assertPathsFree } from '../definition/parts/disks.ts';
+import { withChangedHardware } from '../definition/parts/hardware.ts';
 import {
   assertImagesFree,
   assertUnowned,
   withDefaultStorage,
   withImages,
-} from '../ceph/rbd-disks.ts';
-import type { ManagerContext } from '../context/manager.ts';
+} from '../definition/rbd-disks.ts';
+import { toDisk } from '../definition/spec.ts';
 import { externalDisksOf } from '../identity/identity.ts';
 import { knownFacts, sizedDisk } from '../images/lookup.ts';
+import { refused } from '../refused.ts';
 import type { DiskRequest } from '../requests.ts';
 import { assertMayLock } from '../tasks/placement.ts';
-import { withChangedHardware } from '../vm/hardware.ts';
 import type { VmImport } from '../vm/import.ts';
 import { assertAccessible } from '../vm/in-use.ts';
-import { refused } from '../vm/refused.ts';
-import { assertPathFormats } from '../vm/rules.ts';
-import { assertPathsFree, toDisk } from '../vm/spec.ts';
 import { diskNamed } from './disk-named.ts';
 
 interface Removal {

@@ -6,7 +6,7 @@ import { formatOf, isPlainPath } from '../../model/vm/path-disk.ts';
 import type { DiskMoveRequestBody } from '../../schema/storage/disk.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import type { Policies } from '../policy/policies.ts';
-import { refused } from '../vm/refused.ts';
+import { refused } from '../refused.ts';
 import { createSharedPathCheck } from './shared-path.ts';
 
 interface MoveOrder {

@@ -5,10 +5,10 @@ import { isFirmwareState } from '../../model/vm/firmware.ts';
 import { hardDisks, objectDisks } from '../../model/vm/vm.ts';
 import type { Storage, VmView } from '../../storage/api/storage.ts';
 import type { VmContext } from '../context/vm.ts';
-import { refused } from '../vm/refused.ts';
-import { assertObjectDisk } from '../vm/spec.ts';
+import { assertNotScratch } from '../definition/scratch.ts';
+import { assertObjectDisk } from '../definition/spec.ts';
+import { refused } from '../refused.ts';
 import { findObject } from './objects.ts';
-import { assertNotScratch } from './scratch.ts';
 
 export function createPolicySetting(context: VmContext) {
   const { storage, views, events } = context;

@@ -6,8 +6,8 @@ import { namedStorageOf } from '../../model/storage/backing.ts';
 import { hardDisks } from '../../model/vm/vm.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { VmContext } from '../context/vm.ts';
+import { assertObjectDisk } from '../definition/spec.ts';
 import { assertReadable } from '../vm/in-use.ts';
-import { assertObjectDisk } from '../vm/spec.ts';
 import { type DiskService, type DiskServiceRequest, recordExport } from './export.ts';
 
 /** Rejects with `already-running` or `lock-held` if the VM is not powered off. */

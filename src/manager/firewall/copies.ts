@@ -9,7 +9,7 @@ import { firewallLimits, jsonBytes, mayUse } from '../../model/network/firewall-
 import type { ClusterSettings } from '../../model/settings/settings.ts';
 import { isBridged } from '../../model/vm/nic.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
-import { refused, within } from '../vm/refused.ts';
+import { refused, within } from '../refused.ts';
 import { checkedRules } from './rules.ts';
 
 export type GroupSettings = Pick<ClusterSettings, 'get' | 'all' | 'versionOf'>;

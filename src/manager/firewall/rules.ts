@@ -9,7 +9,7 @@ import {
 } from '../../model/network/firewall.ts';
 import { firewallLimits, jsonBytes } from '../../model/network/firewall-group.ts';
 import { printable } from '../../model/text/printable.ts';
-import { refused, within } from '../vm/refused.ts';
+import { refused, within } from '../refused.ts';
 
 const namedNumbers: Readonly<Record<number, string>> = {
   1: 'icmp',

@@ -6,8 +6,8 @@ import { hasDrive } from '../../model/vm/drives.ts';
 import type { CdromName } from '../../model/vm/vm.ts';
 import type { Inserted } from '../../schema/storage/images.ts';
 import type { ManagerContext } from '../context/manager.ts';
+import { toCdrom } from '../definition/spec.ts';
 import { policyOf } from '../disk/changes.ts';
-import { toCdrom } from '../vm/spec.ts';
 import { assertKind, knownFacts } from './lookup.ts';
 
 const common = {

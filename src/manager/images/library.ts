@@ -20,11 +20,11 @@ import type {
   ImageUploadBody,
 } from '../../schema/storage/images.ts';
 import type { Task } from '../../schema/tasks.ts';
-import { copyPlacement } from '../clone/vm-copy.ts';
 import type { ManagerContext } from '../context/manager.ts';
+import { copyPlacement } from '../definition/copy.ts';
+import { assertName } from '../definition/spec.ts';
 import { sortedByName } from '../name-order.ts';
 import type { VmImport } from '../vm/import.ts';
-import { assertName } from '../vm/spec.ts';
 import { findImage, type ImageView, isImage, shortName } from './lookup.ts';
 import { complete, fillFrom } from './new-vm.ts';
 

@@ -18,8 +18,8 @@ import { formatSize, roundSize } from '../../model/quantities.ts';
 import { cdromNames } from '../../model/vm/vm.ts';
 import type { StorageCatalog, VmView } from '../../storage/api/storage.ts';
 import type { HostContext } from '../context/host.ts';
+import { refused } from '../refused.ts';
 import type { DiskRequest, VmRequest } from '../requests.ts';
-import { refused } from '../vm/refused.ts';
 
 export type ImageView = VmView & { readonly spec: Required<ImageMark> };
 

@@ -4,25 +4,28 @@ import { asHoldfastError } from '../../model/errors.ts';
 import { hostSourcesOf } from '../../model/images/image.ts';
 import { Control } from '../../model/operations/control.ts';
 import type { ManagerContext } from '../context/manager.ts';
+import { checkDraft, createVm, requested } from '../definition/create.ts';
 import type { VmRequest } from '../requests.ts';
 import type { VmImport } from '../vm/import.ts';
 import { sizedVm } from './lookup.ts';
 import type { ImageTask, Source } from './sources.ts';
 
 export async function beginWithImages(
-  { storage, creation, imports, imageSources }: ManagerContext,
+  context: ManagerContext,
   request: VmRequest,
   task: ImageTask = { control: new Control(), progress() {} },
 ): Promise<VmImport> {
+  const { storage, imports, imageSources } = context;
+  const begin = (sized: VmRequest): Promise<VmImport> =>
+    imports.begin((fill) => createVm(context, requested(sized), { fill }));
   const wanted = hostSourcesOf(request);
-  if (wanted.size === 0) return imports.begin((fill) => creation.create(request, fill));
+  if (wanted.size === 0) return begin(request);
   await storage.caughtUp();
-  storage.trialPlacement()(await creation.check(request), request); // before a long download
+  storage.trialPlacement()(await checkDraft(context, requested(request)), request); // before a long download
   return imageSources.using(task, async (open) => {
     const sources = new Map<string | undefined, Source>();
     for (const from of new Set(wanted.values())) sources.set(from, await open(from));
-    const sized = sizedVm(request, (from) => sources.get(from)?.facts);
-    const work = await imports.begin((fill) => creation.create(sized, fill));
+    const work = await begin(sizedVm(request, (from) => sources.get(from)?.facts));
     await fillFrom(work, (disk) => sources.get(wanted.get(disk)));
     return work;
   });

@@ -21,7 +21,7 @@ import {
 import type { Log } from '../../ports/log.ts';
 import type { PolicyReply } from '../../schema/storage/storage.ts';
 import { compareNames } from '../name-order.ts';
-import { refused, within } from '../vm/refused.ts';
+import { refused, within } from '../refused.ts';
 import {
   chosenDefault,
   defaultKey,

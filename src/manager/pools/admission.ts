@@ -13,7 +13,7 @@ import {
 } from '../../model/passthrough/pool.ts';
 import { namesText } from '../../model/text/names-text.ts';
 import type { PoolDeviceRequest } from '../../schema/cluster/device-pools.ts';
-import { refused } from '../vm/refused.ts';
+import { refused } from '../refused.ts';
 
 export function admittedDevice(
   pool: { readonly name: string; readonly bus: DeviceBus },

@@ -27,7 +27,7 @@ import type {
   PoolDeviceRequest,
 } from '../../schema/cluster/device-pools.ts';
 import type { HostContext } from '../context/host.ts';
-import { refused } from '../vm/refused.ts';
+import { refused } from '../refused.ts';
 import { additionNotes, admittedDevice, asMember } from './admission.ts';
 import { PoolEditor } from './editor.ts';
 import { LocalDevices } from './local-devices.ts';

@@ -3,9 +3,9 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
-import { withoutExemptions } from '../cards/copies.ts';
-import type { VmCopy } from '../clone/vm-copy.ts';
-import { isGeneratedMac, type NicRequest } from '../vm/nics.ts';
+import { isGeneratedMac, type NicRequest } from '../cards/nics.ts';
+import type { VmCopy } from '../definition/copy.ts';
+import { withoutExemptions } from '../definition/parts/cards.ts';
 
 /** The firmware, and the built-in guest that a VM gets by default. Any other is a kernel on the host. */
 export const isBootImage = (boot: string): boolean => boot !== 'disk' && boot !== 'counter';

@@ -19,7 +19,7 @@ import type { VmView } from '../../storage/api/storage.ts';
 import { repositoriesOf } from '../backup/repository/requests.ts';
 import { checkedRange } from '../cards/security.ts';
 import type { ManagerContext } from '../context/manager.ts';
-import { refused } from '../vm/refused.ts';
+import { refused } from '../refused.ts';
 import { violationsOf } from './card-rules.ts';
 import { totalOf, usageOf } from './usage.ts';
 

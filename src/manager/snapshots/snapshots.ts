@@ -11,11 +11,11 @@ import {
 } from '../../model/snapshots/edits.ts';
 import { maxDescriptionLength } from '../../model/vm/snapshot.ts';
 import type { ManagerContext } from '../context/manager.ts';
+import { assertSomeHostIsLargeEnough } from '../definition/parts/hardware.ts';
 import { IdentityInUse, identityOf } from '../identity/identity.ts';
-import { assertPoolsHaveDevices, poolLackOf } from '../pools/copies.ts';
+import { assertPoolsHaveDevices, poolLackOf } from '../pools/supply.ts';
+import { refused } from '../refused.ts';
 import type { TaskDefinition } from '../tasks/definition.ts';
-import { assertSomeHostIsLargeEnough } from '../vm/hardware.ts';
-import { refused } from '../vm/refused.ts';
 import { assertRoomToRevert } from './revert-room.ts';
 
 type SnapshotTask<Change> = TaskDefinition<

@@ -7,7 +7,7 @@ import { recoveryPoints } from '../../model/standby/recovery-points.ts';
 import { settingsOf, standbyKey, standbyOf, standbyService } from '../../model/standby/standby.ts';
 import type { StandbyReply } from '../../schema/standby/standbys.ts';
 import { knownValue, knownValues } from '../../storage/api/metadata.ts';
-import type { Creation, VmView } from '../../storage/api/storage.ts';
+import type { VmView } from '../../storage/api/storage.ts';
 import type { HostContext } from '../context/host.ts';
 import { successorOf } from './promotion/ownership.ts';
 
@@ -15,16 +15,6 @@ const problemKey = 'problem';
 const maxProblemLength = 400;
 
 type Context = Pick<HostContext, 'storage' | 'clock' | 'settings'>;
-
-type Fill = NonNullable<Creation['fill']>;
-
-/** Lets the hosts find a new standby VM, as the first step of filling it. */
-export function announcing(storage: Context['storage'], fill: Fill): Fill {
-  return async (vm, epoch) => {
-    await storage.setMetadata(vm, standbyService, standbyKey, true);
-    await fill(vm, epoch);
-  };
-}
 
 /** With those that are being created or removed. */
 export function markedVms(context: Context): VmId[] {

@@ -4,28 +4,13 @@
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { knownValues } from '../../storage/api/metadata.ts';
-import type { Creation, Storage, StorageMetadata } from '../../storage/api/storage.ts';
+import type { Storage, StorageMetadata } from '../../storage/api/storage.ts';
 
 export const temporaryService = 'holdfast-temporary';
-const ownerKey = 'owner';
+export const ownerKey = 'owner';
 
 /** The task that uses the VM. */
 export type TemporaryMark = { readonly host: HostId; readonly task: string };
-
-type Fill = NonNullable<Creation['fill']>;
-
-/** Makes the mark, if any, the first step of filling a new VM. */
-export function marking(
-  storage: StorageMetadata,
-  mark: TemporaryMark | undefined,
-  fill: Fill,
-): Fill {
-  if (mark === undefined) return fill;
-  return async (vm, epoch) => {
-    await storage.setMetadata(vm, temporaryService, ownerKey, mark);
-    await fill(vm, epoch);
-  };
-}
 
 export function temporaryMarks(
   storage: StorageMetadata,

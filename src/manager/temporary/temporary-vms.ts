@@ -1,21 +1,21 @@
 // Temporary VMs: isolated copies that a task boots to see whether they work, and that go when the task does.
 //
 //     temporaryVms.during(task, async (temporary) => {
-//       const vm = await createCopy(context, temporary(copy), fill);
+//       const vm = await createCopy(context, temporary(copy), control, fill);
 //       return temporaryVms.boot(vm, task, timeoutMs);
 //     });
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { formatDuration } from '../../model/quantities.ts';
-import type { VmCopy } from '../clone/vm-copy.ts';
 import type { Consoles } from '../console/consoles.ts';
 import { chunkBytes } from '../console/rpc.ts';
 import type { ManagerContext } from '../context/manager.ts';
+import type { VmCopy } from '../definition/copy.ts';
+import { keeps } from '../definition/origins.ts';
 import type { GuestAgents } from '../guest-agent/guest-agents.ts';
 import type { TaskControl } from '../tasks/registry.ts';
-import { isolated } from './isolation.ts';
-import { temporaryMarks } from './mark.ts';
+import { ownerKey, type TemporaryMark, temporaryMarks, temporaryService } from './mark.ts';
 import { Sweeper } from './sweeper.ts';
 
 const pingMs = 1000;
@@ -26,6 +26,18 @@ const maxScreenshotBytes = 16 * 2 ** 20;
 interface GuestAccess {
   readonly consoles: Consoles;
   readonly guestAgents: GuestAgents;
+}
+
+export function asTemporary(copy: VmCopy, owner: TemporaryMark): VmCopy {
+  const { origin, request } = copy;
+  if (keeps(origin, 'networks') || request.disks.some(({ path, image }) => path ?? image))
+    throw new HoldfastError('internal', 'A temporary VM must not use an existing network or disk');
+  const description = `Temporary: it is removed when task ${owner.task} ends.`;
+  return {
+    ...copy,
+    request: { ...request, description },
+    mark: [temporaryService, ownerKey, owner],
+  };
 }
 
 export class TemporaryVms {
@@ -48,7 +60,7 @@ export class TemporaryVms {
     const mark = { host: this.#context.self, task: task.id };
     this.#activeTasks.add(task.id);
     try {
-      return await work((copy) => isolated(copy, mark));
+      return await work((copy) => asTemporary(copy, mark));
     } finally {
       await this.#removeAll(task).finally(() => this.#activeTasks.delete(task.id));
     }

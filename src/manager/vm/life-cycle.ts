@@ -12,12 +12,15 @@ import { collect, inSlices } from '../../ports/slices.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import { assertSecurityLevel } from '../cards/changes.ts';
 import type { ManagerContext } from '../context/manager.ts';
+import { setBoot } from '../definition/change.ts';
+import { createVm, requested } from '../definition/create.ts';
+import { assertRequestLevel } from '../definition/parts/devices.ts';
+import { assertObjectDisk } from '../definition/spec.ts';
 import { runThere } from '../forward/forwarding.ts';
 import { routedRemove, routedShow, routedStop } from '../forward/special-cases.ts';
 import { beginWithImages, complete } from '../images/new-vm.ts';
 import type { ImageTask } from '../images/sources.ts';
 import { sortedByName } from '../name-order.ts';
-import { assertRequestLevel } from '../pools/vm-requests.ts';
 import type { VmDetail } from '../replies.ts';
 import type { VmRequest } from '../requests.ts';
 import { createSuspension } from '../saved-memory/suspension.ts';
@@ -28,10 +31,9 @@ import { finishedImport } from './import.ts';
 import type { VmInfo } from './info.ts';
 import { createVmControl } from './power/control.ts';
 import { servePowerRequests } from './power/power-server.ts';
-import { assertObjectDisk } from './spec.ts';
 
 export function createVmRequests(context: ManagerContext) {
-  const { clock, views, changes } = context;
+  const { clock, views } = context;
   const { routed } = context.forwarding;
   const control = createVmControl(context);
   const live = createLiveChanges(context, control);
@@ -75,7 +77,7 @@ export function createVmRequests(context: ManagerContext) {
     },
     setCdromEjected: routed('setCdromEjected', live.setCdromEjected),
     setBoot: routed('setBoot', (vm, boot: Boot, condition?: VmCondition) =>
-      after(vm, (view) => changes.setBoot(view, boot, condition)),
+      after(vm, (view) => setBoot(context, view, boot, condition)),
     ),
     setRequired: routed('setRequired', setRequired.bind(null, context)),
     removeVm: routedRemove(context, removeVm.bind(null, context)),
@@ -83,7 +85,7 @@ export function createVmRequests(context: ManagerContext) {
 }
 
 function creationRequests(context: ManagerContext) {
-  const { storage, views, creation, forwarding } = context;
+  const { storage, views, forwarding } = context;
   const keys = new IdempotentCreation(storage);
   const again = (vm: VmId) => views.again(vm);
   /** A retry does not follow its VM into another project. */
@@ -94,7 +96,7 @@ function creationRequests(context: ManagerContext) {
   const create = (request: VmRequest) =>
     keys.once(
       request.idempotency,
-      async () => again(await creation.create(request)),
+      async () => again(await createVm(context, requested(request))),
       (vm) => again(replayed(request, vm)),
     );
   const createOn = forwarding.offer('createVm', create);

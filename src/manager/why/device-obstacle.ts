@@ -15,7 +15,7 @@ import { deviceBuses } from '../../model/passthrough/host-device.ts';
 import { type DeviceRequest, requestsOf, settingsOf } from '../../model/passthrough/requests.ts';
 import { restartPriorities } from '../../model/vm/vm.ts';
 import type { Advice } from '../../schema/monitoring/why.ts';
-import type { PoolLack } from '../pools/copies.ts';
+import type { PoolLack } from '../pools/supply.ts';
 import { byCommand, byHand, type Obstacle, run } from './finding.ts';
 import type { VmFacts } from './vm-facts.ts';
 

@@ -1,6 +1,6 @@
 // A VM's affinity keeps the names of hosts that were removed since. A copy of the VM must not have them.
 
-import type { HostAffinity, VmSpec } from '../vm/vm.ts';
+import type { HostAffinity } from '../vm/vm.ts';
 
 /** Null if none of its hosts is left. */
 export function withoutRemovedHosts(
@@ -11,10 +11,4 @@ export function withoutRemovedHosts(
   const ranks = Object.entries(affinity.ranks ?? {}).filter(([host]) => hosts.includes(host));
   if (hosts.length === 0) return null;
   return { ...affinity, hosts, ...(affinity.ranks && { ranks: Object.fromEntries(ranks) }) };
-}
-
-export function withAffinityAmong(spec: VmSpec, members: readonly string[]): VmSpec {
-  const { affinity: before, ...rest } = spec;
-  const affinity = before && withoutRemovedHosts(before, members);
-  return affinity ? { ...rest, affinity } : rest;
 }

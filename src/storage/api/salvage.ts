@@ -56,7 +56,7 @@ export interface StorageSalvage {
   readImage(image: VmId): Promise<DiskReader>;
   /** Examines the components of the VM's disk objects, in the order of the disks, and then those of their layers. */
   surveyDisks(vm: VmId): Promise<VmSurvey>;
-  /** Copies what survives of each disk of `from` to the disk in the same position of `to`, whose disks are empty and open
+  /** Copies what survives of each disk of `from` to the disk of the same name of `to`, whose disks are empty and open
    * on this host. Rejects with `conflict` if a stripe's source is worse than in `accepted`, the survey that the caller
    * went by, or was written or opened meanwhile, and with `stopped` soon after `isCancelled` becomes true.
    * A disk with layers is left to `flatten`, which gets the name of its target. */

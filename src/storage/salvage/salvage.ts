@@ -80,10 +80,10 @@ export function createSalvage({ self, directory, openDisk, ...options }: Options
     async salvageDisks(from, to, accepted, isCancelled, flatten) {
       const sources = await sourcesOf(from);
       assertNoWorse(accepted, sources);
-      const places = placesIn(disksOf(to), disksOf(from));
+      const targets = disksOf(to).map(({ name }) => name);
       const salvaged: SalvagedDisk[] = [];
-      for (const [index, source] of sources.entries()) {
-        const place = places[index] ?? -1;
+      for (const source of sources) {
+        const place = targets.indexOf(source.view.name);
         if (place < 0) continue;
         const names = layersIn(from, source.view.name).map(({ name }) => name);
         const layers = sources.filter(({ view }) => names.includes(view.name));
@@ -93,7 +93,7 @@ export function createSalvage({ self, directory, openDisk, ...options }: Options
           .slice(0, 1 + usableCount(layers))
           .map((reader) => ({ name: reader.name, reader }));
         if (chain.length === 1) await base.copyTo(targetOf(to, place));
-        else await flatten(chain, (disksOf(to)[place] as ObjectDisk).name);
+        else await flatten(chain, source.view.name);
         salvaged.push(...readers.map((reader) => reader.outcome()));
       }
       await Promise.all(sources.map((source) => assertUnchanged(peer, source)));
@@ -115,15 +115,6 @@ async function readImage(
 function usableCount(layers: readonly Source[]): number {
   const missing = layers.findIndex(({ view }) => view.state === 'lost' || view.state === 'partial');
   return missing < 0 ? layers.length : missing;
-}
-
-/** The index in `targets` of each source; -1 if the new VM does without it. Hard disks are renumbered, in their order.
- * The other objects keep their names. */
-function placesIn(targets: readonly ObjectDisk[], sources: readonly ObjectDisk[]): number[] {
-  const hard = targets.flatMap(({ media }, index) => (media === undefined ? [index] : []));
-  return sources.map(({ name, media }) =>
-    media === undefined ? (hard.shift() ?? -1) : targets.findIndex((one) => one.name === name),
-  );
 }
 
 function assertNoWorse(accepted: readonly SurvivingDisk[], sources: readonly Source[]): void {

@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { ApiError } from '../../../src/api/client/errors.ts';
-import { refused } from '../../../src/manager/vm/refused.ts';
+import { refused } from '../../../src/manager/refused.ts';
 import { errorData, HoldfastError } from '../../../src/model/errors.ts';
 import { action, advise } from '../../../src/model/facts/action.ts';
 import { Diagnostics } from '../../../src/terraform/diagnostics.ts';

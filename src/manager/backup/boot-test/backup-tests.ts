@@ -6,18 +6,19 @@ import { withTest } from '../../../model/backup/status.ts';
 import { asHoldfastError, HoldfastError, withHint } from '../../../model/errors.ts';
 import { advise } from '../../../model/facts/action.ts';
 import type { VmId } from '../../../model/ids.ts';
+import type { DeviceSettings } from '../../../model/passthrough/requests.ts';
 import type { TestRequestBody, TestTaskResult } from '../../../schema/backup/boot-test.ts';
 import type { Task } from '../../../schema/tasks.ts';
 import type { RequestCheck } from '../../../schema/vm/vm-request-check.ts';
 import type { ManagerContext } from '../../context/manager.ts';
-import { testNotes } from '../../pools/copies.ts';
+import { testNotes } from '../../pools/supply.ts';
+import { refused } from '../../refused.ts';
 import type { TaskControl } from '../../tasks/registry.ts';
 import type { TemporaryVms } from '../../temporary/temporary-vms.ts';
-import { refused } from '../../vm/refused.ts';
 import { requireRepositories } from '../repository/access.ts';
 import { addressOf, type RepositoryRequest } from '../repository/requests.ts';
 import { type RestoreOrder, restoreVm } from '../repository/restore-job.ts';
-import { destinationOf, planRestore } from '../repository/restore-plan.ts';
+import { planRestore } from '../repository/restore-plan.ts';
 import { newestFor } from '../repository/selection.ts';
 import { changeStatus, refreshStatus } from '../status.ts';
 
@@ -45,7 +46,7 @@ export class BackupTests {
     const spec = { kind: 'backup.test', title, user, bytesVerb: 'restored' };
     return tasks.begin(spec, async (task) => {
       if (problem !== null) task.warn(`${problem}. The test takes ${id}.`);
-      for (const note of testNotes(order.copy.request)) task.warn(`${note}.`);
+      for (const note of order.copy.notes) task.warn(`${note}.`);
       try {
         const result = await this.#test(order, task, request.timeoutMs ?? defaultTimeoutMs);
         await this.#report(at, backup, null);
@@ -73,9 +74,10 @@ export class BackupTests {
     const detail = await requireRepositories(this.#context).read(at, id);
     const { backup } = detail;
     const name = `test-${backup.vmName.slice(0, 40)}-${random.id().slice(0, 6)}`;
-    const wanted = { ...request, name, identity: 'new', allowDegraded: true } as const;
-    const copy = planRestore(detail, wanted, destinationOf(this.#context), this.#check);
-    return { at, backup, copy, renewed: null };
+    const wanted = { ...request, name, allowDegraded: true };
+    const copy = planRestore(this.#context, detail, wanted, this.#check, 'test');
+    const notes = testNotes(detail.definition as DeviceSettings);
+    return { at, backup, copy: { ...copy, notes }, renewed: null };
   }
 
   async #choose(request: TestRequestBody): Promise<{ id: string; problem: string | null }> {

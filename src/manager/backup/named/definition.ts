@@ -9,7 +9,7 @@ import {
 } from '../../../model/backup/named-repository.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import type { RepositoryChangeBody } from '../../../schema/backup/repositories.ts';
-import { refused } from '../../vm/refused.ts';
+import { refused } from '../../refused.ts';
 
 /** What `change` leaves out stays as in `current`, and null removes a setting. */
 export function accessOf(

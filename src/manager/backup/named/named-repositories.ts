@@ -13,8 +13,8 @@ import type {
   RepositorySavedReply,
 } from '../../../schema/backup/repositories.ts';
 import type { HostContext } from '../../context/host.ts';
+import { refused } from '../../refused.ts';
 import { assertNotFollowed } from '../../standby/records.ts';
-import { refused } from '../../vm/refused.ts';
 import { readJobs } from '../jobs/job-records.ts';
 import { requireRepositories } from '../repository/access.ts';
 import type { ScheduleInfo } from '../schedules/api.ts';

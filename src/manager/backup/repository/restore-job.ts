@@ -10,10 +10,9 @@ import type {
   OnProgress,
   TargetDisk,
 } from '../../../ports/backup-repositories.ts';
-import { createCopy, type VmCopy } from '../../clone/vm-copy.ts';
 import type { ManagerContext } from '../../context/manager.ts';
+import { createCopy, type Fill, type VmCopy } from '../../definition/copy.ts';
 import { IdentityInUse } from '../../identity/identity.ts';
-import { cancellableFill, type Fill } from '../../tasks/cancellable-fill.ts';
 import { type Inheritance, inherit } from '../restore/inheritance.ts';
 import { refreshAfterDamage } from '../restore/report.ts';
 
@@ -43,7 +42,8 @@ export async function withFreeIdentity<Result>(
   step: (copy: VmCopy) => Promise<Result>,
 ): Promise<Result> {
   try {
-    return await step(copy);
+    // A host of an older release sends no origin.
+    return await step({ ...copy, origin: copy.origin ?? 'restore' });
   } catch (cause) {
     if (!(cause instanceof IdentityInUse)) throw cause;
     if (renewed === null) {
@@ -53,7 +53,7 @@ export async function withFreeIdentity<Result>(
     // Notes have no subjects, so the owner is not named to the members of a project.
     const owner = copy.request.project ? 'another VM' : cause.owner;
     const note = `It has new MAC addresses and a new UUID, because ${owner} has the old identity`;
-    return step({ ...renewed, notes: [note, ...renewed.notes] });
+    return step({ ...renewed, origin: 'renewedRestore', notes: [note, ...renewed.notes] });
   }
 }
 
@@ -101,5 +101,5 @@ export function restoreVm(
       .catch((cause: unknown) => {
         throw reworded(cause, (why) => `${why}; ${copy.request.name} was not created`);
       });
-  return createCopy(context, copy, cancellableFill(copy.request.name, control, fill));
+  return createCopy(context, copy, control, fill);
 }

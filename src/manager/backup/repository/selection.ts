@@ -15,7 +15,7 @@ import type {
   PruneRequestBody,
   VerifyRequestBody,
 } from '../../../schema/backup/backups.ts';
-import { refused } from '../../vm/refused.ts';
+import { refused } from '../../refused.ts';
 import type { RecordsContext } from '../metadata.ts';
 import { readSchedules } from '../schedules/records.ts';
 

@@ -16,7 +16,7 @@ import type { RestoreTaskResult } from '../../../schema/backup/results.ts';
 import type { Task } from '../../../schema/tasks.ts';
 import type { ManagerContext } from '../../context/manager.ts';
 import { compareTexts } from '../../name-order.ts';
-import { assertPoolMapping } from '../../pools/copies.ts';
+import { assertPoolMapping } from '../../pools/supply.ts';
 import { originsHere } from '../../standby/follow/gaps.ts';
 import type { TaskControl } from '../../tasks/registry.ts';
 import { addressOf, repositoriesOf } from '../repository/requests.ts';

@@ -29,15 +29,15 @@ import type { ReplaceRequestBody } from '../../../schema/backup/restore.ts';
 import type { RestoreTaskResult } from '../../../schema/backup/results.ts';
 import type { RequestCheck } from '../../../schema/vm/vm-request-check.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
-import { withDefaultStorage, withImages } from '../../ceph/rbd-disks.ts';
-import { withDiskLayout } from '../../clone/layout.ts';
-import type { VmCopy } from '../../clone/vm-copy.ts';
 import type { ManagerContext } from '../../context/manager.ts';
+import type { VmCopy } from '../../definition/copy.ts';
+import { withDiskLayout } from '../../definition/layout.ts';
+import { withDefaultStorage, withImages } from '../../definition/rbd-disks.ts';
+import { toSpec } from '../../definition/spec.ts';
 import { withoutBootImage } from '../../projects/privileges.ts';
 import type { DiskRequest } from '../../requests.ts';
-import { toSpec } from '../../vm/spec.ts';
 import { addressOf, betweenDisks, repositoriesOf } from '../repository/requests.ts';
-import { destinationOf, planRestore } from '../repository/restore-plan.ts';
+import { planRestore } from '../repository/restore-plan.ts';
 import { refreshAfterDamage, reportRestored } from './report.ts';
 
 const feature = 'diskReplacement';
@@ -99,7 +99,7 @@ export function createRestoreInPlace(context: ManagerContext) {
   ) => {
     upgrade.require(feature);
     const detail = await repositoriesOf(context).read(addressOf(request), request.backup);
-    const saved = planRestore(detail, request, destinationOf(context), check);
+    const saved = planRestore(context, detail, request, check);
     const copy = isByMember ? withoutBootImage(saved, context.views.find(vm).spec.boot) : saved;
     return begin(vm, request, { backup: detail.backup, copy }, user);
   };

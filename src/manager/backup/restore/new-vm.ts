@@ -9,17 +9,18 @@ import type { RestoreTaskResult } from '../../../schema/backup/results.ts';
 import type { Task } from '../../../schema/tasks.ts';
 import type { RequestCheck } from '../../../schema/vm/vm-request-check.ts';
 import { blockedCards } from '../../cards/changes.ts';
-import { copyPlacement, type VmCopy } from '../../clone/vm-copy.ts';
 import type { ManagerContext } from '../../context/manager.ts';
+import { assertFitsOtherRules } from '../../definition/contradictions.ts';
+import { copyPlacement, type VmCopy } from '../../definition/copy.ts';
+import { checkDraft } from '../../definition/create.ts';
 import type { Remote } from '../../forward/forwarding.ts';
-import { assertPoolMapping } from '../../pools/copies.ts';
+import { assertPoolMapping } from '../../pools/supply.ts';
 import { withoutBootImage, withoutCardPrivileges } from '../../projects/privileges.ts';
 import { warnIfDegraded } from '../../tasks/degraded-warning.ts';
 import type { TaskControl } from '../../tasks/registry.ts';
-import { assertFitsOtherRules } from '../../vm/placement-rules.ts';
 import { addressOf, repositoriesOf } from '../repository/requests.ts';
 import { type RestoreOrder, restoreVm, withFreeIdentity } from '../repository/restore-job.ts';
-import { destinationOf, planRestore } from '../repository/restore-plan.ts';
+import { planRestore } from '../repository/restore-plan.ts';
 import {
   barNotes,
   inheritanceOf,
@@ -86,9 +87,10 @@ export class NewVmRestores {
       this.#confined(
         this.#permitted(
           planRestore(
+            context,
             detail,
             { ...wanted, ...(project && { project }) },
-            destinationOf(context),
+
             checks.vmProblem,
           ),
           request,
@@ -154,8 +156,9 @@ export class NewVmRestores {
   }
 
   /** Rejects as the creation would. Rules that this cluster cannot meet prevent no restore: they give a note. */
-  async check({ request, layout }: VmCopy): Promise<string[]> {
-    const { storage, creation } = this.#context;
+  async check(copy: VmCopy): Promise<string[]> {
+    const { storage } = this.#context;
+    const { request } = copy;
     const { name } = request;
     if (storage.vmsNamed(name).length > 0) {
       throw new HoldfastError('name-in-use', `There is a VM named ${name} already`, {
@@ -163,7 +166,7 @@ export class NewVmRestores {
         subjects: [],
       });
     }
-    const spec = await creation.check({ ...request, layout }).catch((cause: unknown) => {
+    const spec = await checkDraft(this.#context, copy).catch((cause: unknown) => {
       if (asHoldfastError(cause).details?.kind !== 'missing-bridge') throw cause;
       throw withHint(cause, 'Create the bridge on the hosts, or give another with --bridge.');
     });
@@ -193,8 +196,7 @@ export class NewVmRestores {
     };
     return tasks.begin(spec, (task) =>
       withFreeIdentity(order, (planned) => {
-        const request = { ...planned.request, skipRuleCheck: true };
-        const copy = { ...planned, request, notes: [...planned.notes, ...notes] };
+        const copy = { ...planned, notes: [...planned.notes, ...notes] };
         return this.#work({ ...order, copy }, task);
       }),
     );

@@ -9,7 +9,7 @@ import { parseCalendar } from '../../../model/calendar/calendar.ts';
 import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
 import { pause } from '../../../ports/clock.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
-import { refused } from '../../vm/refused.ts';
+import { refused } from '../../refused.ts';
 import type { CopyOrder } from '../copy/copy-job.ts';
 import { repositoryNamed } from '../named/resolving.ts';
 import type { ScheduleContext } from './context.ts';

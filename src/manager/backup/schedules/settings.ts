@@ -3,7 +3,7 @@
 import type { ScheduleSettings } from '../../../model/backup/schedule.ts';
 import { parseCalendar } from '../../../model/calendar/calendar.ts';
 import { labelRule } from '../../../model/names.ts';
-import { refused } from '../../vm/refused.ts';
+import { refused } from '../../refused.ts';
 import { requireRepositories } from '../repository/access.ts';
 import { openTarget } from '../target.ts';
 import type { ScheduleContext } from './context.ts';

@@ -5,11 +5,18 @@ import { isSameSite } from '../../../model/backup/handover.ts';
 import { isCalled, type Listing } from '../../../model/backup/lineage.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import type { Control } from '../../../model/operations/control.ts';
-import { originOf, pointOf, settingsOf } from '../../../model/standby/standby.ts';
+import {
+  originOf,
+  pointOf,
+  settingsOf,
+  standbyKey,
+  standbyService,
+} from '../../../model/standby/standby.ts';
 import { type StandbySettings } from '../../../model/vm/standby-mark.ts';
 import type { StandbyRequest, StandbysAdded } from '../../../schema/standby/standbys.ts';
 import { repositoriesOf } from '../../backup/repository/requests.ts';
 import { restoreVm } from '../../backup/repository/restore-job.ts';
+import type { VmCopy } from '../../definition/copy.ts';
 import { markedVms } from '../records.ts';
 import { type Candidate, candidates } from './gaps.ts';
 import { NewerBackups } from './newer-backup.ts';
@@ -92,8 +99,9 @@ export async function createStandby(
     schedules: schedulesIn(detail),
     notes: planned.notes,
   };
-  const copy = {
+  const copy: VmCopy = {
     ...planned,
+    mark: [standbyService, standbyKey, true],
     request: { ...planned.request, follows: { standby, origin: backup.origin } },
   };
   const vm = await restoreVm(

@@ -14,12 +14,13 @@ import { isBridged } from '../../../model/vm/nic.ts';
 import type { StandbySettings } from '../../../model/vm/standby-mark.ts';
 import type { VmSpec } from '../../../model/vm/vm.ts';
 import type { RequestCheck } from '../../../schema/vm/vm-request-check.ts';
-import { destinationOf, planRestore } from '../../backup/repository/restore-plan.ts';
-import type { VmCopy } from '../../clone/vm-copy.ts';
+import { planRestore } from '../../backup/repository/restore-plan.ts';
+import type { NicRequest } from '../../cards/nics.ts';
 import type { ManagerContext } from '../../context/manager.ts';
-import { withDevices } from '../../pools/copies.ts';
+import type { VmCopy } from '../../definition/copy.ts';
+import { checkDraft } from '../../definition/create.ts';
+import { withDevices } from '../../definition/parts/devices.ts';
 import type { VmRequest } from '../../requests.ts';
-import type { NicRequest } from '../../vm/nics.ts';
 
 const maxSchedulesLength = 8192;
 
@@ -40,12 +41,13 @@ export async function planStandby(
   const definition = keepsDevices
     ? withDevices(detail.definition as DeviceSettings, ownDevices)
     : detail.definition;
-  const wanted = { repository, name, ...(storage && { storage }) };
+  const wanted = { repository, name, ...(storage && { storage }), ...(pools && { pools }) };
   const { request, ...copy } = planRestore(
+    context,
     { ...detail, definition },
     wanted,
-    { ...destinationOf(context), pools },
     checkVmRequest,
+    'standby',
   );
   // A disk has the values of its policy, and not the name.
   const byValues = new Map<string, string>();
@@ -62,7 +64,7 @@ export async function planStandby(
   );
   const nics =
     request.nics?.map((nic) => mappedNic(nic, mappingTo(ownNics, nic) ?? settings)) ?? [];
-  return { ...copy, request: { ...mapped(request), disks, nics, skipRuleCheck: true } };
+  return { ...copy, request: { ...mapped(request), disks, nics } };
 }
 
 type NicMapping = Pick<StandbySettings, 'bridges' | 'vlans'>;
@@ -86,18 +88,12 @@ function mappedNic(nic: NicRequest, { bridges = {}, vlans = {} }: NicMapping): N
 }
 
 /** Rejects if this cluster could not run it. `id`: the standby VM exists. */
-export function definitionOf(
-  context: ManagerContext,
-  { request: { project: _, ...request }, layout }: VmCopy,
-  id?: VmId,
-): Promise<VmSpec> {
-  const wanted = { ...request, layout, ...(id && filteringProject(context, id)) };
-  return context.creation
-    .check(wanted, { isStandby: true, ...(id && { id }) })
-    .catch((cause: unknown) => {
-      const hint = 'Create the bridge on the hosts, or map it with --bridge FROM=TO.';
-      throw withHint(cause, asHoldfastError(cause).details?.kind === 'missing-bridge' ? hint : '');
-    });
+export function definitionOf(context: ManagerContext, copy: VmCopy, id?: VmId): Promise<VmSpec> {
+  const request = { ...copy.request, ...(id && filteringProject(context, id)) };
+  return checkDraft(context, { ...copy, request, ...(id && { id }) }).catch((cause: unknown) => {
+    const hint = 'Create the bridge on the hosts, or map it with --bridge FROM=TO.';
+    throw withHint(cause, asHoldfastError(cause).details?.kind === 'missing-bridge' ? hint : '');
+  });
 }
 
 /** A standby VM that has the filter which its project requires here keeps it, whatever its original has. */

@@ -21,8 +21,8 @@ import type { VmView } from '../../../storage/api/storage.ts';
 import { repositoryNamed } from '../../backup/named/resolving.ts';
 import type { RunBackup } from '../../backup/order.ts';
 import { requireRepositories } from '../../backup/repository/access.ts';
-import { endStaleLock } from '../../clone/template-mark.ts';
 import type { ManagerContext } from '../../context/manager.ts';
+import { endStaleLock } from '../../definition/template-mark.ts';
 import { demotionTargets } from './demotion-targets.ts';
 import { Group, type Report, titleOf } from './group.ts';
 import {

@@ -11,8 +11,8 @@ import type { Outcome, Outcomes, PlanRequest } from '../../../schema/standby/pro
 import type { VmView } from '../../../storage/api/storage.ts';
 import type { ManagerContext } from '../../context/manager.ts';
 import { type StopSlot, stopSlots } from '../../maintenance/stop-order.ts';
+import { refused } from '../../refused.ts';
 import type { StartedTask, TaskControl } from '../../tasks/registry.ts';
-import { refused } from '../../vm/refused.ts';
 
 /** For the steps that need a backup worker, or read whole disks. */
 const stepsAtOnce = 4;

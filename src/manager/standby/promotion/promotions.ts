@@ -24,7 +24,7 @@ import type { VmView } from '../../../storage/api/storage.ts';
 import { requireRepositories } from '../../backup/repository/access.ts';
 import type { ReadOnce } from '../../backup/repository/listings.ts';
 import type { ManagerContext } from '../../context/manager.ts';
-import { emptyPoolHint } from '../../pools/copies.ts';
+import { emptyPoolHint } from '../../pools/supply.ts';
 import type { DefinedTask } from '../../tasks/definition.ts';
 import { assertAccessible } from '../../vm/in-use.ts';
 import { leftBehind } from '../follow/gaps.ts';

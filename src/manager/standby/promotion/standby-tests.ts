@@ -1,7 +1,6 @@
 // `standby test`: clones a recovery point of each standby as a temporary VM, and boots the copies in their start order.
 
 import type { VmId } from '../../../model/ids.ts';
-import { securityOf } from '../../../model/network/card-security.ts';
 import { recoveryPoints } from '../../../model/standby/recovery-points.ts';
 import { standbyOf } from '../../../model/standby/standby.ts';
 import { isBridged } from '../../../model/vm/nic.ts';
@@ -9,17 +8,15 @@ import type { Outcomes, StandbyTestRequest } from '../../../schema/standby/promo
 import type { Task } from '../../../schema/tasks.ts';
 import type { CloneResult } from '../../../schema/vm/clone.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
-import { keptCard } from '../../cards/copies.ts';
 import { CloneJob } from '../../clone/clone-job.ts';
-import type { VmCopy } from '../../clone/vm-copy.ts';
 import type { ManagerContext } from '../../context/manager.ts';
-import { importedCopies } from '../../firewall/copies.ts';
-import { testNotes } from '../../pools/copies.ts';
+import { planCopy, type VmCopy } from '../../definition/copy.ts';
+import type { CopySource } from '../../definition/part.ts';
+import { testNotes } from '../../pools/supply.ts';
+import { refused } from '../../refused.ts';
 import type { DefinedTask } from '../../tasks/definition.ts';
-import { isolated } from '../../temporary/isolation.ts';
 import type { TemporaryMark } from '../../temporary/mark.ts';
-import type { TemporaryVms } from '../../temporary/temporary-vms.ts';
-import { refused } from '../../vm/refused.ts';
+import { asTemporary, type TemporaryVms } from '../../temporary/temporary-vms.ts';
 import { Group, type Report, selected, titleOf } from './group.ts';
 import { chosenPoint, noPoint } from './plan.ts';
 
@@ -49,12 +46,12 @@ export class StandbyTests {
         title: `Copy standby VM ${name} for a test`,
         cancelRole: 'admin',
       }),
-      work(view, order, task) {
+      work(view, { snapshot, mark, bridge }, task) {
         const name = `test-${view.name.slice(0, 40)}-${context.random.id().slice(0, 6)}`;
-        const request = { name, snapshot: order.snapshot, keepTpm: true };
-        return new CloneJob(context, request, task, (copy) => testCopy(view, copy, order)).run(
-          view,
-        );
+        const options = { name, ...(bridge && { bridge }) };
+        const plan = (source: CopySource): VmCopy =>
+          asTemporary(planCopy(context, bridge ? 'bridgedTest' : 'test', source, options), mark);
+        return new CloneJob(context, { name, snapshot, keepTpm: true }, task, plan).run(view);
       },
     });
   }
@@ -130,28 +127,4 @@ export class StandbyTests {
     if (skipped.length > 0)
       report.notes.push(`${skipped.length} of its service checks could not be run`);
   }
-}
-
-/** On a bridge, the copy keeps its bridged cards with their static addresses, filters and firewalls. They have
- * new MAC addresses and no VLAN. */
-function testCopy({ spec }: VmView, copy: VmCopy, { mark, bridge }: CopyOrder): VmCopy {
-  const { request, layout, notes } = isolated(copy, mark);
-  if (bridge === null) return { request, layout, notes };
-  const cards = (spec.nics ?? []).filter(isBridged);
-  const names = cards.map(({ name }) => name);
-  const addresses = Object.entries(spec.cloudInit?.ip ?? {}).filter(([nic]) => names.includes(nic));
-  const cloudInit = addresses.length > 0 && {
-    cloudInit: { ...request.cloudInit, ip: Object.fromEntries(addresses) },
-  };
-  return {
-    request: {
-      ...request,
-      ...cloudInit,
-      ...(cards.length > 0 && spec.checks && { checks: spec.checks }),
-      firewallGroups: importedCopies(spec),
-      nics: cards.map((card) => keptCard({ bridge, model: card.model, ...securityOf(card) })),
-    },
-    layout: { ...layout, nics: names },
-    notes,
-  };
 }

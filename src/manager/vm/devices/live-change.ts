@@ -5,25 +5,30 @@ import { canGrow } from '../../../model/vm/machine-settings.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import { cardWarnings, hasOtherRules } from '../../cards/changes.ts';
 import type { ManagerContext } from '../../context/manager.ts';
+import {
+  type CdromChange,
+  changeVm,
+  checkChange,
+  setCdromEjected,
+} from '../../definition/change.ts';
 import type { VmChange } from '../../requests.ts';
 import type { VmCondition } from '../condition.ts';
 import { type VmInfo, warned } from '../info.ts';
 import type { createVmControl } from '../power/control.ts';
-import type { CdromChange } from './machine.ts';
 
 type Control = ReturnType<typeof createVmControl>;
 
 export function createLiveChanges(context: ManagerContext, control: Control) {
-  const { admission, views, changes } = context;
+  const { admission, views } = context;
   return {
     async changeVm(nameOrId: string, change: VmChange, condition?: VmCondition): Promise<VmInfo> {
       const view = views.find(nameOrId);
-      const store = () => changes.change(view, change, condition);
+      const store = () => changeVm(context, view, change, condition);
       const breach =
         admission.isOn &&
         (mayGrow(view, change) || changesUsb(change)) &&
         views.running(view) !== null
-          ? await admission.admitGrowth(view, await changes.check(view, change), store)
+          ? await admission.admitGrowth(view, await checkChange(context, view, change), store)
           : await store().then(() => null);
       const changed = views.find(view.vm);
       const problems = [
@@ -36,7 +41,7 @@ export function createLiveChanges(context: ManagerContext, control: Control) {
     },
     async setCdromEjected(nameOrId: string, change: CdromChange, condition?: VmCondition) {
       const { vm, name } = views.find(nameOrId);
-      await changes.setCdromEjected(views.find(vm), change, condition);
+      await setCdromEjected(context, views.find(vm), change, condition);
       await control(views.find(vm), 'syncCdrom').catch((error: unknown) => {
         if (isError(error, 'not-running')) return;
         const hint = 'The change takes effect at its next start, or when you repeat the command.';

@@ -34,7 +34,7 @@ import type { AdmissionControl, AdmittedStart, Placement } from '../../capacity/
 import type { VmContext } from '../../context/vm.ts';
 import type { ManagerMessages } from '../../messages.ts';
 import { faultyTargetText } from '../../migration/faulty-target.ts';
-import { poolLackOf } from '../../pools/copies.ts';
+import { poolLackOf } from '../../pools/supply.ts';
 import { assertAwakeSince } from '../../stalls.ts';
 import { assertAccessible } from '../in-use.ts';
 import { type VmInfo, warned } from '../info.ts';

@@ -53,11 +53,7 @@ export type AnySettings = SettingsRequest & {
   readonly hardware?: Pick<SettingsRequest, HardwareKey>;
 };
 
-export function settingOf(key: HardwareKey): Setting & Required<Pick<Setting, 'feature'>>;
-export function settingOf(key: SettingKey): Setting;
-export function settingOf(key: SettingKey): Setting {
-  return vmSettings[key];
-}
+export const settingOf = (key: SettingKey): Setting => vmSettings[key];
 
 export const settingKeys = Object.keys(vmSettings) as readonly SettingKey[];
 
@@ -145,10 +141,7 @@ export function copiedSettings(vm: SizedSettings, identity: 'keep' | 'new'): Com
 }
 
 /** The settings among these that the VM uses. */
-export function usedKeys<Key extends SettingKey = StoredKey>(
-  vm: AnySettings,
-  keys = storedKeys as readonly Key[],
-): Key[] {
+export function usedKeys(vm: AnySettings, keys: readonly SettingKey[] = storedKeys): SettingKey[] {
   return keys.filter((key) => ownValue(vm, key) !== undefined);
 }
 

@@ -3,8 +3,6 @@
 
 import { expect, it } from 'vitest';
 import { parseCopy } from '../../../../src/manager/ceph/definition-copy.ts';
-import type { ScannedVm } from '../../../../src/manager/ceph/image-scan.ts';
-import { rebuiltRequest } from '../../../../src/manager/ceph/rebuilt-request.ts';
 import { hasTaskEnded } from '../../../../src/model/operations/task.ts';
 import { keysOf } from '../../../../src/model/storage/image-metadata.ts';
 import type { Task } from '../../../../src/schema/tasks.ts';
@@ -130,16 +128,15 @@ it("removes a VM's own RBD snapshots with it, and no others", async () => {
 
 it("tells a recovery from the VM's images that a revert is in progress", async () => {
   const { cluster, ceph, manager, image, create } = helpersOf(await WebOnCeph.running());
-  const notes = () =>
-    keysOf(Object.fromEntries(image().metadata), 'vm').flatMap(({ key }) => {
-      const scanned = { formerId: 'former', copy: parseCopy(image().metadata.get(key) ?? '') };
-      const disks = [{ name: 'disk0', storage, image: 'any' }];
-      return rebuiltRequest(scanned as ScannedVm, disks, manager.hosts(), () => null).notes;
-    });
+  const states = () =>
+    keysOf(Object.fromEntries(image().metadata), 'vm').flatMap(
+      ({ key }) =>
+        parseCopy(image().metadata.get(key) ?? '').spec.snapshots?.map(({ state }) => state) ?? [],
+    );
   await create('before');
-  expect(notes()).toEqual([]);
+  expect(states()).toEqual([]);
   ceph.delaysMs.set('rollBack', 4000);
   await cluster.wait(manager.snapshots.revert('web', 'before', false, null));
-  await cluster.until(() => notes().join().includes('a revert was in progress'), 4000, 100);
-  await cluster.until(() => notes().length === 0, 20_000, 200);
+  await cluster.until(() => states().includes('reverting'), 4000, 100);
+  await cluster.until(() => states().length === 0, 20_000, 200);
 });

@@ -174,3 +174,19 @@ it('refuses an image in use, and neither starts nor deletes one that was taken o
   expect(ceph.images.size).toBe(1);
   expect([...metadata.keys()].sort()).toEqual(['holdfast.owner.other.2', 'holdfast.vm.other.1']);
 });
+
+it('does not start a VM that was being reverted, and starts one that has only lost an ISO image', async () => {
+  const fixture = await started();
+  plant(fixture, 'half', { snapshots: [{ state: 'reverting' }] });
+  const disks = [
+    { name: 'disk2', storage: 'former', image: 'whole' },
+    { name: 'cdrom', media: 'cdrom' },
+  ];
+  plant(fixture, 'whole', { disks, bootOrder: ['cdrom', 'disk2'] });
+  const [half, whole] = (await fixture.recover({ start: true })).vms;
+  expect([half.started, half.notes[0]]).toEqual([
+    false,
+    expect.stringContaining('a revert was in progress'),
+  ]);
+  expect(whole).toMatchObject({ started: true, notes: [] });
+});

@@ -12,8 +12,8 @@ import { assertAdoptable } from '../../runner/ceph/image-ownership.ts';
 import type { CephPools } from '../../runner/ceph-pools.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import { type Owner } from '../identity/identity.ts';
+import { refused } from '../refused.ts';
 import type { DiskRequest, VmRequest } from '../requests.ts';
-import { refused } from '../vm/refused.ts';
 
 /** Settings that only the built-in store has choose it, whatever the default is. */
 export function withDefaultStorage(request: VmRequest, storage: string | null): VmRequest {

@@ -1,33 +1,102 @@
-// Chooses a VM's machine type and CPU model so that every host can run it, and checks that some host can.
+// A VM's machine type, processor and PCI addresses. They are chosen so that every host can run it, and some host must.
 
-import type { HaHostView } from '../../ha/api.ts';
-import { cpuChoiceOf, offeredModels, unmetCpu } from '../../model/cpu/cpu.ts';
-import { HoldfastError } from '../../model/errors.ts';
-import { action, advise } from '../../model/facts/action.ts';
+import type { HaHostView } from '../../../ha/api.ts';
+import { cpuChoiceOf, offeredModels, unmetCpu } from '../../../model/cpu/cpu.ts';
+import { HoldfastError } from '../../../model/errors.ts';
+import { action, advise } from '../../../model/facts/action.ts';
 import {
   footprintOf,
   footprintText,
   hasMemory,
   hypervisorOf,
   roomOf,
-} from '../../model/ha/footprint.ts';
-import { hasFeature } from '../../model/older-releases.ts';
-import { counted } from '../../model/text/counted.ts';
+  sizingOf,
+} from '../../../model/ha/footprint.ts';
+import { hasFeature } from '../../../model/older-releases.ts';
+import { counted } from '../../../model/text/counted.ts';
 import {
   type HostCapabilities,
   type Offer,
   unmetRequirement,
   unmetText,
-} from '../../model/vm/capabilities.ts';
-import { legacyHardware, newHardware, withCards, withCpu } from '../../model/vm/hardware.ts';
-import { hardDisks, objectDisks, requirementsOf, type VmSpec } from '../../model/vm/vm.ts';
-import { type CpuRequest, chooseCpu, type Hypervisors, offersOf } from './devices/cpu.ts';
+} from '../../../model/vm/capabilities.ts';
+import { legacyHardware, newHardware, withCards, withCpu } from '../../../model/vm/hardware.ts';
+import { hardDisks, objectDisks, requirementsOf, type VmSpec } from '../../../model/vm/vm.ts';
+import {
+  addressedBytes,
+  type CpuRequest,
+  chooseCpu,
+  type Hypervisors,
+  hypervisorsOf,
+  maxNarrowMemoryBytes,
+  offersOf,
+} from '../cpu.ts';
+import { withDiskPlaces } from '../layout.ts';
+import type { Part } from '../part.ts';
+import { touchesFirmware } from './firmware.ts';
 
-export interface HardwareRequest extends CpuRequest {
+interface HardwareRequest extends CpuRequest {
   readonly machineType?: string;
 }
 
 type Hosts = readonly Pick<HaHostView, 'host' | 'offer'>[];
+
+export const hardwarePart: Part = {
+  create(base, request, { context, layout }) {
+    const { upgrade } = context;
+    if (!upgrade.has('machineType')) return base;
+    const hosts = context.ha.hosts();
+    const spec = withDiskPlaces(
+      withNewHardware(base, request, hypervisorsOf(hosts, context)),
+      layout,
+    );
+    assertSomeHostCanRun(spec, hosts);
+    return withSpareNicPorts(spec, upgrade.level);
+  },
+  change(changed, change, { context, touches, before = changed }) {
+    const hosts = context.ha.hosts();
+    const touchesCards = touches('nics', 'addNics');
+    const touchesModel = touches('machineType', 'cpuModel', 'cpuFlags');
+    let spec = touchesCards || touchesModel ? withChangedHardware(changed, change, hosts) : changed;
+    if (touchesCards) spec = withSpareNicPorts(spec, context.upgrade.level);
+    const isLarge = [before, spec].some((one) => addressedBytes(one) > maxNarrowMemoryBytes);
+    const touchesCpu =
+      touches('cpuModel', 'cpuFlags') ||
+      change.topology ||
+      (isLarge && touches('memoryBytes', 'maxMemoryBytes'));
+    if (touchesCpu && spec.hardware) {
+      const cpu = chooseCpu(spec, change, hypervisorsOf(hosts, context), spec.hardware);
+      spec = { ...spec, hardware: withCpu(spec.hardware, cpu) };
+    }
+    if (touchesCards || touchesModel || touchesCpu || change.nicSecurity || touchesFirmware(change))
+      assertSomeHostCanRun(spec, hosts);
+    const isResized = Object.keys({ ...sizingOf(before), ...sizingOf(spec) }).some(
+      (key) => key in change,
+    );
+    if (isResized || change.topology || change.affinity) assertSomeHostIsLargeEnough(spec, hosts);
+    return spec;
+  },
+  copy: ({ hardware }) =>
+    hardware ? { machineType: hardware.machineType, ...cpuChoiceOf(hardware) } : {},
+  fit(request, { context, source, notes }) {
+    if (source.saved === undefined) return request;
+    const offers = context.ha.hosts().flatMap(({ offer }) => offer ?? []);
+    return withOfferedHardware(request, offers, (what, value) =>
+      notes.push(`It has the default ${what}, because no host offers ${value}`),
+    );
+  },
+};
+
+/** Returns a new VM's definition with the best hardware of the feature level; without, if no host runs virtual machines. */
+function withNewHardware(spec: VmSpec, wanted: HardwareRequest, hosts: Hypervisors): VmSpec {
+  const machineType = wanted.machineType ?? commonMachineType(hosts.offers);
+  if (machineType === null) return spec;
+  const cpu = chooseCpu(spec, wanted, hosts);
+  const bare = newHardware(machineType, cpu.cpuModel, { disks: diskNames(spec), nics: [] });
+  const queues = hosts.upgrade.has('nicQueues') && { nicQueueLimit: 8 };
+  const hardware = { ...withCards(withCpu(bare, cpu), spec.nics ?? []), ...queues };
+  return { ...spec, hardware, ...(hosts.upgrade.has('emptyDrive') && { drives: ['cdrom'] }) };
+}
 
 /** The newest of the machine types that most hosts have; null if no host runs virtual machines. */
 function commonMachineType(offers: readonly Offer[]): string | null {
@@ -49,15 +118,6 @@ function diskNames(spec: VmSpec): string[] {
   return hardDisks(spec.disks).map(({ name }) => name);
 }
 
-/** Returns a new VM's definition with its hardware; without, if no host runs virtual machines. */
-export function withNewHardware(spec: VmSpec, wanted: HardwareRequest, hosts: Hypervisors): VmSpec {
-  const machineType = wanted.machineType ?? commonMachineType(hosts.offers);
-  if (machineType === null) return spec;
-  const cpu = chooseCpu(spec, wanted, hosts);
-  const hardware = newHardware(machineType, cpu.cpuModel, { disks: diskNames(spec), nics: [] });
-  return { ...spec, hardware: withCards(withCpu(hardware, cpu), spec.nics ?? []) };
-}
-
 /** Returns the definition with hardware that has its cards. A VM from feature level 0 keeps what its guest knows. */
 export function withChangedHardware(spec: VmSpec, wanted: HardwareRequest, hosts: Hosts): VmSpec {
   const machineType =
@@ -65,13 +125,6 @@ export function withChangedHardware(spec: VmSpec, wanted: HardwareRequest, hosts
   if (machineType === null) return spec;
   const before = spec.hardware ?? legacyHardware(machineType, diskNames(spec));
   return { ...spec, hardware: withCards({ ...before, machineType }, spec.nics ?? []) };
-}
-
-/** Returns the definition with the processor that the request and the VM's size call for. */
-export function withChangedCpu(spec: VmSpec, wanted: CpuRequest, hosts: Hypervisors): VmSpec {
-  const { hardware } = spec;
-  if (hardware === undefined) return spec;
-  return { ...spec, hardware: withCpu(hardware, chooseCpu(spec, wanted, hosts, hardware)) };
 }
 
 /** For a VM from another cluster: leaves out what no host offers, so that it gets the default, and reports that. */
@@ -118,13 +171,13 @@ function similarModelsHint({ hardware }: VmSpec, hosts: Hosts): string {
 }
 
 /** From feature level 2 on, a VM gets free ports when it is created, or when its cards change anyway. */
-export function withSpareNicPorts(spec: VmSpec, level: number): VmSpec {
+function withSpareNicPorts(spec: VmSpec, level: number): VmSpec {
   if (spec.hardware === undefined || !hasFeature(level, 'nicHotplug')) return spec;
   return { ...spec, hardware: { ...spec.hardware, spareNicPorts: 2 } };
 }
 
 /** Throws if no host has all that the VM requires. Access to its storage may come and go, and is not checked. */
-export function assertSomeHostCanRun(spec: VmSpec, hosts: Hosts): void {
+function assertSomeHostCanRun(spec: VmSpec, hosts: Hosts): void {
   const requires = requirementsOf({ ...spec, disks: objectDisks(spec.disks) });
   if (hosts.some(({ offer }) => unmetRequirement(requires, offer) === null)) return;
   const online = hosts.filter(({ offer }) => offer !== undefined);

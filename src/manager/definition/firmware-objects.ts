@@ -20,7 +20,7 @@ import {
 } from '../../model/vm/vm.ts';
 import type { VmChangeBody } from '../../schema/vm/vm-change.ts';
 import type { VmRequestBody } from '../../schema/vm/vm-request.ts';
-import { refused } from '../vm/refused.ts';
+import { refused } from '../refused.ts';
 
 type FirmwareRequest = Pick<VmRequestBody, keyof FirmwareChoice | 'efivars'>;
 export type FirmwareChange = Pick<VmChangeBody, keyof FirmwareChoice | 'resetEfivars'>;

@@ -1,15 +1,25 @@
-// Decides what a change of an existing VM's firmware or TPM does. No state is destroyed unless that is asked for: the
-// object of a feature that is turned off stays, and is used again when the feature returns.
+// A VM's firmware and TPM. A change destroys no state unless that is asked for: the object of a feature that is turned
+// off stays, and is used again when the feature returns.
 
-import { HoldfastError } from '../../model/errors.ts';
-import { action, advise } from '../../model/facts/action.ts';
-import type { VmId } from '../../model/ids.ts';
-import type { StoragePolicy } from '../../model/policy.ts';
-import { efivarsName, firmwareSettingsOf } from '../../model/vm/firmware.ts';
-import type { ObjectDisk, VmSpec } from '../../model/vm/vm.ts';
-import type { VmContext } from '../context/vm.ts';
-import { refused } from '../vm/refused.ts';
-import { type FirmwareChange, firmwareObjects } from './request.ts';
+import { HoldfastError } from '../../../model/errors.ts';
+import { action, advise } from '../../../model/facts/action.ts';
+import type { VmId } from '../../../model/ids.ts';
+import type { StoragePolicy } from '../../../model/policy.ts';
+import { efivarsName, firmwareSettingsOf } from '../../../model/vm/firmware.ts';
+import type { ObjectDisk, VmSpec } from '../../../model/vm/vm.ts';
+import type { VmContext } from '../../context/vm.ts';
+import { refused } from '../../refused.ts';
+import { type FirmwareChange, firmwareObjects } from '../firmware-objects.ts';
+import type { Part } from '../part.ts';
+import { contentOf } from './disks.ts';
+
+export const firmwarePart: Part = {
+  change: (spec, change) => (touchesFirmware(change) ? withChangedFirmware(spec, change) : spec),
+  copy({ firmware }, { source }) {
+    const sizeBytes = firmware && contentOf(source, efivarsName)?.sizeBytes;
+    return sizeBytes === undefined ? {} : { efivars: { sizeBytes } };
+  },
+};
 
 export async function assertMayChangeFirmware(
   { upgrade, views, inUse }: VmContext,
@@ -33,7 +43,7 @@ export function touchesFirmware(change: FirmwareChange): boolean {
 }
 
 /** The variables decide whether secure boot is enforced, because they hold its keys. So it changes only with them. */
-export function withChangedFirmware(spec: VmSpec, change: FirmwareChange): VmSpec {
+function withChangedFirmware(spec: VmSpec, change: FirmwareChange): VmSpec {
   const { firmware, secureBoot = false, tpm = false, ...rest } = spec;
   const kind = change.firmware ?? firmware;
   const settings = firmwareSettingsOf({

@@ -1,23 +1,58 @@
-// Checks and changes a VM's cloud-init settings. A mistake in them would show only as a guest that nobody can log in to.
+// A VM's cloud-init settings. A mistake in them would show only as a guest that nobody can log in to.
 
-import { type JsonValue, sameJson } from '../../model/json.ts';
-import { inSameSubnet, ipVersion } from '../../model/network/ip.ts';
-import { formatSize } from '../../model/quantities.ts';
+import { type JsonValue, sameJson, withoutNulls } from '../../../model/json.ts';
+import { inSameSubnet, ipVersion } from '../../../model/network/ip.ts';
+import { formatSize } from '../../../model/quantities.ts';
 import {
   type CloudInit,
-  type IpConfig,
   isPublicKey,
   keySuffix,
   maxRemovedKeys,
   maxSshKeysBytes,
   maxUserDataBytes,
   type StaticAddress,
-} from '../../model/vm/cloud-init.ts';
-import { byCardName } from '../../model/vm/device-labels/cards.ts';
-import type { Nic } from '../../model/vm/nic.ts';
-import type { VmSpec } from '../../model/vm/vm.ts';
-import type { VmChangeBody } from '../../schema/vm/vm-change.ts';
-import { refused } from './refused.ts';
+} from '../../../model/vm/cloud-init.ts';
+import { byCardName } from '../../../model/vm/device-labels/cards.ts';
+import type { Nic } from '../../../model/vm/nic.ts';
+import type { VmSpec } from '../../../model/vm/vm.ts';
+import type { VmChangeBody } from '../../../schema/vm/vm-change.ts';
+import { refused } from '../../refused.ts';
+import { keeps } from '../origins.ts';
+import type { Part } from '../part.ts';
+
+export const cloudInitPart: Part = {
+  create(spec, { cloudInit: seed }, { context: { upgrade } }) {
+    if (seed === undefined) return spec;
+    upgrade.require('cloudInit');
+    if (seed.instanceId !== undefined) upgrade.require('cloudInitInstanceId');
+    if (seed.removedKeys ?? seed.userDataRevision) upgrade.require('cloudInitChange');
+    const cloudInit = seed.ip ? { ...seed, ip: byCardName(seed.ip, spec.nics ?? []) } : seed;
+    assertCloudInit(cloudInit, spec.nics ?? []);
+    return { ...spec, cloudInit };
+  },
+  change(spec, { cloudInit }, { context }) {
+    if (cloudInit === undefined) return spec;
+    context.upgrade.require('cloudInitChange');
+    return withChangedCloudInit(spec, cloudInit);
+  },
+  copy({ cloudInit, nics = [] }, { origin, source, notes }) {
+    if (!cloudInit) return {};
+    const { instanceId = `holdfast-${source.vm}`, ip, ...rest } = cloudInit;
+    // The definition keeps the address of a removed card.
+    const used = nics.flatMap(({ name }) => {
+      const config = ip?.[name];
+      if (config === undefined) return [];
+      if (keeps(origin, 'staticAddresses') || config === 'dhcp') return [[name, config] as const];
+      notes.push(`Its ${name} uses DHCP instead of the address ${config.address}`);
+      return [[name, 'dhcp'] as const];
+    });
+    const addresses = used.length > 0 && { ip: Object.fromEntries(used) };
+    // With a new instance id, cloud-init sets the cards up again, replaces the SSH host keys and runs the user data.
+    return {
+      cloudInit: { ...rest, ...addresses, ...(keeps(origin, 'identity') && { instanceId }) },
+    };
+  },
+};
 
 type CloudInitChange = NonNullable<VmChangeBody['cloudInit']>;
 
@@ -41,7 +76,7 @@ export function assertCloudInit(
 }
 
 /** Returns the same definition if nothing differs, so that a repeated request does not run the user data again. */
-export function withChangedCloudInit(spec: VmSpec, change: CloudInitChange): VmSpec {
+function withChangedCloudInit(spec: VmSpec, change: CloudInitChange): VmSpec {
   const {
     sshKeys: oldKeys = [],
     ip: oldIp = {},
@@ -81,12 +116,6 @@ function changedKeys(current: readonly string[], change: CloudInitChange): strin
   if (unknown >= 0) throw refused(`cloudInit.removeSshKeys[${unknown}]`, 'the VM has no such key');
   const others = sshKeys.filter((key) => !isIn([...removeSshKeys, ...addSshKeys], key));
   return [...new Set([...others, ...addSshKeys])];
-}
-
-function withoutNulls(ip: NonNullable<CloudInitChange['ip']>): Record<string, IpConfig> {
-  return Object.fromEntries(
-    Object.entries(ip).flatMap(([nic, config]) => (config ? [[nic, config]] : [])),
-  );
 }
 
 function assertAddress(key: string, { address, gateway, dns = [] }: StaticAddress): void {

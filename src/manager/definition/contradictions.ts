@@ -1,6 +1,5 @@
-// The placement rules of a definition that is created or changed: their stored form, their feature level, and whether
-// they contradict the rules of other VMs. The directory may lag, so the last check catches mistakes and guarantees
-// nothing.
+// Whether the placement rules of a definition contradict those of other VMs. The directory may lag, so this catches
+// mistakes and guarantees nothing.
 
 import type { Ha } from '../../ha/api.ts';
 import { Contradictions, type DefinedVm } from '../../ha/placement/contradictions.ts';
@@ -10,14 +9,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import { footprintOf, hypervisorOf } from '../../model/ha/footprint.ts';
 import { ruleSubjects } from '../../model/ha/rule-subjects.ts';
 import type { VmId } from '../../model/ids.ts';
-import { ruleKeys } from '../../model/vm/settings/values.ts';
-import { type HaRules, type VmSpec } from '../../model/vm/vm.ts';
 import type { StorageCatalog } from '../../storage/api/storage.ts';
-import type { Upgrade } from '../settings/upgrade.ts';
-import { assertSettingLevels, withStoredSettings } from './devices/machine.ts';
-import { refused } from './refused.ts';
-
-type Rules = Omit<HaRules, 'priority'>;
 
 /** A change of these fields can make rules contradict each other. */
 export const contradictingFields = [
@@ -27,24 +19,6 @@ export const contradictingFields = [
   'affinity',
   'memoryBytes',
 ] as const;
-
-/** One form for all spellings. What only spells out a default is dropped, so that older releases can read the rest. */
-export function normalised(spec: VmSpec): VmSpec {
-  return withStoredSettings(spec);
-}
-
-/** Checks normalised rules by themselves. */
-export function assertPlacementRules(rules: Rules, upgrade: Pick<Upgrade, 'require'>): void {
-  const { separate, separateRequired, affinity } = rules;
-  assertSettingLevels(rules, upgrade, ruleKeys);
-  if (separateRequired === true && separate === undefined) {
-    const hint = 'Give it one with `--anti-affinity GROUP`, or with `antiAffinity` in its file.';
-    throw refused('separateRequired', 'the VM has no anti-affinity group', hint);
-  }
-  const stray = Object.keys(affinity?.ranks ?? {}).find((host) => !affinity?.hosts.includes(host));
-  if (stray !== undefined)
-    throw refused('affinity.ranks', `${stray} is not among the affinity's hosts`);
-}
 
 interface Cluster {
   readonly storage: Pick<StorageCatalog, 'vms' | 'caughtUp'>;

@@ -4,8 +4,8 @@
 import { diskNames } from '../../model/storage/disk-list.ts';
 import { withDiskPlace } from '../../model/vm/hardware.ts';
 import { nicNames } from '../../model/vm/nic.ts';
-import { hardDisks, type VmSpec } from '../../model/vm/vm.ts';
-import { refused } from '../vm/refused.ts';
+import { hardDisks, objectDisks, type VmSpec } from '../../model/vm/vm.ts';
+import { refused } from '../refused.ts';
 
 export interface DeviceLayout {
   /** For each disk and card of the request, in its order. */
@@ -15,6 +15,15 @@ export interface DeviceLayout {
   readonly ejected: readonly string[];
   /** The disks are on the root bus and have small blocks, as at feature level 0. */
   readonly hasLegacyDisks: boolean;
+}
+
+export function layoutOf({ disks, nics = [], hardware }: VmSpec): DeviceLayout {
+  return {
+    disks: hardDisks(disks).map(({ name }) => name),
+    nics: nics.map(({ name }) => name),
+    ejected: objectDisks(disks).flatMap(({ name, ejected }) => (ejected === true ? name : [])),
+    hasLegacyDisks: (hardware?.physicalBlockBytes ?? 512) === 512,
+  };
 }
 
 /** The layout may be from an untrusted definition. */

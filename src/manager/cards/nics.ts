@@ -6,23 +6,21 @@ import {
   securityOf,
   withoutSecurity,
 } from '../../model/network/card-security.ts';
-import { hasFeature } from '../../model/older-releases.ts';
 import { crc32 } from '../../model/primitives/crc32.ts';
 import { assertDistinctLabels } from '../../model/vm/device-labels/labels.ts';
 import { isBridged, maxNics, type Nic, nicNames, type PortForward } from '../../model/vm/nic.ts';
-import type { VmSpec } from '../../model/vm/vm.ts';
 import type { CardSecurityChangeBody } from '../../schema/vm/card-security.ts';
 import type { NicRequestBody } from '../../schema/vm/devices.ts';
 import type { VmChangeBody } from '../../schema/vm/vm-change.ts';
+import { IdentityInUse, type Owner, type Owners } from '../identity/identity.ts';
+import { refused } from '../refused.ts';
 import {
   type CardSetting,
   changedSecurity,
   checkedMac,
   type SecurityRequest,
   securityFor,
-} from '../cards/security.ts';
-import { IdentityInUse, type Owner, type Owners } from '../identity/identity.ts';
-import { refused } from './refused.ts';
+} from './security.ts';
 
 export type NicRequest = NicRequestBody;
 
@@ -67,12 +65,6 @@ export function changedNics(
   const isKept = (name: string) => current.some(({ mac }) => mac === cards.get(name)?.mac);
   assertDistinct(result, (name) => (isKept(name) ? new Map() : owners));
   return result;
-}
-
-/** From feature level 3 on, a new VM's cards have several queues and may use vhost-net. */
-export function withNicQueues(spec: VmSpec, level: number): VmSpec {
-  if (spec.hardware === undefined || !hasFeature(level, 'nicQueues')) return spec;
-  return { ...spec, hardware: { ...spec.hardware, nicQueueLimit: 8 } };
 }
 
 function secured(

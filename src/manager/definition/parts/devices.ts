@@ -1,22 +1,52 @@
-// Checks and changes the pools that a VM's definition names.
+// A VM's requests for PCI and USB devices. A copy keeps each request whose pool this cluster has.
 
-import { action, advise } from '../../model/facts/action.ts';
-import { type DeviceBus, deviceBuses } from '../../model/passthrough/host-device.ts';
-import { busNames } from '../../model/passthrough/pool.ts';
+import { action, advise } from '../../../model/facts/action.ts';
+import { type DeviceBus, deviceBuses } from '../../../model/passthrough/host-device.ts';
+import { requestText } from '../../../model/passthrough/immobility.ts';
+import { busNames } from '../../../model/passthrough/pool.ts';
 import {
   type DeviceRequest,
   type DeviceSettings,
   maxDevicesPerBus,
   requestsOf,
-} from '../../model/passthrough/requests.ts';
-import { allows, notAllowed } from '../../model/settings/projects.ts';
-import { namesText } from '../../model/text/names-text.ts';
-import { nearest } from '../../model/text/nearest.ts';
-import type { VmSpec } from '../../model/vm/vm.ts';
-import type { HostContext } from '../context/host.ts';
-import type { VmChange } from '../requests.ts';
-import { refused } from '../vm/refused.ts';
-import { assertSettingsKnown } from './members.ts';
+  storedRequests,
+} from '../../../model/passthrough/requests.ts';
+import { allows, notAllowed } from '../../../model/settings/projects.ts';
+import { namesText } from '../../../model/text/names-text.ts';
+import { nearest } from '../../../model/text/nearest.ts';
+import type { VmSpec } from '../../../model/vm/vm.ts';
+import type { HostContext } from '../../context/host.ts';
+import { assertSettingsKnown } from '../../pools/members.ts';
+import { deviceCount } from '../../pools/supply.ts';
+import { refused } from '../../refused.ts';
+import type { VmChange } from '../../requests.ts';
+import { needs } from '../origins.ts';
+import type { Part } from '../part.ts';
+import { assertSettingLevels, withSettings } from './settings.ts';
+
+export const devicesPart: Part = {
+  change: withChangedRequests,
+  check(spec, { context, origin, before = {} }) {
+    assertSettingLevels(spec, context.upgrade, deviceBuses);
+    // A VM may keep a pool that the cluster lacks, as after a revert.
+    const isNew = (request: DeviceRequest): boolean =>
+      !requestsOf(before).some(({ bus, pool }) => bus === request.bus && pool === request.pool);
+    if (!needs(origin, 'pools')) return;
+    for (const request of requestsOf(spec).filter(isNew))
+      assertPoolExists(context, request, spec.project);
+  },
+  fit(request, { context, options, notes }) {
+    const mapped = new Map(Object.entries(options.pools ?? {}));
+    const kept = requestsOf(request).flatMap((own) => {
+      const pool = mapped.has(own.pool) ? mapped.get(own.pool) : own.pool;
+      if (pool && deviceCount(context.settings, { ...own, pool }) !== null) return { ...own, pool };
+      const why = pool ? `there is no ${busNames[own.bus]} pool ${pool}` : 'it is mapped to none';
+      notes.push(`It lacks the original's ${requestText(own).replace(/^a /, '')}, because ${why}`);
+      return [];
+    });
+    return withDevices(request, storedRequests(kept));
+  },
+};
 
 type Context = Pick<HostContext, 'self' | 'settings'>;
 
@@ -29,7 +59,7 @@ export function assertRequestLevel(change: VmChange, upgrade: HostContext['upgra
 }
 
 /** Removals come first, so that one change can make a request optional. */
-export function withChangedRequests(spec: VmSpec, change: VmChange): VmSpec {
+function withChangedRequests(spec: VmSpec, change: VmChange): VmSpec {
   return deviceBuses.reduce((changed, bus) => {
     const [add, remove] = changeKeys[bus];
     if ((change[add] ?? change[remove]) === undefined) return changed;
@@ -45,21 +75,8 @@ export function withChangedRequests(spec: VmSpec, change: VmChange): VmSpec {
     requests.push(...(change[add] ?? []));
     if (requests.length > maxDevicesPerBus)
       throw refused(add, `a VM has at most ${maxDevicesPerBus} ${busNames[bus]} devices`);
-    return { ...changed, [bus]: requests };
+    return withSettings(changed, { [bus]: requests }, [bus]);
   }, spec);
-}
-
-/** A VM may keep a pool that the cluster lacks, as after a restore. */
-export function assertPoolsExist(
-  context: Context,
-  spec: VmSpec,
-  before: DeviceSettings = {},
-): void {
-  const had = requestsOf(before);
-  for (const request of requestsOf(spec)) {
-    if (had.some(({ bus, pool }) => bus === request.bus && pool === request.pool)) continue;
-    assertPoolExists(context, request, spec.project);
-  }
 }
 
 function assertPoolExists(context: Context, { bus, pool }: DeviceRequest, project = ''): void {
@@ -86,4 +103,11 @@ function suggestion(pool: string, bus: DeviceBus, names: readonly string[]) {
   if (meant !== null) return `Did you mean ${meant}?`;
   if (names.length > 0) return `Pools of ${busNames[bus]} devices: ${namesText(names)}.`;
   return advise`An admin must create it first. ${action('GET /v1/device-pools')} lists the pools.`;
+}
+
+export function withDevices<Request extends DeviceSettings>(
+  { pci: _pci, usb: _usb, ...rest }: Request,
+  devices: DeviceSettings,
+): Request {
+  return { ...rest, ...storedRequests(requestsOf(devices)) } as Request;
 }

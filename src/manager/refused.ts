@@ -1,8 +1,8 @@
 // The error for a part of a request that cannot be accepted, and the range checks that throw it.
 
-import { HoldfastError } from '../../model/errors.ts';
-import { type Hint } from '../../model/facts/action.ts';
-import { formatSize } from '../../model/quantities.ts';
+import { HoldfastError } from '../model/errors.ts';
+import { type Hint } from '../model/facts/action.ts';
+import { formatSize } from '../model/quantities.ts';
 
 export function refused(key: string, text: string, hint?: string | Hint): HoldfastError {
   const details = { kind: 'invalid-field', path: key.match(/\w+/g) ?? [], problem: text } as const;

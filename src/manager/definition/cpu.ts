@@ -1,27 +1,22 @@
 // Chooses a VM's processor from the request, the VM's size and what the hosts offer.
 
-import type { HaHostView } from '../../../ha/api.ts';
+import type { HaHostView } from '../../ha/api.ts';
 import {
   baselineCpu,
   betterCpu,
   portableCpu,
   threadsNeedTopoext,
-} from '../../../model/cpu/baseline.ts';
-import {
-  autoCpuModel,
-  basicCpuModels,
-  cpuChoiceOf,
-  type GuestCpu,
-} from '../../../model/cpu/cpu.ts';
-import { canonicalFlags, flagConflict } from '../../../model/cpu/flags.ts';
-import { HoldfastError } from '../../../model/errors.ts';
-import type { HostId } from '../../../model/ids.ts';
-import { formatSize } from '../../../model/quantities.ts';
-import type { Offer } from '../../../model/vm/capabilities.ts';
-import { memorySlots } from '../../../model/vm/machine-settings.ts';
-import type { VmSpec } from '../../../model/vm/vm.ts';
-import type { Upgrade } from '../../settings/upgrade.ts';
+} from '../../model/cpu/baseline.ts';
+import { autoCpuModel, basicCpuModels, cpuChoiceOf, type GuestCpu } from '../../model/cpu/cpu.ts';
+import { canonicalFlags, flagConflict } from '../../model/cpu/flags.ts';
+import { HoldfastError } from '../../model/errors.ts';
+import type { HostId } from '../../model/ids.ts';
+import { formatSize } from '../../model/quantities.ts';
+import type { Offer } from '../../model/vm/capabilities.ts';
+import { memorySlots } from '../../model/vm/machine-settings.ts';
+import type { VmSpec } from '../../model/vm/vm.ts';
 import { refused } from '../refused.ts';
+import type { Upgrade } from '../settings/upgrade.ts';
 
 export type CpuRequest = Partial<Omit<GuestCpu, 'addressBits'>>;
 

@@ -3,8 +3,8 @@
 import { builtInStorage } from '../../model/storage/storage.ts';
 import { isScratch } from '../../model/vm/vm.ts';
 import type { VmView } from '../../storage/api/storage.ts';
+import { refused } from '../refused.ts';
 import type { DiskRequest } from '../requests.ts';
-import { refused } from '../vm/refused.ts';
 
 /** Returns the request with what `scratch` implies, or refuses what contradicts it. */
 export function asScratchRequest(key: string, request: DiskRequest): DiskRequest {

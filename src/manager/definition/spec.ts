@@ -1,5 +1,5 @@
-// Builds a VM's definition from a user's request. Omitted values get their defaults; an invalid one is refused with
-// `bad-request`, naming its key.
+// The beginning of a new VM's definition, as far as it needs no cluster: its settings and disks. Omitted values get their
+// defaults; an invalid one is refused with `bad-request`, naming its key.
 
 import { HoldfastError } from '../../model/errors.ts';
 import { hostSourcesOf, publicSource } from '../../model/images/image.ts';
@@ -8,12 +8,15 @@ import { vmNameRule } from '../../model/names.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
 import { builtInStorage } from '../../model/storage/storage.ts';
 import { assertDistinctLabels } from '../../model/vm/device-labels/labels.ts';
-import { diskSettingsOf } from '../../model/vm/disk-settings.ts';
-import { firmwareSettingsOf } from '../../model/vm/firmware.ts';
-import { cpusOf } from '../../model/vm/machine-settings.ts';
+import {
+  bandwidthKeys,
+  type DiskSettings,
+  diskSettingsOf,
+  iopsKeys,
+} from '../../model/vm/disk-settings.ts';
 import { formatOf, isPlainPath } from '../../model/vm/path-disk.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
-import { storedSettings } from '../../model/vm/settings/values.ts';
+import { completeSettings } from '../../model/vm/settings/values.ts';
 import {
   canBoot,
   cdromNames,
@@ -21,35 +24,23 @@ import {
   isObjectDisk,
   isPathDisk,
   objectDisks,
-  pathDisks,
-  rulesOf,
   type VmSpec,
 } from '../../model/vm/vm.ts';
 import type { VmView } from '../../storage/api/storage.ts';
-import { asScratchRequest } from '../disk/scratch.ts';
-import { assertFirmware, firmwareObjects } from '../firmware/request.ts';
-import type { Owner, Owners } from '../identity/identity.ts';
 import type { Policies } from '../policy/policies.ts';
+import { refused, within, withinSize } from '../refused.ts';
 import type { DiskRequest, IsoRequest, VmRequest } from '../requests.ts';
-import { assertApicIds } from './devices/cpu.ts';
-import {
-  assertChecks,
-  assertDiskSettings,
-  assertSettings,
-  assertTopology,
-} from './devices/machine.ts';
-import { refused, within, withinSize } from './refused.ts';
+import { assertApicIds } from './cpu.ts';
+import { assertFirmware, firmwareObjects } from './firmware-objects.ts';
+import { assertChecks, assertSettings } from './parts/settings.ts';
+import { asScratchRequest } from './scratch.ts';
 
 type PolicyResolver = Pick<Policies, 'resolve'>;
 
 export async function toSpec(request: VmRequest, policies: PolicyResolver): Promise<VmSpec> {
   assertName(request.name);
-  withinSize('memoryBytes', request.memoryBytes, limits.minMemoryBytes, limits.maxMemoryBytes);
-  const settings = storedSettings(request);
-  const cpus = request.cpus ?? cpusOf(settings.topology);
-  assertTopology({ ...settings, cpus });
-  within(request.cpus === undefined ? 'topology' : 'cpus', cpus, 1, limits.maxCpus);
-  assertSettings({ ...settings, cpus, memoryBytes: request.memoryBytes });
+  const settings = completeSettings(request);
+  assertSettings(settings);
   assertApicIds(settings);
   assertChecks(request);
   within('number of disks', request.disks.length, 1, limits.maxDisks);
@@ -72,22 +63,12 @@ export async function toSpec(request: VmRequest, policies: PolicyResolver): Prom
   if (!canBoot({ boot: request.boot, disks })) {
     throw refused('disks[0].required', 'the VM boots from this disk, so it must be required');
   }
-  const firmware = firmwareSettingsOf(request);
+
   const bringsSystem =
-    hostSourcesOf(request).size > 0 || (request.cdrom ?? request.cdrom2 ?? firmware.secureBoot);
+    hostSourcesOf(request).size > 0 || (request.cdrom ?? request.cdrom2 ?? settings.secureBoot);
   const boot = request.boot ?? (bringsSystem ? 'disk' : 'counter');
-  assertFirmware(firmware, boot);
-  return {
-    name: request.name,
-    cpus,
-    memoryBytes: request.memoryBytes,
-    boot,
-    disks,
-    ...firmware,
-    protected: request.protected ?? true,
-    ...rulesOf({ ...request, priority: request.priority ?? 'medium' }),
-    ...settings,
-  };
+  assertFirmware(settings, boot);
+  return { name: request.name, ...settings, boot, disks };
 }
 
 export function assertName(name: string): void {
@@ -197,20 +178,6 @@ function toRbdDisk(request: DiskRequest, key: string, name: string): RbdDisk {
   return { name, storage, image, sizeBytes: 0, adopted: true };
 }
 
-/** Throws if two VMs, or two disks of one VM, would write to the same path: nothing would keep them apart. This
- * catches mistakes and guarantees nothing: the directory may lag, and one file may have two paths. */
-export function assertPathsFree(spec: VmSpec, others: Owners): void {
-  const users = new Map<string, Owner>();
-  for (const { name, path } of pathDisks(spec.disks)) {
-    const user = users.get(`file ${path}`) ?? others.get(`file ${path}`);
-    if (user !== undefined) {
-      const text = `${name} of VM ${spec.name}: ${path} is already used by ${user.text}`;
-      throw new HoldfastError('name-in-use', text, { subjects: user.subjects });
-    }
-    users.set(`file ${path}`, { text: `its ${name}`, subjects: [] });
-  }
-}
-
 /** Throws if the disk is not an object of the store: Holdfast can neither serve it nor set anything for it. */
 export function assertObjectDisk({ name, spec }: VmView, disk: string): void {
   const found = spec.disks.find((one) => one.name === disk);
@@ -223,4 +190,13 @@ export function assertObjectDisk({ name, spec }: VmView, disk: string): void {
     'bad-request',
     `disk: ${disk} of VM ${name} is ${found.path}, which Holdfast neither stores nor serves`,
   );
+}
+
+/** QEMU limits either the total or the two directions. `key` names the disk in the error. */
+export function assertDiskSettings(key: string, { limits = {} }: DiskSettings): void {
+  for (const [total, ...directions] of [iopsKeys, bandwidthKeys]) {
+    const other = directions.find((one) => limits[one] !== undefined);
+    if (limits[total] === undefined || other === undefined) continue;
+    throw refused(`${key}.limits`, `\`${total}\` and \`${other}\` exclude each other`);
+  }
 }

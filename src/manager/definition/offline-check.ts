@@ -5,11 +5,12 @@ import { HoldfastError } from '../../model/errors.ts';
 import { vmId } from '../../model/ids.ts';
 import { defaultPolicy } from '../../model/policy.ts';
 import type { Nic } from '../../model/vm/nic.ts';
+import { changedNics } from '../cards/nics.ts';
 import { type Owner } from '../identity/identity.ts';
 import type { VmRequest } from '../requests.ts';
-import { assertCloudInit } from './cloud-init.ts';
-import { changedNics } from './nics.ts';
-import { assertBootOrder, assertRules } from './rules.ts';
+import { assertBootOrder } from './parts/boot.ts';
+import { assertCloudInit } from './parts/cloud-init.ts';
+import { assertStartOrder } from './parts/rules.ts';
 import { toDisk, toSpec } from './spec.ts';
 
 export interface RequestProblem {
@@ -42,7 +43,7 @@ export class OfflineCheck {
         problems.push({ path: path ?? field?.path.map(asStep) ?? [], message });
       }
     };
-    const { name, after = [], boot = 'disk', bootOrder, cloudInit = {}, disks } = request;
+    const { name, boot = 'disk', cloudInit = {}, disks } = request;
     const requested = request.nics ?? [];
     const nics = requested.map((nic, index) => ({ ...nic, name: `nic${index}` }) as Nic); // only names and labels matter here
     for (const [index, disk] of disks.entries()) {
@@ -52,10 +53,10 @@ export class OfflineCheck {
     if (problems.length === 0) {
       await attempt(null, async () => {
         const spec = await toSpec({ ...request, name: 'any' }, anyPolicy); // the schema checks names
-        assertBootOrder({ ...spec, boot, nics, ...(bootOrder === undefined ? {} : { bootOrder }) });
+        assertBootOrder({ ...spec, boot, nics });
       });
     }
-    await attempt(null, () => assertRules({ name, after }, []));
+    await attempt(null, () => assertStartOrder(request));
     for (const [index, nic] of requested.entries()) {
       await attempt(['nics', index], () => {
         const [card] = changedNics(
