@@ -7,7 +7,7 @@ import { HoldfastError } from '../model/errors.ts';
 import type { ClusterEvent } from '../model/events.ts';
 import type { Levels } from '../model/feature-level.ts';
 import type { HostId } from '../model/ids.ts';
-import type { ClusterSettings } from '../model/settings/settings.ts';
+import type { ClusterSettings, SetSetting } from '../model/settings/settings.ts';
 import { timingProfileOf } from '../model/settings/timing-profile.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { HostPorts } from '../ports/ports.ts';
@@ -44,7 +44,8 @@ export async function createHost(
 export class Host {
   readonly manager: Manager;
   readonly claimName: ClaimName;
-  readonly settings: ClusterSettings;
+  /** The simulator and tests also set up the kinds that users edit. */
+  readonly settings: Omit<ClusterSettings, 'set'> & { readonly set: SetSetting };
   /** Its wall time is the cluster's. */
   readonly clock: Clock;
   readonly #base: Base;

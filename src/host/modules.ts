@@ -65,6 +65,8 @@ export async function openBase(ports: HostPorts, options: HostOptions, onLevelCh
     clock,
     timings: options.timings,
     log: log.child('settings'),
+    random: ports.random.stream('settings'),
+    emit: events.emit,
     requireLevel: (): void => upgrade.require('clusterSetting'),
   });
   const inForce = followTimingProfile(options.timings, settings, () => {});

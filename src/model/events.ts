@@ -208,6 +208,8 @@ export const eventTypes = {
   'backup.jobFinished': 'The run of a backup job has ended without failures.',
   'backup.jobSet': 'A backup job was created, changed, paused or resumed.',
   'backup.jobRemoved': 'A backup job was removed.',
+  'settings.changeLost':
+    'Hosts that could not reach each other changed the same setting, and this change has lost.',
   'firewall.groupSet': 'A firewall group was created or changed.',
   'firewall.groupRemoved': 'A firewall group was removed.',
   'pool.set': 'A device pool was created, or its description was changed.',

@@ -5,6 +5,9 @@ import type { HostId } from '../model/ids.ts';
 import type { Peer } from './api.ts';
 import { type MessageMap, type TypedPeer, typedPeer } from './typed-peer.ts';
 
+const isRefusal = (error: unknown): boolean =>
+  !isError(error, 'timeout') && !isError(error, 'unreachable');
+
 export class AnyNetwork<M extends MessageMap<M>> {
   /** In the order of preference. */
   readonly peers: readonly TypedPeer<M>[];
@@ -28,9 +31,19 @@ export class AnyNetwork<M extends MessageMap<M>> {
       try {
         return await peer.ask(host, ...request);
       } catch (error) {
-        if (!isError(error, 'timeout') && !isError(error, 'unreachable')) throw error;
+        if (isRefusal(error)) throw error;
       }
     }
     throw new HoldfastError('unreachable', `${host} does not answer`);
+  };
+
+  /** Asks on all networks at once, so that a silent one costs no time. Rejects like `ask`. */
+  readonly askOnAll: TypedPeer<M>['ask'] = (host, ...request) => {
+    const connected = this.peers.filter((peer) => peer.isConnected(host));
+    return Promise.any(connected.map((peer) => peer.ask(host, ...request))).catch(
+      ({ errors }: AggregateError) => {
+        throw errors.find(isRefusal) ?? new HoldfastError('unreachable', `${host} does not answer`);
+      },
+    );
   };
 }

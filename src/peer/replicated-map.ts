@@ -30,6 +30,8 @@ export function merged<Entry>(
 interface Owner<Entry> extends MergeRules<Entry> {
   write(entries: Entries<Entry>): Promise<void>;
   onChange(): void;
+  /** Called after `onChange`, for each entry that has given way to another. */
+  onReplaced(before: Entry, after: Entry): void;
 }
 
 export class ReplicatedMap<Entry> {
@@ -59,8 +61,13 @@ export class ReplicatedMap<Entry> {
 
   adopt(entries: Entries<Entry>): void {
     if (entries === this.#entries) return;
+    const previous = this.#entries;
     this.#entries = entries;
     this.#owner.onChange();
+    for (const [id, before] of previous) {
+      const after = entries.get(id) ?? before;
+      if (after !== before) this.#owner.onReplaced(before, after);
+    }
   }
 
   /** Adds an entry of this host, which takes effect only when it is durable. */

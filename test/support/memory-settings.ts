@@ -1,12 +1,14 @@
 // Cluster settings for tests without hosts: one map that all users share, with no file and no network.
 
-import type { ClusterSettings } from '../../src/model/settings/settings.ts';
+import { Mutex } from '../../src/model/primitives/mutex.ts';
+import type { ClusterSettings, SetSetting } from '../../src/model/settings/settings.ts';
 
-export function memorySettings(): ClusterSettings {
+export function memorySettings(): Omit<ClusterSettings, 'set'> & { set: SetSetting } {
   const kinds = new Map<string, Map<string, never>>();
   const listeners = new Set<() => void>();
   const all = (kind: string) => kinds.get(kind) ?? new Map<string, never>();
-  return {
+  const turns = new Mutex();
+  const settings: ReturnType<typeof memorySettings> = {
     all,
     get: (kind, key = '') => all(kind).get(key) ?? null,
     async set(kind, value, key = '') {
@@ -17,6 +19,15 @@ export function memorySettings(): ClusterSettings {
       for (const listener of [...listeners]) listener();
       return { durableOn: [], pendingOn: [] };
     },
+    edit: (work, condition) =>
+      turns.run(async () => {
+        await condition?.();
+        return work(settings.set, (counter, write) => write(counter));
+      }),
+    change: (kind, changed, key, condition) =>
+      settings.edit((set) => set(kind, changed(settings.get(kind, key)), key), condition),
+    editor: (_, work) => (request, condition) =>
+      settings.edit((set) => work(request, set), condition),
     versionOf: () => null,
     catchUp: async () => {},
     isDamaged: () => false,
@@ -25,4 +36,5 @@ export function memorySettings(): ClusterSettings {
       return () => void listeners.delete(listener);
     },
   };
+  return settings;
 }

@@ -2,6 +2,7 @@
 
 import type { Command } from '@commander-js/extra-typings';
 import { type ApiClient, ApiError } from '../../api/client/client.ts';
+import { lacksRoute } from '../../api/client/errors.ts';
 import { jobLimits } from '../../model/backup/job.ts';
 import type { BackupJobReply } from '../../schema/backup/jobs.ts';
 import { plainName, vmNames, wholeNumber } from '../shell/arguments.ts';
@@ -58,18 +59,16 @@ function addSet(group: Command, session: Session): void {
       'holdfast backup job set gold --tag gold --calendar hourly --to /mnt/backup --keep-last 24',
     )
     .action(async (name, options) => {
-      const old = (await session.call('GET /v1/backup-jobs')).find((one) => one.name === name);
+      const { old, condition } = await presentJob(session, name);
       const settings = await scheduleBody(session, options, old, `There is no job ${name} yet`);
       const { tag = old?.tag, project = old?.project } = options;
       const { parallel = old?.parallel, retries = old?.retries } = options;
-      const job = await session.call('PUT /v1/backup-jobs/:job', {
-        job: name,
-        body: {
-          ...settings,
-          ...defined({ tag: unlessOff(tag), project: unlessOff(project), parallel, retries }),
-          exclude: [...stillExcluded(old, options.include ?? []), ...(options.exclude ?? [])],
-        },
-      });
+      const body = {
+        ...settings,
+        ...defined({ tag: unlessOff(tag), project: unlessOff(project), parallel, retries }),
+        exclude: [...stillExcluded(old, options.include ?? []), ...(options.exclude ?? [])],
+      };
+      const job = await session.call('PUT /v1/backup-jobs/:job', { job: name, body }, condition);
       session.print(job, () => jobSetText(job) + pendingText(session.io, job));
       if (job.vms.length === 0) session.io.err('warning: This job covers no VM yet.\n');
       warnIfKeepsAll(session, job, 'job');
@@ -172,4 +171,20 @@ function addChanges(group: Command, session: Session): void {
       const removed = await session.call('DELETE /v1/backup-jobs/:job', { job });
       printSaved(session, removed, `Removed backup job ${job}. Its backups stay.`);
     });
+}
+
+/** `job set` writes the whole job back, and the condition keeps that from undoing somebody else's change. */
+async function presentJob(
+  session: Session,
+  job: string,
+): Promise<{ old: BackupJobReply | undefined; condition?: { etag: string } }> {
+  const old = (await session.call('GET /v1/backup-jobs')).find(({ name }) => name === job);
+  if (old === undefined) return { old };
+  const condition = { etag: '' };
+  try {
+    return { old: await session.call('GET /v1/backup-jobs/:job', { job }, condition), condition };
+  } catch (error) {
+    if (lacksRoute(error)) return { old };
+    throw error;
+  }
 }

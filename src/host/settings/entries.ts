@@ -3,6 +3,7 @@
 
 import type { JsonValue } from '../../model/json.ts';
 import { crc32 } from '../../model/primitives/crc32.ts';
+import type { Ancestry } from '../../model/settings/lost-changes.ts';
 import { type MergeRules, merged } from '../../peer/replicated-map.ts';
 
 /** Fields that a newer release adds are kept. */
@@ -20,6 +21,8 @@ export type Entry = {
   readonly final?: true;
   /** Milliseconds since 1970. From then on the entry has no effect, and every host drops it. */
   readonly expiresAt?: number;
+  /** Present if the entry was written in a turn. It only serves to report lost changes. */
+  readonly ancestry?: Ancestry;
 };
 
 /** By `idOf`. */

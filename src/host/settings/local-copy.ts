@@ -38,10 +38,15 @@ export class LocalCopy extends ReplicatedMap<Entry> {
   isIncomplete: boolean;
   readonly #options: LocalCopyOptions;
 
-  constructor(options: LocalCopyOptions, onChange: () => void) {
+  constructor(
+    options: LocalCopyOptions,
+    onChange: () => void,
+    onReplaced: (before: Entry, after: Entry) => void = () => {},
+  ) {
     super({
       ...mergeRules,
       onChange,
+      onReplaced,
       write: (entries) =>
         options.file.write(formatSettingsFile({ entries, incomplete: this.isIncomplete })),
     });

@@ -1,7 +1,23 @@
-// The gossip protocol of the cluster settings. All messages travel on both networks.
+// The gossip of the cluster settings, and the turns to edit them. All messages travel on both networks.
 
 import type { Message } from '../../peer/typed-peer.ts';
 import type { Entry } from './entries.ts';
+
+export type Grant = {
+  /** Random, and new each time that the lock is granted. */
+  readonly ticket: string;
+  readonly counter: number;
+};
+
+/** Older releases do not know these. */
+export interface TurnMessages {
+  /** With the turn's id. Answered when the turn has the receiver's lock, with the highest counter announced there. */
+  'settings.takeTurn': Message<string, Grant>;
+  /** To the host whose turn has this id. Answered when the turn is over. */
+  'settings.awaitTurnEnd': Message<string>;
+  /** Announces the counter of a write. The response says whether the ticket still has the lock. */
+  'settings.confirmTurn': Message<Grant, boolean>;
+}
 
 export interface SettingMessages {
   /** One way: the digest of the sender's entries. A receiver whose digest differs fetches. */

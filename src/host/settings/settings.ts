@@ -1,14 +1,20 @@
 // The cluster settings as a last-writer-wins map, replicated by gossip. A writer sends its entry to every host that it
-// reaches. Hosts also compare digests, and fetch what they lack. See docs/internals/protocols/settings.md.
+// reaches. Hosts also compare digests, and fetch what they lack. Users' edits take turns (turns.ts).
+// See docs/internals/protocols/settings.md.
 
 import { asHoldfastError, HoldfastError, isError, withHint } from '../../model/errors.ts';
+import type { Emit } from '../../model/events.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import type { Timings } from '../../model/limits.ts';
 import { clockToleranceMs } from '../../model/monitoring/clocks.ts';
 import { getOrInsert } from '../../model/primitives/multimap.ts';
+import { changedMeanwhile, type Fenced, type Precondition } from '../../model/settings/editor.ts';
+import { ancestryAfter, hasLost, reportLoss } from '../../model/settings/lost-changes.ts';
 import {
   type ClusterSettings,
+  type Editor,
+  type SetSetting,
   type SettingKind,
   type SettingValues,
   type SettingWrite,
@@ -16,12 +22,14 @@ import {
 } from '../../model/settings/settings.ts';
 import { gossipTargets } from '../../peer/gossip-targets.ts';
 import type { Peer } from '../../peer/peer.ts';
-import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
+import { type Message, type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import { atTick, type Clock, inTime, type Timer } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
+import type { Random } from '../../ports/random.ts';
 import { checksumOfEntry, digestOf, type Entry, idOf, isEntry, nextCounter } from './entries.ts';
 import { LocalCopy, type LocalCopyOptions } from './local-copy.ts';
 import type { SettingMessages } from './messages.ts';
+import { maxTurnMs, type Turn, Turns } from './turns.ts';
 
 const fetchTimeoutMs = 1000;
 const saveTimeoutMs = 3000;
@@ -33,6 +41,8 @@ export interface SettingsOptions extends LocalCopyOptions {
   readonly clock: Clock;
   readonly timings: Pick<Timings, 'directorySyncMs'>;
   readonly log: Log;
+  readonly random: Pick<Random, 'id'>;
+  readonly emit: Emit;
   /** Throws if the cluster's feature level is too low for settings. */
   readonly requireLevel: () => void;
 }
@@ -43,6 +53,7 @@ export class GossipedSettings implements ClusterSettings {
   readonly #options: SettingsOptions;
   readonly #peers: readonly SettingsPeer[];
   readonly #copy: LocalCopy;
+  readonly #turns: Turns;
   readonly #listeners = new Set<() => void>();
   /** HA and placement read settings in their inner loops. */
   readonly #byKind = new Map<string, ReadonlyMap<string, JsonValue>>();
@@ -55,7 +66,8 @@ export class GossipedSettings implements ClusterSettings {
   constructor(options: SettingsOptions) {
     this.#options = options;
     this.#peers = options.peers.map((peer) => typedPeer<SettingMessages>(peer));
-    this.#copy = new LocalCopy(options, () => this.#changed());
+    this.#copy = new LocalCopy(options, () => this.#changed(), this.#reportIfLost.bind(this));
+    this.#turns = new Turns({ ...options, hosts: () => this.#others() });
     for (const peer of this.#peers) this.#listen(peer);
   }
 
@@ -88,25 +100,45 @@ export class GossipedSettings implements ClusterSettings {
     );
   }
 
+  /** Takes no turn. `ClusterSettings` allows that only for the kinds that users do not edit. */
   async set<Kind extends SettingKind>(
     kind: Kind,
     value: SettingValues[Kind] | null,
     key = '',
     above = 0,
   ): Promise<SettingWrite> {
-    const { self, requireLevel } = this.#options;
-    requireLevel();
-    const others = this.#others();
+    this.#options.requireLevel();
     // The new version must exceed all that this host can learn of, even if it has just started or lost its file.
     await this.catchUp();
-    if (this.#isStopped) throw new HoldfastError('stopped', 'The daemon is stopping');
-    const entry = await this.#add(kind, key, value, above);
-    const hosts = [self, ...others];
-    const saved = await Promise.all(hosts.map((host) => this.#saveOn(host, entry)));
-    return {
-      durableOn: hosts.filter((_, index) => saved[index]).sort(),
-      pendingOn: hosts.filter((_, index) => !saved[index]).sort(),
-    };
+    return this.#write(kind, () => this.#newEntry(kind, key, value, this.#counterAbove(above)));
+  }
+
+  edit<Result>(
+    work: (set: SetSetting, fenced: Fenced) => Promise<Result>,
+    condition?: Precondition,
+  ): Promise<Result> {
+    return this.#inTurn((set, { fenced }) => work(set, fenced), condition);
+  }
+
+  readonly change: ClusterSettings['change'] = (kind, changed, key, condition) =>
+    this.edit((set) => set(kind, changed(this.get(kind, key)), key), condition);
+
+  editor<Request, Result>(
+    message: string,
+    work: (request: Request, set: SetSetting) => Promise<Result>,
+  ): Editor<Request, Result> {
+    const peers = this.#options.peers.map(typedPeer<Record<string, Message<Request, Result>>>);
+    for (const peer of peers)
+      peer.serve(message, (request) => this.edit((set) => work(request, set)));
+    return (request, condition) =>
+      this.#inTurn(async (set, { olderEditor }) => {
+        const peer = olderEditor && peers.find((one) => one.isConnected(olderEditor));
+        if (!peer) return work(request, set);
+        // On one network only: the request must not be repeated.
+        const result = await peer.ask(olderEditor, message, request, maxTurnMs);
+        await this.catchUp();
+        return result;
+      }, condition);
   }
 
   /** A timed disarm keeps the time that it had left. Each host sees the step, so nothing is written. */
@@ -146,9 +178,61 @@ export class GossipedSettings implements ClusterSettings {
     return members.list().flatMap(({ name }) => (name === self ? [] : [name]));
   }
 
+  #inTurn<Result>(
+    work: (set: SetSetting, turn: Turn) => Promise<Result>,
+    condition: Precondition,
+  ): Promise<Result> {
+    return this.#turns.run(async (turn) => {
+      await this.catchUp();
+      const set = this.#setterOf(turn);
+      await condition?.();
+      return work(set, turn);
+    });
+  }
+
+  #setterOf({ fenced }: Turn): SetSetting {
+    const read = new Map(this.#copy.entries);
+    return async (kind, value, key = '', above = 0) => {
+      this.#options.requireLevel();
+      const make = (counter: number): Entry => {
+        const plain = this.#newEntry(kind, key, value, counter);
+        const parent = this.#copy.entries.get(idOf(plain));
+        // An older host has written it, or it has come from the other side of a partition that has just ended.
+        if (parent !== read.get(idOf(plain))) throw changedMeanwhile('The setting');
+        const entry = { ...plain, ancestry: ancestryAfter(parent) };
+        read.set(idOf(entry), entry);
+        return entry;
+      };
+      return fenced(this.#counterAbove(above), (counter) => this.#write(kind, () => make(counter)));
+    };
+  }
+
+  #counterAbove(above: number): number {
+    return Math.max(nextCounter(this.#copy.entries), above + 1);
+  }
+
+  async #write(kind: SettingKind, make: () => Entry): Promise<SettingWrite> {
+    if (this.#isStopped) throw new HoldfastError('stopped', 'The daemon is stopping');
+    const entry = await this.#add(kind, make);
+    const hosts = [this.#options.self, ...this.#others()];
+    const saved = await Promise.all(hosts.map((host) => this.#saveOn(host, entry)));
+    return {
+      durableOn: hosts.filter((_, index) => saved[index]).sort(),
+      pendingOn: hosts.filter((_, index) => !saved[index]).sort(),
+    };
+  }
+
+  #reportIfLost(before: Entry, after: Entry): void {
+    const { self, emit } = this.#options;
+    if (!hasLost(self, before, after)) return;
+    const { kind, key } = before;
+    // These have random ids as their keys.
+    const named = this.get('user', key) ?? this.get('firewallGroup', key);
+    reportLoss(emit, kind, named?.name ?? key, before, after);
+  }
+
   /** Puts a new entry into effect here. Most need no write for that, so that a host whose directory is full obeys. */
-  async #add(kind: SettingKind, key: string, value: JsonValue, above: number): Promise<Entry> {
-    const make = () => this.#newEntry(kind, key, value, above);
+  async #add(kind: SettingKind, make: () => Entry): Promise<Entry> {
     if (settingRules[kind]?.mustBeSaved !== true) {
       const entry = make();
       this.#copy.receive([entry]);
@@ -181,7 +265,7 @@ export class GossipedSettings implements ClusterSettings {
     return kind === 'disarmed' && version.join() === moved?.version ? moved.value : value;
   }
 
-  #newEntry(kind: SettingKind, key: string, value: JsonValue, above: number): Entry {
+  #newEntry(kind: SettingKind, key: string, value: JsonValue, counter: number): Entry {
     const { isByHost, isRemovalFinal, isCredential } = settingRules[kind] ?? {};
     const credential = isCredential ? (value as { expiresAt: number; revoked: boolean }) : null;
     const isFinal = (isRemovalFinal && value === null) || credential?.revoked;
@@ -191,7 +275,7 @@ export class GossipedSettings implements ClusterSettings {
       kind,
       key,
       value,
-      version: [Math.max(nextCounter(this.#copy.entries), above + 1), this.#options.self],
+      version: [counter, this.#options.self],
       ...(installation === undefined ? {} : { installation }),
       ...(isFinal ? { final: true } : {}),
       ...(credential === null ? {} : { expiresAt: credential.expiresAt }),

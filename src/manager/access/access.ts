@@ -1,6 +1,7 @@
 // Access control for the API over HTTPS: users, tokens, logins, the audit log, and whether the port is open.
 
 import { defaultHttpsPort } from '../../model/settings/access.ts';
+import type { Precondition } from '../../model/settings/editor.ts';
 import type { SettingWrite } from '../../model/settings/settings.ts';
 import { createAudit } from './audit.ts';
 import { type AccessContext, assertWritable } from './context.ts';
@@ -29,9 +30,14 @@ export function createAccess(context: AccessContext) {
     logins: new Logins(context, users, tokens, factors),
     links: new LoginLinks(context, users, tokens),
     audit: createAudit(context),
-    async setEnabled(enabled: boolean, wanted = port() ?? defaultHttpsPort): Promise<SettingWrite> {
+    async setEnabled(
+      enabled: boolean,
+      wanted?: number,
+      condition?: Precondition,
+    ): Promise<SettingWrite> {
       assertWritable(context);
-      return settings.set('remoteAccess', enabled ? { port: wanted } : null);
+      const changed = () => (enabled ? { port: wanted ?? port() ?? defaultHttpsPort } : null);
+      return settings.change('remoteAccess', changed, '', condition);
     },
     /** Calls back when users, tokens or the port may have changed. Returns a function that removes the listener. */
     onChange: (listener: () => void) => settings.onChange(listener),

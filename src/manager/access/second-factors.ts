@@ -1,6 +1,7 @@
 // The second factors of local users. Enrolment is a part of a login, so no session exists that has passed only one factor.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { changedMeanwhile } from '../../model/settings/editor.ts';
 import type { SettingWrite } from '../../model/settings/settings.ts';
 import { type SecondFactor, signInLimits } from '../../model/settings/sign-in.ts';
 import type { Totp } from '../../ports/sign-in.ts';
@@ -34,11 +35,11 @@ export class SecondFactors {
 
   /** Turning it on ends the logins of the local users who have none. */
   async setRequired(required: boolean): Promise<SettingWrite> {
-    const { settings } = this.#context;
     this.#assertAvailable();
-    const before = settings.get('secondFactorPolicy');
-    const id = required && !before?.required ? newId(this.#context) : (before?.id ?? '');
-    return settings.set('secondFactorPolicy', { id, required });
+    return this.#context.settings.change('secondFactorPolicy', (before) => {
+      const id = required && !before?.required ? newId(this.#context) : (before?.id ?? '');
+      return { id, required };
+    });
   }
 
   describe(user: string): OwnSecondFactorReply {
@@ -85,7 +86,7 @@ export class SecondFactors {
       step: 0,
       recoveryDigests: [],
     };
-    const written = await this.#context.settings.set('secondFactor', none, user.id);
+    const written = await this.#context.settings.change('secondFactor', () => none, user.id);
     return { ...this.#users.info(user), ...written };
   }
 
@@ -101,14 +102,12 @@ export class SecondFactors {
         throw new HoldfastError('code-required', 'This login needs a code of your second factor');
       await new CodeUses(this.#context, user, present).spend(code);
     }
-    if (this.#users.credentialOf(user) !== credential) {
-      throw new HoldfastError(
-        'conflict',
-        'The password or the second factor was changed meanwhile',
-      );
-    }
-    if (next === undefined) return { stamp };
-    await settings.set('secondFactor', next.factor, user);
+    const ifUnchanged = <Value>(value: Value): Value => {
+      if (this.#users.credentialOf(user) === credential) return value;
+      throw changedMeanwhile('The password or the second factor');
+    };
+    if (next === undefined) return ifUnchanged({ stamp });
+    await settings.change('secondFactor', () => ifUnchanged(next.factor), user);
     return { stamp: next.factor.id, recoveryCodes: next.recoveryCodes };
   }
 

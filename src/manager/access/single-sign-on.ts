@@ -3,6 +3,7 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import { accessLimits } from '../../model/settings/access.ts';
+import type { Precondition } from '../../model/settings/editor.ts';
 import type { SettingWrite } from '../../model/settings/settings.ts';
 import {
   isSameIssuer,
@@ -72,7 +73,7 @@ export class SingleSignOn {
   }
 
   /** Only a new issuer or CA is checked with the provider: roles can be taken away while it is down. */
-  async configure(change: SsoRequestBody): Promise<SettingWrite> {
+  async configure(change: SsoRequestBody, condition?: Precondition): Promise<SettingWrite> {
     const { settings, upgrade } = this.#context;
     assertWritable(this.#context);
     upgrade.require('singleSignOn');
@@ -80,7 +81,7 @@ export class SingleSignOn {
     const before = settings.get('singleSignOn');
     const wanted = this.#changed(change);
     if (wanted.issuer === before?.issuer && wanted.ca === before.ca)
-      return settings.set('singleSignOn', wanted);
+      return settings.change('singleSignOn', () => this.#changed(change), '', condition);
     const facts = await this.#provider.check(wanted);
     // Some providers refuse a scope that they do not know. Others do not list all theirs, so stored scopes stay.
     const scopes = ssoDefaults.scopes.filter(
@@ -91,13 +92,12 @@ export class SingleSignOn {
       ...change,
       ...(change.issuer !== undefined && { issuer: facts.issuer }),
     };
-    // Another admin may have changed other keys meanwhile.
-    return settings.set('singleSignOn', this.#changed(completed));
+    return settings.change('singleSignOn', () => this.#changed(completed), '', condition);
   }
 
-  async turnOff(): Promise<SettingWrite> {
+  async turnOff(condition?: Precondition): Promise<SettingWrite> {
     assertWritable(this.#context);
-    return this.#context.settings.set('singleSignOn', null);
+    return this.#context.settings.change('singleSignOn', () => null, '', condition);
   }
 
   beginInBrowser(origin: string, source: string): Promise<{ url: string; secret: string }> {

@@ -107,7 +107,7 @@ export class SsoUsers {
       });
     }
     await settings.set('userGroups', { groups }, id);
-    await settings.set('user', { name, createdAt, identity }, id);
+    await settings.change('user', () => ({ name, createdAt, identity }), id);
   }
 }
 

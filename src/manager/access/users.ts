@@ -6,6 +6,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
 import { foldName } from '../../model/names.ts';
 import { accessLimits, type ClusterRole, clusterRoles } from '../../model/settings/access.ts';
+import { assertRoom, changedMeanwhile } from '../../model/settings/editor.ts';
 import type { SettingWrite } from '../../model/settings/settings.ts';
 import { isSameIssuer, roleOfGroups } from '../../model/settings/sign-in.ts';
 import type { UserReply } from '../../schema/access/access.ts';
@@ -24,7 +25,6 @@ export function assertLocal({ name, identity }: User, what: string): void {
 
 export class Users {
   readonly #context: AccessContext;
-  readonly #creating = new Set<string>();
 
   constructor(context: AccessContext) {
     this.#context = context;
@@ -101,26 +101,21 @@ export class Users {
     const { settings, clock } = this.#context;
     assertWritable(this.#context);
     if (role === 'none') this.#context.upgrade.require('userWithoutRole');
-    if (this.named(name).length > 0 || this.#creating.has(foldName(name))) {
-      throw new HoldfastError('name-in-use', `User ${name} already exists`);
-    }
-    const local = [...settings.all('user').values()].filter(({ identity }) => !identity);
-    if (local.length >= accessLimits.maxUsers) {
-      const text = `A cluster has at most ${accessLimits.maxUsers} users`;
-      throw new HoldfastError('no-capacity', text, { hint: 'Remove one first.' });
-    }
-    this.#creating.add(foldName(name));
-    try {
+    const hashed = await this.#hashed(password);
+    return settings.edit(async (set) => {
+      if (this.named(name).length > 0) {
+        throw new HoldfastError('name-in-use', `User ${name} already exists`);
+      }
+      const local = [...settings.all('user').values()].filter(({ identity }) => !identity);
+      assertRoom(local.length, accessLimits.maxUsers, 'users');
       const id = newId(this.#context);
       const createdAt = Math.round(clock.wallTime());
       // The name comes last: until then, there is no user.
-      await this.#writePassword(id, password);
-      await settings.set('userRole', { role }, id);
-      const written = await settings.set('user', { name, createdAt }, id);
+      await set('userPassword', hashed, id);
+      await set('userRole', { role }, id);
+      const written = await set('user', { name, createdAt }, id);
       return { ...this.info({ id, name, role, groups: [], createdAt }), ...written };
-    } finally {
-      this.#creating.delete(foldName(name));
-    }
+    });
   }
 
   async setRole(nameOrId: string, role: ClusterRole): Promise<UserChange> {
@@ -128,7 +123,7 @@ export class Users {
     const user = this.find(nameOrId);
     assertLocal(user, 'role');
     if (role === 'none') this.#context.upgrade.require('userWithoutRole');
-    const written = await this.#context.settings.set('userRole', { role }, user.id);
+    const written = await this.#context.settings.change('userRole', () => ({ role }), user.id);
     return { ...this.info({ ...user, role }), ...written };
   }
 
@@ -137,35 +132,36 @@ export class Users {
     assertWritable(this.#context);
     const user = this.find(nameOrId);
     assertLocal(user, 'password');
-    return { ...this.info(user), ...(await this.#writePassword(user.id, password, replaces)) };
+    const { settings } = this.#context;
+    const hashed = await this.#hashed(password);
+    return settings.edit(async (set) => {
+      // Hashing takes a while, and an admin may have reset the password to lock this caller out.
+      if (replaces !== undefined && settings.get('userPassword', user.id)?.id !== replaces)
+        throw changedMeanwhile('The password');
+      return { ...this.info(user), ...(await set('userPassword', hashed, user.id)) };
+    });
   }
 
   /** The removal is final, and ends all tokens of the user. */
   async remove(nameOrId: string): Promise<UserChange> {
     const { settings } = this.#context;
     assertWritable(this.#context);
-    const user = this.info(this.find(nameOrId));
-    const written = await settings.set('user', null, user.id);
-    await settings.set('userPassword', null, user.id);
-    if (user.secondFactor) await settings.set('secondFactor', null, user.id);
-    if (user.identity) await settings.set('userGroups', null, user.id);
-    return { ...user, ...written };
+    return settings.edit(async (set) => {
+      const user = this.info(this.find(nameOrId));
+      const written = await set('user', null, user.id);
+      await set('userPassword', null, user.id);
+      if (user.secondFactor) await set('secondFactor', null, user.id);
+      if (user.identity) await settings.set('userGroups', null, user.id);
+      return { ...user, ...written };
+    });
   }
 
-  async #writePassword(user: string, password: string, replaces?: string): Promise<SettingWrite> {
+  async #hashed(password: string): Promise<{ id: string; hash: string }> {
     const { minPasswordLength: min, maxPasswordLength: max } = accessLimits;
     if (password.length < min || password.length > max) {
       throw new HoldfastError('bad-request', `A password must have ${min} to ${max} characters`);
     }
-    const hash = await this.#context.secrets.hashPassword(password);
-    // Hashing takes a while, and an admin may have reset the password to lock this caller out.
-    if (
-      replaces !== undefined &&
-      this.#context.settings.get('userPassword', user)?.id !== replaces
-    ) {
-      throw new HoldfastError('conflict', 'The password was changed meanwhile');
-    }
-    return this.#context.settings.set('userPassword', { id: newId(this.#context), hash }, user);
+    return { id: newId(this.#context), hash: await this.#context.secrets.hashPassword(password) };
   }
 
   info(user: User, isDuplicate = this.named(user.name).length > 1): UserReply {

@@ -16,7 +16,8 @@ import {
   requiredDevices,
 } from '../../model/passthrough/counts.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
-import { type Reserve } from '../../model/settings/settings.ts';
+import type { Precondition } from '../../model/settings/editor.ts';
+import type { Reserve } from '../../model/settings/settings.ts';
 import { canGrow } from '../../model/vm/machine-settings.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
 import { inSlices, type Work } from '../../ports/slices.ts';
@@ -82,24 +83,27 @@ export class AdmissionControl {
     return { reserve, problem: await inSlices(this.#context.clock, this.#problem(reserve, 'all')) };
   }
 
-  async set(change: Partial<Reserve>): Promise<AdmissionReply> {
+  async set(change: Partial<Reserve>, condition?: Precondition): Promise<AdmissionReply> {
     const { settings, upgrade, ha, emit } = this.#context;
     upgrade.require('admissionControl');
-    const before = settings.get('admission');
-    const { hostFailures = before?.hostFailures ?? 1, action = before?.action ?? 'warn' } = change;
-    const hosts = ha.hosts().length;
-    // A reserve that is older than the removal of hosts may stay.
-    if (hostFailures >= hosts && hostFailures !== before?.hostFailures) {
-      const text = `A reserve for ${reserveText(hostFailures)} needs at least ${hostFailures + 1} hosts, and the cluster has ${hosts}`;
-      throw new HoldfastError('bad-request', text);
-    }
-    await settings.set('admission', hostFailures === 0 ? null : { hostFailures, action });
-    emit(
-      'admission.changed',
-      hostFailures === 0
-        ? 'Admission control is off'
-        : `Admission control keeps memory for ${reserveText(hostFailures)} (action: ${action})`,
-    );
+    await settings.edit(async (set) => {
+      const before = settings.get('admission');
+      const { hostFailures = before?.hostFailures ?? 1, action = before?.action ?? 'warn' } =
+        change;
+      const hosts = ha.hosts().length;
+      // A reserve that is older than the removal of hosts may stay.
+      if (hostFailures >= hosts && hostFailures !== before?.hostFailures) {
+        const text = `A reserve for ${reserveText(hostFailures)} needs at least ${hostFailures + 1} hosts, and the cluster has ${hosts}`;
+        throw new HoldfastError('bad-request', text);
+      }
+      await set('admission', hostFailures === 0 ? null : { hostFailures, action });
+      emit(
+        'admission.changed',
+        hostFailures === 0
+          ? 'Admission control is off'
+          : `Admission control keeps memory for ${reserveText(hostFailures)} (action: ${action})`,
+      );
+    }, condition);
     return this.status();
   }
 

@@ -3,6 +3,7 @@
 import { HoldfastError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
 import { labelRule } from '../../model/names.ts';
+import { changedMeanwhile } from '../../model/settings/editor.ts';
 import type { SettingWrite } from '../../model/settings/settings.ts';
 import {
   cephNamePattern,
@@ -95,7 +96,7 @@ export class NamedStorages {
     }
     const assertUnchanged = (): void => {
       if (JSON.stringify(this.#definition(name)) === JSON.stringify(current)) return;
-      throw new HoldfastError('conflict', `Storage ${name} was changed meanwhile; try again`);
+      throw changedMeanwhile(`Storage ${name}`);
     };
     const options = { outcome: `Storage ${name} was not changed`, force };
     const saved = await this.#save(name, { ...current, ...change }, options, assertUnchanged);
@@ -106,8 +107,10 @@ export class NamedStorages {
 
   async setDefault(name: string): Promise<SettingWrite> {
     const { settings, emit } = this.#context;
-    if (name !== builtInStorage) this.#definition(name);
-    const write = await settings.set('defaultStorage', name === builtInStorage ? null : { name });
+    const write = await settings.change('defaultStorage', () => {
+      if (name !== builtInStorage) this.#definition(name);
+      return name === builtInStorage ? null : { name };
+    });
     emit('storage.changed', `The default storage is ${name}`, undefined, { storage: name });
     return write;
   }
@@ -116,20 +119,23 @@ export class NamedStorages {
   async remove(name: string): Promise<SettingWrite> {
     const { settings, storage, emit } = this.#context;
     await storage.caughtUp();
-    const { vms: owners, isDefault } = cephInfo(name, this.#definition(name), null, this.#facts());
-    const vms = [...new Set([...owners, ...vmsWithSpareImages(storage, name)])];
-    if (vms.length > 0) {
-      const text = `Storage ${name} has disks of VM ${namesText(vms, maxNamed)}`;
-      const hint = 'It can be removed once no VM has a disk on it.';
-      throw new HoldfastError('conflict', text, { hint });
-    }
-    if (isDefault) {
-      const hint = advise`Choose another first: ${action('POST /v1/storages/:storage/default', { storage: 'builtin' })}.`;
-      throw new HoldfastError('conflict', `Storage ${name} is the default`, { hint });
-    }
-    const write = await settings.set('storage', null, name);
-    emit('storage.removed', `Removed storage ${name}`, undefined, { storage: name });
-    return write;
+    return settings.edit(async (set) => {
+      const definition = this.#definition(name);
+      const { vms: owners, isDefault } = cephInfo(name, definition, null, this.#facts());
+      const vms = [...new Set([...owners, ...vmsWithSpareImages(storage, name)])];
+      if (vms.length > 0) {
+        const text = `Storage ${name} has disks of VM ${namesText(vms, maxNamed)}`;
+        const hint = 'It can be removed once no VM has a disk on it.';
+        throw new HoldfastError('conflict', text, { hint });
+      }
+      if (isDefault) {
+        const hint = advise`Choose another first: ${action('POST /v1/storages/:storage/default', { storage: 'builtin' })}.`;
+        throw new HoldfastError('conflict', `Storage ${name} is the default`, { hint });
+      }
+      const write = await set('storage', null, name);
+      emit('storage.removed', `Removed storage ${name}`, undefined, { storage: name });
+      return write;
+    });
   }
 
   /** `assertAllowed` runs after the check, which takes seconds. */
@@ -143,8 +149,10 @@ export class NamedStorages {
     const names = this.#facts().hosts.map((host) => host.name);
     const results = await this.#check.run(name, candidate, names);
     const definition = { ...candidate, fsid: agreedFsid(results, candidate, options) };
-    assertAllowed(definition);
-    const write = await this.#context.settings.set('storage', definition, name);
+    const write = await this.#context.settings.edit((set) => {
+      assertAllowed(definition);
+      return set('storage', definition, name);
+    });
     const hosts = results.map(({ host, problem }) => {
       return { host, problem, state: problem === null ? 'ok' : 'failed' } as const;
     });

@@ -25,7 +25,7 @@ export function createDiskBalancing(context: HostContext) {
     },
     async setAutomatic(isOn: boolean) {
       upgrade.require('balancing');
-      await settings.set('balancing', { vms: false, ...settings.get('balancing'), disks: isOn });
+      await settings.change('balancing', (before) => ({ vms: false, ...before, disks: isOn }));
     },
   };
 }

@@ -5,6 +5,7 @@ import { counterOf } from '../../model/network/firewall.ts';
 import { mayUse, type StoredGroup } from '../../model/network/firewall-group.ts';
 import { ruleText } from '../../model/network/rule-text.ts';
 import { append } from '../../model/primitives/multimap.ts';
+import type { Editor } from '../../model/settings/settings.ts';
 import { counted } from '../../model/text/counted.ts';
 import { namesText } from '../../model/text/names-text.ts';
 import { isBridged } from '../../model/vm/nic.ts';
@@ -27,8 +28,8 @@ import {
   usedGroups,
   withGroupCopies,
 } from './copies.ts';
-import { GroupEditor, unknownGroup, vmsWithGroups } from './editor.ts';
-import type { EditResult, FirewallMessages, GroupChange } from './messages.ts';
+import { editGroup, unknownGroup, vmsWithGroups } from './editor.ts';
+import type { EditResult, FirewallMessages, GroupChange, GroupEdit } from './messages.ts';
 
 /** For each of two networks. A client gives up on a question after 5 s. */
 const countsTimeoutMs = 2000;
@@ -40,12 +41,14 @@ type Found = StoredGroup & { readonly id: string };
 export class FirewallGroups {
   readonly #context: VmContext;
   readonly #network: AnyNetwork<FirewallMessages>;
-  readonly #editor: GroupEditor;
+  readonly #edit: Editor<GroupEdit, EditResult>;
 
   constructor(context: VmContext) {
     this.#context = context;
     this.#network = new AnyNetwork(context.peers);
-    this.#editor = new GroupEditor(context);
+    this.#edit = context.settings.editor('firewall.edit', (edit, set) =>
+      editGroup({ ...context, set }, edit),
+    );
     this.#network.serve('firewall.counts', async (counters) => {
       const all = (await context.guests.ruleCounts?.()) ?? {};
       return Object.fromEntries(counters.flatMap((one) => (all[one] ? [[one, all[one]]] : [])));
@@ -72,9 +75,10 @@ export class FirewallGroups {
   }
 
   async create({ name, project, rules = [] }: FirewallGroupRequest): Promise<FirewallGroupSaved> {
+    this.#context.upgrade.require('firewall');
     const id = this.#context.random.id();
     const group = { name, ...(project && { project }), rules };
-    const result = await this.#editor.edit({ kind: 'create', id, group });
+    const result = await this.#edit({ kind: 'create', id, group });
     this.#emit(
       'firewall.groupSet',
       id,
@@ -86,7 +90,7 @@ export class FirewallGroups {
 
   async change(nameOrId: string, change: GroupChange, condition: Condition = {}) {
     const { id } = this.find(nameOrId);
-    const result = await this.#editor.edit({ kind: 'change', id, change, ...condition });
+    const result = await this.#edit({ kind: 'change', id, change, ...condition });
     this.#emit('firewall.groupSet', id, result, `was changed: ${differenceText(result)}`);
     await this.#context.storage.caughtUp();
     const behind = await this.#context.groupCopies.update(this.#users(id));
@@ -95,7 +99,7 @@ export class FirewallGroups {
 
   async remove(nameOrId: string, condition: Condition = {}): Promise<FirewallGroupSaved> {
     const { id } = this.find(nameOrId);
-    const result = await this.#editor.edit({ kind: 'remove', id, ...condition });
+    const result = await this.#edit({ kind: 'remove', id, ...condition });
     this.#emit('firewall.groupRemoved', id, result, 'was removed');
     return this.#saved(id, result);
   }

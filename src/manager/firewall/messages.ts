@@ -14,6 +14,7 @@ export type GroupChange = {
   readonly removeRule?: number;
 };
 
+/** The request of `firewall.edit`. */
 export type GroupEdit = {
   readonly id: string;
   /** The group must have one of these entity tags. */
@@ -32,8 +33,6 @@ export type EditResult = SettingWrite & {
 };
 
 export interface FirewallMessages {
-  /** To the host that makes all edits, one at a time. It must not be repeated. */
-  'firewall.edit': Message<GroupEdit, EditResult>;
   /** Gives the VM's guest on the receiver the rules of its definition. The response says what it has not got. */
   'firewall.apply': Message<VmAction, readonly string[]>;
   /** The receiver's counts for these counters. */

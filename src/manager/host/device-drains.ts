@@ -39,17 +39,19 @@ export class DeviceDrains {
     await storage.caughtUp();
     const found = this.#find(host, device);
     const store = idOf(found);
-    if (settings.get('deviceDrain', store) !== null) return this.#status(found);
-    if (force !== true) await this.#assertDrainable(found);
-    await settings.set('deviceDrain', { host: found.host, since: clock.wallTime() }, store);
-    // Settings have no quorum. Of two drains that count on each other's device, at least one sees the other by now.
-    if (force !== true) {
-      await this.#assertDrainable(found).catch(async (error: unknown) => {
-        await settings.set('deviceDrain', null, store);
-        throw error;
-      });
-    }
-    events.emit('storage.drainStarted', `${titleOf(found)} is being drained`);
+    await settings.edit(async (set) => {
+      if (settings.get('deviceDrain', store) !== null) return;
+      if (force !== true) await this.#assertDrainable(found);
+      await set('deviceDrain', { host: found.host, since: clock.wallTime() }, store);
+      // Older hosts take no turns. Of two drains that count on each other's device, at least one sees the other by now.
+      if (force !== true) {
+        await this.#assertDrainable(found).catch(async (error: unknown) => {
+          await set('deviceDrain', null, store);
+          throw error;
+        });
+      }
+      events.emit('storage.drainStarted', `${titleOf(found)} is being drained`);
+    });
     return this.#status(found);
   }
 
@@ -58,7 +60,7 @@ export class DeviceDrains {
     const { settings, events } = this.#context;
     const found = this.#find(host, device);
     if (found.store !== null && settings.get('deviceDrain', found.store) !== null) {
-      await settings.set('deviceDrain', null, found.store);
+      await settings.change('deviceDrain', () => null, found.store);
       events.emit('storage.drainCancelled', `${titleOf(found)} takes replicas again`);
     }
     return this.#status(found);
@@ -81,7 +83,7 @@ export class DeviceDrains {
     }
     await storage.removeDevice(found.host, { store, name, force });
     if (store !== null && settings.get('deviceDrain', store) !== null) {
-      await settings.set('deviceDrain', null, store);
+      await settings.change('deviceDrain', () => null, store);
     }
   }
 

@@ -1,5 +1,6 @@
 // Planned downtime as users ask for it: maintenance of a host, the shutdown of a host, and that of the whole cluster.
 
+import type { Precondition } from '../../model/settings/editor.ts';
 import type {
   ClusterShutdownReply,
   HostShutdownReply,
@@ -11,7 +12,11 @@ import type {
 export interface Maintenance {
   /** Resolves when the change is saved; the VMs move afterwards. Unless forced, rejects with `conflict` if objects
    * depend on the host. */
-  set(host: string, request: MaintenanceRequestBody): Promise<MaintenanceReply>;
+  set(
+    host: string,
+    request: MaintenanceRequestBody,
+    condition?: Precondition,
+  ): Promise<MaintenanceReply>;
   status(host: string): Promise<MaintenanceReply>;
   /** Whether all objects stay accessible if these hosts stop together. */
   okToStop(hosts: readonly string[]): Promise<StopVerdictReply>;

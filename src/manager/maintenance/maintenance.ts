@@ -4,6 +4,7 @@
 import { HoldfastError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
 import type { HostId } from '../../model/ids.ts';
+import type { SetSetting } from '../../model/settings/settings.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
 import type { MaintenanceReply, MaintenanceRequestBody } from '../../schema/cluster/maintenance.ts';
 import type { HostContext } from '../context/host.ts';
@@ -48,7 +49,7 @@ export function createMaintenance(context: HostContext, origins: Origins): Maint
     };
   }
 
-  async function turnOn(host: HostId, request: MaintenanceRequestBody): Promise<void> {
+  async function turnOn(set: SetSetting, host: HostId, request: MaintenanceRequestBody) {
     const before = settings.get('maintenance', host);
     const { force = false, evacuateData = before?.evacuateData ?? false } = request;
     // A repeated order is not checked again. Its new time gives failed migrations new attempts.
@@ -60,20 +61,20 @@ export function createMaintenance(context: HostContext, origins: Origins): Maint
     if (early !== null) throw early;
     const allowRestart = request.allowRestart ?? before?.allowRestart;
     const order = { since: clock.wallTime(), evacuateData, ...(allowRestart && { allowRestart }) };
-    await settings.set('maintenance', order, host);
-    // Settings have no quorum. Of two users who each take a host at once, at least one sees the other's by now.
+    await set('maintenance', order, host);
+    // Older hosts take no turns. Of two users who each take a host at once, at least one sees the other's by now.
     const late = await check();
     if (late === null) return;
-    await settings.set('maintenance', before, host);
+    await set('maintenance', before, host);
     throw late;
   }
 
   return {
-    async set(name, request) {
+    async set(name, request, condition) {
       const host = findHost(context, name);
       upgrade.require('maintenance');
-      if (request.on) await turnOn(host, request);
-      else await settings.set('maintenance', null, host);
+      if (request.on) await settings.edit((set) => turnOn(set, host, request), condition);
+      else await settings.change('maintenance', () => null, host, condition);
       return status(host);
     },
     status: async (name) => status(findHost(context, name)),

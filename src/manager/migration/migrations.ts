@@ -6,6 +6,7 @@ import {
   type Migration,
   type MigrationRequest,
 } from '../../model/ha/migration.ts';
+import type { Precondition } from '../../model/settings/editor.ts';
 import type { MigrationDefaults, MigrationDefaultsChange } from '../../schema/vm/migration.ts';
 import type { ManagerContext } from '../context/manager.ts';
 import { faultyTargetText } from './faulty-target.ts';
@@ -21,16 +22,13 @@ export function createMigrations(context: ManagerContext) {
   });
   return {
     defaults,
-    async setDefaults(change: MigrationDefaultsChange): Promise<MigrationDefaults> {
+    async setDefaults(change: MigrationDefaultsChange, condition?: Precondition) {
       upgrade.require('defaultMigrationLimit');
-      const { bandwidthBytesPerSecond, ...others } = {
-        ...settings.get('migrationLimits'),
-        ...change,
+      const changed = (before: MigrationDefaultsChange | null) => {
+        const { bandwidthBytesPerSecond, ...others } = { ...before, ...change };
+        return bandwidthBytesPerSecond ? { ...others, bandwidthBytesPerSecond } : others;
       };
-      await settings.set(
-        'migrationLimits',
-        bandwidthBytesPerSecond ? { ...others, bandwidthBytesPerSecond } : others,
-      );
+      await settings.change('migrationLimits', changed, '', condition);
       return defaults();
     },
     /** Resolves when the migration is queued, with those of the VM's `together` group after it. */

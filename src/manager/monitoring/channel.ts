@@ -69,27 +69,32 @@ export class Channel<Kind extends ChannelKind, Item> {
     const { settings } = this.#context;
     const { kind, noun } = this.#definition;
     assertSelectors(receiver.events);
-    if (settings.get(kind, name) !== null) {
-      throw new HoldfastError('name-in-use', `${capitalised(noun)} ${name} already exists`, {
-        hint: `To change it, remove it first: \`holdfast ${kind} remove ${name}\`.`,
-      });
-    }
-    if (settings.all(kind).size >= maxReceivers) {
-      throw new HoldfastError('bad-request', `A cluster has at most ${maxReceivers} ${noun}s`);
-    }
-    return this.#save(name, receiver);
+    return this.#save(name, 'created', () => {
+      if (settings.get(kind, name) !== null) {
+        throw new HoldfastError('name-in-use', `${capitalised(noun)} ${name} already exists`, {
+          hint: `To change it, remove it first: \`holdfast ${kind} remove ${name}\`.`,
+        });
+      }
+      if (settings.all(kind).size >= maxReceivers) {
+        throw new HoldfastError('bad-request', `A cluster has at most ${maxReceivers} ${noun}s`);
+      }
+      return receiver;
+    });
   }
 
   async remove(name: string): Promise<SettingWrite> {
     this.find(name);
-    return this.#save(name, null);
+    return this.#save(name, 'removed', () => null);
   }
 
-  async #save(name: string, receiver: SettingValues[Kind] | null): Promise<SettingWrite> {
+  async #save(
+    name: string,
+    done: 'created' | 'removed',
+    changed: () => SettingValues[Kind] | null,
+  ): Promise<SettingWrite> {
     const { kind, noun } = this.#definition;
-    const written = await this.#context.settings.set(kind, receiver, name);
+    const written = await this.#context.settings.change(kind, changed, name);
     this.#followSettings(); // the settings call their listeners later
-    const done = receiver === null ? 'removed' : 'created';
     this.#context.events.emit(`${kind}.${done}`, `${capitalised(noun)} ${name} was ${done}`);
     return written;
   }

@@ -1,4 +1,4 @@
-// The gossip protocol of the policy map. Both messages are one way, and are sent on every network.
+// The gossip protocol of the policy map. All messages are sent on every network.
 
 import type { JsonValue } from '../../model/json.ts';
 import type { Message } from '../../peer/typed-peer.ts';
@@ -8,4 +8,6 @@ export interface PolicyMessages {
   'cluster.policies': Message<JsonValue>;
   /** The digest of the sender's map. A receiver whose digest differs sends its entries. */
   'cluster.policyDigest': Message<number>;
+  /** Asks for all entries of the receiver's map. Older releases do not know it. */
+  'cluster.fetchPolicies': Message<null, JsonValue>;
 }

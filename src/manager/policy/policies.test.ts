@@ -1,6 +1,7 @@
 // Named policies on hosts that partition, merge and restart: every partition can create them, and all hosts converge.
 
 import { beforeEach, describe, expect, it } from 'vitest';
+import { memorySettings } from '../../../test/support/memory-settings.ts';
 import { SeededRandom } from '../../../test/support/seeded-random.ts';
 import { SilentLog } from '../../../test/support/silent-log.ts';
 import { TestNetwork, VirtualClock } from '../../../test/support/virtual-ports.ts';
@@ -35,6 +36,8 @@ class Host {
     this.#peer = peer;
     this.policies = new Policies({
       peers: [peer],
+      settings: memorySettings(),
+      emit() {},
       upgrade: { require() {} },
       file: {
         read: async () => this.content,

@@ -22,14 +22,7 @@ import type { Log } from '../../ports/log.ts';
 import type { PolicyReply } from '../../schema/storage/storage.ts';
 import { compareNames } from '../name-order.ts';
 import { refused, within } from '../refused.ts';
-import {
-  chosenDefault,
-  defaultKey,
-  isUnsupported,
-  newEntry,
-  policiesOf,
-  policyNamed,
-} from './policy-map.ts';
+import { chosenDefault, defaultKey, isUnsupported, policyNamed } from './policy-map.ts';
 import { PolicyReplica, type PolicyReplicaOptions } from './policy-replica.ts';
 
 /** The default if none was chosen, or if the chosen one was removed in another partition. */
@@ -67,30 +60,26 @@ export class Policies {
     assertNotBuiltIn(name);
     assertValid(wanted);
     const policy = this.#withValidReplicas('replicas', wanted);
-    await this.#replica.change((map) => {
+    await this.#replica.change(name, policy, (map) => {
       if (policyNamed(map, name) !== null || isUnsupported(map, name)) {
         throw new HoldfastError('name-in-use', `Storage policy "${name}" already exists`, {
           hint: advise`Choose another name, or remove it first: ${action('DELETE /v1/policies/:policy', { policy: name })}.`,
         });
       }
-      return newEntry(map, name, policy, this.#replica.self);
     });
     this.#log.info(`created policy ${name}: ${policyText(policy)}`);
     return this.#info(name);
   }
 
   async setDefault(name: string): Promise<PolicyReply> {
-    await this.#replica.change((map) => {
-      this.#info(name); // throws if there is no such policy
-      return newEntry(map, defaultKey, name, this.#replica.self);
-    });
+    await this.#replica.change(defaultKey, name, () => this.#info(name));
     return this.#info(name);
   }
 
   /** Objects keep its content. Rejects with `bad-request` for a built-in policy, and with `conflict` for the default. */
   async remove(name: string): Promise<void> {
     assertNotBuiltIn(name);
-    await this.#replica.change((map) => {
+    await this.#replica.change(name, null, () => {
       if (this.#info(name).isDefault) {
         throw new HoldfastError(
           'conflict',
@@ -100,7 +89,6 @@ export class Policies {
           },
         );
       }
-      return newEntry(map, name, null, this.#replica.self);
     });
   }
 
@@ -133,7 +121,8 @@ export class Policies {
   }
 
   #names(): string[] {
-    const created = policiesOf(this.#replica.map).map(([name]) => name);
+    const { map } = this.#replica;
+    const created = [...map.keys()].filter((name) => policyNamed(map, name) !== null);
     return [...Object.keys(builtInPolicies), ...created.sort(compareNames)];
   }
 

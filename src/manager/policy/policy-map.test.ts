@@ -7,9 +7,11 @@ import { merged } from '../../peer/replicated-map.ts';
 import {
   chosenDefault,
   digestOf,
+  type Entry,
   entriesOf,
   mergeRules,
   newEntry,
+  nextCounter,
   type PolicyMap,
   policyNamed,
   readPolicyMap,
@@ -17,8 +19,8 @@ import {
 
 const empty: PolicyMap = new Map();
 const joined = (map: PolicyMap, other: PolicyMap) => merged(mergeRules, map, other.values());
-const withPolicy = (...entry: Parameters<typeof newEntry>) =>
-  merged(mergeRules, entry[0], [newEntry(...entry)]);
+const withPolicy = (map: PolicyMap, name: string, value: Entry['value'], host: string) =>
+  merged(mergeRules, map, [newEntry(map, name, value, [nextCounter(map), host])]);
 const withDefault = (map: PolicyMap, name: string, host: string) => withPolicy(map, '', name, host);
 
 describe('maps of policies', () => {

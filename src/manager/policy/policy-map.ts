@@ -9,6 +9,12 @@ import type { JsonValue } from '../../model/json.ts';
 import { limits } from '../../model/limits.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
 import { crc32 } from '../../model/primitives/crc32.ts';
+import {
+  ancestryAfter,
+  type Change,
+  isAncestry,
+  type Version,
+} from '../../model/settings/lost-changes.ts';
 import type { MergeRules } from '../../peer/replicated-map.ts';
 import { compareTexts } from '../name-order.ts';
 
@@ -18,11 +24,9 @@ const unsupported = Symbol('unsupported');
 /** The policy of an entry's name; under the empty name the name of the default policy. Null: it was removed. */
 type Value = StoragePolicy | string | null | typeof unsupported;
 
-export interface Entry {
+export interface Entry extends Change {
   readonly name: string;
   readonly value: Value;
-  readonly counter: number;
-  readonly host: string;
   /** The entry as it came from a file or another host; absent if it was written here. */
   readonly received?: JsonValue;
 }
@@ -41,22 +45,17 @@ export function isUnsupported(map: PolicyMap, name: string): boolean {
   return name !== defaultKey && map.get(name)?.value === unsupported;
 }
 
-/** Returns the policies that exist, with their names. */
-export function policiesOf(map: PolicyMap): [string, StoragePolicy][] {
-  return [...map.keys()].flatMap((name): [string, StoragePolicy][] => {
-    const policy = policyNamed(map, name);
-    return policy === null ? [] : [[name, policy]];
-  });
-}
-
 /** Returns the name that was chosen as the default, whether a policy of that name exists or not. */
 export function chosenDefault(map: PolicyMap): string | null {
   const value = map.get(defaultKey)?.value;
   return typeof value === 'string' ? value : null;
 }
 
-export function newEntry(map: PolicyMap, name: string, value: Value, host: string): Entry {
-  const counter = 1 + Math.max(0, ...[...map.values()].map((entry) => entry.counter));
+export function nextCounter(map: PolicyMap): number {
+  return 1 + Math.max(0, ...[...map.values()].map(({ version }) => version[0]));
+}
+
+export function newEntry(map: PolicyMap, name: string, value: Value, version: Version): Entry {
   // The map may have grown beyond the limit when two partitions merged. Changes that make it no larger are
   // possible all the same.
   if (map.size >= limits.maxPolicies && !map.has(name) && name !== defaultKey) {
@@ -66,13 +65,15 @@ export function newEntry(map: PolicyMap, name: string, value: Value, host: strin
       { hint: 'Reuse the name of a removed policy.' },
     );
   }
-  return { name, value, counter, host };
+  return { name, value, version, ancestry: ancestryAfter(map.get(name)) };
 }
 
 export const mergeRules: MergeRules<Entry> = {
   idOf: ({ name }) => name,
   wins: (a, b) =>
-    (a.counter - b.counter || compareTexts(a.host, b.host) || compareContents(a, b)) > 0,
+    (a.version[0] - b.version[0] ||
+      compareTexts(a.version[1], b.version[1]) ||
+      compareContents(a, b)) > 0,
 };
 
 /** A host of an older release keeps an entry without the fields that were added since. When the host is upgraded, the
@@ -91,14 +92,14 @@ export function entriesOf(map: PolicyMap): JsonValue {
   return sorted.map(encodeEntry);
 }
 
-function encodeEntry({ name, value, counter, host, received }: Entry): JsonValue {
+function encodeEntry({ name, value, version, ancestry, received }: Entry): JsonValue {
   if (received !== undefined || value === unsupported) return received ?? null;
-  if (typeof value !== 'object' || value === null) return [name, counter, host, value];
+  const entry = (content: JsonValue) => [name, ...version, content, ancestry ?? null];
+  if (typeof value !== 'object' || value === null) return entry(value);
   const { failuresToTolerate, stripes, thick, deviceClass, replicas } = value;
   const policy = [failuresToTolerate, stripes, thick === true];
-  if (replicas !== undefined)
-    return [name, counter, host, [...policy, deviceClass ?? null, replicas]];
-  return [name, counter, host, deviceClass === undefined ? policy : [...policy, deviceClass]];
+  if (replicas !== undefined) return entry([...policy, deviceClass ?? null, replicas]);
+  return entry(deviceClass === undefined ? policy : [...policy, deviceClass]);
 }
 
 export function digestOf(map: PolicyMap): number {
@@ -125,10 +126,12 @@ export function readPolicyMap(entries: JsonValue): PolicyMap {
 
 function readEntry(item: JsonValue): Entry | null {
   if (!Array.isArray(item) || item.length < 4) return null;
-  const [name, counter, host, value] = item as readonly (JsonValue | undefined)[];
+  const [name, counter, host, value, added] = item as readonly (JsonValue | undefined)[];
   if (typeof name !== 'string' || typeof host !== 'string') return null;
   if (typeof counter !== 'number' || !Number.isSafeInteger(counter) || counter < 1) return null;
-  return { name, counter, host, value: readValue(name, value), received: item };
+  const ancestry = isAncestry(added) ? added : undefined;
+  const version = [counter, host] as const;
+  return { name, version, value: readValue(name, value), ancestry, received: item };
 }
 
 function readValue(name: string, value: JsonValue | undefined): Value {

@@ -2,10 +2,12 @@
 // whole map after each change and on each new session, and its digest periodically, in case a message was lost.
 
 import { asHoldfastError } from '../../model/errors.ts';
+import type { Emit } from '../../model/events.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import type { Timings } from '../../model/limits.ts';
-import { policyText } from '../../model/policy.ts';
+import { hasLost, reportLoss } from '../../model/settings/lost-changes.ts';
+import type { ClusterSettings } from '../../model/settings/settings.ts';
 import { gossipTargets } from '../../peer/gossip-targets.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { ReplicatedMap } from '../../peer/replicated-map.ts';
@@ -19,9 +21,9 @@ import {
   type Entry,
   entriesOf,
   mergeRules,
+  newEntry,
+  nextCounter,
   type PolicyMap,
-  policiesOf,
-  policyNamed,
   readPolicyMap,
 } from './policy-map.ts';
 
@@ -32,7 +34,11 @@ export interface PolicyReplicaOptions {
   readonly clock: Clock;
   readonly timings: Timings;
   readonly log: Log;
+  readonly emit: Emit;
+  readonly settings: Pick<ClusterSettings, 'edit'>;
 }
+
+const fetchTimeoutMs = 1000;
 
 type PolicyPeer = TypedPeer<PolicyMessages>;
 
@@ -43,6 +49,10 @@ export class PolicyReplica {
   readonly #replica = new ReplicatedMap<Entry>({
     ...mergeRules,
     onChange: () => this.#startGossip(),
+    onReplaced: (before, after) => {
+      if (hasLost(this.self, before, after))
+        reportLoss(this.#options.emit, 'policy', before.name || 'default', before, after);
+    },
     write: (map) => {
       const content = { policies: entriesOf(map), ...this.#otherFields };
       return this.#options.file.write(`${JSON.stringify(content, null, 1)}\n`);
@@ -74,10 +84,19 @@ export class PolicyReplica {
     return this.#loading;
   }
 
-  async change(make: (map: PolicyMap) => Entry): Promise<void> {
+  /** `check` gets the latest map, and throws to refuse the change. */
+  async change(name: string, value: Entry['value'], check: (map: PolicyMap) => void) {
     await this.loaded();
-    await this.#replica.add(make);
-    this.#sendToAll();
+    await this.#options.settings.edit(async (_, fenced) => {
+      await Promise.allSettled(this.#peers.flatMap((peer) => this.#fetchAll(peer)));
+      await fenced(nextCounter(this.map), async (counter) => {
+        await this.#replica.add((map) => {
+          check(map);
+          return newEntry(map, name, value, [counter, this.self]);
+        });
+        this.#sendToAll();
+      });
+    });
   }
 
   stop(): void {
@@ -124,9 +143,8 @@ export class PolicyReplica {
       if (this.map.size === 0 || this.#isStopped) return;
       peer.send(to, 'cluster.policies', entriesOf(this.map));
     };
-    peer.on('cluster.policies', (from, entries) =>
-      this.#inBackground(this.#receive(from, readPolicyMap(entries))),
-    );
+    peer.on('cluster.policies', (_, entries) => this.#inBackground(this.#receive(entries)));
+    peer.serve('cluster.fetchPolicies', () => this.loaded().then(() => entriesOf(this.map)));
     peer.on('cluster.policyDigest', (from, digest) => {
       if (digest === digestOf(this.map)) return;
       sendMap(from);
@@ -137,11 +155,15 @@ export class PolicyReplica {
     });
   }
 
-  async #receive(from: HostId, received: PolicyMap): Promise<void> {
+  #fetchAll(peer: PolicyPeer): Promise<void>[] {
+    return othersOn(peer).map(async (host) =>
+      this.#receive(await peer.ask(host, 'cluster.fetchPolicies', null, fetchTimeoutMs)),
+    );
+  }
+
+  async #receive(entries: JsonValue): Promise<void> {
     await this.loaded();
-    const before = this.map;
-    this.#replica.receive(received.values());
-    this.#warnOfReplacements(before, from);
+    this.#replica.receive(readPolicyMap(entries).values());
     await this.#save();
   }
 
@@ -152,17 +174,6 @@ export class PolicyReplica {
   #sendToAll(): void {
     const entries = entriesOf(this.map);
     for (const peer of this.#peers) peer.sendAll(othersOn(peer), 'cluster.policies', entries);
-  }
-
-  /** Two partitions may have given one name to different policies. The merge keeps one of them. */
-  #warnOfReplacements(before: PolicyMap, from: HostId): void {
-    for (const [name, policy] of policiesOf(before)) {
-      const now = policyNamed(this.map, name);
-      if (now === null || policyText(now) === policyText(policy)) continue;
-      this.#options.log.warn(
-        `policy ${name} changed from ${policyText(policy)} to ${policyText(now)}, the version of ${from}; existing objects are not affected`,
-      );
-    }
   }
 
   #inBackground(work: Promise<unknown>): void {

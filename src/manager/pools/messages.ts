@@ -3,9 +3,9 @@
 import type { HostId } from '../../model/ids.ts';
 import type { HostDevice } from '../../model/passthrough/host-device.ts';
 import type { StoredMember, StoredPool } from '../../model/passthrough/pool.ts';
-import type { SettingWrite } from '../../model/settings/settings.ts';
 import type { Message } from '../../peer/typed-peer.ts';
 
+/** The request of `pool.edit`. */
 export type PoolEdit = { readonly name: string } & (
   | { readonly kind: 'create'; readonly pool: StoredPool }
   | { readonly kind: 'describe'; readonly description: string }
@@ -21,8 +21,6 @@ export type PoolEdit = { readonly name: string } & (
 );
 
 export interface PoolMessages {
-  /** To the host that makes all edits, one at a time. It must not be repeated. */
-  'pool.edit': Message<PoolEdit, SettingWrite>;
   /** The receiver's PCI and USB devices. */
   'pool.devices': Message<null, readonly HostDevice[]>;
 }

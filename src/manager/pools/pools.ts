@@ -15,7 +15,8 @@ import {
   stateOf,
   unknownPool,
 } from '../../model/passthrough/pool.ts';
-import type { SettingWrite } from '../../model/settings/settings.ts';
+import type { Precondition } from '../../model/settings/editor.ts';
+import type { Editor, SettingWrite } from '../../model/settings/settings.ts';
 import { namesText } from '../../model/text/names-text.ts';
 import { AnyNetwork } from '../../peer/any-network.ts';
 import { inTime } from '../../ports/clock.ts';
@@ -29,7 +30,7 @@ import type {
 import type { HostContext } from '../context/host.ts';
 import { refused } from '../refused.ts';
 import { additionNotes, admittedDevice, asMember } from './admission.ts';
-import { PoolEditor } from './editor.ts';
+import { editPool } from './editor.ts';
 import { LocalDevices } from './local-devices.ts';
 import {
   allMembers,
@@ -41,7 +42,7 @@ import {
   poolCounts,
   vmsNaming,
 } from './members.ts';
-import type { PoolMessages } from './messages.ts';
+import type { PoolEdit, PoolMessages } from './messages.ts';
 
 /** For each of two networks. A client gives up on a question after 5 s. */
 const stateTimeoutMs = 2000;
@@ -54,13 +55,15 @@ type Listings = ReadonlyMap<HostId, readonly HostDevice[]>;
 export class DevicePools {
   readonly #context: HostContext;
   readonly #network: AnyNetwork<PoolMessages>;
-  readonly #editor: PoolEditor;
+  readonly #edit: Editor<PoolEdit, SettingWrite>;
   readonly #local: LocalDevices;
 
   constructor(context: HostContext) {
     this.#context = context;
     this.#network = new AnyNetwork(context.peers);
-    this.#editor = new PoolEditor(context);
+    this.#edit = context.settings.editor('pool.edit', (edit, set) =>
+      editPool({ ...context, set }, edit),
+    );
     this.#local = new LocalDevices(context);
     this.#network.serve('pool.devices', () => this.#local.list());
   }
@@ -115,23 +118,28 @@ export class DevicePools {
   }
 
   async create({ name, bus, description = '' }: DevicePoolRequest): Promise<DevicePoolSaved> {
+    this.#context.upgrade.require('passthrough');
     const pool = { bus, description };
-    const written = await this.#editor.edit({ kind: 'create', name, pool });
+    const written = await this.#edit({ kind: 'create', name, pool });
     this.#emit('pool.set', name, `Device pool ${name} was created for ${busNames[bus]} devices`);
     return this.#saved(name, pool, written);
   }
 
-  async describe(name: string, description: string): Promise<DevicePoolSaved> {
+  async describe(
+    name: string,
+    description: string,
+    condition?: Precondition,
+  ): Promise<DevicePoolSaved> {
     const pool = await this.#findLatest(name);
-    const written = await this.#editor.edit({ kind: 'describe', name, description });
+    const written = await this.#edit({ kind: 'describe', name, description }, condition);
     this.#emit('pool.set', name, `Device pool ${name} has a new description`);
     return this.#saved(name, { ...pool, description }, written);
   }
 
-  async remove(name: string): Promise<DevicePoolSaved> {
+  async remove(name: string, condition?: Precondition): Promise<DevicePoolSaved> {
     await this.#findLatest(name);
     const shown = await this.show(name);
-    const written = await this.#editor.edit({ kind: 'remove', name });
+    const written = await this.#edit({ kind: 'remove', name }, condition);
     this.#emit('pool.removed', name, `Device pool ${name} was removed`);
     return { ...shown, ...written, notes: shown.devices.flatMap(keptNote) };
   }
@@ -142,7 +150,7 @@ export class DevicePools {
     const devices = await this.#devicesOf(host);
     const device = admittedDevice({ name, ...pool }, request, devices);
     const member = asMember(name, device, devices);
-    const written = await this.#editor.edit({ kind: 'add', name, host, member, devices });
+    const written = await this.#edit({ kind: 'add', name, host, member, devices });
     const text = `Device ${member.address} (${idsText(member)}) of ${host} was added to pool ${name}`;
     this.#emit('pool.deviceAdded', name, text, { host, address: member.address });
     const notes = additionNotes(device, membersOf(this.#context.settings, name));
@@ -160,7 +168,7 @@ export class DevicePools {
     const pool = left ? { bus: first.bus, description: '' } : this.#find(name);
     const listings = await this.#listings(members);
     const member = memberAt(members, address, listings.get(host) ?? [], { name, host });
-    const written = await this.#editor.edit({ kind: 'removeDevice', name, host, member });
+    const written = await this.#edit({ kind: 'removeDevice', name, host, member });
     const text = `Device ${member.address} (${idsText(member)}) of ${host} was removed from pool ${name}`;
     this.#emit('pool.deviceRemoved', name, text, { host, address: member.address });
     const saved = await this.#saved(name, pool, written, keptNote(this.#member(member, listings)));

@@ -5,14 +5,14 @@ import { isSameSite } from '../../model/backup/handover.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { objectId, type VmId } from '../../model/ids.ts';
 import { append } from '../../model/primitives/multimap.ts';
-import { Mutex } from '../../model/primitives/mutex.ts';
+import { assertRoom, type Precondition } from '../../model/settings/editor.ts';
 import {
   type ProjectRole,
   type StoredGrant,
   type StoredProject,
   unknownProject,
 } from '../../model/settings/projects.ts';
-import type { SettingWrite } from '../../model/settings/settings.ts';
+import type { SetSetting, SettingWrite } from '../../model/settings/settings.ts';
 import { atOnce, flatMapOf, inSlices, pacing, type Work } from '../../ports/slices.ts';
 import type { ProjectChangeBody, ProjectReply } from '../../schema/access/projects.ts';
 import type { VmView } from '../../storage/api/storage.ts';
@@ -39,8 +39,6 @@ export type Grantee = Pick<StoredGrant, 'kind' | 'subject'>;
 
 export class Projects {
   readonly #context: ManagerContext;
-  /** Each change reads the settings that the one before has written. */
-  readonly #changes = new Mutex();
 
   constructor(context: ManagerContext) {
     this.#context = context;
@@ -92,26 +90,23 @@ export class Projects {
 
   create(name: string, change: ProjectChangeBody): Saved {
     const { settings, random, clock } = this.#context;
-    return this.#inTurn(() => {
+    return this.#edit((set) => {
       if (this.stored(name) !== null) {
         throw new HoldfastError('name-in-use', `Project ${name} already exists`, { hint: '' });
       }
       assertRoom(settings.all('project').size, maxProjects, 'projects');
-      return this.#save(
-        name,
-        { ...defaults, id: random.id(), createdAt: Math.floor(clock.wallTime()) },
-        change,
-      );
+      const fresh = { ...defaults, id: random.id(), createdAt: Math.floor(clock.wallTime()) };
+      return this.#save(set, name, fresh, change);
     });
   }
 
-  change(name: string, change: ProjectChangeBody): Saved {
-    return this.#inTurn(() => this.#save(name, this.#find(name), change));
+  change(name: string, change: ProjectChangeBody, condition?: Precondition): Saved {
+    return this.#edit((set) => this.#save(set, name, this.#find(name), change), condition);
   }
 
-  remove(name: string): Saved {
+  remove(name: string, condition?: Precondition): Saved {
     const { settings, storage } = this.#context;
-    return this.#inTurn(async () => {
+    return this.#edit(async (set) => {
       await storage.caughtUp();
       const project = await this.showInSlices(name);
       if (project.vms > 0) {
@@ -124,24 +119,24 @@ export class Projects {
           hint: 'Remove them first: `holdfast firewall list` shows them.',
         });
       }
-      await Promise.all(this.#grants(name).map(([key]) => settings.set('projectGrant', null, key)));
-      return { ...project, ...(await settings.set('project', null, name)) };
-    });
+      await Promise.all(this.#grants(name).map(([key]) => set('projectGrant', null, key)));
+      return { ...project, ...(await set('project', null, name)) };
+    }, condition);
   }
 
   /** Null revokes. A new role keeps the grant's key, so that it loses against a revocation in another partition. */
   grant(name: string, grantee: Grantee, role: ProjectRole | null): Saved {
     const { settings, random } = this.#context;
-    return this.#inTurn(async () => {
+    return this.#edit(async (set) => {
       const [first, ...duplicates] = this.#grants(name)
         .filter(([, { kind, subject }]) => kind === grantee.kind && subject === grantee.subject)
         .map(([key]) => key);
       if (first === undefined && role === null)
         throw refused(grantee.kind, `it has no grant in project ${name}`);
       if (first === undefined) assertRoom(settings.all('projectGrant').size, maxGrants, 'grants');
-      for (const key of duplicates) await settings.set('projectGrant', null, key);
+      for (const key of duplicates) await set('projectGrant', null, key);
       const grant = role && { project: this.#find(name).id, ...grantee, role };
-      const written = await settings.set('projectGrant', grant, first ?? random.id());
+      const written = await set('projectGrant', grant, first ?? random.id());
       return { ...(await this.showInSlices(name)), ...written };
     });
   }
@@ -199,12 +194,17 @@ export class Projects {
     );
   }
 
-  #inTurn(change: () => Saved): Saved {
+  #edit(work: (set: SetSetting) => Saved, condition?: Precondition): Saved {
     this.#context.upgrade.require('project');
-    return this.#changes.run(change);
+    return this.#context.settings.edit(work, condition);
   }
 
-  async #save(name: string, before: StoredProject, change: ProjectChangeBody): Saved {
+  async #save(
+    set: SetSetting,
+    name: string,
+    before: StoredProject,
+    change: ProjectChangeBody,
+  ): Saved {
     for (const network of change.networks ?? []) {
       const [from = 1, to = from] = network.split(':')[1]?.split('-').map(Number) ?? [];
       if (from >= 1 && from <= to && to <= 4094) continue;
@@ -219,14 +219,7 @@ export class Projects {
       ...(addresses && { addresses: [...new Set(addresses)] }),
       quota: { ...before.quota, ...change.quota },
     };
-    const written = await this.#context.settings.set('project', project, name);
+    const written = await set('project', project, name);
     return { ...(await this.showInSlices(name)), ...written };
   }
-}
-
-function assertRoom(count: number, max: number, what: string): void {
-  if (count < max) return;
-  throw new HoldfastError('no-capacity', `A cluster has at most ${max} ${what}`, {
-    hint: 'Remove one first.',
-  });
 }

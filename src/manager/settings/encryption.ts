@@ -56,7 +56,8 @@ export class DeviceEncryption {
     const { settings, upgrade } = this.#context;
     if (required) upgrade.require('encryptedDevices');
     if (required && force !== true && !requiresEncryption(settings)) await this.#assertPossible();
-    const written = await settings.set('encryptedDevices', required ? { isRequired: true } : null);
+    const wanted = required ? { isRequired: true } : null;
+    const written = await settings.change('encryptedDevices', () => wanted);
     return { ...(await this.status()), ...written };
   }
 

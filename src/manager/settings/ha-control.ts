@@ -29,11 +29,12 @@ export function createHaControl(context: HostContext) {
     };
   }
 
-  async function write(
-    value: SettingValues['disarmed'] | null,
+  async function write<Kind extends 'disarmed' | 'secondPath' | 'timingProfile'>(
+    kind: Kind,
+    changed: () => SettingValues[Kind] | null,
   ): Promise<HaStatusReply & SettingWrite> {
-    upgrade.require('disarm');
-    const written = await settings.set('disarmed', value);
+    upgrade.require(kind === 'disarmed' ? 'disarm' : kind);
+    const written = await settings.change(kind, changed);
     return { ...status(), ...written };
   }
 
@@ -43,18 +44,11 @@ export function createHaControl(context: HostContext) {
     disarm({ forMs }: { readonly forMs?: number | undefined }) {
       const now = Math.round(clock.wallTime());
       const until = forMs === undefined ? null : now + forMs;
-      return write({ since: inForce()?.since ?? now, until });
+      return write('disarmed', () => ({ since: inForce()?.since ?? now, until }));
     },
-    arm: () => write(null),
-    async setSecondPath(isOn: boolean) {
-      upgrade.require('secondPath');
-      const written = await settings.set('secondPath', { isOn });
-      return { ...status(), ...written };
-    },
-    async setTimingProfile(name: TimingProfile) {
-      upgrade.require('timingProfile');
-      const written = await settings.set('timingProfile', name === 'default' ? null : { name });
-      return { ...status(), ...written };
-    },
+    arm: () => write('disarmed', () => null),
+    setSecondPath: (isOn: boolean) => write('secondPath', () => ({ isOn })),
+    setTimingProfile: (name: TimingProfile) =>
+      write('timingProfile', () => (name === 'default' ? null : { name })),
   };
 }

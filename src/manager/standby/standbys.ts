@@ -118,7 +118,7 @@ export class StandbyVms {
       const hint = advise`${error.hint ? error : 'Remove the cause.'} Then add the tag again.`;
       throw reworded(error, (why) => `${text} ${name}: ${why}`, hint);
     }
-    await this.#context.settings.set('standbyTag', rule, tag);
+    await this.#context.settings.change('standbyTag', () => rule, tag);
     return { added };
   }
 
@@ -163,14 +163,12 @@ export class StandbyVms {
       const hint = `Complete it with \`holdfast standby demote ${name}\`, or call it off with \`holdfast standby promote ${name}\`.`;
       throw new HoldfastError('conflict', text, { hint });
     }
-    for (const [tag, rule] of settings.all('standbyTag')) {
-      if (spec.tags?.includes(tag) !== true) continue;
-      await settings.set(
-        'standbyTag',
-        { ...rule, except: [...new Set([...rule.except, originOf(vm, spec)])] },
-        tag,
-      );
-    }
+    await settings.edit(async (set) => {
+      for (const [tag, rule] of settings.all('standbyTag')) {
+        const except = [...new Set([...rule.except, originOf(vm, spec)])];
+        if (spec.tags?.includes(tag)) await set('standbyTag', { ...rule, except }, tag);
+      }
+    });
     await removeVm(this.#context, vm);
   }
 
@@ -184,14 +182,14 @@ export class StandbyVms {
     for (const { vm, tags, repository } of this.list()) {
       if (tags.includes(tag) && repository === before.repository) await this.set(vm, change);
     }
-    const rule = { ...this.#rule(tag), ...change };
-    await this.#context.settings.set('standbyTag', rule, tag);
+    const changed = () => ({ ...this.#rule(tag), ...change });
+    await this.#context.settings.change('standbyTag', changed, tag);
     return this.tags().find((one) => one.tag === tag) as StandbyTagReply;
   }
 
   async removeTag(tag: string): Promise<void> {
     this.#rule(tag);
-    await this.#context.settings.set('standbyTag', null, tag);
+    await this.#context.settings.change('standbyTag', () => null, tag);
     await publishGaps(this.#context, tag, []);
   }
 

@@ -64,10 +64,11 @@ export class ClusterUpdate {
   /** Resolves when the order is saved. */
   async begin(request: UpdateRequest): Promise<UpdateReply> {
     const { self, settings, clock, installationOf } = this.#context;
+    const last = settings.get('update');
     const { hosts, refusals } = await this.plan(request);
     if (refusals.length > 0) throw updateRefusal(refusals);
     const since = clock.wallTime();
-    await settings.set('update', {
+    const order: UpdateOrder = {
       id: `${self}-${since}`,
       since,
       hosts: hosts.map(({ name }) => name),
@@ -78,34 +79,39 @@ export class ClusterUpdate {
       reboot: request.reboot ?? 'auto',
       allowDowntime: request.allowDowntime ?? false,
       ...(request.allowRestart === true && { allowRestart: true }),
+    };
+    return this.#change(() => {
+      if (settings.get('update')?.id === last?.id) return order;
+      throw updateRefusal(['another update is under way']);
     });
-    return this.status();
   }
 
   async pause(): Promise<UpdateReply> {
-    return this.#change({ ...this.#open().order, state: 'paused' });
+    return this.#change(() => ({ ...this.#open().order, state: 'paused' }));
   }
 
   async cancel(): Promise<UpdateReply> {
-    return this.#change({ ...this.#open().order, state: 'cancelled' });
+    return this.#change(() => ({ ...this.#open().order, state: 'cancelled' }));
   }
 
   async resume({ skip = [], allowDowntime, allowRestart }: UpdateResume): Promise<UpdateReply> {
-    const { order, hosts, state, current } = this.#open();
-    const skipped = new Set<string>(skip.map((name) => findHost(this.#context, name)));
-    const isAtWork = current !== null && isUpdating(state) && !faultOf(this.#context, current);
-    if (isAtWork && skipped.has(current)) {
-      const hint = advise`Wait for its turn to end, or run ${action('POST /v1/cluster/update/pause')}.`;
-      throw new HoldfastError('conflict', `${current} is being updated`, { hint });
-    }
-    return this.#change({
-      ...order,
-      hosts: hosts.filter((host) => !skipped.has(host)),
-      state: 'running',
-      attempt: order.attempt + 1,
-      resumedAt: this.#context.clock.wallTime(),
-      allowDowntime: allowDowntime ?? order.allowDowntime,
-      ...(allowRestart !== undefined && { allowRestart }),
+    return this.#change(() => {
+      const { order, hosts, state, current } = this.#open();
+      const skipped = new Set<string>(skip.map((name) => findHost(this.#context, name)));
+      const isAtWork = current !== null && isUpdating(state) && !faultOf(this.#context, current);
+      if (isAtWork && skipped.has(current)) {
+        const hint = advise`Wait for its turn to end, or run ${action('POST /v1/cluster/update/pause')}.`;
+        throw new HoldfastError('conflict', `${current} is being updated`, { hint });
+      }
+      return {
+        ...order,
+        hosts: hosts.filter((host) => !skipped.has(host)),
+        state: 'running',
+        attempt: order.attempt + 1,
+        resumedAt: this.#context.clock.wallTime(),
+        allowDowntime: allowDowntime ?? order.allowDowntime,
+        ...(allowRestart !== undefined && { allowRestart }),
+      };
     });
   }
 
@@ -158,8 +164,8 @@ export class ClusterUpdate {
     throw new HoldfastError('conflict', 'No update is under way', { hint });
   }
 
-  async #change(order: UpdateOrder): Promise<UpdateReply> {
-    await this.#context.settings.set('update', order);
+  async #change(changed: () => UpdateOrder): Promise<UpdateReply> {
+    await this.#context.settings.change('update', changed);
     return this.status();
   }
 }

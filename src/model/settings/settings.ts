@@ -13,6 +13,7 @@ import type { MemberFault, StoredMember, StoredPool } from '../passthrough/pool.
 import type { StandbyGaps, StandbyTag } from '../standby/standby.ts';
 import type { StorageDefinition } from '../storage/storage.ts';
 import type { ClusterRole, StoredToken } from './access.ts';
+import type { Fenced, Precondition } from './editor.ts';
 import type { StoredGrant, StoredProject } from './projects.ts';
 import type { CodeUse, Identity, SecondFactor, SsoSetting } from './sign-in.ts';
 
@@ -58,8 +59,9 @@ export interface SettingValues {
   readonly storage: StorageDefinition;
   /** By name. It holds secrets. */
   readonly backupRepository: NamedRepository;
-  /** By name, like the next. */
+  /** By name. */
   readonly backupJob: StoredJob;
+  /** By the job's name. */
   readonly backupJobRuns: JobRuns;
   /** By tag. */
   readonly standbyTag: StandbyTag;
@@ -127,6 +129,24 @@ export interface SettingValues {
 
 export type SettingKind = keyof SettingValues;
 
+/** The kinds that are written without a turn. Users edit all others. */
+type RecordedKind =
+  // Each entry has one writer: its own host, or the host on duty.
+  | 'hostUrl'
+  | 'hostSystem'
+  | 'migrationRate'
+  | 'poolFaults'
+  | 'updateProgress'
+  | 'codeUse'
+  | 'addressClaim'
+  | 'backupJobRuns'
+  | 'standbyGaps'
+  // Any writer's value will do: it comes from the CA, or from the identity provider.
+  | 'addressCertificate'
+  | 'userGroups'
+  // Its key is new and its revocation is final, so neither a login nor a revocation has to wait.
+  | 'apiToken';
+
 interface SettingRule {
   /** The key names a host. The entry is dropped when that host is removed. */
   readonly isByHost?: boolean;
@@ -163,6 +183,20 @@ export interface SettingWrite {
   readonly pendingOn: readonly HostId[];
 }
 
+/** Sets a value, or with null removes it. Resolves when this host and the reachable ones have tried to save it. The
+ * counter of the entry's version also exceeds `above`. */
+export type SetSetting<Allowed extends SettingKind = SettingKind> = <Kind extends Allowed>(
+  kind: Kind,
+  value: SettingValues[Kind] | null,
+  key?: string,
+  above?: number,
+) => Promise<SettingWrite>;
+
+export type Editor<Request, Result> = (
+  request: Request,
+  condition?: Precondition,
+) => Promise<Result>;
+
 /** Kinds with one value for the whole cluster have no key. */
 export interface ClusterSettings {
   /** Null: not set. */
@@ -173,14 +207,26 @@ export interface ClusterSettings {
   versionOf(kind: SettingKind, key: string): readonly [counter: number, writer: string] | null;
   /** Resolves when this host has what the reachable ones have. */
   catchUp(): Promise<void>;
-  /** Sets a value, or with null removes it. Resolves when this host and the reachable ones have tried to save it. The
-   * counter of the entry's version also exceeds `above`. */
-  set<Kind extends SettingKind>(
+  readonly set: SetSetting<RecordedKind>;
+  /** Runs `work` in a turn: this host has the latest settings, and no other edit runs on the hosts that it reaches. So
+   * `work` must do its own reading, be brief, and begin no other edit. `fenced` is for a write to another map. */
+  edit<Result>(
+    work: (set: SetSetting, fenced: Fenced) => Promise<Result>,
+    condition?: Precondition,
+  ): Promise<Result>;
+  /** An `edit` of one entry. */
+  change<Kind extends SettingKind>(
     kind: Kind,
-    value: SettingValues[Kind] | null,
+    changed: (before: SettingValues[Kind] | null) => SettingValues[Kind] | null,
     key?: string,
-    above?: number,
+    condition?: Precondition,
   ): Promise<SettingWrite>;
+  /** An `edit` that older releases send to the first reachable host by name. This serves their message, and sends it
+   * while that host is an older one. */
+  editor<Request, Result>(
+    message: 'firewall.edit' | 'pool.edit',
+    work: (request: Request, set: SetSetting) => Promise<Result>,
+  ): Editor<Request, Result>;
   /** Whether this host's file was damaged, and no other host has refilled it yet. "Not set" then means "unknown". */
   isDamaged(): boolean;
   /** Returns a function that removes the listener. */

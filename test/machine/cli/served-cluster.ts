@@ -137,14 +137,23 @@ export async function startedManager(
   return paced(cluster, cluster.machines[0].manager);
 }
 
+/** The clusters whose time a call is advancing. A precondition calls the manager again meanwhile. */
+const advancing = new Set<Cluster>();
+
 /** Wraps the manager or one of its parts, so that each asynchronous call advances virtual time until it has ended. A test
  * injects a fault by assigning to a member. That replaces it for the API alone, and takes no virtual time. */
 function paced<Part extends object>(cluster: Cluster, part: Part): Part {
   const { time } = cluster.world;
   async function finish(work: Promise<unknown>): Promise<unknown> {
+    if (advancing.has(cluster)) return work;
     const ended = Promise.allSettled([work]);
     await inOwnTurn(() => {
-      time.await(ended, hangMs);
+      advancing.add(cluster);
+      try {
+        time.await(ended, hangMs);
+      } finally {
+        advancing.delete(cluster);
+      }
       time.advance(pauseMs);
     });
     return work;

@@ -37,6 +37,8 @@ async function withAccess(cluster = manualCluster()) {
       isDamaged: () => false,
       onChange: (listener) => settings.onChange(listener),
       set: (...entry) => cluster.wait(settings.set(...entry)),
+      edit: (...edit) => cluster.wait(settings.edit(...edit)),
+      change: (...change) => cluster.wait(settings.change(...change)),
     },
     totp,
     identityProvider: createIdentityProvider({ wallTime: Date.now }),

@@ -13,6 +13,19 @@ import type { RouteTable } from '../route.ts';
 
 const change = { role: 'admin', params: ProjectParamsSchema, reply: ProjectSavedSchema } as const;
 
+const settingKeys = [
+  'createdAt',
+  'networks',
+  'images',
+  'policies',
+  'storages',
+  'repositories',
+  'pools',
+  'filter',
+  'addresses',
+  'quota',
+];
+
 export const projectRoutes = {
   'GET /v1/projects': {
     role: 'viewer',
@@ -26,6 +39,7 @@ export const projectRoutes = {
     summary: 'Get a project.',
     params: ProjectParamsSchema,
     reply: ProjectSchema,
+    settingKeys,
   },
   'POST /v1/projects': {
     role: 'admin',
@@ -40,11 +54,13 @@ export const projectRoutes = {
     summary: 'Change a project.',
     details: 'What is left out stays. Its VMs keep what they have.',
     body: ProjectChangeSchema,
+    settingKeys,
   },
   'DELETE /v1/projects/:project': {
     ...change,
     summary: 'Remove a project, which must have no VMs.',
     revokes: true,
+    settingKeys,
   },
   'POST /v1/projects/:project/grant': {
     ...change,

@@ -19,6 +19,8 @@ import {
 } from '../../../schema/access/sign-in.ts';
 import type { RouteTable } from '../route.ts';
 
+const settingKeys = ['provider'];
+
 export const signInRoutes = {
   'GET /v1/login-methods': {
     role: 'anyone',
@@ -29,6 +31,7 @@ export const signInRoutes = {
     role: 'admin',
     summary: 'Get the settings of single sign-on.',
     reply: SsoSchema,
+    settingKeys,
   },
   'PATCH /v1/sso': {
     role: 'admin',
@@ -40,12 +43,14 @@ export const signInRoutes = {
     maxBodyBytes: 65_536,
     reply: SsoChangeSchema,
     revokes: true,
+    settingKeys,
   },
   'DELETE /v1/sso': {
     role: 'admin',
     summary: 'Turn off single sign-on, which ends all logins through the provider.',
     reply: SsoChangeSchema,
     revokes: true,
+    settingKeys,
   },
   'POST /v1/sso/browser-flows': {
     role: 'anyone',

@@ -20,6 +20,8 @@ const change = {
   reply: DevicePoolSavedSchema,
 } as const;
 
+const settingKeys = ['bus', 'description'];
+
 export const devicePoolRoutes = {
   'GET /v1/hosts/:host/passthrough-devices': {
     role: 'viewer',
@@ -42,6 +44,7 @@ export const devicePoolRoutes = {
     summary: 'Get a device pool.',
     params: DevicePoolParamsSchema,
     reply: DevicePoolSchema,
+    settingKeys,
   },
   'POST /v1/device-pools': {
     role: 'admin',
@@ -55,10 +58,12 @@ export const devicePoolRoutes = {
     ...change,
     summary: 'Change a device pool.',
     body: DevicePoolChangeSchema,
+    settingKeys,
   },
   'DELETE /v1/device-pools/:pool': {
     ...change,
     summary: 'Remove a device pool, which no VM may name.',
+    settingKeys,
   },
   'POST /v1/device-pools/:pool/devices': {
     ...change,

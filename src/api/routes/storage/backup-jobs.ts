@@ -12,6 +12,22 @@ import type { RouteTable } from '../route.ts';
 
 const change = { role: 'admin', params: BackupJobParamsSchema, reply: JobSavedSchema } as const;
 
+const settingKeys = [
+  'calendar',
+  'repository',
+  'keyFile',
+  'keep',
+  'copyTo',
+  'copyKeep',
+  'verify',
+  'test',
+  'tag',
+  'project',
+  'exclude',
+  'parallel',
+  'retries',
+];
+
 export const backupJobRoutes = {
   'GET /v1/backup-jobs': {
     role: 'viewer',
@@ -20,12 +36,20 @@ export const backupJobRoutes = {
     query: BackupJobQuerySchema,
     reply: [BackupJobSchema],
   },
+  'GET /v1/backup-jobs/:job': {
+    role: 'viewer',
+    summary: 'Show a backup job.',
+    params: BackupJobParamsSchema,
+    reply: BackupJobSchema,
+    settingKeys,
+  },
   'PUT /v1/backup-jobs/:job': {
     ...change,
     summary: 'Create or replace a backup job.',
     details:
       'Without `tag` and `project`, it covers all VMs. An empty or missing directory becomes a repository, unless the cluster had one there.',
     body: BackupJobRequestSchema,
+    settingKeys,
   },
   'POST /v1/backup-jobs/:job/run': {
     ...change,

@@ -6,6 +6,7 @@ import type { TokenInfo } from '../../../manager/access/tokens.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import type { RemoteAccessReply } from '../../../schema/access/access.ts';
 import type { accessRoutes } from '../../routes/access/access.ts';
+import { conditionOf } from '../conventions/setting-tags.ts';
 import type { Handlers } from '../handlers.ts';
 import { callerOf, setToken, sourceOf } from './callers.ts';
 import type { ListenerStatus } from './https-listener.ts';
@@ -25,8 +26,12 @@ export function accessHandlers(
   }
   return {
     'GET /v1/cluster/remote-access': status,
-    'PUT /v1/cluster/remote-access': async ({ body }) => {
-      const written = await access.setEnabled(body.enabled, body.port);
+    'PUT /v1/cluster/remote-access': async (request) => {
+      const written = await access.setEnabled(
+        request.body.enabled,
+        request.body.port,
+        conditionOf(request),
+      );
       return { ...(await status()), ...written };
     },
     'POST /v1/session': async (request) => {

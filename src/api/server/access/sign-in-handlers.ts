@@ -5,6 +5,7 @@ import { ssoCallbackPath } from '../../../model/settings/sign-in.ts';
 import type { SsoReply } from '../../../schema/access/sign-in.ts';
 import type { signInRoutes } from '../../routes/access/sign-in.ts';
 import { originOf, setFlowCookie } from '../browser/sso-flow.ts';
+import { conditionOf } from '../conventions/setting-tags.ts';
 import type { Handlers } from '../handlers.ts';
 import { ownToken } from './access-handlers.ts';
 import { setToken, sourceOf } from './callers.ts';
@@ -21,8 +22,14 @@ export function signInHandlers(
   return {
     'GET /v1/login-methods': () => ({ sso: sso.describe() !== null }),
     'GET /v1/sso': status,
-    'PATCH /v1/sso': async ({ body }) => ({ ...(await sso.configure(body)), ...status() }),
-    'DELETE /v1/sso': async () => ({ ...(await sso.turnOff()), ...status() }),
+    'PATCH /v1/sso': async (request) => ({
+      ...(await sso.configure(request.body, conditionOf(request))),
+      ...status(),
+    }),
+    'DELETE /v1/sso': async (request) => ({
+      ...(await sso.turnOff(conditionOf(request))),
+      ...status(),
+    }),
     'POST /v1/sso/browser-flows': async (request, reply) => {
       const { url, secret } = await sso.beginInBrowser(originOf(request), sourceOf(request));
       setFlowCookie(reply, secret);

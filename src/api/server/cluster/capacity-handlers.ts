@@ -4,6 +4,7 @@ import type { Manager } from '../../../manager/api.ts';
 import { diskBalanceTask } from '../../../manager/tasks/cluster-tasks.ts';
 import { hostId } from '../../../model/ids.ts';
 import type { capacityRoutes } from '../../routes/cluster/capacity.ts';
+import { conditionOf } from '../conventions/setting-tags.ts';
 import { namingTask } from '../conventions/task-replies.ts';
 import type { Handlers } from '../handlers.ts';
 
@@ -12,7 +13,8 @@ export function capacityHandlers(manager: Manager): Handlers<typeof capacityRout
     'POST /v1/cluster/what-if': ({ body }) => manager.capacity.whatIf(body),
     'GET /v1/cluster/model': () => manager.capacity.model(),
     'GET /v1/cluster/admission': () => manager.capacity.admission.status(),
-    'PATCH /v1/cluster/admission': ({ body }) => manager.capacity.admission.set(body),
+    'PATCH /v1/cluster/admission': (request) =>
+      manager.capacity.admission.set(request.body, conditionOf(request)),
     'GET /v1/cluster/balance': () => manager.capacity.balancing.plan(),
     'POST /v1/cluster/balance/moves': ({ body }) =>
       manager.capacity.balancing.move(body.vm, hostId(body.to)),

@@ -7,14 +7,19 @@ import {
   maintenanceTask,
 } from '../../../manager/tasks/cluster-tasks.ts';
 import type { maintenanceRoutes } from '../../routes/cluster/maintenance.ts';
+import { conditionOf } from '../conventions/setting-tags.ts';
 import { namingTask, replyAfterTask } from '../conventions/task-replies.ts';
 import type { Handlers } from '../handlers.ts';
 
 export function maintenanceHandlers(manager: Manager): Handlers<typeof maintenanceRoutes> {
   return {
     'GET /v1/hosts/:host/maintenance': ({ params }) => manager.maintenance.status(params.host),
-    'PUT /v1/hosts/:host/maintenance': async ({ params, body }, reply) => {
-      const status = await manager.maintenance.set(params.host, body);
+    'PUT /v1/hosts/:host/maintenance': async (request, reply) => {
+      const status = await manager.maintenance.set(
+        request.params.host,
+        request.body,
+        conditionOf(request),
+      );
       if (status.on) namingTask(reply, (user) => maintenanceTask(manager, user, status));
       return status;
     },

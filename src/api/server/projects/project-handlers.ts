@@ -8,6 +8,7 @@ import { HoldfastError } from '../../../model/errors.ts';
 import type { GrantSubject, ProjectReply } from '../../../schema/access/projects.ts';
 import type { projectRoutes } from '../../routes/access/projects.ts';
 import { callerOf } from '../access/callers.ts';
+import { conditionOf } from '../conventions/setting-tags.ts';
 import type { Handlers } from '../handlers.ts';
 
 export function projectHandlers(
@@ -27,9 +28,10 @@ export function projectHandlers(
       shown(request, await manager.projects.showInSlices(request.params.project)),
     'POST /v1/projects': ({ body: { name, ...settings } }) =>
       manager.projects.create(name, settings),
-    'PATCH /v1/projects/:project': ({ params, body }) =>
-      manager.projects.change(params.project, body),
-    'DELETE /v1/projects/:project': ({ params }) => manager.projects.remove(params.project),
+    'PATCH /v1/projects/:project': (request) =>
+      manager.projects.change(request.params.project, request.body, conditionOf(request)),
+    'DELETE /v1/projects/:project': (request) =>
+      manager.projects.remove(request.params.project, conditionOf(request)),
     'POST /v1/projects/:project/grant': ({ params, body }) =>
       manager.projects.grant(params.project, granteeOf(body), body.role),
     'POST /v1/projects/:project/revoke': ({ params, body }) =>

@@ -3,6 +3,7 @@
 import type { Manager } from '../../../manager/api.ts';
 import { hostId } from '../../../model/ids.ts';
 import type { migrationRoutes } from '../../routes/vm/migration.ts';
+import { conditionOf } from '../conventions/setting-tags.ts';
 import type { Handlers } from '../handlers.ts';
 
 export function migrationHandlers(manager: Manager): Handlers<typeof migrationRoutes> {
@@ -22,6 +23,7 @@ export function migrationHandlers(manager: Manager): Handlers<typeof migrationRo
     'GET /v1/migrations': () => manager.migrations.list(),
     'GET /v1/migrations/:id': ({ params }) => manager.migrations.get(params.id),
     'GET /v1/cluster/migration': () => manager.migrations.defaults(),
-    'PATCH /v1/cluster/migration': ({ body }) => manager.migrations.setDefaults(body),
+    'PATCH /v1/cluster/migration': (request) =>
+      manager.migrations.setDefaults(request.body, conditionOf(request)),
   };
 }

@@ -16,6 +16,7 @@ import {
 import { HoldfastError } from '../../../model/errors.ts';
 import { action, advise } from '../../../model/facts/action.ts';
 import type { VmId } from '../../../model/ids.ts';
+import { assertRoom, type Precondition } from '../../../model/settings/editor.ts';
 import { unknownProject } from '../../../model/settings/projects.ts';
 import { atOnce, inSlices } from '../../../ports/slices.ts';
 import type { BackupJobBody, BackupJobReply, JobSavedReply } from '../../../schema/backup/jobs.ts';
@@ -52,13 +53,21 @@ export class BackupJobs {
       .map((covered) => atOnce(jobInfo(context, covered)));
   }
 
+  async show(name: string): Promise<BackupJobReply> {
+    return this.#info(await this.#allCovered(name));
+  }
+
   /** For the metrics, which do not wait for other hosts. */
   known(): BackupJobReply[] {
     return atOnce(jobInfos(this.#context));
   }
 
   /** Creates or replaces the job. */
-  async set(name: string, request: BackupJobBody): Promise<JobSavedReply> {
+  async set(
+    name: string,
+    request: BackupJobBody,
+    condition?: Precondition,
+  ): Promise<JobSavedReply> {
     const context = this.#context;
     const { defaultParallel, defaultRetries } = jobLimits;
     const { newRepository, tag, project, exclude: excluded = [], ...rest } = request;
@@ -71,8 +80,7 @@ export class BackupJobs {
     const exclude = this.#idsOf(excluded, context.settings.get('backupJob', name));
     this.#assertRoom(name);
     const repositoryId = await openRepository(context, settings, newRepository);
-    const current = context.settings.get('backupJob', name);
-    const job = {
+    const job = (current: StoredJob | null): StoredJob => ({
       id: current?.id ?? context.random.id(),
       settings,
       repositoryId,
@@ -83,18 +91,20 @@ export class BackupJobs {
       retries,
       isPaused: current?.isPaused ?? false,
       plan: current?.settings.calendar === settings.calendar ? current.plan : this.#plan(settings),
-    };
-    const saved = await this.#save(name, job);
-    const text = `Backup job ${name} backs up ${selectionText(job)} to ${settings.repository}: ${settings.calendar}`;
+    });
+    const saved = await this.#save(name, job, condition);
+    const text = `Backup job ${name} backs up ${selectionText(saved)} to ${settings.repository}: ${settings.calendar}`;
     context.emit('backup.jobSet', text, undefined, { job: name });
     return saved;
   }
 
   /** Begins a run for all its VMs. One that is under way ends. */
   async run(name: string): Promise<JobSavedReply> {
-    const job = this.#active(name);
-    const plan = this.#plan(job.settings);
-    return this.#save(name, { ...job, plan: { ...plan, nextAt: plan.plannedAt } });
+    return this.#save(name, () => {
+      const job = this.#active(name);
+      const plan = this.#plan(job.settings);
+      return { ...job, plan: { ...plan, nextAt: plan.plannedAt } };
+    });
   }
 
   /** Makes the backup of one VM due now. The reply has that VM alone. */
@@ -118,9 +128,10 @@ export class BackupJobs {
 
   /** Backups that have begun go on, but prune nothing. Runs that fall into the pause are not made up for. */
   async setPaused(name: string, isPaused: boolean): Promise<JobSavedReply> {
-    const job = this.#stored(name);
-    const plan = job.isPaused === isPaused ? job.plan : this.#plan(job.settings);
-    const saved = await this.#save(name, { ...job, isPaused, plan });
+    const saved = await this.#save(name, () => {
+      const job = this.#stored(name);
+      return job.isPaused === isPaused ? job : { ...job, isPaused, plan: this.#plan(job.settings) };
+    });
     const text = `Backup job ${name} was ${isPaused ? 'paused' : 'resumed'}`;
     this.#context.emit('backup.jobSet', text, undefined, { job: name });
     return saved;
@@ -130,7 +141,7 @@ export class BackupJobs {
   async remove(name: string): Promise<JobSavedReply> {
     const { settings, storage, emit } = this.#context;
     const covered = await this.#allCovered(name);
-    const write = await settings.set('backupJob', null, name);
+    const write = await settings.change('backupJob', () => null, name);
     await this.#summaries.cutShort(covered);
     emit('backup.jobRemoved', `Backup job ${name} was removed`, undefined, { job: name });
     await settings.set('backupJobRuns', null, name);
@@ -140,13 +151,18 @@ export class BackupJobs {
     return { ...(await this.#info(covered)), ...write };
   }
 
-  async #save(name: string, job: StoredJob): Promise<JobSavedReply> {
+  #save(name: string, changed: (job: StoredJob | null) => StoredJob, condition?: Precondition) {
     const { settings } = this.#context;
-    const planBefore = settings.get('backupJob', name)?.plan ?? job.plan;
-    const replaced = planBefore.id === job.plan.id ? null : await this.#allCovered(name);
-    const write = await settings.set('backupJob', job, name);
-    if (replaced !== null) await this.#summaries.cutShort(replaced);
-    return { ...(await this.#info(await this.#allCovered(name))), ...write };
+    return settings.edit(async (set): Promise<JobSavedReply> => {
+      const before = settings.get('backupJob', name);
+      const job = changed(before);
+      this.#assertRoom(name);
+      const replaced =
+        (before ?? job).plan.id === job.plan.id ? null : await this.#allCovered(name);
+      const write = await set('backupJob', job, name);
+      if (replaced !== null) await this.#summaries.cutShort(replaced);
+      return { ...(await this.#info(await this.#allCovered(name))), ...write };
+    }, condition);
   }
 
   #info(covered: CoveredVms): Promise<BackupJobReply> {
@@ -176,9 +192,7 @@ export class BackupJobs {
 
   #assertRoom(name: string): void {
     const all = this.#context.settings.all('backupJob');
-    if (all.has(name) || all.size < jobLimits.maxJobs) return;
-    const text = `A cluster has at most ${jobLimits.maxJobs} backup jobs`;
-    throw new HoldfastError('no-capacity', text, { hint: 'Remove one first.' });
+    if (!all.has(name)) assertRoom(all.size, jobLimits.maxJobs, 'backup jobs');
   }
 
   #stored(name: string): StoredJob {

@@ -5,6 +5,8 @@ import { isRepositoryName, type NamedRepository } from '../../../model/backup/na
 import { HoldfastError, reworded } from '../../../model/errors.ts';
 import { action, advise } from '../../../model/facts/action.ts';
 import { sameJson } from '../../../model/json.ts';
+import { changedMeanwhile } from '../../../model/settings/editor.ts';
+import type { SetSetting } from '../../../model/settings/settings.ts';
 import type {
   RepositoryChangeBody,
   RepositoryCheckReply,
@@ -71,7 +73,7 @@ export class NamedRepositories {
       this.#trialOf(access),
       newRepository,
     );
-    const saved = await this.#save(name, null, { ...access, id });
+    const saved = await settings.edit((set) => this.#save(set, name, null, { ...access, id }));
     emit('backup.repositorySet', `Added repository ${name} at ${access.path}`, undefined, {
       repository: name,
     });
@@ -86,7 +88,7 @@ export class NamedRepositories {
     if (fields === '') throw refused('The request', 'expected at least one setting');
     const wanted = { ...accessOf(change, current), id: current.id };
     await requireRepositories(this.#context).open(this.#trialOf(wanted), { create: false });
-    const saved = await this.#save(name, current, wanted);
+    const saved = await settings.edit((set) => this.#save(set, name, current, wanted));
     emit('backup.repositorySet', `Repository ${name} was changed: ${fields}`, undefined, {
       repository: name,
     });
@@ -94,8 +96,12 @@ export class NamedRepositories {
   }
 
   /** The repository accepts both keys while the setting changes, so an interruption locks nobody out, and the request can
-   * be repeated. */
-  async changeKey(name: string, key: string): Promise<RepositorySavedReply> {
+   * be repeated. All of it is one edit: two changes at once would remove each other's keys. */
+  changeKey(name: string, key: string): Promise<RepositorySavedReply> {
+    return this.#context.settings.edit((set) => this.#changeKey(set, name, key));
+  }
+
+  async #changeKey(set: SetSetting, name: string, key: string): Promise<RepositorySavedReply> {
     const { settings, storage, emit } = this.#context;
     const repositories = requireRepositories(this.#context);
     await storage.caughtUp();
@@ -123,11 +129,11 @@ export class NamedRepositories {
     const wanted = { ...current, key };
     await repositories.setKeys(current, [key, current.key]);
     await repositories.open(wanted, { create: false });
-    const saved = await this.#save(name, current, wanted);
+    const saved = await this.#save(set, name, current, wanted);
     for (const [alias, other] of settings.all('backupRepository')) {
       const isAlias = alias !== name && other.id === current.id && other.path === current.path;
       if (isAlias && other.s3?.endpoint === current.s3?.endpoint)
-        await this.#save(alias, other, { ...other, key });
+        await this.#save(set, alias, other, { ...other, key });
     }
     await repositories.setKeys(wanted, [key]).catch((cause: unknown) => {
       throw reworded(
@@ -145,24 +151,28 @@ export class NamedRepositories {
   async remove(name: string): Promise<RepositorySavedReply> {
     const { settings, storage, emit } = this.#context;
     await storage.caughtUp();
-    const info = this.#info(name, repositoryNamed(settings, name));
-    if (info.schedules?.length) {
-      const text = `Repository ${name} is used by ${schedulesText(info.schedules)}`;
-      const hint = advise`Change or remove the schedules first: ${action('GET /v1/backup-schedules')}.`;
-      throw new HoldfastError('conflict', text, { hint });
-    }
-    const job = readJobs(this.#context).find(({ settings: used }) =>
-      [used.repository, used.copyTo].includes(name),
-    );
-    if (job !== undefined) {
-      const hint = advise`Change or remove the job first: ${action('GET /v1/backup-jobs')}.`;
-      const text = `Repository ${name} is used by backup job ${job.name}`;
-      throw new HoldfastError('conflict', text, { hint });
-    }
-    assertNotFollowed(this.#context, name);
-    const write = await settings.set('backupRepository', null, name);
-    emit('backup.repositoryRemoved', `Removed repository ${name}`, undefined, { repository: name });
-    return { ...info, ...write };
+    return settings.edit(async (set) => {
+      const info = this.#info(name, repositoryNamed(settings, name));
+      if (info.schedules?.length) {
+        const text = `Repository ${name} is used by ${schedulesText(info.schedules)}`;
+        const hint = advise`Change or remove the schedules first: ${action('GET /v1/backup-schedules')}.`;
+        throw new HoldfastError('conflict', text, { hint });
+      }
+      const job = readJobs(this.#context).find(({ settings: used }) =>
+        [used.repository, used.copyTo].includes(name),
+      );
+      if (job !== undefined) {
+        const hint = advise`Change or remove the job first: ${action('GET /v1/backup-jobs')}.`;
+        const text = `Repository ${name} is used by backup job ${job.name}`;
+        throw new HoldfastError('conflict', text, { hint });
+      }
+      assertNotFollowed(this.#context, name);
+      const write = await set('backupRepository', null, name);
+      emit('backup.repositoryRemoved', `Removed repository ${name}`, undefined, {
+        repository: name,
+      });
+      return { ...info, ...write };
+    });
   }
 
   #trialOf(access: RepositoryAccess): RepositoryAccess {
@@ -172,20 +182,14 @@ export class NamedRepositories {
   }
 
   async #save(
+    set: SetSetting,
     name: string,
     expected: NamedRepository | null,
     wanted: NamedRepository,
   ): Promise<RepositorySavedReply> {
-    const { settings } = this.#context;
-    if (!sameJson(settings.get('backupRepository', name), expected)) {
-      throw new HoldfastError('conflict', `Repository ${name} was changed meanwhile`, {
-        hint: 'Try again.',
-      });
-    }
-    return {
-      ...this.#info(name, wanted),
-      ...(await settings.set('backupRepository', wanted, name)),
-    };
+    if (!sameJson(this.#context.settings.get('backupRepository', name), expected))
+      throw changedMeanwhile(`Repository ${name}`);
+    return { ...this.#info(name, wanted), ...(await set('backupRepository', wanted, name)) };
   }
 
   #schedules(isWanted: (schedule: ScheduleInfo) => boolean): string[] {

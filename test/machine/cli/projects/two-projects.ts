@@ -63,6 +63,8 @@ function accessOf(cluster: Cluster): Access {
       isDamaged: () => false,
       onChange: (listener) => settings.onChange(listener),
       set: (...entry) => cluster.wait(settings.set(...entry)),
+      edit: (...edit) => cluster.wait(settings.edit(...edit)),
+      change: (...change) => cluster.wait(settings.change(...change)),
     },
     random: createRandom(),
     secrets: createSecrets({ N: 16, r: 1, p: 1 }),

@@ -227,7 +227,9 @@ it('reports a run that is paused, makes up for nothing, and runs on request', as
   await jobs.stepTo(1, 2 * hour);
   await jobs.cluster.wait(backupJobs.setPaused('nightly', true));
   expect(jobs.told()).toEqual([expect.stringContaining('1 failed. VM b: The share')]);
-  await expect(backupJobs.run('nightly')).rejects.toMatchObject({ code: 'conflict' });
+  await expect(jobs.cluster.wait(backupJobs.run('nightly'))).rejects.toMatchObject({
+    code: 'conflict',
+  });
 
   jobs.failingVms = [];
   await jobs.stepTo(4, 12 * hour);

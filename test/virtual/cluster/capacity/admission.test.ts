@@ -50,7 +50,7 @@ it('refuses the one of five simultaneous starts that breaks the reserve, but no 
 
 it('warns by default, also of a start on a named host, until a VM is stopped', async () => {
   const { cluster, manager, capacity } = await threeHosts();
-  await expect(capacity.admission.set({ hostFailures: 3 })).rejects.toThrow(
+  await expect(cluster.wait(capacity.admission.set({ hostFailures: 3 }))).rejects.toThrow(
     'needs at least 4 hosts',
   );
   await cluster.wait(capacity.admission.set({ hostFailures: 1 }));

@@ -1,6 +1,7 @@
 // The dialogs that create or change a project, and add a member.
 
 import { useState } from 'preact/hooks';
+import { sameJson } from '../../../../src/model/json.ts';
 import { filterKinds } from '../../../../src/model/network/card-security.ts';
 import { idleGrantText } from '../../../../src/model/settings/access.ts';
 import {
@@ -61,8 +62,19 @@ function changeOf(form: Form) {
   return { ...Object.fromEntries(lists), filter, addresses, quota: Object.fromEntries(quota) };
 }
 
+/** Only the fields that the user has edited, so that saving undoes nobody else's change. */
+function editsOf(first: Form, form: Form) {
+  const [before, after] = [changeOf(first), changeOf(form)];
+  const edited = (was: object = {}, is: object = {}) =>
+    Object.fromEntries(
+      Object.entries(is).filter(([key, value]) => !sameJson(Reflect.get(was, key), value)),
+    );
+  return { ...edited(before, after), quota: edited(before.quota, after.quota) };
+}
+
 export function ProjectDialog({ project }: { project?: ProjectReply }) {
   const [form, setForm] = useState(formOf(project));
+  const [first] = useState(form);
   const bind = (key: keyof Form) => ({
     value: form[key] ?? '',
     onChange: (text: string) => setForm((last) => ({ ...last, [key]: text })),
@@ -72,7 +84,7 @@ export function ProjectDialog({ project }: { project?: ProjectReply }) {
   async function save(): Promise<void> {
     const { name = '' } = form;
     const saved = await (project
-      ? call('PATCH /v1/projects/:project', { project: name, body: changeOf(form) })
+      ? call('PATCH /v1/projects/:project', { project: name, body: editsOf(first, form) })
       : call('POST /v1/projects', { body: { name, ...changeOf(form) } }));
     toastSaved(`Saved project ${name}`, saved);
   }

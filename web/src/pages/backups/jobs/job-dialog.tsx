@@ -2,9 +2,10 @@
 
 import { X } from 'lucide-preact';
 import { useState } from 'preact/hooks';
+import { requestOf } from '../../../../../src/api/routes/call.ts';
 import { jobLimits } from '../../../../../src/model/backup/job.ts';
 import type { BackupJobReply } from '../../../../../src/schema/backup/jobs.ts';
-import { call } from '../../../api/client.ts';
+import { call, send } from '../../../api/client.ts';
 import { useResource } from '../../../api/resource.ts';
 import { Button } from '../../../components/button.tsx';
 import { Dialog } from '../../../components/dialog.tsx';
@@ -77,6 +78,15 @@ function Exclusions({ value, onChange }: Bound<readonly string[]>) {
   );
 }
 
+/** The dialog writes the whole job back, so the job must still be as the dialog first showed it. */
+async function ifUnchanged(seen: BackupJobReply): Promise<Record<string, string>> {
+  const response = await send(requestOf('GET /v1/backup-jobs/:job', { job: seen.name }));
+  const present = (await response.json()) as BackupJobReply;
+  if (JSON.stringify(formOf(present, [])) !== JSON.stringify(formOf(seen, [])))
+    throw new Error('Someone else has changed this job, so nothing was saved. Open it again.');
+  return { 'if-match': response.headers.get('etag') ?? '' };
+}
+
 interface Props {
   /** Without it, the dialog adds a job beside `others`. */
   readonly job?: BackupJobReply;
@@ -86,6 +96,7 @@ interface Props {
 export function JobDialog({ job, others = [] }: Props) {
   const [form, bind, setForm] = useForm(formOf(job, others));
   const [taken] = useState(others.map(({ name }) => name));
+  const [seen] = useState(job);
   const fresh = useNewRepository();
   const projects = useResource('GET /v1/projects', {}).data?.map(({ name }) => name) ?? [];
   const choices = namedOptions(['', ...projects, form.project], 'Any');
@@ -93,10 +104,10 @@ export function JobDialog({ job, others = [] }: Props) {
     const { name, project, exclude } = form;
     const limits = { parallel: Number(form.parallel), retries: Number(form.retries) };
     const selection = { ...given({ tag: form.tag.trim(), project }), exclude };
-    const { vms, state, nextAt } = await call('PUT /v1/backup-jobs/:job', {
-      job: name,
-      body: { ...scheduleRequest(form), ...selection, ...limits, ...fresh.keys },
-    }).catch(fresh.onError);
+    const body = { ...scheduleRequest(form), ...selection, ...limits, ...fresh.keys };
+    const headers = seen ? await ifUnchanged(seen) : {};
+    const saving = call('PUT /v1/backup-jobs/:job', { job: name, body }, { headers });
+    const { vms, state, nextAt } = await saving.catch(fresh.onError);
     chooseRepository(form);
     const next = state === 'paused' ? 'It is paused' : `Next run: ${formatTime(nextAt)}`;
     toast(`Saved job ${name}, which covers ${vms.length} of the VMs. ${next}`);
