@@ -86,6 +86,7 @@ function addPrune(group: Command, session: Session): void {
     .option('--keep-daily <count>', 'keep the newest backup of this many days', count)
     .option('--keep-weekly <count>', 'keep the newest backup of this many weeks', count)
     .option('--keep-monthly <count>', 'keep the newest backup of this many months', count)
+    .option('--inherited', "count a lost original's backups as those of the VM restored from it")
     .option('--dry-run', 'only show what would be removed')
     .option('-y, --yes', 'do not ask for confirmation at a terminal')
     .note(
@@ -96,7 +97,7 @@ function addPrune(group: Command, session: Session): void {
       'holdfast backup prune 20270131-020000-5f3a9c1e --from /mnt/backup',
     )
     .action(async (ids = [], { from, keyFile, vm, dryRun = false, yes, ...rules }) => {
-      const { cluster, timeZone } = rules;
+      const { cluster, timeZone, inherited } = rules;
       const { keepLast: last, keepDaily: daily, keepWeekly: weekly, keepMonthly: monthly } = rules;
       const keep = defined({ last, daily, weekly, monthly });
       const hasRules = Object.keys(keep).length > 0;
@@ -104,12 +105,12 @@ function addPrune(group: Command, session: Session): void {
         throw new UsageError('The ids of backups exclude --vm and the --keep options.');
       }
       if (vm !== undefined && !hasRules) throw new UsageError('--vm needs a --keep option.');
-      if ((cluster ?? timeZone) !== undefined && !hasRules) {
-        throw new UsageError('--cluster and --time-zone need a --keep option.');
+      if ((cluster ?? timeZone ?? inherited) !== undefined && !hasRules) {
+        throw new UsageError('--inherited, --cluster and --time-zone need a --keep option.');
       }
       const at = await repositoryKeys(session, from, keyFile);
       const which = hasRules
-        ? defined({ vm, cluster, timeZone, keep })
+        ? defined({ vm, cluster, timeZone, inherited, keep })
         : ids.length > 0 && { backups: ids };
       const prune = async (isDry: boolean): Promise<PruneTaskResult> => {
         const begun = await session.call('POST /v1/backups/prune', {

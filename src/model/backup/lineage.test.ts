@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import type { Backup } from './backup.ts';
 import type { Handover } from './handover.ts';
+import { inheritedBackups } from './inherited.ts';
 import { inOrder, lineageOf, newestBackupOf } from './lineage.ts';
 
 /** The first letter of the id is its VM, and `a` is the origin. */
@@ -77,4 +78,32 @@ it.each([true, false])('puts the backups of an older release between two of its 
   });
   expect(lineOf([a1, b1, b2], back)).toBe('a1 b1 b2');
   expect(lineOf([a1, b1, b2, backup('a2', 50, placed(9, back))], null)).toBe('a1 b1 b2 a2');
+});
+
+it('lets a restored VM inherit only the line of copies that are gone, against the dates', () => {
+  const [a1, a2, a3] = [1, 2, 3].map((n) => backup(`a${n}`, 100 - n, placed(n))) as [
+    Backup,
+    Backup,
+    Backup,
+  ];
+  const byB = entry(1, 'b', { base: a2, isRestore: true });
+  const [b1, b2] = [backup('b1', 50, placed(1, byB)), backup('b2', 40, placed(2, byB))];
+  const c1 = backup('c1', 30, placed(1, entry(2, 'c', { base: b2, isRestore: true })));
+  /** The first backup is the heir's. */
+  const inherited = (all: Backup[], removed: string, lost = '') =>
+    inheritedBackups(inOrder(all, []), all[0], {
+      isRemoved: ({ vm }) => removed.includes(vm),
+      isDeclaredLost: ({ vm }) => lost.includes(vm),
+    })
+      .map(({ id }) => id)
+      .join(' ');
+  expect(inherited([b1, a1, a2, a3, backup('a0', 1)], 'a')).toBe('a1 a2');
+  expect(inherited([b1, a1, a2], '')).toBe('');
+  expect(inherited([b1, a1, a2], '', 'a')).toBe('a1 a2');
+  expect(inherited([b1, a1, a2, a3], '', 'a'), 'the original goes on').toBe('');
+  const promoted = backup('b1', 50, placed(1, entry(1, 'b', { base: a2 })));
+  expect(inherited([promoted, a1, a2], '', 'a'), 'it may be the standby').toBe('');
+  expect(inherited([b2, a1, a2, c1], 'a'), 'the heir is superseded').toBe('');
+  expect(inherited([c1, a2, b1, b2], 'ab')).toBe('a2 b1 b2');
+  expect(inherited([c1, a2, a3, b1, b2], 'ab'), 'b2 keeps a3 abandoned').toBe('a2 b1');
 });

@@ -165,6 +165,11 @@ export const PruneRequestSchema = closed({
     'The zone of the days that `keep` counts.',
     "that of the VM's schedules, or UTC",
   ),
+  inherited: optional(
+    Flag,
+    'For `keep`, count the backups from before a restore as those of the restored VM. This declares that its original is gone for good.',
+    '`false`',
+  ),
   backups: optional(BackupIds, 'Remove these backups. It excludes `keep` and `vm`.'),
   dryRun: optional(Flag, 'Only say what would be removed.', '`false`'),
 });

@@ -2,7 +2,13 @@
 // replaced, and clusters that share a repository may even have the same name.
 
 import type { Backup, BackupList } from '../../../model/backup/backup.ts';
-import { lineageIdOf, type Newest, newestBackupOf } from '../../../model/backup/lineage.ts';
+import { inheritedBackups } from '../../../model/backup/inherited.ts';
+import {
+  byLineage,
+  lineageIdOf,
+  type Newest,
+  newestBackupOf,
+} from '../../../model/backup/lineage.ts';
 import { expiredBackups } from '../../../model/backup/retention.ts';
 import { scheduleLimits } from '../../../model/backup/schedule.ts';
 import { parseCalendar } from '../../../model/calendar/calendar.ts';
@@ -149,11 +155,14 @@ export function assertPruneRequest({
   keep,
   backups,
   timeZone,
+  inherited,
 }: PruneRequestBody): void {
   if (backups !== undefined && (keep ?? vm ?? cluster) !== undefined) {
     throw refused('backups', 'it excludes keep, vm and cluster');
   }
-  if (keep === undefined ? (vm ?? cluster) !== undefined : Object.keys(keep).length === 0) {
+  if (
+    keep === undefined ? inherited || (vm ?? cluster) !== undefined : Object.keys(keep).length === 0
+  ) {
     throw refused('keep', 'expected at least one of last, daily, weekly and monthly');
   }
   if (timeZone !== undefined && zoneNamed(timeZone) === null) {
@@ -180,7 +189,8 @@ export function toPrune(
     throw unclear(`The backups of ${vm} in ${repository} are those of another cluster`, all);
   }
   const latest = context.clock.wallTime() + scheduleLimits.clockCorrectionMs;
-  const ids = meant.flatMap((series) => {
+  const counted = request.inherited ? withInherited(context, list, meant) : meant;
+  const ids = counted.flatMap((series) => {
     // Backups that only a fast clock orders must not displace others.
     const dated = series.backups.filter(
       ({ position, createdAt }) => position || createdAt <= latest,
@@ -190,8 +200,28 @@ export function toPrune(
     const expired = zones.map((zone) => new Set(expiredBackups(dated, keep, zone)));
     return dated.filter((one) => expired.every((set) => set.has(one))).map(({ id }) => id);
   });
-  const count = (some: Series[]): number => some.reduce((sum, one) => sum + one.backups.length, 0);
-  return { ids, foreign: count(all) - count(meant) };
+  const reached = new Set(counted.flatMap((series) => series.backups));
+  return { ids, foreign: all.flatMap((it) => it.backups).filter((it) => !reached.has(it)).length };
+}
+
+/** Moves the backups that a VM of this cluster has inherited into that VM's series. */
+function withInherited({ storage }: RecordsContext, list: BackupList, all: Series[]): Series[] {
+  const evidence = {
+    isRemoved: ({ vm }: Backup) => storage.wasRemoved(vm as VmId),
+    isDeclaredLost: ({ vm }: Backup) => storage.vm(vm as VmId) === null,
+  };
+  const owners = new Map(all.flatMap((series) => series.backups.map((one) => [one, series])));
+  const lineages = byLineage(list.backups);
+  const membersOf = ({ backups }: Series): Backup[] =>
+    lineages.get(lineageIdOf(backups[0] as Backup)) ?? [];
+  for (const heir of all.filter(({ vm }) => storage.vm(vm) !== null)) {
+    for (const one of inheritedBackups(membersOf(heir), heir.backups.at(-1), evidence))
+      owners.set(one, heir);
+  }
+  return all.map((it) => ({
+    ...it,
+    backups: membersOf(it).filter((one) => owners.get(one) === it),
+  }));
 }
 
 function zonesOf(context: RecordsContext, vm: VmId): Zone[] {

@@ -1,6 +1,7 @@
 // One claimed run of a schedule: the backup, its result in the record, and then the checks, copies and pruning.
 
 import type { RepositoryAddress, Retention } from '../../../model/backup/backup.ts';
+import { inheritedBackups } from '../../../model/backup/inherited.ts';
 import { isSummarised, settled } from '../../../model/backup/job.ts';
 import { expiredBackups } from '../../../model/backup/retention.ts';
 import {
@@ -17,6 +18,7 @@ import type { Emit } from '../../../model/events.ts';
 import { counted } from '../../../model/text/counted.ts';
 import { pause } from '../../../ports/clock.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
+import { isGone } from '../../standby/promotion/ownership.ts';
 import type { BackupOrder } from '../order.ts';
 import { requireRepositories } from '../repository/access.ts';
 import { readStatuses } from '../status.ts';
@@ -230,10 +232,17 @@ async function expiredIn(
   retentions: readonly Retention[],
 ): Promise<string[]> {
   const { backups } = await requireRepositories(context).list(at);
-  const cluster = backups.find(({ id }) => id === made.id)?.cluster;
-  const own = backups.filter(
-    (it) => it.cluster === cluster && it.vm === view.vm && it.schedule === schedule.name,
+  // The last backup that is known to boot stays, whichever schedule has made it. Its copies have the same time.
+  const hasTests = readSchedules(context, [view.vm]).some((it) => it.schedule.test !== undefined);
+  const tested = hasTests ? readStatuses(context, [view.vm]).get(view.vm)?.tested : null;
+  const newest = backups.find(({ id }) => id === made.id);
+  const isRemoved = isGone.bind(null, context);
+  const inherited = new Set(
+    hasTests && !tested ? [] : inheritedBackups(backups, newest, { isRemoved }),
   );
+  const own = backups
+    .filter((it) => (it.cluster === newest?.cluster && it.vm === view.vm) || inherited.has(it))
+    .filter((it) => it.schedule === schedule.name);
   // Backups that only a fast clock orders must not displace the new one, or any other.
   const upToNew = own.slice(0, own.findIndex(({ id }) => id === made.id) + 1);
   const { zone } = parseCalendar(schedule.calendar);
@@ -244,8 +253,5 @@ async function expiredIn(
     const text = `the new backup has no ${made.missingDisks.join(', ')}, so the older ones are kept`;
     throw new HoldfastError('inaccessible', text);
   }
-  // The last backup that is known to boot stays, whichever schedule has made it. Its copies have the same time.
-  const hasTests = readSchedules(context, [view.vm]).some((it) => it.schedule.test !== undefined);
-  const tested = hasTests ? readStatuses(context, [view.vm]).get(view.vm)?.tested : null;
   return expired.filter(({ createdAt }) => createdAt !== tested?.createdAt).map(({ id }) => id);
 }

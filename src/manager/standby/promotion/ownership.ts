@@ -113,7 +113,7 @@ export function presentMoment(context: HostContext, view: VmView): Moment {
 
 /** Whether that copy was a VM of this cluster, which no longer has it. */
 export function isGone(
-  { storage, clusterId }: HostContext,
+  { storage, clusterId }: Pick<HostContext, 'storage' | 'clusterId'>,
   copy: Site & { readonly vm: string },
 ): boolean {
   const vm = copy.vm as VmId;

@@ -8,6 +8,7 @@ import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { call } from '../../api/client.ts';
 import { resultOf } from '../../api/task.ts';
 import { confirm, Dialog } from '../../components/dialog.tsx';
+import { CheckField } from '../../components/fields.tsx';
 import { toast } from '../../components/toast.tsx';
 import { formatTime, plural } from '../../format.ts';
 import { reportTask } from '../vms/change-report.ts';
@@ -68,7 +69,8 @@ export function askToRemoveBackup(at: RepositoryForm, backup: BackupReply): void
 /** It removes exactly the backups that a dry run has found, and that the user has then agreed to. */
 export function PruneDialog({ vm, at }: { at: RepositoryForm; vm: VmReply | undefined }) {
   const [keep, setKeep] = useState(keepFormOf(undefined));
-  const rules = keepKeys(keep);
+  const [inherited, setInherited] = useState(false);
+  const rules = { ...keepKeys(keep), ...(inherited && { inherited }) };
   async function plan(): Promise<void> {
     const body = { ...repositoryKeys(at), ...rules, ...(vm && { vm: vm.id }), dryRun: true };
     const task = await call('POST /v1/backups/prune', { body });
@@ -91,6 +93,12 @@ export function PruneDialog({ vm, at }: { at: RepositoryForm; vm: VmReply | unde
       onSubmit={plan}
     >
       <KeepFields value={keep} onChange={setKeep} />
+      <CheckField
+        label="Count backups from before a restore as the restored VM's"
+        hint="Only if the original VM is gone for good."
+        value={inherited}
+        onChange={setInherited}
+      />
       <p class="muted">
         A backup stays if any count keeps it. The next step says how many would be removed.
       </p>

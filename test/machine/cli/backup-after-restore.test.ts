@@ -1,0 +1,49 @@
+// What becomes of a VM's jobs and earlier backups when it is restored.
+
+import { expect, it } from 'vitest';
+import { Repositories } from '../manual/repositories.ts';
+
+/** The job `nightly` keeps two backups, and has made two of `web`. */
+async function backedUp() {
+  const repositories = new Repositories();
+  const first = await repositories.serve();
+  const saved = () => [...repositories.byPath.get('/mnt/backup')!.backups.values()];
+  async function runJob({ prepare, cluster } = first): Promise<void> {
+    await prepare('backup job run nightly');
+    await cluster.run(15_000);
+  }
+  const { id } = await first.addVm('web', { tags: ['gold'] });
+  await first.prepare('backup repository add nas /mnt/backup');
+  const job = { repository: 'nas', calendar: '02:00', keep: { last: 2 }, tag: 'gold' };
+  await first.manager.backupJobs.set('nightly', job);
+  await runJob();
+  await runJob();
+  const makers = () => saved().map(({ backup }) => (backup.vm === id ? 'old' : 'new'));
+  return { repositories, first, job, saved, runJob, makers };
+}
+
+it('lets the backups of a removed original expire, but not those made by hand', async () => {
+  const { first, runJob, makers } = await backedUp();
+  await first.prepare('backup create web --to nas');
+  await first.manager.removeVm('web');
+  await first.prepare('backup restore --all --from nas');
+  await runJob();
+  expect(makers()).toEqual(['old', 'old', 'new']);
+  await runJob();
+  expect(makers()).toEqual(['old', 'new', 'new']);
+});
+
+it("prunes the backups of another cluster's original only on request", async () => {
+  const { repositories, job, runJob, makers } = await backedUp();
+  const second = await repositories.serve({ seed: 2 });
+  await second.prepare('backup repository add nas /mnt/backup');
+  await second.manager.backupJobs.set('nightly', job);
+  await second.prepare('backup restore --all --from nas');
+  await runJob(second);
+  await second.prepare('backup prune --from nas --keep-last 2');
+  expect(makers()).toEqual(['old', 'old', 'new']);
+  expect((await second.run('backup prune --from nas --inherited')).status).toBe(2);
+  const pruned = await second.json('backup prune --from nas --vm web --keep-last 2 --inherited');
+  expect(pruned).toMatchObject({ removed: 1, kept: 2 });
+  expect(makers()).toEqual(['old', 'new']);
+});
