@@ -29,6 +29,7 @@ const exampleInputs: Partial<Record<RouteKey, object>> = {
   'POST /v1/backups/verify': { repository: '/mnt/backup', vm: 'web' },
   'POST /v1/backups/test': { repository: '/mnt/backup', vm: 'web' },
   'GET /v1/backups/:backup/screenshot': { repository: '/mnt/backup' },
+  'GET /v1/backups/:backup/cards': { repository: '/mnt/backup' },
   'POST /v1/backups/prune': { repository: '/mnt/backup', keep: { daily: 7 } },
   'POST /v1/backups/:backup/restore': { repository: '/mnt/backup', name: 'web2' },
   'POST /v1/standbys': { vm: 'db', repository: 'offsite', rpoMs: 300_000 },

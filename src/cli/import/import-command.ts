@@ -12,7 +12,7 @@ import { vmName } from '../shell/names.ts';
 import { interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
 import { defined, withHome } from '../shell/settings.ts';
-import { each } from '../values/device-arguments.ts';
+import { each, filterIpArgument } from '../values/device-arguments.ts';
 import { addSettingOptions, settingsIn } from '../values/setting-options.ts';
 import { importOne, importSeveral } from './batch.ts';
 import { Datastores } from './datastores.ts';
@@ -55,6 +55,11 @@ function importCommand(vm: Command) {
       '--map-network <mapping>',
       'where a network is; see below (repeatable)',
       each(networkPair),
+    )
+    .option(
+      '--filter-ip <addresses>',
+      'give a card a filter that allows these IP addresses: [nicN,]ADDRESS[,ADDRESS...] (repeatable)',
+      filterIpArgument,
     )
     .option('--map-disk <mapping>', 'where disks are; see below (repeatable)', each(diskPair))
     .option(
@@ -149,6 +154,7 @@ async function importAll(
       backingFolders,
     },
     settings: { ...settingsIn(flags), ...defined({ policy, allowDegraded }) },
+    addresses: flags.filterIp,
     tempDir: flags.tempDir ?? (session.io.env['TMPDIR'] || '/var/tmp'),
     isWarm: flags.warm === true,
     isDryRun,
@@ -161,11 +167,14 @@ async function importAll(
   }
 }
 
-function assertFitting(files: readonly string[], { name, vm, warm, adopt }: ImportOptions): void {
+function assertFitting(files: readonly string[], flags: ImportOptions): void {
+  const { name, vm, warm, adopt, filterIp } = flags;
   if (vm !== undefined && files.length > 1)
     throw new UsageError(`--vm chooses within one file, and there are ${files.length}.`, '');
   if (name !== undefined && files.length > 1)
     throw new UsageError(`--name fits one VM, and there are ${files.length}.`, '');
+  if (filterIp !== undefined && files.length > 1)
+    throw new UsageError(`--filter-ip fits one VM, and there are ${files.length}.`, '');
   if (warm === true && files.some((file) => kindOf(file) !== 'vmx'))
     throw new UsageError('--warm works only with the .vmx files of VMware.', '');
   if (adopt === true && files.some((file) => kindOf(file) !== 'other'))

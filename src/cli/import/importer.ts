@@ -26,6 +26,8 @@ export interface ImportContext {
   readonly options: SourceOptions;
   /** What the user sets, whatever the definition says. */
   readonly settings: Partial<VmSource>;
+  /** For the IP filters, by the name of the new card. */
+  readonly addresses?: Readonly<Record<string, string[]>> | undefined;
   readonly tempDir: string;
   readonly isWarm: boolean;
   readonly isDryRun: boolean;
@@ -65,7 +67,7 @@ export async function examine(
   const source = await (file === '-' ? Promise.race([reading, stop.promise]) : reading).finally(
     () => stop.signal.throwIfAborted(),
   );
-  const wanted = { ...source.vm, ...context.settings };
+  const wanted = { ...withFilters(source.vm, context.addresses), ...context.settings };
   const plan = await planOf(context.session, wanted, source).finally(() =>
     stop.signal.throwIfAborted(),
   );
@@ -159,4 +161,15 @@ function nextSteps({ name, template, disks, nics = [] }: VmSource): string[] {
       ? []
       : ['Once the guest has virtio drivers, give it faster devices and restart it:', ...faster]),
   ];
+}
+
+function withFilters(vm: VmSource, byCard: ImportContext['addresses']): VmSource {
+  if (byCard === undefined) return vm;
+  const nics = [...(vm.nics ?? [])];
+  for (const [name, addresses] of Object.entries(byCard)) {
+    const at = nics.findIndex(({ bridge }, index) => bridge && name === `nic${index}`);
+    if (at < 0) throw new UsageError(`--filter-ip: the VM has no card ${name} on a bridge.`, '');
+    nics[at] = { ...nics[at], filter: 'ip', addresses };
+  }
+  return { ...vm, nics };
 }

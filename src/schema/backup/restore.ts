@@ -7,6 +7,7 @@ import {
   field,
   type Infer,
   number,
+  objects,
   optional,
   text,
   textOrNull,
@@ -77,3 +78,15 @@ export const RestoreAllResultSchema = closed({
   vms: field(Type.Array(VmOutcomeSchema), 'By name.'),
 });
 export type RestoreAllResult = Infer<typeof RestoreAllResultSchema>;
+
+export const BackupCardsQuerySchema = closed(repositoryKeys);
+
+export const BackupCardsSchema = closed({
+  project: textOrNull('The project that a restored VM joins, unless the request names another.'),
+  cards: objects('The cards that are on a bridge.', {
+    name: text('Name of the card.'),
+    filter: textOrNull('Its address filter: `mac` or `ip`.'),
+    addresses: texts('The IP addresses that its filter allows.'),
+  }),
+});
+export type BackupCardsReply = Infer<typeof BackupCardsSchema>;

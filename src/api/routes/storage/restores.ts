@@ -2,6 +2,8 @@
 
 import { BackupParamsSchema, RestoreRequestSchema } from '../../../schema/backup/backups.ts';
 import {
+  BackupCardsQuerySchema,
+  BackupCardsSchema,
   ReplaceRequestSchema,
   RestoreAllRequestSchema,
   RestoreAllResultSchema,
@@ -10,6 +12,14 @@ import { RestoreResultSchema } from '../../../schema/backup/results.ts';
 import type { RouteTable } from '../route.ts';
 
 export const restoreRoutes = {
+  'GET /v1/backups/:backup/cards': {
+    role: 'admin',
+    members: 'checked',
+    summary: 'Get the network cards in a backup, to choose the `addresses` of a restore.',
+    params: BackupParamsSchema,
+    query: BackupCardsQuerySchema,
+    reply: BackupCardsSchema,
+  },
   'POST /v1/backups/:backup/restore': {
     role: 'admin',
     members: 'checked',

@@ -16,6 +16,8 @@ export const checks = {
 
 export function restoreHandlers(manager: Manager): Handlers<typeof restoreRoutes> {
   return {
+    'GET /v1/backups/:backup/cards': ({ params, query }) =>
+      manager.repository.cards(query, params.backup),
     'POST /v1/backups/:backup/restore': (request) => {
       const { params, body, user } = request;
       const wanted = { ...body, isByMember: scopes.has(request) };

@@ -12,9 +12,12 @@ import type {
   FileList,
   FileListRequest,
 } from '../../../model/backup/files.ts';
+import { savedCards } from '../../../model/backup/saved-cards.ts';
+import type { VmId } from '../../../model/ids.ts';
 import { counted } from '../../../model/text/counted.ts';
 import type { BackupRepositories, RepositoryJob } from '../../../ports/backup-repositories.ts';
 import type { PruneRequestBody, VerifyRequestBody } from '../../../schema/backup/backups.ts';
+import type { BackupCardsReply } from '../../../schema/backup/restore.ts';
 import type { PruneTaskResult, VerifyTaskResult } from '../../../schema/backup/results.ts';
 import type { Task } from '../../../schema/tasks.ts';
 import type { ManagerContext } from '../../context/manager.ts';
@@ -36,6 +39,12 @@ export class RepositoryTasks {
   async list(request: VerifyRequestBody): Promise<BackupList> {
     const list = await this.#repositories.list(addressOf(request));
     return { ...list, backups: backupsOf(this.#context, list, request) };
+  }
+
+  async cards(from: RepositoryRequest, id: string): Promise<BackupCardsReply> {
+    const { backup, definition } = await this.#repositories.read(addressOf(from), id);
+    const project = this.#context.storage.vm(backup.vm as VmId)?.spec.project ?? backup.project;
+    return { project: project ?? null, cards: savedCards(definition) };
   }
 
   async listFiles(

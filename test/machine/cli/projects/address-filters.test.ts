@@ -1,6 +1,7 @@
 // The filters of cards as users set them, and as a project requires them, through all that happens to a VM.
 
 import { expect, it } from 'vitest';
+import { parse } from 'yaml';
 import { createClient } from '../../../../src/api/client/client.ts';
 import { securityOf } from '../../../../src/model/network/card-security.ts';
 import { savedMemoryOf } from '../../../../src/model/snapshots/saved-memory.ts';
@@ -233,4 +234,25 @@ it("keeps the rules of a guest's card that has left the definition, or its netwo
   const card = { ...network, filter: 'ip', floating: ['10.9.0.77'] };
   const reply = await ann('POST /v1/vms', { ...webVm, name: 'squatter', nics: [card] });
   expect(reply.body.message).toContain('floating=10.9.0.77 needs the role admin');
+});
+
+it('imports a VM with the addresses of its filter, and shows them in its backup', async () => {
+  const { run, file, ann, manager, ended } = await twoProjects();
+  await run('project set shop --filter ip --addresses 192.0.2.0/24');
+  const disk = file('disk.raw', Buffer.alloc(2 ** 20));
+  const conf = file(
+    '100.conf',
+    `name: web\nmemory: 128\nvirtio0: ${disk}\nnet0: virtio=52:54:00:00:00:01,bridge=br0,tag=20\n`,
+  );
+  const dryRun = (ip: string) =>
+    run(`vm import ${conf} --project shop --dry-run --filter-ip ${ip}`);
+  expect((await dryRun('nic1,192.0.2.5')).err).toContain('no card nic1');
+  const { nics } = parse((await dryRun('192.0.2.5')).out);
+  await manager.createVm({ ...webVm, project: 'shop', nics });
+  await ended(await manager.createBackup('web', { repository: 'nas' }, null));
+  const [backup] = (await manager.repository.list({ repository: 'nas' })).backups;
+  expect((await ann(`GET /v1/backups/${backup!.id}/cards?repository=nas`)).body).toEqual({
+    project: 'shop',
+    cards: [{ name: 'nic0', filter: 'ip', addresses: ['192.0.2.5'] }],
+  });
 });

@@ -1,5 +1,6 @@
 // The choices for one definition. The host converts it again after each, so the list of omissions is always its own.
 
+import type { ComponentChildren } from 'preact';
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import { useLocation } from 'preact-iso';
 import type { PartOf } from '../../../../src/api/routes/call.ts';
@@ -15,6 +16,7 @@ import { toast } from '../../components/toast.tsx';
 import { usable } from '../../upload/image-field.tsx';
 import { importVm, type Uploaded } from '../../upload/import.ts';
 import { UploadProgress } from '../../upload/upload-progress.tsx';
+import { useFilterAddresses } from '../firewall/card/filter-addresses.tsx';
 import { ProjectField } from '../projects/project-field.tsx';
 import { busNames } from '../vms/hardware/disk-values.ts';
 import { firmwareText } from '../vms/hardware/machine-values.ts';
@@ -27,7 +29,7 @@ import {
   networkMapping,
   Omissions,
 } from './import-cards.tsx';
-import { type NeededFile, planImport } from './import-plan.ts';
+import { bridgedCards, type NeededFile, planImport, withAddresses } from './import-plan.ts';
 
 const formatNames = { libvirt: 'libvirt', proxmox: 'Proxmox VE', ovf: 'OVF', vmx: 'VMware' };
 const buses = { '': 'Nearest to the old one', ...busNames };
@@ -93,7 +95,8 @@ function useMappings(
   return { diskBus, setDiskBus, cards, setCards, files, setFiles, conversion, mappings };
 }
 
-function MappingCards({ cards, setCards, files, setFiles }: ReturnType<typeof useMappings>) {
+function MappingCards(props: ReturnType<typeof useMappings> & { children: ComponentChildren }) {
+  const { cards, setCards, files, setFiles, children } = props;
   return (
     <>
       {cards.length > 0 && (
@@ -106,6 +109,7 @@ function MappingCards({ cards, setCards, files, setFiles }: ReturnType<typeof us
                 onChange={(changed) => setCards(cards.with(at, changed))}
               />
             ))}
+            {children}
           </div>
         </Card>
       )}
@@ -140,6 +144,7 @@ export function ImportForm(props: {
   const [error, setError] = useState<ApiError | null>(null);
   const mapped = useMappings(definition, first, setError);
   const { diskBus, setDiskBus, cards, files, conversion, mappings } = mapped;
+  const { addresses, fields } = useFilterAddresses(bridgedCards(conversion), project);
   const [upload, setUpload] = useState<AbortController | null>(null);
   const [uploaded, setUploaded] = useState<Uploaded | null>(null);
   useEffect(() => () => upload?.abort(), [upload]);
@@ -159,7 +164,7 @@ export function ImportForm(props: {
       const chosen = (label: string) =>
         usable(files.find(({ needed }) => needed.label === label)?.image);
       const reply = await convert({ definition, name, ...JSON.parse(mappings) });
-      const { body, images } = planImport(reply, chosen, placement);
+      const { body, images } = planImport(withAddresses(reply, addresses), chosen, placement);
       await importVm({ ...body, ...(project && { project }) }, images, setUploaded, own.signal);
       toast(
         `Imported VM ${name}`,
@@ -205,7 +210,7 @@ export function ImportForm(props: {
             <Converted conversion={conversion} />
           </div>
         </Card>
-        <MappingCards {...mapped} />
+        <MappingCards {...mapped}>{fields}</MappingCards>
       </fieldset>
       <Omissions omissions={conversion.omissions} />
       {error && <ErrorState error={error} />}

@@ -38,6 +38,27 @@ export async function openNeeded(needed: NeededFile, file: File): Promise<Image>
   );
 }
 
+/** Each is named by its label in the definition, which stays when another card is left out. */
+export function bridgedCards({ vm, networks }: ConversionReply) {
+  return networks.flatMap(({ label }, index) => {
+    const nic = vm.nics?.[index];
+    return nic?.bridge === undefined ? [] : { ...nic, name: label };
+  });
+}
+
+/** Gives cards an IP filter with these addresses. They are keyed by the labels of the definition. */
+export function withAddresses(
+  conversion: ConversionReply,
+  byLabel: Readonly<Record<string, string[]>>,
+): ConversionReply {
+  const { vm, networks } = conversion;
+  const nics = vm.nics?.map((nic, index) => {
+    const addresses = byLabel[networks[index]?.label ?? ''];
+    return addresses === undefined ? nic : { ...nic, filter: 'ip' as const, addresses };
+  });
+  return { ...conversion, vm: { ...vm, ...(nics && { nics }) } };
+}
+
 /** `chosen` is by the labels of the definition, and the returned images by the names of the new disks. */
 export function planImport(
   { vm, files }: ConversionReply,

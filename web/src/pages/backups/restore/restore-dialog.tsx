@@ -6,6 +6,7 @@ import type { BackupReply } from '../../../../../src/schema/backup/backups.ts';
 import type { ReplaceRequestBody } from '../../../../../src/schema/backup/restore.ts';
 import type { RestoreTaskResult } from '../../../../../src/schema/backup/results.ts';
 import { call } from '../../../api/client.ts';
+import { once, useResource } from '../../../api/resource.ts';
 import { refusal } from '../../../api/session.ts';
 import { resultOf } from '../../../api/task.ts';
 import { confirm, Dialog } from '../../../components/dialog.tsx';
@@ -13,6 +14,7 @@ import { CheckField, SelectField, TextField, useForm } from '../../../components
 import { toast, toastError } from '../../../components/toast.tsx';
 import { formatTime, plural } from '../../../format.ts';
 import { given } from '../../../given.ts';
+import { useFilterAddresses } from '../../firewall/card/filter-addresses.tsx';
 import { ProjectField } from '../../projects/project-field.tsx';
 import { defaultPlacement, PlacementFields } from '../../vms/storage-fields.tsx';
 import { type RepositoryForm, repositoryKeys } from '../backup-values.ts';
@@ -66,10 +68,24 @@ export function RestoreDialog({ backup, name, at }: Props) {
     placement: defaultPlacement,
   });
   const { target, vm, salvage, placement, pools, ...ofNewVm } = form;
+  const { data: saved } = useResource('GET /v1/backups/:backup/cards', {
+    backup: backup.id,
+    query: repositoryKeys(at),
+    ...once,
+  });
+  const { addresses, fields } = useFilterAddresses(
+    saved?.cards.map((card) => (form.identity === 'new' ? { ...card, addresses: [] } : card)) ?? [],
+    form.project || (saved?.project ?? ''),
+  );
   async function restore(): Promise<void> {
     const common = { ...repositoryKeys(at), ...given(placement), salvage };
     if (target === 'replace') return askToReplace(vm, backup, { ...common, backup: backup.id });
-    const body = { ...common, ...given(ofNewVm), ...(pools && { pools: parsePools(pools) }) };
+    const body = {
+      ...common,
+      ...given(ofNewVm),
+      addresses,
+      ...(pools && { pools: parsePools(pools) }),
+    };
     const task = await call('POST /v1/backups/:backup/restore', { backup: backup.id, body });
     resultOf(task).then(report, toastError);
   }
@@ -89,6 +105,13 @@ export function RestoreDialog({ backup, name, at }: Props) {
             <ProjectField emptyLabel="That of the original" {...bind('project')} />
           )}
           <SelectField label="MAC addresses and UUID" options={identities} {...bind('identity')} />
+          {fields}
+          {fields.length > 0 && form.identity !== 'keep' && (
+            <p class="muted">
+              A VM with new MAC addresses does not get the IP addresses of the backup. Without
+              others, it cannot use the network.
+            </p>
+          )}
           <TextField
             label="Device pools"
             hint="Such as gpu=gpu-b, dongle=none."
