@@ -280,6 +280,8 @@ export interface GuestControl {
   syncDevices(vm: VmId): Promise<readonly string[]>;
   /** Like `syncDevices`, for the rules of its cards, which wait for no operation. A VM without a guest here needs nothing. */
   syncPortRules(vm: VmId): Promise<readonly string[]>;
+  /** Returns why this host cannot load the rules of the VM's guest; nothing if they are in force. */
+  checkPortRules(vm: VmId): Promise<readonly string[]>;
 }
 
 /** Asks other hosts to record a power-off. Resolves with whether it is recorded. */

@@ -102,6 +102,7 @@ export function createGuestControl(
       );
       return [...(await sync.syncRules()), ...kept];
     },
+    checkPortRules: async (vm) => (await vms.get(vm)?.deviceSync?.checkRules()) ?? [],
     async syncDevices(vm) {
       await starter.pending(vm);
       if (vms.get(vm)?.deviceSync === null) return [];

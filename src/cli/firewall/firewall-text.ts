@@ -41,7 +41,8 @@ export function groupTable(
   return withNotes(table, orphans.length === 0 ? [] : [note]);
 }
 
-function lagText({ isCurrent, guest }: FirewallGroupReply['vms'][number]): string {
+function lagText({ isCurrent, guest, loadFailure }: FirewallGroupReply['vms'][number]): string {
+  if (loadFailure) return `, but ${loadFailure.host} has failed to load the rules`;
   if (!isCurrent) return ', still with older rules';
   return guest === 'unknown' ? ', perhaps with older rules: its host does not answer' : '';
 }
@@ -62,7 +63,10 @@ export function groupText(io: Io, group: CountedGroup): string {
   const table = rows.length === 0 ? 'It has no rules.\n' : tableOf(io, rows, (row) => row);
   const { silentHosts = [] } = counters ?? {};
   const note = `The counts lack those of ${namesText(silentHosts)}, which did not answer.`;
-  return `${head}\n${withNotes(table, silentHosts.length === 0 ? [] : [note])}`;
+  const failures = new Set(
+    vms.flatMap(({ loadFailure: it }) => (it ? `On ${it.host}: ${it.reason}` : [])),
+  );
+  return `${head}\n${withNotes(table, [...failures, ...(silentHosts.length === 0 ? [] : [note])])}`;
 }
 
 export function orphansText(io: Io, orphans: readonly FirewallOrphanReply[]): string {

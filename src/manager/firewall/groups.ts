@@ -1,9 +1,11 @@
 // Firewall groups as users see them: with their VMs and counters, and the orphans that only VMs have.
 
 import { HoldfastError } from '../../model/errors.ts';
+import type { HostId, VmId } from '../../model/ids.ts';
 import { counterOf } from '../../model/network/firewall.ts';
 import { mayUse, type StoredGroup } from '../../model/network/firewall-group.ts';
 import { ruleText } from '../../model/network/rule-text.ts';
+import { isFromOlderRelease } from '../../model/older-releases.ts';
 import { append } from '../../model/primitives/multimap.ts';
 import type { Editor } from '../../model/settings/settings.ts';
 import { counted } from '../../model/text/counted.ts';
@@ -32,7 +34,7 @@ import { editGroup, unknownGroup, vmsWithGroups } from './editor.ts';
 import type { EditResult, FirewallMessages, GroupChange, GroupEdit } from './messages.ts';
 
 /** For each of two networks. A client gives up on a question after 5 s. */
-const countsTimeoutMs = 2000;
+const askTimeoutMs = 2000;
 
 type Condition = { readonly ifMatch?: readonly string[] };
 type Adoption = { readonly group?: string; readonly replace?: boolean };
@@ -53,6 +55,9 @@ export class FirewallGroups {
       const all = (await context.guests.ruleCounts?.()) ?? {};
       return Object.fromEntries(counters.flatMap((one) => (all[one] ? [[one, all[one]]] : [])));
     });
+    this.#network.serve('firewall.check', (vms) =>
+      Promise.all(vms.map((vm) => context.runner.checkPortRules(vm))),
+    );
   }
 
   /** Looks only among the groups that `isVisible`, so that the others cannot change the answer. */
@@ -104,6 +109,29 @@ export class FirewallGroups {
     return this.#saved(id, result);
   }
 
+  /** Like `show`, and asks the hosts of the running VMs whether they have loaded the rules. */
+  async inspect(nameOrId: string): Promise<FirewallGroupReply> {
+    const group = this.show(nameOrId);
+    const byHost = new Map<HostId, VmId[]>();
+    for (const view of this.#users(group.id)) {
+      const host = this.#context.views.running(view)?.host;
+      if (host !== undefined) append(byHost, host, view.vm);
+    }
+    const found = new Map<string, Partial<FirewallGroupReply['vms'][number]>>();
+    const asking = [...byHost].map(async ([host, vms]) => {
+      const answers = await this.#network
+        .ask(host, 'firewall.check', vms, askTimeoutMs)
+        .catch((error: unknown) => (isFromOlderRelease(error) ? [] : null));
+      for (const [at, vm] of vms.entries()) {
+        const [reason] = answers?.[at] ?? [];
+        if (answers === null) found.set(vm, { guest: 'unknown' });
+        else if (reason !== undefined) found.set(vm, { loadFailure: { host, reason } });
+      }
+    });
+    await Promise.all(asking);
+    return { ...group, vms: group.vms.map((one) => ({ ...one, ...found.get(one.vm) })) };
+  }
+
   async counters(nameOrId: string): Promise<FirewallCountersReply> {
     const { members, isWitness, upgrade } = this.#context;
     const { id, rules } = this.find(nameOrId);
@@ -112,7 +140,7 @@ export class FirewallGroups {
     const hosts = members().filter((host) => !isWitness(host));
     const answers = await Promise.all(
       hosts.map((host) =>
-        this.#network.ask(host, 'firewall.counts', counters, countsTimeoutMs).catch(() => null),
+        this.#network.ask(host, 'firewall.counts', counters, askTimeoutMs).catch(() => null),
       ),
     );
     // Equal rules share a counter, and only the first of them ever matches.

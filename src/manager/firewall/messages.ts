@@ -1,5 +1,6 @@
 // The messages about firewall groups. From feature level 4.
 
+import type { VmId } from '../../model/ids.ts';
 import type { FirewallRule } from '../../model/network/firewall.ts';
 import type { StoredGroup } from '../../model/network/firewall-group.ts';
 import type { SettingWrite } from '../../model/settings/settings.ts';
@@ -37,4 +38,6 @@ export interface FirewallMessages {
   'firewall.apply': Message<VmAction, readonly string[]>;
   /** The receiver's counts for these counters. */
   'firewall.counts': Message<readonly string[], RuleCounts>;
+  /** For each of these VMs, why the receiver cannot load its rules. Older releases do not know it. */
+  'firewall.check': Message<readonly VmId[], readonly (readonly string[])[]>;
 }

@@ -79,6 +79,12 @@ export class DeviceSync {
     return problem === null ? [] : [problem];
   }
 
+  /** Like `syncRules`, even if the definition has not changed. */
+  checkRules(): Promise<string[]> {
+    this.#rules.forget();
+    return this.syncRules();
+  }
+
   async #poll(): Promise<void> {
     const { storage, clock, log } = this.#context;
     const { vm, isOver, mustWait } = this.#guest;

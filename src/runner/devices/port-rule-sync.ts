@@ -29,6 +29,11 @@ export class PortRuleSync {
     this.#devices = devices;
   }
 
+  /** Makes the next `sync` ask the host's packet filter, which may have lost the rules since it loaded them. */
+  forget(): void {
+    this.#syncedVersion = null;
+  }
+
   /** Returns why the guest does not have the rules of this definition, as a sentence; null if it has them. */
   async sync(view: VmView): Promise<string | null> {
     const { vm, name, spec } = view;

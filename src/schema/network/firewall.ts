@@ -83,6 +83,10 @@ export const FirewallGroupSchema = closed({
       Type.Enum(['running', 'none', 'unknown']),
       '`none`: the VM does not run. `unknown`: its host does not answer, so its guest may have older rules.',
     ),
+    loadFailure: optional(
+      closed({ host: text('The host that runs the VM.'), reason: text('Why, as a sentence.') }),
+      "Present if its host has failed to load the VM's rules. Only the request for one group asks the hosts.",
+    ),
   }),
 });
 export type FirewallGroupReply = Infer<typeof FirewallGroupSchema>;

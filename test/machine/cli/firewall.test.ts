@@ -1,6 +1,6 @@
 // `holdfast firewall`. The manual's examples have its usual course.
 
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { counterOf } from '../../../src/model/network/firewall.ts';
 import { served } from './served-cluster.ts';
 
@@ -89,4 +89,19 @@ it('sums the counters, and says which hosts are missing from the sum', async () 
     silentHosts: ['host-3'],
   });
   expect((await run('firewall show ping')).out).toContain('host-3, which did not answer');
+});
+
+it('marks a host that cannot load the rules, until it can', async () => {
+  const { run, runVm, cluster } = await served();
+  await run('firewall create http');
+  await runVm('web', 'host-2', { nics: [{ bridge: 'br0', firewall: { groups: ['http'] } }] });
+  const loading = vi.spyOn(cluster.machine('host-2').guest('web').devices, 'portRules', 'set');
+  loading.mockImplementation(() => {
+    throw new Error('nft is out of memory');
+  });
+  const { out } = await run('firewall show http');
+  expect(out).toContain('web (nic0), but host-2 has failed to load the rules');
+  expect(out).toMatch(/On host-2: .*nft is out of memory/);
+  loading.mockRestore();
+  expect((await run('firewall show http')).out).not.toContain('host-2');
 });

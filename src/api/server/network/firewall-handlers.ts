@@ -23,8 +23,8 @@ export function firewallHandlers({ firewall }: Manager): Handlers<typeof firewal
 
   return {
     'GET /v1/firewall-groups': () => firewall.list(),
-    'GET /v1/firewall-groups/:group': ({ params }, reply) =>
-      tagged(reply, firewall.show(params.group)),
+    'GET /v1/firewall-groups/:group': async ({ params }, reply) =>
+      tagged(reply, await firewall.inspect(params.group)),
     'GET /v1/firewall-groups/:group/counters': (request) => {
       assertMayCount(request, request.params.group);
       return firewall.counters(request.params.group);

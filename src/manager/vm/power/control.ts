@@ -12,7 +12,7 @@ import type { VmContext } from '../../context/vm.ts';
 import type { ManagerMessages } from '../../messages.ts';
 import { assertRequestIsFresh } from '../../stalls.ts';
 
-type Action = Exclude<keyof GuestControl, 'syncPortRules'>;
+type Action = Exclude<keyof GuestControl, 'syncPortRules' | 'checkPortRules'>;
 
 const actions: readonly Action[] = ['reboot', 'reset', 'syncCdrom', 'syncDevices'];
 const answerTimeoutMs = haLimits.longestStartMs;

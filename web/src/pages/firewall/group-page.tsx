@@ -27,8 +27,9 @@ const vmColumns: readonly Column<Group['vms'][number]>[] = [
   { header: 'Cards', cell: ({ cards }) => cards.join(', ') },
   {
     header: 'Rules',
-    sortBy: ({ isCurrent }) => Number(isCurrent),
-    cell({ isCurrent, guest }) {
+    sortBy: ({ isCurrent, loadFailure }) => Number(isCurrent && !loadFailure),
+    cell({ isCurrent, guest, loadFailure }) {
+      if (loadFailure) return <Badge tone="danger">Not loaded on {loadFailure.host}</Badge>;
       if (!isCurrent) return <Badge tone="warning">Older</Badge>;
       if (guest === 'unknown')
         return <Badge tone="warning">Unknown: its host does not answer</Badge>;
@@ -69,6 +70,9 @@ function Actions({ group }: { group: Group }) {
 
 function Details({ group }: { group: Group }) {
   const behind = group.vms.flatMap(({ name, isCurrent }) => (isCurrent ? [] : name));
+  const failures = new Map(
+    group.vms.flatMap(({ loadFailure: it }) => (it ? [[it.host, it.reason] as const] : [])),
+  );
   return (
     <>
       {behind.length > 0 && (
@@ -77,6 +81,11 @@ function Details({ group }: { group: Group }) {
           lacks.
         </Notice>
       )}
+      {[...failures].map(([host, reason]) => (
+        <Notice key={host} tone="danger" title={`${host} has failed to load the rules`}>
+          {reason} The host keeps trying.
+        </Notice>
+      ))}
       <RuleTable key={group.id} group={group} />
       <TableCard
         title={isMember() ? 'Your VMs that use it' : 'VMs that use it'}
