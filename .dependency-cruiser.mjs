@@ -93,6 +93,7 @@ const mayImport = {
     'import',
     'daemon',
     'manager/definition/offline-check.ts',
+    'manager/firewall/rules.ts',
     'backup/repositories.ts',
     'platform/disk/temporary-folder.ts',
     'platform/encryption/folders.ts',

@@ -124,7 +124,7 @@ export function vmFilePage(): string {
     'For the settings below, the table says when a change reaches a running guest, what `holdfast apply` does if the file lacks the key, what a clone or a restored VM has, and which [feature level](feature-levels.md) the cluster needs. A snapshot records the firmware and the settings that apply at the next start, and a revert restores them. A clone is a template only if you ask for that. [What a VM keeps](vm-settings.md) covers the other keys, and the exceptions.',
     settingsTable(),
     '## Several VMs',
-    'A file can hold several VMs: as documents separated by `---`, as a list, or as a list under `vms`. `-f` can also be repeated.',
+    'A file can hold several VMs: as documents separated by `---`, as a list, or as a list under `vms`. `-f` can also be repeated. For `holdfast apply`, a file can also hold [firewall groups](../operating/apply.md#firewall-groups).',
     block('yaml', exampleVmList),
     'Before it creates the first VM, the command checks all definitions and images, that the names are free, and that the hosts and policies exist. If a VM still cannot be created, such as for lack of space, the command stops and names the VMs that it has created; they are kept. With several VMs, `--output json` prints an array.',
     '## Storage policy',

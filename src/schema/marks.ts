@@ -9,6 +9,8 @@ export type Mark =
   | 'newVm'
   /** An object: the definition of a VM that may exist. */
   | 'plannedVm'
+  /** An object: the definition of a firewall group that may exist. */
+  | 'plannedGroup'
   /** A VM that another starts after. */
   | 'dependency'
   /** The label of a placement rule of this kind. */

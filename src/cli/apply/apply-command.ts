@@ -1,22 +1,24 @@
-// `holdfast apply`: makes the cluster's VMs match VM files. It plans everything first, and changes nothing unless every
-// definition is possible.
+// `holdfast apply`: makes the cluster's VMs and firewall groups match VM files. It plans everything first, and changes
+// nothing unless every definition is possible.
 
 import { Command } from '@commander-js/extra-typings';
 import type { ApiClient } from '../../api/client/client.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { readVmFiles } from '../create/vm-file.ts';
 import type { VmSource } from '../images/import.ts';
-import { describeError, Interrupted, printVmFailure, UsageError } from '../shell/failure.ts';
+import { describeError, printVmFailure, UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
 import { carryOut } from './carry-out.ts';
 import { withDirectoriesExpanded } from './files.ts';
-import { planText, summaryText } from './plan-text.ts';
+import { type GroupSource, readGroups } from './group-file.ts';
+import { blamingGroup, type GroupStep, planGroupSteps } from './group-steps.ts';
+import { groupPlanText, planText, summaryText } from './plan-text.ts';
 import { planSteps, type Step } from './steps.ts';
 
 export function applyCommand(session: Session): Command {
   return new Command('apply')
-    .description('Create or update VMs from VM files')
+    .description('Create or update VMs and firewall groups from VM files')
     .requiredOption(
       '-f, --file <file...>',
       'VM files, directories of them, or - for standard input',
@@ -24,58 +26,67 @@ export function applyCommand(session: Session): Command {
     .option('--dry-run', 'check the files and show the changes, without making them')
     .option('--allow-degraded', 'as for `vm create`: create VMs even if hosts are down')
     .note(
-      'VMs are matched by name. If one definition is refused, nothing is changed. This never starts, stops or removes a VM, and never removes or overwrites a disk.',
+      'VMs and groups are matched by name. If one definition is refused, nothing is changed. This never starts, stops or removes a VM, and never removes or overwrites a disk.',
     )
     .examples('holdfast apply -f vms/ --dry-run', 'holdfast apply -f db.yaml web.yaml')
     .action(async ({ file, dryRun = false, allowDegraded }) => {
       const { io, json, format } = session;
+      const groupSources: GroupSource[] = [];
       const sources = await readVmFiles(await withDirectoriesExpanded(file), {
         needsImages: false,
+        readGroups: readGroups.bind(null, groupSources),
         note: (text) => session.tell(`note: ${text}`),
       });
       const client = await session.client();
       const wanted = sources.map((source) => ({ ...source, ...defined({ allowDegraded }) }));
-      const steps = await planSteps(client, wanted, session);
-      if (!json) io.out(planText(io, steps));
-      const refused = steps.filter(({ errors }) => errors.length > 0);
+      const groups = await planGroupSteps(client, groupSources);
+      const changing = groups.filter(({ action }) => action !== 'none');
+      const planned = changing.map(({ group }) => group);
+      const steps = await planSteps(client, wanted, planned, session).catch(blamingGroup(changing));
+      if (!json) io.out(groupPlanText(io, groups) + planText(io, steps));
+      const refused = steps.filter(hasErrors);
       for (const { plan, errors } of refused) {
         for (const error of errors) printVmFailure(io, plan.name, error, format);
       }
       if (refused.length > 0 || dryRun) {
         const isPossible = refused.length === 0;
-        const changed = isPossible && steps.some(({ plan }) => plan.action !== 'none');
-        printResult(session, steps, { changed, dryRun }, isPossible);
+        const changed =
+          isPossible && (changing.length > 0 || steps.some(({ plan }) => plan.action !== 'none'));
+        printResult(session, groups, steps, { changed, dryRun }, isPossible);
         if (refused.length > 0) throw refusal(refused);
         return;
       }
-      for (const step of steps) {
-        await carryOut(session, step).catch((error: unknown) => {
-          if (error instanceof Interrupted) throw error;
-          step.errors.push(error);
-          printVmFailure(io, step.plan.name, error, format);
-        });
-      }
-      const changed = json && (await hasChanged(client, steps, wanted));
-      printResult(session, steps, { changed, dryRun }, true);
-      const failed = steps.filter(({ errors }) => errors.length > 0);
+      await carryOut(session, changing, steps);
+      const changed = json && (await hasChanged(client, changing, steps, wanted));
+      printResult(session, groups, steps, { changed, dryRun }, true);
+      const failed = [
+        ...groups.filter(hasErrors).map(({ group }) => `firewall group ${group.name}`),
+        ...steps.filter(hasErrors).map(({ plan }) => plan.name),
+      ];
       if (failed.length === 0) return;
-      throw new HoldfastError('conflict', `Applying failed for ${namesOf(failed)}.`, {
+      throw new HoldfastError('conflict', `Applying failed for ${failed.join(', ')}.`, {
         hint: 'Run the command again when the cause is fixed; it does only what is left.',
       });
     });
 }
 
+const hasErrors = ({ errors }: Step | GroupStep): boolean => errors.length > 0;
+
 /** A step that failed may have done a part of its work. A new plan then lacks that part. */
 async function hasChanged(
   client: ApiClient,
+  changing: readonly GroupStep[],
   steps: readonly Step[],
   wanted: readonly VmSource[],
 ): Promise<boolean> {
-  if (steps.some(({ result }) => result !== null)) return true;
-  const failed = steps.filter(({ errors }) => errors.length > 0).map(({ plan }) => plan);
+  if ([...changing, ...steps].some(({ result }) => result !== null)) return true;
+  const groups = await planGroupSteps(client, changing).catch(() => null);
+  if (groups === null || groups.some(({ action }) => action === 'none')) return true;
+  const failed = steps.filter(hasErrors).map(({ plan }) => plan);
   if (failed.length === 0) return false;
   const sources = wanted.filter(({ name }) => failed.some((plan) => plan.name === name));
-  const again = await planSteps(client, sources).catch(() => []);
+  const planned = groups.map(({ group }) => group);
+  const again = await planSteps(client, sources, planned).catch(() => []);
   return failed.some(({ name, id, differences }) => {
     const now = again.find(({ plan }) => plan.name === name)?.plan;
     // Without a new plan nobody knows, and a change must not go unreported.
@@ -86,6 +97,7 @@ async function hasChanged(
 
 function printResult(
   session: Session,
+  groups: readonly GroupStep[],
   steps: readonly Step[],
   { changed, dryRun }: { readonly changed: boolean; readonly dryRun: boolean },
   isPossible: boolean,
@@ -99,7 +111,19 @@ function printResult(
     applied: result !== null,
     errors: errors.map(describeError),
   }));
-  session.print({ changed, dryRun, vms }, () => (isPossible ? summaryText(steps, dryRun) : ''));
+  const firewallGroups = groups.map(
+    ({ group: { name, rules }, action, before, result, errors }) => ({
+      name,
+      id: (result ?? before)?.id ?? null,
+      action,
+      differences: action === 'update' ? [{ key: 'rules', from: before?.rules, to: rules }] : [],
+      applied: result !== null,
+      errors: errors.map(describeError),
+    }),
+  );
+  session.print({ changed, dryRun, vms, firewallGroups }, () =>
+    isPossible ? summaryText([...groups, ...vms], dryRun) : '',
+  );
 }
 
 /** An image that cannot be imported is a mistake in a file; what the cluster refuses is not. */

@@ -1,6 +1,7 @@
 // The plan of `apply` as text, with the keys and values of the VM file.
 
 import { hostSourcesOf, publicSource } from '../../model/images/image.ts';
+import { ruleText } from '../../model/network/rule-text.ts';
 import { deviceBuses } from '../../model/passthrough/host-device.ts';
 import { policyText, type StoragePolicy } from '../../model/policy.ts';
 import { formatDuration, formatSize } from '../../model/quantities.ts';
@@ -14,6 +15,7 @@ import { inline } from '../shell/terminal.ts';
 import { limitsText, topologyText } from '../tables/machine.ts';
 import { rankedHosts } from '../tables/vm.ts';
 import { nicText, securityParts } from '../tables/vm-devices.ts';
+import type { GroupStep } from './group-steps.ts';
 import type { Step } from './steps.ts';
 
 const actionWords = { create: 'create', update: 'update', none: 'unchanged', refuse: 'refused' };
@@ -32,10 +34,35 @@ export function planText(io: Io, steps: readonly Step[]): string {
     .join('');
 }
 
-export function summaryText(steps: readonly Step[], dryRun: boolean): string {
+export function groupPlanText(io: Io, steps: readonly GroupStep[]): string {
+  return steps
+    .map(({ group, action, before }) => {
+      const head = `Firewall group ${group.name}: ${io.style(actionColors[action], actionWords[action])}`;
+      const lines = ruleLines(before?.rules.map(ruleText) ?? [], group.rules.map(ruleText));
+      return `${[head, ...lines].map(inline).join('\n  ')}\n`;
+    })
+    .join('');
+}
+
+/** The order of rules matters, so each has its position, and one that has moved is shown as removed and added. */
+function ruleLines(before: readonly string[], after: readonly string[]): string[] {
+  const kept: number[] = [];
+  const added = after.flatMap((rule, at) => {
+    const found = before.indexOf(rule, (kept.at(-1) ?? -1) + 1);
+    if (found < 0) return `+ ${at + 1}: ${rule}`;
+    kept.push(found);
+    return [];
+  });
+  const removed = before.flatMap((rule, at) => (kept.includes(at) ? [] : `- ${at + 1}: ${rule}`));
+  return [...removed, ...added];
+}
+
+type Outcome = Pick<Step, 'errors'> & Pick<VmPlanReply, 'action'>;
+
+export function summaryText(steps: readonly Outcome[], dryRun: boolean): string {
   const fine = steps.filter(({ errors }) => errors.length === 0);
   const [create, update, none] = ['create', 'update', 'none'].map(
-    (action) => fine.filter(({ plan }) => plan.action === action).length,
+    (action) => fine.filter((step) => step.action === action).length,
   );
   if (dryRun) return `Dry run: ${create} to create, ${update} to update, ${none} unchanged.\n`;
   const failed = fine.length < steps.length ? `, ${steps.length - fine.length} failed` : '';

@@ -2,6 +2,7 @@
 
 import { type ApiClient, ApiError } from '../../api/client/client.ts';
 import { HoldfastError } from '../../model/errors.ts';
+import type { StoredGroup } from '../../model/network/firewall-group.ts';
 import type { VmPlanReply } from '../../schema/vm/plan.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
 import { planCreation } from '../create/vm-create.ts';
@@ -21,6 +22,7 @@ export interface Step {
 export async function planSteps(
   client: ApiClient,
   sources: readonly VmSource[],
+  firewallGroups: readonly StoredGroup[],
   session?: Session,
 ): Promise<Step[]> {
   const existing = new Set((await client.vms()).map(({ name }) => name));
@@ -47,6 +49,7 @@ export async function planSteps(
     body: {
       vms: requests.map(({ body }) => body),
       imports: requests.flatMap(({ body, images }) => (images.size > 0 ? [body.name] : [])),
+      ...(firewallGroups.length > 0 && { firewallGroups }),
     },
   });
   const byName = new Map(plans.map((plan) => [plan.name, plan]));

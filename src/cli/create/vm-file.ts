@@ -17,6 +17,7 @@ import { choiceOf, fileKeyOf } from '../../model/vm/settings/words.ts';
 import type { CloudInitBody } from '../../schema/vm/devices.ts';
 import type { VmRequestBody } from '../../schema/vm/vm-request.ts';
 import { YamlFile } from '../../yaml/documents.ts';
+import { meantKey, unknownKey } from '../../yaml/nearest.ts';
 import { resolvePath, withHome } from '../../yaml/paths.ts';
 import type { Place } from '../../yaml/place.ts';
 import { fileLabel, InvalidFile } from '../../yaml/problems.ts';
@@ -33,6 +34,8 @@ import { RenamedVmFileSchema, type VmFile, VmFileSchema } from './vm-file-schema
 
 const vmFileKind = { what: 'a VM file', maxBytes: 2 ** 20 };
 const settingsByFileKey = new Map(settingKeys.map((key) => [fileKeyOf(key), key]));
+const groupsKey = 'firewallGroups';
+const collectionKeys = ['vms', groupsKey];
 
 export interface VmFileOptions {
   /** Overrides the name in the file, which must then have only one VM. */
@@ -41,6 +44,8 @@ export interface VmFileOptions {
   readonly needsImages?: boolean;
   /** Gets remarks on valid values, such as which size `2GB` was taken for. */
   readonly note?: (text: string) => void;
+  /** Reads the value of a document's key `firewallGroups`. Without it, that key is a mistake. */
+  readonly readGroups?: (list: Place, file: string) => void;
 }
 
 /** What the VMs of one command share. */
@@ -82,15 +87,31 @@ export async function readVmFiles(
 async function vmsOf(file: string, batch: Batch): Promise<VmSource[]> {
   const yaml = new YamlFile(await readYamlText(file, vmFileKind), file);
   const vms: VmSource[] = [];
+  for (const root of yaml.documents.filter((one) => isCollection(one) && one.has(groupsKey))) {
+    if (batch.readGroups) batch.readGroups(root.child(groupsKey), file);
+    else root.child(groupsKey).report('only `holdfast apply` takes firewall groups');
+  }
   for (const place of yaml.documents.flatMap(vmPlaces)) vms.push(await readVm(place, file, batch));
   yaml.assertValid();
   for (const note of yaml.notes()) batch.note?.(note);
   return vms;
 }
 
-/** A list of VMs may stand under `vms`, as in a scenario. */
+/** Whether the document has its lists under the keys `vms` and `firewallGroups`, of which one may be misspelt. */
+function isCollection(root: Place): boolean {
+  return (
+    !root.has('name') &&
+    root.keys().some((key) => collectionKeys.includes(key) || meantKey(key, [groupsKey]))
+  );
+}
+
 function vmPlaces(root: Place): Place[] {
-  const list = root.keys().join() === 'vms' ? root.child('vms') : root;
+  if (isCollection(root)) {
+    for (const key of root.keys().filter((one) => !collectionKeys.includes(one)))
+      root.child(key).report(unknownKey(key, collectionKeys));
+    if (!root.has('vms')) return [];
+  }
+  const list = isCollection(root) ? root.child('vms') : root;
   const items = list.items() ?? [list];
   if (items.length === 0) list.report('the list has no VM');
   return items;

@@ -112,10 +112,17 @@ function addViewCommands(firewall: Command, session: Session): void {
 
   groupCommand(firewall, 'export')
     .description("Print a group's rules as a file for `firewall set`")
+    .option('--for-apply', 'print the whole group as a file for `holdfast apply`')
     .examples('holdfast firewall export http')
-    .action(async (group) => {
-      const { rules } = await session.call('GET /v1/firewall-groups/:group', { group });
-      session.print(rules, () => textLines(rules.map(ruleText)));
+    .action(async (group, { forApply }) => {
+      const { name, project, rules } = await session.call('GET /v1/firewall-groups/:group', {
+        group,
+      });
+      const lines = rules.map(ruleText);
+      if (!forApply) return session.print(rules, () => textLines(lines));
+      const { stringify } = await import('yaml');
+      const file = { firewallGroups: [{ name, ...(project && { project }), rules: lines }] };
+      session.print(file, () => stringify(file, { lineWidth: 0 }));
     });
 }
 

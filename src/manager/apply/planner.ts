@@ -9,6 +9,7 @@ import { foldName } from '../../model/names.ts';
 import { vmEntityTag } from '../../model/vm/entity-tag.ts';
 import { pathDisks, rbdDisks, type VmSpec } from '../../model/vm/vm.ts';
 import { flatMapOf, inSlices, pacing, type Work } from '../../ports/slices.ts';
+import type { FirewallGroupRequest } from '../../schema/network/firewall.ts';
 import type { VmPlanReply } from '../../schema/vm/plan.ts';
 import type { Storage, VmView } from '../../storage/api/storage.ts';
 import type { ManagerContext } from '../context/manager.ts';
@@ -19,6 +20,7 @@ import { identityOf, identityText } from '../identity/identity.ts';
 import { refused } from '../refused.ts';
 import type { VmDefinition, VmRequest } from '../requests.ts';
 import { diffDisks } from './disks-diff.ts';
+import { type NewGroups, planGroups, withNewGroups } from './planned-groups.ts';
 import { diffSettings } from './settings-diff.ts';
 import { assertCurrent, checkVm, updated } from './update-check.ts';
 
@@ -32,14 +34,16 @@ export function createPlanning(context: ManagerContext) {
 async function planVms(
   context: ManagerContext,
   definitions: readonly VmDefinition[],
+  groups: readonly FirewallGroupRequest[] = [],
 ): Promise<VmPlanReply[]> {
   await context.identities.owners.caughtUp();
   const planner = new Planner(context);
+  const newGroups = planGroups(context, groups);
   const plans: VmPlanReply[] = [];
   const pace = pacing(context.clock);
   for (const definition of definitions) {
     await pace();
-    plans.push(await planner.plan(definition));
+    plans.push(await planner.plan(definition, newGroups));
   }
   return inSlices(context.clock, withRulesCompared(context, definitions, plans));
 }
@@ -87,14 +91,17 @@ class Planner {
     this.#admit = context.projectLimits.trial();
   }
 
-  async plan(definition: VmDefinition): Promise<VmPlanReply> {
+  async plan(definition: VmDefinition, groups: NewGroups): Promise<VmPlanReply> {
     const { storage, views } = this.#context;
     const { name } = definition;
     let view: VmView | null = null;
     try {
       view = storage.vmsNamed(name).some((one) => one.name === name) ? views.find(name) : null;
       this.#take(name, [`The name ${foldName(name)}`]);
-      return await (view === null ? this.#create(definition) : this.#update(view, definition));
+      const { project = view?.spec.project } = definition;
+      if (view === null) return await this.#create(withNewGroups(definition, project, groups));
+      const spec = withNewGroups(view.spec, project, groups);
+      return await this.#update({ ...view, spec }, definition);
     } catch (error) {
       const refusals = [errorData(error, 'internal')];
       return { name, id: view?.vm ?? null, action: 'refuse', ...nothing, refusals };

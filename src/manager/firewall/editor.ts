@@ -45,10 +45,14 @@ export async function editGroup(context: Editing, edit: GroupEdit): Promise<Edit
     : update(context, edit.id, group, edit.change);
 }
 
-async function create(context: Editing, id: string, wanted: StoredGroup): Promise<EditResult> {
+/** `all` are the groups that exist by then. */
+export function assertCreatable(
+  context: HostContext,
+  wanted: StoredGroup,
+  all: readonly StoredGroup[],
+): void {
   const { settings } = context;
   const { project } = wanted;
-  const all = [...settings.all('firewallGroup').values()];
   if (project !== undefined && settings.get('project', project) === null)
     throw unknownProject(project);
   assertNameFree(context, wanted.name);
@@ -57,6 +61,10 @@ async function create(context: Editing, id: string, wanted: StoredGroup): Promis
     const own = all.filter((one) => one.project === project);
     assertRoom(own.length, firewallLimits.groupsPerProject, 'firewall groups', 'A project');
   }
+}
+
+async function create(context: Editing, id: string, wanted: StoredGroup): Promise<EditResult> {
+  assertCreatable(context, wanted, [...context.settings.all('firewallGroup').values()]);
   const group = { ...wanted, rules: checkedRules('rules', wanted.rules) };
   return { group, ...(await context.set('firewallGroup', group, id)) };
 }
@@ -111,7 +119,7 @@ function usersOf(context: HostContext, id: string): VmView[] {
 }
 
 /** A name that is another group's id would catch the requests for that group. */
-function assertNameFree(context: Editing, name: string): void {
+function assertNameFree(context: HostContext, name: string): void {
   if (isGroupId(name)) throw refused('name', 'it must not look like an id');
   if (name === 'none') throw refused('name', '`firewall=none` means that a card has no firewall');
   const groups = [...context.settings.all('firewallGroup').values()];

@@ -2,6 +2,7 @@
 
 import { Type } from 'typebox';
 import { limits } from '../../model/limits.ts';
+import { firewallLimits } from '../../model/network/firewall-group.ts';
 import {
   closed,
   ErrorSchema,
@@ -18,6 +19,7 @@ import {
   texts,
   VmIdText,
 } from '../common.ts';
+import { FirewallGroupRequestSchema } from '../network/firewall.ts';
 import { HostSource } from '../storage/images.ts';
 import { Policy, StoragePolicySchema } from '../storage/policy.ts';
 import { type VmChangeBody, VmChangeSchema } from './vm-change.ts';
@@ -36,6 +38,13 @@ export const PlanRequestSchema = closed({
   imports: optional(
     Type.Array(Type.String(), { description: 'a list of VM names' }),
     'The VMs that will be created by an import. They are placed like the others.',
+  ),
+  firewallGroups: optional(
+    Type.Array(marked('plannedGroup', FirewallGroupRequestSchema), {
+      maxItems: firewallLimits.groups,
+      description: `a list of at most ${firewallLimits.groups} firewall groups`,
+    }),
+    'The firewall groups that will be created or changed first, so that the definitions may name them. The request fails if one of them is not possible.',
   ),
 });
 

@@ -236,3 +236,48 @@ it('leaves tasks that `task` lists, shows and waits for, but cannot cancel', asy
   expect(await cli('task', 'wait', id)).toMatchObject({ status: 0, out: 'Create VM new: done.\n' });
   expect((await cli('task', 'cancel', id)).err).toContain('has already ended');
 });
+
+const guarded = (name: string, group: string) =>
+  vm(name, { nics: [{ bridge: 'br0', firewall: { groups: [group] } }] });
+const http = (...rules: string[]) => ({ firewallGroups: [{ name: 'http', rules }] });
+
+it('writes firewall groups before the VMs that name them, and takes its own export', async () => {
+  await apply([vm('old', { nics: [{ bridge: 'br0' }] })]);
+  const rules = ['in allow TCP 80-80 # web', 'in drop from 2001:DB8::/32'];
+  const files = [guarded('new', 'http'), { vms: [guarded('old', 'http')], ...http(...rules) }];
+  expect((await apply(files, '--dry-run')).out).toContain('2 to create, 1 to update');
+  expect((await apply([...files, guarded('bad', 'typo')])).status).toBe(1);
+  expect(host.manager.firewall.list()).toEqual([]);
+  expect(await apply(files)).toMatchObject({ status: 0 });
+  expect(host.manager.firewall.show('http').vms).toHaveLength(2);
+  expect((await apply(files)).out).toContain('0 created, 0 updated, 3 unchanged');
+  expect((await apply([http(...rules.toReversed())])).out).toContain(
+    'update\n  - 1: in allow tcp 80 # web\n  + 2: in allow tcp 80 # web\nUpdated',
+  );
+  const exported = host.file('http.yaml', (await host.run('firewall export http --for-apply')).out);
+  expect(await host.json(`apply -f ${exported}`)).toMatchObject({
+    changed: false,
+    firewallGroups: [{ action: 'none' }],
+  });
+  expect((await host.run(`vm create -f ${exported}`)).err).toContain('only `holdfast apply`');
+});
+
+it('names the line of a bad firewall group, and skips the VMs of one that fails', async () => {
+  const group = (keys: object) => ({ firewallGroups: [{ name: 'http', rules: [], ...keys }] });
+  for (const [files, said] of [
+    [[http('in allow', 'in allow tcp 9-1')], /yaml:5: .*expected a port/],
+    [[http('in permit')], /yaml:4: .*a rule begins/],
+    [[http(), http()], /yaml:6: .*duplicate firewall group http/],
+    [[group({ rules: null })], /yaml:3: .*\[\] for none/],
+    [[{ firewallgroup: [] }], /yaml:1: .*firewallGroups/],
+    [[group({ project: 'typo' })], /yaml:2: firewall group http: .*no project typo/],
+    [[group({ name: 'none' })], /yaml:2: firewall group none/],
+  ] as const) {
+    expect((await apply(files)).err).toMatch(said);
+  }
+  host.manager.firewall.create = () => Promise.reject(new HoldfastError('timeout', 'No answer'));
+  const { status, out, err } = await apply([http(), guarded('web', 'http'), vm('db')]);
+  expect([status, specs().length]).toEqual([1, 1]);
+  expect(out).toContain('1 created, 0 updated, 0 unchanged, 2 failed');
+  expect(err).toContain('web: It was skipped');
+});

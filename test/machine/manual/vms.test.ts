@@ -46,6 +46,9 @@ it('operating/apply.md', async () => {
   await page.prepare('vm start web');
   writeFileSync(join(folder, 'web.yaml'), web);
   writeFileSync(join(folder, 'db.yaml'), web.replace('web', 'db'));
+  await page.next('apply');
+  await page.next('apply');
+  writeFileSync(join(folder, 'firewall.yaml'), /^firewallGroups:[^`]*/m.exec(text)?.[0] ?? '');
   await page.rest();
 });
 

@@ -44,6 +44,11 @@ const ifGiven =
 /** They run in this order. Those up to `project` find the project that the request acts on, and the others need it.
  * Null: members are treated like everybody else. */
 export const requestChecks: Record<Mark, Check | null> = {
+  // Each group of a plan has a project of its own.
+  plannedGroup({ scope }) {
+    scope.target = null;
+  },
+
   plannedVm(request, { inner }) {
     const { scope } = request;
     const name = inner.find(({ mark }) => mark === 'newVm')?.name ?? '';

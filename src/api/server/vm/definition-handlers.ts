@@ -44,8 +44,11 @@ export function definitionHandlers(manager: Manager): Handlers<typeof definition
         destination: { level: manager.upgrade.level, hosts: manager.hosts(), pools },
       });
     },
-    'POST /v1/plans': ({ body: { vms, imports = [] } }) =>
-      manager.planVms(vms.map((vm) => ({ ...toRequest(vm), imports: imports.includes(vm.name) }))),
+    'POST /v1/plans': ({ body: { vms, imports = [], firewallGroups } }) =>
+      manager.planVms(
+        vms.map((vm) => ({ ...toRequest(vm), imports: imports.includes(vm.name) })),
+        firewallGroups,
+      ),
     'POST /v1/vms/:vm/check': ({ params, body: { replacement, ...update } }) =>
       manager.checkVm(params.vm, replacement ? { replacement: toRequest(replacement) } : update),
   };

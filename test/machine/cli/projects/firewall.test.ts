@@ -1,6 +1,7 @@
 // Who may see, use and edit firewall groups.
 
 import { expect, it } from 'vitest';
+import { webVm } from '../served-cluster.ts';
 import { twoProjects } from './two-projects.ts';
 
 it("lets a member edit only its project's groups, and hides others' VMs and counts", async () => {
@@ -28,6 +29,17 @@ it("lets a member edit only its project's groups, and hides others' VMs and coun
     return (await ann('PATCH /v1/vms/web', { nicSecurity })).text.replaceAll(group, 'X');
   };
   expect(await attach('secret-group')).toBe(await attach('no-group'));
+
+  const plan = (name: string, project?: string) =>
+    ann('POST /v1/plans', {
+      vms: [{ ...webVm, name: 'planned', nics: card(name) }],
+      firewallGroups: [{ name, project }],
+    });
+  for (const name of ['own', 'fresh'])
+    expect((await plan(name)).body).toMatchObject([{ action: 'create' }]);
+  for (const name of ['common', 'secret-group'])
+    expect((await plan(name)).text).toContain('outside project shop');
+  expect((await plan('fresh', 'secret-team')).status).toBe(404);
 
   await addVm('secret-moved', { project: 'shop', nics: card('own') });
   await manager.changeVm('secret-moved', { project: null });
