@@ -112,6 +112,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     ...parts.scheduleBackend,
   };
   new CopyWriter(background).start();
+  const scheduled = createScheduling(scheduling, forwarding);
 
   return {
     // VMs
@@ -141,10 +142,10 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
 
     // Backups
     createBackup: routed('createBackup', backups.create),
-    restores: createRestores(context),
+    restores: createRestores(context, scheduled.backupJobs),
     backupCopies,
     namedRepositories: new NamedRepositories(context),
-    ...createScheduling(scheduling, forwarding),
+    ...scheduled,
     repository,
     backupTests,
     standbys,

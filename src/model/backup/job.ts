@@ -14,6 +14,7 @@ import {
 
 export const jobLimits = {
   maxJobs: 100,
+  maxInBackup: 20,
   maxExclusions: 1000,
   defaultParallel: 4,
   maxParallel: 64,

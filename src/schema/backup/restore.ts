@@ -74,8 +74,22 @@ const VmOutcomeSchema = closed({
 });
 export type VmOutcome = Infer<typeof VmOutcomeSchema>;
 
+const JobOutcomeSchema = closed({
+  name: text('Name of the job.'),
+  outcome: field(
+    Type.Enum(['restored', 'restorable', 'present', 'failed']),
+    'As for a VM. A restored job is paused.',
+  ),
+  text: text('What the job does, or why it was not restored.'),
+});
+export type JobOutcome = Infer<typeof JobOutcomeSchema>;
+
 export const RestoreAllResultSchema = closed({
   vms: field(Type.Array(VmOutcomeSchema), 'By name.'),
+  jobs: optional(
+    Type.Array(JobOutcomeSchema),
+    'The backup jobs that covered the VMs in another cluster.',
+  ),
 });
 export type RestoreAllResult = Infer<typeof RestoreAllResultSchema>;
 

@@ -47,3 +47,35 @@ it("prunes the backups of another cluster's original only on request", async () 
   expect(pruned).toMatchObject({ removed: 1, kept: 2 });
   expect(makers()).toEqual(['old', 'new']);
 });
+
+it('brings jobs back paused, in their newest version, and trusts no path in a backup', async () => {
+  const { repositories, first, job, saved } = await backedUp();
+  await first.addVm('db', { tags: ['gold'] });
+  await first.manager.backupJobs.set('nightly', { ...job, calendar: '03:00', exclude: ['web'] });
+  await first.manager.backupJobs.set('far', { ...job, repository: '/mnt/offsite' });
+  await first.prepare('backup create db --to nas');
+  const { backupJobs } = saved().at(-1)!.definition as { backupJobs: unknown[] };
+  const nightly = backupJobs.at(-1) as { request: object };
+  Object.assign(nightly.request, { repository: '/elsewhere', keyFile: '/elsewhere/key' });
+  backupJobs.push(null, { ...nightly, name: '../x' }, { ...nightly, name: 'odd', request: 1 });
+
+  const { json, prepare, manager } = await repositories.serve({ seed: 2 });
+  await prepare('backup repository add share /mnt/backup');
+  async function restore(options = ''): Promise<string> {
+    const { vms, jobs } = await json(`backup restore --all --from share${options}`);
+    expect(JSON.stringify(vms)).not.toContain('does not cover');
+    return jobs
+      .map(({ name, outcome }) => `${name} ${outcome}`)
+      .sort()
+      .join(', ');
+  }
+  expect(await restore(' --dry-run --identity new')).toBe('');
+  expect(await restore(' --dry-run')).toBe('far failed, nightly restorable, odd failed');
+  expect(await restore()).toBe('far failed, nightly restored, odd failed');
+  const [restored] = await manager.backupJobs.list();
+  const changed = { repository: 'share', calendar: '03:00', excludedNames: ['web'] };
+  expect(restored).toMatchObject({ ...job, ...changed, state: 'paused' });
+  expect(restored).not.toHaveProperty('keyFile');
+  await prepare('backup repository add offsite /mnt/offsite');
+  expect(await restore()).toBe('far restored, nightly present, odd failed');
+});

@@ -46,7 +46,7 @@ export const restoreRoutes = {
     summary:
       'Restore the VMs of a cluster that this cluster lacks, each from its newest intact backup.',
     details:
-      'The reply is the task that does it. It also succeeds if some VMs fail. Its result is `{vms}`, with `{name, backup, createdAt, outcome, vm, error, notes}` for each.',
+      'The reply is the task that does it. It also succeeds if some VMs fail. Its result is `{vms, jobs}`, with `{name, backup, createdAt, outcome, vm, error, notes}` for each VM. The backup jobs of another cluster come back paused, unless `identity` is `new`.',
     body: RestoreAllRequestSchema,
     taskResult: RestoreAllResultSchema,
     auditAs: 'restore all missing VMs',

@@ -1,6 +1,7 @@
 // Handlers that restore backups.
 
 import type { Manager } from '../../../manager/api.ts';
+import { BackupJobRequestSchema } from '../../../schema/backup/jobs.ts';
 import { BackupScheduleRequestSchema } from '../../../schema/backup/schedules.ts';
 import { compileCheck } from '../../../schema/problems.ts';
 import { vmRequestProblem } from '../../../schema/vm/vm-request-check.ts';
@@ -9,9 +10,11 @@ import type { Handlers } from '../handlers.ts';
 import { scopes } from '../projects/scope.ts';
 
 const scheduleProblems = compileCheck(BackupScheduleRequestSchema);
+const jobProblems = compileCheck(BackupJobRequestSchema);
 export const checks = {
   vmProblem: vmRequestProblem,
   isSchedule: (settings: unknown): boolean => scheduleProblems(settings).length === 0,
+  isJob: (request: unknown): boolean => jobProblems(request).length === 0,
 };
 
 export function restoreHandlers(manager: Manager): Handlers<typeof restoreRoutes> {

@@ -3,6 +3,7 @@
 import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-typings';
 import { ApiError } from '../../../api/client/client.ts';
 import { parsePools } from '../../../model/standby/mappings.ts';
+import { restorableText } from '../../../model/text/restore-words.ts';
 import type { ReplaceRequestBody, RestoreAllRequestBody } from '../../../schema/backup/restore.ts';
 import type { RestoreTaskResult } from '../../../schema/backup/results.ts';
 import type { TaskReply } from '../../../schema/tasks.ts';
@@ -155,10 +156,10 @@ async function showPlan(
     body: { ...body, dryRun: true },
   });
   const plan = await resultOf(session, begun);
-  const count = plan.vms.filter(({ outcome }) => outcome === 'restorable').length;
-  if (count === 0) return;
+  const what = restorableText(plan);
+  if (what === '') return;
   io.err(`${outcomeTable(io, plan)}\n`);
-  if (asks && !(await confirm(io, `Restore ${counted(count, 'VM')}?`))) {
+  if (asks && !(await confirm(io, `Restore ${what}?`))) {
     throw new Interrupted('The restore was not confirmed.', 'To restore only some VMs, give --vm.');
   }
 }

@@ -14,7 +14,7 @@ export function lossReport(lost: Losses | null | undefined): string {
   return `The backup is damaged. ${lossText(lost)}:\n${lines.join('')}`;
 }
 
-export function outcomeTable(io: Io, { vms }: RestoreAllResult): string {
+export function outcomeTable(io: Io, { vms, jobs = [] }: RestoreAllResult): string {
   const rows = vms.map(({ name, backup, createdAt, outcome }) => [
     name,
     backup,
@@ -24,5 +24,7 @@ export function outcomeTable(io: Io, { vms }: RestoreAllResult): string {
   const remarks = vms.flatMap(({ name, error, notes }) =>
     (error === null ? notes : [error]).map((text) => `${inline(`${name}: ${text}`)}.\n`),
   );
+  for (const { name, outcome, text } of jobs)
+    remarks.push(`${inline(`Backup job ${name}: ${outcome}. ${text}`)}.\n`);
   return columns(io, ['VM', 'BACKUP', 'CREATED', 'OUTCOME'], rows) + remarks.join('');
 }

@@ -11,6 +11,7 @@ import type { CreatedBackupReply } from '../../../schema/backup/create.ts';
 import type { ManagerContext } from '../../context/manager.ts';
 import { ownershipOf, placeOf } from '../../standby/promotion/ownership.ts';
 import type { TaskControl } from '../../tasks/registry.ts';
+import { jobsToSave } from '../jobs/job-records.ts';
 import type { BackupOrder } from '../order.ts';
 import { requireRepositories } from '../repository/access.ts';
 import { schedulesToSave } from '../restore/saved-schedules.ts';
@@ -123,10 +124,11 @@ export class BackupJob {
       schedule: this.#order.schedule,
     };
     const backupSchedules = schedulesToSave(this.#context, vm);
+    const backupJobs = jobsToSave(this.#context, views.find(vm));
     const hasOwnName = ownershipOf(this.#context, vm)?.ownName === definition.name;
     const source = {
       header,
-      definition: { ...definition, backupSchedules, ...(hasOwnName && { hasOwnName }) },
+      definition: { ...definition, backupSchedules, backupJobs, ...(hasOwnName && { hasOwnName }) },
       disks: capture.disks.map(sourceOf),
     };
     const onProgress: OnProgress = (done) =>

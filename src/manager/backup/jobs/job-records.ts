@@ -3,6 +3,7 @@
 import {
   type Job,
   type JobProgress,
+  jobLimits,
   jobOf,
   progressKeyOf,
   progressOf,
@@ -10,6 +11,7 @@ import {
   selects,
 } from '../../../model/backup/job.ts';
 import { isRunOpen, type JobMember } from '../../../model/backup/job-run.ts';
+import { type SavedJob, savedJobOf } from '../../../model/backup/saved-jobs.ts';
 import { finished, interruption, type Schedule, stateOf } from '../../../model/backup/schedule.ts';
 import type { HostId, VmId } from '../../../model/ids.ts';
 import { sameJson } from '../../../model/json.ts';
@@ -76,6 +78,15 @@ export function jobSchedulesOf(context: RecordsContext, vm: VmId): Schedule[] {
     const stored = readValues(context, progressKeyOf(job.name), [vm])[0]?.value ?? null;
     return scheduleOf(job, vm, stored as JobProgress | null, context.clock.wallTime());
   });
+}
+
+/** For a backup of the VM, whose manifest must stay small. */
+export function jobsToSave(context: RecordsContext, { vm, spec }: VmView): SavedJob[] {
+  const versionOf = (name: string) => context.settings.versionOf('backupJob', name)?.[0] ?? 0;
+  return readJobs(context)
+    .filter((job) => selects(job, vm, spec))
+    .slice(0, jobLimits.maxInBackup)
+    .map((job) => savedJobOf(job.name, job, versionOf(job.name)));
 }
 
 function memberOf(view: VmView, schedule: Schedule, reachable: ReadonlySet<HostId>): JobMember {

@@ -62,23 +62,30 @@ export class BackupJobs {
     return atOnce(jobInfos(this.#context));
   }
 
+  /** The checks of `set` that need neither the VMs nor the repository. */
+  check(name: string, { project, ...settings }: BackupJobBody): void {
+    const context = this.#context;
+    context.upgrade.require('backupJob');
+    checkSettings(context, name, settings);
+    if (project !== undefined && context.settings.get('project', project) === null)
+      throw unknownProject(project);
+    this.#assertRoom(name);
+  }
+
   /** Creates or replaces the job. */
   async set(
     name: string,
     request: BackupJobBody,
     condition?: Precondition,
+    { startsPaused = false } = {},
   ): Promise<JobSavedReply> {
     const context = this.#context;
     const { defaultParallel, defaultRetries } = jobLimits;
     const { newRepository, tag, project, exclude: excluded = [], ...rest } = request;
     const { parallel = defaultParallel, retries = defaultRetries, ...settings } = rest;
-    context.upgrade.require('backupJob');
-    checkSettings(context, name, settings);
+    this.check(name, request);
     await context.storage.caughtUp();
-    if (project !== undefined && context.settings.get('project', project) === null)
-      throw unknownProject(project);
     const exclude = this.#idsOf(excluded, context.settings.get('backupJob', name));
-    this.#assertRoom(name);
     const repositoryId = await openRepository(context, settings, newRepository);
     const job = (current: StoredJob | null): StoredJob => ({
       id: current?.id ?? context.random.id(),
@@ -89,7 +96,7 @@ export class BackupJobs {
       exclude,
       parallel,
       retries,
-      isPaused: current?.isPaused ?? false,
+      isPaused: current?.isPaused ?? startsPaused,
       plan: current?.settings.calendar === settings.calendar ? current.plan : this.#plan(settings),
     });
     const saved = await this.#save(name, job, condition);

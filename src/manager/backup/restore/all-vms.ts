@@ -1,13 +1,15 @@
-// The task that restores the VMs of a lost cluster. Each VM is a task of its own, and fails on its own. A VM is recognised
-// by its lineage or its UUID, so a second run restores only what is missing.
+// The task that restores the VMs and jobs of a lost cluster. Each VM is a task of its own, and fails on its own. A VM is
+// recognised by its lineage or its UUID, so a second run restores only what is missing.
 
 import { lineageIdOf } from '../../../model/backup/lineage.ts';
 import { lossText } from '../../../model/backup/losses.ts';
+import { collectJobs, type SavedJob } from '../../../model/backup/saved-jobs.ts';
 import { asHoldfastError } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
 import { originOf } from '../../../model/standby/standby.ts';
 import { uuidOf } from '../../../model/vm/machine-settings.ts';
 import type {
+  JobOutcome,
   RestoreAllRequestBody,
   RestoreAllResult,
   VmOutcome,
@@ -19,10 +21,13 @@ import { compareTexts } from '../../name-order.ts';
 import { assertPoolMapping } from '../../pools/supply.ts';
 import { originsHere } from '../../standby/follow/gaps.ts';
 import type { TaskControl } from '../../tasks/registry.ts';
+import type { BackupJobs } from '../jobs/jobs.ts';
 import { addressOf, repositoriesOf } from '../repository/requests.ts';
+import { type JobRestore, restoreJob } from './all-jobs.ts';
 import { type Survey, survey, unreadNotes } from './inheritance.ts';
 import type { BackupChecks, NewVmRestores } from './new-vm.ts';
 import { type Choice, newestBackups } from './newest-backups.ts';
+import { withoutJobs } from './saved-schedules.ts';
 
 const twinWarning =
   'Start the restored VMs only if their former cluster is off. Once they are backed up to this repository, even by a job, they count as the successors of the VMs there. To practise a restore, give --identity new.';
@@ -35,16 +40,19 @@ interface Run {
   readonly user: string | null;
   readonly task: TaskControl;
   readonly surveyed: Survey;
+  /** The jobs in the backups so far, by name. */
+  readonly savedJobs: Map<string, SavedJob>;
 }
 
 export async function restoreAll(
   context: ManagerContext,
   restores: NewVmRestores,
+  backupJobs: BackupJobs,
   request: RestoreAllRequestBody,
-  checks: BackupChecks,
+  checks: BackupChecks & Pick<JobRestore, 'isJob'>,
   user: string | null,
 ): Promise<Task<RestoreAllResult>> {
-  const { storage, tasks, clock } = context;
+  const { storage, tasks, clock, settings } = context;
   assertPoolMapping(context.settings, request.pools);
   const at = addressOf(request);
   const list = await repositoriesOf(context).list(at);
@@ -66,6 +74,8 @@ export async function restoreAll(
       choices.some(({ backup }) => backup.clusterId !== context.clusterId)
     )
       task.warn(twinWarning);
+    const savedJobs = new Map<string, SavedJob>();
+    const run = { context, restores, request, checks, user, task, surveyed, savedJobs };
     const vms: VmOutcome[] = [];
     const ids = request.dryRun ? [] : choices.map(({ backup }) => backup.id);
     await repositoriesOf(context).holding(addressOf(request), ids, async () => {
@@ -74,13 +84,15 @@ export async function restoreAll(
           `${choice.name} (${vms.length + 1} of ${choices.length})`,
           (100 * vms.length) / choices.length,
         );
-        vms.push(
-          await outcomeOf({ context, restores, request, checks, user, task, surveyed }, choice),
-        );
+        vms.push(await outcomeOf(run, choice));
         task.control.assertWanted();
       }
     });
-    return { vms: vms.sort((a, b) => compareTexts(a.name, b.name)) };
+    const newIds = new Map(choices.map(({ backup }, index) => [backup.vm, vms[index]?.vm ?? null]));
+    const how = { ...checks, settings, backupJobs, request, sourceId: list.repository.id, newIds };
+    const jobs: JobOutcome[] = [];
+    for (const job of savedJobs.values()) jobs.push(await restoreJob(how, job));
+    return { vms: vms.sort((a, b) => compareTexts(a.name, b.name)), jobs };
   });
 }
 
@@ -105,12 +117,16 @@ async function outcomeOf(run: Run, choice: Choice): Promise<VmOutcome> {
 }
 
 async function restoreIfMissing(
-  { context: { storage, tasks }, restores, request, checks, user, task, surveyed }: Run,
+  { context, restores, request, checks, user, task, surveyed, savedJobs }: Run,
   { name, backup, refusal, notes: ofChoice }: Choice,
 ): Promise<Pick<VmOutcome, 'outcome' | 'vm' | 'notes'>> {
+  const { storage, tasks } = context;
   const wanted = { ...request, name, identity: request.identity ?? 'keep' };
   const order = await restores.order(backup.id, wanted, checks, surveyed);
   const { copy } = order;
+  // If this cluster lacks a job of its own, a user has removed that.
+  if (wanted.identity === 'keep' && backup.clusterId !== context.clusterId)
+    collectJobs(savedJobs, (await repositoriesOf(context).read(order.at, backup.id)).definition);
   const present = storage
     .vms()
     .filter(({ lifecycle }) => lifecycle === 'ready')
@@ -133,7 +149,8 @@ async function restoreIfMissing(
       notes: [...notes, ...copy.notes, ...(await restores.check(copy))],
     };
   }
-  const begun = await restores.begin(order, user);
+  const schedules = order.schedules && withoutJobs(order.schedules, savedJobs);
+  const begun = await restores.begin({ ...order, ...(schedules && { schedules }) }, user);
   // It may have ended, or be past its final step.
   task.control.onCancel(() => void tasks.cancel(begun.id).catch(() => undefined));
   const { vm, lost, notes: differences } = (await tasks.resultOf(begun)) as RestoreTaskResult;

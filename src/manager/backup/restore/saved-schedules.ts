@@ -91,6 +91,14 @@ export function validSchedules(
   return { valid, jobs, isIncomplete: valid.length < saved.length };
 }
 
+/** For jobs that are restored after the VM, whose notes must not call them missing. */
+export function withoutJobs(
+  saved: SavedSchedules,
+  jobs: ReadonlyMap<string, unknown>,
+): SavedSchedules {
+  return { ...saved, valid: saved.valid.filter(({ name }) => !jobs.has(saved.jobs?.[name] ?? '')) };
+}
+
 /** Returns the notes for the user. It never rejects, because the VM exists by now. */
 export async function restoreSchedules(
   context: ManagerContext,

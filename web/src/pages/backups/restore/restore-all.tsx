@@ -1,6 +1,7 @@
 // Restores the VMs of a lost cluster: a dry run, a question, and then the task.
 
 import { parsePools } from '../../../../../src/model/standby/mappings.ts';
+import { restorableText } from '../../../../../src/model/text/restore-words.ts';
 import type { BackupReply } from '../../../../../src/schema/backup/backups.ts';
 import type {
   RestoreAllRequestBody,
@@ -24,9 +25,10 @@ interface Props {
 const maxRemarks = 8;
 
 /** Failures first. */
-function remarksOf({ vms }: RestoreAllResult): string {
+function remarksOf({ vms, jobs = [] }: RestoreAllResult): string {
   const all = [
     ...vms.flatMap(({ name, error }) => (error === null ? [] : `${name}: ${error}.`)),
+    ...jobs.map(({ name, outcome, text }) => `Backup job ${name}: ${outcome}. ${text}.`),
     ...vms.flatMap(({ name, notes }) => notes.map((note) => `${name}: ${note}.`)),
   ];
   const more = all.length > maxRemarks ? [`And ${all.length - maxRemarks} more.`] : [];
@@ -45,11 +47,12 @@ async function askToRestore(body: RestoreAllRequestBody): Promise<void> {
     await call('POST /v1/backups/restore-all', { body: { ...body, dryRun: true } }),
   );
   const missing = plan.vms.filter(({ outcome }) => outcome === 'restorable');
-  if (missing.length === 0) return report(plan);
+  const what = restorableText(plan);
+  if (what === '') return report(plan);
   const names = missing.map(({ name, createdAt }) => `${name} (${formatTime(createdAt)})`);
   confirm({
-    title: `Restore ${plural(missing.length, 'VM')}?`,
-    body: `${names.join(', ')}. ${remarksOf(plan)}`,
+    title: `Restore ${what}?`,
+    body: [names.join(', '), remarksOf(plan)].filter(Boolean).join('. '),
     action: 'Restore',
     async run() {
       resultOf(await call('POST /v1/backups/restore-all', { body })).then(report, toastError);
@@ -109,7 +112,8 @@ export function RestoreAllDialog({ at, backups }: Props) {
         {...bind('isRehearsal')}
       />
       <p class="muted">
-        Each VM comes from its newest intact backup, powered off. The next step lists them.
+        Each VM comes from its newest intact backup, powered off. Their backup jobs come back
+        paused, except in a rehearsal. The next step lists them.
       </p>
     </Dialog>
   );
