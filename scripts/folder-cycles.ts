@@ -65,7 +65,6 @@ function stepLines(imports: readonly Import[]): string[] {
 const source = process.argv[2] ?? join(import.meta.dirname, '../src');
 for (const module of readdirSync(source, { withFileTypes: true })) {
   if (!module.isDirectory()) continue;
-  if (module.name === 'manager') continue;
   const cycle = shortestCycle(graphOf(join(source, module.name)));
   if (cycle === undefined) continue;
   console.error(`The folders of src/${module.name}/ import each other in a cycle:`);

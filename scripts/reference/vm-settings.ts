@@ -128,7 +128,7 @@ export function vmSettingsPage(): string {
         ['Dropped', 'What that means for the copy'],
         Object.values(aspects).flatMap(([title, text]) => (text ? [[title, text]] : [])),
       ),
-      'The boot order of a copy names only the devices that it has, and its host affinity no removed hosts. A definition from a backup or from Ceph may be that of another cluster. It loses its whole affinity if one of the hosts is unknown, and gets the default in place of a machine type or CPU model that no host offers.',
+      'A copy that lacks its first disk boots from the next one that has data, and never boots the built-in guest. The boot order of a copy names only the devices that it has, and its host affinity no removed hosts. A definition from a backup or from Ceph may be that of another cluster. It loses its whole affinity if one of the hosts is unknown, and gets the default in place of a machine type or CPU model that no host offers.',
       '`vm create` refuses a VM for the following reasons, but some copies are made all the same:',
       table(
         ['Reason', 'Copies that are made', 'Result'],

@@ -24,7 +24,7 @@ const guests = ['src/qemu/', 'src/runner/', 'native/'];
 const daemon = ['src/daemon/', 'src/platform/', 'src/host/'];
 const backups = [
   'src/backup/',
-  'src/manager/backup/',
+  ...under('src/manager', 'backup/', 'definition/', 'records/', 'repositories/'),
   'src/model/backup/',
   'src/runner/capture/',
   'src/runner/snapshots/freeze.ts',
@@ -87,10 +87,27 @@ export function partsFrom(seed: number): readonly Part[] {
   return [
     { name: 'test', make: ['test'], paths: [] },
     ...['7.2', '10.0.2', '10.0'].map(qemu),
-    suite('upgrade', [...formats, ...store, ...network, 'test/e2e/support/']),
-    suite('ceph', ['src/platform/ceph/', 'src/manager/ceph/', 'src/lab/ceph/', ...guests]),
+    suite('upgrade', [
+      ...formats,
+      ...store,
+      ...network,
+      'src/host/settings/',
+      'src/manager/upgrade/',
+      'test/e2e/support/',
+    ]),
+    suite('ceph', [
+      'src/platform/ceph/',
+      ...under('src/manager', 'ceph/', 'definition/', 'export/'),
+      'src/lab/ceph/',
+      ...guests,
+    ]),
     suite('s3', [...backups, 'src/platform/http/', 'src/manager/standby/']),
-    suite('terraform', ['src/terraform/', 'src/manager/apply/', 'examples/terraform/', ...api]),
+    suite('terraform', [
+      'src/terraform/',
+      ...under('src/manager', 'apply/', 'definition/'),
+      'examples/terraform/',
+      ...api,
+    ]),
     suite('ansible', ['examples/ansible/', 'src/cli/inventory/', ...packaging]),
     suite('backup', backups),
     suite('files', ['src/backup/worker/browse/', 'src/cli/backup/', 'web/src/pages/backups/']),
@@ -104,7 +121,7 @@ export function partsFrom(seed: number): readonly Part[] {
       'src/model/warnings.ts',
     ]),
     suite('teams', [
-      ...under('src/manager', 'access/', 'address/', 'projects/'),
+      ...under('src/manager', 'access/', 'address/', 'projects/', 'quotas/'),
       'src/platform/sign-in/',
       ...api,
     ]),

@@ -1,11 +1,12 @@
 // The manager's facade: all that users can ask of the cluster, on one host. A request is validated here, and then
 // carried out here or on the host that it concerns. Any host can be asked; each answers for what it can reach.
 
+import { atOnce } from '../ports/slices.ts';
 import type { RequestCheck } from '../schema/vm/vm-request-check.ts';
 import { ClusterAddress } from './address/cluster-address.ts';
 import { createPlanning } from './apply/planner.ts';
 import { BackupTests } from './backup/boot-test/backup-tests.ts';
-import { BackupCopies } from './backup/copy/copies.ts';
+import { BackupCopies } from './backup/copy/backup-copies.ts';
 import { createBackups } from './backup/create/backups.ts';
 import { NamedRepositories } from './backup/named/named-repositories.ts';
 import { RepositoryTasks } from './backup/repository/admin.ts';
@@ -20,11 +21,12 @@ import { NamedStorages } from './ceph/storage-admin.ts';
 import { createCloning } from './clone/cloning.ts';
 import { createConsoles } from './console/consoles.ts';
 import { loggingAs } from './context/host.ts';
-import type { ManagerContext } from './context/manager.ts';
 import { acceptBlocks } from './disk/acceptance.ts';
 import { createDiskChanges } from './disk/changes.ts';
 import { conversionOf } from './disk/conversion.ts';
 import { createDiskBalancing } from './disk/disk-balancing.ts';
+import { createDriveChanges } from './disk/drives.ts';
+import { ImageLibrary } from './disk/image-library.ts';
 import { createDiskMoving } from './disk/move.ts';
 import { eachObject, findObject, listObjects } from './disk/objects.ts';
 import { createPolicySetting } from './disk/policy.ts';
@@ -32,21 +34,23 @@ import { createDiskResizing } from './disk/resize.ts';
 import { serveDisk } from './disk/serve.ts';
 import { Drills } from './drill/drills.ts';
 import { FirewallGroups } from './firewall/groups.ts';
-import { routedMetadata } from './forward/metadata.ts';
 import { GuestAgents } from './guest-agent/guest-agents.ts';
 import type { ClusterHistory } from './history/history.ts';
 import { DeviceDrains } from './host/device-drains.ts';
 import { HostRemoval } from './host/removal.ts';
-import { createDriveChanges } from './images/drives.ts';
-import { ImageLibrary } from './images/library.ts';
+import { createVmRequests } from './life-cycle/life-cycle.ts';
+import { createVmRecoverer } from './life-cycle/recover.ts';
 import type { PlannedDowntime } from './maintenance/planned-downtime.ts';
+import { routedMetadata } from './metadata/routing.ts';
 import { createMigrations } from './migration/migrations.ts';
 import { LoadStats } from './monitoring/load/stats.ts';
 import { createObservers } from './monitoring/observers.ts';
 import { DevicePools } from './pools/pools.ts';
 import { Projects } from './projects/projects.ts';
+import { assertNotTemporary } from './records/temporary.ts';
 import { DeviceEncryption } from './settings/encryption.ts';
 import { createHaControl } from './settings/ha-control.ts';
+import type { ManagerContext } from './shared-context.ts';
 import { createSnapshots } from './snapshots/snapshots.ts';
 import { assertNotStandby } from './standby/guard.ts';
 import { Demotions } from './standby/promotion/demotions.ts';
@@ -54,11 +58,10 @@ import { Promotions } from './standby/promotion/promotions.ts';
 import { StandbyTests } from './standby/promotion/standby-tests.ts';
 import { TakeoverWatch } from './standby/promotion/takeover-watch.ts';
 import { StandbyVms } from './standby/standbys.ts';
-import { assertNotTemporary } from './temporary/mark.ts';
+import { causesOf, clusterStatus, clusterSummary } from './status.ts';
 import { TemporaryVms } from './temporary/temporary-vms.ts';
 import { ClusterUpdate } from './update/cluster-update.ts';
-import { createVmRequests } from './vm/life-cycle.ts';
-import { createVmRecoverer } from './vm/recover.ts';
+import type { VmInfo } from './vm/info.ts';
 
 export type Manager = Readonly<ReturnType<typeof createManager>>;
 
@@ -156,9 +159,9 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
 
     // Hosts and the cluster
     projects: new Projects(context),
-    status: context.status,
-    summary: context.summary,
-    causesOf: context.causesOf,
+    status: (vms: readonly VmInfo[] = context.views.infos()) => atOnce(clusterStatus(context, vms)),
+    summary: clusterSummary.bind(null, context),
+    causesOf: causesOf.bind(null, context),
     hosts: context.hosts,
     address: new ClusterAddress(background),
     removeHost: removal.remove.bind(removal),

@@ -9,7 +9,7 @@ import type { Clock } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Secrets } from '../../ports/secrets.ts';
 import type { IdentityProvider, Totp } from '../../ports/sign-in.ts';
-import type { Upgrade } from '../settings/upgrade.ts';
+import type { Upgrade } from '../upgrade/upgrade.ts';
 
 export interface AccessContext {
   readonly self: HostId;

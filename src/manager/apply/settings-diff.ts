@@ -10,10 +10,11 @@ import type { VmSpec } from '../../model/vm/vm.ts';
 import type { Difference } from '../../schema/vm/plan.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import { changedNics } from '../cards/nics.ts';
-import { cardSetting, withGroupNames } from '../cards/setting.ts';
+import { cardSetting } from '../cards/setting.ts';
 import type { HostContext } from '../context/host.ts';
-import { withGroupCopies } from '../firewall/copies.ts';
+import { withGroupCopies } from '../firewall/group-copies.ts';
 import type { VmChange, VmRequest } from '../requests.ts';
+import { withGroupNames } from '../vm/group-names.ts';
 import { diffCloudInit } from './cloud-init-diff.ts';
 import { diffMachine } from './machine-diff.ts';
 

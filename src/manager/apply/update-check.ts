@@ -7,7 +7,6 @@ import { assertRemovable } from '../../model/vm/settings/removal-lock.ts';
 import { canBoot, cdromNames, hardDisks, objectDisks, type VmSpec } from '../../model/vm/vm.ts';
 import type { VmCheckBody, VmCheckReply } from '../../schema/vm/plan.ts';
 import type { Storage, VmView } from '../../storage/api/storage.ts';
-import type { ManagerContext } from '../context/manager.ts';
 import { assertFreeName, checkChange } from '../definition/change.ts';
 import { assertFitsOtherRules, contradictingFields } from '../definition/contradictions.ts';
 import { checkDraft, requested } from '../definition/create.ts';
@@ -18,6 +17,7 @@ import { destinationOf } from '../disk/move.ts';
 import { assertKind, knownFacts, sizedDisk } from '../images/lookup.ts';
 import { refused } from '../refused.ts';
 import type { VmRequest } from '../requests.ts';
+import type { ManagerContext } from '../shared-context.ts';
 import { assertAccessible } from '../vm/in-use.ts';
 
 type Update = Omit<VmCheckBody, 'replacement'>;

@@ -4,9 +4,9 @@
 import type { RepositoryAddress, RepositoryInfo } from '../../model/backup/backup.ts';
 import { HoldfastError, isError } from '../../model/errors.ts';
 import type { BackupRepositories } from '../../ports/backup-repositories.ts';
-import type { RecordsContext } from './metadata.ts';
-import { readSchedules } from './schedules/records.ts';
-import { readStatuses } from './status.ts';
+import { readSchedules } from '../records/backup-schedules.ts';
+import { readStatuses } from '../records/backup-status.ts';
+import type { RecordsContext } from '../records/backup-values.ts';
 
 type Opener = Pick<BackupRepositories, 'open'>;
 

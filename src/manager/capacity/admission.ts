@@ -23,7 +23,7 @@ import type { VmSpec } from '../../model/vm/vm.ts';
 import { inSlices, type Work } from '../../ports/slices.ts';
 import type { AdmissionReply } from '../../schema/cluster/capacity.ts';
 import type { VmView } from '../../storage/api/storage.ts';
-import type { VmContext } from '../context/vm.ts';
+import type { VmContext } from '../vm/context.ts';
 import { snapshotSource } from './snapshot-source.ts';
 
 /** How long after a start its host's VM list may still lack the VM. */

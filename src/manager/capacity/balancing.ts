@@ -17,7 +17,7 @@ import type { HostId, VmId } from '../../model/ids.ts';
 import { isDisarmed } from '../../model/settings/settings.ts';
 import { inSlices, type Work } from '../../ports/slices.ts';
 import type { BalancePlanReply } from '../../schema/cluster/capacity.ts';
-import type { VmContext } from '../context/vm.ts';
+import type { VmContext } from '../vm/context.ts';
 import type { Loads } from './loads.ts';
 import { snapshotSource } from './snapshot-source.ts';
 

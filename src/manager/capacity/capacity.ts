@@ -4,9 +4,10 @@ import { whatIf } from '../../ha/capacity/what-if.ts';
 import { isDisarmed } from '../../model/settings/settings.ts';
 import { inSlices } from '../../ports/slices.ts';
 import type { WhatIfBody, WhatIfReply } from '../../schema/cluster/capacity.ts';
-import type { ManagerContext } from '../context/manager.ts';
 import { sightOf } from '../context/sight.ts';
+import type { VmContext } from '../vm/context.ts';
 import { isOnline } from '../vm/views.ts';
+import { AdmissionControl } from './admission.ts';
 import { Balancing } from './balancing.ts';
 import { clusterModel } from './cluster-model.ts';
 import { Forecaster } from './forecast.ts';
@@ -16,7 +17,7 @@ import { snapshotSource } from './snapshot-source.ts';
 export type Capacity = ReturnType<typeof createCapacity>;
 
 /** The model knows neither the VMs nor the room beyond a split. */
-function withinSight(reply: WhatIfReply, context: ManagerContext): WhatIfReply {
+function withinSight(reply: WhatIfReply, context: VmContext): WhatIfReply {
   const { beyond } = sightOf(context);
   if (beyond.length === 0) return reply;
   const { self } = context.peer;
@@ -30,7 +31,7 @@ function withinSight(reply: WhatIfReply, context: ManagerContext): WhatIfReply {
   return { ...reply, failures, limitation };
 }
 
-export function createCapacity(context: ManagerContext) {
+export function createCapacity(context: VmContext & { readonly admission: AdmissionControl }) {
   const { storage, ha, settings, clock } = context;
   const loads = new Loads(context);
   const balancing = new Balancing(context, loads);

@@ -15,8 +15,8 @@ import { settingValue } from '../../model/vm/settings/values.ts';
 import { objectDisks, rulesOf } from '../../model/vm/vm.ts';
 import { forEachOf, type Work } from '../../ports/slices.ts';
 import type { ClusterModel, ModelHost, ModelVm } from '../../schema/cluster/model.ts';
-import type { VmContext } from '../context/vm.ts';
 import { sortedByName } from '../name-order.ts';
+import type { VmContext } from '../vm/context.ts';
 import { isOnHaNetwork } from '../vm/views.ts';
 import { snapshotSource } from './snapshot-source.ts';
 

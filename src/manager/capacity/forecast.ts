@@ -12,7 +12,7 @@ import { isDisarmed } from '../../model/settings/settings.ts';
 import { type Warning, warning } from '../../model/warnings.ts';
 import { inSlices, type Work } from '../../ports/slices.ts';
 import type { Tolerance } from '../../schema/cluster/capacity.ts';
-import type { VmContext } from '../context/vm.ts';
+import type { VmContext } from '../vm/context.ts';
 import { snapshotSource } from './snapshot-source.ts';
 
 export interface Forecast {

@@ -3,7 +3,7 @@
 import type { HostId } from '../../model/ids.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import type { HostLoad } from '../../schema/cluster/capacity.ts';
-import type { VmContext } from '../context/vm.ts';
+import type { VmContext } from '../vm/context.ts';
 import { LoadMeter } from './load-meter.ts';
 import type { LoadMessages, VmLoad } from './messages.ts';
 

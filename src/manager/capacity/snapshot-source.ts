@@ -2,7 +2,7 @@
 
 import type { SnapshotSource } from '../../ha/capacity/snapshot.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
-import type { VmContext } from '../context/vm.ts';
+import type { VmContext } from '../vm/context.ts';
 
 export function snapshotSource(
   { storage, ha }: VmContext,

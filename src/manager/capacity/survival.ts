@@ -13,7 +13,7 @@ import type { Survival } from '../../model/vm/survival.ts';
 import { rbdDisks, restartPriorities } from '../../model/vm/vm.ts';
 import { isDown } from '../../model/vm/vm-words.ts';
 import { forEachOf, inSlices, type Work } from '../../ports/slices.ts';
-import type { VmContext } from '../context/vm.ts';
+import type { VmContext } from '../vm/context.ts';
 import type { VmInfo } from '../vm/info.ts';
 import { snapshotSource } from './snapshot-source.ts';
 

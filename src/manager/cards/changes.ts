@@ -8,11 +8,11 @@ import { hasSecurity, securityOf } from '../../model/network/card-security.ts';
 import { isBridged } from '../../model/vm/nic.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
 import type { VmView } from '../../storage/api/storage.ts';
-import type { VmContext } from '../context/vm.ts';
-import { follows, ownCopy, usedGroups } from '../firewall/copies.ts';
+import { follows, ownCopy, usedGroups } from '../firewall/group-copies.ts';
 import { addressValuesOf } from '../identity/addresses.ts';
 import type { VmChange } from '../requests.ts';
-import type { Upgrade } from '../settings/upgrade.ts';
+import type { Upgrade } from '../upgrade/upgrade.ts';
+import type { VmContext } from '../vm/context.ts';
 
 /** Call it before a change is forwarded: a host of an older release would ignore these fields. */
 export function assertSecurityLevel(change: VmChange, upgrade: Pick<Upgrade, 'require'>): void {

@@ -20,7 +20,7 @@ import { rbdDisks, runnerService } from '../../model/vm/vm.ts';
 import type { Timer } from '../../ports/clock.ts';
 import { knownValue } from '../../storage/api/metadata.ts';
 import type { VmView } from '../../storage/api/storage.ts';
-import type { ManagerContext } from '../context/manager.ts';
+import type { ManagerContext } from '../shared-context.ts';
 import { formatCopy } from './definition-copy.ts';
 import { hostAccess } from './storage-views.ts';
 

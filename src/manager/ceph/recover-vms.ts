@@ -21,12 +21,12 @@ import type {
   StorageRecoveryReply,
 } from '../../schema/storage/ceph.ts';
 import type { RequestCheck } from '../../schema/vm/vm-request-check.ts';
-import type { ManagerContext } from '../context/manager.ts';
 import { planCopy, type VmCopy } from '../definition/copy.ts';
 import { checkDraft, createVm } from '../definition/create.ts';
 import { isBootImage, reachesHost } from '../projects/privileges.ts';
 import { refused } from '../refused.ts';
 import type { VmRequest } from '../requests.ts';
+import type { ManagerContext } from '../shared-context.ts';
 import {
   ImageScan,
   type OwnedImage,

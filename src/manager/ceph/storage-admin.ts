@@ -21,8 +21,8 @@ import type {
   StorageRequestBody,
   StorageSavedReply,
 } from '../../schema/storage/ceph.ts';
-import type { ManagerContext } from '../context/manager.ts';
 import { refused } from '../refused.ts';
+import type { ManagerContext } from '../shared-context.ts';
 import { vmsWithRelays, vmsWithSpareImages } from './disk-move-users.ts';
 import { agreedFsid, HostCheck } from './host-check.ts';
 import { builtInInfo, cephInfo, type StorageFacts, stateOf } from './storage-views.ts';

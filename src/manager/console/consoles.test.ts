@@ -8,7 +8,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import { timings } from '../../model/limits.ts';
 import { createPeer } from '../../peer/peer.ts';
 import { pause } from '../../ports/clock.ts';
-import type { VmContext } from '../context/vm.ts';
+import type { VmContext } from '../vm/context.ts';
 import { maxChannels } from './channels.ts';
 import { createConsoles } from './consoles.ts';
 import { chunkBytes, maxPendingRequests } from './rpc.ts';

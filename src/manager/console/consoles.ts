@@ -6,7 +6,7 @@ import { action, advise } from '../../model/facts/action.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import type { ConsoleChannel, ConsoleDevice } from '../../ports/hypervisor/consoles.ts';
 import type { VmView } from '../../storage/api/storage.ts';
-import type { VmContext } from '../context/vm.ts';
+import type { VmContext } from '../vm/context.ts';
 import { hostOf } from '../vm/views.ts';
 import { openRemoteChannel } from './channels.ts';
 import { type LogPage, type LogQuery, LogReader } from './logs.ts';

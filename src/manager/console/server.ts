@@ -11,7 +11,7 @@ import type {
   ConsoleDevice,
   GuestConsoles,
 } from '../../ports/hypervisor/consoles.ts';
-import type { VmContext } from '../context/vm.ts';
+import type { VmContext } from '../vm/context.ts';
 import { ChannelTable } from './channels.ts';
 import type { ChannelKind, LogPosition } from './messages.ts';
 import { type Answer, type ConsoleRpc, chunkBytes, done, type RequestOf } from './rpc.ts';

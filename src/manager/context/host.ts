@@ -1,5 +1,5 @@
-// What the manager gets from its host. Each part takes one of three contexts, which extend each other: this one, vm.ts,
-// or manager.ts. A part that a context contains takes the one before.
+// What the manager gets from its host. Each part takes one of three contexts, which extend each other: this one,
+// vm/context.ts, or shared-context.ts. A part that a context contains takes the one before.
 
 import type { Ha } from '../../ha/api.ts';
 import type { CaMarks } from '../../model/ca-rotation.ts';
@@ -14,11 +14,11 @@ import type { Runner } from '../../runner/api.ts';
 import type { CopyExport } from '../../storage/api/export-copy.ts';
 import type { StorageLimits } from '../../storage/api/limits.ts';
 import type { Storage } from '../../storage/api/storage.ts';
-import type { ExportDisks } from '../ceph/image-exports.ts';
-import type { EventLog } from '../history/event-log.ts';
 import type { Policies } from '../policy/policies.ts';
-import type { ProjectLimits } from '../projects/limits.ts';
-import type { Upgrade } from '../settings/upgrade.ts';
+import type { ProjectLimits } from '../quotas/limits.ts';
+import type { Upgrade } from '../upgrade/upgrade.ts';
+import type { EventLog } from './event-log.ts';
+import type { ExportDisks } from './exported-disks.ts';
 import type { Lifetime } from './lifetime.ts';
 
 type Ports = Pick<

@@ -16,9 +16,9 @@ import {
 } from '../../model/vm/vm.ts';
 import type { Creation } from '../../storage/api/storage.ts';
 import type { HostContext } from '../context/host.ts';
-import type { VmContext } from '../context/vm.ts';
 import { refused } from '../refused.ts';
 import type { VmRequest } from '../requests.ts';
+import type { VmContext } from '../vm/context.ts';
 import type { VmImport } from '../vm/import.ts';
 import { createVm, type Draft } from './create.ts';
 import { type DeviceLayout, layoutOf } from './layout.ts';

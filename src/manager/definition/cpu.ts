@@ -16,7 +16,7 @@ import type { Offer } from '../../model/vm/capabilities.ts';
 import { memorySlots } from '../../model/vm/machine-settings.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
 import { refused } from '../refused.ts';
-import type { Upgrade } from '../settings/upgrade.ts';
+import type { Upgrade } from '../upgrade/upgrade.ts';
 
 export type CpuRequest = Partial<Omit<GuestCpu, 'addressBits'>>;
 

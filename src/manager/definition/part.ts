@@ -5,8 +5,8 @@ import type { VmSpec } from '../../model/vm/vm.ts';
 import type { RestoreRequestBody } from '../../schema/backup/backups.ts';
 import type { RequestCheck } from '../../schema/vm/vm-request-check.ts';
 import type { HostContext } from '../context/host.ts';
-import type { VmContext } from '../context/vm.ts';
 import type { DiskRequest, VmChange, VmRequest } from '../requests.ts';
+import type { VmContext } from '../vm/context.ts';
 import type { DeviceLayout } from './layout.ts';
 import type { Origin } from './origins.ts';
 export interface Step {

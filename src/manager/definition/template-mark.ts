@@ -3,7 +3,7 @@
 import type { VmId } from '../../model/ids.ts';
 import { templateMustBeOff } from '../../model/vm/template.ts';
 import type { StorageCatalog, StorageLocks } from '../../storage/api/storage.ts';
-import type { VmContext } from '../context/vm.ts';
+import type { VmContext } from '../vm/context.ts';
 
 export function assertMayBeTemplate({ views, inUse }: VmContext, vm: VmId): void {
   const view = views.find(vm);

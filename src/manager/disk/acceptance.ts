@@ -7,8 +7,8 @@ import type { HostId } from '../../model/ids.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { AcceptedBlocks } from '../../schema/storage/disk.ts';
 import type { Task } from '../../schema/tasks.ts';
-import type { ManagerContext } from '../context/manager.ts';
 import type { ObjectInfo } from '../replies.ts';
+import type { ManagerContext } from '../shared-context.ts';
 import type { StartedTask, TaskControl } from '../tasks/registry.ts';
 import { findObject } from './objects.ts';
 

@@ -21,7 +21,6 @@ import {
 import type { FillDisk } from '../../runner/api.ts';
 import type { AddedDisk } from '../../schema/storage/disk.ts';
 import type { ObjectView, VmView } from '../../storage/api/storage.ts';
-import type { ManagerContext } from '../context/manager.ts';
 import { assertPathFormats, assertPathsFree } from '../definition/parts/disks.ts';
 import { withChangedHardware } from '../definition/parts/hardware.ts';
 import {
@@ -31,14 +30,15 @@ import {
   withImages,
 } from '../definition/rbd-disks.ts';
 import { toDisk } from '../definition/spec.ts';
+import { diskNamed } from '../disk-named.ts';
+import { assertMayLock } from '../dispatch/placement.ts';
 import { externalDisksOf } from '../identity/identity.ts';
 import { knownFacts, sizedDisk } from '../images/lookup.ts';
 import { refused } from '../refused.ts';
 import type { DiskRequest } from '../requests.ts';
-import { assertMayLock } from '../tasks/placement.ts';
+import type { ManagerContext } from '../shared-context.ts';
 import type { VmImport } from '../vm/import.ts';
 import { assertAccessible } from '../vm/in-use.ts';
-import { diskNamed } from './disk-named.ts';
 
 interface Removal {
   readonly remove: string;

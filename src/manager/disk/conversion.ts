@@ -7,7 +7,7 @@ import { namesText } from '../../model/text/names-text.ts';
 import { type Warning, warning } from '../../model/warnings.ts';
 import type { ConversionReply } from '../../schema/cluster/upgrade.ts';
 import type { ConversionObstacle, UnconvertedDisk } from '../../storage/api/storage.ts';
-import type { VmContext } from '../context/vm.ts';
+import type { VmContext } from '../vm/context.ts';
 
 type Context = Pick<VmContext, 'storage' | 'upgrade'>;
 

@@ -4,9 +4,9 @@ import { destinationText, type MoveDestination } from '../../model/storage/disk-
 import { builtInStorage } from '../../model/storage/storage.ts';
 import { formatOf, isPlainPath } from '../../model/vm/path-disk.ts';
 import type { DiskMoveRequestBody } from '../../schema/storage/disk.ts';
-import type { ManagerContext } from '../context/manager.ts';
 import type { Policies } from '../policy/policies.ts';
 import { refused } from '../refused.ts';
+import type { ManagerContext } from '../shared-context.ts';
 import { createSharedPathCheck } from './shared-path.ts';
 
 interface MoveOrder {

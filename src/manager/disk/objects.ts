@@ -4,9 +4,9 @@ import { HoldfastError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
 import { objectId } from '../../model/ids.ts';
 import type { ObjectView, VmView } from '../../storage/api/storage.ts';
-import type { VmContext } from '../context/vm.ts';
 import { sortedByName } from '../name-order.ts';
 import type { ObjectInfo } from '../replies.ts';
+import type { VmContext } from '../vm/context.ts';
 
 function objectsOf({ storage }: VmContext, { vm, name }: VmView): ObjectInfo[] {
   return storage.objects(vm).map((view) => objectInfo(view, name));

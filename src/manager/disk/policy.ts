@@ -4,10 +4,10 @@ import { policyText, type StoragePolicy, strongestFirst } from '../../model/poli
 import { isFirmwareState } from '../../model/vm/firmware.ts';
 import { hardDisks, objectDisks } from '../../model/vm/vm.ts';
 import type { Storage, VmView } from '../../storage/api/storage.ts';
-import type { VmContext } from '../context/vm.ts';
 import { assertNotScratch } from '../definition/scratch.ts';
 import { assertObjectDisk } from '../definition/spec.ts';
 import { refused } from '../refused.ts';
+import type { VmContext } from '../vm/context.ts';
 import { findObject } from './objects.ts';
 
 export function createPolicySetting(context: VmContext) {

@@ -4,8 +4,8 @@ import { HoldfastError } from '../../model/errors.ts';
 import type { SizeChange } from '../../model/storage/disk-resize.ts';
 import type { DiskResized } from '../../schema/storage/disk.ts';
 import type { VmView } from '../../storage/api/storage.ts';
-import type { ManagerContext } from '../context/manager.ts';
-import { diskNamed } from './disk-named.ts';
+import { diskNamed } from '../disk-named.ts';
+import type { ManagerContext } from '../shared-context.ts';
 
 export function createDiskResizing({ dispatcher, runner }: ManagerContext) {
   const resize = dispatcher.define<{ disk: string; change: SizeChange }, DiskResized>({

@@ -5,10 +5,14 @@ import { readySnapshot } from '../../model/snapshots/chain.ts';
 import { namedStorageOf } from '../../model/storage/backing.ts';
 import { hardDisks } from '../../model/vm/vm.ts';
 import type { VmView } from '../../storage/api/storage.ts';
-import type { VmContext } from '../context/vm.ts';
 import { assertObjectDisk } from '../definition/spec.ts';
+import {
+  type DiskService,
+  type DiskServiceRequest,
+  recordExport,
+} from '../export/disk-services.ts';
+import type { VmContext } from '../vm/context.ts';
 import { assertReadable } from '../vm/in-use.ts';
-import { type DiskService, type DiskServiceRequest, recordExport } from './export.ts';
 
 /** Rejects with `already-running` or `lock-held` if the VM is not powered off. */
 export async function serveDisk(

@@ -4,8 +4,8 @@
 import { HoldfastError } from '../../model/errors.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
 import { within } from '../../ports/clock.ts';
-import type { ManagerContext } from '../context/manager.ts';
 import type { ManagerMessages } from '../messages.ts';
+import type { ManagerContext } from '../shared-context.ts';
 
 const probeTimeoutMs = 10_000;
 

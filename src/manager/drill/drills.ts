@@ -15,8 +15,8 @@ import type {
 } from '../../schema/cluster/drills.ts';
 import type { Task } from '../../schema/tasks.ts';
 import type { Capacity } from '../capacity/capacity.ts';
-import type { ManagerContext } from '../context/manager.ts';
 import type { ClusterHistory } from '../history/history.ts';
+import type { ManagerContext } from '../shared-context.ts';
 import type { TaskControl } from '../tasks/registry.ts';
 import { isOnline } from '../vm/views.ts';
 import { type DrillMessages, type Fault, requestTimeoutMs } from './messages.ts';

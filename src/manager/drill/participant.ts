@@ -6,7 +6,7 @@ import { drillLimits, drillRefusal } from '../../model/ha/drill.ts';
 import { requestOutcome } from '../../model/operations/conflicts.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
 import type { Timer } from '../../ports/clock.ts';
-import type { ManagerContext } from '../context/manager.ts';
+import type { ManagerContext } from '../shared-context.ts';
 import type { DrillMessages, Fault } from './messages.ts';
 import { anotherDrill } from './plan.ts';
 

@@ -8,11 +8,13 @@ import { attemptsKey, readAttempts } from '../../model/ha/restart.ts';
 import { hasTaskEnded } from '../../model/operations/task.ts';
 import type { WarningCode } from '../../model/warnings.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
+import { atOnce } from '../../ports/slices.ts';
 import type { DrillPlan, DrillSubject } from '../../schema/cluster/drills.ts';
 import type { Capacity } from '../capacity/capacity.ts';
-import type { ManagerContext } from '../context/manager.ts';
 import { findHost, stopBlockers } from '../maintenance/stop-check.ts';
 import { byName } from '../name-order.ts';
+import type { ManagerContext } from '../shared-context.ts';
+import { clusterStatus } from '../status.ts';
 import type { VmInfo } from '../vm/info.ts';
 import { type DrillMessages, type Fault, requestTimeoutMs } from './messages.ts';
 
@@ -81,7 +83,7 @@ export async function refusalsOf(
   const active = tasks.filter((task) => !hasTaskEnded(task));
   if (active.some(({ kind }) => kind === 'drill')) return [anotherDrill];
   const vms = context.views.infos();
-  const status = context.status(vms);
+  const status = atOnce(clusterStatus(context, vms));
   const degraded = [
     ...status.warnings.filter(({ code }) => degradations.includes(code)).map(({ text }) => text),
     ...status.hosts

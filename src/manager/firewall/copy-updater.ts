@@ -11,7 +11,7 @@ import { inTime, type Timer } from '../../ports/clock.ts';
 import { filterOf, inSlices } from '../../ports/slices.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { HostContext } from '../context/host.ts';
-import { type GroupSettings, newerCopy, usedGroups, withGroupCopies } from './copies.ts';
+import { type GroupSettings, newerCopy, usedGroups, withGroupCopies } from './group-copies.ts';
 import type { FirewallMessages } from './messages.ts';
 
 const scanMs = 5000;

@@ -11,7 +11,7 @@ import { entityTag } from '../../model/vm/entity-tag.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { HostContext } from '../context/host.ts';
 import { refused, within } from '../refused.ts';
-import { assertSmall, follows, isGroupId, usedGroups } from './copies.ts';
+import { assertSmall, follows, isGroupId, usedGroups } from './group-copies.ts';
 import type { EditResult, GroupChange, GroupEdit } from './messages.ts';
 import { checkedRule, checkedRules } from './rules.ts';
 

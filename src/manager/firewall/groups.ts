@@ -21,7 +21,9 @@ import type {
   FirewallOrphanReply,
 } from '../../schema/network/firewall.ts';
 import type { VmView } from '../../storage/api/storage.ts';
-import type { VmContext } from '../context/vm.ts';
+import type { VmContext } from '../vm/context.ts';
+import { CopyUpdater } from './copy-updater.ts';
+import { editGroup, unknownGroup, vmsWithGroups } from './editor.ts';
 import {
   follows,
   newerCopy,
@@ -29,9 +31,10 @@ import {
   severalGroups,
   usedGroups,
   withGroupCopies,
-} from './copies.ts';
-import { editGroup, unknownGroup, vmsWithGroups } from './editor.ts';
+} from './group-copies.ts';
 import type { EditResult, FirewallMessages, GroupChange, GroupEdit } from './messages.ts';
+
+type Context = VmContext & { readonly groupCopies: CopyUpdater };
 
 /** For each of two networks. A client gives up on a question after 5 s. */
 const askTimeoutMs = 2000;
@@ -41,11 +44,11 @@ type Adoption = { readonly group?: string; readonly replace?: boolean };
 type Found = StoredGroup & { readonly id: string };
 
 export class FirewallGroups {
-  readonly #context: VmContext;
+  readonly #context: Context;
   readonly #network: AnyNetwork<FirewallMessages>;
   readonly #edit: Editor<GroupEdit, EditResult>;
 
-  constructor(context: VmContext) {
+  constructor(context: Context) {
     this.#context = context;
     this.#network = new AnyNetwork(context.peers);
     this.#edit = context.settings.editor('firewall.edit', (edit, set) =>

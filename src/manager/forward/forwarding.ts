@@ -14,8 +14,8 @@ import {
 import type { HostId } from '../../model/ids.ts';
 import { type Outcome, type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import type { VmPlacement } from '../../storage/api/storage.ts';
-import type { VmContext } from '../context/vm.ts';
 import { assertAwakeSince, assertRequestIsFresh } from '../stalls.ts';
+import type { VmContext } from '../vm/context.ts';
 import type { Call, ForwardMessages } from './messages.ts';
 import { Proxies } from './proxies.ts';
 

@@ -5,7 +5,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import type { HostId, VmId } from '../../model/ids.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import type { VmPlacement } from '../../storage/api/storage.ts';
-import type { VmContext } from '../context/vm.ts';
+import type { VmContext } from '../vm/context.ts';
 import { isOnHaNetwork } from '../vm/views.ts';
 import { access, type ForwardMessages, type Reach, type VmReach } from './messages.ts';
 

@@ -16,7 +16,7 @@ import type {
 } from '../../ports/hypervisor/guest-agent.ts';
 import type { ExecRequestBody, GuestPasswordBody } from '../../schema/vm/guest-agent.ts';
 import { notRunning } from '../console/server.ts';
-import type { VmContext } from '../context/vm.ts';
+import type { VmContext } from '../vm/context.ts';
 import { hostOf } from '../vm/views.ts';
 import type { AgentCall, GuestAgentMessages } from './messages.ts';
 

@@ -5,15 +5,16 @@ import { getOrInsert } from '../../model/primitives/multimap.ts';
 import { collect, inSlices } from '../../ports/slices.ts';
 import type { ClusterReply, HostReply, ProblemReply } from '../../schema/cluster/cluster.ts';
 import type { Capacity } from '../capacity/capacity.ts';
-import type { ManagerContext } from '../context/manager.ts';
 import type { ClusterHistory } from '../history/history.ts';
 import type { HostInfo } from '../replies.ts';
+import type { ManagerContext } from '../shared-context.ts';
+import { clusterStatus } from '../status.ts';
 import type { VmInfo } from '../vm/info.ts';
+import { staleGuests } from '../vm/stale-guests.ts';
 import { isOnline } from '../vm/views.ts';
 import { unabridged } from '../warnings/vms.ts';
 import { Outages } from './outages.ts';
 import { problemsOf } from './problems.ts';
-import { staleGuests } from './stale-guests.ts';
 
 const maxJudgedVms = 1000;
 
@@ -37,7 +38,7 @@ export class ClusterHealth {
     await this.#outages.prepare();
     const { tolerance, warnings } = await this.#capacity.forecast();
     const vms = await this.#vms();
-    const status = await this.#context.statusInSlices(vms);
+    const status = await inSlices(this.#context.clock, clusterStatus(this.#context, vms));
     const hosts = this.#outages.addTo(status.hosts, () => vms);
     const whole = { ...status, hosts, tolerance, warnings: [...status.warnings, ...warnings] };
     return { ...whole, problems: await this.problemsOf(whole, vms) };

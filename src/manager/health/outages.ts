@@ -8,10 +8,10 @@ import { isDown, mayBeSplit } from '../../model/monitoring/split.ts';
 import { runnerService } from '../../model/vm/vm.ts';
 import { within } from '../../ports/clock.ts';
 import type { HostOutage, VmFate } from '../../schema/cluster/outage.ts';
-import type { VmContext } from '../context/vm.ts';
 import type { ClusterHistory } from '../history/history.ts';
 import { byName } from '../name-order.ts';
 import type { HostInfo } from '../replies.ts';
+import type { VmContext } from '../vm/context.ts';
 import type { VmInfo } from '../vm/info.ts';
 
 /** A status waits so long for the history. A later one has the result. */

@@ -6,12 +6,12 @@ import { anyVm, type Subject } from '../../model/facts/subject.ts';
 import { append } from '../../model/primitives/multimap.ts';
 import { namedStorageOf } from '../../model/storage/backing.ts';
 import { namesText } from '../../model/text/names-text.ts';
+import { sentence } from '../../model/text/sentence.ts';
 import { capitalised } from '../../model/text/state-words.ts';
 import type { WarningCode } from '../../model/warnings.ts';
 import { forEachOf, type Work } from '../../ports/slices.ts';
 import type { ProblemReply, WarningReply } from '../../schema/cluster/cluster.ts';
 import { abridged } from '../warnings/vms.ts';
-import { sentence } from '../why/finding.ts';
 import {
   type Account,
   type Cause,

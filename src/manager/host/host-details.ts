@@ -3,9 +3,9 @@
 import { hostUrlOf } from '../../model/host.ts';
 import { inSlices } from '../../ports/slices.ts';
 import type { HostReply } from '../../schema/cluster/cluster.ts';
-import type { ManagerContext } from '../context/manager.ts';
 import type { ClusterHealth } from '../health/health.ts';
 import type { HostInfo } from '../replies.ts';
+import type { ManagerContext } from '../shared-context.ts';
 import { deviceRepairs } from './device-repairs.ts';
 import { driveKeyOf, SystemPublisher } from './system-publisher.ts';
 

@@ -7,10 +7,10 @@ import type { HostId } from '../../model/ids.ts';
 import { Mutex } from '../../model/primitives/mutex.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import { pause } from '../../ports/clock.ts';
-import type { VmContext } from '../context/vm.ts';
 import { listObjects } from '../disk/objects.ts';
 import type { ManagerMessages } from '../messages.ts';
 import { assertAwakeSince } from '../stalls.ts';
+import type { VmContext } from '../vm/context.ts';
 import { isOnHaNetwork, isOnline } from '../vm/views.ts';
 import { dependentOn, possiblyOnlyOn } from './removal-impact.ts';
 

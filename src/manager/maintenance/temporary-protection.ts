@@ -19,7 +19,7 @@ import type { RunningVm } from '../../runner/api.ts';
 import { knownValue } from '../../storage/api/metadata.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { HostContext } from '../context/host.ts';
-import { temporaryMarks } from '../temporary/mark.ts';
+import { temporaryMarks } from '../records/temporary.ts';
 
 export class TemporaryProtection {
   readonly #context: HostContext;

@@ -8,8 +8,8 @@ import {
 } from '../../model/ha/migration.ts';
 import type { Precondition } from '../../model/settings/editor.ts';
 import type { MigrationDefaults, MigrationDefaultsChange } from '../../schema/vm/migration.ts';
-import type { ManagerContext } from '../context/manager.ts';
-import { faultyTargetText } from './faulty-target.ts';
+import { faultyTargetText } from '../power/faulty-target.ts';
+import type { ManagerContext } from '../shared-context.ts';
 
 export function createMigrations(context: ManagerContext) {
   const { views, upgrade, forwarding, settings } = context;

@@ -7,7 +7,8 @@ import { isDisarmed } from '../../model/settings/settings.ts';
 import { within } from '../../ports/clock.ts';
 import { forEachOf, inSlices, type Work } from '../../ports/slices.ts';
 import type { Capacity } from '../capacity/capacity.ts';
-import type { ManagerContext } from '../context/manager.ts';
+import type { ManagerContext } from '../shared-context.ts';
+import { clusterStatus } from '../status.ts';
 import type { VmInfo } from '../vm/info.ts';
 import { isOnHaNetwork } from '../vm/views.ts';
 import { usedFaults } from '../warnings/networks.ts';
@@ -71,7 +72,7 @@ export class HostMonitoring {
     ]);
     const vms: VmInfo[] = [];
     const objects = await inSlices(clock, this.#visitVms(vms));
-    const status = await this.#context.statusInSlices(vms);
+    const status = await inSlices(this.#context.clock, clusterStatus(this.#context, vms));
     const reached = ha.hosts().filter((host) => isOnHaNetwork(host, timings));
     return {
       status: { ...status, warnings: [...status.warnings, ...(forecast?.warnings ?? [])] },

@@ -2,12 +2,12 @@
 
 import type { Capacity } from '../capacity/capacity.ts';
 import { loggingAs } from '../context/host.ts';
-import type { ManagerContext } from '../context/manager.ts';
 import { ProblemAnnouncer } from '../health/announcer.ts';
 import { ClusterHealth } from '../health/health.ts';
 import { watchCutOffGuests } from '../history/availability/cut-off-watch.ts';
 import type { ClusterHistory } from '../history/history.ts';
 import { createHostDetails } from '../host/host-details.ts';
+import type { ManagerContext } from '../shared-context.ts';
 import { createExplainer } from '../why/explainer.ts';
 import { EmailNotifications } from './email/email-notifications.ts';
 import { HostMonitoring } from './monitoring.ts';

@@ -5,8 +5,8 @@ import { HoldfastError } from '../../model/errors.ts';
 import { hostId } from '../../model/ids.ts';
 import { maxReceivers } from '../../model/monitoring/webhook.ts';
 import type { Clock } from '../../ports/clock.ts';
+import { createEventLog } from '../context/event-log.ts';
 import type { HostContext } from '../context/host.ts';
-import { createEventLog } from '../history/event-log.ts';
 import { maxQueuedEvents, retryDelaysMs, Webhooks } from './webhooks.ts';
 
 const url = 'https://user:pass@receiver.invalid:8443/secret-path';

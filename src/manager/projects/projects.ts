@@ -16,12 +16,12 @@ import type { SetSetting, SettingWrite } from '../../model/settings/settings.ts'
 import { atOnce, flatMapOf, inSlices, pacing, type Work } from '../../ports/slices.ts';
 import type { ProjectChangeBody, ProjectReply } from '../../schema/access/projects.ts';
 import type { VmView } from '../../storage/api/storage.ts';
-import { repositoriesOf } from '../backup/repository/requests.ts';
 import { checkedRange } from '../cards/security.ts';
-import type { ManagerContext } from '../context/manager.ts';
+import { violationsOf } from '../quotas/card-rules.ts';
+import { totalOf, usageOf } from '../quotas/usage.ts';
 import { refused } from '../refused.ts';
-import { violationsOf } from './card-rules.ts';
-import { totalOf, usageOf } from './usage.ts';
+import { repositoriesOf } from '../repositories/requests.ts';
+import type { ManagerContext } from '../shared-context.ts';
 
 const maxProjects = 200;
 const maxGrants = 2000;

@@ -7,7 +7,7 @@ import { footprintOf, footprintText, freed } from '../../model/ha/footprint.ts';
 import { added, lackText, requiredDevices } from '../../model/passthrough/counts.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
 import type { VmView } from '../../storage/api/storage.ts';
-import type { ManagerContext } from '../context/manager.ts';
+import type { ManagerContext } from '../shared-context.ts';
 
 export function assertRoomToRevert(
   { ha, views }: Pick<ManagerContext, 'ha' | 'views'>,

@@ -10,12 +10,12 @@ import {
   type SnapshotRequest,
 } from '../../model/snapshots/edits.ts';
 import { maxDescriptionLength } from '../../model/vm/snapshot.ts';
-import type { ManagerContext } from '../context/manager.ts';
 import { assertSomeHostIsLargeEnough } from '../definition/parts/hardware.ts';
+import type { TaskDefinition } from '../dispatch/definition.ts';
 import { IdentityInUse, identityOf } from '../identity/identity.ts';
 import { assertPoolsHaveDevices, poolLackOf } from '../pools/supply.ts';
 import { refused } from '../refused.ts';
-import type { TaskDefinition } from '../tasks/definition.ts';
+import type { ManagerContext } from '../shared-context.ts';
 import { assertRoomToRevert } from './revert-room.ts';
 
 type SnapshotTask<Change> = TaskDefinition<

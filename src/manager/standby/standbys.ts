@@ -21,17 +21,17 @@ import type {
 } from '../../schema/standby/standbys.ts';
 import type { Task } from '../../schema/tasks.ts';
 import type { VmView } from '../../storage/api/storage.ts';
-import { repositoryNamed } from '../backup/named/resolving.ts';
 import { responsibility } from '../backup/schedules/duty.ts';
+import { removeVm } from '../life-cycle/life-cycle.ts';
 import { byName } from '../name-order.ts';
 import { assertPoolMapping } from '../pools/supply.ts';
+import { standbyInfo, standbyViews } from '../records/standbys.ts';
 import { refused } from '../refused.ts';
-import { removeVm } from '../vm/life-cycle.ts';
+import { repositoryNamed } from '../repositories/resolving.ts';
 import { backupNamed, backupsTagged, createStandby } from './follow/first-copy.ts';
 import { Follower } from './follow/follower.ts';
 import { followedTags, publishGaps, untendedVms } from './follow/gaps.ts';
 import type { StandbyContext } from './follow/plan.ts';
-import { standbyInfo, standbyViews } from './records.ts';
 
 export class StandbyVms {
   readonly #context: StandbyContext;

@@ -2,10 +2,10 @@
 
 import { asHoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
-import type { ManagerContext } from '../context/manager.ts';
-import { removeVm } from '../vm/life-cycle.ts';
+import { removeVm } from '../life-cycle/life-cycle.ts';
+import { temporaryMarks, temporaryService } from '../records/temporary.ts';
+import type { ManagerContext } from '../shared-context.ts';
 import { isOnline } from '../vm/views.ts';
-import { temporaryMarks, temporaryService } from './mark.ts';
 
 const intervalMs = 5000;
 /** A wrong guess that a host is gone only makes its task fail. */

@@ -10,12 +10,17 @@ import type { VmId } from '../../model/ids.ts';
 import { formatDuration } from '../../model/quantities.ts';
 import type { Consoles } from '../console/consoles.ts';
 import { chunkBytes } from '../console/rpc.ts';
-import type { ManagerContext } from '../context/manager.ts';
 import type { VmCopy } from '../definition/copy.ts';
 import { keeps } from '../definition/origins.ts';
 import type { GuestAgents } from '../guest-agent/guest-agents.ts';
+import {
+  ownerKey,
+  type TemporaryMark,
+  temporaryMarks,
+  temporaryService,
+} from '../records/temporary.ts';
+import type { ManagerContext } from '../shared-context.ts';
 import type { TaskControl } from '../tasks/registry.ts';
-import { ownerKey, type TemporaryMark, temporaryMarks, temporaryService } from './mark.ts';
 import { Sweeper } from './sweeper.ts';
 
 const pingMs = 1000;

@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { epoch, hostId, vmId } from '../../model/ids.ts';
 import { timings } from '../../model/limits.ts';
 import type { HostContext } from '../context/host.ts';
-import type { DiskServices } from '../disk/export.ts';
+import type { DiskServices } from '../export/disk-services.ts';
 import { createVmViews } from './views.ts';
 
 it('asks HA once for the list of all VMs, and not for each of them', () => {

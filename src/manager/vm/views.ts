@@ -20,11 +20,11 @@ import { withoutDeviceLabels } from '../../model/vm/device-labels/labels.ts';
 import { type PowerState, startFields, type VmSpec } from '../../model/vm/vm.ts';
 import type { PendingChange } from '../../schema/vm/vm.ts';
 import type { Accessibility, VmView } from '../../storage/api/storage.ts';
-import { backupAges } from '../backup/status.ts';
-import { withGroupNames } from '../cards/setting.ts';
 import type { HostContext } from '../context/host.ts';
 import { sightOf } from '../context/sight.ts';
-import type { DiskServices } from '../disk/export.ts';
+import type { DiskServices } from '../export/disk-services.ts';
+import { backupAges } from '../records/backup-status.ts';
+import { withGroupNames } from './group-names.ts';
 import { guestFaults } from './guest-faults.ts';
 import type { VmInfo } from './info.ts';
 

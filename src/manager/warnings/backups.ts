@@ -7,7 +7,7 @@ import { type Subject, vmSubject } from '../../model/facts/subject.ts';
 import { namesText } from '../../model/text/names-text.ts';
 import { type Warning, warning } from '../../model/warnings.ts';
 import type { BackupJobReply } from '../../schema/backup/jobs.ts';
-import type { ScheduleInfo } from '../backup/schedules/api.ts';
+import type { ScheduleInfo } from '../records/schedule-info.ts';
 import { firstFew } from './vms.ts';
 
 export function backupWarnings(schedules: readonly ScheduleInfo[]): Warning[] {

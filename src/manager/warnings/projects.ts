@@ -4,7 +4,7 @@ import { vmSubject } from '../../model/facts/subject.ts';
 import type { ClusterSettings } from '../../model/settings/settings.ts';
 import { type Warning, warning } from '../../model/warnings.ts';
 import { flatMapOf, type Work } from '../../ports/slices.ts';
-import { violationsOf } from '../projects/card-rules.ts';
+import { violationsOf } from '../quotas/card-rules.ts';
 import type { VmInfo } from '../vm/info.ts';
 import { firstFew } from './vms.ts';
 

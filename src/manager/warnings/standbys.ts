@@ -6,6 +6,8 @@ import { formatDuration } from '../../model/quantities.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
 import { type Warning, warning } from '../../model/warnings.ts';
 import type { StandbyReply, StandbyTagReply } from '../../schema/standby/standbys.ts';
+import { ownerships, supersededWarning } from '../records/ownership.ts';
+import type { VmContext } from '../vm/context.ts';
 import { firstFew } from './vms.ts';
 
 const codes = ['standby-missing', 'standby-failed', 'standby-late'] as const;
@@ -53,4 +55,12 @@ function warningsOf({ vm, name, ageMs, rpoMs, isLate, problem }: StandbyReply): 
     vmSubject({ vm, name }),
   );
   return [...(problem === null ? [] : [failed]), ...(isLate ? [late] : [])];
+}
+
+export function supersededWarnings(context: VmContext): Warning[] {
+  return [...ownerships(context)].flatMap(([vm, ownership]) => {
+    const view = context.storage.vm(vm);
+    if (view?.lifecycle !== 'ready' || view.spec.standby || ownership.entry.vm === vm) return [];
+    return supersededWarning(view, ownership, context.views.running(view) !== null);
+  });
 }

@@ -8,23 +8,22 @@ import type { Warning } from '../../model/warnings.ts';
 import { type Work } from '../../ports/slices.ts';
 import type { DamagedDisk } from '../../storage/api/storage.ts';
 import { addressWarnings } from '../address/status.ts';
-import { jobInfos } from '../backup/jobs/job-records.ts';
-import { scheduleInfos } from '../backup/schedules/records.ts';
-import type { VmContext } from '../context/vm.ts';
 import { conversionWarnings } from '../disk/conversion.ts';
-import { duplicateWarnings } from '../identity/duplicates.ts';
 import { hostsInService } from '../maintenance/stop-check.ts';
 import { poolWarnings } from '../pools/warnings.ts';
+import { jobInfos } from '../records/backup-jobs.ts';
+import { scheduleInfos } from '../records/backup-schedules.ts';
+import { standbyInfo, standbyViews } from '../records/standbys.ts';
+import { temporaryMarks } from '../records/temporary.ts';
 import type { ClusterStatus } from '../replies.ts';
+import type { ManagerContext } from '../shared-context.ts';
 import { followedTags } from '../standby/follow/gaps.ts';
-import { supersededWarnings } from '../standby/promotion/ownership.ts';
-import { standbyInfo, standbyViews } from '../standby/records.ts';
-import { temporaryMarks } from '../temporary/mark.ts';
 import { updateWarnings } from '../update/status.ts';
 import type { VmInfo } from '../vm/info.ts';
 import { backupWarnings, jobWarnings } from './backups.ts';
 import { caKeyWarnings, caRotationWarnings } from './ca-key.ts';
 import { clockWarnings } from './clocks.ts';
+import { duplicateWarnings } from './duplicates.ts';
 import { encryptionWarnings } from './encryption.ts';
 import { firewallWarnings } from './firewall.ts';
 import { hostFaultWarnings } from './host-faults.ts';
@@ -36,14 +35,14 @@ import { projectWarnings } from './projects.ts';
 import { qemuWarnings } from './qemu.ts';
 import { ruleWarnings } from './rules.ts';
 import { settingWarnings } from './settings.ts';
-import { standbyWarnings } from './standbys.ts';
+import { standbyWarnings, supersededWarnings } from './standbys.ts';
 import { storageWarnings } from './storages.ts';
 import { unreadableWarnings } from './unreadable.ts';
 import { vmWarnings } from './vms.ts';
 
 /** Causes come before their effects. */
 export function* clusterWarnings(
-  context: VmContext,
+  context: ManagerContext,
   status: Omit<ClusterStatus, 'warnings'>,
   vms: readonly VmInfo[],
   causesOf: (vm: VmId) => Subject[],
@@ -100,7 +99,10 @@ function* step(source: () => readonly Warning[]): Work<readonly Warning[]> {
   return source();
 }
 
-function mayAccept({ upgrade, storage }: VmContext, { vm, canBeOpened }: DamagedDisk): boolean {
+function mayAccept(
+  { upgrade, storage }: ManagerContext,
+  { vm, canBeOpened }: DamagedDisk,
+): boolean {
   const view = storage.vm(vm);
   if (view === null || !canBeOpened || !upgrade.has('blockAcceptance')) return false;
   return view.spec.standby === undefined && !temporaryMarks(storage, [vm]).has(vm);

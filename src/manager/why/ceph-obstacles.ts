@@ -9,8 +9,9 @@ import {
   problemText,
   type StorageProblem,
 } from '../../model/storage-problem.ts';
+import { sentence } from '../../model/text/sentence.ts';
 import type { Advice } from '../../schema/monitoring/why.ts';
-import { byHand, finding, type Obstacle, run, sentence } from './finding.ts';
+import { byHand, finding, type Obstacle, run } from './finding.ts';
 import type { Condition, HostFacts } from './host-facts.ts';
 import type { VmFacts } from './vm-facts.ts';
 

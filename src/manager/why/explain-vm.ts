@@ -5,7 +5,7 @@ import type { HostId } from '../../model/ids.ts';
 import { type VmReason } from '../../model/monitoring/explanation.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
 import { type Finding, type VmExplanationReply } from '../../schema/monitoring/why.ts';
-import { supersededWarning } from '../standby/promotion/ownership.ts';
+import { supersededWarning } from '../records/ownership.ts';
 import { byCommand, finding, run } from './finding.ts';
 import { viewpointOf } from './survey.ts';
 import type { VmFacts } from './vm-facts.ts';

@@ -10,8 +10,8 @@ import type {
   HostExplanationReply,
   VmExplanationReply,
 } from '../../schema/monitoring/why.ts';
-import type { ManagerContext } from '../context/manager.ts';
 import type { ClusterHealth } from '../health/health.ts';
+import type { ManagerContext } from '../shared-context.ts';
 import { explainHost } from './explain-host.ts';
 import { explainVm } from './explain-vm.ts';
 import type { Observation } from './messages.ts';

@@ -7,6 +7,7 @@ import {
   commandOf,
 } from '../../model/facts/action.ts';
 import type { VmReason } from '../../model/monitoring/explanation.ts';
+import { sentence } from '../../model/text/sentence.ts';
 import type { Advice, Finding } from '../../schema/monitoring/why.ts';
 
 /** One failed host can affect hundreds of others or of VMs, so lists and advice name only the first few. */
@@ -20,10 +21,6 @@ export function finding<Reason extends string>(
 ): Finding<Reason> {
   const nothing = { details: [], since: null, next: null, hosts: [], vms: [], object: null };
   return { reason, text: sentence(text), ...nothing, actions: [], ...more };
-}
-
-export function sentence(text: string): string {
-  return text.endsWith('.') ? text : `${text}.`;
 }
 
 export function run<Route extends ActionRoute>(

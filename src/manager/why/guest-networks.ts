@@ -9,10 +9,11 @@ import {
   networksOf,
   sharedRemedy,
 } from '../../model/network/guest-networks.ts';
+import { sentence } from '../../model/text/sentence.ts';
 import { capitalised } from '../../model/text/state-words.ts';
 import type { Advice, Finding } from '../../schema/monitoring/why.ts';
 import { hostsSharing } from '../warnings/networks.ts';
-import { byHand, finding, inspectHosts, run, sentence } from './finding.ts';
+import { byHand, finding, inspectHosts, run } from './finding.ts';
 import type { Condition, HostFacts } from './host-facts.ts';
 import type { VmFacts } from './vm-facts.ts';
 

@@ -9,7 +9,7 @@ import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import { stallKinds } from '../../ports/hypervisor/stalls.ts';
 import type { Viewpoint } from '../../schema/monitoring/why.ts';
 import type { VmView } from '../../storage/api/storage.ts';
-import type { ManagerContext } from '../context/manager.ts';
+import type { ManagerContext } from '../shared-context.ts';
 import { isOnHaNetwork } from '../vm/views.ts';
 import type { Observation, Subject, VmObservation, WhyMessages } from './messages.ts';
 

@@ -18,13 +18,14 @@ import { lackText, missingCount, requiredDevices } from '../../model/passthrough
 import { roundSize } from '../../model/quantities.ts';
 import { partName } from '../../model/redundancy.ts';
 import { savedMemoryOf } from '../../model/snapshots/saved-memory.ts';
+import { sentence } from '../../model/text/sentence.ts';
 import { unmetRequirement, unmetText } from '../../model/vm/capabilities.ts';
 import { hardDisks, objectDisks, rbdDisks, restartPriorities } from '../../model/vm/vm.ts';
 import type { Advice } from '../../schema/monitoring/why.ts';
 import { isOnline } from '../vm/views.ts';
 import { becauseOf } from './absence.ts';
 import { deviceObstacle, missingPoolObstacle } from './device-obstacle.ts';
-import { byCommand, byHand, inspectHosts, named, type Obstacle, run, sentence } from './finding.ts';
+import { byCommand, byHand, inspectHosts, named, type Obstacle, run } from './finding.ts';
 import type { VmFacts } from './vm-facts.ts';
 
 /** The fields that a finding takes from an obstacle. */

@@ -14,12 +14,13 @@ import {
   stepBeforeMirroring,
 } from '../../model/storage/shrinking.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
+import { sentence } from '../../model/text/sentence.ts';
 import { unreadableFix, unreadableText } from '../../model/text/unreadable-text.ts';
 import { settingValue } from '../../model/vm/settings/values.ts';
 import { hardDisks, isObjectDisk } from '../../model/vm/vm.ts';
 import type { Advice, Finding } from '../../schema/monitoring/why.ts';
 import { becauseOf } from './absence.ts';
-import { byHand, finding, inspectHosts, named, run, sentence } from './finding.ts';
+import { byHand, finding, inspectHosts, named, run } from './finding.ts';
 import { networkRisk } from './guest-networks.ts';
 import type { VmFacts } from './vm-facts.ts';
 import { ruleChanges } from './vm-obstacles.ts';

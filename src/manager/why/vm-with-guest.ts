@@ -7,11 +7,12 @@ import type { Migration } from '../../model/ha/migration.ts';
 import type { VmReason, VmState } from '../../model/monitoring/explanation.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
+import { sentence } from '../../model/text/sentence.ts';
 import { shutdownGraceOf } from '../../model/vm/shutdown-grace.ts';
 import type { Advice, Finding } from '../../schema/monitoring/why.ts';
 import { hangEvidence } from '../vm/guest-faults.ts';
 import { cephStall } from './ceph-obstacles.ts';
-import { byHand, finding, inspectHosts, named, run, sentence } from './finding.ts';
+import { byHand, finding, inspectHosts, named, run } from './finding.ts';
 import type { VmFacts } from './vm-facts.ts';
 import { about, hostObstacle, recoveryOf, storageObstacle } from './vm-obstacles.ts';
 

@@ -5,18 +5,10 @@ import type { HostId } from '../../model/ids.ts';
 import type { VmReason } from '../../model/monitoring/explanation.ts';
 import { savedMemoryOf } from '../../model/snapshots/saved-memory.ts';
 import { roughDuration } from '../../model/text/rough-duration.ts';
+import { sentence } from '../../model/text/sentence.ts';
 import type { Advice, Finding } from '../../schema/monitoring/why.ts';
 import { cephObstacle } from './ceph-obstacles.ts';
-import {
-  byCommand,
-  byHand,
-  finding,
-  inspectHosts,
-  named,
-  type Obstacle,
-  run,
-  sentence,
-} from './finding.ts';
+import { byCommand, byHand, finding, inspectHosts, named, type Obstacle, run } from './finding.ts';
 import type { Failover, VmFacts } from './vm-facts.ts';
 import { about, hostObstacle, shutdownObstacle, storageObstacle } from './vm-obstacles.ts';
 import type { Verdict } from './vm-with-guest.ts';

@@ -1,7 +1,7 @@
 // Handlers for what-if, admission control, and the balancing of VMs and disks.
 
 import type { Manager } from '../../../manager/api.ts';
-import { diskBalanceTask } from '../../../manager/tasks/cluster-tasks.ts';
+import { diskBalanceTask } from '../../../manager/request-tasks/cluster-tasks.ts';
 import { hostId } from '../../../model/ids.ts';
 import type { capacityRoutes } from '../../routes/cluster/capacity.ts';
 import { conditionOf } from '../conventions/setting-tags.ts';

@@ -1,7 +1,7 @@
 // Handlers for draining and removing a host's devices, and for requiring that they are encrypted.
 
 import type { Manager } from '../../../manager/api.ts';
-import { deviceDrainTask } from '../../../manager/tasks/cluster-tasks.ts';
+import { deviceDrainTask } from '../../../manager/request-tasks/cluster-tasks.ts';
 import type { deviceRoutes } from '../../routes/cluster/devices.ts';
 import { namingTask } from '../conventions/task-replies.ts';
 import type { Handlers } from '../handlers.ts';

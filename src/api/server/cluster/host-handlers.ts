@@ -1,7 +1,7 @@
 // Handlers for the hosts: joining, certificates, restarts and removal.
 
 import type { Manager } from '../../../manager/api.ts';
-import { removeHostTask } from '../../../manager/tasks/cluster-tasks.ts';
+import { removeHostTask } from '../../../manager/request-tasks/cluster-tasks.ts';
 import { limits } from '../../../model/limits.ts';
 import type {
   CaKeyShareReply,

@@ -5,7 +5,7 @@ import {
   clusterShutdownTask,
   hostShutdownTask,
   maintenanceTask,
-} from '../../../manager/tasks/cluster-tasks.ts';
+} from '../../../manager/request-tasks/cluster-tasks.ts';
 import type { maintenanceRoutes } from '../../routes/cluster/maintenance.ts';
 import { conditionOf } from '../conventions/setting-tags.ts';
 import { namingTask, replyAfterTask } from '../conventions/task-replies.ts';

@@ -1,7 +1,7 @@
 // Handlers for the rolling update of a cluster.
 
 import type { Manager } from '../../../manager/api.ts';
-import { updateTask } from '../../../manager/tasks/cluster-tasks.ts';
+import { updateTask } from '../../../manager/request-tasks/cluster-tasks.ts';
 import type { updateRoutes } from '../../routes/cluster/update.ts';
 import { namingTask } from '../conventions/task-replies.ts';
 import type { Handlers } from '../handlers.ts';

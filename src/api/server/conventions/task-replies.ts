@@ -3,8 +3,8 @@
 
 import type { FastifyReply } from 'fastify';
 import type { Manager, VmInfo } from '../../../manager/api.ts';
+import { vmActionTask } from '../../../manager/request-tasks/vm-tasks.ts';
 import type { StartedTask } from '../../../manager/tasks/registry.ts';
-import { vmActionTask } from '../../../manager/tasks/vm-tasks.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import { taskLimits } from '../../../model/operations/task.ts';
 import type { Task } from '../../../schema/tasks.ts';

@@ -2,10 +2,10 @@
 // so that queries and alerts never meet a missing series. docs/reference/metrics.md lists them.
 
 import type { HostInfo, Snapshot } from '../../../manager/api.ts';
-import type { ScheduleInfo, VmAges } from '../../../manager/backup/schedules/api.ts';
 import type { Counts, GuestMeasurement } from '../../../manager/monitoring/api.ts';
 import type { DeliveryStatus } from '../../../manager/monitoring/delivery-queue.ts';
 import type { PoolCount } from '../../../manager/pools/members.ts';
+import type { ScheduleInfo, VmAges } from '../../../manager/records/schedule-info.ts';
 import { eventTypes } from '../../../model/events.ts';
 import type { DiskIo } from '../../../model/monitoring/disk-io.ts';
 import { tally } from '../../../model/primitives/totals.ts';

@@ -2,7 +2,7 @@
 
 import { isAbsolute } from 'node:path';
 import type { Manager } from '../../../manager/api.ts';
-import { diskPolicyTask } from '../../../manager/tasks/vm-tasks.ts';
+import { diskPolicyTask } from '../../../manager/request-tasks/vm-tasks.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import { hostId } from '../../../model/ids.ts';
 import type { diskRoutes } from '../../routes/storage/disks.ts';

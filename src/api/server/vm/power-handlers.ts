@@ -1,7 +1,7 @@
 // Handlers for starting, stopping and suspending VMs.
 
 import type { Manager } from '../../../manager/api.ts';
-import { vmActionTask } from '../../../manager/tasks/vm-tasks.ts';
+import { vmActionTask } from '../../../manager/request-tasks/vm-tasks.ts';
 import { hostId } from '../../../model/ids.ts';
 import type { powerRoutes } from '../../routes/vm/power.ts';
 import { replyAfterAction, replyWithTask } from '../conventions/task-replies.ts';

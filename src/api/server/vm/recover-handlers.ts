@@ -1,7 +1,7 @@
 // Handlers for making a new VM from what is left of an inaccessible one.
 
 import type { Manager } from '../../../manager/api.ts';
-import { recoverVmTask } from '../../../manager/tasks/vm-tasks.ts';
+import { recoverVmTask } from '../../../manager/request-tasks/vm-tasks.ts';
 import type { recoverRoutes } from '../../routes/vm/recover.ts';
 import { replyAfterTask } from '../conventions/task-replies.ts';
 import type { Handlers } from '../handlers.ts';

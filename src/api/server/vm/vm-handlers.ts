@@ -1,7 +1,7 @@
 // Handlers for listing, creating, changing and removing VMs.
 
 import type { Manager, VmRequest } from '../../../manager/api.ts';
-import { createVmTask } from '../../../manager/tasks/vm-tasks.ts';
+import { createVmTask } from '../../../manager/request-tasks/vm-tasks.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import { hostId } from '../../../model/ids.ts';
 import { matcherOf, vmTerms } from '../../../model/search.ts';

@@ -10,17 +10,20 @@ import type { DeviceSettings } from '../../../model/passthrough/requests.ts';
 import type { TestRequestBody, TestTaskResult } from '../../../schema/backup/boot-test.ts';
 import type { Task } from '../../../schema/tasks.ts';
 import type { RequestCheck } from '../../../schema/vm/vm-request-check.ts';
-import type { ManagerContext } from '../../context/manager.ts';
 import { testNotes } from '../../pools/supply.ts';
+import { changeStatus, refreshStatus } from '../../records/backup-status.ts';
 import { refused } from '../../refused.ts';
+import {
+  addressOf,
+  type RepositoryRequest,
+  requireRepositories,
+} from '../../repositories/requests.ts';
+import type { ManagerContext } from '../../shared-context.ts';
 import type { TaskControl } from '../../tasks/registry.ts';
 import type { TemporaryVms } from '../../temporary/temporary-vms.ts';
-import { requireRepositories } from '../repository/access.ts';
-import { addressOf, type RepositoryRequest } from '../repository/requests.ts';
-import { type RestoreOrder, restoreVm } from '../repository/restore-job.ts';
-import { planRestore } from '../repository/restore-plan.ts';
 import { newestFor } from '../repository/selection.ts';
-import { changeStatus, refreshStatus } from '../status.ts';
+import { type RestoreOrder, restoreVm } from '../restore/restore-job.ts';
+import { planRestore } from '../restore/restore-plan.ts';
 
 const defaultTimeoutMs = 600_000;
 

@@ -8,14 +8,14 @@ import { asHoldfastError, HoldfastError, isError, reworded } from '../../../mode
 import { hardDisks, isScratch } from '../../../model/vm/vm.ts';
 import type { OnProgress, RepositoryJob, SourceDisk } from '../../../ports/backup-repositories.ts';
 import type { CreatedBackupReply } from '../../../schema/backup/create.ts';
-import type { ManagerContext } from '../../context/manager.ts';
-import { ownershipOf, placeOf } from '../../standby/promotion/ownership.ts';
+import { jobsToSave } from '../../records/backup-jobs.ts';
+import { changeStatus } from '../../records/backup-status.ts';
+import { ownershipOf, placeOf } from '../../records/ownership.ts';
+import { requireRepositories } from '../../repositories/requests.ts';
+import type { ManagerContext } from '../../shared-context.ts';
 import type { TaskControl } from '../../tasks/registry.ts';
-import { jobsToSave } from '../jobs/job-records.ts';
 import type { BackupOrder } from '../order.ts';
-import { requireRepositories } from '../repository/access.ts';
 import { schedulesToSave } from '../restore/saved-schedules.ts';
-import { changeStatus } from '../status.ts';
 
 export class BackupJob {
   readonly #context: ManagerContext;

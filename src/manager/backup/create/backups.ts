@@ -2,12 +2,11 @@
 
 import { roundSize } from '../../../model/quantities.ts';
 import type { BackupRequest, CreatedBackupReply } from '../../../schema/backup/create.ts';
-import type { ManagerContext } from '../../context/manager.ts';
-import type { TaskDefinition } from '../../tasks/definition.ts';
+import type { TaskDefinition } from '../../dispatch/definition.ts';
+import { addressOf, requireRepositories } from '../../repositories/requests.ts';
+import type { ManagerContext } from '../../shared-context.ts';
 import { assertAccessible } from '../../vm/in-use.ts';
 import type { BackupOrder } from '../order.ts';
-import { requireRepositories } from '../repository/access.ts';
-import { addressOf } from '../repository/requests.ts';
 import { openTarget } from '../target.ts';
 import { BackupJob } from './backup-job.ts';
 

@@ -5,10 +5,10 @@ import { type JobProgress, progressKeyOf } from '../../../model/backup/job.ts';
 import type { HostId, VmId } from '../../../model/ids.ts';
 import { AnyNetwork } from '../../../peer/any-network.ts';
 import type { Message } from '../../../peer/typed-peer.ts';
-import { readValues } from '../metadata.ts';
+import { readCovered, readJob } from '../../records/backup-jobs.ts';
+import { readValues } from '../../records/backup-values.ts';
 import type { ScheduleContext } from '../schedules/context.ts';
 import { coordinatorOf } from '../schedules/duty.ts';
-import { readCovered, readJob } from './job-records.ts';
 
 type Request = {
   readonly job: string;

@@ -14,9 +14,9 @@ import { utcText } from '../../../model/calendar/local-time.ts';
 import { asHoldfastError } from '../../../model/errors.ts';
 import { namesText } from '../../../model/text/names-text.ts';
 import { sortedByName } from '../../name-order.ts';
+import type { CoveredVms } from '../../records/backup-jobs.ts';
 import type { ScheduleContext } from '../schedules/context.ts';
 import { coordinatorOf } from '../schedules/duty.ts';
-import type { CoveredVms } from './job-records.ts';
 
 /** After a step of the clock or a restart, the VMs get this long to begin before their run is given up. */
 const graceMs = 30_000;

@@ -20,9 +20,6 @@ import { assertRoom, type Precondition } from '../../../model/settings/editor.ts
 import { unknownProject } from '../../../model/settings/projects.ts';
 import { atOnce, inSlices } from '../../../ports/slices.ts';
 import type { BackupJobBody, BackupJobReply, JobSavedReply } from '../../../schema/backup/jobs.ts';
-import { assertAccessible } from '../../vm/in-use.ts';
-import type { ScheduleContext } from '../schedules/context.ts';
-import { checkSettings, openRepository } from '../schedules/settings.ts';
 import {
   type CoveredVms,
   changeProgress,
@@ -31,7 +28,10 @@ import {
   jobInfos,
   readCovered,
   readJob,
-} from './job-records.ts';
+} from '../../records/backup-jobs.ts';
+import { assertAccessible } from '../../vm/in-use.ts';
+import type { ScheduleContext } from '../schedules/context.ts';
+import { checkSettings, openRepository } from '../schedules/settings.ts';
 import type { JobSummaries } from './job-summaries.ts';
 
 export class BackupJobs {

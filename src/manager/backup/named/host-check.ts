@@ -7,7 +7,7 @@ import { AnyNetwork } from '../../../peer/any-network.ts';
 import type { Message } from '../../../peer/typed-peer.ts';
 import type { RepositoryCheckReply } from '../../../schema/backup/repositories.ts';
 import type { HostContext } from '../../context/host.ts';
-import { requireRepositories } from '../repository/access.ts';
+import { requireRepositories } from '../../repositories/requests.ts';
 
 type Finding = RepositoryCheckReply['hosts'][number];
 

@@ -15,17 +15,17 @@ import type {
   RepositorySavedReply,
 } from '../../../schema/backup/repositories.ts';
 import type { HostContext } from '../../context/host.ts';
+import { readJobs } from '../../records/backup-jobs.ts';
+import { scheduleInfos } from '../../records/backup-schedules.ts';
+import type { ScheduleInfo } from '../../records/schedule-info.ts';
+import { assertNotFollowed } from '../../records/standbys.ts';
 import { refused } from '../../refused.ts';
-import { assertNotFollowed } from '../../standby/records.ts';
-import { readJobs } from '../jobs/job-records.ts';
-import { requireRepositories } from '../repository/access.ts';
-import type { ScheduleInfo } from '../schedules/api.ts';
-import { scheduleInfos } from '../schedules/records.ts';
+import { requireRepositories } from '../../repositories/requests.ts';
+import { repositoryNamed } from '../../repositories/resolving.ts';
 import { openTarget } from '../target.ts';
 import { accessOf } from './definition.ts';
 import { createHostCheck } from './host-check.ts';
 import { lockWarnings } from './lock-warning.ts';
-import { repositoryNamed } from './resolving.ts';
 
 export class NamedRepositories {
   readonly #context: HostContext;

@@ -20,10 +20,10 @@ import type { PruneRequestBody, VerifyRequestBody } from '../../../schema/backup
 import type { BackupCardsReply } from '../../../schema/backup/restore.ts';
 import type { PruneTaskResult, VerifyTaskResult } from '../../../schema/backup/results.ts';
 import type { Task } from '../../../schema/tasks.ts';
-import type { ManagerContext } from '../../context/manager.ts';
+import { refreshStatus } from '../../records/backup-status.ts';
+import { addressOf, type RepositoryRequest, repositoriesOf } from '../../repositories/requests.ts';
+import type { ManagerContext } from '../../shared-context.ts';
 import type { TaskControl, TaskSpec } from '../../tasks/registry.ts';
-import { refreshStatus } from '../status.ts';
-import { addressOf, type RepositoryRequest, repositoriesOf } from './requests.ts';
 import { assertPruneRequest, backupsOf, selected, toPrune } from './selection.ts';
 
 /** The result of a task must be small. */

@@ -21,9 +21,9 @@ import type {
   PruneRequestBody,
   VerifyRequestBody,
 } from '../../../schema/backup/backups.ts';
+import { readSchedules } from '../../records/backup-schedules.ts';
+import type { RecordsContext } from '../../records/backup-values.ts';
 import { refused } from '../../refused.ts';
-import type { RecordsContext } from '../metadata.ts';
-import { readSchedules } from '../schedules/records.ts';
 
 type Filter = Pick<VerifyRequestBody, 'repository' | 'vm' | 'cluster'>;
 

@@ -16,13 +16,13 @@ import type {
 } from '../../../schema/backup/restore.ts';
 import type { RestoreTaskResult } from '../../../schema/backup/results.ts';
 import type { Task } from '../../../schema/tasks.ts';
-import type { ManagerContext } from '../../context/manager.ts';
 import { compareTexts } from '../../name-order.ts';
 import { assertPoolMapping } from '../../pools/supply.ts';
-import { originsHere } from '../../standby/follow/gaps.ts';
+import { originsHere } from '../../records/ownership.ts';
+import { addressOf, repositoriesOf } from '../../repositories/requests.ts';
+import type { ManagerContext } from '../../shared-context.ts';
 import type { TaskControl } from '../../tasks/registry.ts';
 import type { BackupJobs } from '../jobs/jobs.ts';
-import { addressOf, repositoriesOf } from '../repository/requests.ts';
 import { type JobRestore, restoreJob } from './all-jobs.ts';
 import { type Survey, survey, unreadNotes } from './inheritance.ts';
 import type { BackupChecks, NewVmRestores } from './new-vm.ts';

@@ -29,16 +29,16 @@ import type { ReplaceRequestBody } from '../../../schema/backup/restore.ts';
 import type { RestoreTaskResult } from '../../../schema/backup/results.ts';
 import type { RequestCheck } from '../../../schema/vm/vm-request-check.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
-import type { ManagerContext } from '../../context/manager.ts';
 import type { VmCopy } from '../../definition/copy.ts';
 import { withDiskLayout } from '../../definition/layout.ts';
 import { withDefaultStorage, withImages } from '../../definition/rbd-disks.ts';
 import { toSpec } from '../../definition/spec.ts';
 import { withoutBootImage } from '../../projects/privileges.ts';
+import { addressOf, betweenDisks, repositoriesOf } from '../../repositories/requests.ts';
 import type { DiskRequest } from '../../requests.ts';
-import { addressOf, betweenDisks, repositoriesOf } from '../repository/requests.ts';
-import { planRestore } from '../repository/restore-plan.ts';
+import type { ManagerContext } from '../../shared-context.ts';
 import { refreshAfterDamage, reportRestored } from './report.ts';
+import { planRestore } from './restore-plan.ts';
 
 const feature = 'diskReplacement';
 

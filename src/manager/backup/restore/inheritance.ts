@@ -18,7 +18,6 @@ import {
 import type { VmId } from '../../../model/ids.ts';
 import { originOf } from '../../../model/standby/standby.ts';
 import { type Moment } from '../../../model/vm/moment.ts';
-import type { ManagerContext } from '../../context/manager.ts';
 import {
   changeOwnership,
   isGone,
@@ -26,7 +25,8 @@ import {
   newEntry,
   type Ownership,
   takeoverText,
-} from '../../standby/promotion/ownership.ts';
+} from '../../records/ownership.ts';
+import type { ManagerContext } from '../../shared-context.ts';
 
 /** A large repository that the restore does not come from counts only with its log. */
 const otherListingMs = 20_000;

@@ -9,18 +9,16 @@ import type { RestoreTaskResult } from '../../../schema/backup/results.ts';
 import type { Task } from '../../../schema/tasks.ts';
 import type { RequestCheck } from '../../../schema/vm/vm-request-check.ts';
 import { blockedCards } from '../../cards/changes.ts';
-import type { ManagerContext } from '../../context/manager.ts';
 import { assertFitsOtherRules } from '../../definition/contradictions.ts';
 import { copyPlacement, type VmCopy } from '../../definition/copy.ts';
 import { checkDraft } from '../../definition/create.ts';
 import type { Remote } from '../../forward/forwarding.ts';
 import { assertPoolMapping } from '../../pools/supply.ts';
 import { withoutBootImage, withoutCardPrivileges } from '../../projects/privileges.ts';
+import { addressOf, repositoriesOf } from '../../repositories/requests.ts';
+import type { ManagerContext } from '../../shared-context.ts';
 import { warnIfDegraded } from '../../tasks/degraded-warning.ts';
 import type { TaskControl } from '../../tasks/registry.ts';
-import { addressOf, repositoriesOf } from '../repository/requests.ts';
-import { type RestoreOrder, restoreVm, withFreeIdentity } from '../repository/restore-job.ts';
-import { planRestore } from '../repository/restore-plan.ts';
 import {
   barNotes,
   inheritanceOf,
@@ -31,6 +29,8 @@ import {
   unreadNotes,
 } from './inheritance.ts';
 import { reportRestored } from './report.ts';
+import { type RestoreOrder, restoreVm, withFreeIdentity } from './restore-job.ts';
+import { planRestore } from './restore-plan.ts';
 import { restoreSchedules, type SavedSchedules, savedSchedulesOf } from './saved-schedules.ts';
 
 /** What a backup says is untrusted, so it must pass the API's schemas. */

@@ -5,8 +5,8 @@ import { type Losses, lossText } from '../../../model/backup/losses.ts';
 import { isError } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
 import type { RestoreTaskResult } from '../../../schema/backup/results.ts';
-import type { ManagerContext } from '../../context/manager.ts';
-import { refreshStatus } from '../status.ts';
+import { refreshStatus } from '../../records/backup-status.ts';
+import type { ManagerContext } from '../../shared-context.ts';
 
 /** The result of a task must be small. */
 const maxListedRanges = 1000;

@@ -1,6 +1,6 @@
 // `backup restore`: into a new VM, over the disks of an existing one, or for a whole cluster.
 
-import type { ManagerContext } from '../../context/manager.ts';
+import type { ManagerContext } from '../../shared-context.ts';
 import type { BackupJobs } from '../jobs/jobs.ts';
 import { restoreAll } from './all-vms.ts';
 import { createRestoreInPlace } from './in-place.ts';

@@ -13,9 +13,9 @@ import { parseCalendar } from '../../../model/calendar/calendar.ts';
 import { asHoldfastError } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
 import { labelRule } from '../../../model/names.ts';
-import type { ManagerContext } from '../../context/manager.ts';
-import { jobSchedulesOf } from '../jobs/job-records.ts';
-import { changeSchedule, ownSchedules } from '../schedules/records.ts';
+import { jobSchedulesOf } from '../../records/backup-jobs.ts';
+import { changeSchedule, ownSchedules } from '../../records/backup-schedules.ts';
+import type { ManagerContext } from '../../shared-context.ts';
 
 type Definition = ScheduleSettings & Pick<Schedule, 'name' | 'repositoryId'>;
 

@@ -10,8 +10,8 @@ import {
 import { HoldfastError } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
 import type { VerifyTaskResult } from '../../../schema/backup/results.ts';
+import { changeSchedule, readSchedules } from '../../records/backup-schedules.ts';
 import type { ScheduleContext } from './context.ts';
-import { changeSchedule, readSchedules } from './records.ts';
 
 /** A run, and the backup that it has made. */
 interface Subject {

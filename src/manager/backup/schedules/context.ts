@@ -6,8 +6,8 @@ import type { TestRequestBody } from '../../../schema/backup/boot-test.ts';
 import type { CreatedBackupReply } from '../../../schema/backup/create.ts';
 import type { VerifyTaskResult } from '../../../schema/backup/results.ts';
 import type { Task } from '../../../schema/tasks.ts';
-import type { VmContext } from '../../context/vm.ts';
-import type { BackupCopies } from '../copy/copies.ts';
+import type { VmContext } from '../../vm/context.ts';
+import type { BackupCopies } from '../copy/backup-copies.ts';
 import type { BackupOrder } from '../order.ts';
 
 export type MadeBackup = Pick<CreatedBackupReply, 'id' | 'missingDisks'>;

@@ -4,9 +4,9 @@
 import type { HostId } from '../../../model/ids.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import type { HostContext } from '../../context/host.ts';
-import { temporaryMarks } from '../../temporary/mark.ts';
-import { backupAges, readStatuses } from '../status.ts';
-import type { VmAges } from './api.ts';
+import { backupAges, readStatuses } from '../../records/backup-status.ts';
+import type { VmAges } from '../../records/schedule-info.ts';
+import { temporaryMarks } from '../../records/temporary.ts';
 import type { ScheduleContext } from './context.ts';
 
 type Subject = Pick<VmView, 'dataHosts'> & { readonly lock: Pick<VmView['lock'], 'holder'> };

@@ -18,14 +18,14 @@ import type { Emit } from '../../../model/events.ts';
 import { counted } from '../../../model/text/counted.ts';
 import { pause } from '../../../ports/clock.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
-import { isGone } from '../../standby/promotion/ownership.ts';
+import { changeSchedule, readSchedules } from '../../records/backup-schedules.ts';
+import { readStatuses } from '../../records/backup-status.ts';
+import { isGone } from '../../records/ownership.ts';
+import { requireRepositories } from '../../repositories/requests.ts';
 import type { BackupOrder } from '../order.ts';
-import { requireRepositories } from '../repository/access.ts';
-import { readStatuses } from '../status.ts';
 import type { ScheduledChecks } from './checks.ts';
 import type { MadeBackup, ScheduleContext } from './context.ts';
-import type { ScheduledCopies } from './copies.ts';
-import { changeSchedule, readSchedules } from './records.ts';
+import type { ScheduledCopies } from './scheduled-copies.ts';
 
 const recordAgainAfterMs = 5000;
 /** A frequent schedule repeats an event once in this period. It also prunes less often, because that reads every manifest. */

@@ -23,15 +23,20 @@ import type { Timer } from '../../../ports/clock.ts';
 import { filterOf, forEachOf, inSlices, type Work } from '../../../ports/slices.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import { compareTexts } from '../../name-order.ts';
-import { findCovered } from '../jobs/job-records.ts';
+import { findCovered } from '../../records/backup-jobs.ts';
+import {
+  changeSchedule,
+  ownSchedules,
+  type VmSchedule,
+  withJobs,
+} from '../../records/backup-schedules.ts';
 import { JobSlots } from '../jobs/job-slots.ts';
 import type { JobSummaries } from '../jobs/job-summaries.ts';
 import { ScheduledChecks } from './checks.ts';
 import type { ScheduleContext } from './context.ts';
-import { ScheduledCopies } from './copies.ts';
 import { obstacleOf, responsibility } from './duty.ts';
-import { changeSchedule, ownSchedules, type VmSchedule, withJobs } from './records.ts';
 import { carryOut } from './run.ts';
+import { ScheduledCopies } from './scheduled-copies.ts';
 
 /** The wall clock may step, so it is polled. */
 const pollIntervalMs = 5000;

@@ -7,13 +7,18 @@ import type { BackupScheduleBody } from '../../../schema/backup/schedules.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import type { Forwarding } from '../../forward/forwarding.ts';
 import { compareTexts } from '../../name-order.ts';
+import {
+  changeSchedule,
+  infoOf,
+  ownSchedules,
+  scheduleInfos,
+} from '../../records/backup-schedules.ts';
+import type { ScheduleInfo } from '../../records/schedule-info.ts';
 import { assertAccessible } from '../../vm/in-use.ts';
 import { JobSummaries } from '../jobs/job-summaries.ts';
 import { BackupJobs } from '../jobs/jobs.ts';
-import type { ScheduleInfo } from './api.ts';
 import type { ScheduleContext } from './context.ts';
 import { responsibility } from './duty.ts';
-import { changeSchedule, infoOf, ownSchedules, scheduleInfos } from './records.ts';
 import { Scheduler } from './scheduler.ts';
 import { checkSettings, openRepository } from './settings.ts';
 

@@ -4,10 +4,10 @@ import type { ScheduleSettings } from '../../../model/backup/schedule.ts';
 import { parseCalendar } from '../../../model/calendar/calendar.ts';
 import { labelRule } from '../../../model/names.ts';
 import { refused } from '../../refused.ts';
-import { requireRepositories } from '../repository/access.ts';
+import { requireRepositories } from '../../repositories/requests.ts';
 import { openTarget } from '../target.ts';
 import type { ScheduleContext } from './context.ts';
-import { checkCopySettings } from './copies.ts';
+import { checkCopySettings } from './scheduled-copies.ts';
 
 /** So that the results of all runs still fit into one metadata value. */
 const maxPathBytes = 2048;

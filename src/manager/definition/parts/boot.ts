@@ -3,8 +3,8 @@
 import { hasDrive } from '../../../model/vm/drives.ts';
 import { type Boot, type VmSpec } from '../../../model/vm/vm.ts';
 import type { Runner } from '../../../runner/api.ts';
-import type { VmContext } from '../../context/vm.ts';
 import { refused } from '../../refused.ts';
+import type { VmContext } from '../../vm/context.ts';
 import { assertFirmware } from '../firmware-objects.ts';
 import type { Part } from '../part.ts';
 

@@ -9,7 +9,7 @@ import type { NicRequestBody } from '../../../schema/vm/devices.ts';
 import { changedNics, type NicChanges, type NicRequest } from '../../cards/nics.ts';
 import type { CardSetting } from '../../cards/security.ts';
 import { cardSetting } from '../../cards/setting.ts';
-import { importedCopies, withGroupCopies } from '../../firewall/copies.ts';
+import { importedCopies, withGroupCopies } from '../../firewall/group-copies.ts';
 import { refused } from '../../refused.ts';
 import { keeps, needs } from '../origins.ts';
 import type { CopyStep, Part, Step } from '../part.ts';

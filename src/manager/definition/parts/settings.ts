@@ -23,7 +23,7 @@ import {
 } from '../../../model/vm/settings/values.ts';
 import type { VmSpec } from '../../../model/vm/vm.ts';
 import { refused, within, withinSize } from '../../refused.ts';
-import type { Upgrade } from '../../settings/upgrade.ts';
+import type { Upgrade } from '../../upgrade/upgrade.ts';
 import { assertApicIds } from '../cpu.ts';
 import { type Aspect, keeps, needs, origins } from '../origins.ts';
 import type { Part } from '../part.ts';

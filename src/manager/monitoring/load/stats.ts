@@ -12,7 +12,7 @@ import type {
   LoadSample,
   VmStatsReply,
 } from '../../../schema/monitoring/stats.ts';
-import type { VmContext } from '../../context/vm.ts';
+import type { VmContext } from '../../vm/context.ts';
 import { hostOf } from '../../vm/views.ts';
 import { LoadSampler, machineSeries } from './sampler.ts';
 

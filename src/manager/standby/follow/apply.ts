@@ -8,9 +8,9 @@ import { diskIn, sizeOf } from '../../../model/standby/reshape.ts';
 import { pointOf, standbyOf } from '../../../model/standby/standby.ts';
 import type { NextPoint } from '../../../runner/api.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
-import { betweenDisks, repositoriesOf } from '../../backup/repository/requests.ts';
-import { withGroupCopies } from '../../firewall/copies.ts';
+import { withGroupCopies } from '../../firewall/group-copies.ts';
 import { identityOf } from '../../identity/identity.ts';
+import { betweenDisks, repositoriesOf } from '../../repositories/requests.ts';
 import { definitionOf, planStandby, type StandbyContext, schedulesIn } from './plan.ts';
 
 /** Resolves with false if the VM's mark is no longer that of `view`. */

@@ -14,10 +14,10 @@ import {
 } from '../../../model/standby/standby.ts';
 import { type StandbySettings } from '../../../model/vm/standby-mark.ts';
 import type { StandbyRequest, StandbysAdded } from '../../../schema/standby/standbys.ts';
-import { repositoriesOf } from '../../backup/repository/requests.ts';
-import { restoreVm } from '../../backup/repository/restore-job.ts';
+import { restoreVm } from '../../backup/restore/restore-job.ts';
 import type { VmCopy } from '../../definition/copy.ts';
-import { markedVms } from '../records.ts';
+import { markedVms } from '../../records/standbys.ts';
+import { repositoriesOf } from '../../repositories/requests.ts';
 import { type Candidate, candidates } from './gaps.ts';
 import { NewerBackups } from './newer-backup.ts';
 import { definitionOf, planStandby, type StandbyContext, schedulesIn } from './plan.ts';

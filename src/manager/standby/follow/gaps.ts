@@ -6,16 +6,11 @@ import { isSameSite } from '../../../model/backup/handover.ts';
 import { type Listing, lineageIn, newestOf } from '../../../model/backup/lineage.ts';
 import type { VmId } from '../../../model/ids.ts';
 import { sameJson } from '../../../model/json.ts';
-import {
-  type MissingStandby,
-  originOf,
-  type StandbyGaps,
-  type StandbyTag,
-} from '../../../model/standby/standby.ts';
+import type { MissingStandby, StandbyGaps, StandbyTag } from '../../../model/standby/standby.ts';
 import type { StandbyTagReply } from '../../../schema/standby/standbys.ts';
-import type { ReadOnce } from '../../backup/repository/listings.ts';
 import type { HostContext } from '../../context/host.ts';
-import { namedAddress } from '../promotion/ownership.ts';
+import { namedAddress, originsHere } from '../../records/ownership.ts';
+import type { ReadOnce } from '../../repositories/listings.ts';
 
 const maxListed = 50;
 const maxReasonLength = 200;
@@ -41,11 +36,6 @@ export function candidates(listing: Listing, cluster: string | undefined): Candi
     const obstacle = backup ? null : (problem ?? 'The copy that has taken it over has no backup');
     return [{ backup: last, obstacle }];
   });
-}
-
-export function originsHere({ storage }: Pick<HostContext, 'storage'>): Set<string> {
-  const ready = storage.vms().filter(({ lifecycle }) => lifecycle === 'ready');
-  return new Set(ready.map(({ vm, spec }) => originOf(vm, spec)));
 }
 
 /** The other clusters' VMs with this tag that have no copy here. */

@@ -10,9 +10,9 @@ import { hasSameDisks, withDefinition } from '../../../model/standby/reshape.ts'
 import { pointOf, standbyOf } from '../../../model/standby/standby.ts';
 import { type Standby, type StandbySettings } from '../../../model/vm/standby-mark.ts';
 import type { VmSpec } from '../../../model/vm/vm.ts';
-import { repositoriesOf } from '../../backup/repository/requests.ts';
-import type { Refill } from '../../backup/repository/restore-job.ts';
+import type { Refill } from '../../backup/restore/restore-job.ts';
 import { identityOf } from '../../identity/identity.ts';
+import { repositoriesOf } from '../../repositories/requests.ts';
 import { definitionOf, planStandby, type StandbyContext, schedulesIn } from './plan.ts';
 
 /** It gives up after this many backups in a row with which it has got no further. */

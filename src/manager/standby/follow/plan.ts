@@ -14,13 +14,13 @@ import { isBridged } from '../../../model/vm/nic.ts';
 import type { StandbySettings } from '../../../model/vm/standby-mark.ts';
 import type { VmSpec } from '../../../model/vm/vm.ts';
 import type { RequestCheck } from '../../../schema/vm/vm-request-check.ts';
-import { planRestore } from '../../backup/repository/restore-plan.ts';
+import { planRestore } from '../../backup/restore/restore-plan.ts';
 import type { NicRequest } from '../../cards/nics.ts';
-import type { ManagerContext } from '../../context/manager.ts';
 import type { VmCopy } from '../../definition/copy.ts';
 import { checkDraft } from '../../definition/create.ts';
 import { withDevices } from '../../definition/parts/devices.ts';
 import type { VmRequest } from '../../requests.ts';
+import type { ManagerContext } from '../../shared-context.ts';
 
 const maxSchedulesLength = 8192;
 

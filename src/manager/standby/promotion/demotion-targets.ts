@@ -7,12 +7,12 @@ import { standbyDefaults } from '../../../model/standby/standby.ts';
 import { type StandbySettings } from '../../../model/vm/standby-mark.ts';
 import type { DemoteRequest } from '../../../schema/standby/promotion.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
-import { repositoryNamed } from '../../backup/named/resolving.ts';
-import { readSchedules } from '../../backup/schedules/records.ts';
-import type { ManagerContext } from '../../context/manager.ts';
+import { readSchedules } from '../../records/backup-schedules.ts';
+import { copyOf, namedAddress, ownershipOf, successorOf } from '../../records/ownership.ts';
+import { repositoryNamed } from '../../repositories/resolving.ts';
+import type { ManagerContext } from '../../shared-context.ts';
 import { assertAccessible } from '../../vm/in-use.ts';
 import { selected } from './group.ts';
-import { copyOf, namedAddress, ownershipOf, successorOf } from './ownership.ts';
 import { repositoriesOf } from './takeover-watch.ts';
 
 /** With an error, that VM cannot be demoted. */

@@ -18,13 +18,8 @@ import { isPathDisk } from '../../../model/vm/vm.ts';
 import type { DemoteRequest, Outcomes } from '../../../schema/standby/promotion.ts';
 import type { Task } from '../../../schema/tasks.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
-import { repositoryNamed } from '../../backup/named/resolving.ts';
 import type { RunBackup } from '../../backup/order.ts';
-import { requireRepositories } from '../../backup/repository/access.ts';
-import type { ManagerContext } from '../../context/manager.ts';
 import { endStaleLock } from '../../definition/template-mark.ts';
-import { demotionTargets } from './demotion-targets.ts';
-import { Group, type Report, titleOf } from './group.ts';
 import {
   changeOwnership,
   copyOf,
@@ -37,7 +32,12 @@ import {
   ownershipOf,
   successorOf,
   takeoverText,
-} from './ownership.ts';
+} from '../../records/ownership.ts';
+import { requireRepositories } from '../../repositories/requests.ts';
+import { repositoryNamed } from '../../repositories/resolving.ts';
+import type { ManagerContext } from '../../shared-context.ts';
+import { demotionTargets } from './demotion-targets.ts';
+import { Group, type Report, titleOf } from './group.ts';
 import type { TakeoverWatch } from './takeover-watch.ts';
 
 interface Parts {

@@ -9,9 +9,9 @@ import { restartPriorities } from '../../../model/vm/vm.ts';
 import { flatMapOf, inSlices } from '../../../ports/slices.ts';
 import type { Outcome, Outcomes, PlanRequest } from '../../../schema/standby/promotion.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
-import type { ManagerContext } from '../../context/manager.ts';
 import { type StopSlot, stopSlots } from '../../maintenance/stop-order.ts';
 import { refused } from '../../refused.ts';
+import type { ManagerContext } from '../../shared-context.ts';
 import type { StartedTask, TaskControl } from '../../tasks/registry.ts';
 
 /** For the steps that need a backup worker, or read whole disks. */

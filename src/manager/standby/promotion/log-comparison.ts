@@ -13,8 +13,6 @@ import { type Listing, lineageIn } from '../../../model/backup/lineage.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import { sameJson } from '../../../model/json.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
-import { requireRepositories } from '../../backup/repository/access.ts';
-import type { ManagerContext } from '../../context/manager.ts';
 import {
   changeOwnership,
   copyOf,
@@ -24,7 +22,9 @@ import {
   ownershipOf,
   presentMoment,
   supersededWarning,
-} from './ownership.ts';
+} from '../../records/ownership.ts';
+import { requireRepositories } from '../../repositories/requests.ts';
+import type { ManagerContext } from '../../shared-context.ts';
 
 export class LogComparison {
   readonly #context: ManagerContext;

@@ -15,7 +15,7 @@ import { roughDuration } from '../../../model/text/rough-duration.ts';
 import { type RecoveryPoint } from '../../../model/vm/standby-mark.ts';
 import type { PlanRequest, PromotionPlan } from '../../../schema/standby/promotion.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
-import { takeoverText } from './ownership.ts';
+import { takeoverText } from '../../records/ownership.ts';
 
 export type Choice = Pick<PlanRequest, 'backup' | 'before'>;
 

@@ -21,14 +21,8 @@ import type {
 } from '../../../schema/standby/promotion.ts';
 import type { Task } from '../../../schema/tasks.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
-import { requireRepositories } from '../../backup/repository/access.ts';
-import type { ReadOnce } from '../../backup/repository/listings.ts';
-import type { ManagerContext } from '../../context/manager.ts';
+import type { DefinedTask } from '../../dispatch/definition.ts';
 import { emptyPoolHint } from '../../pools/supply.ts';
-import type { DefinedTask } from '../../tasks/definition.ts';
-import { assertAccessible } from '../../vm/in-use.ts';
-import { leftBehind } from '../follow/gaps.ts';
-import { Group, type Report, selected, titleOf } from './group.ts';
 import {
   changeOwnership,
   copyOf,
@@ -40,7 +34,13 @@ import {
   presentMoment,
   successorOf,
   takeoverText,
-} from './ownership.ts';
+} from '../../records/ownership.ts';
+import type { ReadOnce } from '../../repositories/listings.ts';
+import { requireRepositories } from '../../repositories/requests.ts';
+import type { ManagerContext } from '../../shared-context.ts';
+import { assertAccessible } from '../../vm/in-use.ts';
+import { leftBehind } from '../follow/gaps.ts';
+import { Group, type Report, selected, titleOf } from './group.ts';
 import {
   type Choice,
   chosenPoint,

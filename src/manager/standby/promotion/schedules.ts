@@ -4,15 +4,15 @@ import { planFrom, type Schedule } from '../../../model/backup/schedule.ts';
 import { parseCalendar, runsPerDay } from '../../../model/calendar/calendar.ts';
 import type { Standby } from '../../../model/vm/standby-mark.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
-import { jobSchedulesOf } from '../../backup/jobs/job-records.ts';
 import {
   restoreSchedules,
   type SavedSchedules,
   validSchedules,
 } from '../../backup/restore/saved-schedules.ts';
-import { changeSchedule, ownSchedules } from '../../backup/schedules/records.ts';
-import type { ManagerContext } from '../../context/manager.ts';
-import { namedAddress } from './ownership.ts';
+import { jobSchedulesOf } from '../../records/backup-jobs.ts';
+import { changeSchedule, ownSchedules } from '../../records/backup-schedules.ts';
+import { namedAddress } from '../../records/ownership.ts';
+import type { ManagerContext } from '../../shared-context.ts';
 
 export type IsSchedule = (settings: unknown) => boolean;
 

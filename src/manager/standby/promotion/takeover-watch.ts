@@ -12,12 +12,9 @@ import type { VmId } from '../../../model/ids.ts';
 import { settlesWithin, type Timer } from '../../../ports/clock.ts';
 import type { StartOptions } from '../../../runner/api.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
-import { logTimeoutMs } from '../../backup/repository/listings.ts';
 import { responsibility } from '../../backup/schedules/duty.ts';
-import { readSchedules } from '../../backup/schedules/records.ts';
-import { readStatuses } from '../../backup/status.ts';
-import type { ManagerContext } from '../../context/manager.ts';
-import { LogComparison } from './log-comparison.ts';
+import { readSchedules } from '../../records/backup-schedules.ts';
+import { readStatuses } from '../../records/backup-status.ts';
 import {
   copyOf,
   isUnfinishedForce,
@@ -26,7 +23,10 @@ import {
   ownershipOf,
   ownerships,
   supersededWarning,
-} from './ownership.ts';
+} from '../../records/ownership.ts';
+import { logTimeoutMs } from '../../repositories/listings.ts';
+import type { ManagerContext } from '../../shared-context.ts';
+import { LogComparison } from './log-comparison.ts';
 
 /** After the log, a start waits this long for the entries that backups carry. */
 const carriedMs = 2000;

@@ -78,7 +78,7 @@ async function remove(site: Site, { id, spec }): Promise<void> {
 }
 
 const firstSeed = Number(process.env['FROM'] ?? 1);
-const seeds = Array.from({ length: seedCount(3) }, (_, index) => firstSeed + index);
+const seeds = Array.from({ length: seedCount(4) }, (_, index) => firstSeed + index);
 
 it.each(seeds)('each copy keeps what the manual says, seed %d', async (seed) => {
   const { first, second } = await twoSites();

@@ -2,7 +2,7 @@
 
 import { expect, it, vi } from 'vitest';
 import type { VmRequest } from '../../../../src/manager/api.ts';
-import { deviceDrainTask } from '../../../../src/manager/tasks/cluster-tasks.ts';
+import { deviceDrainTask } from '../../../../src/manager/request-tasks/cluster-tasks.ts';
 import { hostId } from '../../../../src/model/ids.ts';
 import { hasTaskEnded } from '../../../../src/model/operations/task.ts';
 import type { Task } from '../../../../src/schema/tasks.ts';

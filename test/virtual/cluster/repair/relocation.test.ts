@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import type { VmRequest } from '../../../../src/manager/api.ts';
-import { diskBalanceTask } from '../../../../src/manager/tasks/cluster-tasks.ts';
+import { diskBalanceTask } from '../../../../src/manager/request-tasks/cluster-tasks.ts';
 import { hostId } from '../../../../src/model/ids.ts';
 import { MiB, QuietCluster } from '../maintenance/fixture.ts';
 

@@ -1,7 +1,7 @@
 // A VM that has lost more hosts than its policy tolerates is recovered as a new one, and the original is left as it is.
 
 import { expect, it } from 'vitest';
-import { recoverVmTask } from '../../../../src/manager/tasks/vm-tasks.ts';
+import { recoverVmTask } from '../../../../src/manager/request-tasks/vm-tasks.ts';
 import { HoldfastError } from '../../../../src/model/errors.ts';
 import { DiskError } from '../../../../src/ports/disk.ts';
 import { NbdClient } from '../../../../src/simulator/world/guest/nbd-client.ts';

@@ -1,0 +1,54 @@
+// Begins the import of a VM, and fills those of its disks that come from the library or a URL.
+
+import { asHoldfastError } from '../../model/errors.ts';
+import { hostSourcesOf } from '../../model/images/image.ts';
+import { Control } from '../../model/operations/control.ts';
+import { checkDraft, createVm, requested } from '../definition/create.ts';
+import { sizedVm } from '../images/lookup.ts';
+import type { ImageTask, Source } from '../images/sources.ts';
+import type { VmRequest } from '../requests.ts';
+import type { ManagerContext } from '../shared-context.ts';
+import type { VmImport } from '../vm/import.ts';
+
+export async function beginWithImages(
+  context: ManagerContext,
+  request: VmRequest,
+  task: ImageTask = { control: new Control(), progress() {} },
+): Promise<VmImport> {
+  const { storage, imports, imageSources } = context;
+  const begin = (sized: VmRequest): Promise<VmImport> =>
+    imports.begin((fill) => createVm(context, requested(sized), { fill }));
+  const wanted = hostSourcesOf(request);
+  if (wanted.size === 0) return begin(request);
+  await storage.caughtUp();
+  storage.trialPlacement()(await checkDraft(context, requested(request)), request); // before a long download
+  return imageSources.using(task, async (open) => {
+    const sources = new Map<string | undefined, Source>();
+    for (const from of new Set(wanted.values())) sources.set(from, await open(from));
+    const work = await begin(sizedVm(request, (from) => sources.get(from)?.facts));
+    await fillFrom(work, (disk) => sources.get(wanted.get(disk)));
+    return work;
+  });
+}
+
+/** If it rejects, the import has been cleaned up. */
+export async function fillFrom(
+  work: VmImport,
+  sourceOf: (disk: string) => Source | undefined,
+): Promise<void> {
+  try {
+    for (const disk of work.disks)
+      await Promise.race([work.done, sourceOf(disk.name)?.copyTo(disk)]);
+  } catch (error) {
+    work.abort(asHoldfastError(error));
+    await work.done;
+  }
+}
+
+export function complete(work: VmImport, task?: ImageTask): Promise<void> {
+  const cancellation = task?.control.cancellation;
+  if (cancellation) work.abort(cancellation);
+  else task?.control.commit('the image has been copied');
+  work.finish();
+  return work.done;
+}
