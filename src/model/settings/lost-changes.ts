@@ -60,7 +60,7 @@ export function reportLoss(
 }
 
 function differingFields(one: unknown, other: unknown): string[] {
-  if (!(one instanceof Object && other instanceof Object)) return [];
+  if (typeof one !== 'object' || typeof other !== 'object' || !one || !other) return [];
   return Object.keys({ ...one, ...other }).filter(
     (field) => !sameJson(Reflect.get(one, field), Reflect.get(other, field)),
   );

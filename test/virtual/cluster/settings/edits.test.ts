@@ -52,7 +52,7 @@ it('keeps all edits with one network down, and when two hosts reach each other o
   cluster.world.block('both', 'host-2', 'host-1');
   await cluster.run(10_000);
   await race();
-  expect([[...words(3)].sort().join(''), losses()]).toEqual(['112233', []]);
+  expect([words(3).split('').sort().join(''), losses()]).toEqual(['112233', []]);
 });
 
 it('goes on when a host dies in its turn, and refuses an edit that has hung', async () => {
