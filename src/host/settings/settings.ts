@@ -100,7 +100,7 @@ export class GossipedSettings implements ClusterSettings {
     );
   }
 
-  /** Takes no turn. `ClusterSettings` allows that only for the kinds that users do not edit. */
+  /** Takes no turn. `ClusterSettings` allows that only for the kinds that need none. */
   async set<Kind extends SettingKind>(
     kind: Kind,
     value: SettingValues[Kind] | null,
@@ -110,7 +110,12 @@ export class GossipedSettings implements ClusterSettings {
     this.#options.requireLevel();
     // The new version must exceed all that this host can learn of, even if it has just started or lost its file.
     await this.catchUp();
-    return this.#write(kind, () => this.#newEntry(kind, key, value, this.#counterAbove(above)));
+    return this.#write(kind, () => {
+      const entry = this.#newEntry(kind, key, value, this.#counterAbove(above));
+      // An admin must hear of it if the other side of a partition has armed or disarmed HA.
+      if (kind !== 'disarmed') return entry;
+      return { ...entry, ancestry: ancestryAfter(this.#copy.entries.get(idOf(entry))) };
+    });
   }
 
   edit<Result>(

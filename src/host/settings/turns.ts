@@ -19,7 +19,7 @@ const keepaliveMs = 300;
 const grantTimeoutMs = 1000;
 /** A host that is silent for so long during its turn loses it. */
 const silenceMs = 3000;
-/** An edit that hangs must not keep an admin from disarming HA. */
+/** An edit that hangs must not block all others. */
 export const maxTurnMs = 30_000;
 
 export interface TurnOptions {
@@ -40,6 +40,8 @@ export class Turns {
   readonly #options: TurnOptions;
   readonly #network: AnyNetwork<TurnMessages>;
   readonly #lock = new Mutex();
+  /** A host asks for one turn at a time, so that a flood of edits through it does not hold up the other hosts. */
+  readonly #queue = new Mutex();
   /** By the id of a turn that has this host's lock, or waits for it. */
   readonly #grants = new Map<string, Promise<Grant>>();
   /** By the id of a turn of this host: resolves at its end. */
@@ -62,7 +64,11 @@ export class Turns {
     const { clock, random } = this.#options;
     const id = random.id();
     let end = (): void => {};
-    this.#ends.set(id, new Promise((resolve) => (end = () => resolve(null))));
+    const ended = new Promise<null>((resolve) => (end = () => resolve(null)));
+    this.#ends.set(id, ended);
+    const earlier = this.#queue.idle();
+    void this.#queue.run(() => ended);
+    await earlier;
     const turn = await this.#take(id);
     const limit = clock.after(maxTurnMs, end);
     try {

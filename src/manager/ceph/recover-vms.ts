@@ -21,7 +21,7 @@ import type {
   StorageRecoveryReply,
 } from '../../schema/storage/ceph.ts';
 import type { RequestCheck } from '../../schema/vm/vm-request-check.ts';
-import { planCopy, type VmCopy } from '../definition/copy.ts';
+import { copyPlacement, planCopy, type VmCopy } from '../definition/copy.ts';
 import { checkDraft, createVm } from '../definition/create.ts';
 import { isBootImage, reachesHost } from '../projects/privileges.ts';
 import { refused } from '../refused.ts';
@@ -182,7 +182,11 @@ class Recovery {
     const takeOver = new TakeOver(runner.cephPools, id);
     try {
       await takeOver.run(images, ownerLabel(name, cluster));
-      await createVm(this.#context, { ...copy, id });
+      await createVm(this.#context, {
+        ...copy,
+        request: { ...copy.request, ...copyPlacement },
+        id,
+      });
     } catch (error) {
       // A VM that has a record gives its images back when it is cleaned up.
       if (storage.vm(id) === null && !(await takeOver.undo())) {

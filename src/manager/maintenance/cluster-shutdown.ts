@@ -84,7 +84,7 @@ export class ClusterShutdown {
     }
     if (!this.#isMissed(order)) this.#current.stop.advance();
     if (!this.#isOverHere(order)) return runner.running().length > 0;
-    if (this.#isClusterBack() && !this.#isResuming) void this.#resume(order.id);
+    if (this.#isClusterBack() && !this.#isResuming) void this.#resume();
     return true;
   }
 
@@ -97,7 +97,7 @@ export class ClusterShutdown {
     const up = new Set(this.#up().map(({ host }) => host));
     const absent = this.#context.members().filter((host) => host !== self && !up.has(host));
     const incarnations = this.#incarnations();
-    await settings.change('shutdown', () => ({ id, since, timeoutMs, absent, incarnations }));
+    await settings.set('shutdown', { id, since, timeoutMs, absent, incarnations });
     const deadlineMs = clock.now() + timeoutMs + reportMs;
     for (;;) {
       await pause(clock, pollIntervalMs);
@@ -112,7 +112,7 @@ export class ClusterShutdown {
 
   async cancel(): Promise<ClusterShutdownReply> {
     const { settings } = this.#context;
-    if (settings.get('shutdown') !== null) await settings.change('shutdown', () => null);
+    if (settings.get('shutdown') !== null) await settings.set('shutdown', null);
     return this.status();
   }
 
@@ -181,11 +181,10 @@ export class ClusterShutdown {
     return clock.now() - (this.#quorateSinceMs ?? Infinity) >= stragglerWaitMs;
   }
 
-  async #resume(id: string): Promise<void> {
+  async #resume(): Promise<void> {
     const { settings, log } = this.#context;
     this.#isResuming = true;
-    const ended = settings.change('shutdown', (order) => (order?.id === id ? null : order));
-    await ended.catch((error: unknown) => {
+    await settings.set('shutdown', null).catch((error: unknown) => {
       log.warn(`cannot end the cluster shutdown: ${String(error)}`);
     });
     this.#isResuming = false;

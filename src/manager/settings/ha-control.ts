@@ -1,12 +1,7 @@
 // `holdfast ha status|disarm|arm|timing|second-path`: reads and writes the settings `disarmed`, `timingProfile` and
 // `secondPath`. Each host acts on them by itself.
 
-import {
-  hasSecondPath,
-  isDisarmed,
-  type SettingValues,
-  type SettingWrite,
-} from '../../model/settings/settings.ts';
+import { hasSecondPath, isDisarmed, type SettingWrite } from '../../model/settings/settings.ts';
 import { type TimingProfile, timingProfileOf } from '../../model/settings/timing-profile.ts';
 import type { HaStatusReply } from '../../schema/cluster/ha.ts';
 import type { HostContext } from '../context/host.ts';
@@ -29,12 +24,12 @@ export function createHaControl(context: HostContext) {
     };
   }
 
-  async function write<Kind extends 'disarmed' | 'secondPath' | 'timingProfile'>(
-    kind: Kind,
-    changed: () => SettingValues[Kind] | null,
+  async function write(
+    feature: 'disarm' | 'secondPath' | 'timingProfile',
+    store: () => Promise<SettingWrite>,
   ): Promise<HaStatusReply & SettingWrite> {
-    upgrade.require(kind === 'disarmed' ? 'disarm' : kind);
-    const written = await settings.change(kind, changed);
+    upgrade.require(feature);
+    const written = await store();
     return { ...status(), ...written };
   }
 
@@ -44,11 +39,16 @@ export function createHaControl(context: HostContext) {
     disarm({ forMs }: { readonly forMs?: number | undefined }) {
       const now = Math.round(clock.wallTime());
       const until = forMs === undefined ? null : now + forMs;
-      return write('disarmed', () => ({ since: inForce()?.since ?? now, until }));
+      return write('disarm', () =>
+        settings.set('disarmed', { since: inForce()?.since ?? now, until }),
+      );
     },
-    arm: () => write('disarmed', () => null),
-    setSecondPath: (isOn: boolean) => write('secondPath', () => ({ isOn })),
+    arm: () => write('disarm', () => settings.set('disarmed', null)),
+    setSecondPath: (isOn: boolean) =>
+      write('secondPath', () => settings.change('secondPath', () => ({ isOn }))),
     setTimingProfile: (name: TimingProfile) =>
-      write('timingProfile', () => (name === 'default' ? null : { name })),
+      write('timingProfile', () =>
+        settings.change('timingProfile', () => (name === 'default' ? null : { name })),
+      ),
   };
 }

@@ -31,10 +31,16 @@ export function inheritedBackups(
   const isNeededForOrder = (one: Backup, next: Backup | undefined): boolean =>
     handoverOf(next) !== handoverOf(one) &&
     abandoned.some((other) => handoverOf(other) < handoverOf(one));
+  // Such a backup may be all that is left of a disk that the restored one lacked.
+  const hasLostDisk = ({ disks }: Backup): boolean =>
+    disks.some(
+      ({ name }) => name.startsWith('disk') && newest.disks.every((own) => own.name !== name),
+    );
   return line.filter(
     (one, at) =>
       one.vm !== newest.vm &&
       one.position !== undefined &&
+      !hasLostDisk(one) &&
       (isRemoved(one) || isLost(one)) &&
       !isNeededForOrder(one, line[at + 1]),
   );

@@ -7,7 +7,7 @@ import { inOrder, lineageOf, newestBackupOf } from './lineage.ts';
 /** The first letter of the id is its VM, and `a` is the origin. */
 function backup(id: string, createdAt: number, more: Partial<Backup> = {}): Backup {
   const names = { vm: id[0]!, origin: 'a', vmName: 'db', cluster: 'one' };
-  return { id, createdAt, damaged: false, ...names, ...more } as Backup;
+  return { id, createdAt, damaged: false, disks: [], ...names, ...more } as Backup;
 }
 
 function entry(number: number, vm: string, more: Partial<Handover> = {}): Handover {
@@ -98,6 +98,9 @@ it('lets a restored VM inherit only the line of copies that are gone, against th
       .map(({ id }) => id)
       .join(' ');
   expect(inherited([b1, a1, a2, a3, backup('a0', 1)], 'a')).toBe('a1 a2');
+  expect(inherited([b1, { ...a1, disks: [{ name: 'disk1' }] }, a2], 'a'), 'only a1 has disk1').toBe(
+    'a2',
+  );
   expect(inherited([b1, a1, a2], '')).toBe('');
   expect(inherited([b1, a1, a2], '', 'a')).toBe('a1 a2');
   expect(inherited([b1, a1, a2, a3], '', 'a'), 'the original goes on').toBe('');

@@ -144,6 +144,9 @@ type RecordedKind =
   // Any writer's value will do: it comes from the CA, or from the identity provider.
   | 'addressCertificate'
   | 'userGroups'
+  // An emergency must neither wait for other edits nor fail with another host. Each write replaces the whole value.
+  | 'disarmed'
+  | 'shutdown'
   // Its key is new and its revocation is final, so neither a login nor a revocation has to wait.
   | 'apiToken';
 

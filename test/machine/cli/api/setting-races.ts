@@ -148,7 +148,6 @@ export const races: readonly Race[] = [
     ['PUT /v1/cluster/balance/auto', { vms: true }],
     ['PUT /v1/cluster/balance/disks/auto', { disks: true }],
   ),
-  both(['POST /v1/ha/disarm'], ['POST /v1/ha/arm']),
   both(['PUT /v1/ha/timing', { profile: 'fast' }], ['PUT /v1/ha/timing', { profile: 'default' }]),
   both(
     ['PUT /v1/ha/second-path', { enabled: true }],
@@ -165,8 +164,6 @@ export const races: readonly Race[] = [
     ['PUT /v1/cluster/encryption', { required: true, force: true }],
     ['PUT /v1/cluster/encryption', { required: false }],
   ),
-  both(['POST /v1/cluster/shutdown']),
-  both(['DELETE /v1/cluster/shutdown']),
 ];
 
 /** The paths whose routes change a VM's record, an image, a repository or the CA. */
@@ -180,6 +177,11 @@ export const otherRoutes: readonly RouteKey[] = [
   'DELETE /v1/browser-session',
   'POST /v1/sso/device-sessions',
   'DELETE /v1/hosts/:host/devices/:device',
+  // They replace a whole value in an emergency, which must not wait for a turn.
+  'POST /v1/ha/disarm',
+  'POST /v1/ha/arm',
+  'POST /v1/cluster/shutdown',
+  'DELETE /v1/cluster/shutdown',
   // They change records in the store, which have a quorum.
   'PUT /v1/metadata',
   'PUT /v1/cluster/address',

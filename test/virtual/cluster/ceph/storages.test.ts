@@ -180,6 +180,7 @@ it('does not start a VM that was being reverted, and starts one that has only lo
   plant(fixture, 'half', { snapshots: [{ state: 'reverting' }] });
   const disks = [
     { name: 'disk2', storage: 'former', image: 'whole' },
+    { name: 'disk3', scratch: true, sizeBytes: 2 ** 40 }, // larger than any device
     { name: 'cdrom', media: 'cdrom' },
   ];
   plant(fixture, 'whole', { disks, bootOrder: ['cdrom', 'disk2'] });

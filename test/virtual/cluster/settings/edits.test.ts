@@ -143,3 +143,20 @@ it("serves an older host's edit of a pool, and sends its own to an older first h
   await cluster.wait(at(2).manager.pools.describe('gpu', 'b'));
   expect([words(2), at(2).settings.versionOf('devicePool', 'gpu')?.[1]]).toEqual(['b', 'host-1']);
 });
+
+it('disarms and shuts down during a flood of edits, and lets another host edit next', async () => {
+  const { cluster, at, words, append, after } = await threeHosts();
+  void append(1, 'a', after(20_000));
+  const flood = Promise.all([1, 2, 3].map(() => append(1, 'a')));
+  await cluster.run(100);
+  const other = append(2, 'b');
+  await cluster.wait(at(1).manager.ha.disarm({}));
+  await cluster.wait(at(1).manager.shutdown.cluster({}));
+  expect([
+    at(3).manager.ha.status().armed,
+    at(3).settings.get('shutdown') !== null,
+    words(3),
+  ]).toEqual([false, true, '']);
+  await cluster.wait(Promise.all([flood, other]));
+  expect(words(3)).toBe('abaaa');
+});
