@@ -1,6 +1,6 @@
 // `vm recover --from`: rebuilds VMs from the metadata of their RBD images. Each becomes a new VM that adopts the images.
 
-import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { foldName } from '../../model/names.ts';
 import { mapInPool } from '../../model/primitives/pool.ts';
@@ -9,6 +9,7 @@ import { builtInStorage } from '../../model/storage/storage.ts';
 import { efivarsName } from '../../model/vm/firmware.ts';
 import {
   cdromName,
+  type DiskSpec,
   hardDisks,
   isRbdDisk,
   isScratch,
@@ -23,6 +24,7 @@ import type {
 import type { RequestCheck } from '../../schema/vm/vm-request-check.ts';
 import { copyPlacement, planCopy, type VmCopy } from '../definition/copy.ts';
 import { checkDraft, createVm } from '../definition/create.ts';
+import type { SourceDisk } from '../definition/part.ts';
 import { isBootImage, reachesHost } from '../projects/privileges.ts';
 import { refused } from '../refused.ts';
 import type { VmRequest } from '../requests.ts';
@@ -116,8 +118,7 @@ class Recovery {
   }
 
   async #rebuild(scanned: ScannedVm, vm: Report): Promise<void> {
-    const context = this.#context;
-    const { request: wanted, check } = this.#run;
+    const { request: wanted } = this.#run;
     const disks = await this.#locate(scanned);
     vm.disks = disks.map((disk) =>
       'image' in disk
@@ -126,29 +127,41 @@ class Recovery {
     );
     const images = disks.flatMap((disk) => ('image' in disk ? [disk] : []));
     if (images.length === 0) throw new HoldfastError('conflict', 'none of its disks is left');
-    await assertUnused(context.runner.cephPools, images);
+    await assertUnused(this.#context.runner.cephPools, images);
     this.#assertNameFree(scanned);
     // A note keeps the VM from being started, and a lost ISO image must not.
-    const former = scanned.copy.spec;
-    const spec = { ...former, disks: hardDisks(former.disks) };
-    const source = {
-      vm: scanned.formerId,
-      spec,
-      disks: images,
-      saved: { place: 'its images', check },
-    };
-    const copy = planCopy(context, 'cephRecovery', source, { name: spec.name });
-    vm.notes = [
-      ...copy.notes.map((it) => it.replace('It', 'it')),
-      ...cautions(former, copy.request),
-    ];
-    await checkDraft(context, copy);
+    const former = hardDisks(scanned.copy.spec.disks);
+    const copy = await this.#plan(scanned, former, images).catch((error: unknown) => {
+      if (!isError(error, 'no-capacity') || !former.some(isScratch)) throw error;
+      vm.notes = ['it has no scratch disks, because no host has room for them'];
+      return this.#plan(
+        scanned,
+        former.filter((disk): boolean => !isScratch(disk)),
+        images,
+      );
+    });
+    const losses = copy.notes.map((note) => note.replace('It', 'it'));
+    vm.notes = [...vm.notes, ...losses, ...cautions(scanned.copy.spec, copy.request)];
     if (lacksDisk(vm) && wanted.acceptDataLoss !== true) {
       const text = 'it would lack a disk; add --accept-data-loss to recover it all the same';
       throw new HoldfastError('conflict', text);
     }
     if (wanted.dryRun !== true) await this.#create(copy, images, vm);
     vm.outcome = wanted.dryRun === true ? 'recoverable' : 'recovered';
+  }
+
+  async #plan(
+    { formerId, copy: { spec } }: ScannedVm,
+    disks: readonly DiskSpec[],
+    images: readonly SourceDisk[],
+  ): Promise<VmCopy> {
+    const context = this.#context;
+    const saved = { place: 'its images', check: this.#run.check };
+    const source = { vm: formerId, spec: { ...spec, disks }, disks: images, saved };
+    const copy = planCopy(context, 'cephRecovery', source, { name: spec.name });
+    const request = { ...copy.request, ...copyPlacement };
+    context.storage.trialPlacement()(await checkDraft(context, copy), request);
+    return { ...copy, request };
   }
 
   #locate({ formerId, copy }: ScannedVm): Promise<ScannedDisk[]> {
@@ -182,11 +195,7 @@ class Recovery {
     const takeOver = new TakeOver(runner.cephPools, id);
     try {
       await takeOver.run(images, ownerLabel(name, cluster));
-      await createVm(this.#context, {
-        ...copy,
-        request: { ...copy.request, ...copyPlacement },
-        id,
-      });
+      await createVm(this.#context, { ...copy, id });
     } catch (error) {
       // A VM that has a record gives its images back when it is cleaned up.
       if (storage.vm(id) === null && !(await takeOver.undo())) {

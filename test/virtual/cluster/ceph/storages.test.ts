@@ -180,7 +180,7 @@ it('does not start a VM that was being reverted, and starts one that has only lo
   plant(fixture, 'half', { snapshots: [{ state: 'reverting' }] });
   const disks = [
     { name: 'disk2', storage: 'former', image: 'whole' },
-    { name: 'disk3', scratch: true, sizeBytes: 2 ** 40 }, // larger than any device
+    { name: 'disk3', scratch: true, sizeBytes: MiB },
     { name: 'cdrom', media: 'cdrom' },
   ];
   plant(fixture, 'whole', { disks, bootOrder: ['cdrom', 'disk2'] });
@@ -189,5 +189,14 @@ it('does not start a VM that was being reverted, and starts one that has only lo
     false,
     expect.stringContaining('a revert was in progress'),
   ]);
-  expect(whole).toMatchObject({ started: true, notes: [] });
+  expect(whole).toMatchObject({ refusal: null, started: true, notes: [] });
+});
+
+it('recovers a VM without a scratch disk that fits on no host', async () => {
+  const fixture = await started();
+  const scratch = { name: 'disk1', scratch: true, sizeBytes: 2 ** 40 };
+  plant(fixture, 'web', { disks: [{ name: 'disk0', storage: 'former', image: 'web' }, scratch] });
+  expect((await fixture.recover()).vms).toMatchObject([
+    { outcome: 'recovered', notes: [expect.stringContaining('no scratch disks')] },
+  ]);
 });
