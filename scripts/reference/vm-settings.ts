@@ -122,7 +122,7 @@ export function vmSettingsPage(): string {
       '## Copies',
       'A copy is a VM that is made from the definition of another, its source.',
       table(['Copy', 'Made by'], Object.values(copies)),
-      "A copy keeps every setting that the next table does not list. Its disks and cards keep their names, labels and PCI addresses, and its scratch disks are empty. It has none of its source's snapshots, saved memory and `vm metadata`. The description of a temporary VM names its task.",
+      "A copy keeps every setting that the next table does not list. Its disks and cards keep their names, labels and PCI addresses, and its scratch disks are empty. It has none of its source's snapshots, saved memory and `vm metadata`. The description of a temporary VM names its task. The table has the keys and values of the API.",
       keptTable(),
       table(
         ['Dropped', 'What that means for the copy'],

@@ -106,7 +106,9 @@ function catalogApi(parts: StoreParts): StorageCatalog {
       });
     },
     removeVm: (vm, check) =>
-      remover.remove(vm, false, (current) => check?.(specOf(current) as VmSpec)),
+      remover.remove(vm, false, (current) =>
+        check?.(specOf(current) as VmSpec, remover.hasLostQuorum(current)),
+      ),
   };
 }
 

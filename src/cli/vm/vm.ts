@@ -104,14 +104,18 @@ function addRemove(vm: Command, session: Session): void {
     .description('Remove a powered-off VM and destroy its disks')
     .argument('<name>', 'name or id of the VM')
     .option('-y, --yes', 'do not ask for confirmation at a terminal')
+    .option('--lost', 'ignore the removal lock of a VM that is lost for good')
     .note('Disks on shared storage (path=) and adopted RBD images are not deleted.')
     .examples('holdfast vm remove web')
-    .action(async (name, { yes }) => {
+    .action(async (name, { yes, lost }) => {
       const client = await session.client();
       const info = await client.vm(name);
       if (!yes) await confirmRemoval(session.io, info);
       // The name may belong to another VM by now, and a host forwards no removal by a name that it does not know.
-      await session.during(`removing ${name}`, client.call('DELETE /v1/vms/:vm', { vm: info.id }));
+      await session.during(
+        `removing ${name}`,
+        client.call('DELETE /v1/vms/:vm', { vm: info.id, query: { lost } }),
+      );
       const adopted = info.spec.disks.flatMap((disk) =>
         'adopted' in disk ? [`image ${disk.image} of storage ${disk.storage}`] : [],
       );

@@ -32,7 +32,7 @@ export function planGroups(
         throw refused(
           'name',
           `a group outside project ${group.project} has it`,
-          'Choose another name.',
+          'A group cannot move to another project. Choose another name.',
         );
       }
     } catch (error) {

@@ -14,7 +14,6 @@ import {
   isScratch,
   type VmSpec,
 } from '../../model/vm/vm.ts';
-import type { Creation } from '../../storage/api/storage.ts';
 import type { HostContext } from '../context/host.ts';
 import { refused } from '../refused.ts';
 import type { VmRequest } from '../requests.ts';
@@ -63,11 +62,10 @@ export async function createCopy(
   copy: VmCopy,
   control: Control,
   fill: Fill,
-  space: Pick<Creation, 'mayOvercommit'> = {},
 ): Promise<VmId> {
   const request = { ...copy.request, ...copyPlacement, offersDegraded: false };
   const work = await context.imports.begin((filled) =>
-    createVm(context, { ...copy, request }, { ...space, fill: filled }),
+    createVm(context, { ...copy, request }, { fill: filled }),
   );
   async function filling(): Promise<void> {
     control.onCancel(({ code, message }) => {

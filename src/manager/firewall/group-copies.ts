@@ -96,6 +96,17 @@ export function ownCopy(id: string, vm: Pick<VmSpec, 'firewallGroups'>): GroupCo
   return vm.firewallGroups?.[id] ?? { name: `lost-${id.slice(0, 8)}`, version: oldest, rules };
 }
 
+/** For the definition in a snapshot, as sentences without a full stop. */
+export function lostGroupNotes(vm: VmSpec, settings: GroupSettings): string[] {
+  const lost = usedGroups(vm).filter(
+    (id) => !vm.firewallGroups?.[id] && !follows(id, vm, settings),
+  );
+  return lost.map(
+    (id) =>
+      `One of its firewall groups was removed, and ${ownCopy(id, vm).name} drops all traffic in its place until you detach it`,
+  );
+}
+
 /** For a VM that is made from this definition, which may be untrusted. Its versions may be another cluster's, so the
  * copies count as older than any group here. */
 export function importedCopies(source: Pick<VmSpec, 'nics' | 'firewallGroups'>): Copies {

@@ -81,6 +81,8 @@ export function createVmRequests(context: ManagerContext) {
     ),
     setRequired: routed('setRequired', setRequired.bind(null, context)),
     removeVm: routedRemove(context, removeVm.bind(null, context)),
+    /** It is not forwarded, because no host reaches such a VM. */
+    removeLostVm: (vm: string, condition?: VmCondition) => removeVm(context, vm, condition, true),
   };
 }
 
@@ -148,14 +150,20 @@ export async function removeVm(
   context: ManagerContext,
   nameOrId: string,
   condition?: VmCondition,
+  mayBeLost = false,
 ): Promise<void> {
   const { storage, runner, views, inUse, emit } = context;
   const view = views.find(nameOrId);
-  // A standby VM has the lock of its original, and nobody could turn it off.
-  const assertUnlocked = (spec: VmSpec): void => {
-    if (spec.standby === undefined) assertRemovable(spec);
-  };
-  assertUnlocked(view.spec);
+  function assertUnlocked(spec: VmSpec, isLost: boolean): void {
+    // A standby VM has the lock of its original, and nobody could turn it off.
+    if (spec.standby !== undefined || spec.removalLock !== true) return;
+    if (!isLost) assertRemovable(spec);
+    if (mayBeLost) return;
+    throw new HoldfastError('conflict', `VM ${spec.name} is lost, and locked against removal`, {
+      hint: `If you have recovered it, delete its last replicas with \`holdfast vm remove ${spec.name} --lost\`.`,
+    });
+  }
+  if (view.accessible.accessible) assertUnlocked(view.spec, false);
   const at = views.running(view);
   // A power-off that cannot be recorded now may never be: the store decides whether the VM can be removed.
   const isOff = at?.guest.state === 'stopping' && !view.accessible.accessible;
@@ -167,8 +175,8 @@ export async function removeVm(
   await inUse.assertNotExported(view);
   inUse.assertNotProtected(view);
   await runner.diskMoves.collect(view.vm);
-  await storage.removeVm(view.vm, (spec) => {
-    assertUnlocked(spec);
+  await storage.removeVm(view.vm, (spec, isLost) => {
+    assertUnlocked(spec, isLost);
     specCheck(view.vm, condition)(spec);
   });
   emit('vm.removed', `VM ${view.name} was removed`, {

@@ -10,7 +10,6 @@ import type { ServedDisk } from '../../ports/guests.ts';
 import type { RecoveryRequestBody, SurvivorsReply } from '../../schema/vm/recover.ts';
 import type { ReadChain } from '../../storage/api/salvage.ts';
 import type { SalvagedDisk, VmSurvey, VmView } from '../../storage/api/storage.ts';
-import { blockedCards } from '../cards/changes.ts';
 import { createCopy, type Fill, planCopy } from '../definition/copy.ts';
 import { deviceNotes } from '../pools/supply.ts';
 import type { RecoveredVm } from '../replies.ts';
@@ -84,17 +83,10 @@ export function createVmRecoverer(context: ManagerContext) {
       };
       disks = await storage.salvageDisks(vm, work.vm, survey.disks, () => isOver, flatten);
     };
-    const space = { mayOvercommit: survey.overcommitted };
-    const made = await createCopy(context, { ...copy, request }, control, salvage, space).finally(
-      () => {
-        isOver = true;
-      },
-    );
-    const notes = [
-      ...copy.notes,
-      ...deviceNotes(request, context.settings),
-      ...blockedCards(context, made),
-    ];
+    const made = await createCopy(context, { ...copy, request }, control, salvage).finally(() => {
+      isOver = true;
+    });
+    const notes = [...copy.notes, ...deviceNotes(request, context.settings)];
     return { vm: views.again(made), disks, ...(notes.length > 0 && { notes }) };
   }
 

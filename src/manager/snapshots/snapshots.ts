@@ -12,6 +12,7 @@ import {
 import { maxDescriptionLength } from '../../model/vm/snapshot.ts';
 import { assertSomeHostIsLargeEnough } from '../definition/parts/hardware.ts';
 import type { TaskDefinition } from '../dispatch/definition.ts';
+import { lostGroupNotes } from '../firewall/group-copies.ts';
 import { IdentityInUse, identityOf } from '../identity/identity.ts';
 import { assertPoolsHaveDevices, poolLackOf } from '../pools/supply.ts';
 import { refused } from '../refused.ts';
@@ -121,9 +122,11 @@ function revertTask(
         const hint = `Change that VM with \`holdfast vm set\`, or copy the snapshot: \`holdfast vm clone ${name} NEW --snapshot ${change.revert}\`.`;
         throw reworded(cause, (why) => `${why}, ${more}`, hint);
       });
-      const lack = poolLackOf(withHardwareOf(spec, target), settings);
-      const notes = lack === null ? {} : { notes: [`It cannot start while ${lack.text}`] };
-      return { snapshot: change.revert, ...notes };
+      const reverted = withHardwareOf(spec, target);
+      const lack = poolLackOf(reverted, settings);
+      const notes = lostGroupNotes(reverted, settings);
+      if (lack !== null) notes.push(`It cannot start while ${lack.text}`);
+      return { snapshot: change.revert, ...(notes.length > 0 && { notes }) };
     },
   };
 }

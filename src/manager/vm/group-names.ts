@@ -15,7 +15,7 @@ export function withGroupNames(spec: VmSpec): VmSpec {
 }
 
 /** An id stands for a name that two of the VM's copies have. */
-export function groupNames(
+function groupNames(
   ids: readonly string[],
   { firewallGroups = {} }: Pick<VmSpec, 'firewallGroups'>,
 ): string[] {

@@ -11,6 +11,7 @@ import {
   objects,
   optional,
   orNull,
+  QueryFlag,
   text,
 } from '../common.ts';
 import { CardSecurityChange } from './card-security.ts';
@@ -71,6 +72,14 @@ export const VmChangeSchema = closed({
   ),
 });
 export type VmChangeBody = Infer<typeof VmChangeSchema>;
+
+export const VmRemovalSchema = closed({
+  lost: optional(
+    QueryFlag,
+    'Ignore the lock against removal if nobody can turn it off any more, because most hosts or devices of the VM were removed.',
+    '`false`',
+  ),
+});
 
 export const CdromRequestSchema = closed({
   ejected: field(

@@ -128,6 +128,7 @@ export interface StorageCatalog {
   /** Changes a VM's specification; with an editor, also its protection state in the same step. Rejects as
    * `setMetadata` does. */
   changeSpec(vm: VmId, change: SpecEditor | SpecPatch, check?: SpecCheck): Promise<void>;
-  /** Removes a VM that is powered off. Rejects with `lock-held` if it runs. */
-  removeVm(vm: VmId, check?: SpecCheck): Promise<void>;
+  /** Removes a VM that is powered off. Rejects with `lock-held` if it runs. `isLost`: its record has lost its
+   * quorum for good, so nobody can change it. */
+  removeVm(vm: VmId, check?: (spec: VmSpec, isLost: boolean) => void): Promise<void>;
 }

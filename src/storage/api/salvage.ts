@@ -42,8 +42,6 @@ export interface SalvagedDisk extends SurvivingDisk {
 
 export interface VmSurvey {
   readonly disks: readonly SurvivingDisk[];
-  /** For each disk, whether it was created larger than the free space. */
-  readonly overcommitted: readonly boolean[];
   /** Hosts that have a component of a stripe without a source, and run a release that cannot read it for a recovery. */
   readonly outdatedHosts: readonly HostId[];
 }

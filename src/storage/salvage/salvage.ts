@@ -73,7 +73,6 @@ export function createSalvage({ self, directory, openDisk, ...options }: Options
       const sources = await sourcesOf(vm);
       return {
         disks: sources.map(({ view }) => view),
-        overcommitted: sources.map(({ record }) => record?.overcommitted === true),
         outdatedHosts: [...new Set(sources.flatMap(({ stripes }) => outdatedHosts(stripes)))],
       };
     },

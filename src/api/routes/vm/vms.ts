@@ -2,7 +2,11 @@
 
 import { VmListQuerySchema } from '../../../schema/vm/machine.ts';
 import { VmDetailSchema, VmInfoSchema } from '../../../schema/vm/vm.ts';
-import { CdromRequestSchema, VmChangeSchema } from '../../../schema/vm/vm-change.ts';
+import {
+  CdromRequestSchema,
+  VmChangeSchema,
+  VmRemovalSchema,
+} from '../../../schema/vm/vm-change.ts';
 import {
   BootRequestSchema,
   RequiredRequestSchema,
@@ -40,6 +44,7 @@ export const vmRoutes = {
     members: 'checked',
     checks: { temporary: 'skip' },
     summary: 'Remove a VM that is powered off, and destroy its disk objects.',
+    query: VmRemovalSchema,
     supports: ['if-match', 'task', 'respond-async'],
   },
   'PATCH /v1/vms/:vm': {

@@ -38,8 +38,9 @@ export function vmHandlers(manager: Manager): Handlers<typeof vmRoutes> {
     'DELETE /v1/vms/:vm': (request, reply) => {
       const { vm } = request.params;
       const condition = conditionOf(manager, request);
+      const remove = request.query.lost ? manager.removeLostVm : manager.removeVm;
       return replyAfterAction<undefined>(manager, reply, { verb: 'remove', vm }, () =>
-        manager.removeVm(vm, ...condition).then(() => undefined),
+        remove(vm, ...condition).then(() => undefined),
       );
     },
     'PATCH /v1/vms/:vm': (request, reply) => {

@@ -9,7 +9,7 @@ import type { NicRequestBody } from '../../../schema/vm/devices.ts';
 import { changedNics, type NicChanges, type NicRequest } from '../../cards/nics.ts';
 import type { CardSetting } from '../../cards/security.ts';
 import { cardSetting } from '../../cards/setting.ts';
-import { importedCopies, withGroupCopies } from '../../firewall/group-copies.ts';
+import { importedCopies, lostGroupNotes, withGroupCopies } from '../../firewall/group-copies.ts';
 import { refused } from '../../refused.ts';
 import { keeps, needs } from '../origins.ts';
 import type { CopyStep, Part, Step } from '../part.ts';
@@ -43,6 +43,7 @@ export const cardsPart: Part = {
     const { origin } = step;
     const nics = spec.nics?.map((nic) => copiedCard(nic, step)) ?? [];
     const firewallGroups = importedCopies(spec);
+    step.notes.push(...lostGroupNotes(spec, step.context.settings));
     const isCutOff = nics.length === 0 && !keeps(origin, 'networks');
     const checks = isCutOff ? spec.checks?.filter(isCommandCheck) : spec.checks;
     return {

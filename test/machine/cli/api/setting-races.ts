@@ -32,7 +32,7 @@ const either = (first: Request, second = first): Race => ({
 const merged = (route: RouteKey, first: object, second: object): Race =>
   both([route, first], [route, second], { ...first, ...second });
 
-export const password = 'correct horse battery';
+const password = 'correct horse battery';
 const name = 'x';
 const { conf, pool, user, key } = cephDefinition;
 const job = { calendar: 'daily', repository: name };

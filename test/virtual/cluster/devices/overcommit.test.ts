@@ -53,7 +53,7 @@ it('an import is overcommitted up to the ratio', async () => {
   await expect(begin('db')).rejects.toMatchObject({ code: 'no-capacity' });
 });
 
-it('a recovery is overcommitted only if the original was', async () => {
+it('a recovery needs room only for the data, also of a disk that once fitted', async () => {
   const { cluster, create } = await withRatio(10, false);
   await create('fitted', [50]);
   await create('larger', [700], { isCopy: true });
@@ -63,7 +63,7 @@ it('a recovery is overcommitted only if the original was', async () => {
   await cluster.run(8000);
   const recover = (vm: string) =>
     cluster.wait(manager.recoverVm(vm, { name: `${vm}2`, acceptDataLoss: true }));
-  await expect(recover('fitted')).rejects.toMatchObject({ code: 'no-capacity' });
+  expect((await recover('fitted')).disks).toMatchObject([{ state: 'current' }]);
   expect((await recover('larger')).disks).toMatchObject([{ state: 'current' }]);
 });
 

@@ -147,3 +147,17 @@ it('gives a clone the same group, and keeps a VM that leaves a project from its 
   ]);
   await expect(cluster.wait(projects.remove('shop'))).rejects.toThrow('has firewall groups');
 });
+
+it('says that a card from a snapshot drops all traffic in place of a group that is gone', async () => {
+  const { cluster, on } = await started();
+  const result = (task) => cluster.wait(task.then((begun) => on(2).tasks.resultOf(begun)));
+  await cluster.wait(on(2).stopVm('web', { force: true }));
+  await result(on(2).snapshots.create('web', { name: 'a' }, null));
+  await cluster.wait(on(2).changeVm('web', { nics: { nic0: null } }));
+  await cluster.wait(on(2).firewall.remove('http'));
+  const note = expect.stringMatching(/lost-\w+ drops all traffic/);
+  expect(
+    (await result(on(2).cloneVm('web', { name: 'copy', snapshot: 'a' }, null))).notes,
+  ).toContainEqual(note);
+  expect((await result(on(2).snapshots.revert('web', 'a', false, null))).notes).toEqual([note]);
+});
