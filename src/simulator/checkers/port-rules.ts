@@ -38,6 +38,9 @@ export class PortRules {
     );
     for (const id of kept.flatMap(({ firewall }) => firewall?.groups ?? [])) {
       const [former, copy] = [before, record].map((it) => it && specOf(it).firewallGroups?.[id]);
+      const wasMissing =
+        before && !former && cardsOf(before).some(({ firewall }) => firewall?.groups.includes(id));
+      if (wasMissing) continue;
       if (!copy) this.#report('rules-kept', `${record.name} has no copy of its group ${id}`);
       else if (former && former.version[0] > copy.version[0])
         this.#report('rules-kept', `${record.name} got an older copy of ${copy.name}`);

@@ -38,7 +38,7 @@ export function vmHandlers(manager: Manager): Handlers<typeof vmRoutes> {
     'DELETE /v1/vms/:vm': (request, reply) => {
       const { vm } = request.params;
       const condition = conditionOf(manager, request);
-      const remove = request.query.lost ? manager.removeLostVm : manager.removeVm;
+      const remove = request.query.lost === 'true' ? manager.removeLostVm : manager.removeVm;
       return replyAfterAction<undefined>(manager, reply, { verb: 'remove', vm }, () =>
         remove(vm, ...condition).then(() => undefined),
       );
