@@ -48,7 +48,12 @@ describe('a host that boots with systemd', { timeout }, () => {
   });
 
   it('protects the daemon and the guard from the OOM killer, and not the unprivileged guest', async () => {
-    await machine.relaxTimings(120);
+    await machine.relaxTimings(120, [
+      'registerTimeout: 20s',
+      'commitTimeout: 10s',
+      'changeTimeout: 120s',
+      'componentTimeout: 60s',
+    ]);
     await untilDaemonAnswers();
     await machine.sh('holdfast vm create web --memory 96M --disk 8M --policy single --boot disk');
     await startGuest();
@@ -61,6 +66,7 @@ describe('a host that boots with systemd', { timeout }, () => {
 
   it('restarts a daemon that was killed, and leaves its guest running', async () => {
     const [daemon, guest] = [await machine.daemonPid(), await pidOf('holdfast:web')];
+    expect(guest).not.toBe(0);
     await machine.sh(`kill -KILL ${daemon}; while [ -d /proc/${daemon} ]; do sleep 1; done`);
     await untilDaemonAnswers();
     expect([0, daemon]).not.toContain(await machine.daemonPid());
@@ -69,6 +75,7 @@ describe('a host that boots with systemd', { timeout }, () => {
 
   it('keeps the daemon when the kernel kills a guest for lack of memory', async () => {
     const [daemon, guest] = [await machine.daemonPid(), await pidOf('holdfast:web')];
+    expect(guest).not.toBe(0);
     await machine.sh('echo f >/proc/sysrq-trigger');
     await eventually('the kernel has killed the guest', () =>
       machine.succeeds(`dmesg | grep 'Killed process ${guest} '`),

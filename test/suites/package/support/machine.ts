@@ -65,11 +65,12 @@ export abstract class Machine {
   }
 
   /** Gives the host a lease that a busy test machine does not miss, and has it skip its test of KVM. */
-  async relaxTimings(leaseSeconds: number): Promise<void> {
+  async relaxTimings(leaseSeconds: number, more: readonly string[] = []): Promise<void> {
     const marginSeconds = Math.ceil(leaseSeconds / 50);
     await this.sh(`cd /var/lib/holdfast
       sed -i 's/^hypervisor:/&\\n  accelerator: tcg/' config.yaml
       printf 'timings:\\n  leaseDuration: ${leaseSeconds}s\\n  safetyMargin: ${marginSeconds}s\\n' >>config.yaml
+      printf '${more.map((line) => `  ${line}\\n`).join('')}' >>config.yaml
       systemctl restart holdfast`);
   }
 }
