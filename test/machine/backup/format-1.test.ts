@@ -29,9 +29,9 @@ test('its definition becomes a valid request, without what the new cluster lacks
   const detail = await call(at, 'read', ids[1]);
   expect(detail.backup).toMatchObject({ vmName: 'web', consistency: 'crash', schedule: 'hourly' });
   const problemsOf = compileCheck(VmRequestSchema);
-  const destination = { hosts: [], hasStorage: () => false };
+  const context = { members: () => [], ha: { hosts: () => [] } };
   const check = (request: unknown) => problemsText(problemsOf(request)) || null;
-  const { request, notes } = planRestore(detail, { repository: at.path }, destination, check);
+  const { request, notes } = planRestore(context, detail, { repository: at.path }, check);
   expect(request).toMatchObject({
     name: 'web',
     firmware: 'uefi',
