@@ -44,7 +44,7 @@ export async function createHost(
 export class Host {
   readonly manager: Manager;
   readonly claimName: ClaimName;
-  /** The simulator and tests also set up the kinds that users edit. */
+  /** Whoever sets a cluster up may also write the kinds that users edit without a turn. */
   readonly settings: Omit<ClusterSettings, 'set'> & { readonly set: SetSetting };
   /** Its wall time is the cluster's. */
   readonly clock: Clock;

@@ -40,6 +40,20 @@ export function assertPoolMapping(settings: Settings, mapping: PoolMapping = {})
   }
 }
 
+/** For the restore of one VM, which must not lose a device to a typo. */
+export function assertMappingFits(
+  settings: Settings,
+  original: DeviceSettings,
+  mapping: PoolMapping = {},
+): void {
+  for (const [from, pool] of Object.entries(mapping)) {
+    const request = requestsOf(original).find((one) => one.pool === from);
+    if (request === undefined) throw refused('pools', `the VM has no device of pool ${from}`);
+    if (pool !== null && deviceCount(settings, { ...request, pool }) === null)
+      throw refused('pools', `${pool} is not a pool of ${busNames[request.bus]} devices`);
+  }
+}
+
 /** For a start that has failed: the cure, as sentences. Null if no empty pool is the cause. */
 export function emptyPoolHint(spec: Copy, settings: Settings): string | null {
   const request = emptyPoolOf(spec, settings);

@@ -18,6 +18,11 @@ it.each<[RouteKey, Partial<AuditedRequest>, string]>([
   ['POST /v1/vms/:vm/stop', { result: 'timeout' }, 'failed to stop VM db: timeout'],
   ['DELETE /v1/vms/:vm', { result: 'forbidden' }, 'was not allowed to remove VM db'],
   ['POST /v1/vms/:vm/backups', { isAccepted: true }, 'began to back up VM db'],
+  [
+    'POST /v1/vms/:vm/disks/:disk/move',
+    { params: { vm: 'db', disk: 'disk0' }, fields: { to: 'fast' } },
+    'moved disk disk0 of VM db to other storage (to: fast)',
+  ],
   ['POST /v1/policies', { fields: { name: 'gold' } }, 'created storage policy gold'],
   [
     'POST /v1/device-pools/:pool/devices',

@@ -71,7 +71,7 @@ function actionOf({ route, params, fields }: AuditedRequest): string {
     unused.delete(auditAs.flag);
   }
   const keys = new Map([...unused.keys()].map((key) => [nounOf(key, url), key]));
-  const nouns = [...keys.keys()].join('|');
+  const nouns = [...keys.keys()].filter((key) => !['to', 'from', 'on'].includes(key)).join('|');
   // One pass, so that a value is never taken for a part of the sentence.
   const mention = new RegExp(`\\ban? ((?:[\\w-]+ )?(${nouns}))\\b`, 'g');
   const named = clause.replace(mention, (whole, phrase: string, noun: string) => {

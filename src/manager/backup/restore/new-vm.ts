@@ -3,6 +3,7 @@
 import type { Losses } from '../../../model/backup/losses.ts';
 import { asHoldfastError, HoldfastError, isError, withHint } from '../../../model/errors.ts';
 import type { VmId } from '../../../model/ids.ts';
+import type { DeviceSettings } from '../../../model/passthrough/requests.ts';
 import { unknownProject } from '../../../model/settings/projects.ts';
 import type { RestoreRequestBody } from '../../../schema/backup/backups.ts';
 import type { RestoreTaskResult } from '../../../schema/backup/results.ts';
@@ -13,7 +14,7 @@ import { assertFitsOtherRules } from '../../definition/contradictions.ts';
 import { copyPlacement, type VmCopy } from '../../definition/copy.ts';
 import { checkDraft } from '../../definition/create.ts';
 import type { Remote } from '../../forward/forwarding.ts';
-import { assertPoolMapping } from '../../pools/supply.ts';
+import { assertMappingFits, assertPoolMapping } from '../../pools/supply.ts';
 import { withoutBootImage, withoutCardPrivileges } from '../../projects/privileges.ts';
 import { addressOf, repositoriesOf } from '../../repositories/requests.ts';
 import type { ManagerContext } from '../../shared-context.ts';
@@ -90,7 +91,6 @@ export class NewVmRestores {
             context,
             detail,
             { ...wanted, ...(project && { project }) },
-
             checks.vmProblem,
           ),
           request,
@@ -100,6 +100,8 @@ export class NewVmRestores {
       );
     const { backup } = detail;
     const kept = plan(request);
+    if (!surveyed)
+      assertMappingFits(context.settings, detail.definition as DeviceSettings, request.pools);
     const found = surveyed ?? (await survey(context, at));
     await storage.caughtUp();
     const inheritance = request.identity === 'new' ? null : inheritanceOf(context, found, backup);

@@ -3,6 +3,7 @@
 
 import type { BackupDetail } from '../../../model/backup/backup.ts';
 import { jobNameOf } from '../../../model/backup/job.ts';
+import { isRepositoryName } from '../../../model/backup/named-repository.ts';
 import {
   planFrom,
   type Schedule,
@@ -119,13 +120,15 @@ export async function restoreSchedules(
         notes.push(`${former} covered the original, but does not cover it`);
       continue;
     }
-    const subject = `Its backup schedule ${schedule.name} (${schedule.calendar}, to ${schedule.repository})`;
+    const repository = repositoryHere(context, schedule);
+    const subject = `Its backup schedule ${schedule.name} (${schedule.calendar}, to ${repository})`;
     try {
       context.upgrade.require('pausedSchedule');
       for (const calendar of [schedule.verify, schedule.test])
         if (calendar) parseCalendar(calendar);
       await changeSchedule(context, vm, schedule.name, () => ({
         ...schedule,
+        repository,
         ...planFrom(schedule, context.clock.wallTime()),
         paused: 'it was restored from a backup',
         running: null,
@@ -140,4 +143,17 @@ export async function restoreSchedules(
     }
   }
   return notes;
+}
+
+/** This cluster may have given the schedule's repository another name. */
+function repositoryHere(
+  { settings }: ManagerContext,
+  { repository, repositoryId }: Definition,
+): string {
+  const names = [...settings.all('backupRepository')].flatMap(([name, { id }]) =>
+    id === repositoryId ? name : [],
+  );
+  return isRepositoryName(repository) && !names.includes(repository)
+    ? (names[0] ?? repository)
+    : repository;
 }

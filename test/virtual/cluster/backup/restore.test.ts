@@ -235,8 +235,35 @@ it('maps a device pool or drops it, and refuses one that does not exist', async 
     manager.restores.asNewVm(backup, { repository, name: 'bare', pools: { gpu } }, checks, null);
   await expect(all('typo')).rejects.toMatchObject({ code: 'unknown-pool' });
   await expect(one('typo')).rejects.toMatchObject({ code: 'unknown-pool' });
+  await addPool(cluster, 'key', 'usb', []);
+  await expect(cluster.wait(one('key'))).rejects.toThrow('not a pool of PCI devices');
+  const misspelt = manager.restores.asNewVm(
+    backup,
+    { repository, pools: { gpo: 'spare' } },
+    checks,
+    null,
+  );
+  await expect(cluster.wait(misspelt)).rejects.toThrow('no device of pool gpo');
   await done(all('spare'));
   expect(manager.vm('web').spec.pci).toEqual(['spare']);
   expect(JSON.stringify(await done(one(null)))).toContain('it is mapped to none');
   expect(manager.vm('bare').spec.pci).toBeUndefined();
+});
+
+it('gives a restored schedule the name that its repository has in this cluster', async () => {
+  const { cluster, manager, saved, done, create, backUp } = await started();
+  await create('web');
+  const backup = await backUp('web');
+  saved[0]!.definition.backupSchedules = [
+    { name: 'default', calendar: 'daily', repository: 'old', repositoryId: 'one' },
+  ];
+  await cluster.wait(
+    cluster
+      .machine('host-1')
+      .host!.settings.set('backupRepository', { path: repository, id: 'one' }, 'new'),
+  );
+  const restored = await done(
+    manager.restores.asNewVm(backup, { repository, name: 'copy' }, checks, null),
+  );
+  expect(JSON.stringify(restored)).toContain('(daily, to new) is paused');
 });
