@@ -10,7 +10,9 @@ import { BackupCopies } from './backup/copy/backup-copies.ts';
 import { createBackups } from './backup/create/backups.ts';
 import { NamedRepositories } from './backup/named/named-repositories.ts';
 import { RepositoryTasks } from './backup/repository/admin.ts';
-import { createRestores } from './backup/restore/restores.ts';
+import { restoreAll } from './backup/restore/all-vms.ts';
+import { createRestoreInPlace } from './backup/restore/in-place.ts';
+import { NewVmRestores } from './backup/restore/new-vm.ts';
 import type { ScheduleBackend } from './backup/schedules/context.ts';
 import { ownBackupAges } from './backup/schedules/duty.ts';
 import { createScheduling } from './backup/schedules/schedules.ts';
@@ -96,6 +98,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
   const { routed } = forwarding;
   const capacity = createCapacity(context);
   const backups = createBackups(context);
+  const newVms = new NewVmRestores(context);
   const removal = new HostRemoval(context);
   const background = loggingAs(context, 'manager');
   const consoles = createConsoles(context);
@@ -145,7 +148,11 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
 
     // Backups
     createBackup: routed('createBackup', backups.create),
-    restores: createRestores(context, scheduled.backupJobs),
+    restores: {
+      asNewVm: newVms.restore.bind(newVms),
+      inPlace: createRestoreInPlace(context),
+      all: restoreAll.bind(null, context, newVms, scheduled.backupJobs),
+    },
     backupCopies,
     namedRepositories: new NamedRepositories(context),
     ...scheduled,

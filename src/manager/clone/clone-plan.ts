@@ -21,12 +21,8 @@ export function planClone(
   const spec = withCloudInit(source.spec, wanted);
   if (spec.tpm === true && wanted.keepTpm !== true)
     own.push("It has a new TPM, without its source's keys");
-  const copy = planCopy(
-    context,
-    spec.template ? 'templateClone' : 'clone',
-    { ...source, spec },
-    wanted,
-  );
+  const origin = spec.template ? 'templateClone' : 'clone';
+  const copy = planCopy(context, origin, { ...source, spec }, wanted);
   const { cloudInit } = copy.request;
   const ip = wanted.cloudInit?.ip && { ip: { ...cloudInit?.ip, ...wanted.cloudInit.ip } };
   if (cloudInit === undefined && spec.template !== true && spec.nics?.some(isBridged) === true) {

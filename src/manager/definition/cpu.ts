@@ -10,11 +10,11 @@ import {
 import { autoCpuModel, basicCpuModels, cpuChoiceOf, type GuestCpu } from '../../model/cpu/cpu.ts';
 import { canonicalFlags, flagConflict } from '../../model/cpu/flags.ts';
 import { HoldfastError } from '../../model/errors.ts';
-import type { HostId } from '../../model/ids.ts';
 import { formatSize } from '../../model/quantities.ts';
 import type { Offer } from '../../model/vm/capabilities.ts';
 import { memorySlots } from '../../model/vm/machine-settings.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
+import type { HostContext } from '../context/host.ts';
 import { refused } from '../refused.ts';
 import type { Upgrade } from '../upgrade/upgrade.ts';
 
@@ -33,10 +33,8 @@ export function offersOf(hosts: readonly Pick<HaHostView, 'offer'>[]): Offer[] {
   return hosts.flatMap(({ offer }) => (offer?.machineTypes.length ? [offer] : []));
 }
 
-export function hypervisorsOf(
-  hosts: readonly HaHostView[],
-  { isWitness, upgrade }: { isWitness: (host: HostId) => boolean; upgrade: Hypervisors['upgrade'] },
-): Hypervisors {
+export function hypervisorsOf({ ha, isWitness, upgrade }: HostContext): Hypervisors {
+  const hosts = ha.hosts();
   return {
     offers: offersOf(hosts),
     unknown: hosts

@@ -10,7 +10,7 @@ import type { VmInfo } from '../vm/info.ts';
 
 export type Wait = ClusterReply['waiting'][number];
 
-export interface Situation {
+export interface ClusterFacts {
   readonly answeredBy: string;
   readonly hosts: ClusterReply['hosts'];
   readonly tolerance?: ClusterReply['tolerance'];
@@ -30,7 +30,7 @@ export interface Situation {
   readonly repairDelayMs: number;
 }
 
-export interface Account {
+export interface ProblemText {
   readonly code: string;
   /** Tells it from the other problems of its code. */
   readonly of?: readonly string[];
@@ -47,7 +47,7 @@ export interface Account {
 export interface Cause {
   explains(warning: WarningReply): boolean;
   /** Gets the warnings that it explains, and that no earlier cause has taken. */
-  account(warnings: readonly WarningReply[]): Account;
+  account(warnings: readonly WarningReply[]): ProblemText;
 }
 
 export const maxNamed = 5;
@@ -61,12 +61,12 @@ export const followsFrom = ({ causes = [] }: WarningReply, hosts: readonly strin
 export const hasCode = ({ code }: WarningReply, ...codes: WarningCode[]): boolean =>
   codes.some((it) => it === code);
 
-export function vmOf({ vms }: Situation, { subjects = [] }: WarningReply): VmInfo | undefined {
+export function vmOf({ vms }: ClusterFacts, { subjects = [] }: WarningReply): VmInfo | undefined {
   return subjects[0]?.kind === 'vm' ? vms.get(subjects[0].id ?? '') : undefined;
 }
 
 export function vmsWith(
-  now: Situation,
+  now: ClusterFacts,
   warnings: readonly WarningReply[],
   code: WarningCode,
 ): VmInfo[] {
@@ -94,7 +94,7 @@ const awaited: Readonly<Record<Wait['reason'], string>> = {
 };
 
 /** The warning is about a VM that works, on a host of which this one knows too little. */
-export function runsElsewhere(now: Situation, warning: WarningReply): boolean {
+export function runsElsewhere(now: ClusterFacts, warning: WarningReply): boolean {
   const vm = vmOf(now, warning);
   // HA keeps a VM that runs in another partition on its wait list, in case it fails there.
   if (hasCode(warning, 'vm-waiting')) return now.waits.get(vm?.id ?? '')?.runsOn !== undefined;
@@ -106,7 +106,7 @@ export function runsElsewhere(now: Situation, warning: WarningReply): boolean {
 }
 
 /** The VMs of these warnings that are down, paused or without their disks, and the step that helps the first of them. */
-export function stoppedVms(now: Situation, all: readonly WarningReply[]) {
+export function stoppedVms(now: ClusterFacts, all: readonly WarningReply[]) {
   const warnings = all.filter((one) => !runsElsewhere(now, one));
   const elsewhere = new Set(
     all.flatMap((one) => (runsElsewhere(now, one) && vmOf(now, one)) || []),
@@ -148,7 +148,7 @@ export function stoppedVms(now: Situation, all: readonly WarningReply[]) {
 }
 
 /** What one more failure would do to the degraded VMs of these warnings; null if there are none. */
-export function exposure(now: Situation, warnings: readonly WarningReply[]): string | null {
+export function exposure(now: ClusterFacts, warnings: readonly WarningReply[]): string | null {
   const degraded = vmsWith(now, warnings, 'vm-degraded');
   if (degraded.length === 0) return null;
   const exposed = degraded.filter(({ redundancy }) => redundancy.tolerates === 0);

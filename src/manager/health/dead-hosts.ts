@@ -9,14 +9,14 @@ import { roughDuration } from '../../model/text/rough-duration.ts';
 import type { HostReply, WarningReply } from '../../schema/cluster/cluster.ts';
 import type { VmFate } from '../../schema/cluster/outage.ts';
 import {
-  type Account,
   type Cause,
+  type ClusterFacts,
   exposure,
   followsFrom,
   hasCode,
   isAbout,
   maxNamed,
-  type Situation,
+  type ProblemText,
   stoppedVms,
   vmOf,
   vmsSentence,
@@ -29,7 +29,7 @@ const hostsForRepair = 3;
 const sinceOf = ({ outage }: HostReply): number | null => outage?.since ?? null;
 
 /** The latest first, so that a VM which survived an earlier failure counts for the one that stopped it. */
-export function deadHostCauses(now: Situation): Cause[] {
+export function deadHostCauses(now: ClusterFacts): Cause[] {
   const groups: HostReply[][] = [];
   const at = (host: HostReply) => sinceOf(host) ?? 0;
   for (const host of now.hosts.filter(isDown).sort((a, b) => at(b) - at(a))) {
@@ -48,7 +48,10 @@ export function deadHostCauses(now: Situation): Cause[] {
   });
 }
 
-export function explainedByAbsence(now: Situation, hosts: readonly HostReply[]): Cause['explains'] {
+export function explainedByAbsence(
+  now: ClusterFacts,
+  hosts: readonly HostReply[],
+): Cause['explains'] {
   const names = hosts.map(({ name }) => name);
   const had = new Set(hosts.flatMap(({ outage }) => outage?.vms.map(({ vm }) => vm) ?? []));
   const isAlone = now.hosts.every((it) => it.name === now.answeredBy || isDown(it));
@@ -71,10 +74,10 @@ export function silentSince(hosts: readonly HostReply[]): number | null {
 }
 
 function accountOf(
-  now: Situation,
+  now: ClusterFacts,
   hosts: readonly HostReply[],
   warnings: readonly WarningReply[],
-): Account {
+): ProblemText {
   const names = hosts.map(({ name }) => name);
   const since = silentSince(hosts);
   const stopped = stoppedVms(now, warnings);
@@ -136,14 +139,14 @@ function accountOf(
 }
 
 /** Such a VM may have run on the dead host, although its record no longer says so. */
-function isAnyVmDown({ waits, warnings }: Situation): boolean {
+function isAnyVmDown({ waits, warnings }: ClusterFacts): boolean {
   return (
     [...waits.values()].some(({ runsOn }) => runsOn === undefined) ||
     warnings.some((one) => hasCode(one, 'vm-error'))
   );
 }
 
-function repairOutlook(now: Situation, names: readonly string[], forMs: number | null): string {
+function repairOutlook(now: ClusterFacts, names: readonly string[], forMs: number | null): string {
   const { hosts, repairDelayMs } = now;
   if (hosts.filter((it) => !isDown(it)).length < hostsForRepair)
     return 'Too few hosts are left to rebuild what is missing.';
@@ -160,11 +163,11 @@ function finishMaintenance([host]: readonly string[]): Hint {
   return advise`When the work is done, start ${host ?? ''} and end its maintenance: ${action('PUT /v1/hosts/:host/maintenance', { host, body: { on: false } })}.`;
 }
 
-export function haveOtherCa({ warnings }: Situation, names: readonly string[]): boolean {
+export function haveOtherCa({ warnings }: ClusterFacts, names: readonly string[]): boolean {
   return warnings.some((one) => hasCode(one, 'ca-rotation') && isAbout(one, names));
 }
 
-export function enrolment(now: Situation, names: readonly string[]): Hint {
+export function enrolment(now: ClusterFacts, names: readonly string[]): Hint {
   const apart = names.filter((name) => haveOtherCa(now, [name]));
   const have = apart.length === 1 ? 'has' : 'have';
   return advise`${namesText(apart)} ${have} another CA than ${now.answeredBy}, so one side may have missed a rotation. It rejoins only when you enrol it, as the warning about the CA says.`;
@@ -172,7 +175,7 @@ export function enrolment(now: Situation, names: readonly string[]): Hint {
 
 /** A removal cannot be undone, and most hosts come back. So it is offered only once repair has given the host up. */
 function bringBack(
-  now: Situation,
+  now: ClusterFacts,
   names: readonly string[],
   forMs: number | null,
   isCertain: boolean,

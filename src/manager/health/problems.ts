@@ -13,13 +13,13 @@ import { forEachOf, type Work } from '../../ports/slices.ts';
 import type { ProblemReply, WarningReply } from '../../schema/cluster/cluster.ts';
 import { abridged } from '../warnings/vms.ts';
 import {
-  type Account,
   type Cause,
+  type ClusterFacts,
   exposure,
   hasCode,
   maxNamed,
+  type ProblemText,
   runsElsewhere,
-  type Situation,
   stoppedVms,
   vmOf,
 } from './cause.ts';
@@ -83,7 +83,7 @@ const intolerances: readonly WarningCode[] = [
 ];
 
 /** A cluster that is too full for a failover has no fault, and so no warning. But its operator should know. */
-function lackOfFailover(now: Situation): ProblemReply[] {
+function lackOfFailover(now: ClusterFacts): ProblemReply[] {
   const { tolerance, hosts, warnings } = now;
   if (tolerance?.hostFailures !== 0 || tolerance.limit === null || hosts.length < 2) return [];
   // A VM that migrates has its memory on two hosts for a moment.
@@ -99,7 +99,7 @@ function lackOfFailover(now: Situation): ProblemReply[] {
 }
 
 /** The critical ones first. */
-export function* problemsOf(now: Situation): Work<ProblemReply[]> {
+export function* problemsOf(now: ClusterFacts): Work<ProblemReply[]> {
   const causes = [
     ...now.warnings
       .filter((it) => it.code === 'cluster-shutdown')
@@ -134,8 +134,8 @@ export function* problemsOf(now: Situation): Work<ProblemReply[]> {
 }
 
 function problemOf(
-  now: Situation,
-  account: Account,
+  now: ClusterFacts,
+  account: ProblemText,
   warnings: readonly WarningReply[],
 ): ProblemReply {
   const { code, of = [], title, since = null, effects = [], risk = null, fix, subjects } = account;
@@ -165,7 +165,7 @@ export function placeOf({ subjects = [], device }: WarningReply): string[] {
   ];
 }
 
-function ofWarning(warning: WarningReply): Account {
+function ofWarning(warning: WarningReply): ProblemText {
   const { code, text, parts, fix, actions = [], subjects = [] } = warning;
   const of = code in ofSeveralVms ? [] : placeOf(warning);
   const effects = parts?.details.map(sentence) ?? [];
@@ -173,7 +173,7 @@ function ofWarning(warning: WarningReply): Account {
 }
 
 /** The first warning is the worst, and stands for the others. */
-function ofAlike(alike: readonly WarningReply[]): Account {
+function ofAlike(alike: readonly WarningReply[]): ProblemText {
   const first = ofWarning(alike[0] as WarningReply);
   const subjects = alike.flatMap((one): readonly Subject[] => one.subjects?.slice(0, 1) ?? []);
   const names = [...new Set(subjects.map(({ name }) => name))];
@@ -194,10 +194,10 @@ function ofAlike(alike: readonly WarningReply[]): Account {
 }
 
 /** The warning as a cause of others; none if nothing follows from such a warning. */
-function causeAt(now: Situation, root: WarningReply): Cause[] {
+function causeAt(now: ClusterFacts, root: WarningReply): Cause[] {
   const follows = consequencesOf(now, root);
   if (follows === null) return [];
-  function account(warnings: readonly WarningReply[]): Account {
+  function account(warnings: readonly WarningReply[]): ProblemText {
     const own = ofWarning(root);
     if (root.code === 'cluster-shutdown') return own;
     const cutOff = warnings.filter((it) => hasCode(it, 'vm-service-failing')).length;
@@ -218,7 +218,7 @@ function causeAt(now: Situation, root: WarningReply): Cause[] {
   return [{ explains: (one) => one === root || follows(one), account }];
 }
 
-function consequencesOf(now: Situation, root: WarningReply): Cause['explains'] | null {
+function consequencesOf(now: ClusterFacts, root: WarningReply): Cause['explains'] | null {
   const name = root.subjects?.[0]?.name ?? '';
   const ofStorage: WarningCode[] = ['vm-inaccessible', 'vm-waiting', 'vm-paused'];
   switch (root.code) {

@@ -8,13 +8,13 @@ import { namesText } from '../../model/text/names-text.ts';
 import type { HostReply, WarningReply } from '../../schema/cluster/cluster.ts';
 import { byName } from '../name-order.ts';
 import {
-  type Account,
   type Cause,
+  type ClusterFacts,
   exposure,
   followsFrom,
   hasCode,
   isAbout,
-  type Situation,
+  type ProblemText,
   stoppedVms,
   vmOf,
   vmsSentence,
@@ -26,7 +26,7 @@ type Network = 'storage' | 'HA';
 
 const namesOf = (hosts: readonly HostReply[]): string[] => hosts.map(({ name }) => name);
 
-export function splitCauses(now: Situation): Cause[] {
+export function splitCauses(now: ClusterFacts): Cause[] {
   const up = now.hosts.filter((host) => !isDown(host) && host.name !== now.answeredBy);
   // A host that dies is missed on one network a moment before the other, and hosts disagree while they elect a master.
   const offStorage = up.filter(
@@ -43,11 +43,11 @@ export function splitCauses(now: Situation): Cause[] {
   ];
 }
 
-function withoutMajority(now: Situation, silent: readonly HostReply[]): Cause {
+function withoutMajority(now: ClusterFacts, silent: readonly HostReply[]): Cause {
   const { answeredBy, hosts } = now;
   const [here, there] = [namesOf(hosts.filter((it) => !isDown(it))), namesOf(silent)];
   const isAlone = here.length === 1;
-  function account(warnings: readonly WarningReply[]): Account {
+  function account(warnings: readonly WarningReply[]): ProblemText {
     const beyond = new Set(
       vmsWith(now, warnings, 'vm-inaccessible').filter(
         ({ power, protection, spec }) =>
@@ -95,7 +95,7 @@ function withoutMajority(now: Situation, silent: readonly HostReply[]): Cause {
   return { explains: explainedByAbsence(now, silent), account };
 }
 
-function ofNetwork(now: Situation, network: Network, missing: readonly string[]): Cause {
+function ofNetwork(now: ClusterFacts, network: Network, missing: readonly string[]): Cause {
   const runsThere = (one: WarningReply): boolean =>
     missing.includes(now.waits.get(vmOf(now, one)?.id ?? '')?.runsOn ?? '');
   return {
@@ -110,11 +110,11 @@ function ofNetwork(now: Situation, network: Network, missing: readonly string[])
 }
 
 function accountOf(
-  now: Situation,
+  now: ClusterFacts,
   network: Network,
   missing: readonly string[],
   warnings: readonly WarningReply[],
-): Account {
+): ProblemText {
   const here = namesOf(now.hosts.filter((it) => !isDown(it) && !missing.includes(it.name)));
   // Of two hosts, either may have lost its link.
   const [alone] =

@@ -54,22 +54,17 @@ export function assertMappingFits(
   }
 }
 
-/** For a start that has failed: the cure, as sentences. Null if no empty pool is the cause. */
+/** For a start that has failed: what to do, as sentences. Null if no empty pool is the cause. */
 export function emptyPoolHint(spec: Copy, settings: Settings): string | null {
-  const request = emptyPoolOf(spec, settings);
+  const request = poolLackOf(spec, settings)?.request;
   if (request === undefined) return null;
   const unset = action('PATCH /v1/vms/:vm', { vm: spec.name, body: { [request.bus]: [] } });
   return `Pool ${request.pool} has no devices. Add one with \`holdfast pool add\`, or do without it: \`${commandOf(unset)}\`.`;
 }
 
-/** The first request that no host could ever meet; undefined if there is none. */
-function emptyPoolOf(spec: DeviceSettings, settings: Settings): DeviceRequest | undefined {
-  return requestsOf(spec).find((one) => !one.isOptional && !deviceCount(settings, one));
-}
-
 /** Why no host could ever start the VM, with the text as a clause; null if its pools are no reason. */
 export function poolLackOf(spec: DeviceSettings, settings: Settings): PoolLack | null {
-  const request = emptyPoolOf(spec, settings);
+  const request = requestsOf(spec).find((one) => !one.isOptional && !deviceCount(settings, one));
   if (request === undefined) return null;
   const { bus, pool } = request;
   const exists = deviceCount(settings, request) !== null;
@@ -79,7 +74,7 @@ export function poolLackOf(spec: DeviceSettings, settings: Settings): PoolLack |
 
 /** For a running VM that is about to be started again with this definition. */
 export function assertPoolsHaveDevices(spec: Copy, settings: Settings): void {
-  const request = emptyPoolOf(spec, settings);
+  const request = poolLackOf(spec, settings)?.request;
   if (request === undefined) return;
   const text = `VM ${spec.name} could not start again: it would need ${requestText(request)}, and there is none`;
   const hint = advise`Stop it first: ${action('POST /v1/vms/:vm/stop', { vm: spec.name })}.`;

@@ -17,7 +17,7 @@ export interface Reservation {
 }
 
 /** What one host knows of a project. */
-export interface Account {
+export interface UsageReport {
   readonly reservations: readonly Reservation[];
   readonly vms: readonly {
     readonly vm: VmId;
@@ -28,5 +28,5 @@ export interface Account {
 }
 
 export interface QuotaMessages {
-  'quota.account': Message<{ readonly project: string }, Account>;
+  'quota.account': Message<{ readonly project: string }, UsageReport>;
 }

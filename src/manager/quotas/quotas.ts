@@ -11,7 +11,7 @@ import { type Clock, pause } from '../../ports/clock.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Storage } from '../../storage/api/storage.ts';
 import type { Policies } from '../policy/policies.ts';
-import type { Account, QuotaMessages, Reservation } from './messages.ts';
+import type { QuotaMessages, Reservation, UsageReport } from './messages.ts';
 import { totalOf, type Usage, usageBy, usageOf } from './usage.ts';
 
 const requestTimeoutMs = 2000;
@@ -80,7 +80,7 @@ export class Quotas {
     return wanted.isGranted;
   }
 
-  #account(project: string): Account {
+  #account(project: string): UsageReport {
     return {
       reservations: [...this.#reservations].filter((one) => one.project === project),
       vms: this.#context.storage
@@ -96,7 +96,7 @@ export class Quotas {
   }
 
   /** A VM counts with its newest record, or with what is reserved for it if that is more. This host's account is first. */
-  #total(accounts: readonly Account[], reservations: readonly Reservation[]): Usage {
+  #total(accounts: readonly UsageReport[], reservations: readonly Reservation[]): Usage {
     const { storage } = this.#context;
     const [own, ...others] = accounts.map(({ vms }) => vms);
     const current = others

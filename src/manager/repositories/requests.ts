@@ -3,6 +3,7 @@
 import type { Backup, RepositoryAddress } from '../../model/backup/backup.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
+import type { BackupRepositories } from '../../ports/backup-repositories.ts';
 import type { HostContext } from '../context/host.ts';
 
 export interface RepositoryRequest {
@@ -14,7 +15,7 @@ export function addressOf({ repository: path, keyFile }: RepositoryRequest): Rep
   return keyFile === undefined ? { path } : { path, keyFile };
 }
 
-export function repositoriesOf(context: HostContext): NonNullable<HostContext['repositories']> {
+export function repositoriesOf(context: HostContext): BackupRepositories {
   context.upgrade.require('backupRepository');
   return requireRepositories(context);
 }

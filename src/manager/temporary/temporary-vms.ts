@@ -1,7 +1,7 @@
 // Temporary VMs: isolated copies that a task boots to see whether they work, and that go when the task does.
 //
-//     temporaryVms.during(task, async (temporary) => {
-//       const vm = await createCopy(context, temporary(copy), control, fill);
+//     temporaryVms.during(task, async () => {
+//       const vm = await createCopy(context, asTemporary(copy, owner), control, fill);
 //       return temporaryVms.boot(vm, task, timeoutMs);
 //     });
 
@@ -57,15 +57,11 @@ export class TemporaryVms {
     this.#sweeper = new Sweeper(context, this.#activeTasks);
   }
 
-  /** All VMs that `work` creates from the results of `temporary` are removed when it settles, or when this host dies. */
-  async during<Result>(
-    task: TaskControl,
-    work: (temporary: (copy: VmCopy) => VmCopy) => Promise<Result>,
-  ): Promise<Result> {
-    const mark = { host: this.#context.self, task: task.id };
+  /** All VMs that `work` creates with `asTemporary` are removed when it settles, or when this host dies. */
+  async during<Result>(task: TaskControl, work: () => Promise<Result>): Promise<Result> {
     this.#activeTasks.add(task.id);
     try {
-      return await work((copy) => asTemporary(copy, mark));
+      return await work();
     } finally {
       await this.#removeAll(task).finally(() => this.#activeTasks.delete(task.id));
     }

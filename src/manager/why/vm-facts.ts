@@ -125,7 +125,7 @@ export async function vmFacts(
     need: placeable(restartFacts(nextStartSpec(view), view.needs), (name) =>
       hosts.some(({ host }) => host === name),
     ),
-    betterCpu: suggestedCpu(view.spec, hypervisorsOf(hosts, context)),
+    betterCpu: suggestedCpu(view.spec, hypervisorsOf(context)),
     rivals: needsHost && start === null ? rivalsOf(context) : new Map(),
     poolLack,
     poolFaults: hosts

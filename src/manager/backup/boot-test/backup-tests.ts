@@ -20,7 +20,7 @@ import {
 } from '../../repositories/requests.ts';
 import type { ManagerContext } from '../../shared-context.ts';
 import type { TaskControl } from '../../tasks/registry.ts';
-import type { TemporaryVms } from '../../temporary/temporary-vms.ts';
+import { asTemporary, type TemporaryVms } from '../../temporary/temporary-vms.ts';
 import { newestFor } from '../repository/selection.ts';
 import { type RestoreOrder, restoreVm } from '../restore/restore-job.ts';
 import { planRestore } from '../restore/restore-plan.ts';
@@ -96,9 +96,9 @@ export class BackupTests {
   #test(order: RestoreOrder, task: TaskControl, timeoutMs: number): Promise<TestTaskResult> {
     const context = this.#context;
     const { id: backup, vmName } = order.backup;
-    return this.#temporaryVms.during(task, async (temporary) => {
+    return this.#temporaryVms.during(task, async () => {
       const begunAtMs = context.clock.now();
-      const copy = temporary(order.copy);
+      const copy = asTemporary(order.copy, { host: context.self, task: task.id });
       const vm = await restoreVm(
         context,
         requireRepositories(context),

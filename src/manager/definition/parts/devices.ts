@@ -6,7 +6,6 @@ import { requestText } from '../../../model/passthrough/immobility.ts';
 import { busNames } from '../../../model/passthrough/pool.ts';
 import {
   type DeviceRequest,
-  type DeviceSettings,
   maxDevicesPerBus,
   requestsOf,
   storedRequests,
@@ -44,7 +43,7 @@ export const devicesPart: Part = {
       notes.push(`It lacks the original's ${requestText(own).replace(/^a /, '')}, because ${why}`);
       return [];
     });
-    return withDevices(request, storedRequests(kept));
+    return withSettings(request, storedRequests(kept), deviceBuses);
   },
 };
 
@@ -103,11 +102,4 @@ function suggestion(pool: string, bus: DeviceBus, names: readonly string[]) {
   if (meant !== null) return `Did you mean ${meant}?`;
   if (names.length > 0) return `Pools of ${busNames[bus]} devices: ${namesText(names)}.`;
   return advise`An admin must create it first. ${action('GET /v1/device-pools')} lists the pools.`;
-}
-
-export function withDevices<Request extends DeviceSettings>(
-  { pci: _pci, usb: _usb, ...rest }: Request,
-  devices: DeviceSettings,
-): Request {
-  return { ...rest, ...storedRequests(requestsOf(devices)) } as Request;
 }

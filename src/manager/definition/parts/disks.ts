@@ -46,7 +46,7 @@ export const disksPart: Part = {
       storage.vms().filter((one) => one.vm !== vm),
     );
   },
-  change: (spec, { disks }) => withChangedDisks(spec, disks),
+  change: withChangedDisks,
   check(spec, { context }) {
     if (usesGuestDevices(spec)) context.upgrade.require('guestDevices');
   },
@@ -99,7 +99,7 @@ function diskRequest(
 /** Absent keys stay as they are; null removes a setting. */
 export type DiskSettingsChange = NonNullable<VmChangeBody['disks']>[string];
 
-function withChangedDisks(spec: VmSpec, changes: VmChangeBody['disks'] = {}): VmSpec {
+function withChangedDisks(spec: VmSpec, { disks: changes = {} }: VmChangeBody): VmSpec {
   for (const name of Object.keys(changes)) {
     const disk = spec.disks.find((one) => one.name === name);
     if (disk === undefined) throw refused(name, `VM ${spec.name} has no such disk`);

@@ -45,12 +45,8 @@ export const hardwarePart: Part = {
   create(base, request, { context, layout }) {
     const { upgrade } = context;
     if (!upgrade.has('machineType')) return base;
-    const hosts = context.ha.hosts();
-    const spec = withDiskPlaces(
-      withNewHardware(base, request, hypervisorsOf(hosts, context)),
-      layout,
-    );
-    assertSomeHostCanRun(spec, hosts);
+    const spec = withDiskPlaces(withNewHardware(base, request, hypervisorsOf(context)), layout);
+    assertSomeHostCanRun(spec, context.ha.hosts());
     return withSpareNicPorts(spec, upgrade.level);
   },
   change(changed, change, { context, touches, before = changed }) {
@@ -65,7 +61,7 @@ export const hardwarePart: Part = {
       change.topology ||
       (isLarge && touches('memoryBytes', 'maxMemoryBytes'));
     if (touchesCpu && spec.hardware) {
-      const cpu = chooseCpu(spec, change, hypervisorsOf(hosts, context), spec.hardware);
+      const cpu = chooseCpu(spec, change, hypervisorsOf(context), spec.hardware);
       spec = { ...spec, hardware: withCpu(spec.hardware, cpu) };
     }
     if (touchesCards || touchesModel || touchesCpu || change.nicSecurity || touchesFirmware(change))

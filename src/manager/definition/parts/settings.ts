@@ -78,9 +78,9 @@ export const settingsPart: Part = {
 };
 
 /** Replaces these settings by those of `values`, in their stored form. The other keys keep their order. */
-export function withSettings(spec: VmSpec, values: AnySettings, keys: typeof storedKeys): VmSpec {
-  const changed = { ...spec, ...byKey(keys, () => null), ...storedSettings(values, keys) };
-  return withoutNulls<unknown>(changed) as Partial<VmSpec> as VmSpec;
+export function withSettings<Vm>(vm: Vm, values: AnySettings, keys: typeof storedKeys): Vm {
+  const changed = { ...vm, ...byKey(keys, () => null), ...storedSettings(values, keys) };
+  return withoutNulls<unknown>(changed) as Vm;
 }
 
 /** Without `keys`, it checks all settings but those of the hardware. */

@@ -144,10 +144,11 @@ function sharesOf(window: Window, { now, writers }: SpaceHistory): number[] {
     blocksOf(window, now, rows(window.range)).map((block) => totalOf(block, 2)),
   );
   const steady = grown.map(growthOf);
-  const usual = growthOf(
+  const steadyTotal = growthOf(
     Array.from({ length: window.blocks }, (_, at) => sum(grown.map((one) => one[at] ?? 0))),
   );
-  const weights = 2 * sum(steady) > usual ? steady : grown.map((one) => Math.max(0, sum(one)));
+  const weights =
+    2 * sum(steady) > steadyTotal ? steady : grown.map((one) => Math.max(0, sum(one)));
   const all = sum(weights);
   return weights.map((weight) => (all > 0 ? weight / all : 0));
 }

@@ -7,6 +7,7 @@ import type { VmId } from '../../../model/ids.ts';
 import type { JsonValue } from '../../../model/json.ts';
 import { meetsFilter } from '../../../model/network/card-security.ts';
 import { asksForDevices } from '../../../model/passthrough/counts.ts';
+import { deviceBuses } from '../../../model/passthrough/host-device.ts';
 import type { DeviceSettings } from '../../../model/passthrough/requests.ts';
 import { policyText } from '../../../model/policy.ts';
 import { builtInStorage } from '../../../model/storage/storage.ts';
@@ -18,7 +19,7 @@ import { planRestore } from '../../backup/restore/restore-plan.ts';
 import type { NicRequest } from '../../cards/nics.ts';
 import type { VmCopy } from '../../definition/copy.ts';
 import { checkDraft } from '../../definition/create.ts';
-import { withDevices } from '../../definition/parts/devices.ts';
+import { withSettings } from '../../definition/parts/settings.ts';
 import type { VmRequest } from '../../requests.ts';
 import type { ManagerContext } from '../../shared-context.ts';
 
@@ -39,7 +40,7 @@ export async function planStandby(
   // Without a mapping, a VM that has run here keeps its devices, which the other site may have had to do without.
   const keepsDevices = asksForDevices(ownDevices) && Object.keys(pools ?? {}).length === 0;
   const definition = keepsDevices
-    ? withDevices(detail.definition as DeviceSettings, ownDevices)
+    ? withSettings(detail.definition, ownDevices, deviceBuses)
     : detail.definition;
   const wanted = { repository, name, ...(storage && { storage }), ...(pools && { pools }) };
   const { request, ...copy } = planRestore(

@@ -342,8 +342,8 @@ export class Promotions {
     group.step(`Starting ${view.name}`);
     await power.start(view.vm).catch((cause: unknown) => {
       if (isError(cause, 'already-running')) return;
-      const cure = emptyPoolHint(views.find(view.vm).spec, settings);
-      const hint = `${cure === null ? 'Solve that, and run' : `${cure} Then run`} \`holdfast standby promote ${view.name}\` again.`;
+      const poolHint = emptyPoolHint(views.find(view.vm).spec, settings);
+      const hint = `${poolHint === null ? 'Solve that, and run' : `${poolHint} Then run`} \`holdfast standby promote ${view.name}\` again.`;
       throw reworded(cause, (why) => `VM ${view.name} was promoted, but not started: ${why}`, hint);
     });
   }
