@@ -16,7 +16,9 @@ export const bootPart: Part = {
   change: (spec, { boot = spec.boot }) => ({ ...spec, boot }),
   check(spec, { touches }) {
     assertFirmware(spec, spec.boot);
-    if (touches('bootOrder', 'nics', 'addNics')) assertBootOrder(spec);
+    if (touches('bootOrder')) assertBootOrder(spec);
+    // A VM that was given a boot image keeps its order, for when it boots from its disks again.
+    else if (touches('nics', 'addNics')) assertBootOrder({ ...spec, boot: 'disk' });
   },
   copy: ({ boot }) => ({ boot }),
 };

@@ -4,6 +4,7 @@
 import { expect, it } from 'vitest';
 import { settingKeys } from '../../../../src/model/vm/settings/values.ts';
 import { vmRequestProblem } from '../../../../src/schema/vm/vm-request-check.ts';
+import { Cluster, MiB } from '../../../support/cluster.ts';
 import { addPool } from '../../../support/device-pools.ts';
 import { seedCount } from '../../../support/effort.ts';
 import { SeededRandom } from '../../../support/seeded-random.ts';
@@ -144,6 +145,15 @@ it.each(seeds)('each copy keeps what the manual says, seed %d', async (seed) => 
   await first.run(8000);
   const recover = () => first.manager.recoverVm('web', { name: 'recovered', ...consent });
   await copy('Recovery', first, recover, { hasDisk: isInStore });
+});
+
+it('adds a card to a VM whose boot order is left from before it got a boot image', async () => {
+  const cluster = await Cluster.started({ hosts: 3 });
+  const { manager } = cluster.machine('host-1');
+  await cluster.makeWeb({ disks: [{ sizeBytes: MiB }], boot: 'disk', bootOrder: ['disk0'] });
+  await cluster.wait(manager.changeVm('web', { boot: 'counter' }));
+  const { spec } = await cluster.wait(manager.changeVm('web', { addNics: [{ user: true }] }));
+  expect(spec.nics).toHaveLength(1);
 });
 
 it('draws every setting, and knows every kind of copy', () => {
