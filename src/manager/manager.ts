@@ -95,7 +95,6 @@ function diskRequests(context: ManagerContext) {
 /** A new feature adds its line to the result. */
 export function createManager(context: ManagerContext, parts: HostedParts) {
   const { storage, runner, ha, events, forwarding } = context;
-  const { routed } = forwarding;
   const capacity = createCapacity(context);
   const backups = createBackups(context);
   const newVms = new NewVmRestores(context);
@@ -128,7 +127,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     assertNotTemporary: assertNotTemporary.bind(null, storage),
     assertNotStandby: assertNotStandby.bind(null, storage),
     ...createPlanning(context),
-    cloneVm: routed('cloneVm', createCloning(context)),
+    cloneVm: forwarding.routed('cloneVm', createCloning(context)),
     snapshots: createSnapshots(context),
     migrations: createMigrations(context),
     consoles,
@@ -147,7 +146,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     recoverFromStorage: recoverVms.bind(null, context),
 
     // Backups
-    createBackup: routed('createBackup', backups.create),
+    createBackup: forwarding.routed('createBackup', backups.create),
     restores: {
       asNewVm: newVms.restore.bind(newVms),
       inPlace: createRestoreInPlace(context),
