@@ -192,7 +192,8 @@ for (let seed = firstSeed; isTime(seed) && !isInterrupted; seed += 1) {
   if (ok) continue;
   found.push(seed);
   for (const line of story.split('\n')) {
-    if (/^broken:|FAILED|^failed|exited unexpectedly/.test(line)) console.log(`    ${line}`);
+    if (/^broken:|^error:|FAILED|^failed|exited unexpectedly/.test(line))
+      console.log(`    ${line}`);
   }
   console.log(`    kept in ${folder}`);
 }

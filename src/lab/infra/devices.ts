@@ -7,7 +7,7 @@
 // affect it. The copy is on another loop device, because a daemon assumes lost writes only if the boot or the device
 // has changed.
 
-import { rmdirSync, statfsSync } from 'node:fs';
+import { rmdirSync, statfsSync, statSync } from 'node:fs';
 import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { run } from '../program.ts';
@@ -57,7 +57,10 @@ export class LabDevice {
     // Otherwise this would fill the machine's own file system.
     if (this.#state !== 'works') throw new Error(`Cannot fill ${this.place}: it is not mounted`);
     const { bavail, bsize } = statfsSync(this.place);
-    const all = ['fallocate', '--length', String(bavail * bsize), this.#ballast];
+    // The device may be full already, and `fallocate` refuses the length 0.
+    const takenBytes = statSync(this.#ballast, { throwIfNoEntry: false })?.size ?? 0;
+    const lengthBytes = Math.max(1, takenBytes + bavail * bsize);
+    const all = ['fallocate', '--length', String(lengthBytes), this.#ballast];
     await this.#atOnce(() =>
       run(all).catch((error: unknown) => {
         // Less was free by then, and the ballast has taken it all. The daemon may already have freed some more.

@@ -137,7 +137,8 @@ describe.runIf(canMount)('a device of the lab', () => {
     await vi.waitUntil(() => serving().length === 0, patiently);
   });
 
-  it('is full, and has room again', async () => {
+  it('is full, also when it is filled twice, and has room again', async () => {
+    await device.fill();
     await device.fill();
     const file = openSync(join(device.place, 'new'), 'w');
     expect(() => writeSync(file, Buffer.alloc(2 ** 20))).toThrow('ENOSPC');
