@@ -66,6 +66,10 @@ it.each(['held', 'frozen', 'gone', 'complete'])(
     const qmp = await soon(() =>
       QmpClient.connect(files.qmpSocket, { clock, log: new SilentLog() }, events),
     );
+    // While the firmware sets the disk up, all of QEMU waits for the disk's requests, and so for a frozen target.
+    await soon(async () =>
+      expect((await qmp.execute('query-blockstats'))[0].stats.rd_operations).toBeGreaterThan(0),
+    );
     let record = {} as LaunchRecord;
     const daemon = () =>
       new QemuBlockCopy({
