@@ -25,7 +25,7 @@ function walk(sizeBytes: number, dataRegions: number) {
 
 it('skips an empty disk in a few queries, up to its last byte', () => {
   const sizeBytes = 10 * 2 ** 40 - 512;
-  expect(walk(sizeBytes, 0)).toEqual({ queries: 160, pieces: 0, skippedBytes: sizeBytes });
+  expect(walk(sizeBytes, 0)).toEqual({ queries: 5, pieces: 0, skippedBytes: sizeBytes });
 });
 
 it('rarely asks within dense data, and does not run far into the hole behind it', () => {
@@ -37,21 +37,28 @@ it('rarely asks within dense data, and does not run far into the hole behind it'
   }
 });
 
-it('works on ranges of a region set as on their single regions', () => {
+it.each([1, 40])('works on ranges of a region set as on single regions, at scale %i', (scale) => {
   const random = new SeededRandom(1);
   const set = new RegionSet();
   const plain = new Set<number>();
-  for (let step = 0; step < 500; step += 1) {
-    const first = random.below(100);
-    const end = first + random.below(40) - 3;
+  for (let step = 0; step < 300; step += 1) {
+    const first = random.below(100 * scale);
+    const end = first + random.below(40 * scale) - 3;
     const isAdded = random.chance(0.5);
-    set[isAdded ? 'addRange' : 'deleteRange'](first, end);
+    const range = Array.from({ length: end - first }, (_, at) => first + at);
+    const unaligned = Uint8Array.of(0, ...RegionSet.of(range).bytes).subarray(1);
+    if (random.chance(0.5)) set[isAdded ? 'addRange' : 'deleteRange'](first, end);
+    else if (isAdded) set.addAll(new RegionSet(unaligned));
+    else
+      expect([...set.deleteAll(new RegionSet(unaligned))]).toEqual(
+        range.filter((at) => plain.has(at)),
+      );
     for (let region = first; region < end; region += 1) plain[isAdded ? 'add' : 'delete'](region);
-    expect([...set]).toEqual([...plain].sort((a, b) => a - b));
+    expect([...set].join()).toBe([...plain].sort((a, b) => a - b).join());
     expect(set.size).toBe(plain.size);
-    const from = random.below(100);
+    const from = random.below(100 * scale);
     let run = 0;
-    while (run < 20 && plain.has(from + run)) run += 1;
-    expect(set.runLength(from, 20)).toBe(run);
+    while (run < 20 * scale && plain.has(from + run)) run += 1;
+    expect(set.runLength(from, 20 * scale)).toBe(run);
   }
 });

@@ -1,6 +1,6 @@
 // A bitmap of the regions of a component or stripe. The rebuild of a large disk has tens of millions of regions. A
 // `Set` takes about 40 bytes for each and cannot hold more than 16 million, and a list takes seconds to build, during
-// which the host renews no lease. Here a region takes one bit, and bulk operations work on whole bytes.
+// which the host renews no lease. Here a region takes one bit, and bulk operations work on runs of equal bytes.
 
 import { limits } from '../../model/limits.ts';
 
@@ -54,44 +54,47 @@ export class RegionSet {
   addRange(first: number, end: number): void {
     const bytes = Math.ceil(end / 8);
     if (bytes > this.bits.length) this.grow(Math.max(bytes, 2 * this.bits.length));
-    for (let index = first >>> 3; index < bytes; index += 1) {
-      this.put(index, (this.bits[index] as number) | maskOf(index, first, end));
-    }
+    this.fill(first, end, 0xff);
   }
 
   deleteRange(first: number, end: number): void {
-    const bytes = Math.min(Math.ceil(end / 8), this.bits.length);
-    for (let index = first >>> 3; index < bytes; index += 1) {
-      this.put(index, (this.bits[index] as number) & ~maskOf(index, first, end));
-    }
+    if (this.count > 0) this.fill(first, Math.min(end, 8 * this.bits.length), 0);
   }
 
   /** The number of consecutive regions in the set from `first` on, but at most `most`. */
   runLength(first: number, most: number): number {
-    let region = first;
-    while (region < first + most && this.has(region)) {
-      region = this.bits[region >>> 3] === 0xff ? (region | 7) + 1 : region + 1;
-    }
-    return Math.min(most, region - first);
+    return this.endOfRun(first, first + most, 0xff) - first;
   }
 
-  addAll({ bits }: RegionSet): void {
+  addAll({ bits, count }: RegionSet): void {
     if (bits.length > this.bits.length) this.grow(bits.length);
-    for (let index = 0; index < bits.length; index += 1) {
-      if (bits[index] !== 0)
-        this.put(index, (this.bits[index] as number) | (bits[index] as number));
+    for (let index = 0; count > 0 && index < bits.length; ) {
+      const byte = bits[index] as number;
+      const end = endOfBytes(bits, index, bits.length);
+      if (byte === 0xff) this.fill(8 * index, 8 * end, 0xff);
+      else if (byte !== 0)
+        for (; index < end; index += 1) this.put(index, (this.bits[index] as number) | byte);
+      index = end;
     }
   }
 
   /** Returns those regions that were in the set. */
-  deleteAll({ bits }: RegionSet): RegionSet {
+  deleteAll({ bits, count }: RegionSet): RegionSet {
     const before = this.count;
     const both = new Uint8Array(Math.min(bits.length, this.bits.length));
-    for (let index = 0; index < both.length; index += 1) {
-      const common = (this.bits[index] as number) & (bits[index] as number);
-      if (common === 0) continue;
-      both[index] = common;
-      this.put(index, (this.bits[index] as number) ^ common);
+    for (let index = 0; count > 0 && this.count > 0 && index < both.length; ) {
+      const byte = bits[index] as number;
+      const end = endOfBytes(bits, index, both.length);
+      if (byte === 0xff) {
+        both.set(this.bits.subarray(index, end), index);
+        this.fill(8 * index, 8 * end, 0);
+      } else if (byte !== 0) {
+        for (; index < end; index += 1) {
+          both[index] = (this.bits[index] as number) & byte;
+          this.put(index, (this.bits[index] as number) & ~byte);
+        }
+      }
+      index = end;
     }
     return new RegionSet(both, before - this.count);
   }
@@ -109,12 +112,8 @@ export class RegionSet {
   /** The first region of the set that is not below `from` and is below `end`, or null. */
   next(from: number, end = Number.POSITIVE_INFINITY): number | null {
     const limit = Math.min(end, 8 * this.bits.length);
-    for (let region = from; region < limit; region += 1) {
-      // Skip the rest of an empty byte, because many more may follow.
-      if ((this.bits[region >>> 3] as number) >>> (region & 7) === 0) region |= 7;
-      else if (this.has(region)) return region;
-    }
-    return null;
+    const region = this.count === 0 ? limit : this.endOfRun(from, limit, 0);
+    return region < limit ? region : null;
   }
 
   /** In ascending order. */
@@ -134,6 +133,33 @@ export class RegionSet {
       yield page;
       region = this.next((page + 1) * regionsPerPage);
     }
+  }
+
+  /** The first region from `first` on whose bit differs from those of `byte`, but at most `end`. */
+  private endOfRun(first: number, end: number, byte: 0 | 0xff): number {
+    const { bits } = this;
+    const bytes = Math.min(Math.ceil(end / 8), bits.length);
+    let region = first;
+    while (region < end && this.has(region) === (byte !== 0)) {
+      const index = region >>> 3;
+      region = bits[index] === byte ? 8 * endOfBytes(bits, index, bytes) : region + 1;
+    }
+    return Math.min(region, end);
+  }
+
+  /** Gives the regions from `first` up to `end` the bits of `byte`. */
+  private fill(first: number, end: number, byte: 0 | 0xff): void {
+    if (end <= first) return;
+    const [head, tail] = [first >>> 3, (end - 1) >>> 3];
+    for (const index of [head, tail]) {
+      const mask = maskOf(index, first, end);
+      this.put(index, ((this.bits[index] as number) & ~mask) | (byte & mask));
+    }
+    if (tail <= head + 1) return;
+    const between = this.bits.subarray(head + 1, tail);
+    const added = between.length * bitsIn(byte) - countOf(between);
+    if (added !== 0) between.fill(byte);
+    this.count += added;
   }
 
   private put(index: number, byte: number): void {
@@ -170,7 +196,30 @@ function maskOf(index: number, first: number, end: number): number {
 
 function countOf(bits: Uint8Array): number {
   let count = 0;
-  for (let index = 0; index < bits.length; index += 1) count += bitsIn(bits[index] as number);
+  for (let index = 0; index < bits.length; ) {
+    const end = endOfBytes(bits, index, bits.length);
+    count += (end - index) * bitsIn(bits[index] as number);
+    index = end;
+  }
+  return count;
+}
+
+/** Where the run of bytes that equal the one at `from` ends, but at most `end`. A long run is compared in words. */
+function endOfBytes(bits: Uint8Array, from: number, end: number): number {
+  const byte = bits[from] as number;
+  const aligned = Math.min(end, from + 64 - ((bits.byteOffset + from) % 4));
+  let at = from + 1;
+  while (at < aligned && bits[at] === byte) at += 1;
+  if (at < aligned || at >= end) return at;
+  const words = new Int32Array(bits.buffer, bits.byteOffset + at, (end - at) >>> 2);
+  at += 4 * equalWords(words, Math.imul(byte, 0x0101_0101));
+  while (at < end && bits[at] === byte) at += 1;
+  return at;
+}
+
+function equalWords(words: Int32Array, word: number): number {
+  let count = 0;
+  while (count < words.length && words[count] === word) count += 1;
   return count;
 }
 

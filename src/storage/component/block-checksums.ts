@@ -215,10 +215,18 @@ export class BlockChecksums {
     return this.dirty.size === 0 && !this.writingOut;
   }
 
-  /** The blocks of each page in memory that has entries for blocks from `first` up to `end`, in ascending order. */
+  /** The blocks of each page in memory that has entries for blocks from `first` up to `end`, in ascending order.
+   * Blank pages are left out. */
   cachedPages(first: number, end: number): { readonly first: number; readonly end: number }[] {
-    return [...this.pages.keys()]
-      .filter((index) => (index + 1) * entriesPerPage > first && index * entriesPerPage < end)
+    const [from, to] = [Math.floor(first / entriesPerPage), Math.ceil(end / entriesPerPage)];
+    const used: number[] = [];
+    const note = (page: Page | undefined): void => {
+      if (page === undefined || page.index < from || page.index >= to) return;
+      if (!page.isRead || page.digest !== 0 || page.changed !== null) used.push(page.index);
+    };
+    if (to - from > this.pages.size) this.pages.forEach(note);
+    else for (let index = from; index < to; index += 1) note(this.pages.get(index));
+    return used
       .sort((a, b) => a - b)
       .map((index) => ({ first: index * entriesPerPage, end: (index + 1) * entriesPerPage }));
   }

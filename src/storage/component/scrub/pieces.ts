@@ -6,8 +6,6 @@ import { pieceBytes } from './pace.ts';
 
 type Component = BorrowedComponent['component'];
 
-/** Bounds the work on bitmaps in one query. */
-const maxQueryBytes = 65_536 * pieceBytes;
 /** Counts up to this one are exact. From then on, one sample stands for this part of the count so far. */
 export const exactPieces = 128;
 
@@ -15,7 +13,7 @@ export const exactPieces = 128;
 export function emptyPieces(component: Component, offset: number): Promise<number> {
   const restBytes = component.meta.sizeBytes - offset;
   return new Promise((resolve) =>
-    component.emptyBytes(null, offset, Math.min(restBytes, maxQueryBytes), (_error, bytes) =>
+    component.emptyBytes(null, offset, restBytes, (_error, bytes) =>
       resolve((bytes >= restBytes ? Math.ceil : Math.floor)(bytes / pieceBytes)),
     ),
   );
