@@ -35,6 +35,8 @@ export interface SettingValues {
   readonly disarmed: { readonly since: number; readonly until: number | null };
   /** Not set: `default`. */
   readonly timingProfile: { readonly name: string };
+  /** Not set: `normal`. */
+  readonly repairPriority: { readonly name: string };
   /** Storage traffic takes the HA network when its own path fails. Not set: it does not. */
   readonly secondPath: { readonly isOn: boolean };
   /** How many host failures the cluster keeps capacity for, and what becomes of a start that would use it. */

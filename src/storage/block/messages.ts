@@ -135,8 +135,10 @@ export interface FenceResponse extends Partial<Versions> {
 
 /** Older releases ignore this. */
 export interface MayBeRepair {
-  /** The request is part of a resync, and gives way to those of guests. */
+  /** The request is part of a resync. */
   readonly isRepair?: true;
+  /** The resync restores redundancy, and is to get this much of a busy device. Absent: it gives way to guests. */
+  readonly sharePercent?: number;
 }
 
 export interface ReadComponent extends MayBeRepair {

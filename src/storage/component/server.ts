@@ -33,11 +33,12 @@ import { componentError } from './errors.ts';
 import type { OpenComponent } from './open-component.ts';
 import type { OpenComponents } from './open-components.ts';
 import { Responder, type ResponderOptions } from './requests/responder.ts';
-import type { DeviceScheduler, Ended, RequestKind } from './scheduling/device-scheduler.ts';
+import type { RequestKind } from './scheduling/device-queues.ts';
+import type { DeviceScheduler, Ended } from './scheduling/device-scheduler.ts';
 
 type Reply = TypedReply<null>;
 
-/** All resyncs on a device share the turns of one component, however many hosts send them. */
+/** All resyncs in a queue share the turns of one component, however many hosts send them. */
 const repairFlow = {};
 
 interface ServerOptions {
@@ -205,7 +206,7 @@ export class ComponentServer {
   /** Starts a request when it is its turn on the device. Its token is checked only then, so a request that was queued
    * before another writer fenced the component does not land afterwards. */
   private inTurn(
-    { component: id, isRepair }: MayBeRepair & { readonly component: ComponentId },
+    { component: id, isRepair, sharePercent }: MayBeRepair & { readonly component: ComponentId },
     kind: RequestKind,
     bytes: number,
     reply: Pick<Reply, 'fail' | 'working'>,
@@ -215,7 +216,7 @@ export class ComponentServer {
     if (queuedFor === null) return;
     const { disk } = this.options.pool.holding(id);
     const flow = isRepair === true ? repairFlow : queuedFor;
-    this.options.scheduler.enqueue(disk, flow, kind, bytes, reply.working, (ended) => {
+    const begin = (ended: Ended): void => {
       const component = this.usable(id, reply);
       if (component === null) return ended(false);
       try {
@@ -225,7 +226,8 @@ export class ComponentServer {
         ended(false);
         reply.fail(asHoldfastError(thrown));
       }
-    });
+    };
+    this.options.scheduler.enqueue(disk, flow, kind, bytes, reply.working, begin, sharePercent);
   }
 
   private reserve({ component: id, fence, ...growth }: ReserveComponent, reply: Reply): void {

@@ -8,6 +8,7 @@ import type { ProgressMeter } from '../api/progress.ts';
 import { GuestLoad } from '../mirror/copy/guest-load.ts';
 import type { Mirror } from '../mirror/mirror.ts';
 import type { Replica } from '../mirror/replica.ts';
+import { mayBeInSet } from '../mirror/replica-states.ts';
 import type { DiskOptions } from './open-disk.ts';
 import type { DiskIo } from './striped-io.ts';
 import { type Layout, layoutOf, type TargetLayout } from './target-layout.ts';
@@ -36,6 +37,9 @@ export class DiskState {
   readonly reconciling = new Set<Replica>();
   /** The resyncs in progress. */
   readonly resyncs = new Map<ComponentId, ResyncAttempt>();
+  /** Replicas that are built for a move or a new policy, until they join. With each, the number of in-sync replicas below
+   * which its copy counts as a repair. */
+  readonly additions = new WeakMap<Replica, number>();
   readonly load: GuestLoad;
   readonly unreadable: UnreadableBlocks = new UnreadableBlocks(this);
 
@@ -65,6 +69,18 @@ export class DiskState {
   others(replica: Replica): Replica[] {
     const mirror = this.mirrors.find((one) => one.replicas.includes(replica));
     return mirror?.replicas.filter((one) => one !== replica) ?? [];
+  }
+
+  /** Mirrors beyond those of the policy belong to a move that an earlier writer has begun. */
+  noteSurplus(wanted: number): void {
+    for (const replica of this.mirrors.flatMap(({ replicas }) => replicas.slice(wanted)))
+      if (replica.state === 'absent') this.additions.set(replica, wanted);
+  }
+
+  /** Whether a copy to this replica restores lost redundancy. */
+  isRestoredBy(replica: Replica): boolean {
+    const inSync = this.others(replica).filter(({ state }) => mayBeInSet(state));
+    return inSync.length < (this.additions.get(replica) ?? Number.POSITIVE_INFINITY);
   }
 
   /** Records that a resync of the replica has failed because its device rejected the data. */

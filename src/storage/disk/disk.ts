@@ -7,6 +7,7 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { ComponentId, HostId, ObjectId } from '../../model/ids.ts';
+import { replicaCount } from '../../model/policy.ts';
 import { InFlight } from '../../model/primitives/in-flight.ts';
 import type { Blueprint, Component, Fence } from '../../model/record.ts';
 import { settlesWithin } from '../../ports/clock.ts';
@@ -35,7 +36,7 @@ import { Resyncer } from './resync.ts';
 const refusedPauseMs = 500;
 
 /** `isRefused`: see `Written`. */
-type Landed = (isRefused?: boolean) => void;
+type Landed = (isRefused: boolean) => void;
 type Submit = (landed: Landed) => void;
 
 /** Opens the disk. Rejects with `fenced`, `inaccessible`, or the error of the record's change. */
@@ -103,6 +104,7 @@ class Disk implements OpenDisk {
       record.inSync.includes(id) ? 'inSync' : 'absent',
     );
     state.io = state.layout.io;
+    state.noteSurplus(replicaCount(record.policy));
     const results = await Promise.all(
       state.mirrors.map((mirror) => openReplicas(mirror, state.options, state.isProven)),
     ).catch(async (error: unknown) => {
@@ -141,9 +143,9 @@ class Disk implements OpenDisk {
     const { state } = this;
     if (state.isClosed) return done(stopped(), new Uint8Array(0));
     if (this.quiesce.isActive) return this.quiesce.defer(() => this.read(offset, length, done));
-    state.load.began();
+    state.load.began(length);
     state.io.read(offset, length, (error, bytes) => {
-      state.load.ended();
+      state.load.ended(length);
       if (!state.isSuspended) done(error, bytes);
     });
   }
@@ -162,7 +164,8 @@ class Disk implements OpenDisk {
     if (this.state.isClosed) return done(stopped());
     if (this.quiesce.isActive)
       return this.quiesce.defer(() => this.write(offset, bytes, fua, done));
-    const submit = (landed: Landed) => this.state.io.write(offset, bytes, fua, landed);
+    const submit = (landed: Landed) =>
+      this.state.io.write(offset, bytes, fua, this.request(landed, bytes.length));
     this.change(offset, bytes.length, submit, done);
   }
 
@@ -170,7 +173,8 @@ class Disk implements OpenDisk {
     if (this.state.isClosed) return done(stopped());
     if (this.quiesce.isActive)
       return this.quiesce.defer(() => this.zero(offset, length, how, done));
-    const submit = (landed: Landed) => this.state.io.zero(offset, length, how, landed);
+    const submit = (landed: Landed) =>
+      this.state.io.zero(offset, length, how, this.request(landed));
     this.change(offset, length, submit, done);
   }
 
@@ -345,7 +349,7 @@ class Disk implements OpenDisk {
       else done(null);
       attempts.ended();
     };
-    submit(this.request(landed));
+    submit(landed);
   }
 
   /** Retries a change until the device of the last replica accepts it. Later changes that overlap it are done after it:
@@ -373,7 +377,7 @@ class Disk implements OpenDisk {
           if (isRefused) clock.after(refusedPauseMs, attempt);
           else over(null);
         };
-        submit(this.request(landed));
+        submit(landed);
       };
       if (pauseMs > 0) clock.after(pauseMs, attempt);
       else attempt();
@@ -381,11 +385,11 @@ class Disk implements OpenDisk {
   }
 
   /** Counts a client's request as load until it has landed, and passes on its result unless the disk is suspended. */
-  private request(landed: (isRefused: boolean) => void): Landed {
+  private request(landed: Landed, bytes = 0): (isRefused?: boolean) => void {
     const { state } = this;
-    state.load.began();
+    state.load.began(bytes);
     return (isRefused = false) => {
-      state.load.ended();
+      state.load.ended(bytes);
       if (!state.isSuspended) landed(isRefused);
     };
   }

@@ -3,6 +3,7 @@
 // left.
 
 import type { ComponentId, HostId } from '../../model/ids.ts';
+import { replicaCount } from '../../model/policy.ts';
 import type { Component } from '../../model/record.ts';
 import type { Replica } from '../mirror/replica.ts';
 import { mayBeInSet } from '../mirror/replica-states.ts';
@@ -78,14 +79,19 @@ export class LayoutChanges {
   async addMirror(stripes: readonly Component[]): Promise<void> {
     const { state } = this;
     const { layout } = state;
-    await this.alone(() =>
+    const { policy } = await this.alone(() =>
       this.changes.commit((current) => withMirror(current, state.fence, stripes)),
     );
     if (state.isClosed || state.layout !== layout) return;
     const { probe, object, name, onEvent } = state.options;
     probe.reached({ at: 'mirror.added', object, components: stripes.map(({ id }) => id) });
     for (const [stripe, component] of stripes.entries()) {
-      state.mirror(stripe).add(this.builder.replica(component, layout, stripe, 'absent'));
+      const mirror = state.mirror(stripe);
+      const added = this.builder.replica(component, layout, stripe, 'absent');
+      const had = mirror.replicas.filter((one) => !state.additions.has(one)).length;
+      // A disk that was created while a host was down gets its second copy in this way.
+      state.additions.set(added, Math.min(replicaCount(policy), Math.max(2, had)));
+      mirror.add(added);
     }
     onEvent('copyAdded', `Added a replica of ${name} on ${hostsOf(stripes)}`);
     this.onAbsent();

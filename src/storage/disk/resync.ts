@@ -155,7 +155,8 @@ export class Resyncer {
         onEvent('diverged', `The replica of ${name} on ${host} lacked ${what}, and has got them`);
       };
       const keepEveryMs = timings.bitmapClearMs;
-      const how = { isWanted: isCurrent, budget, onPlanned, onUnmarked, keepEveryMs };
+      const isRestoring = () => this.state.isRestoredBy(replica);
+      const how = { isWanted: isCurrent, isRestoring, budget, onPlanned, onUnmarked, keepEveryMs };
       mirror.resync(missed, replica, how, () => this.join(mirror, replica, isCurrent));
     });
   }
@@ -183,6 +184,7 @@ export class Resyncer {
       isCurrent() && (replica.state === 'syncing' || replica.state === 'joining');
     this.inSync.join(replica, isWanted, () => {
       replica.refusedAtMs = null;
+      this.state.additions.delete(replica);
       mirror.onJoined();
       // It may have blocks that the others have lost.
       this.state.unreadable.recheck();

@@ -108,6 +108,9 @@ export class TargetLayout {
       sizeBytes,
       isWanted: () => !this.isAborted,
       inSyncReplicas: () => Math.min(...this.from.mirrors.map((one) => inSyncOf(one).length)),
+      // No replica is rebuilt until this copy has ended.
+      isRestoring: () =>
+        this.from.mirrors.some((one) => inSyncOf(one).length < one.replicas.length),
       regions: new RegionSet(allRegions(sizeBytes)),
       pieces: new PieceMap(),
       emptyBytes: (offset, length, found) => this.io.emptyInBoth(offset, length, found),

@@ -1,6 +1,7 @@
 // Where open disks and their NBD exports run: in worker threads (`../workers/`), or on the thread of the caller.
 
 import type { ObjectId, VmId } from '../../model/ids.ts';
+import type { RepairPriority } from '../../model/settings/repair-priority.ts';
 import { emptyLayerImage } from '../../model/storage/layer-image.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
@@ -74,9 +75,13 @@ export function exportsHere({ clock, log, streams }: ExportPorts): Omit<DataPlan
   };
 }
 
-export function inThisThread(holder: LeaseHolder, ports: ExportPorts): DataPlane {
+export function inThisThread(
+  holder: LeaseHolder,
+  ports: ExportPorts,
+  repairPriority: () => RepairPriority,
+): DataPlane {
   const gateOf = createLeaseGates(holder);
-  const budget = new RepairBudget(ports.clock);
+  const budget = new RepairBudget(ports.clock, repairPriority);
   return {
     ...exportsHere(ports),
     open: (vm, options) => openDisk({ ...options, gate: gateOf(vm), budget }),

@@ -454,7 +454,7 @@ export class Mirror {
         this.waitingReads.push(again);
         return;
       }
-      const kind = sources.isRepair === true ? 'repair' : 'plain';
+      const kind = sources.flags ?? 'plain';
       source.read(offset, length, kind, (error: HoldfastError | null, bytes) => {
         if (error !== null && isBlockError(error)) {
           const range = { offset, length, sizeBytes: source.component.sizeBytes };

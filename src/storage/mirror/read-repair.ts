@@ -6,6 +6,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import { type ReadDone } from '../block/block-device.ts';
+import type { MayBeRepair } from '../block/messages.ts';
 import type { Replica } from './replica.ts';
 import { isBlockError } from './replica-errors.ts';
 import { toAll } from './to-all.ts';
@@ -45,8 +46,8 @@ export interface ReadSources {
   readonly first: Replica | null;
   /** Replicas that are not in sync, but whose blocks are as good for this read. */
   readonly also: readonly Replica[];
-  /** The read is part of a resync. */
-  readonly isRepair?: boolean;
+  /** Set if the read is part of a copy. */
+  readonly flags?: MayBeRepair;
 }
 
 /** The caller has locked the blocks. */

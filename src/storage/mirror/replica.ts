@@ -18,6 +18,7 @@ import {
   encodeRegions,
   type FenceResponse,
   isDamage,
+  type MayBeRepair,
   type Versions,
 } from '../block/messages.ts';
 import { RegionSet } from '../block/region-set.ts';
@@ -47,7 +48,7 @@ const readFlags = {
   repair: { isRepair: true },
   unchecked: { isUnchecked: true },
 } as const;
-export type ReadKind = 'plain' | keyof typeof readFlags;
+export type ReadKind = 'plain' | keyof typeof readFlags | MayBeRepair;
 
 const reopenDelayMs = 100;
 
@@ -301,10 +302,10 @@ export class Replica {
   copy(
     offset: number,
     content: Uint8Array | { readonly length: number; readonly unmap: boolean },
-    isRepair: boolean,
+    flags: MayBeRepair,
     done: () => void,
   ): void {
-    const fields = { offset, fua: false, ...(isRepair && { isRepair }) };
+    const fields = { offset, fua: false, ...flags };
     if ('unmap' in content) {
       this.queue.submit(
         'component.zero',
@@ -429,7 +430,10 @@ export class Replica {
     const sentAtMs = clock.now();
     const plain = { component: this.component.id, token: this.token, offset, length };
     // Only the plain body has a compact form on the wire.
-    const body = kind === 'plain' ? plain : { ...plain, ...readFlags[kind] };
+    const body =
+      kind === 'plain'
+        ? plain
+        : { ...plain, ...(typeof kind === 'string' ? readFlags[kind] : kind) };
     this.peer.request(
       this.component.host,
       'component.read',

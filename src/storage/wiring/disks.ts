@@ -1,5 +1,6 @@
 // Wires the writer side: the disks that this host exports to its guests.
 
+import { repairPriorityOf } from '../../model/settings/repair-priority.ts';
 import { FailingReplicas } from '../disk/failing-replicas.ts';
 import { inThisThread } from '../export/data-plane.ts';
 import { hostPresence } from '../export/host-presence.ts';
@@ -21,6 +22,7 @@ export function addDisks(parts: WithConsensus) {
   directory.onChange((record) => failingReplicas.onRecord(record));
   const presence = hostPresence(heartbeats, clock, timings);
   const { workers: threads, streams, isRemoved } = options;
+  const repairPriority = () => repairPriorityOf(options.settings);
   const workers =
     threads &&
     createWorkers({
@@ -30,6 +32,7 @@ export function addDisks(parts: WithConsensus) {
       presence,
       members,
       isRemoved,
+      repairPriority,
       ownLink: link.paths,
     });
   parts.onRollback.push(() => workers?.disconnect());
@@ -39,7 +42,7 @@ export function addDisks(parts: WithConsensus) {
     failingReplicas,
     ownLink: link.paths,
     presence,
-    dataPlane: workers?.disks ?? inThisThread(holder, { clock, log, streams }),
+    dataPlane: workers?.disks ?? inThisThread(holder, { clock, log, streams }, repairPriority),
     socketPath: options.socketPath,
   });
   return { ...parts, deviceBackoff, failingReplicas, link, workers, disks };

@@ -7,10 +7,12 @@ import type { JsonValue } from '../../model/json.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { IoCounters } from '../../model/monitoring/disk-io.ts';
 import type { Blueprint, DiskRecord, Fence } from '../../model/record.ts';
+import type { RepairPriority } from '../../model/settings/repair-priority.ts';
 import type { SharedDevice } from '../../ports/disk.ts';
 import type { ZeroOptions } from '../block/block-device.ts';
 import type { ComponentMessages } from '../block/messages.ts';
 import type { ComponentMeta } from '../component/meta.ts';
+import type { Contention } from '../component/scheduling/device-queues.ts';
 import type { DeviceFigures } from '../devices/measured-disk.ts';
 import type { FailureKind } from '../disk/failing-replicas.ts';
 import type { DiskEvent, DiskResync, FillProgress, OpenDisk } from '../disk/open-disk.ts';
@@ -81,6 +83,16 @@ export interface DeviceUse extends DeviceFigures {
   readonly grant: Handle;
   /** See `Keepalives.takeDelayedCost`. */
   readonly delayedCost: number;
+  readonly contention: Contention;
+}
+
+/** What a worker needs to give repair its share of the whole host. */
+export interface RepairView {
+  readonly priority: RepairPriority;
+  /** The sum of the other workers. */
+  readonly others: RepairDemand;
+  /** By grant: the sum of the other workers. */
+  readonly contention: readonly (readonly [Handle, Contention])[];
 }
 
 export interface WorkerReport {
@@ -208,7 +220,7 @@ export interface WorkerProcedures extends DiskProcedures, ComponentProcedures {
   poll(
     changedHosts: HostsView | null,
     delayedCosts: readonly (readonly [Handle, number])[],
-    othersRepair: RepairDemand,
+    repair: RepairView,
   ): WorkerReport;
   /** The control thread's session with this host has begun or ended. */
   sessionChanged(host: HostId, connected: HostsView['connected']): void;

@@ -1,13 +1,11 @@
 // Schedules the writers' requests on this host's devices: queues them fairly, keeps their writers from timing out
-// meanwhile, and tells writers how much they may send. Reads, writes and discards have a queue each, so that a read
-// does not wait behind writes that wait for a sync, nor a write behind a guest that trims its whole disk.
+// meanwhile, and tells writers how much they may send.
 
 import type { Clock } from '../../../ports/clock.ts';
 import type { LocalDisk } from '../../../ports/disk.ts';
-import { costOf, FairQueue } from './fair-queue.ts';
+import { DeviceQueues, type RequestKind } from './device-queues.ts';
+import { costOf } from './fair-queue.ts';
 import { Keepalives } from './keepalives.ts';
-
-export type RequestKind = 'read' | 'write' | 'discard';
 
 /** Ends a request. */
 export type Ended = (isDone: boolean) => void;
@@ -27,7 +25,7 @@ export class DeviceScheduler {
   private readonly clock: Clock;
   private readonly threads: number;
   private readonly targetMs: number;
-  private readonly queues = new WeakMap<LocalDisk, Record<RequestKind, FairQueue>>();
+  private readonly queues = new WeakMap<LocalDisk, DeviceQueues>();
 
   /** `threads`: how many schedulers share the devices. Each assumes that the others are as busy. */
   constructor(clock: Clock, timeoutMs: number, threads = 1) {
@@ -38,7 +36,7 @@ export class DeviceScheduler {
   }
 
   /** Calls `start` when it is the request's turn, at once if the device is not busy. Flows take turns; each
-   * component is one. */
+   * component is one. `sharePercent`: see `MayBeRepair`. */
   enqueue(
     disk: LocalDisk,
     flow: object,
@@ -46,8 +44,9 @@ export class DeviceScheduler {
     bytes: number,
     sendKeepalive: () => void,
     start: (ended: Ended) => void,
+    sharePercent?: number,
   ): void {
-    const queue = this.queuesOf(disk)[kind];
+    const queue = this.queuesOf(disk).queueFor(kind, sharePercent);
     const cost = costOf(bytes);
     // Even a write without FUA may wait for a sync: that of its write-intent bit.
     const request = this.keepalives.began(disk, sendKeepalive, kind === 'read' ? never : always);
@@ -75,15 +74,14 @@ export class DeviceScheduler {
 
   /** The data that the writer of one component may have unanswered. Null: there is no limit. */
   windowBytes(disk: LocalDisk): number | null {
-    const components = this.queuesOf(disk).write.activeComponents * this.threads;
+    const components = this.queuesOf(disk).guests.write.activeComponents * this.threads;
     return components > maxUnboundedComponents ? Math.floor(maxQueuedBytes / components) : null;
   }
 
-  private queuesOf(disk: LocalDisk): Record<RequestKind, FairQueue> {
+  queuesOf(disk: LocalDisk): DeviceQueues {
     let queues = this.queues.get(disk);
     if (queues === undefined) {
-      const queue = () => new FairQueue(this.clock, this.targetMs);
-      queues = { read: queue(), write: queue(), discard: queue() };
+      queues = new DeviceQueues(this.clock, this.targetMs);
       this.queues.set(disk, queues);
     }
     return queues;

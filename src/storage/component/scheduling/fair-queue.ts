@@ -62,11 +62,21 @@ export class FairQueue {
   /** Flows that have a request waiting and are within their share, the next one first. */
   private readonly turns = new LinkedList<Flow>();
   private isStarting = false;
+  private readonly part: () => number;
+  private congestedUntilMs = Number.NEGATIVE_INFINITY;
+  private isRetryDue = false;
 
-  /** `targetMs`: a request that the device has for longer is late. */
-  constructor(clock: Clock, targetMs: number) {
+  /** `targetMs`: a request that the device has for longer is late. `part`: how much of its depth the queue may use while it
+   * is congested. */
+  constructor(clock: Clock, targetMs: number, part: () => number = () => 1) {
+    this.part = part;
     this.clock = clock;
     this.targetMs = targetMs;
+  }
+
+  /** Whether the device has lately not been fast. */
+  get isCongested(): boolean {
+    return this.clock.now() < this.congestedUntilMs;
   }
 
   add(component: object, cost: number, start: Start): void {
@@ -109,10 +119,24 @@ export class FairQueue {
 
   private nextFlow(): Flow | null {
     let flow = this.turns.first;
-    if (this.runningCost < this.depth) return flow;
-    if (this.runningFlows >= fewFlows) return null;
+    if (flow === null) return null;
+    const offered = this.part();
+    const part = offered < 1 && this.isCongested ? offered : 1;
+    if (this.runningCost < this.depth * part) return flow;
+    if (part < 1) this.retryLater();
+    if (this.runningFlows >= Math.max(2, fewFlows * part)) return null;
     while (flow !== null && flow.runningCost > 0) flow = this.turns.after(flow);
     return flow;
+  }
+
+  /** If stuck requests hold all of the queue's part, no completion would start the others when the congestion ends. */
+  private retryLater(): void {
+    if (this.isRetryDue) return;
+    this.isRetryDue = true;
+    this.clock.after(this.targetMs, () => {
+      this.isRetryDue = false;
+      this.startWaiting();
+    });
   }
 
   /** A turn that has begun is completed, even beyond the depth. */
@@ -143,7 +167,9 @@ export class FairQueue {
     this.movedAtMs = this.clock.now();
     const tookMs = this.movedAtMs - startedAtMs;
     this.quantum = tookMs <= this.targetMs * fastPart ? fastQuantum : 1;
-    const change = cost * (tookMs > this.targetMs ? -1 : depthStep);
+    if (this.quantum === 1) this.congestedUntilMs = this.movedAtMs + 2 * this.targetMs;
+    // A queue with a small part completes few requests, and must keep in step with the others all the same.
+    const change = (cost / this.part()) * (tookMs > this.targetMs ? -1 : depthStep);
     this.depth = Math.max(depthBounds.min, Math.min(depthBounds.max, this.depth + change));
     flow.runningCost -= cost;
     this.runningCost -= cost;

@@ -2,6 +2,7 @@
 // the ranges.
 
 import { releaseBuffer } from '../../../ports/buffers.ts';
+import type { MayBeRepair } from '../../block/messages.ts';
 import type { Range } from '../../block/piece-map.ts';
 import { zeroRuns } from '../../block/zero-runs.ts';
 import type { BadBlock } from '../read-repair.ts';
@@ -10,8 +11,8 @@ import { isBehind } from '../replica-states.ts';
 import { flushAll, toAll } from '../to-all.ts';
 import type { Stripe } from './stripe.ts';
 
-/** A reconciliation is durable when it calls back, and guests may be waiting for it. */
-export type CopyKind = 'resync' | 'reconciliation';
+/** A resync gives the flags of its requests. A reconciliation is durable when it calls back, and guests may be waiting for it. */
+export type CopyKind = MayBeRepair | 'reconciliation';
 
 interface Content {
   readonly offset: number;
@@ -31,9 +32,10 @@ export function copyRanges(
   const again = () => copyRanges(stripe, ranges, targets, kind, done);
   const before = behind();
   if (before.length === 0) return done([]);
-  const isRepair = kind === 'resync';
+  const isRepair = kind !== 'reconciliation';
+  const flags = isRepair ? kind : {};
   // Nobody has read anything of a region that is being reconciled, so blocks that a target holds are as good.
-  const sources = { also: isRepair ? [] : targets, first: null, isRepair };
+  const sources = { also: isRepair ? [] : targets, first: null, flags };
   const contents: Content[] = [];
   const read = (range: Range, landed: () => void) =>
     stripe.read(range, sources, (bytes, bad) => {
@@ -49,11 +51,7 @@ export function copyRanges(
     const over = () =>
       written.some(isSource) ? again() : done(contents.flatMap(({ bad }) => bad));
     const write = (replica: Replica, landed: () => void) =>
-      toAll(
-        contents,
-        (one, next) => writeTo(replica, one, stripe.canUnmap, isRepair, next),
-        landed,
-      );
+      toAll(contents, (one, next) => writeTo(replica, one, stripe.canUnmap, flags, next), landed);
     toAll(written, write, () => {
       for (const { bytes } of contents) releaseBuffer(bytes);
       if (isRepair) return over();
@@ -75,7 +73,7 @@ function writeTo(
   replica: Replica,
   { offset, bytes, bad }: Content,
   unmap: boolean,
-  isRepair: boolean,
+  flags: MayBeRepair,
   done: () => void,
 ): void {
   const requests: ((landed: () => void) => void)[] = [];
@@ -83,7 +81,7 @@ function writeTo(
     const part = bytes.subarray(from - offset, to - offset);
     for (const { at, length, isZero } of zeroRuns(part, from)) {
       const run = isZero ? { length, unmap } : part.subarray(at, at + length);
-      requests.push((landed) => replica.copy(from + at, run, isRepair, landed));
+      requests.push((landed) => replica.copy(from + at, run, flags, landed));
     }
   };
   let from = offset;

@@ -96,9 +96,9 @@ describe('the budget for repair', () => {
 
   it('is shared with the other threads of the host, and yields to their guests', async () => {
     const one = job();
-    budget.others = { weight: 3 * budget.demand().weight, guestRequests: 0 };
+    budget.others = { ...budget.others, weight: 3 * budget.demand().weight };
     expect(await rates(one)).toEqual([400]);
-    budget.others = { weight: 0, guestRequests: 1 };
+    budget.others = { ...budget.others, weight: 0, guestRequests: 1 };
     expect((await rates(one))[0]).toBeCloseTo(50, -0.5);
   });
 

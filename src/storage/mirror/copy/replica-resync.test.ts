@@ -62,6 +62,7 @@ it('copies a piece that only the evicted source of the reconciliation had marked
   mirror.markDirty(RegionSet.of([0]));
   const options = {
     isWanted: () => true,
+    isRestoring: () => true,
     budget: new RepairBudget(clock),
     onPlanned: (bytes: number) => new ProgressMeter(clock, bytes),
     keepEveryMs: 2000,

@@ -15,6 +15,8 @@ import { askForPieces } from './written-pieces.ts';
 
 export interface ResyncOptions {
   readonly isWanted: () => boolean;
+  /** See `JobOptions`. */
+  readonly isRestoring: () => boolean;
   readonly budget: RepairBudget;
   /** Called once it is known how much is to be copied. */
   readonly onPlanned: (bytes: number) => ProgressMeter;
@@ -51,7 +53,7 @@ function copyMissed(
   stripe: Stripe,
   target: Replica,
   { regions, pieces }: { readonly regions: RegionSet; readonly pieces: PieceMap },
-  { isWanted, budget, onPlanned, onUnmarked, keepEveryMs }: ResyncOptions,
+  { isWanted, isRestoring, budget, onPlanned, onUnmarked, keepEveryMs }: ResyncOptions,
   done: () => void,
 ): void {
   const { clock, dirty, replicas } = stripe;
@@ -71,11 +73,12 @@ function copyMissed(
   };
   const keepIfDue = (then: () => void) =>
     isWanted() && clock.now() - keptAtMs >= keepEveryMs ? keep(then) : then();
+  const inSyncReplicas = () => replicas.filter(({ state }) => mayBeInSet(state)).length;
+  const job = { isWanted, isRestoring, inSyncReplicas };
   const passes: ResyncPasses = new ResyncPasses({
+    ...job,
     clock,
     budget,
-    isWanted,
-    inSyncReplicas: () => replicas.filter(({ state }) => mayBeInSet(state)).length,
     meter: onPlanned(pieces.bytesOf(regions, sizeBytes)),
     sizeBytes,
     regions,
@@ -84,7 +87,7 @@ function copyMissed(
       keepIfDue(() => stripe.emptyOnBoth(target, { offset, length }, found)),
     copy: (ranges, copied) =>
       stripe.lock(spanOf(ranges), (release) =>
-        copyRanges(stripe, ranges, isWanted() ? [target] : [], 'resync', (unread) => {
+        copyRanges(stripe, ranges, isWanted() ? [target] : [], budget.flagsOf(job), (unread) => {
           release();
           keepIfDue(() => copied(unread));
         }),
@@ -98,9 +101,7 @@ function copyMissed(
     keep(done);
   };
   passes.run(() =>
-    target.isProven
-      ? void copyUnmarked(stripe, target, { isWanted, budget }).then(finish)
-      : finish(0),
+    target.isProven ? void copyUnmarked(stripe, target, budget, job).then(finish) : finish(0),
   );
 }
 

@@ -17,9 +17,13 @@ const pauseMs = 5000;
 /** A shorter copy is over before an estimate of it would be of use. */
 const minEstimatedBytes = 1024 * 1024 * 1024;
 /** The target is flushed after so many bytes. A sync delays the guests on its device by as much as it has to write. */
-const flushAfterBytes = { idle: 32 * 1024 * 1024, yielding: 1024 * 1024 };
+const flushAfterBytes = {
+  idle: 32 * 1024 * 1024,
+  reserved: 8 * 1024 * 1024,
+  yielding: 1024 * 1024,
+};
 
-export interface PassesOptions extends JobOptions {
+export interface PassesOptions extends Required<JobOptions> {
   readonly clock: Clock;
   readonly budget: RepairBudget;
   readonly meter: ProgressMeter;
@@ -49,10 +53,14 @@ export class ResyncPasses {
   #isOver = false;
 
   constructor(options: PassesOptions) {
-    const { budget, isWanted, inSyncReplicas } = options;
+    const { budget, isWanted, inSyncReplicas, isRestoring } = options;
     this.#options = options;
     this.#left = options.regions;
-    this.#turn = budget.addJob({ isWanted: () => !this.#isOver && isWanted(), inSyncReplicas });
+    this.#turn = budget.addJob({
+      isWanted: () => !this.#isOver && isWanted(),
+      inSyncReplicas,
+      isRestoring,
+    });
     this.#holes = new HoleSkipper(options.emptyBytes);
     void this.#estimate();
   }
@@ -118,7 +126,7 @@ export class ResyncPasses {
   }
 
   #copy(region: number, ranges: readonly Range[], ended: () => void): void {
-    const { copy, meter, budget, flush, isWanted } = this.#options;
+    const { copy, meter, budget, flush, isWanted, isRestoring } = this.#options;
     const bytes = lengthOf(ranges);
     const end = () => {
       ended();
@@ -137,7 +145,8 @@ export class ResyncPasses {
           blocks.map(({ offset, length }) => ({ offset, length })),
         );
       this.#unflushedBytes += bytes;
-      const most = budget.isYielding ? flushAfterBytes.yielding : flushAfterBytes.idle;
+      const besideGuests = isRestoring() ? 'reserved' : 'yielding';
+      const most = flushAfterBytes[budget.isYielding ? besideGuests : 'idle'];
       if (this.#unflushedBytes < most || !isWanted()) return end();
       this.#unflushedBytes = 0;
       flush(end);

@@ -8,7 +8,7 @@ import type { Range } from '../../block/piece-map.ts';
 import type { Replica } from '../replica.ts';
 import { compare, type DifferingBlock } from './comparison.ts';
 import { copyRanges } from './range-copy.ts';
-import type { RepairBudget } from './repair-budget.ts';
+import type { JobOptions, RepairBudget } from './repair-budget.ts';
 import type { Stripe } from './stripe.ts';
 
 const retryMs = 200;
@@ -18,18 +18,20 @@ const maxBlocks = limits.regionBytes / limits.blockBytes;
 export async function copyUnmarked(
   stripe: Stripe,
   target: Replica,
-  { isWanted, budget }: { readonly isWanted: () => boolean; readonly budget: RepairBudget },
+  budget: RepairBudget,
+  job: JobOptions,
 ): Promise<number | null> {
+  const { isWanted } = job;
   let isOver = false;
   let wrongBytes = 0;
-  const turn = budget.addJob({ isWanted: () => !isOver && isWanted(), inSyncReplicas: () => 1 });
+  const turn = budget.addJob({ ...job, isWanted: () => !isOver && isWanted() });
   const copy = (blocks: readonly DifferingBlock[]): Promise<void> => {
     // A block that the source has lost, and that no write has touched, is still right on the target. One that is
     // unsettled there is marked.
     const known = blocks.filter(({ entries }) => entries[0] !== knownBad);
     for (const { length, entries } of known) if (entries[1] !== knownBad) wrongBytes += length;
     return new Promise((resolve) =>
-      copyRanges(stripe, joined(known), [target], 'resync', () => resolve()),
+      copyRanges(stripe, joined(known), [target], budget.flagsOf(job), () => resolve()),
     );
   };
   for (; isWanted(); await pause(stripe.clock, retryMs)) {

@@ -2,6 +2,7 @@
 // workers' errors and load, and tells each worker how much the others have waited for a device.
 
 import { DiskError, type LocalDisk } from '../../../ports/disk.ts';
+import { type Contention, sumOfContention } from '../../component/scheduling/device-queues.ts';
 import type { MeasuredDisk } from '../../devices/measured-disk.ts';
 import type { Device, DevicePool } from '../../devices/pool.ts';
 import type { DeviceState, DeviceUse, Handle } from '../procedures.ts';
@@ -12,6 +13,7 @@ interface Grant {
   readonly disk: MeasuredDisk;
   /** By worker: the delayed cost that the others have reported, and that it has not been told yet. */
   readonly credits: Map<Worker, number>;
+  readonly contention: Map<Worker, Contention>;
 }
 
 export class DeviceGrants {
@@ -48,6 +50,7 @@ export class DeviceGrants {
       const grant = this.#find(use.grant);
       if (grant === undefined) continue;
       grant.disk.include(worker.index, use);
+      grant.contention.set(worker, use.contention);
       if (use.delayedCost === 0) continue;
       for (const other of this.#workers.started) {
         if (other === worker) continue;
@@ -65,6 +68,13 @@ export class DeviceGrants {
     return taken;
   }
 
+  contentionBeside(worker: Worker): [Handle, Contention][] {
+    return [...this.#grants.values()].map(({ handle, contention }) => [
+      handle,
+      sumOfContention([...contention].flatMap(([one, its]) => (one === worker ? [] : its))),
+    ]);
+  }
+
   #find(handle: Handle): Grant | undefined {
     return [...this.#grants.values()].find((grant) => grant.handle === handle);
   }
@@ -74,7 +84,12 @@ export class DeviceGrants {
     // The main device is never taken out of use: its `problem` only refuses new writers.
     if (device.problem !== null && device !== this.#devices.devices[0]) return;
     const disk = measuredOf(device.disk);
-    this.#grants.set(device, { handle: this.#workers.newHandle(), disk, credits: new Map() });
+    this.#grants.set(device, {
+      handle: this.#workers.newHandle(),
+      disk,
+      credits: new Map(),
+      contention: new Map(),
+    });
   }
 
   #send({ calls }: Worker, device: Device): void {

@@ -2,6 +2,7 @@
 // stay on the control thread: leases, registers, device health and link probes.
 
 import type { HostId } from '../../../model/ids.ts';
+import type { RepairPriority } from '../../../model/settings/repair-priority.ts';
 import type { Peer } from '../../../peer/peer.ts';
 import { objectOf } from '../../block/orphans.ts';
 import type { ComponentOwner } from '../../component/open-components.ts';
@@ -28,6 +29,7 @@ export interface WorkersOptions extends WorkerPoolOptions {
   readonly failingReplicas: FailingReplicas;
   readonly ownLink: OwnLink;
   readonly presence: HostPresence;
+  readonly repairPriority: () => RepairPriority;
   readonly members: () => readonly HostId[];
   readonly isRemoved: (host: HostId) => boolean;
 }
@@ -65,7 +67,11 @@ export function createWorkers(options: WorkersOptions): Workers {
     pollArguments: (worker) => [
       views.forPoll(worker),
       grants.takeCredits(worker),
-      demandBeside(worker),
+      {
+        others: demandBeside(worker),
+        priority: options.repairPriority(),
+        contention: grants.contentionBeside(worker),
+      },
     ],
     reported(worker, report) {
       disks.reported(report);

@@ -19,6 +19,7 @@ import type {
   Handle,
   Relayed,
   RelayedResult,
+  RepairView,
   WorkerSetup,
 } from '../procedures.ts';
 import { GrantedDevices } from './granted-devices.ts';
@@ -61,11 +62,18 @@ export class WorkerComponents {
   }
 
   /** Takes in what other workers have seen of the devices, and returns what this one has. */
-  exchange(delayedCosts: readonly (readonly [Handle, number])[]): DeviceUse[] {
+  exchange(delayedCosts: readonly (readonly [Handle, number])[], repair: RepairView): DeviceUse[] {
     const { keepalives } = this.#scheduler;
     return this.#devices.grants().map(({ handle, disk }) => {
       for (const [grant, cost] of delayedCosts) if (grant === handle) keepalives.credit(disk, cost);
-      return { grant: handle, ...disk.figures(), delayedCost: keepalives.takeDelayedCost(disk) };
+      const queues = this.#scheduler.queuesOf(disk);
+      for (const [grant, others] of repair.contention) if (grant === handle) queues.others = others;
+      return {
+        grant: handle,
+        contention: queues.contention(),
+        ...disk.figures(),
+        delayedCost: keepalives.takeDelayedCost(disk),
+      };
     });
   }
 

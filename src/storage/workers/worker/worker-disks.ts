@@ -1,5 +1,6 @@
 // The writer side in a worker: its open disks and their NBD exports. A guest's request is served here from end to end.
 
+import type { RepairPriority } from '../../../model/settings/repair-priority.ts';
 import type { Peer } from '../../../peer/peer.ts';
 import { promised } from '../../../ports/disk-calls.ts';
 import type { WorkerPorts } from '../../../ports/workers.ts';
@@ -33,6 +34,7 @@ export class WorkerDisks {
     presumedDown: [],
     blackHoles: [],
   };
+  repairPriority: RepairPriority = 'normal';
   readonly budget: RepairBudget;
   readonly #ports: WorkerPorts;
   readonly #control: Calls<ControlProcedures>;
@@ -51,7 +53,7 @@ export class WorkerDisks {
     control: Calls<ControlProcedures>,
     peerFor: (request: OpenDiskRequest) => Peer,
   ) {
-    this.budget = new RepairBudget(ports.clock);
+    this.budget = new RepairBudget(ports.clock, () => this.repairPriority);
     this.#ports = ports;
     this.#control = control;
     this.#peerFor = peerFor;

@@ -42,11 +42,12 @@ function assemble(
   return {
     ...components.procedures(),
     ...disks.procedures(),
-    poll(hosts, delayedCosts, othersRepair) {
-      disks.budget.others = othersRepair;
+    poll(hosts, delayedCosts, repair) {
+      disks.budget.others = repair.others;
+      disks.repairPriority = repair.priority;
       disks.hosts = hosts ?? disks.hosts;
       lanes.keepOnly(disks.hosts.connected);
-      const devices = components.exchange(delayedCosts);
+      const devices = components.exchange(delayedCosts, repair);
       return { ...disks.report(), devices };
     },
     sessionChanged(host, connected) {
