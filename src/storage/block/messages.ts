@@ -59,6 +59,12 @@ export interface Versions {
   readonly confirmed: number;
 }
 
+/** What the writer adds to a flush or FUA write. */
+export interface Stamp extends Versions {
+  /** Another replica is in sync. */
+  readonly isMirrored: boolean;
+}
+
 export interface ComponentState {
   /** Null: format 1. */
   readonly proof: (Versions & { readonly root: number }) | null;
@@ -172,7 +178,7 @@ export const maxQueriedRegions = 16_384;
 export const maxQueriedPages = 16_384;
 
 /** The payload is the data. Only a FUA write has versions. */
-export interface WriteComponent extends MayBeRepair, Partial<Versions> {
+export interface WriteComponent extends MayBeRepair, Partial<Stamp> {
   readonly component: ComponentId;
   readonly token: string;
   readonly offset: number;
@@ -193,7 +199,7 @@ export interface BadBlock {
  * first, a range outside of the component is refused, and the zeros are durable before the answer if `fua`. With
  * `unmap` the space goes back to the device, if it can; without it the range may stay allocated.
  */
-export interface ZeroComponent extends MayBeRepair, Partial<Versions> {
+export interface ZeroComponent extends MayBeRepair, Partial<Stamp> {
   readonly component: ComponentId;
   readonly token: string;
   readonly offset: number;
@@ -202,7 +208,7 @@ export interface ZeroComponent extends MayBeRepair, Partial<Versions> {
   readonly unmap: boolean;
 }
 
-export interface FlushComponent extends Partial<Versions> {
+export interface FlushComponent extends Partial<Stamp> {
   readonly component: ComponentId;
   readonly token: string;
   /** See `OpenComponent.flush`. */

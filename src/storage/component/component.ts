@@ -12,7 +12,7 @@ import type { DiskError, LocalDisk } from '../../ports/disk.ts';
 import { promised } from '../../ports/disk-calls.ts';
 import { type Done, type ReadDone, type ZeroOptions } from '../block/block-device.ts';
 import { entriesPerPage, pageSpanBytes } from '../block/entries.ts';
-import type { ComponentState, Versions } from '../block/messages.ts';
+import type { ComponentState, Stamp } from '../block/messages.ts';
 import type { RegionSet } from '../block/region-set.ts';
 import { type Assembly, assemble } from './assemble.ts';
 import type { BlockChecksums } from './block-checksums.ts';
@@ -137,8 +137,10 @@ class Component implements OpenComponent {
     return this.parts.logged?.durable.version ?? null;
   }
 
-  noteVersions(token: string, versions: Partial<Versions>): void {
-    if (token === this.token) this.parts.logged?.note(versions);
+  noteVersions(token: string, stamp: Partial<Stamp>): void {
+    if (token !== this.token) return;
+    this.parts.logged?.note(stamp);
+    if (stamp.version !== undefined) this.parts.intent.holes.isAllowed = stamp.isMirrored === true;
   }
 
   fence(fence: Fence): Promise<FenceResult> {
@@ -352,6 +354,7 @@ class Component implements OpenComponent {
       );
     }
     this.token = null; // from here on no request of an older writer begins
+    intent.holes.isAllowed = false;
     if (!inFlight.isIdle) await new Promise<void>((resolve) => inFlight.idle(resolve));
     if (!reading.isIdle) await new Promise<void>((resolve) => reading.idle(resolve));
     // The component may have been reopened meanwhile, and then the header belongs to the new instance. That does not

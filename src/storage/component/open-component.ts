@@ -3,7 +3,7 @@
 import type { HoldfastError } from '../../model/errors.ts';
 import type { Fence } from '../../model/record.ts';
 import type { Done, ReadDone, ZeroOptions } from '../block/block-device.ts';
-import type { ComponentState, FenceResponse, Versions } from '../block/messages.ts';
+import type { ComponentState, FenceResponse, Stamp } from '../block/messages.ts';
 import type { RegionSet } from '../block/region-set.ts';
 import type { Reservation } from './growth/reservation.ts';
 import type { ComponentMeta } from './meta.ts';
@@ -51,7 +51,7 @@ export interface OpenComponent {
   writeBad(token: string, offset: number, length: number, done: Done): void;
   zero(token: string, offset: number, length: number, options: ZeroOptions, done: Done): void;
   /** The next flush or FUA write stores these. Format 1 ignores them. */
-  noteVersions(token: string, versions: Partial<Versions>): void;
+  noteVersions(token: string, stamp: Partial<Stamp>): void;
   /** The version that is durable. Null: format 1. */
   readonly durableVersion: number | null;
   /** `isLast`: this is the last replica, so the flush succeeds even if the device rejects the checksums. */

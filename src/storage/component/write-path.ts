@@ -106,13 +106,14 @@ export class WritePath {
     edgeBytes: readonly Uint8Array[],
     done: WriteDone,
   ): void {
-    const { data, reads, sums, syncs, blocks, logged } = this.parts;
+    const { data, reads, sums, syncs, blocks, logged, intent } = this.parts;
     const { offset, length } = request;
     const firstWhole = firstWholeBlock(request);
     const lastWhole = lastWholeBlock(request);
     const bad = sums.knownBad(firstWhole, lastWhole);
-    const isSmall = request.bytes !== null && length <= maxAloneBytes;
-    const isAlone = isSmall && sums.isRegionBlank(firstBlock(request));
+    const isFirst = request.bytes !== null && sums.isRegionBlank(firstBlock(request));
+    const isAlone = isFirst && length <= maxAloneBytes;
+    if (isFirst) intent.holes.wroteFirst(Math.floor(offset / limits.regionBytes), length, data);
     for (let index = 0; index < edges.length; index += 1) {
       const held = edgeBytes[index] as Uint8Array;
       blocks.putPart(edges[index] as number, held, request);

@@ -19,6 +19,7 @@ import {
   type FenceResponse,
   isDamage,
   type MayBeRepair,
+  type Stamp,
   type Versions,
 } from '../block/messages.ts';
 import { RegionSet } from '../block/region-set.ts';
@@ -277,11 +278,11 @@ export class Replica {
   }
 
   /** For a flush or FUA write. Only a replica that has all completed writes may claim their version. */
-  private stamp(): Versions | null {
-    const { versions, isReconciling } = this.options;
+  private stamp(): Stamp | null {
+    const { versions, isReconciling, isLast } = this.options;
     if (!this.isProven || this.isCatchingUp || isReconciling(this)) return null;
     this.isStamped = true;
-    return versions().issue();
+    return { ...versions().issue(), isMirrored: !isLast(this) };
   }
 
   write(

@@ -1,21 +1,26 @@
 // The regions that keep their write-intent bits on the device although the writer has cleared them, so that their next
 // write needs no sync (DRBD's activity log). Once a region is written a second time within a short while, its extent of
 // 16 MiB is held; regions that are written once, as by a copy, would gain nothing. After a crash each held region counts
-// as written, so their number and their age are bounded.
+// as written, so their number and their age are bounded. Holes count only as much as they cost then (`held-holes.ts`).
 //
 // The log ages with the writer's messages that clear bits, which come about once a second while the disk is in use.
 
 import { RegionSet } from '../../block/region-set.ts';
+import { HeldHoles } from './held-holes.ts';
 
-/** 16 GiB. */
-const maxHeld = 16_384;
+/** 64 GiB. If a guest writes to more than that in a period, nearly every flush waits for a mark anyway, and 16 GiB of
+ * data are held for its hot spots. */
+const maxHeld = { usually: 65_536, whenOutgrown: 16_384 };
 const regionsPerExtent = 16;
+/** An extent stays held as a whole if so many of its regions are written in a period. */
+const minUsedOfExtent = 4;
 /** What a disk may keep when nothing is written to it: the journal of its file system, say. */
 const maxHeldWhenIdle = 64;
 const messagesPerPeriod = 30;
 
 export class ActivityLog {
   readonly held = new RegionSet();
+  readonly holes: HeldHoles;
   /** The regions that were written in this period, and in the one before. */
   #current = new RegionSet();
   #previous = new RegionSet();
@@ -25,35 +30,66 @@ export class ActivityLog {
   /** `regions`: so many exist for certain. */
   constructor(regions: number) {
     this.#regions = regions;
+    this.holes = new HeldHoles(regions, () => maxHeld.usually - this.held.size - this.holes.cost);
+  }
+
+  get isHolding(): boolean {
+    return this.held.size + this.holes.held.size > 0;
   }
 
   /** `wasActive`: the region has been written since its bit was last cleared, or it was marked equal. */
-  wrote(region: number, wasActive: boolean): void {
+  wrote(region: number, wasActive: boolean, length: number): void {
+    const { held, holes } = this;
     const isAgain = !wasActive && (this.#current.has(region) || this.#previous.has(region));
-    if (isAgain && !this.held.has(region) && this.held.size + regionsPerExtent <= maxHeld) {
-      const first = region - (region % regionsPerExtent);
-      this.held.addRange(first, Math.min(first + regionsPerExtent, this.#regions));
-      this.held.add(region);
+    if (isAgain && !held.has(region) && held.size + regionsPerExtent <= this.#limit) {
+      if (!holes.held.has(region)) held.addRange(...this.#extentOf(region));
+      held.add(region);
     }
+    holes.wrote(region, length);
     this.#current.add(region);
   }
 
-  /** Call this for each of the writer's messages. Returns the regions that are no longer held. `isIdle`: hardly any
-   * held region is active. */
-  age(isIdle: boolean): RegionSet {
-    if (isIdle && this.held.size > maxHeldWhenIdle) {
-      const unused = this.held.without(this.#current).without(this.#previous);
-      const isFew = this.held.size - unused.size <= maxHeldWhenIdle;
-      return isFew ? this.held.deleteAll(unused) : this.releaseAll();
-    }
+  /** Call this for each of the writer's messages. Returns the regions that are no longer held. */
+  age(active: RegionSet): RegionSet {
     this.#messages += 1;
-    if (this.#messages % messagesPerPeriod !== 0) return new RegionSet();
-    this.#previous = this.#current;
-    this.#current = new RegionSet();
-    return this.held.deleteAll(this.held.without(this.#previous));
+    const isEndOfPeriod = this.#messages % messagesPerPeriod === 0;
+    const released = this.#ageData(active, isEndOfPeriod);
+    released.addAll(active.size === 0 ? this.holes.releaseAll() : this.holes.age(isEndOfPeriod));
+    return released;
   }
 
   releaseAll(): RegionSet {
-    return this.held.deleteAll(this.held);
+    const released = this.held.deleteAll(this.held);
+    released.addAll(this.holes.releaseAll());
+    return released;
+  }
+
+  get #limit(): number {
+    const isOutgrown = Math.max(this.#current.size, this.#previous.size) > maxHeld.usually;
+    return isOutgrown ? maxHeld.whenOutgrown : maxHeld.usually;
+  }
+
+  #ageData(active: RegionSet, isEndOfPeriod: boolean): RegionSet {
+    const { held } = this;
+    if (isEndOfPeriod) [this.#previous, this.#current] = [this.#current, new RegionSet()];
+    // A few regions may stay active for good, because they are unsettled or a message was lost.
+    if (held.size > maxHeldWhenIdle && held.without(active).size >= held.size * 0.99) {
+      const unused = held.without(this.#current).without(this.#previous);
+      return held.deleteAll(held.size - unused.size <= maxHeldWhenIdle ? unused : held);
+    }
+    if (held.size > this.#limit) return held.deleteAll(held);
+    if (!isEndOfPeriod) return new RegionSet();
+    const unused = held.without(this.#previous);
+    for (const index of held.pages(regionsPerExtent)) {
+      const extent = this.#extentOf(index * regionsPerExtent);
+      if ([...this.#previous.within(...extent)].length >= minUsedOfExtent)
+        unused.deleteRange(...extent);
+    }
+    return held.deleteAll(unused);
+  }
+
+  #extentOf(region: number): [first: number, end: number] {
+    const first = region - (region % regionsPerExtent);
+    return [first, Math.min(first + regionsPerExtent, this.#regions)];
   }
 }

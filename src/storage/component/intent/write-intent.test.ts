@@ -17,7 +17,7 @@ const MiB = 2 ** 20;
 /** These regions lie around the end of the bitmap's first page. */
 const firstRegion = 8 * 4096 - 6;
 const regions = 12;
-const bitmapBytes = 2 * 4096;
+const bitmapBytes = 3 * 4096;
 
 async function open(clock: VirtualClock, device: TestDisk): Promise<WriteIntent> {
   const { fault } = device;
@@ -145,7 +145,7 @@ describe('the write-intent records', () => {
     const clock = new VirtualClock();
     const device = new TestDisk(clock);
     const all = new RegionSet();
-    all.addRange(1, 30_000);
+    all.addRange(1, 70_000);
     const busy = new RegionSet();
     busy.addRange(1, 1000);
     const stored = () =>

@@ -16,6 +16,7 @@ import { RegionSet } from '../../block/region-set.ts';
 import { ActivityLog } from './activity-log.ts';
 import type { BitmapFormat, StoredBitmap } from './bitmap-format.ts';
 import { BitmapPages } from './bitmap-pages.ts';
+import type { HeldHoles } from './held-holes.ts';
 import { PageWriter } from './page-writer.ts';
 import { type Entry, PieceLog } from './piece-log.ts';
 
@@ -78,7 +79,7 @@ export class WriteIntent {
       const before = this.#marked.has(region) ? this.#pieces.get(region) : 0;
       const pieces = before | piecesOf(region, offset, length);
       if (pieces !== before) this.#pieces.set(region, pieces);
-      this.#activity.wrote(region, this.#active.has(region));
+      this.#activity.wrote(region, this.#active.has(region), length);
       this.#marked.add(region);
       this.#active.add(region);
       this.#synced.delete(region);
@@ -113,8 +114,9 @@ export class WriteIntent {
   save(synced: RegionSet): Promise<void> {
     this.#synced.addAll(synced);
     this.#log.add(synced);
+    const held = this.#activity.releaseAll();
     const kept = this.#kept().map((regions) => regions.deleteAll(regions));
-    for (const regions of kept) this.#release(regions);
+    for (const regions of [held, ...kept]) this.#release(regions);
     return new Promise((resolve) => this.#writeBack(resolve));
   }
 
@@ -130,7 +132,11 @@ export class WriteIntent {
   }
 
   get isHolding(): boolean {
-    return this.#activity.held.size > 0;
+    return this.#activity.isHolding;
+  }
+
+  get holes(): Pick<HeldHoles, 'isAllowed' | 'wroteFirst'> {
+    return this.#activity.holes;
   }
 
   /** Resolves when no page is being written, and none will be. */
@@ -183,18 +189,15 @@ export class WriteIntent {
 
   /** The regions that stay marked and active on the device. */
   #kept(): RegionSet[] {
-    const kept = [this.#activity.held, this.#unvouched];
+    const kept = [this.#activity.held, this.#activity.holes.held, this.#unvouched];
     return this.#beingVouched === null ? kept : [...kept, this.#beingVouched];
   }
 
   /** `settled`: the regions that have just been cleared or called equal. */
   #age(settled: RegionSet): void {
-    const { held } = this.#activity;
     if (this.vouch === null) this.#release(settled);
     else this.#unvouched.addAll(settled);
-    // A few regions may stay active for good, because they are unsettled or a message was lost.
-    const isIdle = held.without(this.#active).size >= held.size * 0.99;
-    this.#release(this.#activity.age(isIdle));
+    this.#release(this.#activity.age(this.#active));
     if (this.vouch === null) this.#writeBack(() => {});
     else if (this.#beingVouched === null) this.#awaitVouch(this.vouch);
   }

@@ -3,6 +3,7 @@
 // what the source holds. Many are copied at a time, so that their flushes share one sync of the device. Those that no
 // request waits for are copied within the host's budget for repair.
 
+import { limits } from '../../../model/limits.ts';
 import { HoleSkipper } from '../../block/hole-skipper.ts';
 import { lengthOf, PieceMap } from '../../block/piece-map.ts';
 import type { RegionSet } from '../../block/region-set.ts';
@@ -17,6 +18,7 @@ import { askForPieces } from './written-pieces.ts';
 
 /** Regions in flight. */
 const maxCopies = 64;
+const maxOpenedForRequest = 1024;
 
 export interface ReconciliationOptions {
   readonly budget: RepairBudget;
@@ -112,7 +114,7 @@ export class Reconciliation {
     if (this.#copies >= maxCopies) return false;
     const wanted = this.#stripe.closed.wanted(this.#left);
     if (wanted !== null) {
-      this.#copy(wanted);
+      this.#serve(wanted);
       return true;
     }
     if (this.#isAsking) return false;
@@ -137,6 +139,26 @@ export class Reconciliation {
       });
     });
     return true;
+  }
+
+  /** A request waits for the region. Most regions that a crash leaves marked on a thin disk are holes, which need
+   * neither a copy nor a flush. */
+  #serve(region: number): void {
+    const stripe = this.#stripe;
+    const { regionBytes } = limits;
+    const offset = region * regionBytes;
+    const run = this.#left.runLength(region, maxOpenedForRequest);
+    const length = Math.min(run * regionBytes, stripe.sizeBytes() - offset);
+    this.#left.delete(region);
+    this.#copies += 1;
+    emptyOnAll(stripe, this.#present(), { offset, length }, (bytes) => {
+      const count = Math.floor(bytes / regionBytes);
+      this.#copies -= 1;
+      if (count === 0) return this.#copy(region);
+      this.#openEmpty(region + 1, region + count);
+      stripe.closed.open(region);
+      this.#advance();
+    });
   }
 
   /** A region whose copy has begun meanwhile stays closed until that has landed. */
