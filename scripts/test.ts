@@ -71,7 +71,7 @@ const cruiser = 'dependency-cruiser/bin/dependency-cruise.mjs';
 const oneChecker = ['--checkers', '1'];
 const staticChecks = [
   // Where the packages are installed already, nothing else notices a lock file that `npm ci` refuses.
-  check('lock file', 'npm', 'ci', '--dry-run', '--loglevel=error'),
+  check('lock file', 'scripts/check-lock-file.sh'),
   tool('format', '@biomejs/biome/bin/biome', 'ci', '--colors=off', '--reporter=summary', '.'),
   check('lint', 'env', 'GOMAXPROCS=1', node, 'node_modules/oxlint/bin/oxlint', '--format=unix'),
   tool('types', 'typescript-native/bin/tsc', '-p', 'tsconfig.check.json', ...oneChecker),
