@@ -20,6 +20,10 @@ import type { HeldHoles } from './held-holes.ts';
 import { PageWriter } from './page-writer.ts';
 import { type Entry, PieceLog } from './piece-log.ts';
 
+const minBusyRegions = 128;
+/** In the writer's messages, which come once a second. */
+const maxVouchesPutOff = 4;
+
 export class WriteIntent {
   /** Resolves when the header vouches for all checksums that are logged by now. Null: nothing needs that. */
   vouch: (() => Promise<void>) | null = null;
@@ -38,6 +42,7 @@ export class WriteIntent {
   #beingVouched: RegionSet | null = null;
   #unvouched = new RegionSet();
   readonly #writer: PageWriter;
+  #vouchesPutOff = 0;
   #isClosed = false;
 
   /** `defer`: see `PageWriter`. */
@@ -197,13 +202,25 @@ export class WriteIntent {
   #age(settled: RegionSet): void {
     if (this.vouch === null) this.#release(settled);
     else this.#unvouched.addAll(settled);
-    this.#release(this.#activity.age(this.#active));
+    const released = this.#activity.age(this.#active);
+    const hasReleased = released.size > 0;
+    this.#release(released);
     if (this.vouch === null) this.#writeBack(() => {});
+    else if (!hasReleased && this.#mayPutOffVouch()) this.#vouchesPutOff += 1;
     else if (this.#beingVouched === null) this.#awaitVouch(this.vouch);
+  }
+
+  /** Vouching takes several syncs, and a page for each 4 GiB that were written to. It frees hardly any mark while a busy
+   * guest writes to held regions. */
+  #mayPutOffVouch(): boolean {
+    const { held, holes } = this.#activity;
+    if (this.#active.size < minBusyRegions || this.#vouchesPutOff >= maxVouchesPutOff) return false;
+    return this.#unvouched.without(held).without(holes.held).size < this.#unvouched.size / 8;
   }
 
   #awaitVouch(vouch: () => Promise<void>): void {
     const regions = this.#unvouched;
+    this.#vouchesPutOff = 0;
     this.#beingVouched = regions;
     this.#unvouched = new RegionSet();
     const vouched = (): void => {
