@@ -158,6 +158,7 @@ describe('the demo', () => {
       ['SIGHUP', 'working in'],
       ['SIGTERM', 'started host-2 on'],
       ['SIGINT', 'started vm-1 on host-1'],
+      ['SIGINT', 'host-1 lost power'],
     ] as const),
   )('leaves nothing behind after %s', async (signal, moment) => {
     skipKvmProbe();

@@ -185,7 +185,7 @@ async function failHost(demo: Demo, { cluster, workload }: Stage): Promise<Failu
   const victim = cluster.hosts.find((host) => host.name === hostOf.get(workload.first.id));
   if (victim === undefined) throw new Error(`no host runs ${workload.first.name}`);
   const survivors = cluster.hosts.filter((host) => host !== victim);
-  const events = followEvents(survivors, reporter);
+  const events = followEvents(survivors, reporter, signal);
   await delay(500, undefined, { signal });
 
   demo.killed.add(victim.name);

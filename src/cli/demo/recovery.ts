@@ -27,12 +27,17 @@ export interface EventLog {
   stop(): Promise<void>;
 }
 
-/** Follows the events of all these hosts until stopped. */
-export function followEvents(hosts: readonly DemoHost[], reporter: Reporter): EventLog {
+/** Follows the events of all these hosts until stopped, or until the demo ends. */
+export function followEvents(
+  hosts: readonly DemoHost[],
+  reporter: Reporter,
+  ended: AbortSignal,
+): EventLog {
   const stopping = new AbortController();
+  const signal = AbortSignal.any([stopping.signal, ended]);
   const seen: EventReply[] = [];
   const follow = async (host: DemoHost): Promise<void> => {
-    for await (const event of createClient([host.socket]).events({ signal: stopping.signal })) {
+    for await (const event of createClient([host.socket]).events({ signal })) {
       seen.push(event);
       reporter.event(event);
     }
