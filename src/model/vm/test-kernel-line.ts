@@ -15,5 +15,7 @@ const skippedInitcalls = [
 export const testKernelLine: string = [
   'console=ttyS0 quiet panic=-1 nokaslr no_timer_check mitigations=off nopti random.trust_cpu=on audit=0',
   'cryptomgr.notests init_on_alloc=0 lsm=capability noreplace-smp',
+  // If memory can be added, the kernel would take up to a third of 96 MiB for bounce buffers.
+  'swiotlb=512',
   `initcall_blacklist=${skippedInitcalls.join(',')}`,
 ].join(' ');
