@@ -232,7 +232,8 @@ export class LocalCeph {
     const name = `${type}.${id}`;
     if (this.#daemons.has(name)) return;
     const log = join(this.#options.folder, `${name}.log`);
-    const child = spawnDaemon(this.#command(`ceph-${type}`, ['-f', '-i', id]), log);
+    // Debian 13's OSDs look for their RBD class at a path that is relative to the root.
+    const child = spawnDaemon(this.#command(`ceph-${type}`, ['-f', '-i', id]), log, '/');
     this.#daemons.set(name, child);
     const forget = (): void => {
       if (this.#daemons.get(name) === child) this.#daemons.delete(name);
