@@ -92,6 +92,7 @@ const exampleInputs: Partial<Record<RouteKey, object>> = {
   'PATCH /v1/cluster/admission': { hostFailures: 1, action: 'refuse' },
   'POST /v1/cluster/balance/moves': { vm: 'web', to: 'h2' },
   'PUT /v1/ha/timing': { profile: 'fast' },
+  'PATCH /v1/cluster/repair': { priority: 'high' },
   'PUT /v1/cluster/encryption': { required: true },
   'PUT /v1/ha/second-path': { enabled: true },
   'PUT /v1/cluster/balance/auto': { vms: true },

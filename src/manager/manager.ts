@@ -32,6 +32,7 @@ import { ImageLibrary } from './disk/image-library.ts';
 import { createDiskMoving } from './disk/move.ts';
 import { eachObject, findObject, listObjects } from './disk/objects.ts';
 import { createPolicySetting } from './disk/policy.ts';
+import { Repairs } from './disk/repairs.ts';
 import { createDiskResizing } from './disk/resize.ts';
 import { serveDisk } from './disk/serve.ts';
 import { Drills } from './drill/drills.ts';
@@ -173,6 +174,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     removeHost: removal.remove.bind(removal),
     deviceDrains: new DeviceDrains(context),
     encryption: new DeviceEncryption(context),
+    repairs: new Repairs(context),
     pools: new DevicePools(background),
     prepareRestart: (forMs: number) => runner.prepareRestart(forMs),
     maintenance: parts.downtime.maintenance,

@@ -8,6 +8,7 @@ import type { Work } from '../ports/slices.ts';
 import { addressStatus } from './address/status.ts';
 import { capacityTotals } from './capacity/totals.ts';
 import { hostAccess, stateOf } from './ceph/storage-views.ts';
+import { outlookOf } from './disk/repairs.ts';
 import type { ClusterStatus, HostInfo } from './replies.ts';
 import type { ManagerContext } from './shared-context.ts';
 import type { VmInfo } from './vm/info.ts';
@@ -70,7 +71,9 @@ export function* clusterStatus(
   context: ManagerContext,
   vms: readonly VmInfo[],
 ): Work<ClusterStatus> {
-  const status = clusterSummary(context, vms);
+  const summary = clusterSummary(context, vms);
+  const repair = outlookOf(yield* context.storage.repairs());
+  const status = repair.disks === 0 ? summary : { ...summary, repair };
   yield;
   const warnings = yield* clusterWarnings(context, status, vms, causesOf.bind(null, context));
   return { ...status, hosts: status.hosts.map(withoutCpu), warnings };

@@ -158,7 +158,7 @@ export interface DiskRecord extends RecordBase {
    * opening makes it void. Nobody reads from it (docs/internals/protocols/policy.md). */
   readonly next?: Blueprint;
   readonly inSync: readonly ComponentId[];
-  /** The disk was larger than the free space when it was created or grown, and its later replicas may be too. */
+  /** The disk was larger than the free space when it was created, grown or rebuilt, and its later replicas may be too. */
   readonly overcommitted?: true;
   /** Its creator chose its hosts, so it is never rebalanced. From feature level 2. */
   readonly pinned?: true;

@@ -29,3 +29,14 @@ export interface Quorum {
   /** How many of them may fail; negative if it is not met. */
   readonly spare: number;
 }
+
+/** What the repair of a disk can wait for. Those that need an operator come first. */
+export const repairWaitReasons = [
+  'inaccessible',
+  'host',
+  'space',
+  'fault',
+  'delay',
+  'turn',
+] as const;
+export type RepairWaitReason = (typeof repairWaitReasons)[number];

@@ -36,6 +36,7 @@ export const warningCodes = [
   'device-draining',
   'device-unencrypted',
   'disk-unreadable',
+  'repair-lacks-space',
   'conversion-waiting',
   'storage-unavailable',
   'storage-unreachable',

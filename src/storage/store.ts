@@ -27,6 +27,7 @@ import { createDiskSizes } from './objects/disk-sizes.ts';
 import { createSpareDisks } from './objects/spare-disks.ts';
 import { changedSpec } from './objects/spec-change.ts';
 import { acceptBlocks } from './repair/accept.ts';
+import { repairOutlook } from './repair/outlook.ts';
 import { unpin } from './repair/unpin.ts';
 import { createSalvage } from './salvage/salvage.ts';
 import { serveSalvage } from './salvage/server.ts';
@@ -206,6 +207,7 @@ function inventoryApi(parts: StoreParts): StorageInventory {
     object: (object) => objectViews.object(object),
     damagedDisks: () => objectViews.damagedDisks(),
     conversion: () => objectViews.conversion(),
+    repairs: () => repairOutlook(parts),
   };
 }
 

@@ -47,6 +47,7 @@ export async function startCephStore(
       ceph.startOsds(1);
       return { pid: ceph.osdPid(1) };
     },
+    hasResyncBegun: () => allGroupsAre(/^active.*(recover|backfill|clean)/),
     isInSync: () => allGroupsAre(/^active\+clean/),
     async rebuiltShare() {
       // The OSD does not answer while it starts.

@@ -6,7 +6,7 @@ import { rmSync } from 'node:fs';
 import path from 'node:path';
 import { readOrNull } from '../../../src/lab/infra/processes.ts';
 import { run } from '../../../src/lab/program.ts';
-import { start } from '../../harness/processes.ts';
+import { end, start } from '../../harness/processes.ts';
 import { type Figures, Samples } from '../../harness/statistics.ts';
 import { fioFigures } from '../fio.ts';
 import { newFolder } from '../options.ts';
@@ -39,6 +39,25 @@ export async function runFio({ fio, countsClient }: Target, ...job: string[][]):
   const output = await run([...fio, ...args, '--output-format=json']);
   const figures = fioFigures(output, { write: !args.includes('--rw=randread') });
   return countsClient ? figures : { ...figures, clientCpuUs: 0 };
+}
+
+/** Runs a job for as long as `work` takes. */
+export async function beside<Result>(
+  { fio }: Target,
+  job: string[],
+  work: () => Promise<Result>,
+): Promise<Result> {
+  const child = start(
+    [...fio, '--thread', ...job, ...lasting(3_600_000)],
+    path.join(newFolder('fio'), 'load.log'),
+  );
+  try {
+    const result = await work();
+    child.exited.throwIfAborted();
+    return result;
+  } finally {
+    await end(child);
+  }
 }
 
 /** Writes 4 KiB and flushes, one after the other, as a database commits. fio reports the latencies of writes and of

@@ -2,13 +2,14 @@
 
 import { printRatios } from './ratios.ts';
 import { benchReopen } from './reopen.ts';
-import { benchRebuild, benchResync } from './repairs.ts';
+import { benchBusyResync, benchRebuild, benchResync } from './repairs.ts';
 import { removeStores } from './stores.ts';
 import { benchDegraded, benchFull, benchThin } from './writes.ts';
 
 export const realSizeParts = {
   full: benchFull,
   resync: benchResync,
+  busy: benchBusyResync,
   rebuild: benchRebuild,
   degraded: benchDegraded,
   thin: benchThin,

@@ -1,4 +1,5 @@
-// What a repair costs: the bytes of a resync, the time of a rebuild, and a guest's latency during it.
+// What a repair costs: the bytes of a resync, the time of a rebuild, that of a resync beside a busy guest, and a guest's
+// latency meanwhile.
 
 import { setTimeout } from 'node:timers/promises';
 import { run } from '../../../src/lab/program.ts';
@@ -10,7 +11,7 @@ import { fullBytes, longMs, repetitions } from '../options.ts';
 import { profiled } from '../profile.ts';
 import { divided } from '../results.ts';
 import { ceph, MiB, mirrored } from '../systems.ts';
-import { commits, freshOffsets, lasting, runFio } from './fio-jobs.ts';
+import { beside, commits, fill, freshOffsets, lasting, runFio } from './fio-jobs.ts';
 import { addRatio, Series } from './ratios.ts';
 import type { ReplicatedStore } from './store.ts';
 import { replicatedStores } from './stores.ts';
@@ -147,4 +148,65 @@ async function rebuild(
     }),
   ]);
   return { ms, guest };
+}
+
+const missedBytes = Math.min(1024 * MiB, fullBytes / 2);
+const busyGuest = [
+  '--rw=randrw',
+  '--bs=4k',
+  '--iodepth=16',
+  `--offset=${missedBytes}`,
+  `--size=${missedBytes / 4}`,
+];
+
+export async function benchBusyResync(): Promise<void> {
+  const stores = await replicatedStores('full');
+  const what = `Resync of ${missedBytes / MiB} MiB of a last copy`;
+  const idle = new Series(`${what}, idle, s`);
+  const busy = new Series('The same beside a guest with 16 requests in flight, s');
+  const latency = "p99 of that guest's flushed writes meanwhile";
+  const p99 = new Series(`${latency}, ms`);
+  for (let repetition = 0; repetition < repetitions; repetition += 1) {
+    const offsets = freshOffsets();
+    for (const store of stores) {
+      await missWrites(store);
+      idle.add(store.name, (await timeResync(store, async () => null)).seconds);
+      await missWrites(store);
+      const { seconds, result } = await beside(store, busyGuest, () =>
+        timeResync(store, (ended) => commits(store, [...offsets, ...lasting(3_600_000)], ended)),
+      );
+      busy.add(store.name, seconds);
+      p99.add(store.name, result.p99);
+    }
+  }
+  for (const series of [idle, busy, p99]) series.print();
+  const slowdown = (system: string) => divided(busy.of(system), idle.of(system));
+  addRatio(`${what}, beside a busy guest`, 'the idle resync', mirrored, slowdown, atMost(4));
+  addRatio('The same, on Ceph', 'its idle recovery', ceph, slowdown);
+  const besideCeph = (system: string) => divided(p99.of(system), p99.of(ceph));
+  addRatio(latency, "Ceph's during its recovery", mirrored, besideCeph, atMost(1));
+}
+
+async function missWrites(store: ReplicatedStore): Promise<void> {
+  await store.leave();
+  await runFio(store, fill, [`--size=${missedBytes}`]);
+}
+
+/** Leaves out the start of the returning process. */
+async function timeResync<Result>(
+  store: ReplicatedStore,
+  meanwhile: (ended: AbortSignal) => Promise<Result>,
+): Promise<{ seconds: number; result: Result }> {
+  store.comeBack();
+  await until('the resync begins', () => store.hasResyncBegun(), 100);
+  const beganMs = performance.now();
+  const ended = new AbortController();
+  const [result, seconds] = await Promise.all([
+    meanwhile(ended.signal),
+    until('the resync ends', () => store.isInSync(), 250).then(() => {
+      ended.abort();
+      return (performance.now() - beganMs) / 1000;
+    }),
+  ]);
+  return { seconds, result };
 }

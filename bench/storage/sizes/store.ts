@@ -20,6 +20,8 @@ export interface ReplicatedStore extends Store {
   wipe(): Promise<void>;
   /** Starts that process again. */
   comeBack(): Process;
+  /** Also true once it has ended. */
+  hasResyncBegun(): Promise<boolean>;
   isInSync(): Promise<boolean>;
   /** The share of a wiped replica that is there again: 0 until the copying begins, and 1 when it has ended. */
   rebuiltShare(): Promise<number>;

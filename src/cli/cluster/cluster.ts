@@ -24,6 +24,7 @@ const parts: Parts = {
   encryption: async () => (await import('./encryption.ts')).addEncryption,
   admission: async () => (await import('../capacity/admission.ts')).addAdmission,
   migration: async () => (await import('../migration/migration-limits.ts')).addMigrationLimits,
+  repair: async () => (await import('./repair.ts')).addRepair,
   balance: async () => (await import('../capacity/balance.ts')).addBalance,
   update: async () => (await import('./update.ts')).addUpdate,
   upgrade: async () => (await import('./upgrade.ts')).addUpgrade,

@@ -1,6 +1,7 @@
 // The cluster's status as text. What needs attention comes first, and the whole fits on a screen.
 
 import { problemHeadline, problemLines } from '../../model/text/problem-text.ts';
+import { repairText } from '../../model/text/repair-text.ts';
 import type { ClusterReply, HostReply, ProblemReply } from '../../schema/cluster/cluster.ts';
 import { storagesText } from '../ceph/storage-views.ts';
 import type { Io } from '../shell/io.ts';
@@ -53,6 +54,7 @@ function summary(io: Io, cluster: ClusterReply): string {
     ['Address', address && `${address.address} on ${address.holder ?? 'no host'}`],
     ['Accelerator', cluster.accelerator],
     ['VMs', `${vms.total}: ${counts.filter(Boolean).join(', ')}`],
+    ['Repair', cluster.repair && repairText(cluster.repair)],
     ...capacityRows(io, cluster),
     ['Storages', storagesText(io, cluster)],
     ['Tolerates', toleranceText(io, cluster)],

@@ -14,6 +14,7 @@ const publicSettings = new Set([
   'admission',
   'balancing',
   'migrationLimits',
+  'repairPriority',
   'migrationRate',
   'shutdown',
   'update',

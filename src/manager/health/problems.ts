@@ -241,6 +241,7 @@ function consequencesOf(now: ClusterFacts, root: WarningReply): Cause['explains'
     case 'device-full':
       return (one) => {
         if (hasCode(one, 'conversion-waiting')) return one.subjects?.[0]?.name === name;
+        if (hasCode(one, 'repair-lacks-space')) return root.code === 'device-full';
         const vm = hasCode(one, 'vm-degraded', ...ofStorage) ? vmOf(now, one) : undefined;
         const isOfDisks = now.waits.get(vm?.id ?? '')?.reason ?? 'storage';
         return vm !== undefined && isOfDisks === 'storage' && now.damagedOn(vm).includes(name);

@@ -9,6 +9,7 @@ import { type Work } from '../../ports/slices.ts';
 import type { DamagedDisk } from '../../storage/api/storage.ts';
 import { addressWarnings } from '../address/status.ts';
 import { conversionWarnings } from '../disk/conversion.ts';
+import { repairWarnings } from '../disk/repairs.ts';
 import { hostsInService } from '../maintenance/stop-check.ts';
 import { poolWarnings } from '../pools/warnings.ts';
 import { jobInfos } from '../records/backup-jobs.ts';
@@ -67,6 +68,7 @@ export function* clusterWarnings(
     ...networkWarnings(hosts, vms, ha.migrations),
     ...clockWarnings(hosts),
     ...unreadableWarnings(damaged.map((one) => ({ ...one, mayAccept: mayAccept(context, one) }))),
+    ...repairWarnings(status.repair),
     ...(yield* step(() => conversionWarnings(context))),
     ...(yield* step(() => processorWarnings(hosts, vms))),
     ...(yield* step(() => qemuWarnings(hosts, vms))),

@@ -28,6 +28,7 @@ import {
   vmIdAndName,
 } from '../common.ts';
 import { StorageSchema } from '../storage/ceph.ts';
+import { RepairOutlookSchema } from '../storage/repair.ts';
 import { CapabilitiesReply } from '../vm/devices.ts';
 import { MigrationSchema } from '../vm/migration.ts';
 import { VmInfoSchema } from '../vm/vm.ts';
@@ -269,6 +270,10 @@ export const ClusterStatusSchema = closed({
   capacity: optional(
     ClusterCapacitySchema,
     'What the hosts have, and when storage will be full; absent for the members of projects.',
+  ),
+  repair: optional(
+    RepairOutlookSchema,
+    'When every disk will be redundant again; absent if no disk lacks a replica, and for the members of projects.',
   ),
   tolerance: optional(
     ToleranceSchema,

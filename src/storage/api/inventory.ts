@@ -10,7 +10,9 @@ import type {
 } from '../../model/monitoring/device-space.ts';
 import type { HostFaults } from '../../model/monitoring/host-faults.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
+import type { RepairWaitReason } from '../../model/redundancy.ts';
 import type { UnreadableDisk } from '../../model/text/unreadable-text.ts';
+import type { Work } from '../../ports/slices.ts';
 import type { Accessibility } from './access.ts';
 import type { Progress } from './progress.ts';
 
@@ -199,7 +201,26 @@ export interface StorageInventory {
   /** Of all VMs and images, by name. */
   damagedDisks(): DamagedDisk[];
   conversion(): ConversionView;
+  repairs(): Work<DiskRepair[]>;
   hosts(): StorageHostView[];
   objects(vm: VmId): ObjectView[];
   object(object: ObjectId): ObjectView | null;
+}
+
+/** A disk that has fewer usable replicas than its policy says. */
+export interface DiskRepair {
+  /** `VM/DISK`. */
+  readonly disk: string;
+  readonly copies: number;
+  readonly writer: HostId | null;
+  readonly progress: Progress | null;
+  /** Null: all that it lacks is being copied. */
+  readonly wait: RepairWait | null;
+}
+
+export interface RepairWait {
+  readonly reason: RepairWaitReason;
+  readonly detail?: string;
+  /** Until its rebuild is due. */
+  readonly delayMs?: number;
 }

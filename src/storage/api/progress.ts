@@ -2,10 +2,13 @@
 
 import type { Clock } from '../../ports/clock.ts';
 
+/** The rate changes with the guests' load and with the priority, and ends when a device hangs. */
+const windowMs = 15_000;
+
 export interface Progress {
   readonly bytesDone: number;
   readonly bytesLeft: number;
-  /** The mean since the work began, without holes that were skipped. 0: nothing is copied yet. */
+  /** The mean of the last 15 to 30 s, without holes that were skipped. 0: nothing was copied in that time. */
   readonly bytesPerSecond: number;
   /** Null: not known yet. */
   readonly secondsLeft: number | null;
@@ -14,7 +17,9 @@ export interface Progress {
 /** Measures one piece of work from its beginning. */
 export class ProgressMeter {
   private readonly clock: Clock;
-  private readonly startedAtMs: number;
+  /** The rate counts from the older of two marks. */
+  private older: { readonly atMs: number; readonly copiedBytes: number };
+  private newer: ProgressMeter['older'];
   private readonly totalBytes: number;
   private doneBytes = 0;
   private skippedBytes = 0;
@@ -26,7 +31,8 @@ export class ProgressMeter {
 
   constructor(clock: Clock, totalBytes: number) {
     this.clock = clock;
-    this.startedAtMs = clock.now();
+    this.older = { atMs: clock.now(), copiedBytes: 0 };
+    this.newer = this.older;
     this.totalBytes = totalBytes;
   }
 
@@ -49,9 +55,12 @@ export class ProgressMeter {
   }
 
   get(): Progress {
-    const seconds = (this.clock.now() - this.startedAtMs) / 1000;
+    const atMs = this.clock.now();
     const copiedBytes = this.doneBytes - this.skippedBytes;
-    const bytesPerSecond = seconds > 0 ? copiedBytes / seconds : 0;
+    if (atMs - this.newer.atMs >= windowMs)
+      [this.older, this.newer] = [this.newer, { atMs, copiedBytes }];
+    const seconds = (atMs - this.older.atMs) / 1000;
+    const bytesPerSecond = seconds > 0 ? (copiedBytes - this.older.copiedBytes) / seconds : 0;
     const leftBytes = this.totalBytes - this.doneBytes;
     if (this.expectedBytes === null) {
       const progress = progressOf(this.doneBytes, leftBytes, bytesPerSecond);

@@ -82,7 +82,7 @@ function marginsOf(record: NamespaceRecord | DiskRecord, reachable: StoreReachab
   return margins;
 }
 
-function stripeMargins(record: DiskRecord, reachable: StoreReachable): Margin[] {
+export function stripeMargins(record: DiskRecord, reachable: StoreReachable): Margin[] {
   const { mirrors } = record.blueprint;
   return (mirrors[0]?.stripes ?? []).map((_, stripe) => {
     const hosts: HostId[] = [];

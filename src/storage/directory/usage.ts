@@ -10,7 +10,7 @@ export interface StoreUsage {
   readonly placedBytes: number;
   readonly components: number;
   /** The part of `placedBytes` that belongs to components that are not in sync and not thick: they may still take all
-   * of it at once. */
+   * of it at once. Those of overcommitted disks do not count: they reserve room for their data instead. */
   readonly awaitedBytes: number;
   /** Number of objects that the store votes on. */
   readonly votes: number;
@@ -50,10 +50,11 @@ export function trackUsage(directory: Directory): Usage {
     if (record.kind !== 'disk') return;
     // A thick component took its space when it was made. One of the target layout is in the record before it is made.
     const thick = record.blueprint.thick === true ? components(record.blueprint) : [];
+    const goesByData = record.overcommitted === true && record.policy.thick !== true;
     for (const component of allComponents(record)) {
       const { id, store, host, sizeBytes } = component;
       const hasSpace = record.inSync.includes(id) || thick.includes(component);
-      const awaitedBytes = hasSpace ? 0 : sizeBytes;
+      const awaitedBytes = hasSpace || goesByData ? 0 : sizeBytes;
       add(store, host, { placedBytes: sizeBytes, components: 1, awaitedBytes });
     }
   }
@@ -74,5 +75,6 @@ export function trackUsage(directory: Directory): Usage {
 function placedAlike(a: ObjectRecord, b: ObjectRecord): boolean {
   if (a.kind !== b.kind || a.voters !== b.voters || a.nextVoters !== b.nextVoters) return false;
   if (a.kind !== 'disk' || b.kind !== 'disk') return true;
+  if (a.overcommitted !== b.overcommitted || a.policy.thick !== b.policy.thick) return false;
   return a.blueprint === b.blueprint && a.next === b.next && a.inSync === b.inSync;
 }

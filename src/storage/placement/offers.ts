@@ -57,8 +57,8 @@ export interface ReplicaShape extends Pick<StoragePolicy, 'stripes' | 'deviceCla
   readonly isCopy?: boolean;
 }
 
-/** The policy of an existing disk, for placing more replicas. Only a disk that was overcommitted from the start may be
- * so again: any other may be full of data, and its rebuild would fill the device under running guests. */
+/** The policy of an existing disk, for placing more replicas. Only a disk that is marked as overcommitted may be
+ * so again: the data of any other is not measured, and could fill the device under running guests. */
 export function shapeOf(record: DiskRecord, policy = record.policy): StoragePolicy & ReplicaShape {
   return record.overcommitted === true && policy.thick !== true
     ? { ...policy, mayOvercommit: true, isCopy: true }

@@ -18,6 +18,8 @@ export interface Absence {
   isHostGone(host: HostId): boolean;
   /** The host does not come back with this device, as far as this host knows. */
   isGone(host: HostId, store: StoreId): boolean;
+  /** For a device that is out of reach: the time until it counts as gone. */
+  goneInMs(host: HostId, store: StoreId): number;
   /** The voter does not come back, as far as this host knows. This is also true if the host has another main device now,
    * because a host keeps its votes there. */
   isVoterGone(host: HostId, store: StoreId): boolean;
@@ -54,10 +56,19 @@ export function createAbsence(options: {
 
   function isHostGone(host: HostId): boolean {
     if (!options.members().includes(host)) return true;
-    if (heartbeats.isReachable(host)) return false;
+    return !heartbeats.isReachable(host) && delayLeftMs(host) <= 0;
+  }
+
+  function delayLeftMs(host: HostId): number {
     const silentMs = clock.now() - (heartbeats.lastFrom(host)?.receivedAtMs ?? startedAtMs);
     const factor = options.isExpectedBack?.(host) === true ? maintenanceDelayFactor : 1;
-    return silentMs - (aloneMs.get(host) ?? 0) >= timings.repairDelayMs * factor;
+    return timings.repairDelayMs * factor - (silentMs - (aloneMs.get(host) ?? 0));
+  }
+
+  function goneInMs(host: HostId, store: StoreId): number {
+    if (isGone(host, store)) return 0;
+    if (!heartbeats.isReachable(host)) return delayLeftMs(host);
+    return timings.repairDelayMs - (clock.now() - (failedSince.get(store) ?? clock.now()));
   }
 
   function isGone(host: HostId, store: StoreId): boolean {
@@ -115,6 +126,7 @@ export function createAbsence(options: {
   return {
     isHostGone,
     isGone,
+    goneInMs,
     isVoterGone,
     isReplaced,
     isFull,

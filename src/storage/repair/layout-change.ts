@@ -2,6 +2,7 @@
 // replica. It places and creates the new components, and then hands them to the open disk, which changes the record.
 
 import { HoldfastError } from '../../model/errors.ts';
+import type { ComponentId } from '../../model/ids.ts';
 import { componentId } from '../../model/ids.ts';
 import { replicaCount } from '../../model/policy.ts';
 import {
@@ -13,6 +14,7 @@ import {
   type ObjectRecord,
 } from '../../model/record.ts';
 import { isOrphan } from '../block/orphans.ts';
+import type { Records } from '../directory/records.ts';
 import type { OpenDisk } from '../disk/open-disk.ts';
 import { shapeOf } from '../placement/offers.ts';
 import {
@@ -42,7 +44,7 @@ const copyingActions = new Set<LayoutAction['kind']>([
   'evacuate',
 ]);
 
-type ChooseTarget = (hosts: PlacementHost[]) => Target;
+type ChooseTarget = (hosts: PlacementHost[], record: DiskRecord) => Target;
 
 export interface LayoutChange {
   /** Returns the next step towards the policy, if there is one and this host has the disk open. */
@@ -53,7 +55,10 @@ export interface LayoutChange {
   hasSlowReplica(record: DiskRecord): boolean;
   /** Whether the component's device rejected the last resync, as far as this host knows. */
   wasRefused(record: DiskRecord, component: Component): boolean;
-  /** Creates a component and puts it in the place of one that is out of sync. Null if the disk is not open here. */
+  /** Whether the component's device has filled up during its rebuild. Waiting for `repairDelay` would gain nothing then. */
+  isCrowdedOut(record: DiskRecord, component: Component): boolean;
+  /** Creates a component and puts it in the place of one that is out of sync. Null if the disk is not open here,
+   * or if this call has only prepared the next. */
   replaceReplica(record: DiskRecord, old: Component, choose: ChooseTarget): Promise<Target | null>;
   /** See `ReplicaSpace.poll`. */
   watchSpace(open: readonly DiskRecord[]): void;
@@ -64,6 +69,9 @@ export interface LayoutChange {
 interface LayoutChangeOptions extends RemoteComponentsOptions, EvacuationView, ReplicaSpaceOptions {
   readonly placementHosts: () => PlacementHost[];
   readonly relocations: Relocations;
+  /** Without regard to what replicas that are out of sync may still take. */
+  readonly hostsAsTheyAre: () => PlacementHost[];
+  readonly records: Records;
   readonly isAway: (component: Component) => boolean;
   readonly isLost: (component: Component) => boolean;
 }
@@ -78,6 +86,8 @@ class LayoutChanger implements LayoutChange {
   private readonly options: LayoutChangeOptions;
   private readonly remote: RemoteComponents;
   private readonly space: ReplicaSpace;
+  /** The components that this host has begun to rebuild, and that have never been in sync. */
+  private readonly rebuilding = new WeakMap<OpenDisk, Set<ComponentId>>();
 
   constructor(options: LayoutChangeOptions) {
     this.options = options;
@@ -166,6 +176,19 @@ class LayoutChanger implements LayoutChange {
     return this.options.openDisk(record)?.refusedReplicas().includes(id) === true;
   }
 
+  isCrowdedOut(record: DiskRecord, one: Component): boolean {
+    return (
+      this.rebuildsOf(record)?.has(one.id) === true &&
+      this.wasRefused(record, one) &&
+      this.space.isBeyondLimit(one)
+    );
+  }
+
+  private rebuildsOf(record: DiskRecord): Set<ComponentId> | undefined {
+    const disk = this.options.openDisk(record);
+    return disk === null ? undefined : this.rebuilding.get(disk);
+  }
+
   probeReplicas(record: DiskRecord): void {
     void this.options.openDisk(record)?.probeReplicas();
   }
@@ -178,7 +201,8 @@ class LayoutChanger implements LayoutChange {
     const disk = this.options.openDisk(record);
     if (disk === null) return null;
     if (isOvercommitted(record)) await this.measure(record, disk);
-    const { host, store } = this.space.place(record, choose);
+    else if (await this.overcommitIfNeeded(record, disk, old, choose)) return null;
+    const { host, store } = this.space.place(record, (hosts) => choose(hosts, record));
     await disk.assertReplaceable(old.id);
     const [position = old.id] = /^.*\.m\d+\.s\d+/.exec(old.id) ?? [];
     const id = componentId(`${position}.${disk.newSuffix()}`);
@@ -186,11 +210,40 @@ class LayoutChanger implements LayoutChange {
     await this.space.reserve(record, disk, [added], () =>
       this.remote.createAndCommit(record, [added], () => disk.replaceReplica(old.id, added)),
     );
+    // A second rebuild in a row waits, or a disk that fits nowhere would be copied back and forth.
+    const rebuilds = this.rebuilding.get(disk) ?? new Set();
+    if (!rebuilds.delete(old.id)) this.rebuilding.set(disk, rebuilds.add(id));
     return added;
+  }
+
+  /** Marks a thin disk as overcommitted if only its data fits on a device, and not its size. All hosts then go by its data.
+   * Throws `no-capacity` if not even that fits. */
+  private async overcommitIfNeeded(
+    record: DiskRecord,
+    disk: OpenDisk,
+    old: Component,
+    choose: ChooseTarget,
+  ): Promise<boolean> {
+    const { placementHosts, hostsAsTheyAre, records } = this.options;
+    const marked: DiskRecord = { ...record, overcommitted: true };
+    try {
+      choose(placementHosts(), record);
+      return false;
+    } catch (error) {
+      if (!isOvercommitted(marked)) throw error;
+      // Throws if there is no device at all, which saves the estimate.
+      choose(hostsAsTheyAre(), marked);
+    }
+    await this.measure(record, disk);
+    const target = this.space.place(marked, (hosts) => choose(hosts, marked), hostsAsTheyAre());
+    this.space.assertRoom(marked, [{ ...old, ...target }]);
+    await records.changeDisk(record.id, (current) => ({ ...current, overcommitted: true }));
+    return true;
   }
 
   watchSpace(open: readonly DiskRecord[]): void {
     this.space.poll(open);
+    for (const record of open) for (const id of record.inSync) this.rebuildsOf(record)?.delete(id);
   }
 
   /** Tells hosts to remove components that the record has dropped. A host that is unreachable now will see only this

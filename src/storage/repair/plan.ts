@@ -47,7 +47,7 @@ export interface PlanView extends ClusterView {
   readonly timings: Timings;
   /** The disks that this host has open. */
   readonly openDisks: () => readonly ObjectId[];
-  readonly layoutChange: Pick<LayoutChange, 'step' | 'wasRefused'>;
+  readonly layoutChange: Pick<LayoutChange, 'step' | 'wasRefused' | 'isCrowdedOut'>;
   readonly policyChange: Pick<PolicyChange, 'isFollowing' | 'isAsTolerant'>;
 }
 
@@ -156,6 +156,7 @@ function lostComponents(view: PlanView, record: DiskRecord): Component[] {
     const { id, host, store } = one;
     if (record.inSync.includes(id)) return false;
     if (absence.isGone(host, store) || keepsFailing(view, record, one)) return true;
+    if (layoutChange.isCrowdedOut(record, one)) return true;
     return absence.isFull(host, store) && layoutChange.wasRefused(record, one);
   });
 }

@@ -59,11 +59,13 @@ async function followers(records: readonly ObjectRecord[], known: number): Promi
     absence: {
       isFull: () => false,
       isAnythingGone: () => false,
+      goneInMs: () => 0,
       isGone: () => false,
       isHostGone: () => false,
       isVoterGone: () => false,
       isReplaced: () => false,
     },
+    obstacles: { note() {}, tell() {} },
     voterChange: {} as never,
     layoutChange: { step: () => null, watchSpace() {} } as never,
     policyChange: createPolicyChange({

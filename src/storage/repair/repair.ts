@@ -5,8 +5,10 @@
 //
 // It does no harm if hosts disagree on who is responsible or gone: each step is one change of the object's record.
 
+import { isError } from '../../model/errors.ts';
 import type { ObjectId } from '../../model/ids.ts';
 import { backoffMs } from '../../model/primitives/backoff.ts';
+import type { DiskRecord } from '../../model/record.ts';
 import {
   type Component,
   components,
@@ -18,6 +20,7 @@ import { atTick, type Clock, type Timer } from '../../ports/clock.ts';
 import { forEachOf, Rounds, type Work } from '../../ports/slices.ts';
 import { isSupported } from '../directory/needs.ts';
 import type { LeaseHolder } from '../lock/holder.ts';
+import type { RepairObstacles } from '../objects/repair-obstacles.ts';
 import {
   canSpread,
   hasReachableQuorum,
@@ -47,7 +50,11 @@ export interface Repair {
 }
 
 type RepairOptions = PlanView &
-  StepContext & { readonly clock: Clock; readonly holder: LeaseHolder };
+  StepContext & {
+    readonly clock: Clock;
+    readonly holder: LeaseHolder;
+    readonly obstacles: Pick<RepairObstacles, 'note' | 'tell'>;
+  };
 
 /** The state of an object for which a step has failed. */
 interface Backoff {
@@ -119,6 +126,7 @@ class RepairScheduler implements RepairStatus {
     this.checkSites();
     this.checkHosts();
     this.checkOpenDisks();
+    this.options.obstacles.tell();
     this.rounds.begin(this.round());
   }
 
@@ -197,13 +205,30 @@ class RepairScheduler implements RepairStatus {
     options.layoutChange.watchSpace(open);
     for (const record of open) {
       const all = components(record.blueprint);
-      if (all.some((one) => keepsFailing(options, record, one))) this.pending.add(record.id);
+      const isLost = (one: Component) =>
+        keepsFailing(options, record, one) || options.layoutChange.isCrowdedOut(record, one);
+      if (all.some(isLost)) this.pending.add(record.id);
+      else this.reportFailing(record);
       if (options.layoutChange.hasSlowReplica(record)) this.pending.add(record.id);
       // An idle disk does not notice that a replica is unreachable, and would keep it in the in-sync set.
       const isUnreachable = ({ id, host, store }: Component) =>
         record.inSync.includes(id) && !options.isStoreReachable(host, store);
       if (all.some(isUnreachable)) options.layoutChange.probeReplicas(record);
     }
+  }
+
+  /** For the time before a replica whose resyncs fail is given up. */
+  private reportFailing({ id: object, blueprint }: DiskRecord): void {
+    const { failingReplicas, isStoreReachable, obstacles } = this.options;
+    const failing = components(blueprint).find(
+      ({ id, host, store }) =>
+        failingReplicas.hasFailedFor(id, 0) &&
+        !failingReplicas.isDamaged(id) &&
+        isStoreReachable(host, store),
+    );
+    if (failing === undefined) return;
+    const text = `the replica on ${failing.host} does not take its data, and is replaced after the repair delay`;
+    obstacles.note({ object, isSpace: false, text });
   }
 
   /** Starts the object's next step if this host is responsible and has a free slot. */
@@ -280,6 +305,10 @@ class RepairScheduler implements RepairStatus {
         clock.now() + backoffMs(range, backoff.failures - failuresBeforeBackoff);
     }
     const text = error instanceof Error ? error.message : String(error);
+    if ('disk' in step && !isError(error, 'conflict')) {
+      const isSpace = isError(error, 'no-capacity') || isError(error, 'disk-full');
+      this.options.obstacles.note({ object: record.id, isSpace, text });
+    }
     // The step is retried indefinitely, so the same error is logged once.
     if (backoff.lastErrors.get(groupOf(step)) === text) return;
     backoff.lastErrors.set(groupOf(step), text);

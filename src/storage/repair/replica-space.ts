@@ -4,7 +4,7 @@
 import type { ComponentId } from '../../model/ids.ts';
 import { allComponents, type Component, type DiskRecord } from '../../model/record.ts';
 import type { Clock } from '../../ports/clock.ts';
-import type { StorageSpace } from '../api/space.ts';
+import type { SpaceDemand, StorageSpace } from '../api/space.ts';
 import { estimateDataBytes } from '../block/data-estimate.ts';
 import type { Directory } from '../directory/directory.ts';
 import type { OpenDisk } from '../disk/open-disk.ts';
@@ -47,8 +47,11 @@ export class ReplicaSpace {
 
   /** Places on the devices that have room for a stripe's data. If that fails it places on any, so that `reserve` can
    * say how much is lacking. */
-  place<Place>(record: DiskRecord, choose: (hosts: PlacementHost[]) => Place): Place {
-    const hosts = this.#options.placementHosts();
+  place<Place>(
+    record: DiskRecord,
+    choose: (hosts: PlacementHost[]) => Place,
+    hosts = this.#options.placementHosts(),
+  ): Place {
     const bytes = this.#dataBytes(record) / (record.blueprint.mirrors[0]?.stripes.length ?? 1);
     if (bytes === 0) return choose(hosts);
     const withRoom = hosts.map((one) => ({
@@ -69,15 +72,9 @@ export class ReplicaSpace {
     added: readonly Component[],
     begin: () => Promise<void>,
   ): Promise<void> {
-    const usedShare = this.#dataBytes(record) / record.sizeBytes;
-    if (usedShare === 0) return begin();
-    const newComponents = added.map(({ host, store, sizeBytes }) => ({
-      host,
-      store,
-      bytes: Math.ceil(sizeBytes * usedShare),
-    }));
+    if (this.#dataBytes(record) === 0) return begin();
     const onShort = () => this.#stopAtLimit(this.#options.directory.disk(record.id), true);
-    const release = this.#options.space.reserve({ objects: [], newComponents }, onShort);
+    const release = this.#options.space.reserve(this.#demandOf(record, added), onShort);
     return begin().then(
       () => void this.#reservations.add({ disk, added, release }),
       (error: unknown) => {
@@ -85,6 +82,26 @@ export class ReplicaSpace {
         throw error;
       },
     );
+  }
+
+  /** Throws as `reserve` would. */
+  assertRoom(record: DiskRecord, added: readonly Component[]): void {
+    const shortage = this.#options.space.shortage(this.#demandOf(record, added));
+    if (shortage !== null) throw shortage;
+  }
+
+  isBeyondLimit(device: Target): boolean {
+    return !this.#fits(device, 0);
+  }
+
+  #demandOf(record: DiskRecord, added: readonly Component[]): SpaceDemand {
+    const usedShare = this.#dataBytes(record) / record.sizeBytes;
+    const newComponents = added.map(({ host, store, sizeBytes }) => ({
+      host,
+      store,
+      bytes: Math.ceil(sizeBytes * usedShare),
+    }));
+    return { objects: [], newComponents };
   }
 
   /** Ends the reservations that have served. It also watches copies that another writer has begun, and keeps stopped

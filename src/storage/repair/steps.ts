@@ -98,8 +98,8 @@ async function rebuild(
   const fault = context.failingReplicas.isDamaged(lost.id)
     ? 'has a damaged one'
     : 'cannot store it';
-  const target = await context.layoutChange.replaceReplica(record, lost, (hosts) =>
-    rebuildTarget({ ...context, placementHosts: () => hosts }, record, lost),
+  const target = await context.layoutChange.replaceReplica(record, lost, (hosts, disk) =>
+    rebuildTarget({ ...context, placementHosts: () => hosts }, disk, lost),
   );
   if (target === null) return;
   const from = target.host === lost.host ? `a device of ${lost.host}` : lost.host;

@@ -159,6 +159,7 @@ function wireRepair(
     holder,
     log: log.child('repair'),
     policyChange,
+    obstacles: parts.obstacles,
     voterChange: createVoterChange({
       ...parts,
       isFull: (host) => heartbeats.lastFrom(host)?.store.isFull === true,
@@ -168,6 +169,7 @@ function wireRepair(
       ...parts,
       relocations,
       placementHosts,
+      hostsAsTheyAre: () => parts.hostViews.placementHosts(),
       openDisk: (record) => disks.openDisk(record),
       deviceOf({ host, store }) {
         const report = heartbeats.isReachable(host) ? heartbeats.lastFrom(host)?.store : undefined;

@@ -4,6 +4,7 @@ import { type HostId } from '../../model/ids.ts';
 import { AccessibleVms } from '../directory/accessible-vms.ts';
 import { HostViews } from '../objects/host-views.ts';
 import { ObjectViews } from '../objects/object-views.ts';
+import { RepairObstacles } from '../objects/repair-obstacles.ts';
 import { createResyncReports } from '../objects/resync-progress.ts';
 import { VmViews } from '../objects/vm-views.ts';
 import { Exclusions } from '../placement/exclusions.ts';
@@ -70,6 +71,7 @@ export function addViews(parts: WithDisks) {
     ...parts,
     accessibleVms,
     resyncReports,
+    obstacles: new RepairObstacles(peer, clock, directory),
     sites,
     exclusions,
     vmViews,

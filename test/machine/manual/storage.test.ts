@@ -38,6 +38,7 @@ it('operating/storage.md', async () => {
   await drain('h1');
   await next('host drain-device');
   await next('host remove-device');
+  await next('cluster repair');
 
   await prepare('policy create one --failures-to-tolerate 0 --class fast');
   await prepare('vm create logs --memory 1G --disk 20G,policy=one --storage-hosts h3');

@@ -1,4 +1,4 @@
-// Routes for draining and removing a host's devices, and for requiring that they are encrypted.
+// Routes for draining and removing a host's devices, for requiring that they are encrypted, and for repair's share of them.
 
 import {
   DeviceDrainRequestSchema,
@@ -8,6 +8,11 @@ import {
   EncryptionRequestSchema,
   EncryptionStatusSchema,
 } from '../../../schema/cluster/devices.ts';
+import {
+  RepairChangeSchema,
+  RepairRequestSchema,
+  RepairStatusSchema,
+} from '../../../schema/storage/repair.ts';
 import type { RouteTable } from '../route.ts';
 
 export const deviceRoutes = {
@@ -48,5 +53,19 @@ export const deviceRoutes = {
       'Replicas and votes leave the other devices afterwards. It fails with `conflict` if one of them could not.',
     body: EncryptionRequestSchema,
     reply: EncryptionChangeSchema,
+  },
+  'GET /v1/cluster/repair': {
+    role: 'viewer',
+    summary: 'Get the priority of repair, and the time until every disk is redundant.',
+    reply: RepairStatusSchema,
+    settingKeys: ['priority'],
+  },
+  'PATCH /v1/cluster/repair': {
+    role: 'admin',
+    summary: 'Set the priority of repair.',
+    details: 'It also applies to running repairs.',
+    body: RepairRequestSchema,
+    reply: RepairChangeSchema,
+    settingKeys: ['priority'],
   },
 } satisfies RouteTable;

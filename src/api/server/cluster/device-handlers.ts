@@ -1,8 +1,9 @@
-// Handlers for draining and removing a host's devices, and for requiring that they are encrypted.
+// Handlers for draining and removing a host's devices, for requiring that they are encrypted, and for repair's share of them.
 
 import type { Manager } from '../../../manager/api.ts';
 import { deviceDrainTask } from '../../../manager/request-tasks/cluster-tasks.ts';
 import type { deviceRoutes } from '../../routes/cluster/devices.ts';
+import { conditionOf } from '../conventions/setting-tags.ts';
 import { namingTask } from '../conventions/task-replies.ts';
 import type { Handlers } from '../handlers.ts';
 
@@ -21,5 +22,8 @@ export function deviceHandlers(manager: Manager): Handlers<typeof deviceRoutes> 
       manager.deviceDrains.remove(params.host, params.device, { force: query.force === 'true' }),
     'GET /v1/cluster/encryption': () => manager.encryption.status(),
     'PUT /v1/cluster/encryption': ({ body }) => manager.encryption.set(body),
+    'GET /v1/cluster/repair': () => manager.repairs.status(),
+    'PATCH /v1/cluster/repair': (request) =>
+      manager.repairs.setPriority(request.body.priority, conditionOf(request)),
   };
 }

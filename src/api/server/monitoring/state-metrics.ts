@@ -9,7 +9,7 @@ import type { ScheduleInfo, VmAges } from '../../../manager/records/schedule-inf
 import { eventTypes } from '../../../model/events.ts';
 import type { DiskIo } from '../../../model/monitoring/disk-io.ts';
 import { tally } from '../../../model/primitives/totals.ts';
-import { redundancyStates } from '../../../model/redundancy.ts';
+import { redundancyStates, repairWaitReasons } from '../../../model/redundancy.ts';
 import { warningCodes } from '../../../model/warnings.ts';
 import type { BackupJobReply } from '../../../schema/backup/jobs.ts';
 import type { StandbyReply } from '../../../schema/standby/standbys.ts';
@@ -295,8 +295,20 @@ const vmMetrics: readonly StateMetric[] = [
   ),
   single(
     'resync_bytes_per_second',
-    'Sum of the mean speeds of the running resyncs.',
+    'Sum of the recent speeds of the running resyncs.',
     (it) => it.objects.resyncBytesPerSecond,
+  ),
+  single('repair_disks', 'Disks that lack a replica.', (it) => it.status.repair?.disks ?? 0),
+  single(
+    'repair_remaining_seconds',
+    'Estimated time until every disk is redundant. Absent while that is unknown.',
+    ({ status: { repair } }) => (repair === undefined ? 0 : repair.secondsLeft),
+  ),
+  counted(
+    'repair_waiting_disks',
+    'Disks whose repair waits.',
+    ['reason', repairWaitReasons],
+    (it) => new Map(it.status.repair?.waits.map(({ reason, disks }) => [reason, disks])),
   ),
 ];
 

@@ -114,6 +114,19 @@ describe('the budget for repair', () => {
 });
 
 describe('progress', () => {
+  it('follows a change of the rate, and has no time left once the work stands still', async () => {
+    const meter = new ProgressMeter(clock, 100_000);
+    const after = async (bytesPerSecond: number) => {
+      for (let second = 0; second < 40; second += 1) {
+        await clock.run(1000);
+        meter.add(bytesPerSecond);
+        meter.get();
+      }
+      return meter.get().secondsLeft;
+    };
+    expect([await after(1000), await after(100), await after(0)]).toEqual([60, 560, null]);
+  });
+
   it('is done, left, and how long that takes at the rate so far', async () => {
     const meter = new ProgressMeter(clock, 1000);
     expect(meter.get()).toEqual({

@@ -148,6 +148,10 @@ export const races: readonly Race[] = [
     ['PUT /v1/cluster/balance/auto', { vms: true }],
     ['PUT /v1/cluster/balance/disks/auto', { disks: true }],
   ),
+  both(
+    ['PATCH /v1/cluster/repair', { priority: 'high' }],
+    ['PATCH /v1/cluster/repair', { priority: 'low' }],
+  ),
   both(['PUT /v1/ha/timing', { profile: 'fast' }], ['PUT /v1/ha/timing', { profile: 'default' }]),
   both(
     ['PUT /v1/ha/second-path', { enabled: true }],

@@ -13,6 +13,7 @@ import { EventList } from '../history/event-list.tsx';
 import { Capacity } from './capacity.tsx';
 import { Tiles } from './health.tsx';
 import { Problems } from './problems.tsx';
+import { Repair } from './repair.tsx';
 import './overview.css';
 
 /** A split of the storage network alone causes no event. */
@@ -39,6 +40,7 @@ function Overview({ status }: { status: ClusterReply }) {
         <Problems status={status} />
         <Capacity status={status} />
       </div>
+      {status.repair && <Repair outlook={status.repair} />}
       <Card
         flush
         title="Hosts and networks"

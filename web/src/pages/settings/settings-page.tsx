@@ -11,6 +11,7 @@ import { HighAvailability } from './high-availability.tsx';
 import { MigrationLimits } from './migration-limits.tsx';
 import { Notifications } from './notifications.tsx';
 import { Policies } from './policies.tsx';
+import { RepairPriority } from './repair.tsx';
 import { SignIn } from './sign-in.tsx';
 
 const tabs = [
@@ -19,7 +20,7 @@ const tabs = [
     label: 'High availability',
     cards: [HighAvailability, ClusterAddress, Admission, MigrationLimits],
   },
-  { key: 'policies', label: 'Storage policies', cards: [Policies] },
+  { key: 'policies', label: 'Storage policies', cards: [Policies, RepairPriority] },
   { key: 'balancing', label: 'Balancing', cards: [VmBalancing, DiskBalancing] },
   { key: 'encryption', label: 'Encryption', cards: [Encryption] },
   { key: 'notifications', label: 'Notifications', cards: [Notifications] },

@@ -1,0 +1,47 @@
+// `holdfast cluster repair`.
+
+import { type Command, Option } from '@commander-js/extra-typings';
+import { repairPriorities } from '../../model/settings/repair-priority.ts';
+import { repairSharesText, repairText } from '../../model/text/repair-text.ts';
+import type { RepairReply } from '../../schema/storage/repair.ts';
+import type { Io } from '../shell/io.ts';
+import type { Session } from '../shell/session.ts';
+import { pairs, textLines } from '../shell/tables.ts';
+import { pendingText } from '../tables/pending.ts';
+
+export function addRepair(cluster: Command, session: Session): void {
+  cluster
+    .command('repair')
+    .description('Show when all disks are redundant again, or set the priority of repair')
+    .addOption(
+      new Option(
+        '--priority <priority>',
+        'how much of busy devices and links a repair gets',
+      ).choices(repairPriorities),
+    )
+    .note(
+      'The priority also applies to running repairs. Moves of replicas always give way to guests.',
+    )
+    .examples('holdfast cluster repair', 'holdfast cluster repair --priority high')
+    .action(async ({ priority }) => {
+      const { io } = session;
+      if (priority === undefined) {
+        const status = await session.call('GET /v1/cluster/repair');
+        return session.print(status, () => statusText(io, status));
+      }
+      const change = await session.call('PATCH /v1/cluster/repair', { body: { priority } });
+      session.print(change, () => statusText(io, change) + pendingText(io, change));
+    });
+}
+
+function statusText(io: Io, status: RepairReply): string {
+  const { priority, lastCopies, waits } = status;
+  const summary = pairs(io, [
+    ['Priority', `${priority}: ${repairSharesText(status)}`],
+    ['Repair', repairText(status)],
+    ['Last copies', lastCopies === 0 ? null : String(lastCopies)],
+  ]);
+  return waits.length === 0
+    ? summary
+    : `${summary}\n${textLines(waits.map(({ text }) => `${text}.`))}`;
+}
