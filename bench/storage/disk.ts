@@ -41,6 +41,7 @@ export const shapes = {
   singleWrites: { what: '4 KiB writes, depth 1', ...small, write: true, depth: 1 },
   durableWrites: { what: '4 KiB writes, depth 16, each durable', ...small, write: true, fua: true },
   smallReads: { what: '4 KiB reads, depth 16', ...small },
+  singleReads: { what: '4 KiB reads, depth 1', ...small, depth: 1 },
   largeWrites: { what: '1 MiB writes, depth 4', ...large, write: true },
   largeDurable: { what: '1 MiB writes, depth 4, each durable', ...large, write: true, fua: true },
   firstWrites: {
@@ -61,6 +62,7 @@ const workloads: Workload[] = [
   [shapes.singleWrites, [local, qemuNbd, mirrored]],
   [shapes.durableWrites, [mirrored, ceph]],
   [shapes.smallReads, [mirrored, ceph, qemuNbd]],
+  [shapes.singleReads, [mirrored, qemuNbd]],
   [shapes.largeWrites, [mirrored, bare, many, ceph]],
   [shapes.largeDurable, [mirrored]],
   [shapes.largeReads, [mirrored, ceph, qemuNbd]],
@@ -90,7 +92,12 @@ export const benchDirect = () =>
 /** V8 needs some seconds of each kind of request to compile the data path. */
 export async function warmUp(systems: Map<string, System>) {
   for (const name of [mirrored, triple, local].flatMap(withOther)) {
-    for (const shape of [shapes.smallReads, shapes.durableWrites, shapes.smallWrites]) {
+    for (const shape of [
+      shapes.smallReads,
+      shapes.durableWrites,
+      shapes.smallWrites,
+      shapes.singleReads,
+    ]) {
       await systems.get(name)?.run({ ...shape, ms: name.startsWith(local) ? 300 : 2000 });
     }
     await systems.get(name)?.flush();
@@ -174,6 +181,8 @@ function printGoals() {
   besideCeph(`${smallWrites.what}, two replicas`, smallWrites);
   ofLocal(smallWrites, atLeast(1.2));
   ofLocal(singleWrites, atLeast(0.8));
+  const readCpu = ratio(shapes.singleReads, mirrored, qemuNbd, 'cpuUs');
+  goalRow(`${shapes.singleReads.what}, CPU per read`, qemuNbd, readCpu, atMost(1.5));
   for (const shape of [smallWrites, largeWrites]) {
     const share = of(shape, mirrored, 'mainShare').map((part) => 100 * part);
     goalRow(`${shape.what}: control thread's share of CPU, %`, 'the daemon', share, atMost(5));

@@ -14,6 +14,7 @@ import { DiskError, type DiskFile, type Done, type FileRange } from '../../ports
 import { DeviceLimiters } from '../linux/call-limiter.ts';
 import { dropCached } from '../linux/fadvise.ts';
 import { allocateExactly, punchHole } from '../linux/fallocate.ts';
+import { readByRing } from '../linux/io-uring.ts';
 import { nextData } from '../linux/seek-data.ts';
 import { PolledWait } from '../polling.ts';
 import { atEndOfTurn } from '../turn.ts';
@@ -51,6 +52,8 @@ export interface FileSystemTraits {
   readonly isSeekCheap: boolean;
   /** See `reservesAroundWrites`. */
   readonly reservesAround: boolean;
+  /** See `suitsRing`. */
+  readonly suitsRing?: boolean;
 }
 
 export async function openDiskFile(
@@ -131,7 +134,19 @@ class NodeDiskFile implements DiskFile {
     this.#waits.nextRequest.end();
     this.#reads.add(offset, target, (isWhole) => {
       if (isWhole) done(null);
+      else if (this.#traits.suitsRing === true) this.#readByRing(offset, target, done);
       else this.#readSingly(offset, target, this.#polled(done));
+    });
+  }
+
+  #readByRing(offset: number, target: Uint8Array, done: Done): void {
+    this.#limiters.calls.run((ended) => {
+      const landed = (isWhole: boolean): void => {
+        ended();
+        if (isWhole) done(null);
+        else this.#readSingly(offset, target, this.#polled(done));
+      };
+      if (!readByRing(this.#handle.fd, offset, target, landed)) landed(false);
     });
   }
 

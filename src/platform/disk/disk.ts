@@ -14,6 +14,7 @@ import { type BlockDeviceInfo, blockDeviceOf } from '../linux/block-device-info.
 import { bootId } from '../linux/boot-id.ts';
 import { duplicate } from '../linux/descriptors.ts';
 import { reservesAroundWrites } from '../linux/fallocate.ts';
+import { suitsRing } from '../linux/io-uring.ts';
 import { disableCopyOnWrite } from '../linux/nocow.ts';
 import { outlastingShortage } from '../linux/shortage.ts';
 import { isOnZfs } from '../linux/zfs.ts';
@@ -89,6 +90,7 @@ async function locked(folder: string, hold?: () => Promise<number>): Promise<Nod
     const traits = {
       isSeekCheap: !(await isOnZfs(folder)),
       reservesAround: await reservesAroundWrites(folder),
+      suitsRing: await suitsRing(folder),
     };
     const encryption = await watchEncryption(folder);
     const held = (await hold?.()) ?? null;

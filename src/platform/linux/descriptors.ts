@@ -1,6 +1,7 @@
 // Calls on file descriptors that Node lacks, and that threads need: a descriptor is all that they can pass to each other.
 
 import { closeSync, fchmodSync } from 'node:fs';
+import type { Server, Socket } from 'node:net';
 import { getSystemErrorName } from 'node:util';
 import koffi from 'koffi';
 
@@ -22,6 +23,11 @@ function checked(result: number, call: string): number {
   if (result >= 0) return result;
   const code = getSystemErrorName(-koffi.errno());
   throw Object.assign(new Error(`${call} ${code}`), { code });
+}
+
+/** Undefined once it is closed. Node has no public way to the descriptor. */
+export function descriptorOf(socket: Socket | Server): number | undefined {
+  return (socket as { _handle?: { fd: number } | null })._handle?.fd;
 }
 
 /** Returns a second descriptor of the same open file, which no child process inherits. */

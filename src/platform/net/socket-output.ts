@@ -1,8 +1,10 @@
 // Gathers what is written to a socket in one turn of the event loop into one system call. Short chunks are joined,
 // because Node spends more on each chunk than copying it costs.
 
+import { writeSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { releaseBuffer, takeBuffer } from '../../ports/buffers.ts';
+import { descriptorOf } from '../linux/descriptors.ts';
 import { atEndOfTurn } from '../turn.ts';
 
 /** A longer chunk is written from where it lies. */
@@ -47,10 +49,7 @@ export class SocketOutput {
     const pieces = joinShort(chunks, joined);
     let bytes = 0;
     for (const piece of pieces) bytes += piece.length;
-    const last = pieces.pop() as Uint8Array;
-    if (pieces.length > 0) socket.cork();
-    for (const piece of pieces) socket.write(piece);
-    socket.write(last, (error) => {
+    const sent = (error?: Error | null): void => {
       this.unsentBytes -= bytes;
       if (error || socket.destroyed) return;
       for (const buffer of joined) releaseBuffer(buffer);
@@ -58,9 +57,26 @@ export class SocketOutput {
       if (!this.#needsDrain || this.unsentBytes > 0) return;
       this.#needsDrain = false;
       this.onDrained();
-    });
+    };
+    const last = pieces.pop() as Uint8Array;
+    const isAlone = pieces.length === 0 && bytes <= maxJoinedBytes && this.unsentBytes === bytes;
+    const taken = isAlone ? writeDirectly(socket, last) : 0;
+    if (taken === bytes) return sent();
+    if (pieces.length > 0) socket.cork();
+    for (const piece of pieces) socket.write(piece);
+    socket.write(taken === 0 ? last : last.subarray(taken), sent);
     if (pieces.length > 0) socket.uncork();
   };
+}
+
+/** Bypasses Node's stream, which costs more than the system call. Returns the number of bytes that the system has
+ * taken. The stream gets the rest, and reports errors. */
+function writeDirectly(socket: Socket, bytes: Uint8Array): number {
+  try {
+    return writeSync(descriptorOf(socket) ?? -1, bytes);
+  } catch {
+    return 0;
+  }
 }
 
 /** Replaces each run of short chunks by a pooled buffer, which is also added to `joined`. */

@@ -5,7 +5,7 @@ import { lstatSync, unlinkSync, writeSync } from 'node:fs';
 import { createConnection, createServer, type Server, type Socket } from 'node:net';
 import { HoldfastError } from '../../model/errors.ts';
 import type { Stream, Streams } from '../../ports/streams.ts';
-import { bindPrivateSocket } from '../linux/descriptors.ts';
+import { bindPrivateSocket, descriptorOf } from '../linux/descriptors.ts';
 import { answers } from '../linux/socket-probe.ts';
 import { readSocket } from './socket-input.ts';
 import { SocketOutput } from './socket-output.ts';
@@ -84,9 +84,9 @@ async function removeStale(path: string): Promise<void> {
 
 const nothing = new Uint8Array(0);
 
-/** On a Unix socket whose peer has closed, even an empty write fails. Node has no public way to the descriptor. */
+/** On a Unix socket whose peer has closed, even an empty write fails. */
 function isPeerGone(socket: Socket): boolean {
-  const fd = (socket as { _handle?: { fd: number } | null })._handle?.fd;
+  const fd = descriptorOf(socket);
   if (fd === undefined) return true;
   // Once this side has ended, the write fails in any case.
   if (socket.writableEnded) return false;
