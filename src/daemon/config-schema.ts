@@ -228,7 +228,7 @@ export const configSchema = group({
         description: `a number from 0 to ${limits.maxWorkers}`,
       }),
       'Threads for disk I/O. Each disk uses one of them on each host, and hosts may differ. With `0`, disk I/O shares the thread of the heartbeats.',
-      'half of the CPUs, rounded down to 1, 2, 4 or 8',
+      'half of the CPUs, rounded down to 1, 2, 3, 4, 6, 8, 12 or 16',
     ),
   }),
   ha: group({

@@ -40,6 +40,7 @@ import { FirewallGroups } from './firewall/groups.ts';
 import { GuestAgents } from './guest-agent/guest-agents.ts';
 import type { ClusterHistory } from './history/history.ts';
 import { DeviceDrains } from './host/device-drains.ts';
+import { ioWorkersOf } from './host/io-workers.ts';
 import { HostRemoval } from './host/removal.ts';
 import { createVmRequests } from './life-cycle/life-cycle.ts';
 import { createVmRecoverer } from './life-cycle/recover.ts';
@@ -172,6 +173,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     hosts: context.hosts,
     address: new ClusterAddress(background),
     removeHost: removal.remove.bind(removal),
+    ioWorkers: (host: string) => ioWorkersOf(context, host),
     deviceDrains: new DeviceDrains(context),
     encryption: new DeviceEncryption(context),
     repairs: new Repairs(context),

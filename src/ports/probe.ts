@@ -141,6 +141,8 @@ export type Point =
     }
   /** All in-sync replicas are open and fenced; I/O can start from the next line. */
   | { readonly at: 'disk.opened'; readonly object: ObjectId; readonly epoch: Epoch }
+  /** A disk that moves is closed in its old worker, and not yet open in the new one. */
+  | { readonly at: 'disk.leftWorker'; readonly object: ObjectId }
   /** A new in-sync set is committed. Nothing has been acknowledged without the removed components yet, and nothing has
    * been read from the added ones. */
   | {

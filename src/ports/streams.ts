@@ -32,9 +32,21 @@ export interface Listener {
   close(): Promise<void>;
 }
 
+/** A listener and its streams on their way to another thread. They stay open, and what their peers send waits. */
+export type DetachedSockets = object;
+
 export interface Streams {
   /** Serves a name (a path of a Unix socket, mode 0600); replaces a stale socket of that name. */
   listen(path: string, onStream: (stream: Stream) => void): Promise<Listener>;
   /** Connects to a Unix socket of this machine. Rejects with `disk-error`. Absent: this side only serves. */
   connect?(path: string): Promise<Stream>;
+  /** Takes all of them from this thread; only `closed` may still be called. Null: that is not possible now, and nothing
+   * has changed. */
+  detach?(listener: Listener, streams: readonly Stream[]): DetachedSockets | null;
+  /** Continues with them, once. The streams have the order in which they were detached. */
+  adopt?(
+    sockets: DetachedSockets,
+    path: string,
+    onStream: (stream: Stream) => void,
+  ): { readonly listener: Listener; readonly streams: readonly Stream[] };
 }

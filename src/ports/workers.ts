@@ -26,6 +26,8 @@ export interface StartedWorker {
 export interface WorkerThreads {
   /** At least 1, and constant while the daemon runs. */
   readonly count: number;
+  /** For the simulator: a disk moves to another worker this often, whatever the load. */
+  readonly shuffleMs?: number | undefined;
   /** Starts a thread that calls `runWorker`, with several attempts if need be. If that throws, the daemon ends. */
   start(index: number): StartedWorker;
   /** Zeroed memory that is shared, not copied, when it is posted. */
@@ -60,6 +62,8 @@ export interface WorkerPorts {
   readonly probe: Probe;
   readonly streams: Streams;
   readonly network: DataNetwork;
+  /** For how long this thread has not been waiting for events, since its start. */
+  busyMs(): number;
   /** Opens a device that the control thread has locked. Files that are open stay usable after `close`. */
   openDevice(shared: SharedDevice): { readonly disk: LocalDisk; close(): void };
 }

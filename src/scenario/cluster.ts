@@ -22,6 +22,8 @@ export interface ScenarioHost {
   readonly accelerator?: 'kvm' | 'tcg';
   /** Threads for disk I/O. Absent: the control thread does it. */
   readonly workers?: number;
+  /** A disk moves to another worker this often, whatever the load. */
+  readonly workerMovesMs?: number;
   /** Class of the main device; absent: the default. */
   readonly diskClass?: DeviceClass;
   /** Devices beside the main one. */

@@ -69,6 +69,7 @@ const hostShape = {
   site: orNull(line),
   accelerator: orNull(oneOf('kvm', 'tcg')),
   workers: orNull(integer(0, limits.maxWorkers)),
+  workerMoves: orNull(duration(100)),
   diskClass: orNull(oneOf(...deviceClasses)),
   devices: orNull(list(deviceEntry, 1, limits.maxDevices)),
   poolDevices: orNull(table(poolName, integer(1, 200))),
@@ -82,13 +83,30 @@ const hostEntry: Field<ScenarioHost> = (place) => {
   }
   const read = record(hostShape)(place);
   if (read === undefined) return undefined;
-  const { memory, diskGiB, diskClass, devices, workers, accelerator, poolDevices, ...host } = read;
+  const {
+    memory,
+    diskGiB,
+    diskClass,
+    devices,
+    workers,
+    workerMoves,
+    accelerator,
+    poolDevices,
+    ...host
+  } = read;
   const names = (devices ?? []).map(({ name }) => name);
   const twice = names.find((name, index) => name === mainDeviceName || names.indexOf(name) < index);
   if (twice !== undefined) {
     return place.child('devices').report(`duplicate device name ${twice}`);
   }
-  const extras = present({ diskClass, accelerator, workers, devices, poolDevices });
+  const extras = present({
+    diskClass,
+    accelerator,
+    workers,
+    workerMovesMs: workerMoves,
+    devices,
+    poolDevices,
+  });
   return { ...host, memoryBytes: memory, diskBytes: diskGiB, ...extras };
 };
 

@@ -98,6 +98,7 @@ function writeHost(host: ScenarioHost): Plain {
     site,
     accelerator: host.accelerator,
     workers: host.workers,
+    workerMoves: host.workerMovesMs && timeText(host.workerMovesMs),
     diskClass: host.diskClass,
     devices: host.devices?.map(writeDevice),
     poolDevices: host.poolDevices,

@@ -65,6 +65,7 @@ export async function createStore(options: StoreOptions): Promise<Store> {
     ...lockTransferApi(parts),
     ...inventoryApi(parts),
     ...parts.relocation.api,
+    ioWorkers: parts.ioWorkers,
     removeDevice: parts.deviceRemover.removeDevice,
     ...createSalvage({ ...parts, openDisk: (record) => parts.disks.openDisk(record) }),
     redundancy: (vm) => parts.vmViews.redundancy(requireVm(parts.directory, vm, parts.self)),

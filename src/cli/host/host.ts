@@ -21,6 +21,7 @@ const parts: Parts = {
   'list show': async () => addInspection,
   why: async () => (await import('../monitoring/why.ts')).addHostWhy,
   stats: async () => (await import('../monitoring/stats-command.ts')).addHostStats,
+  workers: async () => (await import('./workers-command.ts')).addHostWorkers,
   maintenance: async () => (await import('../maintenance/maintenance-commands.ts')).addMaintenance,
   shutdown: async () => (await import('../maintenance/shutdown-commands.ts')).addHostShutdown,
   'add-device': async () => addDeviceCommand,

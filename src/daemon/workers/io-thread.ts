@@ -66,6 +66,7 @@ function run({ core, platform }: ThreadPorts): void {
     network,
     log: logOf([]),
     probe: noProbe,
+    busyMs: () => performance.eventLoopUtilization().active,
     channel: channelOn(core),
     streams: createStreams(),
     openDevice(shared) {

@@ -30,11 +30,10 @@ const retryMs = 250;
 
 const newThread = (program: string | URL, options: WorkerOptions) => new Worker(program, options);
 
-/** Half of the CPUs, but at most 8. It is a power of two, so that a worker's objects belong to few workers of a host
- * with another number, and few connections are needed. */
-export function defaultWorkerCount(): number {
-  const cpus = availableParallelism();
-  return Math.min(8, 2 ** Math.floor(Math.log2(Math.max(1, cpus / 2))));
+/** About half of the CPUs. The numbers have large common divisors, so that a worker's objects belong to few workers of a
+ * host with another number, and few connections are needed. */
+export function defaultWorkerCount(cpus = availableParallelism()): number {
+  return [16, 12, 8, 6, 4, 3, 2].find((count) => count <= cpus / 2) ?? 1;
 }
 
 /** Reads the threads' program now. A thread may be started days later, when an upgrade has replaced the file. */

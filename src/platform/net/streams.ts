@@ -1,11 +1,11 @@
 // The `Streams` port on Unix sockets. A socket file is accessible only to its owner, from its creation on.
 // Writes made in one turn of the event loop go out in one system call.
 
-import { lstatSync, unlinkSync, writeSync } from 'node:fs';
-import { createConnection, createServer, type Server, type Socket } from 'node:net';
+import { closeSync, lstatSync, unlinkSync, writeSync } from 'node:fs';
+import { createConnection, createServer, type Server, Socket } from 'node:net';
 import { HoldfastError } from '../../model/errors.ts';
-import type { Stream, Streams } from '../../ports/streams.ts';
-import { bindPrivateSocket, descriptorOf } from '../linux/descriptors.ts';
+import type { Listener, Stream, Streams } from '../../ports/streams.ts';
+import { bindPrivateSocket, descriptorOf, duplicate } from '../linux/descriptors.ts';
 import { answers } from '../linux/socket-probe.ts';
 import { readSocket } from './socket-input.ts';
 import { SocketOutput } from './socket-output.ts';
@@ -16,6 +16,9 @@ export const maxSocketPathBytes = 107;
 /** Limit for connections that wait to be accepted: with this many at once, a guest is kept from its disk for a moment
  * only. The kernel does not keep more than `net.core.somaxconn`, which usually is this number. */
 const backlog = 4096;
+
+const servers = new WeakMap<Listener, Server>();
+const socketsOfStreams = new WeakMap<Stream, Socket>();
 
 /** Closing a listener ends accepting; the streams that it accepted stay with their owners. */
 export function createStreams(): Streams {
@@ -28,17 +31,16 @@ export function createStreams(): Streams {
       await removeStale(path);
       const server = createServer((socket) => onStream(makeStream(socket)));
       await bindPrivately(server, path);
+      return makeListener(server, path);
+    },
+    detach,
+    adopt(sockets, path, onStream) {
+      const [fd, ...others] = sockets as [number, ...number[]];
+      const server = createServer((socket) => onStream(makeStream(socket)));
+      server.on('error', () => {}).listen({ fd }, backlog);
       return {
-        // Does not wait for the streams, which may live on.
-        async close() {
-          if (!server.listening) return;
-          try {
-            unlinkSync(path);
-          } catch {
-            // Somebody has removed it, or the next listener will.
-          }
-          server.close();
-        },
+        listener: makeListener(server, path),
+        streams: others.map((one) => makeStream(new Socket({ fd: one }))),
       };
     },
     connect: (path) =>
@@ -50,6 +52,41 @@ export function createStreams(): Streams {
         });
       }),
   };
+}
+
+function makeListener(server: Server, path: string): Listener {
+  const listener = {
+    // Does not wait for the streams, which may live on.
+    async close() {
+      if (!server.listening) return;
+      try {
+        unlinkSync(path);
+      } catch {
+        // Somebody has removed it, or the next listener will.
+      }
+      server.close();
+    },
+  };
+  servers.set(listener, server);
+  return listener;
+}
+
+/** Returns second descriptors, the listener's first. They keep the sockets open when this thread closes its own. */
+function detach(listener: Listener, streams: readonly Stream[]): number[] | null {
+  const server = servers.get(listener) as Server;
+  const sockets = streams.map((stream) => socketsOfStreams.get(stream) as Socket);
+  if (streams.some(({ unsentBytes }) => unsentBytes > 0)) return null;
+  if (sockets.some((one) => one.readableLength > 0 || one.readableEnded)) return null;
+  const descriptors: number[] = [];
+  try {
+    for (const one of [server, ...sockets]) descriptors.push(duplicate(descriptorOf(one) ?? -1));
+  } catch {
+    for (const descriptor of descriptors) closeSync(descriptor);
+    return null;
+  }
+  for (const socket of sockets) socket.destroy();
+  server.close();
+  return descriptors;
 }
 
 async function bindPrivately(server: Server, path: string): Promise<void> {
@@ -101,7 +138,7 @@ function isPeerGone(socket: Socket): boolean {
 function makeStream(socket: Socket): Stream {
   const output = new SocketOutput(socket);
   socket.on('error', () => {}); // `close` follows
-  return {
+  const stream: Stream = {
     write: (chunks, written) => output.write(chunks, written),
     get unsentBytes() {
       return output.unsentBytes;
@@ -120,4 +157,6 @@ function makeStream(socket: Socket): Stream {
       socket.on('close', () => events.closed());
     },
   };
+  socketsOfStreams.set(stream, socket);
+  return stream;
 }

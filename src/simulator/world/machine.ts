@@ -125,6 +125,7 @@ export interface MachineSize {
   readonly devices?: readonly DeviceSize[];
   /** Threads for disk I/O; absent: none. */
   readonly workers?: number;
+  readonly workerMovesMs?: number;
 }
 
 /** When a frozen host wakes, its guests execute this long before their guards and the daemon do. */
@@ -206,6 +207,7 @@ export class Machine {
   readonly cpus: number;
   /** Passed to its next daemon. */
   capacityOptions: Pick<HostOptions, 'thresholds' | 'spareAfterMs'> = {};
+  readonly #workerMovesMs: number | undefined;
   readonly #diskClass: DeviceClass | undefined;
   readonly #drift: number;
   readonly #random: SeededRandom;
@@ -230,6 +232,7 @@ export class Machine {
     const { crc32, workload } = world.options;
     this.comesUpMs = workload.comesUpMs ?? 0;
     this.disk = new VirtualDisk(world.time, disk, size.diskBytes, crc32);
+    this.#workerMovesMs = size.workerMovesMs;
     this.#diskClass = size.diskClass;
     this.devices = (size.devices ?? []).map((one) => {
       const random = this.#random.stream(`device ${one.name}`);
@@ -576,6 +579,7 @@ export class Machine {
       time,
       daemon,
       count: this.workerCount,
+      shuffleMs: this.#workerMovesMs,
       random: this.#random.stream('threads'),
       ports: (thread) => this.#threadPorts(thread),
       connect: (thread, host, worker, done) => {

@@ -42,6 +42,8 @@ export class Process implements Receiver, Clock {
   readonly #phase: number;
   /** Called with what the program throws; null: that is a fault of the simulator. */
   onError: ((error: unknown) => void) | null = null;
+  /** From local streams. */
+  chunksRead = 0;
   #state: 'running' | 'frozen' | 'dead' = 'running';
   readonly #threads: Process[] = [];
   /** This thread does not run even while its process does. */

@@ -1,7 +1,7 @@
 // Local streams of one machine: the daemon listens on them, and guests connect to them.
 
 import { HoldfastError } from '../../model/errors.ts';
-import type { Stream, StreamEvents, Streams } from '../../ports/streams.ts';
+import type { Listener, Stream, StreamEvents, Streams } from '../../ports/streams.ts';
 import type { Process } from './process.ts';
 import type { Receiver, VirtualTime } from './time.ts';
 
@@ -15,9 +15,53 @@ export interface ClientEvents {
   closed(): void;
 }
 
-interface Server {
-  readonly process: Process;
-  readonly onStream: (stream: Stream) => void;
+/** The daemon's end of a socket. Its events reach, in their order, the thread that has it when they are due. */
+class End<Handler> {
+  handler: Handler | null = null;
+  process: Process;
+  readonly #time: VirtualTime;
+  #isDetached = false;
+  #posted = 0;
+  /** By number: the events that have not been delivered. */
+  readonly #events = new Map<number, (handler: Handler) => void>();
+  /** Rises with each change of the thread. */
+  #turn = 0;
+
+  constructor(time: VirtualTime, process: Process) {
+    this.#time = time;
+    this.process = process;
+  }
+
+  post(delayMs: number, event: (handler: Handler) => void): void {
+    const [number, turn] = [(this.#posted += 1), this.#turn];
+    this.#events.set(number, event);
+    const deliver = () => {
+      if (this.#isDetached || turn !== this.#turn) return;
+      this.#events.delete(number);
+      if (this.handler !== null) event(this.handler);
+    };
+    this.#time.after(delayMs, deliver, this.process);
+  }
+
+  detach(): void {
+    this.#isDetached = true;
+  }
+
+  adopt(process: Process): void {
+    const events = [...this.#events.values()];
+    this.#events.clear();
+    this.#isDetached = false;
+    this.#turn += 1;
+    this.process = process;
+    for (const event of events) this.post(0, event);
+  }
+}
+
+type Server = End<(stream: Stream) => void>;
+
+interface Sockets {
+  readonly listener: Listener;
+  readonly streams: readonly Stream[];
 }
 
 /** One hop through the machine's kernel, including the wake-up of the other side. */
@@ -26,6 +70,7 @@ const hopMs = 0.02;
 export class LocalStreams {
   readonly #time: VirtualTime;
   readonly #listeners = new Map<string, Server>();
+  readonly #ends = new WeakMap<Listener | Stream, Server | End<StreamEvents>>();
   readonly #hangUps = new Set<() => void>();
 
   constructor(time: VirtualTime) {
@@ -41,13 +86,26 @@ export class LocalStreams {
   attach(process: Process): Streams {
     return {
       listen: async (path, onStream) => {
-        const server = { process, onStream };
+        const server: Server = new End(this.#time, process);
+        server.handler = onStream;
         if (process.isAlive) this.#listeners.set(path, server);
-        return {
+        const listener = {
           close: async () => {
             if (this.#listeners.get(path) === server) this.#listeners.delete(path);
           },
         };
+        this.#ends.set(listener, server);
+        return listener;
+      },
+      detach: (listener, streams): Sockets => {
+        for (const one of [listener, ...streams]) this.#ends.get(one)?.detach();
+        return { listener, streams };
+      },
+      adopt: (sockets, _path, onStream) => {
+        const { listener, streams } = sockets as Sockets;
+        (this.#ends.get(listener) as Server).handler = onStream;
+        for (const one of [listener, ...streams]) this.#ends.get(one)?.adopt(process);
+        return { listener, streams };
       },
       connect: async (path) => this.open(path, process),
     };
@@ -87,20 +145,19 @@ export class LocalStreams {
   connect(path: string, client: Receiver, events: ClientEvents): ClientStream | null {
     const server = this.#listeners.get(path);
     if (server === undefined) return null;
-    const { process } = server;
-    let handler: StreamEvents | null = null;
+    const end = new End<StreamEvents>(this.#time, server.process);
     let open = true;
     const hangUp = () => {
       if (!open) return;
       open = false;
       this.#hangUps.delete(hangUp);
-      this.#time.after(0, () => handler?.closed(), process);
+      end.post(0, (handler) => handler.closed());
       this.#time.after(0, () => events.closed(), client);
     };
     this.#hangUps.add(hangUp);
     const stream: Stream = {
       write: (chunks, written) => {
-        if (!process.isAlive) return true;
+        if (!end.process.isAlive) return true;
         const deliver = () => {
           if (!open) return;
           // Without `written` the server never reuses the chunks, so the client may read them in place.
@@ -116,17 +173,21 @@ export class LocalStreams {
       end: hangUp,
       destroy: hangUp,
       handle: (given) => {
-        handler = given;
+        end.handler = given;
       },
     };
-    this.#time.after(0, () => server.onStream(stream), process);
+    this.#ends.set(stream, end);
+    end.detach();
+    server.post(0, (onStream) => {
+      end.adopt(server.process);
+      onStream(stream);
+    });
     return {
-      send: (bytes) => {
-        const deliver = () => {
-          if (open) handler?.data(bytes);
-        };
-        this.#time.after(hopMs, deliver, process);
-      },
+      send: (bytes) =>
+        end.post(hopMs, (handler) => {
+          end.process.chunksRead += 1;
+          if (open) handler.data(bytes);
+        }),
       close: hangUp,
     };
   }

@@ -1,6 +1,6 @@
-// Changes to the devices of a host.
+// Changes to the devices of a host, and the threads that do its disk I/O.
 
-import type { HostId, StoreId } from '../../model/ids.ts';
+import type { HostId, ObjectId, StoreId } from '../../model/ids.ts';
 
 /** A data device as its host has reported it. */
 export type DeviceRemoval = {
@@ -11,7 +11,17 @@ export type DeviceRemoval = {
   readonly force: boolean;
 };
 
+/** `load`: a share of one thread's time, over the last seconds. */
+export type IoWorker = {
+  readonly index: number;
+  readonly load: number;
+  /** The disks of which the host is the writer. */
+  readonly disks: { readonly object: ObjectId; readonly name: string; readonly load: number }[];
+};
+
 export interface StorageDevices {
+  /** Empty if the host has none. */
+  ioWorkers(host: HostId): Promise<IoWorker[]>;
   /** Makes the host close the device, and delete it from its configuration. Rejects with `conflict` unless it is empty. */
   removeDevice(host: HostId, request: DeviceRemoval): Promise<void>;
 }

@@ -56,6 +56,12 @@ export function isOrphan(
   });
 }
 
+/** Whether the component was created under an older fence, and so counts as an orphan unless a record names it. */
+export function predates(component: ComponentId, fence: Fence): boolean {
+  const made = origin(component);
+  return made === null || compareFences(made.by, fence) < 0;
+}
+
 /** Names of components begin with their object's. */
 export function objectOf(component: ComponentId): ObjectId {
   return objectId(component.slice(0, component.indexOf('.')));

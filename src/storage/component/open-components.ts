@@ -3,7 +3,7 @@
 // requests of its previous instance are in flight.
 
 import { HoldfastError } from '../../model/errors.ts';
-import type { ComponentId, HostId } from '../../model/ids.ts';
+import type { ComponentId, HostId, ObjectId } from '../../model/ids.ts';
 import { compareFences, type Fence } from '../../model/record.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
@@ -41,6 +41,12 @@ export type ComponentOwner = Pick<
   'writers' | 'isStopped' | 'borrow' | 'evictDevice' | 'discard' | 'shutDown'
 >;
 
+/** What only memory knows of a closed component. */
+export interface ComponentLosses {
+  readonly isUnrecorded: boolean;
+  readonly hasFailedSync: boolean;
+}
+
 export class OpenComponents {
   /** The host that fenced each component last. */
   readonly writers = new Map<ComponentId, HostId>();
@@ -60,6 +66,8 @@ export class OpenComponents {
   private readonly fencing = new Map<ComponentId, number>();
   /** `wasOpen`: before the first of the loans. */
   private readonly loans = new Map<ComponentId, { count: number; readonly wasOpen: boolean }>();
+  /** Components that belong to another thread now. */
+  private readonly surrendered = new Set<ComponentId>();
   private readonly cache = new PageCache();
   private tokensIssued = 0;
 
@@ -188,6 +196,35 @@ export class OpenComponents {
     await removeFiles();
   }
 
+  /** Closes a component for another thread, and does not open it again before `inherit`. For its writer this is like a
+   * restart of the daemon. */
+  async surrender(id: ComponentId): Promise<ComponentLosses> {
+    this.surrendered.add(id);
+    await this.opened.get(id)?.catch(() => null);
+    this.closeIfSpent(id);
+    const component = this.ready.get(id);
+    this.forget(id);
+    if (component !== undefined) void this.close(id, component, true);
+    while (this.closing.has(id)) await this.closing.get(id);
+    return {
+      isUnrecorded: this.unrecordedLosses.delete(id),
+      hasFailedSync: this.failedSyncs.delete(id),
+    };
+  }
+
+  inherit(id: ComponentId, { isUnrecorded, hasFailedSync }: ComponentLosses): void {
+    this.surrendered.delete(id);
+    if (isUnrecorded) this.unrecordedLosses.add(id);
+    if (hasFailedSync) this.failedSyncs.add(id);
+  }
+
+  /** Whether closing the object's components would lose what only their open files still have, or a report. */
+  hasDamaged(object: ObjectId): boolean {
+    return [...this.ready.values()].some(
+      ({ meta, damage, mended }) => meta.object === object && (damage ?? mended) !== null,
+    );
+  }
+
   /** Stops opening components, and closes those on the device. */
   async shutDown(device: Device): Promise<void> {
     this.isStopped = true;
@@ -237,6 +274,8 @@ export class OpenComponents {
       const text = `the daemon of ${this.options.self} is stopping`;
       return Promise.reject(new HoldfastError('unreachable', text));
     }
+    if (this.surrendered.has(id))
+      return Promise.reject(new HoldfastError('unreachable', `${id} is in another I/O worker`));
     const existing = this.opened.get(id);
     if (existing !== undefined) return existing;
     const opening = this.openFiles(id, prepare).then((component) => {

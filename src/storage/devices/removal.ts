@@ -31,7 +31,7 @@ interface RemovalOptions {
   readonly emit: (type: EventType, text: string) => void;
 }
 
-export class DeviceRemover implements StorageDevices {
+export class DeviceRemover implements Pick<StorageDevices, 'removeDevice'> {
   readonly #options: RemovalOptions;
   readonly #peer: TypedPeer<DeviceMessages>;
 

@@ -11,7 +11,12 @@ import type { DiskRequest, OpenDisk } from '../disk/open-disk.ts';
 import type { LeaseHolder } from '../lock/holder.ts';
 import { RepairBudget } from '../mirror/copy/repair-budget.ts';
 import { createLeaseGates } from './lease-gates.ts';
-import { type NbdServer, serveNbd } from './nbd/server.ts';
+import {
+  type DetachedClients,
+  type MovableNbdServer,
+  type NbdServer,
+  serveNbd,
+} from './nbd/server.ts';
 import { ParkedDevice } from './parked-device.ts';
 import { SelfFlushingDevice } from './self-flushing-device.ts';
 
@@ -21,10 +26,12 @@ export interface ExportOptions {
   readonly readOnly: boolean;
   /** The firmware's variables: they flush themselves, and read as zeros while they are parked. */
   readonly isFlash: boolean;
+  /** Set if the export comes from another worker. */
+  readonly clients?: DetachedClients;
 }
 
-export interface ParkedExport {
-  readonly server: NbdServer;
+export interface ParkedExport<Server = NbdServer> {
+  readonly server: Server;
   /** Passes the requests that have waited, and all later ones, to the disk. */
   attach(disk: OpenDisk): void;
   /** For a layer, which reads as an empty one until then. */
@@ -39,13 +46,13 @@ export interface ParkedShape {
   readonly layerOfBytes?: number;
 }
 
-export interface DataPlane {
+export interface DataPlane<Server = NbdServer> {
   /** Opens a disk behind the gate of this VM's lease. Rejects as `openDisk` does. */
   open(vm: VmId, options: DiskRequest): Promise<OpenDisk>;
   /** Exports a disk that `open` has returned. */
-  serve(disk: OpenDisk, options: ExportOptions): Promise<NbdServer>;
+  serve(disk: OpenDisk, options: ExportOptions): Promise<Server>;
   /** Exports a disk that is not open yet; see `ParkedDevice`. */
-  park(shape: ParkedShape, options: ExportOptions): Promise<ParkedExport>;
+  park(shape: ParkedShape, options: ExportOptions): Promise<ParkedExport<Server>>;
 }
 
 interface ExportPorts {
@@ -55,7 +62,11 @@ interface ExportPorts {
 }
 
 /** Exports disks that are open on this thread. */
-export function exportsHere({ clock, log, streams }: ExportPorts): Omit<DataPlane, 'open'> {
+export function exportsHere({
+  clock,
+  log,
+  streams,
+}: ExportPorts): Omit<DataPlane<MovableNbdServer>, 'open'> {
   const common = { streams, log: log.child('nbd') };
   const deviceOf = (disk: OpenDisk, { isFlash }: ExportOptions) =>
     isFlash ? new SelfFlushingDevice(disk, clock) : disk;

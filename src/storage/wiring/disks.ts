@@ -1,6 +1,8 @@
 // Wires the writer side: the disks that this host exports to its guests.
 
+import type { HostId } from '../../model/ids.ts';
 import { repairPriorityOf } from '../../model/settings/repair-priority.ts';
+import { typedPeer } from '../../peer/typed-peer.ts';
 import { FailingReplicas } from '../disk/failing-replicas.ts';
 import { inThisThread } from '../export/data-plane.ts';
 import { hostPresence } from '../export/host-presence.ts';
@@ -8,6 +10,7 @@ import { ServedDisks } from '../export/served-disks.ts';
 import { LinkMonitor } from '../link/link-monitor.ts';
 import { DeviceBackoff } from '../placement/device-backoff.ts';
 import { createWorkers } from '../workers/control/workers.ts';
+import type { WorkerMessages } from '../workers/messages.ts';
 import type { WithConsensus } from './consensus.ts';
 
 export type WithDisks = ReturnType<typeof addDisks>;
@@ -45,5 +48,9 @@ export function addDisks(parts: WithConsensus) {
     dataPlane: workers?.disks ?? inThisThread(holder, { clock, log, streams }, repairPriority),
     socketPath: options.socketPath,
   });
-  return { ...parts, deviceBackoff, failingReplicas, link, workers, disks };
+  const typed = typedPeer<WorkerMessages>(peer);
+  typed.serve('storage.workers', async () => workers?.view() ?? []);
+  const ioWorkers = (host: HostId) =>
+    typed.ask(host, 'storage.workers', null, timings.componentTimeoutMs);
+  return { ...parts, deviceBackoff, ioWorkers, failingReplicas, link, workers, disks };
 }

@@ -12,14 +12,30 @@ import type { SharedDevice } from '../../ports/disk.ts';
 import type { ZeroOptions } from '../block/block-device.ts';
 import type { ComponentMessages } from '../block/messages.ts';
 import type { ComponentMeta } from '../component/meta.ts';
+import type { ComponentLosses } from '../component/open-components.ts';
 import type { Contention } from '../component/scheduling/device-queues.ts';
 import type { DeviceFigures } from '../devices/measured-disk.ts';
 import type { FailureKind } from '../disk/failing-replicas.ts';
 import type { DiskEvent, DiskResync, FillProgress, OpenDisk } from '../disk/open-disk.ts';
 import type { ExportOptions, ParkedShape } from '../export/data-plane.ts';
+import type { DetachedClients } from '../export/nbd/server.ts';
 import type { RepairDemand } from '../mirror/copy/repair-budget.ts';
 
 export type Handle = number;
+
+/** A disk that is not ready to leave its worker after its requests were held for this long stays there. */
+export const maxHoldMs = 250;
+
+/** Roughly in proportion to the time that a worker spends on requests. */
+export const requestCost = (requests: number, bytes: number): number => requests + bytes / 32_768;
+
+/** Counters since the worker's start. */
+export interface WorkerUse {
+  readonly atMs: number;
+  readonly busyMs: number;
+  /** The `requestCost` of writers on other hosts. */
+  readonly replicaCost: number;
+}
 
 /** Which thread of the receiving host serves each message of the component protocol. */
 export const servedBy = {
@@ -100,6 +116,7 @@ export interface WorkerReport {
   readonly disks: readonly (readonly [Handle, DiskStatus])[];
   readonly exports: readonly (readonly [Handle, ExportStatus])[];
   readonly devices: readonly DeviceUse[];
+  readonly use: WorkerUse;
   readonly repair: RepairDemand;
 }
 
@@ -167,6 +184,8 @@ export type RelayedResult = [error: ErrorData | null, body: JsonValue, payload: 
 export interface DiskProcedures {
   openDisk(disk: Handle, request: OpenDiskRequest): Promise<void>;
   closeDisk(disk: Handle): Promise<void>;
+  /** See `depart`. */
+  leave(disk: Handle, server: Handle): Promise<DetachedClients | null>;
   callDisk(disk: Handle, method: DiskMethod, args: unknown[]): Promise<unknown>;
   restripe(disk: Handle, next: Blueprint, make: Handle): Promise<void>;
   checkpoint(disk: Handle): Promise<void>;
@@ -198,6 +217,9 @@ export interface ComponentProcedures {
   located(component: ComponentId, device: DeviceState, pool: PoolState): void;
   /** Closes a component that is about to be removed. */
   discard(component: ComponentId): Promise<void>;
+  /** See `OpenComponents`. */
+  surrender(component: ComponentId): Promise<ComponentLosses>;
+  inherit(component: ComponentId, losses: ComponentLosses): void;
   shutDown(device: number): Promise<void>;
   /** Opens a component for the scrub. */
   borrow(loan: Handle, component: ComponentId): Promise<ComponentMeta>;
@@ -222,6 +244,8 @@ export interface WorkerProcedures extends DiskProcedures, ComponentProcedures {
     delayedCosts: readonly (readonly [Handle, number])[],
     repair: RepairView,
   ): WorkerReport;
+  /** Connects the lanes for a disk that is about to come. False: one is missing, so its requests would be relayed. */
+  connect(object: ObjectId, hosts: readonly HostId[]): Promise<boolean>;
   /** The control thread's session with this host has begun or ended. */
   sessionChanged(host: HostId, connected: HostsView['connected']): void;
   /** From now on the worker sends and answers no request. */
@@ -245,8 +269,10 @@ export interface ControlProcedures {
   replicaFailure(component: ComponentId, kind: FailureKind | null): void;
   confirmOwnLink(disk: Handle, atMs: number): Promise<boolean>;
   makeComponents(make: Handle): Promise<void>;
-  /** Calls `located`. Rejects if this worker must not open the component for that host. */
-  locate(component: ComponentId, writer: HostId): Promise<void>;
+  /** Calls `located`, and returns whether the component belongs to this worker. Rejects if that host is not served. */
+  locate(component: ComponentId, writer: HostId): Promise<boolean>;
+  /** Takes the component from the worker that has it. Rejects if this one must not open it for that host. */
+  claim(component: ComponentId, writer: HostId): Promise<void>;
   deviceError(grant: Handle, kind: DiskError['kind'], message: string): void;
   /** A keepalive for a call of `request`. */
   working(request: Handle): void;

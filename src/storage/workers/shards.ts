@@ -1,8 +1,8 @@
-// Which worker owns an object. Hosts compute this for each other, so it is a wire format and must never change.
+// The home worker of an object. Hosts compute this for each other, so it is a wire format and must never change.
 
 import type { ObjectId } from '../../model/ids.ts';
 
-/** The worker, of `count`, that has the object's open disk and its open components. The hash is FNV-1a, with the high
+/** The worker, of `count`, that opens the object's disk, and serves its components to other hosts. The hash is FNV-1a, with the high
  * bits folded into the low ones. */
 export function shardOf(object: ObjectId, count: number): number {
   let hash = 0x811c9dc5;

@@ -41,3 +41,15 @@ it('operating/sizing.md', async () => {
   await cluster.until(() => manager.status().vms.degraded === 0, 120_000, 2000);
   expect((await json('cluster status')).vms).toMatchObject({ running: 15, degraded: 0 });
 });
+
+it('operating/io-workers.md', async () => {
+  const { cluster, prepare, rest } = await manual('operating/io-workers.md', {
+    hosts: 3,
+    workers: [2, 0, 0],
+  });
+  cluster.machine('h1').virtual.threads!.chunkMs = 1000;
+  await prepare('vm create db --memory 2G --disk size=1G');
+  await prepare('vm start db --on h1');
+  await cluster.run(11_000);
+  await rest();
+});

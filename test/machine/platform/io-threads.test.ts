@@ -2,7 +2,11 @@
 
 import { Worker } from 'node:worker_threads';
 import { expect, test, vi } from 'vitest';
-import { IoThreads, type IoThreadsOptions } from '../../../src/daemon/workers/io-threads.ts';
+import {
+  defaultWorkerCount,
+  IoThreads,
+  type IoThreadsOptions,
+} from '../../../src/daemon/workers/io-threads.ts';
 import { hostId } from '../../../src/model/ids.ts';
 import { timings } from '../../../src/model/limits.ts';
 import { TlsDataNetwork } from '../../../src/platform/net/data/data-network.ts';
@@ -75,4 +79,9 @@ test('the workers get a limited number of connections', async () => {
   expect(await connect()).toBeNull();
   first?.close();
   await expect.poll(connect, patiently).not.toBeNull();
+});
+
+test('the number of workers follows the CPUs', () => {
+  const counts = [1, 3, 4, 6, 12, 20, 24, 32, 256].map((cpus) => defaultWorkerCount(cpus));
+  expect(counts).toEqual([1, 1, 2, 3, 6, 8, 12, 16, 16]);
 });

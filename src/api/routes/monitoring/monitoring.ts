@@ -1,6 +1,7 @@
 // Routes for monitoring systems and load balancers, the load of VMs and hosts, and the API's own description.
 // Metrics and probes have their conventional paths, outside `/v1`.
 
+import { IoWorkersSchema } from '../../../schema/monitoring/io-workers.ts';
 import {
   ClusterLoadSchema,
   HostStatsSchema,
@@ -38,6 +39,11 @@ export const monitoringRoutes = {
     summary: 'Get the CPU, memory, disk and network load of a whole host over time.',
     query: StatsQuerySchema,
     reply: HostStatsSchema,
+  },
+  'GET /v1/hosts/:host/workers': {
+    role: 'viewer',
+    summary: 'List the I/O workers of a host, with their load and their disks.',
+    reply: IoWorkersSchema,
   },
   'GET /v1/cluster/load': {
     role: 'viewer',

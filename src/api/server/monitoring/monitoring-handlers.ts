@@ -43,6 +43,7 @@ export function monitoringHandlers(manager: Manager, app: App): Handlers<typeof 
     'GET /readyz': async (_request, reply) => probeReply(reply, await manager.monitoring.isReady()),
     'GET /v1/vms/:vm/stats': ({ params, query }) =>
       manager.stats.ofVm(params.vm, { ...query, after: Number(query.after ?? -1) }),
+    'GET /v1/hosts/:host/workers': ({ params }) => manager.ioWorkers(params.host),
     'GET /v1/hosts/:host/stats': ({ params, query }) =>
       manager.stats.ofHost(params.host, { ...query, after: Number(query.after ?? -1) }),
     'GET /v1/cluster/load': () => manager.stats.latest(),

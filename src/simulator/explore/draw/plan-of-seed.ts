@@ -74,7 +74,7 @@ export function roomyPlanOf(seed: number): Plan {
   const random = new SeededRandom(`plan ${seed}`);
   let plan = drawBasicPlan(random, seed);
   plan = withPlannedRestarts(random.stream('planned restarts'), plan);
-  plan = { ...plan, scenario: withWorkers(random.stream('workers'), plan.scenario) };
+  plan = withWorkers(random.stream('workers'), plan);
   plan = withMaintenance(random.stream('operations'), plan);
   plan = withCeph(random.stream('Ceph'), plan);
   plan = withDiskChanges(random.stream('disk changes'), plan);

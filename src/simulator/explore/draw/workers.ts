@@ -1,10 +1,14 @@
 // Draws the hosts' I/O workers, in 30% of the seeds: any number on each host, none included, and stalls of single threads.
+// Most hosts with several workers move their disks between them all the time.
 
-import type { Scenario, Step } from '../../../scenario/scenario.ts';
+import type { Step } from '../../../scenario/scenario.ts';
 import type { SeededRandom } from '../../world/random.ts';
+import type { Plan } from '../plan.ts';
+import { drawWorkerFaultPoints } from './faults/fault-points.ts';
 
-export function withWorkers(random: SeededRandom, scenario: Scenario): Scenario {
-  if (!random.chance(0.3)) return scenario;
+export function withWorkers(random: SeededRandom, plan: Plan): Plan {
+  if (!random.chance(0.3)) return plan;
+  const { scenario } = plan;
   const hosts = scenario.cluster.hosts.map((host) => {
     const workers = host.kind === 'witness' ? 0 : random.pick([0, 1, 1, 2, 2, 3, 4]);
     return workers === 0 ? host : { ...host, workers };
@@ -17,5 +21,15 @@ export function withWorkers(random: SeededRandom, scenario: Scenario): Scenario 
     return [{ atMs: random.below(scenario.durationMs), kind: 'freeze', host, forMs, thread }];
   });
   const steps = [...scenario.steps, ...stalls.flat()].sort((a, b) => a.atMs - b.atMs);
-  return { ...scenario, cluster: { ...scenario.cluster, hosts }, steps };
+  const moving = hosts.map((host) =>
+    (host.workers ?? 0) > 1 && random.chance(0.75)
+      ? { ...host, workerMovesMs: random.pick([500, 1000, 4000]) }
+      : host,
+  );
+  const strikes = drawWorkerFaultPoints(random.stream('moves'), scenario.durationMs);
+  return {
+    ...plan,
+    scenario: { ...scenario, cluster: { ...scenario.cluster, hosts: moving }, steps },
+    faultPoints: [...plan.faultPoints, ...strikes],
+  };
 }

@@ -26,6 +26,7 @@ export interface ThreadSurroundings {
   readonly random: SeededRandom;
   readonly daemon: Process;
   readonly count: number;
+  readonly shuffleMs: number | undefined;
   ports(thread: Process): Pick<WorkerPorts, 'log' | 'probe' | 'streams'>;
   connect(thread: Process, ...call: Parameters<WorkerPorts['network']['connect']>): void;
   abort(reason: string): void;
@@ -38,12 +39,17 @@ export interface VirtualThread {
 
 export class VirtualThreads implements WorkerThreads {
   readonly count: number;
+  shuffleMs: number | undefined;
+  /** What a chunk from a guest adds to its worker's measured load. It slows nothing down. */
+  chunkMs = 0.03;
   readonly running = new Map<number, VirtualThread>();
+  readonly #openFiles = new Set<{ readonly name: string; readonly thread: Process }>();
   readonly #world: ThreadSurroundings;
 
   constructor(world: ThreadSurroundings) {
     this.#world = world;
     this.count = world.count;
+    this.shuffleMs = world.shuffleMs;
   }
 
   start(index: number): StartedWorker {
@@ -56,14 +62,16 @@ export class VirtualThreads implements WorkerThreads {
     runWorker({
       ...this.#world.ports(process),
       clock: process,
+      busyMs: () => process.chunksRead * this.chunkMs,
       channel: { post: toControl.post, onMessage: toWorker.onMessage },
       network: {
         connect: (...call) => this.#world.connect(process, ...call),
         onConnection: (accept) => (thread.accept = accept),
       },
-      openDevice(shared): { disk: LocalDisk; close(): void } {
-        return { disk: (shared as AttachedDisk).inThread(process), close() {} };
-      },
+      openDevice: (shared) => ({
+        disk: this.#checked((shared as AttachedDisk).inThread(process), process),
+        close() {},
+      }),
     });
     return {
       channel: { post: toWorker.post, onMessage: toControl.onMessage },
@@ -77,6 +85,26 @@ export class VirtualThreads implements WorkerThreads {
 
   abort(reason: string): void {
     this.#world.abort(reason);
+  }
+
+  /** Fails the daemon if two workers have the data of one component open. */
+  #checked(disk: LocalDisk, thread: Process): LocalDisk {
+    const open = disk.open.bind(disk);
+    disk.open = async (name, options) => {
+      const file = await open(name, options);
+      if (!name.endsWith('.data')) return file;
+      if ([...this.#openFiles].some((one) => one.name === name && one.thread !== thread)) {
+        thread.defer(() => {
+          throw new Error(`${name} is open in two workers`);
+        });
+      }
+      const entry = { name, thread };
+      const close = file.close.bind(file);
+      this.#openFiles.add(entry);
+      file.close = () => close().finally(() => this.#openFiles.delete(entry));
+      return file;
+    };
+    return disk;
   }
 
   /** One direction of a channel. */

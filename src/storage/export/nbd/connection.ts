@@ -14,7 +14,7 @@ import { command, commandFlag, type NbdExport, nbdError } from '../../../ports/n
 import type { Stream } from '../../../ports/streams.ts';
 import type { BlockDevice, Extent } from '../../block/block-device.ts';
 import { readExtents, statusScanBytes } from './allocation.ts';
-import { NbdProtocol, type NbdRequest } from './protocol.ts';
+import { NbdProtocol, type NbdRequest, type ParserState } from './protocol.ts';
 import { Replies } from './replies.ts';
 
 export const connectionBounds = {
@@ -35,7 +35,7 @@ export const connectionBounds = {
 
 const changing = new Set<number>([command.write, command.trim, command.writeZeroes]);
 
-interface SharedCounters {
+export interface SharedCounters {
   inFlightBytes: number;
   requests: number;
   readonly io: IoCounters;
@@ -53,6 +53,8 @@ export interface ConnectionOptions {
   readonly shared: SharedCounters;
   /** Called when the client takes its answers more slowly than they come. */
   readonly onUnsent: () => void;
+  /** Set for a client that another thread has served so far. */
+  readonly resumed?: ParserState | undefined;
 }
 
 export class Connection {
@@ -80,6 +82,7 @@ export class Connection {
   #unsentBytes = 0;
   #deviceErrors = 0;
   #pumping = false;
+  #isHeld = false;
   #paused = false;
   /** How much more than usual is read before the stream is paused. */
   #extraBytes = 0;
@@ -96,7 +99,7 @@ export class Connection {
     this.#onUnsent = options.onUnsent;
     this.#beforeChange = options.beforeChange;
     this.#shared = options.shared;
-    this.#protocol = new NbdProtocol(options.disk);
+    this.#protocol = new NbdProtocol(options.disk, options.resumed);
   }
 
   get hasEntered(): boolean {
@@ -111,6 +114,28 @@ export class Connection {
   /** Number of requests that are not answered yet. */
   get inFlight(): number {
     return this.#inFlightRequests;
+  }
+
+  /** Each request that has begun is answered, and the system has taken the answer. */
+  get isAtRest(): boolean {
+    return this.#protocol.isBetweenRequests && this.inFlight === 0 && this.unsentBytes === 0;
+  }
+
+  /** While it is held, no further request begins. */
+  hold(isHeld: boolean): void {
+    this.#isHeld = isHeld;
+    this.#hasNewInput = true;
+    if (!isHeld) this.#pump();
+  }
+
+  /** Ends the connection, which must be at rest, and leaves its stream alone. */
+  detach(): ParserState {
+    this.#close();
+    return this.#protocol.detach();
+  }
+
+  get stream(): Stream {
+    return this.#stream;
   }
 
   start(): void {
@@ -175,6 +200,7 @@ export class Connection {
 
   #stalled(): boolean {
     return (
+      (this.#isHeld && this.#protocol.isBetweenRequests) ||
       this.#inFlightBytes + this.#unsentBytes >= connectionBounds.inFlightBytes ||
       this.#inFlightRequests >= connectionBounds.inFlightRequests ||
       (this.#inFlightBytes > 0 &&

@@ -76,6 +76,12 @@ export type NbdEvent =
   /** The client cannot be understood or served: close at once. */
   | { readonly kind: 'violation'; readonly reason: string };
 
+/** All that another parser needs to continue between two requests. */
+export interface ParserState {
+  readonly agreement: Agreement;
+  readonly backlog: Uint8Array;
+}
+
 export class NbdProtocol {
   readonly #disk: NbdExport;
   readonly #intake = new Intake();
@@ -99,8 +105,25 @@ export class NbdProtocol {
   /** The next bytes arrive in their place in the buffer of the write. */
   #isDirect = false;
 
-  constructor(disk: NbdExport) {
+  constructor(disk: NbdExport, resumed?: ParserState) {
     this.#disk = disk;
+    if (resumed === undefined) return;
+    Object.assign(this.#agreement, resumed.agreement);
+    this.#intake.push(resumed.backlog);
+    this.#state = 'request';
+    this.#greeted = this.#hasEntered = true;
+  }
+
+  get isBetweenRequests(): boolean {
+    return this.#state === 'request';
+  }
+
+  /** Ends this parser, which must be between requests. */
+  detach(): ParserState {
+    const backlog = new Uint8Array(this.#intake.available);
+    this.#intake.fill(backlog, 0);
+    this.#stop();
+    return { agreement: this.#agreement, backlog };
   }
 
   /** Whether the client agreed to structured replies. */

@@ -6,9 +6,10 @@
 import type { IoCounters } from '../../../model/monitoring/disk-io.ts';
 import type { Log } from '../../../ports/log.ts';
 import type { NbdExport } from '../../../ports/nbd/wire.ts';
-import type { Stream, Streams } from '../../../ports/streams.ts';
+import type { DetachedSockets, Listener, Stream, Streams } from '../../../ports/streams.ts';
 import type { BlockDevice } from '../../block/block-device.ts';
-import { Connection } from './connection.ts';
+import { Connection, type SharedCounters } from './connection.ts';
+import type { ParserState } from './protocol.ts';
 
 /**
  * Limit of clients at the same time. Further ones are turned away, because each may make the host hold some memory. But
@@ -28,6 +29,8 @@ export interface NbdServerOptions {
   readonly device: BlockDevice;
   readonly readOnly?: boolean;
   readonly log: Log;
+  /** Continues the server that has detached these. */
+  readonly clients?: DetachedClients;
 }
 
 export interface NbdServer {
@@ -49,77 +52,49 @@ export interface NbdServer {
   close(): Promise<void>;
 }
 
+/** A server on its way to another thread. */
+export interface DetachedClients {
+  readonly sockets: DetachedSockets;
+  readonly parsers: readonly ParserState[];
+  readonly shared: SharedCounters;
+}
+
+export interface MovableNbdServer extends NbdServer {
+  /** While it is held, no further request begins. */
+  hold(isHeld: boolean): void;
+  /** No client is in its handshake or in a request. */
+  isAtRest(): boolean;
+  /** Ends this server, and leaves its sockets open. Null: that is not possible now, and nothing has changed. */
+  detach(): DetachedClients | null;
+}
+
 /** Rejects if it cannot listen on the path. */
-export async function serveNbd(options: NbdServerOptions): Promise<NbdServer> {
-  const { device, log, path } = options;
-  const disk: NbdExport = {
-    name: options.exportName,
-    get sizeBytes() {
-      return device.sizeBytes;
-    },
-    readOnly: options.readOnly ?? false,
-    canUnmap: device.canUnmap,
-    changesContext: device.dirtyBitmap?.context,
-  };
-  const connections = new Set<Connection>();
-  const io = { reads: 0, readBytes: 0, writes: 0, writtenBytes: 0 };
-  const shared = { inFlightBytes: 0, requests: 0, io };
+export async function serveNbd(options: NbdServerOptions): Promise<MovableNbdServer> {
+  const { streams, path, clients: detached } = options;
+  const clients = new Clients(options);
+  const { connections, shared } = clients;
+  const listener = detached
+    ? clients.adopt(detached)
+    : await streams.listen(path, (stream) => clients.accept(stream));
+  const isAtRest = (): boolean => [...connections].every((one) => one.isAtRest);
   let closing: Promise<void> | null = null;
-  let full = false;
-
-  function makeRoom(): boolean {
-    const idle = [...connections].find((one) => !one.hasEntered);
-    idle?.destroy();
-    return idle !== undefined;
-  }
-
-  function lookAtUnsent(): void {
-    let sum = 0;
-    let most: Connection | null = null;
-    for (const one of connections) {
-      sum += one.unsentBytes;
-      if (one.unsentBytes > (most?.unsentBytes ?? 0)) most = one;
-    }
-    if (sum > maxUnsentBytes)
-      most?.drop('it does not take its answers, and the host holds too many');
-  }
-
-  const accept = (stream: Stream): void => {
-    if (closing !== null) return stream.destroy();
-    if (connections.size >= maxConnections) {
-      if (!full) log.warn('too many NBD clients: rejecting new connections', { path });
-      full = true;
-      if (!makeRoom()) return stream.destroy();
-    }
-    shared.requests += 1;
-    for (const one of connections) one.readOn();
-    const connection = new Connection({
-      stream,
-      device,
-      disk,
-      log,
-      shared,
-      onUnsent: lookAtUnsent,
-      beforeChange: () => {
-        if (connections.size === 1) return;
-        for (const one of connections) if (one !== connection) one.destroyIfGone();
-      },
-      onClosed: () => {
-        connections.delete(connection);
-        if (closing === null && connection.inFlight > 0) {
-          for (const one of connections) one.awaitEarlierChanges();
-        }
-        if (connections.size < maxConnections / 2) full = false;
-      },
-    });
-    connections.add(connection);
-    connection.start();
-  };
-
-  const listener = await options.streams.listen(path, accept);
   return {
     path,
-    io,
+    io: shared.io,
+    isAtRest,
+    hold: (isHeld) => clients.hold(isHeld),
+    detach() {
+      if (clients.isClosed || !isAtRest()) return null;
+      const all = [...connections];
+      const sockets =
+        streams.detach?.(
+          listener,
+          all.map(({ stream }) => stream),
+        ) ?? null;
+      if (sockets === null) return null;
+      const parsers = all.map((one) => one.detach());
+      return { sockets, parsers, shared: { ...shared, inFlightBytes: 0 } };
+    },
     get connections() {
       return connections.size;
     },
@@ -133,6 +108,7 @@ export async function serveNbd(options: NbdServerOptions): Promise<NbdServer> {
       for (const connection of [...connections]) connection.destroy();
     },
     close() {
+      clients.isClosed = true;
       closing ??= (async () => {
         for (const connection of connections) connection.destroy();
         await listener.close();
@@ -140,4 +116,96 @@ export async function serveNbd(options: NbdServerOptions): Promise<NbdServer> {
       return closing;
     },
   };
+}
+
+class Clients {
+  readonly connections = new Set<Connection>();
+  readonly shared: SharedCounters;
+  isClosed = false;
+  readonly #options: NbdServerOptions;
+  readonly #disk: NbdExport;
+  #isFull = false;
+  #isHeld = false;
+
+  constructor(options: NbdServerOptions) {
+    const { device } = options;
+    const io = { reads: 0, readBytes: 0, writes: 0, writtenBytes: 0 };
+    this.shared = options.clients?.shared ?? { inFlightBytes: 0, requests: 0, io };
+    this.#options = options;
+    this.#disk = {
+      name: options.exportName,
+      get sizeBytes() {
+        return device.sizeBytes;
+      },
+      readOnly: options.readOnly ?? false,
+      canUnmap: device.canUnmap,
+      changesContext: device.dirtyBitmap?.context,
+    };
+  }
+
+  accept(stream: Stream): void {
+    const { log, path } = this.#options;
+    if (this.isClosed) return stream.destroy();
+    if (this.connections.size >= maxConnections) {
+      if (!this.#isFull) log.warn('too many NBD clients: rejecting new connections', { path });
+      this.#isFull = true;
+      const idle = [...this.connections].find((one) => !one.hasEntered);
+      if (idle === undefined) return stream.destroy();
+      idle.destroy();
+    }
+    this.shared.requests += 1;
+    for (const one of this.connections) one.readOn();
+    this.#add(stream);
+  }
+
+  adopt({ sockets, parsers }: DetachedClients): Listener {
+    const { streams, path } = this.#options;
+    const adopted = streams.adopt?.(sockets, path, (stream) => this.accept(stream));
+    if (adopted === undefined) throw new Error('streams that detach sockets also adopt them');
+    // A change may begin only when it is known which other clients are gone.
+    this.hold(true);
+    for (const [index, stream] of adopted.streams.entries()) this.#add(stream, parsers[index]);
+    this.hold(false);
+    return adopted.listener;
+  }
+
+  hold(isHeld: boolean): void {
+    this.#isHeld = isHeld;
+    for (const one of this.connections) one.hold(isHeld);
+  }
+
+  #add(stream: Stream, resumed?: ParserState): void {
+    const { connections, shared } = this;
+    const { device, log } = this.#options;
+    const connection = new Connection({
+      ...{ stream, device, log, shared, resumed },
+      disk: this.#disk,
+      onUnsent: () => this.#lookAtUnsent(),
+      beforeChange: () => {
+        if (connections.size === 1) return;
+        for (const one of connections) if (one !== connection) one.destroyIfGone();
+      },
+      onClosed: () => {
+        connections.delete(connection);
+        if (!this.isClosed && connection.inFlight > 0) {
+          for (const one of connections) one.awaitEarlierChanges();
+        }
+        if (connections.size < maxConnections / 2) this.#isFull = false;
+      },
+    });
+    connections.add(connection);
+    if (this.#isHeld) connection.hold(true);
+    connection.start();
+  }
+
+  #lookAtUnsent(): void {
+    let sum = 0;
+    let most: Connection | null = null;
+    for (const one of this.connections) {
+      sum += one.unsentBytes;
+      if (one.unsentBytes > (most?.unsentBytes ?? 0)) most = one;
+    }
+    if (sum > maxUnsentBytes)
+      most?.drop('it does not take its answers, and the host holds too many');
+  }
 }

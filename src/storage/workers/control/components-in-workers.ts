@@ -24,6 +24,9 @@ export class ComponentsInWorkers implements ComponentOwner {
   isStopped = false;
   readonly #options: WorkerComponentsOptions;
   readonly #removals = new Map<ComponentId, Promise<unknown>>();
+  /** The owners of the components that are not in their home workers. */
+  readonly #away = new Map<ComponentId, Worker>();
+  readonly #handovers = new Map<ComponentId, Promise<void>>();
   readonly #shutdowns: Promise<unknown>[] = [];
 
   constructor(options: WorkerComponentsOptions) {
@@ -36,22 +39,47 @@ export class ComponentsInWorkers implements ComponentOwner {
   }
 
   /** See `ControlProcedures.locate`. */
-  async locate(worker: Worker, id: ComponentId, writer: HostId): Promise<void> {
-    const { self, pool, devices, grants, admits } = this.#options;
+  async locate(worker: Worker, id: ComponentId, writer: HostId): Promise<boolean> {
     // Files that were opened now would keep their space after their removal.
     while (this.#removals.has(id)) await this.#removals.get(id);
-    if (this.isStopped) throw this.#stopping();
-    // A component that was open in two workers would have two writers.
-    if (pool.running(objectOf(id)) !== worker || !admits(writer)) {
-      throw new HoldfastError('unreachable', `${self} does not serve ${id} on this connection`);
-    }
-    const state = { isComplete: devices.isComplete(), areAllUsable: devices.areAllUsable() };
-    worker.calls.notify('located', id, grants.stateOf(devices.holding(id)), state);
+    this.#admit(id, writer);
+    this.#sendLocation(worker, id);
+    return this.#ownerOf(id) === worker && !this.#handovers.has(id);
+  }
+
+  /** See `ControlProcedures.claim`. A component that was open in two workers would have two writers, so the owner changes
+   * only when the old one has closed it. */
+  async claim(worker: Worker, id: ComponentId, writer: HostId): Promise<void> {
+    const { self, pool } = this.#options;
+    const earlier = () => this.#removals.get(id) ?? this.#handovers.get(id);
+    while (earlier() !== undefined) await earlier();
+    const home = pool.of(objectOf(id));
+    this.#admit(id, writer, writer === self || worker === home);
+    const owner = this.#ownerOf(id);
+    if (owner === undefined) throw this.#stopping();
+    if (owner === worker) return;
+    const handover = owner.calls.call('surrender', id).then((losses) => {
+      this.#handovers.delete(id);
+      if (worker === home) this.#away.delete(id);
+      else this.#away.set(id, worker);
+      this.#sendLocation(worker, id);
+      worker.calls.notify('inherit', id, losses);
+    });
+    this.#handovers.set(id, handover);
+    await handover;
+    while (this.#removals.has(id)) await this.#removals.get(id);
+    this.#admit(id, writer);
+  }
+
+  /** The worker that the component belongs to, which is started if necessary. Null: the daemon is stopping. */
+  workerOf(id: ComponentId): Worker | null {
+    return this.isStopped ? null : (this.#away.get(id) ?? this.#options.pool.of(objectOf(id)));
   }
 
   async borrow(id: ComponentId): Promise<BorrowedComponent> {
     const { pool } = this.#options;
-    const worker = this.isStopped ? null : pool.of(objectOf(id));
+    while (this.#handovers.has(id)) await this.#handovers.get(id);
+    const worker = this.workerOf(id);
     if (worker === null) throw this.#stopping();
     const { calls } = worker;
     const { writers } = this;
@@ -77,16 +105,16 @@ export class ComponentsInWorkers implements ComponentOwner {
       writers.delete(id);
       return calls.call('release', loan);
     };
-    // The worker reopens a component that was closed meanwhile.
-    return { component, isClosed: () => false, release };
+    // The worker reopens a component that was closed meanwhile, as long as it owns it.
+    return { component, isClosed: () => this.#ownerOf(id) !== worker, release };
   }
 
   /** A worker closes a device's components when it loses its grant. */
   evictDevice(): void {}
 
   async discard(id: ComponentId, removeFiles: () => Promise<void>): Promise<void> {
-    const worker = this.#options.pool.running(objectOf(id));
-    const removal = (worker?.calls.call('discard', id) ?? Promise.resolve()).then(removeFiles);
+    const close = async () => this.#ownerOf(id)?.calls.call('discard', id);
+    const removal = (this.#handovers.get(id)?.then(close) ?? close()).then(removeFiles);
     const ended = Promise.allSettled([this.#removals.get(id), removal]).then(() => {
       if (this.#removals.get(id) === ended) this.#removals.delete(id);
     });
@@ -95,14 +123,36 @@ export class ComponentsInWorkers implements ComponentOwner {
   }
 
   async shutDown(device: Device): Promise<void> {
-    const { pool, grants } = this.#options;
+    const { pool, grants, devices } = this.#options;
     this.isStopped = true;
     const { index } = grants.stateOf(device);
-    const closes = pool.started.map(({ calls }) => calls.call('shutDown', index));
+    const handedOver = Promise.all(
+      [...this.#handovers].flatMap(([id, one]) => (devices.holding(id) === device ? one : [])),
+    );
+    const closes = pool.started.map(({ calls }) =>
+      handedOver.then(() => calls.call('shutDown', index)),
+    );
     this.#shutdowns.push(...closes);
     // The device stays locked until every worker is done with it, even if one has failed.
     await Promise.allSettled(closes);
     await Promise.all(closes);
+  }
+
+  #ownerOf(id: ComponentId): Worker | undefined {
+    return this.#away.get(id) ?? this.#options.pool.running(objectOf(id));
+  }
+
+  #admit(id: ComponentId, writer: HostId, isRightWorker = true): void {
+    const { self, admits } = this.#options;
+    if (this.isStopped) throw this.#stopping();
+    if (isRightWorker && admits(writer)) return;
+    throw new HoldfastError('unreachable', `${self} does not serve ${id} on this connection`);
+  }
+
+  #sendLocation({ calls }: Worker, id: ComponentId): void {
+    const { devices, grants } = this.#options;
+    const state = { isComplete: devices.isComplete(), areAllUsable: devices.areAllUsable() };
+    calls.notify('located', id, grants.stateOf(devices.holding(id)), state);
   }
 
   #stopping(): HoldfastError {

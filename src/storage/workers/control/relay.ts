@@ -22,6 +22,7 @@ interface RelayOptions {
   readonly timeoutMs: number;
   /** The components are being closed, so no worker may be started for them. */
   readonly isStopping: () => boolean;
+  readonly ownerOf: (component: ComponentId) => Worker | null;
 }
 
 type Procedures = Pick<ControlProcedures, 'relay' | 'relayOneWay' | 'working' | 'workersOf'>;
@@ -62,7 +63,9 @@ export function startRelay(options: RelayOptions): Procedures {
     if (thread !== 'worker') continue;
     peer.on(type, (from, body, payload, reply) => {
       const { component } = body as unknown as { readonly component: ComponentId };
-      const worker = isStopping() ? null : pool.of(objectOf(component));
+      const home = isStopping() ? null : pool.of(objectOf(component));
+      // An inspection needs no token, and must not take the component from its writer.
+      const worker = type === 'component.inspect' ? options.ownerOf(component) : home;
       if (worker === null) return reply.fail(stopping());
       const isOneWay = type === 'component.clear' || type === 'component.equal';
       if (isOneWay) worker.calls.notify('oneWay', from, type, body, payload);

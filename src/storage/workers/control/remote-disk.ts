@@ -1,75 +1,89 @@
 // An open disk that lives in a worker, as repair and the exports see it from the control thread. Methods are calls.
 // What the interface reads synchronously is the last status that the worker has sent; no safety rule depends on that.
 
-import { asHoldfastError } from '../../../model/errors.ts';
-import type { ComponentId, ObjectId } from '../../../model/ids.ts';
-import type { Blueprint, Fence } from '../../../model/record.ts';
+import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
+import type { ComponentId, ObjectId, VmId } from '../../../model/ids.ts';
+import { type Blueprint, type Component, components, type Fence } from '../../../model/record.ts';
 import { noPayload } from '../../../peer/frame.ts';
 import { type Done, type ReadDone, type ZeroOptions } from '../../block/block-device.ts';
-import { nameSuffix } from '../../block/orphans.ts';
-import type { DiskResync, FillProgress, OpenDisk } from '../../disk/open-disk.ts';
+import { nameSuffix, predates } from '../../block/orphans.ts';
+import type { DiskRequest, DiskResync, FillProgress, OpenDisk } from '../../disk/open-disk.ts';
+import type { LeaseCell } from '../lease-cell.ts';
 import type { DiskMethod, DiskStatus, Handle } from '../procedures.ts';
-import type { Worker } from './worker-pool.ts';
+import { type Place, Seat } from './seat.ts';
+
+/** One opening of a disk, from its beginning on. */
+export interface Opening extends Place {
+  readonly vm: VmId;
+  readonly options: DiskRequest;
+  readonly cell: LeaseCell;
+  status: DiskStatus | null;
+}
 
 export interface RemoteDiskOptions {
-  readonly object: ObjectId;
-  readonly worker: Worker;
-  readonly handle: Handle;
-  readonly status: () => DiskStatus;
+  readonly opening: Opening;
   /** Lets the worker call `make` until `use` has ended. */
   readonly lend: (make: () => Promise<void>, use: (make: Handle) => Promise<void>) => Promise<void>;
-  readonly onClosed: () => void;
+  readonly onClosed: (opening: Opening) => void;
 }
 
 export class RemoteDisk implements OpenDisk {
   readonly object: ObjectId;
-  readonly worker: Worker;
-  readonly handle: Handle;
+  readonly seat: Seat<Opening>;
+  /** Resolves when `close` is called. */
+  readonly closing: Promise<undefined>;
+  isClosing = false;
   readonly probeReplicas = this.#method('probeReplicas', false);
   readonly audit = this.#method('audit');
   readonly stopFilling = this.#method('stopFilling');
   readonly assertReplaceable = this.#method('assertReplaceable');
-  readonly replaceReplica = this.#method('replaceReplica');
   readonly grow = this.#method('grow');
-  readonly addMirror = this.#method('addMirror');
   readonly removeMirror = this.#method('removeMirror');
   readonly abortLayoutChange = this.#method('abortLayoutChange');
   readonly #options: RemoteDiskOptions;
   #namesIssued = 0;
+  #onClosing: (nothing: undefined) => void = () => {};
 
   constructor(options: RemoteDiskOptions) {
     this.#options = options;
-    this.object = options.object;
-    this.worker = options.worker;
-    this.handle = options.handle;
+    this.object = options.opening.options.object;
+    this.seat = new Seat(options.opening);
+    this.closing = new Promise((resolve) => {
+      this.#onClosing = resolve;
+    });
+  }
+
+  /** The worker sends the first status before it answers `openDisk`. */
+  get #status(): DiskStatus {
+    return this.seat.at.status as DiskStatus;
   }
 
   get fence(): Fence {
-    return this.#options.status().fence;
+    return this.#status.fence;
   }
 
   get sizeBytes(): number {
-    return this.#options.status().sizeBytes;
+    return this.#status.sizeBytes;
   }
 
   get canUnmap(): boolean {
-    return this.#options.status().canUnmap;
+    return this.#status.canUnmap;
   }
 
   get isDirty(): boolean {
-    return this.#options.status().isDirty;
+    return this.#status.isDirty;
   }
 
   resync(): DiskResync | null {
-    return this.#options.status().resync;
+    return this.#status.resync;
   }
 
   fillProgress(): FillProgress | null {
-    return this.#options.status().fill;
+    return this.#status.fill;
   }
 
   refusedReplicas(): readonly ComponentId[] {
-    return this.#options.status().refused;
+    return this.#status.refused;
   }
 
   /** The disk in the worker issues none. */
@@ -79,55 +93,74 @@ export class RemoteDisk implements OpenDisk {
   }
 
   verify(component: ComponentId, offset: number): void {
-    this.worker.calls.call('callDisk', this.handle, 'verify', [component, offset]).catch(closed);
+    this.seat.call('callDisk', 'verify', [component, offset]).catch(closed);
+  }
+
+  replaceReplica(old: ComponentId, added: Component): Promise<void> {
+    return this.#adding([added], () => this.#method('replaceReplica')(old, added));
+  }
+
+  addMirror(stripes: readonly Component[]): Promise<void> {
+    return this.#adding(stripes, () => this.#method('addMirror')(stripes));
   }
 
   restripe(next: Blueprint, make: () => Promise<void>): Promise<void> {
-    return this.#options.lend(make, (lent) =>
-      this.worker.calls.call('restripe', this.handle, next, lent),
+    return this.#adding(components(next), () =>
+      this.#options.lend(make, (lent) => this.seat.call('restripe', next, lent)),
     );
   }
 
   checkpoint(done: () => void): void {
-    this.worker.calls.call('checkpoint', this.handle).then(done, closed);
+    this.seat.call('checkpoint').then(done, closed);
   }
 
   read(offset: number, length: number, done: ReadDone): void {
-    this.worker.calls.call('read', this.handle, offset, length).then(
+    this.seat.call('read', offset, length).then(
       ([bytes]) => done(null, bytes),
       (error: unknown) => done(asHoldfastError(error), noPayload),
     );
   }
 
   emptyBytes(offset: number, length: number, done: (bytes: number) => void): void {
-    this.worker.calls.call('emptyBytes', this.handle, offset, length).then(done, () => done(0));
+    this.seat.call('emptyBytes', offset, length).then(done, () => done(0));
   }
 
   write(offset: number, bytes: Uint8Array, fua: boolean, done: Done): void {
-    finish(this.worker.calls.call('write', this.handle, offset, bytes, fua), done);
+    finish(this.seat.call('write', offset, bytes, fua), done);
   }
 
   zero(offset: number, length: number, { unmap, fua }: ZeroOptions, done: Done): void {
-    finish(this.worker.calls.call('zero', this.handle, offset, length, { unmap, fua }), done);
+    finish(this.seat.call('zero', offset, length, { unmap, fua }), done);
   }
 
   settled(then: () => void): void {
-    this.worker.calls.call('settled', this.handle).then(then, then);
+    this.seat.call('settled').then(then, then);
   }
 
   flush(done: Done): void {
-    finish(this.worker.calls.call('flush', this.handle), done);
+    finish(this.seat.call('flush'), done);
   }
 
   async close(): Promise<void> {
-    await this.worker.calls.call('closeDisk', this.handle);
-    this.#options.onClosed();
+    this.isClosing = true;
+    this.#onClosing(undefined);
+    await this.seat.call('closeDisk');
+    this.#options.onClosed(this.seat.at);
+  }
+
+  /** A move raises the fence. Components that were named before it are orphans, which their hosts may delete. */
+  #adding(added: readonly Component[], add: () => Promise<void>): Promise<void> {
+    return this.seat.use(async ({ options }) => {
+      if (added.some(({ id }) => predates(id, this.fence)))
+        throw new HoldfastError('conflict', `${options.name} has moved to another I/O worker`);
+      await add();
+    });
   }
 
   /** `otherwise`: the result if the disk is closed. Without it the call rejects then. */
   #method<Name extends DiskMethod>(name: Name, otherwise?: Awaited<ReturnType<OpenDisk[Name]>>) {
     return (...args: Parameters<OpenDisk[Name]>) => {
-      const result = this.worker.calls.call('callDisk', this.handle, name, args);
+      const result = this.seat.call('callDisk', name, args);
       return (otherwise === undefined ? result : result.catch(() => otherwise)) as Promise<
         Awaited<ReturnType<OpenDisk[Name]>>
       >;

@@ -25,7 +25,9 @@ import type {
   WorkerReport,
 } from '../procedures.ts';
 import { compareAndSwap } from './compare-and-swap.ts';
-import { RemoteDisk } from './remote-disk.ts';
+import { moveDisk, type RemoteExport } from './disk-move.ts';
+import { type Opening, RemoteDisk } from './remote-disk.ts';
+import { Seat } from './seat.ts';
 import type { Worker, WorkerPool } from './worker-pool.ts';
 
 export interface RemoteDisksOptions {
@@ -34,16 +36,6 @@ export interface RemoteDisksOptions {
   readonly holder: LeaseHolder;
   readonly directory: Directory;
   readonly hosts: () => HostsView;
-}
-
-/** A disk that is open, or being opened. */
-interface Entry {
-  readonly handle: Handle;
-  readonly vm: VmId;
-  readonly worker: Worker;
-  readonly options: DiskRequest;
-  readonly cell: LeaseCell;
-  status: DiskStatus | null;
 }
 
 type Procedures = Pick<
@@ -68,9 +60,9 @@ const unused: ExportStatus = {
 
 export class RemoteDisks implements DataPlane {
   readonly #options: RemoteDisksOptions;
-  readonly #entries = new Map<Handle, Entry>();
-  readonly #byVm = new Map<VmId, Set<Entry>>();
-  readonly #exports = new Map<Handle, { status: ExportStatus }>();
+  readonly #entries = new Map<Handle, Opening>();
+  readonly #byVm = new Map<VmId, Set<Opening>>();
+  readonly #exports = new Map<Handle, RemoteExport>();
   readonly #lent = new Map<Handle, () => Promise<void>>();
 
   constructor(options: RemoteDisksOptions) {
@@ -87,62 +79,63 @@ export class RemoteDisks implements DataPlane {
     });
   }
 
-  async open(vm: VmId, options: Entry['options']): Promise<OpenDisk> {
-    const { pool, threads, directory, hosts } = this.#options;
-    const { object, name, epoch, guestRuns, timings } = options;
-    const worker = this.#workerOf(object);
-    const handle = pool.newHandle();
-    const lease = threads.sharedMemory(leaseCellBytes);
-    const entry: Entry = { handle, vm, worker, options, cell: new LeaseCell(lease), status: null };
-    this.#entries.set(handle, entry);
-    this.#byVm.set(vm, (this.#byVm.get(vm) ?? new Set()).add(entry));
-    entry.cell.set(this.#deadlineOf(entry));
-    try {
-      await worker.calls.call('openDisk', handle, {
-        object,
-        name,
-        epoch,
-        guestRuns,
-        lease,
-        timings: { ...timings },
-        record: directory.disk(object),
-        hosts: hosts(),
-      });
-    } catch (error) {
-      this.#remove(entry);
-      throw error;
-    }
+  async open(vm: VmId, options: DiskRequest): Promise<OpenDisk> {
+    const [opening, opened] = this.#openIn(this.#workerOf(options.object), vm, options);
+    await opened;
     return new RemoteDisk({
-      object,
-      worker,
-      handle,
-      // The worker sends the first status before it answers `openDisk`.
-      status: () => entry.status as DiskStatus,
+      opening,
       lend: (make, use) => {
-        const lent = pool.newHandle();
+        const lent = this.#options.pool.newHandle();
         this.#lent.set(lent, make);
         return use(lent).finally(() => this.#lent.delete(lent));
       },
-      onClosed: () => this.#remove(entry),
+      onClosed: (last) => this.#remove(last),
     });
   }
 
   async serve(disk: OpenDisk, options: ExportOptions): Promise<NbdServer> {
-    const { worker, handle } = disk as RemoteDisk;
-    const server = this.#options.pool.newHandle();
-    await worker.calls.call('serve', server, handle, options);
-    return this.#server(worker, server, options.path);
+    const remote = disk as RemoteDisk;
+    const { worker, handle: diskHandle } = remote.seat.at;
+    const handle = this.#options.pool.newHandle();
+    await worker.calls.call('serve', handle, diskHandle, options);
+    const seat = new Seat({ worker, handle });
+    return this.#server({ seat, options, status: unused, disk: remote });
   }
 
   async park(shape: ParkedShape, options: ExportOptions): Promise<ParkedExport> {
-    const worker = this.#workerOf(shape.object);
-    const server = this.#options.pool.newHandle();
-    await worker.calls.call('park', server, shape, options);
+    const handle = this.#options.pool.newHandle();
+    const seat = new Seat({ worker: this.#workerOf(shape.object), handle });
+    const exported: RemoteExport = { seat, options, status: unused, disk: null };
+    await seat.call('park', shape, options);
     return {
-      server: this.#server(worker, server, options.path),
-      holdReads: () => worker.calls.call('holdReads', server),
-      attach: (disk) => worker.calls.notify('attach', server, (disk as RemoteDisk).handle),
+      server: this.#server(exported),
+      holdReads: () => seat.call('holdReads'),
+      attach(disk) {
+        exported.disk = disk as RemoteDisk;
+        seat.at.worker.calls.notify('attach', handle, exported.disk.seat.at.handle);
+      },
     };
+  }
+
+  /** The exports that `move` takes. The firmware's variables are never busy. */
+  movable(): RemoteExport[] {
+    return [...this.#exports.values()].filter(({ disk, options }) => disk && !options.isFlash);
+  }
+
+  /** See `moveDisk`. */
+  move(exported: RemoteExport, disk: RemoteDisk, to: Worker): Promise<number | null> {
+    const { vm, options } = disk.seat.at;
+    return moveDisk({
+      ...{ exported, disk, to },
+      isLocked: () => this.#options.holder.heldEpoch(vm) === options.epoch,
+      open: (request) => this.#openIn(to, vm, request),
+      revoke: (opening) => this.#remove(opening),
+    });
+  }
+
+  openIn(index: number): DiskRequest[] {
+    const entries = [...this.#entries.values()];
+    return entries.filter(({ worker }) => worker.index === index).map(({ options }) => options);
   }
 
   reported({ disks, exports }: WorkerReport): void {
@@ -183,6 +176,32 @@ export class RemoteDisks implements DataPlane {
     };
   }
 
+  #openIn(worker: Worker, vm: VmId, options: DiskRequest): [Opening, opened: Promise<void>] {
+    const { pool, threads, directory, hosts } = this.#options;
+    const { object, name, epoch, guestRuns, timings } = options;
+    const handle = pool.newHandle();
+    const lease = threads.sharedMemory(leaseCellBytes);
+    const entry: Opening = {
+      handle,
+      vm,
+      worker,
+      options,
+      cell: new LeaseCell(lease),
+      status: null,
+    };
+    this.#entries.set(handle, entry);
+    this.#byVm.set(vm, (this.#byVm.get(vm) ?? new Set()).add(entry));
+    entry.cell.set(this.#deadlineOf(entry));
+    const opened = worker.calls.call('openDisk', handle, {
+      ...{ object, name, epoch, guestRuns, lease },
+      timings: { ...timings },
+      record: directory.disk(object),
+      hosts: hosts(),
+    });
+    opened.catch(() => this.#remove(entry));
+    return [entry, opened];
+  }
+
   #workerOf(object: ObjectId): Worker {
     const worker = this.#options.pool.of(object);
     if (worker === null) throw new HoldfastError('stopped', 'The daemon is stopping');
@@ -190,12 +209,12 @@ export class RemoteDisks implements DataPlane {
   }
 
   /** A disk that outlasts its lock, as in a stuck worker, must not get the lease of a later one. */
-  #deadlineOf({ vm, options }: Entry): number | null {
+  #deadlineOf({ vm, options }: Opening): number | null {
     const { holder } = this.#options;
     return holder.heldEpoch(vm) === options.epoch ? holder.deadline(vm) : null;
   }
 
-  #publish(entry: Entry): void {
+  #publish(entry: Opening): void {
     const deadlineMs = this.#deadlineOf(entry);
     const wasValid = entry.cell.isValid(entry.options.clock);
     entry.cell.set(deadlineMs);
@@ -212,7 +231,7 @@ export class RemoteDisks implements DataPlane {
     if (known !== undefined) known.status = status;
   }
 
-  #remove(entry: Entry): void {
+  #remove(entry: Opening): void {
     entry.cell.set(null);
     this.#entries.delete(entry.handle);
     const siblings = this.#byVm.get(entry.vm);
@@ -220,12 +239,13 @@ export class RemoteDisks implements DataPlane {
     if (siblings?.size === 0) this.#byVm.delete(entry.vm);
   }
 
-  #server(worker: Worker, handle: Handle, path: string): NbdServer {
-    const known = { status: unused };
+  #server(known: RemoteExport): NbdServer {
+    const { seat } = known;
+    const { handle } = seat.at;
     this.#exports.set(handle, known);
     let closing: Promise<void> | null = null;
     return {
-      path,
+      path: known.options.path,
       get connections() {
         return known.status.connections;
       },
@@ -234,15 +254,16 @@ export class RemoteDisks implements DataPlane {
       },
       // A guest whose worker is late may be waiting for it, and must not be taken for hung.
       get inFlight() {
-        return Math.max(known.status.inFlight, (worker.silentMs ?? 0) > 0 ? 1 : 0);
+        return Math.max(known.status.inFlight, (seat.at.worker.silentMs ?? 0) > 0 ? 1 : 0);
       },
       get io() {
         return known.status.io;
       },
-      disconnect: () => worker.calls.notify('dropClients', handle),
+      disconnect: () => void seat.call('dropClients'),
       close: () => {
         this.#exports.delete(handle);
-        closing ??= worker.calls.call('closeExport', handle);
+        known.disk = null;
+        closing ??= seat.call('closeExport');
         return closing;
       },
     };

@@ -66,16 +66,21 @@ export class WorkerPool {
     return this.#lastHandle;
   }
 
-  /** The object's worker, if it has been started. */
+  /** The object's home worker, if it has been started. */
   running(object: ObjectId): Worker | undefined {
     const index = shardOf(object, this.#options.threads.count);
     return this.started.find((worker) => worker.index === index);
   }
 
-  /** The object's worker, which is started if necessary. Null: the daemon is stopping. */
+  /** The object's home worker; see `at`. */
   of(object: ObjectId): Worker | null {
+    return this.at(shardOf(object, this.#options.threads.count));
+  }
+
+  /** Starts the worker if necessary. Null: the daemon is stopping. */
+  at(index: number): Worker | null {
     if (this.#isStopped) return null;
-    return this.running(object) ?? this.#start(shardOf(object, this.#options.threads.count));
+    return this.started.find((worker) => worker.index === index) ?? this.#start(index);
   }
 
   /** No worker is used any more, and each ends after `idle`. */

@@ -1,10 +1,10 @@
 // Puts a host's data plane on worker threads (docs/internals/protocols/workers.md), and connects them to the parts that
 // stay on the control thread: leases, registers, device health and link probes.
 
-import type { HostId } from '../../../model/ids.ts';
+import type { ComponentId, HostId } from '../../../model/ids.ts';
 import type { RepairPriority } from '../../../model/settings/repair-priority.ts';
 import type { Peer } from '../../../peer/peer.ts';
-import { objectOf } from '../../block/orphans.ts';
+import type { IoWorker } from '../../api/devices.ts';
 import type { ComponentOwner } from '../../component/open-components.ts';
 import type { DevicePool } from '../../devices/pool.ts';
 import type { Directory } from '../../directory/directory.ts';
@@ -14,6 +14,7 @@ import type { HostPresence } from '../../export/host-presence.ts';
 import type { OwnLink } from '../../link/path-probes.ts';
 import type { LeaseHolder } from '../../lock/holder.ts';
 import { type RepairDemand, sumOfDemands } from '../../mirror/copy/repair-budget.ts';
+import { WorkerBalancer } from './balancer.ts';
 import { ComponentsInWorkers } from './components-in-workers.ts';
 import { DeviceGrants } from './device-grants.ts';
 import { HostsViews } from './hosts-views.ts';
@@ -37,6 +38,7 @@ export interface WorkersOptions extends WorkerPoolOptions {
 export interface Workers {
   readonly disks: DataPlane;
   readonly components: ComponentOwner;
+  view(): IoWorker[];
   /** From now on the workers send and answer no request. */
   disconnect(): void;
   /** Call this after the disks were closed and the devices shut down. */
@@ -59,7 +61,11 @@ export function createWorkers(options: WorkersOptions): Workers {
     procedures: (worker) => ({
       ...disks.procedures(),
       ...relay,
-      replicaFailure: (component, kind) => failingReplicas.apply(component, kind),
+      replicaFailure(component, kind) {
+        failingReplicas.apply(component, kind);
+        if (kind === null) forgetFailure(component, worker);
+      },
+      claim: (component, writer) => components.claim(worker, component, writer),
       locate: (component, writer) => components.locate(worker, component, writer),
       deviceError: (grant, kind, message) => grants.failed(grant, kind, message),
     }),
@@ -77,6 +83,7 @@ export function createWorkers(options: WorkersOptions): Workers {
       disks.reported(report);
       demands.set(worker, report.repair);
       grants.reported(worker, report.devices);
+      balancer.reported(worker, report.use);
     },
     stuck(worker) {
       // Long enough for another host to take the lock, even if the worker recovers now.
@@ -86,6 +93,7 @@ export function createWorkers(options: WorkersOptions): Workers {
   const grants = new DeviceGrants(devices, pool);
   const disks = new RemoteDisks({ pool, threads, holder, directory, hosts: () => views.current() });
   const components = new ComponentsInWorkers({ self, pool, devices, grants, admits });
+  const balancer = new WorkerBalancer(options, pool, disks);
   const relay = startRelay({
     peer,
     clock: options.clock,
@@ -93,18 +101,24 @@ export function createWorkers(options: WorkersOptions): Workers {
     count: threads.count,
     timeoutMs: timings.componentTimeoutMs,
     isStopping: () => components.isStopped,
+    ownerOf: (component) => components.workerOf(component),
   });
 
   peer.onSession((host) => {
     views.invalidate();
     for (const { calls } of pool.started) calls.notify('sessionChanged', host, connected());
   });
-  failingReplicas.onChange = (component) =>
-    pool.running(objectOf(component))?.calls.notify('forgetFailure', component);
+  /** The disk may have been in any worker. */
+  function forgetFailure(component: ComponentId, except?: Worker): void {
+    for (const one of pool.started)
+      if (one !== except) one.calls.notify('forgetFailure', component);
+  }
+  failingReplicas.onChange = (component) => forgetFailure(component);
 
   return {
     disks,
     components,
+    view: () => balancer.view(),
     disconnect() {
       isDisconnected = true;
       for (const { calls } of pool.started) calls.notify('disconnect');

@@ -60,6 +60,10 @@ export class Lanes {
     return remote.lanes.get(shardOf(object, remote.workers)) ?? null;
   }
 
+  hasNoWorkers(host: HostId): boolean {
+    return this.#remotes.get(host)?.workers === 0;
+  }
+
   /** Whether `connect` would make an attempt now. */
   mayConnect(host: HostId): boolean {
     const remote = this.#remotes.get(host);

@@ -1,7 +1,7 @@
 // The server side in a worker: the open components of its objects, and the requests of their writers.
 
 import { asHoldfastError, errorData, HoldfastError } from '../../../model/errors.ts';
-import type { ComponentId } from '../../../model/ids.ts';
+import type { ComponentId, HostId, ObjectId } from '../../../model/ids.ts';
 import type { Handler } from '../../../peer/api.ts';
 import { noPayload } from '../../../peer/frame.ts';
 import type { Peer, Reply } from '../../../peer/peer.ts';
@@ -22,12 +22,15 @@ import type {
   RepairView,
   WorkerSetup,
 } from '../procedures.ts';
+import { requestCost } from '../procedures.ts';
 import { GrantedDevices } from './granted-devices.ts';
 
 const isFirstRequest = (type: string): boolean =>
   type === 'component.take' || type === 'component.inspect';
 
 export class WorkerComponents {
+  /** See `WorkerUse`. */
+  replicaCost = 0;
   readonly #control: Calls<ControlProcedures>;
   readonly #setup: WorkerSetup;
   readonly #log: WorkerPorts['log'];
@@ -52,8 +55,16 @@ export class WorkerComponents {
     this.#scheduler = scheduler;
     new ComponentServer({ self, log, pool, open, scheduler }).listen({
       on: (type, handler) =>
-        void this.#handlers.set(type, isFirstRequest(type) ? this.#located(handler) : handler),
+        void this.#handlers.set(
+          type,
+          isFirstRequest(type) ? this.#located(handler) : this.#counted(handler),
+        ),
     });
+  }
+
+  /** See `OpenComponents`. */
+  hasDamaged(object: ObjectId): boolean {
+    return this.#open.hasDamaged(object);
   }
 
   /** Serves the requests that arrive at this peer. */
@@ -91,6 +102,8 @@ export class WorkerComponents {
       },
       located: (component, device, pool) => devices.locate(component, device, pool),
       discard: (component) => open.discard(component, async () => devices.forget(component)),
+      surrender: (component) => open.surrender(component),
+      inherit: (component, losses) => open.inherit(component, losses),
       async shutDown(index) {
         const device = devices.at(index);
         await open.shutDown(device).finally(() => device.grant?.close());
@@ -121,10 +134,25 @@ export class WorkerComponents {
   /** Every other request needs the token of a `component.take`, so the control thread admits each writer here. */
   #located(take: Handler): Handler {
     return (from, body, payload, reply) => {
-      this.#control
-        .call('locate', (body as unknown as FenceComponent).component, from)
+      this.#own((body as unknown as FenceComponent).component, from, reply)
         .then(() => take(from, body, payload, reply))
         .catch(failing(reply));
+    };
+  }
+
+  async #own(id: ComponentId, writer: HostId, reply: Reply): Promise<void> {
+    if (await this.#control.call('locate', id, writer)) return;
+    // The other worker syncs the component before it closes it, which must not cost the replica.
+    const device = this.#devices.holding(id);
+    const ended =
+      device.problem === null ? this.#scheduler.began(device.disk, reply.working) : null;
+    await this.#control.call('claim', id, writer).finally(() => ended?.(false));
+  }
+
+  #counted(handler: Handler): Handler {
+    return (from, body, payload, reply) => {
+      if (from !== this.#setup.self) this.replicaCost += requestCost(1, payload.length);
+      handler(from, body, payload, reply);
     };
   }
 
@@ -151,7 +179,8 @@ export class WorkerComponents {
   }
 
   async #borrow(loan: Handle, id: ComponentId): Promise<BorrowedComponent['component']> {
-    await this.#control.call('locate', id, this.#setup.self);
+    if (!(await this.#control.call('locate', id, this.#setup.self)))
+      throw new HoldfastError('unreachable', `${id} is in another I/O worker`);
     const borrowed = await this.#open.borrow(id);
     this.#loans.set(loan, borrowed);
     return borrowed.component;

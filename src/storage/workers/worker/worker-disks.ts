@@ -1,5 +1,6 @@
 // The writer side in a worker: its open disks and their NBD exports. A guest's request is served here from end to end.
 
+import type { ObjectId } from '../../../model/ids.ts';
 import type { RepairPriority } from '../../../model/settings/repair-priority.ts';
 import type { Peer } from '../../../peer/peer.ts';
 import { promised } from '../../../ports/disk-calls.ts';
@@ -9,7 +10,7 @@ import { stopped } from '../../disk/disk-state.ts';
 import { FailingReplicas } from '../../disk/failing-replicas.ts';
 import type { OpenDisk } from '../../disk/open-disk.ts';
 import { exportsHere, type ParkedExport } from '../../export/data-plane.ts';
-import type { NbdServer } from '../../export/nbd/server.ts';
+import type { MovableNbdServer, NbdServer } from '../../export/nbd/server.ts';
 import type { OwnLink } from '../../link/path-probes.ts';
 import { RepairBudget } from '../../mirror/copy/repair-budget.ts';
 import type { Calls } from '../calls.ts';
@@ -24,6 +25,7 @@ import type {
   WorkerReport,
 } from '../procedures.ts';
 import { CellGate } from './cell-gate.ts';
+import { depart } from './departure.ts';
 import { recordClient } from './record-client.ts';
 
 export class WorkerDisks {
@@ -43,7 +45,7 @@ export class WorkerDisks {
   readonly #failing: FailingReplicas;
   readonly #disks = new Map<Handle, OpenDisk>();
   readonly #gates = new Map<Handle, CellGate>();
-  readonly #servers = new Map<Handle, NbdServer>();
+  readonly #servers = new Map<Handle, MovableNbdServer>();
   readonly #parked = new Map<Handle, ParkedExport>();
   /** The last reported status of each disk and export, as JSON. */
   readonly #reported = new Map<Handle, string>();
@@ -73,12 +75,23 @@ export class WorkerDisks {
     };
   }
 
-  procedures(): DiskProcedures {
+  procedures(hasDamaged: (object: ObjectId) => boolean): DiskProcedures {
     return {
       openDisk: (handle, request) => this.#open(handle, request),
       closeDisk: async (handle) => {
         await this.#disks.get(handle)?.close();
         for (const table of [this.#disks, this.#gates, this.#reported]) table.delete(handle);
+      },
+      leave: async (handle, exported) => {
+        const [disk, server] = [this.#disks.get(handle), this.#servers.get(exported)];
+        if (disk === undefined || server === undefined) return null;
+        const mayClose = () =>
+          this.#gates.get(handle)?.isOpen() === true && !hasDamaged(disk.object);
+        const clients = await depart(this.#ports.clock, disk, server, mayClose);
+        if (clients === null) return null;
+        for (const table of [this.#disks, this.#gates, this.#reported]) table.delete(handle);
+        for (const table of [this.#servers, this.#parked, this.#reported]) table.delete(exported);
+        return clients;
       },
       callDisk: (handle, method, args) =>
         this.#using(handle, (disk) => (disk[method] as (...all: unknown[]) => unknown)(...args)),

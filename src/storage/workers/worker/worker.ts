@@ -41,14 +41,24 @@ function assemble(
   );
   return {
     ...components.procedures(),
-    ...disks.procedures(),
+    ...disks.procedures((object) => components.hasDamaged(object)),
+    async connect(object, hosts) {
+      const others = hosts.filter((host) => host !== setup.self);
+      await Promise.all(others.map((host) => lanes.connect(host, object)));
+      return others.every((host) => lanes.get(host, object) !== null || lanes.hasNoWorkers(host));
+    },
     poll(hosts, delayedCosts, repair) {
       disks.budget.others = repair.others;
       disks.repairPriority = repair.priority;
       disks.hosts = hosts ?? disks.hosts;
       lanes.keepOnly(disks.hosts.connected);
       const devices = components.exchange(delayedCosts, repair);
-      return { ...disks.report(), devices };
+      const use = {
+        atMs: clock.now(),
+        busyMs: ports.busyMs(),
+        replicaCost: components.replicaCost,
+      };
+      return { ...disks.report(), devices, use };
     },
     sessionChanged(host, connected) {
       disks.hosts = { ...disks.hosts, connected };

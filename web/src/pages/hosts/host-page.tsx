@@ -23,6 +23,7 @@ import { HostDevices } from './devices.tsx';
 import { Findings } from './findings.tsx';
 import { useHostDetails } from './host-details.ts';
 import { HostBadges, isConnected } from './host-state.tsx';
+import { IoWorkers } from './io-workers.tsx';
 import { Machine, Resources, Software } from './machine.tsx';
 import { MaintenanceButton, MaintenanceCard } from './maintenance.tsx';
 import { LostVms, Removal } from './outage.tsx';
@@ -124,6 +125,7 @@ function Details({ polled }: { polled: HostReply }) {
       </div>
       {!outage && <Vms vms={vms} />}
       <HostDevices host={host} />
+      {isConnected(polled) && <IoWorkers host={name} />}
       {isConnected(polled) && <PassthroughDevices host={name} />}
       {polled.state !== 'hostDown' && <HostCharts host={name} />}
       {why.data?.reason === 'down' && <Removal host={name} />}

@@ -112,6 +112,13 @@ export function drawFaultPointsAtRequests(random: SeededRandom, steps: Step[]): 
   ];
 }
 
+/** Fault points while a disk is between two workers. */
+export function drawWorkerFaultPoints(random: SeededRandom, durationMs: number): FaultPoint[] {
+  return Array.from({ length: random.pick([0, 1, 2]) }, (_, index) =>
+    drawFaultPoint(random.stream(`strike ${index}`), [['disk.leftWorker', 4]], durationMs),
+  );
+}
+
 /** Fault points in the migrations that these steps cause. Some hit the rollback that another has caused. */
 export function drawMigrationFaultPoints(
   random: SeededRandom,

@@ -1,0 +1,52 @@
+// The I/O workers of a host: how busy each is, and which disks it serves.
+
+import type { IoWorkerReply } from '../../../../src/schema/monitoring/io-workers.ts';
+import { useResource } from '../../api/resource.ts';
+import { Card } from '../../components/card.tsx';
+import { EmptyState, Loaded } from '../../components/states.tsx';
+import { type Column, Table } from '../../components/table.tsx';
+
+/** The host measures the load this often. */
+const pollMs = 5000;
+
+const percent = (load: number): string => `${Math.round(load * 100)}%`;
+
+const columns: Column<IoWorkerReply>[] = [
+  { header: 'Worker', sortBy: ({ index }) => index, cell: ({ index }) => String(index) },
+  { header: 'Load', sortBy: ({ load }) => load, cell: ({ load }) => percent(load) },
+  {
+    header: 'Disks',
+    width: '70%',
+    cell: ({ disks }) => (
+      <span class="worker-disks">
+        {disks
+          .map(({ name, load }) => (load > 0 ? `${name} (${percent(load)})` : name))
+          .join(', ') || '–'}
+      </span>
+    ),
+  },
+];
+
+export function IoWorkers({ host }: { host: string }) {
+  const resource = useResource('GET /v1/hosts/:host/workers', {
+    host,
+    everyMs: pollMs,
+    when: () => false,
+  });
+  if (resource.error?.code === 'upgrade-required') return null;
+  return (
+    <Card flush title="I/O workers">
+      <Loaded resource={resource}>
+        {(workers) => (
+          <Table
+            label="I/O workers"
+            columns={columns}
+            rows={workers}
+            rowKey={({ index }) => String(index)}
+            empty={<EmptyState title="No I/O workers" />}
+          />
+        )}
+      </Loaded>
+    </Card>
+  );
+}
