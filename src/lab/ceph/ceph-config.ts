@@ -4,7 +4,7 @@
 import { randomBytes } from 'node:crypto';
 
 export interface CephPlan {
-  /** Holds everything of the cluster. Must be absolute, and short because sockets lie in it. */
+  /** Holds everything of the cluster. Must be short, because sockets lie in it. */
   readonly folder: string;
   /** The one address of all daemons. */
   readonly address: string;

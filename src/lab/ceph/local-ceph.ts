@@ -7,7 +7,7 @@ import type { ChildProcess } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import type { ApiClient } from '../../api/client/client.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { run, spawnDaemon } from '../program.ts';
@@ -46,7 +46,8 @@ export class LocalCeph {
   readonly #options: LocalCephOptions;
   readonly #daemons = new Map<string, ChildProcess>();
 
-  constructor(options: LocalCephOptions) {
+  constructor(given: LocalCephOptions) {
+    const options = { ...given, folder: resolve(given.folder) };
     this.#options = options;
     this.conf = join(options.folder, 'ceph.conf');
     this.keyring = join(options.folder, `${this.user}.keyring`);
