@@ -173,7 +173,6 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     hosts: context.hosts,
     address: new ClusterAddress(background),
     removeHost: removal.remove.bind(removal),
-    ioWorkers: (host: string) => ioWorkersOf(context, host),
     deviceDrains: new DeviceDrains(context),
     encryption: new DeviceEncryption(context),
     repairs: new Repairs(context),

@@ -36,7 +36,7 @@ it.each([
 it('needs no more moves than there are disks, under any steady load', () => {
   const levels = [0.05, 0.2, 0.45, 0.7, 1];
   for (let code = 0; code < 5 ** 5; code += 1) {
-    const demands = [...code.toString(5).padStart(5, '0')].map((digit) => levels[+digit] ?? 0);
+    const demands = levels.map((_, at) => levels[Math.floor(code / 5 ** at) % 5] ?? 0);
     expect(settle([demands.slice(1), demands.slice(0, 1), []]).moves).toBeLessThanOrEqual(5);
   }
 });
