@@ -253,24 +253,27 @@ export function decodePieces(encoded: Uint8Array): Uint16Array {
  * word's number and its bits, both as big-endian 32-bit numbers. So all regions of the largest disk fit into one
  * message.
  */
-export function encodeRegions({ bytes }: RegionSet): Uint8Array {
+export function encodeRegions(regions: RegionSet): Uint8Array {
+  const { bytes } = regions;
   const wordAt = (at: number) =>
     (bytes[at] ?? 0) |
     ((bytes[at + 1] ?? 0) << 8) |
     ((bytes[at + 2] ?? 0) << 16) |
     ((bytes[at + 3] ?? 0) << 24);
-  let count = 0;
-  for (let at = 0; at < bytes.length; at += 4) if (wordAt(at) !== 0) count += 1;
-  const encoded = new DataView(new ArrayBuffer(8 * count));
+  const encoded = new DataView(
+    new ArrayBuffer(8 * Math.min(regions.size, Math.ceil(bytes.length / 4))),
+  );
   let to = 0;
-  for (let at = 0; at < bytes.length; at += 4) {
-    const word = wordAt(at);
-    if (word === 0) continue;
-    encoded.setUint32(to, at / 4);
-    encoded.setInt32(to + 4, word);
-    to += 8;
+  for (let region = regions.next(0); region !== null; ) {
+    let number = region >>> 5;
+    for (let word = wordAt(4 * number); word !== 0; word = wordAt(4 * ++number)) {
+      encoded.setUint32(to, number);
+      encoded.setInt32(to + 4, word);
+      to += 8;
+    }
+    region = regions.next(32 * number);
   }
-  return new Uint8Array(encoded.buffer);
+  return new Uint8Array(to === encoded.byteLength ? encoded.buffer : encoded.buffer.slice(0, to));
 }
 
 /** `encoded` may be any piece of a larger buffer, and begin anywhere in it. */

@@ -5,6 +5,7 @@
 import { limits } from '../../../model/limits.ts';
 import { entriesPerPage, pageSpanBytes } from '../../block/entries.ts';
 import { maxQueriedPages } from '../../block/messages.ts';
+import { emptyOnAll } from '../empty-query.ts';
 import type { Replica } from '../replica.ts';
 import type { Turn } from './repair-budget.ts';
 import type { Stripe } from './stripe.ts';
@@ -34,6 +35,8 @@ export async function compare(
 ): Promise<boolean> {
   const pages = Math.ceil(stripe.sizeBytes() / pageSpanBytes);
   for (let first = 0; first < pages; first += maxQueriedPages) {
+    if (first > 0) first += await emptyPages(stripe, replicas, first);
+    if (first >= pages) return options.isWanted();
     const count = Math.min(maxQueriedPages, pages - first);
     const digests = await askAll(replicas, (replica) => replica.upkeep.digests(first, count));
     if (digests === null || !options.isWanted()) return false;
@@ -41,6 +44,15 @@ export async function compare(
       if (!(await comparePage(stripe, replicas, first + index, options))) return false;
   }
   return true;
+}
+
+/** How many pages from `first` on are empty on all the replicas, and so equal. */
+function emptyPages(stripe: Stripe, replicas: readonly Replica[], first: number): Promise<number> {
+  const offset = first * pageSpanBytes;
+  const range = { offset, length: stripe.sizeBytes() - offset };
+  return new Promise((resolve) =>
+    emptyOnAll(stripe, replicas, range, (bytes) => resolve(Math.floor(bytes / pageSpanBytes))),
+  );
 }
 
 async function comparePage(

@@ -2,7 +2,7 @@
 // them names. A region counts as a whole unless every replica has answered for it.
 
 import { maxQueriedRegions } from '../../block/messages.ts';
-import type { PieceMap } from '../../block/piece-map.ts';
+import { allPieces, type PieceMap } from '../../block/piece-map.ts';
 import type { RegionSet } from '../../block/region-set.ts';
 import type { Replica } from '../replica.ts';
 import { toAll } from '../to-all.ts';
@@ -28,10 +28,15 @@ export function askForPieces(
     });
   toAll(asked, ask, () => {
     if (answers.length < asked.length) return done();
+    let whole = 0;
     for (const region of regions.within(first, end)) {
       const union = answers.reduce((all, masks) => all | (masks[region - first] as number), 0);
       if (union !== 0) pieces.set(region, union);
+      if (union === allPieces) whole += 1;
     }
-    askForPieces(replicas, regions, pieces, done, end);
+    // Such a run was marked in bulk, as for a new replica. It may be terabytes long, and has no pieces to find.
+    const skipped =
+      whole === maxQueriedRegions ? regions.runLength(end, Number.POSITIVE_INFINITY) : 0;
+    askForPieces(replicas, regions, pieces, done, end + skipped);
   });
 }
