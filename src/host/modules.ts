@@ -298,7 +298,13 @@ function exporterOf(base: Base, runner: Runner): ExportDisks {
     socketPath,
     serveImage: (wanted) => serveImage({ ...wanted, streams: ports.streams, log }),
   });
-  return withChains(flat, { storage, layerFormat: () => ports.guests.layerFormat });
+  const nbd = createLocalNbd(ports.streams, log);
+  return withChains(flat, {
+    storage,
+    nbd,
+    socketPath,
+    layerFormat: () => ports.guests.layerFormat,
+  });
 }
 
 export function presentsOtherCa({ storageNetwork, haNetwork }: HostPorts, host: HostId): boolean {

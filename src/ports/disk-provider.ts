@@ -132,3 +132,15 @@ export interface ImageExport {
   /** Called for the first request that fails. All later ones fail too. */
   readonly onError: (error: HoldfastError) => void;
 }
+
+/** How many bytes at the start of the range are known to be unallocated. It asks about 2 GiB at most, because Ceph lists
+ * every object of the range. */
+export async function unallocatedBytes(
+  image: Pick<OpenImage, 'allocated'>,
+  offset: number,
+  wanted: number,
+): Promise<number> {
+  const length = Math.min(wanted, 2 ** 31);
+  const [first] = await image.allocated(offset, length);
+  return first === undefined ? length : Math.max(0, first.offset - offset);
+}

@@ -58,7 +58,10 @@ export class RecentChunks {
   }
 }
 
-type DiskSource = Pick<NbdClient, 'hasContext' | 'blockStatus' | 'readInto' | 'close'>;
+type DiskSource = Pick<
+  NbdClient,
+  'hasContext' | 'blockStatus' | 'zeroBytes' | 'cleanBytes' | 'readInto' | 'close'
+>;
 /** `context` is the NBD metadata context that `blockStatus` answers for. */
 export type Connect = (
   disk: SourceDisk,
@@ -122,9 +125,11 @@ export class DiskBackup {
       const changes = `qemu:dirty-bitmap:${disk.changes?.bitmap}`;
       if (this.#hasParent) bitmap = await connect(disk, job.signal, changes);
       const usedBitmap = bitmap?.hasContext === true;
-      for (let segment = 0; segment * segmentBytes < disk.sizeBytes; segment++) {
+      for (let segment = 0; segment * segmentBytes < disk.sizeBytes; ) {
         await job.step();
-        await this.#queueSegment(segment, map, data, usedBitmap ? bitmap : null);
+        const skipped = await this.#skipEmpty(segment, data, usedBitmap ? bitmap : null);
+        if (skipped === 0) await this.#queueSegment(segment, map, data, usedBitmap ? bitmap : null);
+        segment += Math.max(1, skipped);
       }
       await this.#window.drain();
       await map.finish();
@@ -134,6 +139,35 @@ export class DiskBackup {
       data?.close();
       bitmap?.close();
     }
+  }
+
+  /** Returns how many segments from `index` on are empty, and so get no frame in the map. */
+  async #skipEmpty(index: number, data: DiskSource, bitmap: DiskSource | null): Promise<number> {
+    const { job, totals } = this.#context;
+    const start = index * segmentBytes;
+    const left = this.#disk.sizeBytes - start;
+    const empty = (await this.#stillEmpty(index, bitmap)) ?? (await data.zeroBytes(start, left));
+    const bytes = empty === left ? left : empty - (empty % segmentBytes);
+    if (bytes === 0) return 0;
+    totals.doneBytes += bytes;
+    const { doneBytes } = totals;
+    await this.#window.take(0);
+    this.#window.add(Promise.resolve(), () => job.progress(doneBytes, totals.totalBytes));
+    return Math.ceil(bytes / segmentBytes);
+  }
+
+  /** The bytes from this segment on that were empty in the parent and have not changed; null if only the disk can tell. */
+  async #stillEmpty(index: number, bitmap: DiskSource | null): Promise<number | null> {
+    const [parent] = this.#maps;
+    if (bitmap === null || parent === undefined) return null;
+    const next = await unlessDamaged(() => parent.nextWithData(index));
+    if (next === null) return null;
+    const start = index * segmentBytes;
+    const gap = Math.min(next * segmentBytes, this.#disk.sizeBytes) - start;
+    if (gap === 0) return 0;
+    // A short question first: the end of a long dirty range is dear to find, and of no use.
+    const first = Math.min(gap, segmentBytes);
+    return (await bitmap.cleanBytes(start, first)) < first ? null : bitmap.cleanBytes(start, gap);
   }
 
   async #queueSegment(

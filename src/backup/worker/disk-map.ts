@@ -119,15 +119,27 @@ export class MapReader {
       yield segment;
   }
 
+  /** The first segment from `index` on that has data; Infinity if none has. */
+  async nextWithData(index: number): Promise<number> {
+    await this.#readUpTo(index);
+    const before = this.#frames.findLastIndex((frame) => frame.index < index);
+    return this.#frames[before + 1]?.index ?? Number.POSITIVE_INFINITY;
+  }
+
   async entriesOf(index: number): Promise<Entries> {
     const frames = this.#frames;
-    while (frames.length < this.disk.frames && (frames.at(-1)?.index ?? -1) < index) {
-      await this.#readFrame(frames.length);
-    }
+    await this.#readUpTo(index);
     const recent = this.#recent.find((segment) => segment.index === index);
     if (recent !== undefined) return recent.entries;
     const number = frames.findLastIndex((frame) => frame.index <= index);
     return frames[number]?.index === index ? (await this.#readFrame(number)).entries : [];
+  }
+
+  async #readUpTo(index: number): Promise<void> {
+    const frames = this.#frames;
+    while (frames.length < this.disk.frames && (frames.at(-1)?.index ?? -1) < index) {
+      await this.#readFrame(frames.length);
+    }
   }
 
   #readFrame(number: number): Promise<Segment> {

@@ -3,11 +3,16 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type ApiClient, ApiError } from '../../api/client/client.ts';
+import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import { makeTemporaryFolder } from '../../platform/disk/temporary-folder.ts';
-import { convert, nbdImage, type Outcome } from '../../platform/images/qemu-img.ts';
+import { connectNbd } from '../../platform/net/nbd-socket.ts';
+import { baseAllocation, nbdError } from '../../ports/nbd/wire.ts';
+import { copySparsely } from '../../storage/export/nbd/sparse-copy.ts';
+import { UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { type ImageFile, writeImageFile } from './image-file.ts';
 import { progressBar } from './progress.ts';
+import { withServedImage } from './served-image.ts';
 
 export interface ExportRequest extends ImageFile {
   readonly vm: string;
@@ -33,17 +38,48 @@ export async function exportDisk(
   }
 }
 
+type Copy = ExportRequest & { readonly socket: string; readonly target: string };
+
+/** `qemu-img convert` would ask twice about each 2 GiB of a hole. The signal closes the connections. */
+async function copyServed(
+  { socket, disk, target, format }: Copy,
+  onProgress: (part: number) => void,
+  signal: AbortSignal,
+): Promise<void> {
+  const options = {
+    exportName: disk,
+    context: baseAllocation.name,
+    errorOf: failureOf('the disk'),
+  };
+  const source = await connectNbd(socket, options, signal);
+  await withServedImage(target, format, source.sizeBytes, async (path) => {
+    const image = await connectNbd(
+      path,
+      { exportName: '', errorOf: failureOf('the image') },
+      signal,
+    );
+    await copySparsely(source, image, (doneBytes) => onProgress(doneBytes / source.sizeBytes));
+    await image.flush();
+    image.close();
+  });
+}
+
+const failureOf = (subject: string) => (what: string, errno: number | null) => {
+  const text = `${subject} ${errno === nbdError.eio ? 'has an I/O error' : what}`;
+  return new HoldfastError(errno === nbdError.enospc ? 'disk-full' : 'disk-error', text);
+};
+
 async function copyOut(
   session: Session,
   client: ApiClient,
-  request: ExportRequest & { readonly socket: string; readonly target: string },
+  request: Copy,
   signal: AbortSignal,
 ): Promise<number> {
-  const { vm, disk, snapshot, file, format, socket, target } = request;
+  const { vm, disk, snapshot, file, socket } = request;
   const over = new AbortController();
   const stop = (): void => over.abort();
   signal.addEventListener('abort', stop, { once: true });
-  let copied: Promise<Outcome> | undefined;
+  let copied: Promise<HoldfastError | null> | undefined;
   let sizeBytes = 0;
   const ended = await client.serveDisk(
     { vm, disk },
@@ -53,14 +89,21 @@ async function copyOut(
       onServing(reply) {
         sizeBytes = reply.sizeBytes;
         const bar = progressBar(session, `exporting ${reply.vm}/${disk}`);
-        const args = ['-t', 'writeback', '-O', format, nbdImage(socket, disk), target];
-        copied = convert(args, bar.update, over.signal).finally(bar.end);
+        copied = copyServed(request, bar.update, over.signal)
+          .then(
+            () => null,
+            (error: unknown) => {
+              if (error instanceof UsageError) throw error;
+              return asHoldfastError(error, 'disk-error');
+            },
+          )
+          .finally(bar.end);
         void copied.then(stop, stop);
       },
     },
   );
   stop();
-  const { status, stderr } = (await copied) ?? { status: null, stderr: '' };
+  const failure = await copied;
   signal.throwIfAborted();
   // If the lock was lost, somebody may have written to the disk during the copy.
   if (ended?.code === 'already-running') {
@@ -70,11 +113,11 @@ async function copyOut(
     });
   }
   if (ended !== null) throw new ApiError(ended);
-  if (status === 0) return sizeBytes;
-  const isFull = stderr.includes('No space left');
+  if (failure === null) return sizeBytes;
+  const isFull = failure?.code === 'disk-full';
   throw new ApiError({
     code: isFull ? 'disk-full' : 'disk-error',
-    message: `Exporting ${vm}/${disk} to ${file} failed: ${stderr || 'qemu-img was killed'}.`,
+    message: `Exporting ${vm}/${disk} to ${file} failed: ${failure?.message ?? 'the disk was not served'}.`,
     todo: isFull ? 'Free space there, and retry.' : `See \`holdfast object show ${vm}/${disk}\`.`,
   });
 }

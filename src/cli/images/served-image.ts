@@ -12,8 +12,9 @@ import { syncPath } from './image-file.ts';
 
 const pollMs = 10;
 
-function failed(why: string): HoldfastError {
-  return new HoldfastError('disk-error', `The image cannot be written: ${why.trim()}`, {
+function failed(stderr: string): HoldfastError {
+  const code = stderr.includes('No space left') ? 'disk-full' : 'disk-error';
+  return new HoldfastError(code, `The image cannot be written: ${stderr.trim()}`, {
     hint: '',
   });
 }

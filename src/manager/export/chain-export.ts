@@ -4,16 +4,19 @@
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import { assertNotReverting, chainOf } from '../../model/snapshots/chain.ts';
 import type { ChainExport, LayerFormat } from '../../ports/hypervisor/disk-layers.ts';
+import { serveSparsely } from '../../runner/backends/chain-reader.ts';
+import type { RunnerContext } from '../../runner/context.ts';
 import type { OpenDisks, StorageCatalog, StorageDisks } from '../../storage/api/storage.ts';
 import type { ExportDisks, ExportedDisks } from '../context/exported-disks.ts';
 
-interface Context {
+interface Context extends Pick<RunnerContext, 'nbd' | 'socketPath'> {
   readonly storage: Pick<StorageCatalog, 'vm'> & Pick<StorageDisks, 'openDisks'>;
   readonly layerFormat: () => LayerFormat | undefined;
 }
 
 /** `flat` exports the disks that have no layers. */
-export function withChains(flat: ExportDisks, { storage, layerFormat }: Context): ExportDisks {
+export function withChains(flat: ExportDisks, context: Context): ExportDisks {
+  const { storage, layerFormat, nbd, socketPath } = context;
   return async (vm, options) => {
     const { only, onImageError, ...common } = options;
     // The caller has the lock, so this is the chain that the last holder has left.
@@ -36,7 +39,10 @@ export function withChains(flat: ExportDisks, { storage, layerFormat }: Context)
         throw new HoldfastError('inaccessible', `${spec.name}/${name} cannot be opened`);
       });
       const { disk, socket, readOnly } = only;
-      const served = await format.serve({ chain, readOnly, socket, exportName: disk });
+      const request = { chain, readOnly, socket, exportName: disk };
+      const served = (await serveSparsely(nbd, format, request, () =>
+        socketPath(vm, 'v0'),
+      )) as ChainExport;
       return { ...exportOf(served, objects, onImageError), disks: [{ name: disk, socket }] };
     } catch (error) {
       await objects.close();

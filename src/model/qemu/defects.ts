@@ -64,6 +64,14 @@ const defects = {
     fix: '27b127d734',
     remedy: 'Holdfast makes no credentials to find out whether QEMU can encrypt a migration.',
   },
+  'detect-zeroes': {
+    effect: 'fails writes of zeros to a virtio disk that detects zeros',
+    since: '7.2.0',
+    fixedIn: ['7.2.1'],
+    fix: 'block: fix detect-zeroes= with BDRV_REQ_REGISTERED_BUF',
+    remedy:
+      'A live move does not detect zeros, so the copy of a preallocated file takes its full size.',
+  },
   'job-pause': {
     effect: 'can abort when the guest is stopped or reset during a move or a merge',
     since: always,

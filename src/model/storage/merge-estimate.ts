@@ -2,17 +2,15 @@
 // blocks are written, and an even sample of those tells which share of them has no space below yet.
 
 import { clusterBytes, l2EntryBytes } from './layer-image.ts';
+import { clustersPerTable, type ImageReader, tableOffsets, view } from './layer-tables.ts';
 
 const blockBytes = 4096;
 const blocksPerCluster = clusterBytes / blockBytes;
-const clustersPerTable = clusterBytes / l2EntryBytes;
-const offsetMask = 0x00ff_ffff_ffff_fe00n;
 const maxSamples = 1500;
 const queriesAtOnce = 64;
 
 /** Offsets and lengths are multiples of 4 KiB. */
-interface ObjectReader {
-  read(offset: number, length: number): Promise<Uint8Array>;
+interface ObjectReader extends ImageReader {
   emptyBytes(offset: number, length: number): Promise<number>;
 }
 
@@ -88,20 +86,6 @@ async function allocationBelow({
   };
 }
 
-/** Where the L2 tables are; 0 for one that does not exist. */
-async function tableOffsets(image: ObjectReader): Promise<number[]> {
-  const header = await view(image, 0, blockBytes);
-  const length = header.getUint32(36);
-  const tableBytes = Math.ceil((length * 8) / blockBytes) * blockBytes;
-  const table = await view(image, Number(header.getBigUint64(40)), tableBytes);
-  return Array.from({ length }, (_, index) => Number(table.getBigUint64(index * 8) & offsetMask));
-}
-
 function bitmapsAt(table: DataView, entryOffset: number): { data: number; zeros: number } {
   return { zeros: table.getUint32(entryOffset + 8), data: table.getUint32(entryOffset + 12) };
-}
-
-async function view(image: ObjectReader, offset: number, length: number): Promise<DataView> {
-  const bytes = await image.read(offset, length);
-  return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 }

@@ -13,7 +13,7 @@ export function formatOfName(file: string): ImageFormat | null {
   return exportFormats.find((format) => file.toLowerCase().endsWith(`.${format}`)) ?? null;
 }
 
-export interface Outcome {
+interface Outcome {
   /** Null if it was killed. */
   readonly status: number | null;
   /** What it wrote to standard error, on one line. */

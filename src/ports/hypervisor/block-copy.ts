@@ -16,8 +16,10 @@ export interface BlockCopyProgress {
 export interface BlockCopy {
   /** The guest's last block copy, also if an earlier daemon started it; null if there was none. */
   readonly last: { readonly disk: string; readonly id: string; readonly isSettled: boolean } | null;
+  /** Whether it is safe to show it the holes of an NBD source as unallocated. */
+  readonly skipsHoles?: boolean;
   sizeOf(disk: string): Promise<number>;
-  /** `settle` must follow, also if this rejects. */
+  /** The target must read as zeros. `settle` must follow, also if this rejects. */
   start(disk: string, id: string, target: BlockCopyTarget): Promise<void>;
   /** Rejects with `guest-failed` if the block copy has failed. */
   progress(): Promise<BlockCopyProgress>;

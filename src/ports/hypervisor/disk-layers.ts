@@ -1,6 +1,7 @@
 // The hypervisor's part of snapshots. See docs/internals/protocols/snapshots.md.
 
 import type { HoldfastError } from '../../model/errors.ts';
+import type { ImageReader, LayerGaps } from '../../model/storage/layer-tables.ts';
 import { type MergeObjects } from '../../model/storage/merge-estimate.ts';
 import type { PathDisk } from '../../model/vm/path-disk.ts';
 
@@ -109,6 +110,8 @@ export interface LayerFormat {
   emptyHeader(diskBytes: number): Uint8Array;
   /** Estimates the space that a merge takes on each replica. */
   mergeBytes(objects: MergeObjects): Promise<number>;
+  /** Absent: only the export of a chain tells what is empty. */
+  readonly gapsOf?: (layer: ImageReader) => LayerGaps;
   /** Durably gives the last layer of a chain that no guest has this size. Its object must have room for that. */
   grow(chain: readonly ServedObject[], sizeBytes: number): Promise<void>;
   /** For a disk that no guest has. Resolves when the result is flushed, and settles only when it no longer uses the sockets. */

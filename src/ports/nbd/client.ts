@@ -10,9 +10,11 @@ import {
   chunkType,
   command,
   commandFlag,
+  dirtyFlag,
   handshakeFlag,
   info,
   lengths,
+  longContext,
   magic,
   nbdError,
   option,
@@ -55,6 +57,8 @@ type Connection = Pick<Stream, 'write' | 'destroy' | 'handle'>;
 type Parser<Result = void> = Generator<Uint8Array, Result, void>;
 
 const maxPayloadBytes = 2 ** 24;
+/** Without a `longContext`, a long hole is followed with so many requests at once. */
+const statusBatches = [4, 16, 64, 256];
 const errorBit = 0x8000;
 const viewOf = (bytes: Uint8Array) => new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 
@@ -72,6 +76,7 @@ export class NbdClient {
   #settleReady: (error?: Error) => void = () => {};
   #failure: Error | null = null;
   #lastCookie = 0;
+  #hasLongContext = false;
 
   constructor(stream: Connection, options: NbdOptions) {
     this.#stream = stream;
@@ -114,7 +119,7 @@ export class NbdClient {
 
   /** The extents begin at `offset`, and may cover less or more than `length`. */
   async blockStatus(offset: number, length: number): Promise<Extent[]> {
-    const extents = await this.#request(command.blockStatus, { offset, length });
+    const extents = await this.#status(offset, length, 0);
     if (extents.length > 0 && extents.every((extent) => extent.length > 0)) return extents;
     throw this.#error('has sent an empty block status');
   }
@@ -122,10 +127,34 @@ export class NbdClient {
   /** How many bytes from `offset` on are known to be zeros. Only the context `baseAllocation` tells. */
   async zeroBytes(offset: number, length: number): Promise<number> {
     if (!this.hasContext || this.#options.context !== baseAllocation.name) return 0;
-    const flags = commandFlag.reqOne;
-    const [first] = await this.#request(command.blockStatus, { offset, length, flags });
+    const { requestBytes } = longContext;
+    let zeros = await this.#firstZeros(offset, length);
+    if (this.#hasLongContext || zeros !== requestBytes) return zeros;
+    for (const most of statusBatches) {
+      const count = Math.min(most, Math.ceil((length - zeros) / requestBytes));
+      const starts = Array.from({ length: count }, (_, index) => zeros + index * requestBytes);
+      // An error ahead is left to the call that begins there.
+      const asked = starts.map((at) => this.#firstZeros(offset + at, length - at).catch(() => 0));
+      for (const bytes of await Promise.all(asked)) {
+        zeros += bytes;
+        if (bytes !== requestBytes) return zeros;
+      }
+    }
+    return zeros;
+  }
+
+  async #firstZeros(offset: number, length: number): Promise<number> {
+    const [first] = await this.#status(offset, length, commandFlag.reqOne);
     const isZero = first !== undefined && (first.flags & baseAllocation.zero) !== 0;
     return isZero ? Math.min(length, first.length) : 0;
+  }
+
+  /** How many bytes from `offset` on are known to be unchanged. The context must be that of a dirty bitmap. */
+  async cleanBytes(offset: number, length: number): Promise<number> {
+    const [first] = await this.#status(offset, length, commandFlag.reqOne);
+    return first === undefined || (first.flags & dirtyFlag) !== 0
+      ? 0
+      : Math.min(length, first.length);
   }
 
   /** Requests in progress reject. */
@@ -135,6 +164,16 @@ export class NbdClient {
     this.#settleReady(this.#failure);
     for (const { reject } of this.#pending.values()) reject(this.#failure);
     this.#pending.clear();
+  }
+
+  async #status(offset: number, wanted: number, flags: number): Promise<Extent[]> {
+    const length = Math.min(wanted, longContext.requestBytes);
+    const extents = await this.#request(command.blockStatus, { offset, length, flags });
+    if (!this.#hasLongContext) return extents;
+    return extents.map((one) => ({
+      length: one.length + (one.flags >>> 16) * 2 ** 32,
+      flags: one.flags & 0xffff,
+    }));
   }
 
   #request(type: number, request: Request): Promise<Extent[]> {
@@ -178,8 +217,11 @@ export class NbdClient {
     const name = sized(exportName);
     this.#stream.write([words(handshakeFlag.fixedNewstyle | handshakeFlag.noZeroes)]);
     if (context !== undefined && (yield* this.#option(option.structuredReply, [])) !== null) {
-      const query = [...name, words(1), ...sized(context)];
-      this.hasContext = (yield* this.#option(option.setMetaContext, query))?.length === 1;
+      const long = longContext.prefix + context;
+      const query = [...name, words(2), ...sized(context), ...sized(long)];
+      const [chosen, ...others] = (yield* this.#option(option.setMetaContext, query)) ?? [];
+      this.hasContext = chosen !== undefined && others.length === 0;
+      this.#hasLongContext = new TextDecoder().decode(chosen).endsWith(long);
     }
     const facts = yield* this.#option(option.go, [...name, new Uint8Array(2)]);
     const described = facts?.find((one) => one.getUint16(0) === info.export);

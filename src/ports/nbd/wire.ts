@@ -88,6 +88,11 @@ export const baseAllocation = {
   zero: 1 << 1,
 } as const;
 
+/** The protocol's lengths have 32 bits, so a map of 16 TiB would take thousands of requests. Our server therefore offers
+ * each context once more, with this prefix. There, a request of `requestBytes` asks about all the rest of the export, and
+ * the upper half of an extent's flags has bits 32 to 47 of its length. */
+export const longContext = { prefix: 'x-holdfast:', requestBytes: 2 ** 31 } as const;
+
 /** The flag of a changed block in a dirty bitmap's context. */
 export const dirtyFlag = 1;
 

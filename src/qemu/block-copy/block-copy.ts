@@ -49,6 +49,11 @@ export class QemuBlockCopy implements BlockCopy {
     return this.#options.record()?.mirror ?? null;
   }
 
+  /** With the defect, only a source that is allocated throughout spares the guest a pause: see `MirrorScan`. */
+  get skipsHoles(): boolean {
+    return !hasDefect(this.#options.qmp().version, 'mirror-scan');
+  }
+
   async sizeOf(disk: string): Promise<number> {
     return (await insertedDisk(this.#options.qmp(), disk)).sizeBytes;
   }
@@ -60,20 +65,22 @@ export class QemuBlockCopy implements BlockCopy {
     const targetSocket = 'path' in target ? null : target.socket;
     await save({ mirror: { disk, id, source, targetSocket, isSettled: false } });
     const node = nodeOf({ disk, id });
-    if ('path' in target) await this.#addFile(node, target.path);
-    else
-      await qmp().execute(
-        'blockdev-add',
-        nbdNode({ ...(await importDisk(record()?.jail, target)), name: node }),
-      );
+    // QEMU copies the zeros of a preallocated image as data.
+    const detectsZeros = driver !== 'nbd' && !hasDefect(qmp().version, 'detect-zeroes');
+    const thin = detectsZeros ? { 'detect-zeroes': 'unmap' } : {};
+    if ('path' in target) await this.#addFile(node, target.path, thin);
+    else {
+      const served = await importDisk(record()?.jail, target);
+      await qmp().execute('blockdev-add', { ...nbdNode({ ...served, name: node }), ...thin });
+    }
     const job = { 'job-id': jobId, 'auto-finalize': false, 'auto-dismiss': false };
     // The job must not end by itself while the guest writes: see the defect `mirror-exit`.
     const errors = { 'on-source-error': 'stop', 'on-target-error': 'stop' };
     // With `write-blocking` the job converges however fast the guest writes.
     const mode = hasDefect(qmp().version, 'mirror-zero') ? 'background' : 'write-blocking';
-    const start = async (mayBeRepeated: boolean): Promise<void> => {
+    const start = async (): Promise<void> => {
       // Without a backing file `top` is all of the disk. Unlike `full`, it does not zero the target first.
-      const sync = mayBeRepeated && !hasBacking ? 'top' : 'full';
+      const sync = hasBacking ? 'full' : 'top';
       const copy = { device: source, target: node, sync, 'copy-mode': mode };
       await qmp().execute('blockdev-mirror', { ...job, ...errors, ...copy }, stepTimeoutMs);
     };
@@ -146,7 +153,7 @@ export class QemuBlockCopy implements BlockCopy {
   }
 
   /** A jailed guest can open no file, so it gets a descriptor, through the monitor that is usually free. */
-  async #addFile(name: string, path: string): Promise<void> {
+  async #addFile(name: string, path: string, options: object): Promise<void> {
     const { qmp, guardPath, files } = this.#options;
     const removeSet = () => qmp().execute('remove-fd', { 'fdset-id': fdSet }).catch(ifRefused);
     await removeSet();
@@ -156,7 +163,7 @@ export class QemuBlockCopy implements BlockCopy {
       'file',
       qmp().version,
     );
-    await qmp().execute('blockdev-add', { ...node }, stepTimeoutMs);
+    await qmp().execute('blockdev-add', { ...node, ...options }, stepTimeoutMs);
     await removeSet(); // the node has a duplicate
   }
 }

@@ -31,8 +31,7 @@ const denseDrivers: readonly string[] = ['nbd', 'raw', 'rbd'];
 export interface MirrorJob extends JobName {
   /** The node that the guest writes to, and its driver. */
   readonly source: { readonly node: string; readonly driver: string };
-  /** `mayBeRepeated`: the guest may have to wait for all that the job does before it copies. */
-  start(mayBeRepeated: boolean): Promise<void>;
+  start(): Promise<void>;
 }
 
 export class MirrorScan {
@@ -50,7 +49,7 @@ export class MirrorScan {
     const { version } = this.#guest.qmp();
     const isSafe = denseDrivers.includes(job.source.driver) || !hasDefect(version, 'mirror-scan');
     if (!isSafe) await this.#recordWrites(job);
-    await job.start(!isSafe);
+    await job.start();
     [this.#job, this.#isSound] = [job, isSafe];
   }
 
@@ -87,7 +86,7 @@ export class MirrorScan {
       stoppedAtMs = clock.now();
       await endJob(qmp, clock, job.id, job.what, 'cancel');
       await this.#recordWrites(job);
-      await job.start(true);
+      await job.start();
       while (!(await this.#hasScanned(job))) {
         if (clock.now() - stoppedAtMs > maxPauseMs) throw tooSlow(job);
         await pause(clock, pollMs);

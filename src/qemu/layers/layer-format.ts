@@ -2,6 +2,7 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import { emptyLayerImage, layerObjectBytes } from '../../model/storage/layer-image.ts';
+import { LayerGaps } from '../../model/storage/layer-tables.ts';
 import { estimateMergeBytes } from '../../model/storage/merge-estimate.ts';
 import { pause } from '../../ports/clock.ts';
 import type {
@@ -32,6 +33,7 @@ export function createLayerFormat(options: PathExportOptions): LayerFormat {
     objectBytes: layerObjectBytes,
     emptyHeader: emptyLayerImage,
     mergeBytes: estimateMergeBytes,
+    gapsOf: (layer) => new LayerGaps(layer),
     grow: (chain, sizeBytes) => grow(options, chain, sizeBytes),
     merge: (request) => merge(options, request),
     serve: (request) => serve(options, request),
@@ -59,7 +61,7 @@ async function merge(options: StorageDaemonOptions, request: OfflineMerge): Prom
   const { clock } = options;
   const { chain, onProgress, isCancelled } = request;
   const [layer = '', below = ''] = chain.map(({ name }) => name).reverse();
-  const tool = await StorageDaemon.start(options, { chain, isWritable: true });
+  const tool = await StorageDaemon.start(options, { chain, isWritable: true, isMerged: true });
   const job = new CommitJob(() => tool.qmp(), clock);
   let isOver = false;
   const copy = async (): Promise<void> => {

@@ -7,6 +7,7 @@ import { lstat, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { installHint } from '../../model/debian-packages.ts';
 import { HoldfastError, isError } from '../../model/errors.ts';
+import { clusterBytes } from '../../model/storage/layer-image.ts';
 import { answers } from '../../platform/linux/socket-probe.ts';
 import { type Clock, pause, settlesWithin } from '../../ports/clock.ts';
 import type { ServedObject } from '../../ports/hypervisor/disk-layers.ts';
@@ -31,6 +32,8 @@ interface ChainRequest {
   /** The raw base first. */
   readonly chain: readonly ServedObject[];
   readonly isWritable: boolean;
+  /** The last layer is only searched and read. QEMU searches one entry of its cache at a time, so these are large. */
+  readonly isMerged?: boolean;
   /** Serves the chain over NBD, under this name and the empty one. */
   readonly serve?: { readonly socket: string; readonly exportName: string };
 }
@@ -161,11 +164,16 @@ export class StorageDaemon {
   }
 }
 
-function commandOf({ chain, isWritable, serve }: ChainRequest, monitor: string): string[] {
+function commandOf(
+  { chain, isWritable, isMerged, serve }: ChainRequest,
+  monitor: string,
+): string[] {
   const descriptor = (index: number) => ({ type: 'fd', str: String(firstDescriptor + index) });
   const objects = chain.map(({ name }, index) => {
     return { driver: 'nbd', 'node-name': name, server: descriptor(index), discard: 'unmap' };
   });
+  const nodes = chainNodes(objects, isWritable);
+  if (isMerged) nodes.push({ ...nodes.pop(), 'l2-cache-entry-size': clusterBytes });
   const option = (name: string, value: object): string[] => [name, JSON.stringify(value)];
   const served = { type: 'nbd', 'node-name': chain.at(-1)?.name, writable: isWritable };
   const exports = (name: string): string[] => [
@@ -178,7 +186,7 @@ function commandOf({ chain, isWritable, serve }: ChainRequest, monitor: string):
     ...['--listen', monitor],
     ...(serve === undefined ? [] : ['--listen', serve.socket]),
     ...['--', storageDaemonProgram],
-    ...chainNodes(objects, isWritable).flatMap((node) => option('--blockdev', node)),
+    ...nodes.flatMap((node) => option('--blockdev', node)),
     ...(serve === undefined ? [] : exports(serve.exportName)),
     ...['--chardev', `socket,id=qmp,fd=${descriptor(chain.length).str},server=on,wait=off`],
     ...['--monitor', 'chardev=qmp'],

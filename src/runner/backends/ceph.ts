@@ -5,7 +5,7 @@ import type { VmId } from '../../model/ids.ts';
 import type { SpareDisk } from '../../model/storage/disk-move.ts';
 import type { RbdDisk } from '../../model/vm/rbd-disk.ts';
 import { rbdSnapshotName } from '../../model/vm/snapshot.ts';
-import type { ImageProvider } from '../../ports/disk-provider.ts';
+import { type ImageProvider, unallocatedBytes } from '../../ports/disk-provider.ts';
 import type { GuestDisk, ServedDisk } from '../../ports/guests.ts';
 import type { SettledSize } from '../../storage/api/disk-sizes.ts';
 import type { DiskReader, ExportAddress } from '../../storage/api/export-copy.ts';
@@ -82,10 +82,7 @@ export class CephBackend implements DiskBackend {
     return {
       sizeBytes: image.sizeBytes,
       read: (offset, length) => image.read(offset, length),
-      async zeroBytes(offset, length) {
-        const [first] = await image.allocated(offset, length);
-        return first === undefined ? length : Math.max(0, first.offset - offset);
-      },
+      zeroBytes: (offset, length) => unallocatedBytes(image, offset, length),
     };
   }
 

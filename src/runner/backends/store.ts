@@ -8,16 +8,30 @@ import type {
 } from '../../ports/hypervisor/disk-layers.ts';
 import type { RunnerContext } from '../context.ts';
 import type { DiskBackend, HeldObjects, OpenTarget, ReadScope } from './backend.ts';
+import { readChain, serveSparsely } from './chain-reader.ts';
 
 export function storeBackend(context: RunnerContext, name: string): DiskBackend {
   const { storage, nbd } = context;
   return {
     forLaunch: (opened) => opened.filter((one) => one.name === name),
     remove: (vm, spare) => storage.spareDisks.removeObject(vm, spare),
-    read: async (scope, chain) =>
-      scope.own(await nbd.connect(await serveChain(scope, name, chain))),
-    serveSnapshot: async (scope, snapshot, socket) =>
-      serveChain(scope, name, await scope.held.objects.openChain(name, snapshot), socket),
+    async read(scope, chain) {
+      const served = await serveChain(scope, name, chain, (request) =>
+        serveLayers(context, request),
+      );
+      const { layerFormat } = context.guests;
+      return scope.own(
+        await (chain.length === 1
+          ? nbd.connect(served)
+          : readChain(nbd, layerFormat, chain, served)),
+      );
+    },
+    async serveSnapshot(scope, snapshot, socket) {
+      const chain = await scope.held.objects.openChain(name, snapshot);
+      const serve = (request: ChainExportRequest) =>
+        serveLayers(context, request, () => scope.newSocket());
+      return serveChain(scope, name, chain, serve, socket);
+    },
     openInPlace: (held) => openInPlace(context, held, name),
     async openTarget({ vm, epoch }, target, fail, ofGuest) {
       const onWritesLost = () =>
@@ -67,12 +81,13 @@ async function serveChain(
   scope: ReadScope,
   exportName: string,
   chain: readonly ServedObject[],
+  serve: (request: ChainExportRequest) => Promise<ChainExport>,
   socket?: string,
 ) {
   const [base] = chain as [ServedObject];
   if (chain.length === 1 && !socket) return { socket: base.socket, exportName: base.name };
   const address = { socket: socket ?? scope.newSocket(), exportName };
-  const served = await serveLayers(scope.context, { ...address, chain, readOnly: true });
+  const served = await serve({ ...address, chain, readOnly: true });
   void scope.own(served).ended.then((error) => scope.fail(error));
   return address;
 }
@@ -99,11 +114,15 @@ async function openInPlace(
   };
 }
 
+/** `innerSocket`: see `serveSparsely`. Without it, clients talk to the hypervisor. */
 export async function serveLayers(
-  { self, guests }: RunnerContext,
+  { self, guests: { layerFormat }, nbd }: RunnerContext,
   request: ChainExportRequest,
+  innerSocket?: () => string,
 ): Promise<ChainExport> {
-  const served = await guests.layerFormat?.serve?.(request);
+  const served = await (innerSocket === undefined
+    ? layerFormat?.serve?.(request)
+    : serveSparsely(nbd, layerFormat, request, innerSocket));
   if (served !== undefined) return served;
   const hint = 'Run the command on a host that runs VMs.';
   throw new HoldfastError('bad-request', `${self} cannot read snapshot layers`, { hint });

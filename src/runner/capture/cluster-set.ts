@@ -1,18 +1,27 @@
-// A set of the clusters of a disk, one bit each: 2 MiB per TiB.
+// A set of the clusters of a disk, one bit each. Only the pages of the bitmap that have a cluster exist.
 
 import { clusterBytes } from '../../ports/capture/copy-before-write.ts';
 
+const clustersPerPage = 32_768;
+
 export class ClusterSet {
-  readonly #bits: Uint8Array;
+  readonly #pages: (Int32Array | undefined)[];
 
   constructor(sizeBytes: number) {
-    this.#bits = new Uint8Array(Math.ceil(sizeBytes / clusterBytes / 8));
+    this.#pages = Array.from({ length: Math.ceil(sizeBytes / clusterBytes / clustersPerPage) });
   }
 
   /** Adds each cluster that the range touches. */
   add(offset: number, length: number): void {
-    for (let at = Math.floor(offset / clusterBytes); at * clusterBytes < offset + length; at++) {
-      this.#bits[at >> 3] = (this.#bits[at >> 3] ?? 0) | (1 << (at & 7));
+    const end = Math.ceil((offset + length) / clusterBytes);
+    for (let at = Math.floor(offset / clusterBytes); at < end; ) {
+      const page = (this.#pages[Math.floor(at / clustersPerPage)] ??= new Int32Array(
+        clustersPerPage / 32,
+      ));
+      const count = Math.min(32 - (at & 31), end - at);
+      const word = (at % clustersPerPage) >> 5;
+      page[word] = (page[word] ?? 0) | ((-1 >>> (32 - count)) << (at & 31));
+      at += count;
     }
   }
 
@@ -20,15 +29,26 @@ export class ClusterSet {
   runAt(offset: number, length: number): { length: number; isSet: boolean } {
     let at = Math.floor(offset / clusterBytes);
     const isSet = this.#has(at);
-    while (at * clusterBytes < offset + length && this.#has(at) === isSet) at++;
+    while (at * clusterBytes < offset + length && this.#has(at) === isSet) {
+      const word = this.#wordOf(at);
+      if (word === undefined) at += clustersPerPage - (at % clustersPerPage);
+      else at += word === 0 || word === -1 ? 32 - (at & 31) : 1;
+    }
     return { length: Math.min(length, at * clusterBytes - offset), isSet };
   }
 
   includes(other: ClusterSet): boolean {
-    return other.#bits.every((byte, index) => (byte & ~(this.#bits[index] ?? 0)) === 0);
+    return other.#pages.every((page, number) => {
+      const own = this.#pages[number];
+      return page?.every((word, index) => (word & ~(own?.[index] ?? 0)) === 0) ?? true;
+    });
+  }
+
+  #wordOf(cluster: number): number | undefined {
+    return this.#pages[Math.floor(cluster / clustersPerPage)]?.[(cluster % clustersPerPage) >> 5];
   }
 
   #has(cluster: number): boolean {
-    return ((this.#bits[cluster >> 3] ?? 0) & (1 << (cluster & 7))) !== 0;
+    return ((this.#wordOf(cluster) ?? 0) & (1 << (cluster & 31))) !== 0;
   }
 }

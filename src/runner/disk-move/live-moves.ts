@@ -93,9 +93,14 @@ export class LiveMoves {
       if (move.mayBeCommitted) this.#kill(running.entry, error);
       else move.fail(error);
     });
+    const scanned = running.blockCopy.skipsHoles ? running.disks.growable(move.source.name) : null;
     const release =
       spare.object && storage.space.reserve({ objects: [spare.object.id] }, move.fail);
-    await this.#copy(move, running.blockCopy, target).finally(release);
+    scanned?.setScanned(true);
+    await this.#copy(move, running.blockCopy, target).finally(() => {
+      release?.();
+      scanned?.setScanned(false);
+    });
     move.assertWanted();
     await running.blockCopy.hold();
     await move.commit();

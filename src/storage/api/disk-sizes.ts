@@ -23,4 +23,6 @@ export interface GrowableDisk {
   grow(sizeBytes: number, isOvercommitted: boolean): Promise<void>;
   /** NBD tells a client the size only when it connects. QEMU reconnects, and repeats its unanswered requests. */
   disconnectClients(): void;
+  /** Set during a block copy that `skipsHoles`. */
+  setScanned(isScanned: boolean): void;
 }

@@ -12,7 +12,7 @@ export interface DiskReader {
   read(offset: number, length: number): Promise<Uint8Array>;
   /** Gives back what `read` has returned, for reuse. */
   readonly release?: (bytes: Uint8Array) => void;
-  /** How many bytes from `offset` on are known to be zeros. */
+  /** How many bytes from `offset` on are known to be zeros. `length` may be terabytes, and the answer may end early. */
   zeroBytes(offset: number, length: number): Promise<number>;
 }
 

@@ -23,7 +23,7 @@ export interface BlockDevice {
   /** A dirty bitmap, and the name of its metadata context. The extents cover a beginning of the range. */
   readonly dirtyBitmap?: {
     readonly context: string;
-    extents(offset: number, length: number): readonly Extent[];
+    extents(offset: number, length: number, wantsOne: boolean): readonly Extent[];
   };
   /** Calls back with one extent at the start of the range. Absent: the server reads the data to find its zeros. */
   allocation?(

@@ -1,7 +1,7 @@
 // Serves an open RBD image over NBD, for import, export and `disk serve`. Guests open their images themselves.
 
 import { asHoldfastError, type HoldfastError } from '../../model/errors.ts';
-import { type ImageExport, type OpenImage } from '../../ports/disk-provider.ts';
+import { type ImageExport, type OpenImage, unallocatedBytes } from '../../ports/disk-provider.ts';
 import { type BlockDevice, type Done, type ZeroOptions } from '../block/block-device.ts';
 import { type NbdServer, type NbdServerOptions, serveNbd } from './nbd/server.ts';
 
@@ -45,10 +45,7 @@ class ImageDevice implements BlockDevice {
   }
 
   emptyBytes(offset: number, length: number, done: (bytes: number) => void): void {
-    this.#image.allocated(offset, length).then(
-      ([first]) => done(first === undefined ? length : Math.max(0, first.offset - offset)),
-      () => done(0),
-    );
+    unallocatedBytes(this.#image, offset, length).then(done, () => done(0));
   }
 
   write(offset: number, bytes: Uint8Array, fua: boolean, done: Done): void {

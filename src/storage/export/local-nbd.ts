@@ -11,9 +11,10 @@ import { serveNbd } from './nbd/server.ts';
 import { createExportCopier } from './nbd/sparse-copy.ts';
 
 /** The store finds the end of its data by reading it. So only the start of each stretch is probed, and a stretch that
- * begins with data is reported as data. */
+ * begins with data is reported as data. Stretches double while data continues, and start small after a long hole. */
 const probeBytes = 64 * 1024;
-const stretchBytes = 4 * 2 ** 20;
+const maxStretchBytes = 4 * 2 ** 20;
+const longHoleBytes = 256 * 1024;
 const maxExtents = 1024;
 
 export function createLocalNbd(streams: Streams, log: Log): LocalNbd {
@@ -39,6 +40,7 @@ function adapted(device: PlainDevice): BlockDevice {
     if (fua) await device.flush?.();
   };
   const { changes } = device;
+  const firstExtent = extentFinder(device);
   return {
     sizeBytes: device.sizeBytes,
     canUnmap: false,
@@ -50,7 +52,7 @@ function adapted(device: PlainDevice): BlockDevice {
     },
     emptyBytes: (_offset, _length, done) => done(0),
     allocation(offset, length, done) {
-      firstExtent(device, offset, length).then(
+      firstExtent(offset, length).then(
         (extent) => done(null, [extent]),
         (error: unknown) => done(failure(error), []),
       );
@@ -84,17 +86,29 @@ function adapted(device: PlainDevice): BlockDevice {
   };
 }
 
-async function firstExtent(device: PlainDevice, offset: number, length: number): Promise<Extent> {
-  const probed = Math.min(length, probeBytes);
-  if ((await device.zeroBytes(offset, probed)) < probed) {
-    return { length: Math.min(length, stretchBytes), isZero: false };
-  }
-  return { length: Math.max(probed, await device.zeroBytes(offset, length)), isZero: true };
+function extentFinder(device: PlainDevice): (offset: number, length: number) => Promise<Extent> {
+  let dataBytes = 0;
+  return async (offset, length) => {
+    const probed = Math.min(length, probeBytes);
+    if ((await device.zeroBytes(offset, probed)) < probed) {
+      const stretch = Math.min(length, maxStretchBytes, Math.max(probeBytes, dataBytes));
+      dataBytes += probeBytes * Math.ceil(stretch / probeBytes);
+      return { length: stretch, isZero: false };
+    }
+    const zeros = Math.max(probed, await device.zeroBytes(offset, length));
+    if (zeros >= longHoleBytes) dataBytes = 0;
+    return { length: zeros, isZero: true };
+  };
 }
 
-function changesIn(changes: NonNullable<PlainDevice['changes']>, offset: number, length: number) {
+function changesIn(
+  changes: NonNullable<PlainDevice['changes']>,
+  offset: number,
+  length: number,
+  wantsOne: boolean,
+) {
   const extents: Extent[] = [];
-  for (let done = 0; done < length && extents.length < maxExtents; ) {
+  for (let done = 0; done < length && extents.length < (wantsOne ? 1 : maxExtents); ) {
     const run = changes.runAt(offset + done, length - done);
     const part = Math.min(run.length, length - done);
     extents.push({ length: part, isZero: false, isDirty: run.isSet });

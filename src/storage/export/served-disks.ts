@@ -94,6 +94,7 @@ export class ServedDisks {
           sizeBytes: disk.sizeBytes,
           grow: (...growth) => disk.grow(...growth),
           disconnectClients: () => server.disconnect(),
+          setScanned: (isScanned) => server.setScanned(isScanned),
         };
       },
       activity: () => vm.activity(),

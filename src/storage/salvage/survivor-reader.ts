@@ -94,7 +94,9 @@ export class SurvivorReader implements DiskReader {
     return bytes?.subarray(lead, lead + length) ?? new Uint8Array(length);
   }
 
-  async zeroBytes(from: number, length: number): Promise<number> {
+  async zeroBytes(from: number, asked: number): Promise<number> {
+    // Stripes take a step for each MiB, and most steps wait for nothing.
+    const length = this.#source.stripes.length === 1 ? asked : Math.min(asked, 2 ** 30);
     for (let at = 0; at < length; ) {
       const extent = this.#extentAt(from + at, length - at);
       const zeros = (await this.#nextData(extent)) - extent.offset;

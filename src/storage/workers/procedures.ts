@@ -205,6 +205,7 @@ export interface DiskProcedures {
   holdReads(server: Handle): Promise<void>;
   attach(server: Handle, disk: Handle): void;
   dropClients(server: Handle): void;
+  setScanned(server: Handle, isScanned: boolean): void;
   closeExport(server: Handle): Promise<void>;
 }
 

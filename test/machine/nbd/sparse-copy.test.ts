@@ -7,11 +7,13 @@ import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { HoldfastError } from '../../../src/model/errors.ts';
 import { createStreams } from '../../../src/platform/net/streams.ts';
+import { createLocalNbd } from '../../../src/storage/export/local-nbd.ts';
 import { serveNbd } from '../../../src/storage/export/nbd/server.ts';
 import { createExportCopier } from '../../../src/storage/export/nbd/sparse-copy.ts';
 import { patiently } from '../patience.ts';
 import { MemoryLog } from './fixture.ts';
 import { MemoryDevice } from './memory-device.ts';
+import { ThinDevice } from './thin-device.ts';
 
 const MiB = 2 ** 20;
 const streams = createStreams();
@@ -69,4 +71,20 @@ it('skips holes unread, and fails if the source does, is missing, or hangs until
   source.device.holding = true;
   const until = vi.waitFor(() => expect(source.device.held).not.toEqual([]), patiently);
   await expect(copy({ ...job, until })).rejects.toThrow('was closed');
+});
+
+it("follows a hole of terabytes in QEMU's export up to each piece of data", async () => {
+  const folder = newFolder();
+  const [file, socket] = [join(folder, 'disk.qcow2'), join(folder, 'qemu.sock')];
+  const offsets = [2048, 9000, 30_000, 2 ** 20, 2 ** 21 - 1].map((at) => at * MiB);
+  execFileSync('qemu-img', ['create', '-q', '-f', 'qcow2', file, '2T']);
+  execFileSync('qemu-io', ['-tunsafe', ...offsets.map((at) => `-cwrite -P 1 ${at} 64k`), file]);
+  const server = spawn('qemu-nbd', ['-r', '-k', socket, file]);
+  onTestFinished(() => void server.kill('SIGKILL'));
+  await vi.waitFor(() => expect(existsSync(socket)).toBe(true), patiently);
+  const [device, to] = [new ThinDevice(2 ** 41), { socket: join(folder, 'to'), exportName: '' }];
+  const target = await createLocalNbd(streams, new MemoryLog()).serve(to, device);
+  onTestFinished(() => target.close());
+  await copy({ ...endless, from: { socket, exportName: '' }, to });
+  expect(new Set(device.grains.keys())).toEqual(new Set(offsets));
 });

@@ -105,6 +105,11 @@ function disksOf(
           .slice((offset % segmentBytes) / chunkBytes)
           .map((flags) => ({ length: chunkBytes, flags }));
       },
+      async zeroBytes(offset, length) {
+        const next = await map.nextWithData(Math.floor(offset / segmentBytes)).catch(fail);
+        return Math.max(0, Math.min(length, next * segmentBytes - offset));
+      },
+      cleanBytes: async () => 0, // `zeroBytes` costs no more
       close() {},
     };
   };

@@ -49,7 +49,23 @@ export async function* differences(
     return ids;
   }
 
-  for (let index = 0; index * segmentBytes < sizeBytes; index++) {
+  /** The first segment from `index` on that may have data, in the backup or on the disk. */
+  async function nextUsed(index: number): Promise<number> {
+    const start = index * segmentBytes;
+    const wanted = await map.nextWithData(index);
+    if (wanted === index || start >= sizeBytes) return index;
+    const known = (await baseMap?.nextWithData(index).catch(nullIfLost)) ?? null;
+    if (known !== null) return Math.min(wanted, known);
+    baseMap = null;
+    const empty = await client.zeroBytes(start, sizeBytes - start);
+    return Math.min(wanted, index + Math.floor(empty / segmentBytes));
+  }
+
+  for (
+    let index = await nextUsed(0);
+    index * segmentBytes < sizeBytes;
+    index = await nextUsed(index + 1)
+  ) {
     const wanted = await map.entriesOf(index);
     const known = await baseMap?.entriesOf(index).catch(nullIfLost);
     if (!known) baseMap = null;

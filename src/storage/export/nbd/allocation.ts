@@ -7,7 +7,7 @@
 
 import type { HoldfastError } from '../../../model/errors.ts';
 import { releaseBuffer } from '../../../ports/buffers.ts';
-import { commandFlag } from '../../../ports/nbd/wire.ts';
+
 import type { BlockDevice, Extent } from '../../block/block-device.ts';
 import { HoleSkipper } from '../../block/hole-skipper.ts';
 import { grainBytes, isAllZero, zeroRuns } from '../../block/zero-runs.ts';
@@ -23,15 +23,38 @@ const longExtentBytes = 4 * grainBytes;
 const samplesAtOnce = 16;
 const sampleBytes = 4096;
 
+type Found = (error: HoldfastError | null, extents: readonly Extent[]) => void;
+
+/** Passes on one extent, for a client that only skips zeros. Unlike `readExtents`, it does not search for the end of data. */
+export function leadingZeros(
+  device: BlockDevice,
+  offset: number,
+  length: number,
+  done: Found,
+): void {
+  const probe = {
+    offset,
+    length: Math.min(length, grainBytes - (offset % grainBytes)),
+    wantsOne: true,
+  };
+  device.emptyBytes(offset, length, (empty) => {
+    const bytes = empty >= length ? length : empty - ((offset + empty) % grainBytes);
+    if (bytes > 0) return done(null, [{ length: bytes, isZero: true }]);
+    readExtents(device, probe, (error, extents) => {
+      if (extents[0]?.isZero !== true || probe.length === length) done(error, extents);
+      else readExtents(device, { ...probe, length: Math.min(length, statusScanBytes) }, done);
+    });
+  });
+}
+
 /** Passes on the extents from `offset` on. There is at least one, and they cover a beginning of the range. */
 export function readExtents(
   device: BlockDevice,
-  request: { readonly offset: number; readonly length: number; readonly flags: number },
-  done: (error: HoldfastError | null, extents: readonly Extent[]) => void,
+  request: { readonly offset: number; readonly length: number; readonly wantsOne: boolean },
+  done: Found,
 ): void {
-  if (device.allocation) return device.allocation(request.offset, request.length, done);
   const end = request.offset + request.length;
-  const wantsOne = (request.flags & commandFlag.reqOne) !== 0;
+  const { wantsOne } = request;
   const holes = new HoleSkipper((offset, length, found) =>
     device.emptyBytes(offset, length, found),
   );

@@ -10,10 +10,16 @@ import { HoldfastError } from '../../../model/errors.ts';
 import type { IoCounters } from '../../../model/monitoring/disk-io.ts';
 import { releaseBuffer } from '../../../ports/buffers.ts';
 import type { Log } from '../../../ports/log.ts';
-import { command, commandFlag, type NbdExport, nbdError } from '../../../ports/nbd/wire.ts';
+import {
+  command,
+  commandFlag,
+  longContext,
+  type NbdExport,
+  nbdError,
+} from '../../../ports/nbd/wire.ts';
 import type { Stream } from '../../../ports/streams.ts';
 import type { BlockDevice, Extent } from '../../block/block-device.ts';
-import { readExtents, statusScanBytes } from './allocation.ts';
+import { leadingZeros, readExtents, statusScanBytes } from './allocation.ts';
 import { NbdProtocol, type NbdRequest, type ParserState } from './protocol.ts';
 import { Replies } from './replies.ts';
 
@@ -35,7 +41,12 @@ export const connectionBounds = {
 
 const changing = new Set<number>([command.write, command.trim, command.writeZeroes]);
 
+/** A mirror job scans its source in requests of 2 GiB, and asks about 16 MiB at most while it copies. */
+const minScanBytes = 2 ** 30;
+
 export interface SharedCounters {
+  /** See `NbdServer.setScanned`. */
+  isScanned: boolean;
   inFlightBytes: number;
   requests: number;
   readonly io: IoCounters;
@@ -295,20 +306,29 @@ export class Connection {
         return;
       }
       case command.blockStatus:
-        if (this.#protocol.wantsChanges) return this.#answerChanges(request);
-        readExtents(this.#device, request, (error, extents) =>
-          this.#finish(request, error, null, extents),
-        );
-        return;
+        return this.#answerStatus(request);
       default:
         this.#device.flush(finish);
     }
   }
 
-  #answerChanges(request: NbdRequest): void {
-    const extents = this.#device.dirtyBitmap?.extents(request.offset, request.length) ?? [];
+  #answerStatus(request: NbdRequest): void {
+    const { offset } = request;
+    const { hasLongContext, wantsChanges } = this.#protocol;
+    const isToEnd = hasLongContext && request.length === longContext.requestBytes;
+    const length = isToEnd ? this.#device.sizeBytes - offset : request.length;
     const wantsOne = (request.flags & commandFlag.reqOne) !== 0;
-    this.#finish(request, null, null, wantsOne ? extents.slice(0, 1) : extents);
+    const finish = (error: HoldfastError | null, extents: readonly Extent[]) =>
+      this.#finish(request, error, null, extents);
+    if (wantsChanges)
+      finish(null, this.#device.dirtyBitmap?.extents(offset, length, wantsOne) ?? []);
+    else if (this.#device.allocation) this.#device.allocation(offset, length, finish);
+    else if (hasLongContext && wantsOne) leadingZeros(this.#device, offset, length, finish);
+    else readExtents(this.#device, { offset, length, wantsOne }, finish);
+  }
+
+  #hasBareHoles({ length }: NbdRequest): boolean {
+    return this.#shared.isScanned && length >= minScanBytes && !this.#protocol.hasLongContext;
   }
 
   #count(request: NbdRequest): void {
@@ -337,7 +357,7 @@ export class Connection {
       this.#count(request);
       if (request.bytes !== null) releaseBuffer(request.bytes);
       if (bytes !== null) this.#readData.push(bytes);
-      if (extents !== null) this.#replies.extents(request, extents);
+      if (extents !== null) this.#replies.extents(request, extents, this.#hasBareHoles(request));
       else if (bytes === null) this.#replies.done(request, structured);
       else this.#replies.data(request, bytes, structured);
     } else if (error.code === 'stopped' || error.code === 'fenced') {

@@ -7,6 +7,7 @@ import {
   blockSizes,
   handshakeFlag,
   info,
+  longContext,
   magic,
   type NbdExport,
   option,
@@ -22,6 +23,8 @@ export interface Agreement {
   allocationOf: string | null;
   /** The chosen context is the dirty bitmap. */
   wantsChanges?: boolean;
+  /** It was chosen in its long form: see `longContext`. */
+  isLong?: boolean;
   /** The client does not want the 124 zeroes after NBD_OPT_EXPORT_NAME. */
   noZeroes: boolean;
 }
@@ -160,7 +163,10 @@ function answerMetaContext(
   const changes = queries.find((query) => query === disk.changesContext);
   if (isSet) agreement.wantsChanges = changes !== undefined;
   if (changes !== undefined || queries.some(isMeant) || (!isSet && queries.length === 0)) {
-    const context = textEncoder.encode(changes ?? baseAllocation.name);
+    const plain = changes ?? baseAllocation.name;
+    const isLong = isSet && queries.includes(longContext.prefix + plain);
+    if (isSet) agreement.isLong = isLong;
+    const context = textEncoder.encode(isLong ? longContext.prefix + plain : plain);
     const id = isSet ? baseAllocation.id : 0; // of a list it means nothing
     const chosen = new Bytes(4 + context.length).u32(id).raw(context).bytes;
     parts.push(reply(code, optionReply.metaContext, chosen));

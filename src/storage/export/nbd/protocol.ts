@@ -141,6 +141,10 @@ export class NbdProtocol {
     return this.#agreement.wantsChanges === true;
   }
 
+  get hasLongContext(): boolean {
+    return this.#agreement.isLong === true;
+  }
+
   /** Number of bytes that were pushed and not parsed yet. */
   get backlogBytes(): number {
     return this.#intake.available;

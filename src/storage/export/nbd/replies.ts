@@ -60,16 +60,19 @@ export class Replies {
     } else this.#simple(request, 0);
   }
 
-  /** Success of a block status request: tells what the blocks from its offset on are. */
-  extents(request: NbdRequest, extents: readonly Extent[]): void {
+  /** Success of a block status request: tells what the blocks from its offset on are. A bare hole lacks the flag
+   * that it reads as zeros. */
+  extents(request: NbdRequest, extents: readonly Extent[], hasBareHoles: boolean): void {
     this.#chunk(request, chunkType.blockStatus, chunkFlagDone, 4 + 8 * extents.length);
     this.#reserve(4);
     this.#u32(baseAllocation.id);
     for (const { length, isZero, isDirty } of extents) {
       this.#reserve(8);
-      this.#u32(length);
-      if (isDirty === true) this.#u32(dirtyFlag);
-      else this.#u32(isZero ? baseAllocation.hole | baseAllocation.zero : 0);
+      this.#u32(length % 2 ** 32);
+      this.#u16(Math.floor(length / 2 ** 32)); // 0 except in a `longContext`
+      if (isDirty === true) this.#u16(dirtyFlag);
+      else if (isZero && hasBareHoles) this.#u16(baseAllocation.hole);
+      else this.#u16(isZero ? baseAllocation.hole | baseAllocation.zero : 0);
     }
   }
 

@@ -44,6 +44,9 @@ export interface NbdServer {
   readonly io: Readonly<IoCounters>;
   /** Drops the clients, which learn the device's present size when they reconnect. */
   disconnect(): void;
+  /** While this is set, the scan of QEMU's mirror job finds holes unallocated, and the job leaves them out. See
+   * docs/internals/protocols/disk-move.md, "Empty space". */
+  setScanned(isScanned: boolean): void;
   /**
    * Disconnects all clients and stops listening. From the call on nothing more reaches the device. What the device has
    * begun completes, and its results are dropped. Clients must repeat unanswered requests; QEMU does so when the export
@@ -104,6 +107,9 @@ export async function serveNbd(options: NbdServerOptions): Promise<MovableNbdSer
     get inFlight() {
       return [...connections].reduce((sum, one) => sum + one.inFlight, 0);
     },
+    setScanned(isScanned) {
+      shared.isScanned = isScanned;
+    },
     disconnect() {
       for (const connection of [...connections]) connection.destroy();
     },
@@ -130,7 +136,12 @@ class Clients {
   constructor(options: NbdServerOptions) {
     const { device } = options;
     const io = { reads: 0, readBytes: 0, writes: 0, writtenBytes: 0 };
-    this.shared = options.clients?.shared ?? { inFlightBytes: 0, requests: 0, io };
+    this.shared = options.clients?.shared ?? {
+      inFlightBytes: 0,
+      requests: 0,
+      io,
+      isScanned: false,
+    };
     this.#options = options;
     this.#disk = {
       name: options.exportName,

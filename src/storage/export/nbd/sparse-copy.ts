@@ -1,5 +1,5 @@
 // Copies one NBD export to another that reads as zeros. Zeros are not written. The source is asked for its holes only
-// after a piece of zeros, because the built-in store answers that question by reading the data.
+// near other zeros, so that dense data costs no questions.
 
 import { HoldfastError } from '../../../model/errors.ts';
 import { NbdClient } from '../../../ports/nbd/client.ts';
@@ -11,7 +11,6 @@ import { zeroRuns } from '../../block/zero-runs.ts';
 const defaultPieceBytes = 2 ** 20;
 /** Pieces in flight. This bounds the memory. */
 const depth = 4;
-const maxStatusBytes = 2 ** 30;
 
 export function createExportCopier(streams: Streams): CopyExport {
   return async ({ from, to, onProgress, until, flush }) => {
@@ -33,7 +32,7 @@ export function createExportCopier(streams: Streams): CopyExport {
     try {
       const source = 'read' in from ? from : await connect(from);
       const target = await connect(to);
-      await copy(source, target, onProgress);
+      await copySparsely(source, target, onProgress);
       if (flush === true) await target.flush();
     } finally {
       end();
@@ -41,7 +40,7 @@ export function createExportCopier(streams: Streams): CopyExport {
   };
 }
 
-async function copy(
+export async function copySparsely(
   source: DiskReader,
   target: NbdClient,
   onProgress: (doneBytes: number) => void,
@@ -51,30 +50,35 @@ async function copy(
     const text = `A disk of ${sizeBytes} bytes does not fit into one of ${target.sizeBytes}`;
     throw new HoldfastError('conflict', text, { hint: 'Run the command again.' });
   }
-  /** Resolves with whether the piece is all zeros. */
+  /** Resolves with whether the piece ends with zeros. */
   async function copyPiece(offset: number, length: number): Promise<boolean> {
     const bytes = await source.read(offset, length);
-    const data = zeroRuns(bytes, offset).filter(({ isZero }) => !isZero);
+    const runs = zeroRuns(bytes, offset);
+    const data = runs.filter(({ isZero }) => !isZero);
     await Promise.all(
       data.map(({ at, length }) => target.write(offset + at, bytes.subarray(at, at + length))),
     );
     source.release?.(bytes);
-    return data.length === 0;
+    return runs.at(-1)?.isZero === true;
   }
   const inFlight: Promise<boolean>[] = [];
   let mayBeHole = true;
+  let piecesSinceHole = depth;
   for (let offset = 0; offset < sizeBytes; onProgress(offset)) {
     const left = sizeBytes - offset;
-    const zeros = mayBeHole ? await source.zeroBytes(offset, Math.min(left, maxStatusBytes)) : 0;
+    const zeros = mayBeHole ? await source.zeroBytes(offset, left) : 0;
     // Whole pieces only, so that requests stay aligned.
     const skipped = zeros === left ? left : zeros - (zeros % pieceBytes);
     offset += skipped;
+    if (skipped > 0) piecesSinceHole = 0;
     if (skipped > 0) continue;
+    piecesSinceHole += 1;
     const piece = copyPiece(offset, Math.min(left, pieceBytes));
     piece.catch(() => undefined); // awaited below, unless an earlier one fails
     inFlight.push(piece);
     offset += Math.min(left, pieceBytes);
-    mayBeHole = inFlight.length === depth && (await inFlight.shift()) === true;
+    const hasMetZeros = inFlight.length === depth && (await inFlight.shift()) === true;
+    mayBeHole = hasMetZeros || piecesSinceHole < depth;
   }
   await Promise.all(inFlight);
 }

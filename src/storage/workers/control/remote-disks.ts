@@ -260,6 +260,7 @@ export class RemoteDisks implements DataPlane {
         return known.status.io;
       },
       disconnect: () => void seat.call('dropClients'),
+      setScanned: (isScanned) => void seat.call('setScanned', isScanned),
       close: () => {
         this.#exports.delete(handle);
         known.disk = null;

@@ -128,6 +128,7 @@ export class WorkerDisks {
       },
       holdReads: async (server) => this.#parked.get(server)?.holdReads(),
       dropClients: (handle) => this.#servers.get(handle)?.disconnect(),
+      setScanned: (handle, isScanned) => this.#servers.get(handle)?.setScanned(isScanned),
       attach: (server, handle) => {
         const disk = this.#disks.get(handle);
         if (disk !== undefined) this.#parked.get(server)?.attach(disk);

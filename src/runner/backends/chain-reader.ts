@@ -1,0 +1,81 @@
+// Reads a chain of layers through the hypervisor, but finds its empty space from the objects themselves: a range is empty
+// if it is so in the base, and a gap in every layer. QEMU would ask the base once for each 32 MiB.
+
+import type {
+  ChainExport,
+  ChainExportRequest,
+  LayerFormat,
+  ServedObject,
+} from '../../ports/hypervisor/disk-layers.ts';
+import type { ExportAddress } from '../../storage/api/export-copy.ts';
+import type { DiskReader, LocalNbd } from '../../storage/api/local-nbd.ts';
+
+/** The hypervisor is asked about so much at most. Only it knows that a layer has zeroed what lies below. */
+const maxAskedBytes = 32 * 2 ** 20;
+
+type Reader = DiskReader & { close(): void };
+
+/** `served` is the hypervisor's export of the chain. */
+export async function readChain(
+  nbd: LocalNbd,
+  format: LayerFormat | undefined,
+  chain: readonly ServedObject[],
+  served: ExportAddress,
+): Promise<Reader> {
+  const whole = await nbd.connect(served);
+  if (format?.gapsOf === undefined) return whole;
+  const objects: Reader[] = [];
+  const close = (): void => {
+    for (const reader of [whole, ...objects]) reader.close();
+  };
+  try {
+    for (const { socket, name } of chain)
+      objects.push(await nbd.connect({ socket, exportName: name }));
+  } catch (error) {
+    close();
+    throw error;
+  }
+  const base = objects[0] as Reader;
+  const layers = objects.slice(1).map(format.gapsOf);
+  async function emptyBytes(offset: number, length: number): Promise<number> {
+    const gap = Math.min(length, ...(await Promise.all(layers.map((one) => one.lengthAt(offset)))));
+    // The disk may have grown since the first snapshot.
+    const inBase = Math.min(gap, base.sizeBytes - offset);
+    return inBase > 0 ? base.zeroBytes(offset, inBase) : gap;
+  }
+  return {
+    sizeBytes: whole.sizeBytes,
+    read: (offset, length) => whole.read(offset, length),
+    // A layer may hide what is unreadable below it, so the hypervisor decides what is an error.
+    zeroBytes: async (offset, length) =>
+      (await emptyBytes(offset, length).catch(() => 0)) ||
+      whole.zeroBytes(offset, Math.min(length, maxAskedBytes)),
+    close,
+  };
+}
+
+/** Like `format.serve`, but a read-only chain is served from `readChain`. The hypervisor then listens at `innerSocket`. */
+export async function serveSparsely(
+  nbd: LocalNbd,
+  format: LayerFormat | undefined,
+  request: ChainExportRequest,
+  innerSocket: () => string,
+): Promise<ChainExport | undefined> {
+  if (!request.readOnly || format?.serve === undefined || format.gapsOf === undefined)
+    return format?.serve?.(request);
+  const inner = { ...request, socket: innerSocket() };
+  const served = await format.serve(inner);
+  const opened: { close(): unknown }[] = [served];
+  const close = async (): Promise<void> => {
+    for (const one of opened) await Promise.allSettled([one.close()]);
+  };
+  try {
+    const reader = await readChain(nbd, format, request.chain, inner);
+    opened.unshift(reader);
+    opened.unshift(await nbd.serve(request, reader));
+    return { ended: served.ended, flush: () => served.flush(), close };
+  } catch (error) {
+    await close();
+    throw error;
+  }
+}
