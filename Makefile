@@ -162,7 +162,7 @@ $(BENCHMARKS:%=bench-%): bench-%: build
 	@$(RUN) $(NODE_FLAGS) bench/$*.ts $(ARGS)
 
 bench-api bench-failover bench-neighbour bench-snapshots bench-stalls bench-standby bench-web: packages-test
-bench-failover bench-neighbour bench-resize bench-snapshots bench-stalls bench-standby: guest
+bench-failover bench-neighbour bench-resize bench-snapshots bench-sparse bench-stalls bench-standby: guest
 bench-storage: packages-bench $(if $(filter guest,$(ARGS)),guest)
 ifneq ($(filter --s3,$(ARGS)),)
 bench-backup: packages-bench minio

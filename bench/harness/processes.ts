@@ -113,3 +113,14 @@ export const childrenOf = ({ pid }: Process): number[] =>
 export function memoryMiB({ pid }: Process, field: 'VmRSS' | 'VmHWM'): number {
   return Number(readOrNull(`/proc/${pid}/status`)?.match(`${field}:\\s+(\\d+)`)?.[1] ?? 0) / 1024;
 }
+
+/** Processor time of a process and of all its descendants, also those that have ended. */
+export function familyCpuUs({ pid }: Process): number {
+  const text = readOrNull(`/proc/${pid}/stat`) ?? '';
+  const ticks = text
+    .slice(text.lastIndexOf(')') + 2)
+    .split(' ')
+    .slice(11, 15);
+  const ownUs = (ticks.reduce((sum, one) => sum + Number(one), 0) / ticksPerSecond) * 1e6;
+  return childrenOf({ pid }).reduce((sum, child) => sum + familyCpuUs({ pid: child }), ownUs);
+}
