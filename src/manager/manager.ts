@@ -189,6 +189,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     // Observation
     tasks: context.tasks,
     stats: new LoadStats(context),
+    ioWorkers: ioWorkersOf.bind(null, context),
     ...createObservers(context, capacity, parts.history),
     history: parts.history,
     recoveries: () => ha.recoveries(),
