@@ -91,6 +91,8 @@ function diskRequests(context: ManagerContext) {
     eachObject: eachObject.bind(null, context),
     object: findObject.bind(null, context),
     conversion: conversionOf.bind(null, context),
+    repairs: new Repairs(context),
+    ioWorkers: ioWorkersOf.bind(null, context),
   };
 }
 
@@ -175,7 +177,6 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     removeHost: removal.remove.bind(removal),
     deviceDrains: new DeviceDrains(context),
     encryption: new DeviceEncryption(context),
-    repairs: new Repairs(context),
     pools: new DevicePools(background),
     prepareRestart: (forMs: number) => runner.prepareRestart(forMs),
     maintenance: parts.downtime.maintenance,
@@ -189,7 +190,6 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     // Observation
     tasks: context.tasks,
     stats: new LoadStats(context),
-    ioWorkers: ioWorkersOf.bind(null, context),
     ...createObservers(context, capacity, parts.history),
     history: parts.history,
     recoveries: () => ha.recoveries(),

@@ -1,9 +1,8 @@
 // The schema of a host's I/O workers: the threads that carry its disk I/O.
 
-import { Type } from 'typebox';
 import { closed, type Infer, integer, number, objects, text } from '../common.ts';
 
-const IoWorkerSchema = closed({
+export const IoWorkerSchema = closed({
   index: integer('The number of the worker on its host, from 0.'),
   load: number(
     'The share of the last 5 seconds in which it was busy, from 0 to 1. It includes the replicas that other hosts write to.',
@@ -15,5 +14,4 @@ const IoWorkerSchema = closed({
   }),
 });
 
-export const IoWorkersSchema = Type.Array(IoWorkerSchema);
 export type IoWorkerReply = Infer<typeof IoWorkerSchema>;

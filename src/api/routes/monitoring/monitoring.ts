@@ -1,7 +1,7 @@
 // Routes for monitoring systems and load balancers, the load of VMs and hosts, and the API's own description.
 // Metrics and probes have their conventional paths, outside `/v1`.
 
-import { IoWorkersSchema } from '../../../schema/monitoring/io-workers.ts';
+import { IoWorkerSchema } from '../../../schema/monitoring/io-workers.ts';
 import {
   ClusterLoadSchema,
   HostStatsSchema,
@@ -43,7 +43,8 @@ export const monitoringRoutes = {
   'GET /v1/hosts/:host/workers': {
     role: 'viewer',
     summary: 'List the I/O workers of a host, with their load and their disks.',
-    reply: IoWorkersSchema,
+    details: 'The host must be reachable.',
+    reply: [IoWorkerSchema],
   },
   'GET /v1/cluster/load': {
     role: 'viewer',

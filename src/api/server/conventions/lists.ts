@@ -19,12 +19,14 @@ interface Item {
   readonly label?: string;
   readonly kind?: string;
   readonly startedAt?: number;
+  readonly index?: number;
   readonly recovery?: { readonly failedAtMs: number };
 }
 
 const byNameAndId = ({ name = '', id = '' }: Item): string => `${nameKey(name)}\0${id}`;
 
 const sortKeys: Partial<Record<RouteKey, (item: Item) => string>> = {
+  'GET /v1/hosts/:host/workers': ({ index }) => String(index).padStart(3, '0'),
   'GET /v1/migrations': ({ startedAt = 0, id }) => `${timeKey(startedAt, 'asc')} ${id}`,
   'GET /v1/recoveries': ({ recovery, vm }) => `${timeKey(recovery?.failedAtMs ?? 0, 'asc')} ${vm}`,
   'GET /v1/objects': ({ vmName = '', vm, kind, label = '' }) =>
