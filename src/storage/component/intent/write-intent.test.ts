@@ -165,6 +165,27 @@ describe('the write-intent records', () => {
     expect(stored()).toBe(1);
   });
 
+  it('vouch for every fifth message while all is held, and at once when the writes end', async () => {
+    const { intent, endTurn } = counted(4096);
+    const vouch = vi.fn<() => Promise<void>>(async () => {});
+    intent.vouch = vouch;
+    const clear = async (half: number) => {
+      const quiet = new RegionSet();
+      quiet.addRange(256 * half, 256 * (half + 1));
+      intent.clear(quiet);
+      await new Promise(setImmediate);
+      endTurn();
+    };
+    for (let second = 0; second < 14; second += 1) {
+      if (second === 4) vouch.mockClear();
+      intent.set(0, 512 * MiB, () => {});
+      await clear(second % 2);
+    }
+    expect(vouch).toHaveBeenCalledTimes(2);
+    await clear(0);
+    expect(vouch).toHaveBeenCalledTimes(3);
+  });
+
   it('let writes through on a device that has no space for the piece log', async () => {
     const clock = new VirtualClock();
     const intent = await open(clock, new TestDisk(clock, bitmapOffset + bitmapBytes));

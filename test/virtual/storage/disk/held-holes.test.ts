@@ -18,6 +18,7 @@ const writeAll = (disk: DiskInHand, value: number, offsets: number[]) =>
 /** Host 3 writes, and has flushed the first 64 places. */
 async function busy(copies = 2, seed = 1): Promise<DiskInHand> {
   const disk = await DiskInHand.open({ hosts: 3, copies, sizeBytes, seed });
+  await disk.world.clock.until(() => disk.opened !== null);
   for (let round = 0; round < 4; round += 1) {
     await disk.wait(writeAll(disk, 1, places(16 * round, 16)));
     await disk.wait(disk.flush());
@@ -86,6 +87,22 @@ describe('first writes all over a thin disk', () => {
     await disk.run(5000);
     const written = places(0, 64).map((offset) => Math.floor(offset / MiB));
     expect(regions).toEqual(new Set(written));
+  });
+
+  it('make the resync of a crashed replica copy no hole', async () => {
+    const disk = await busy();
+    const { world } = disk;
+    await disk.wait(disk.write(2, placeOf(64), block));
+    world.crash(disk.host(1), true);
+    await disk.writeAndFlush(2, placeOf(65), block);
+    const regions = copied(disk);
+    world.startHost(disk.host(1));
+    await world.clock.until(() => world.isWhole(), 20_000);
+    expect(regions).toEqual(new Set(places(0, 66).map((offset) => Math.floor(offset / MiB))));
+    world.crash(disk.host(2), true);
+    expect(await disk.wait(Promise.all(places(63, 3).map((at) => disk.read(at))))).toEqual([
+      1, 2, 2,
+    ]);
   });
 
   it('are the same on both replicas after a crash, if they have reached only one', async () => {
