@@ -110,6 +110,8 @@ class Ring {
     this.#sqe.setUint8(1, sqeAsync);
     this.#poll = koffi.node.poll(fd, { readable: true }, () => this.#onReadable());
     this.#poll.unref();
+    // koffi aborts the process if it calls back into a thread that an exception is ending, and nobody logs the cause.
+    process.once('exit', () => this.#poll.stop());
   }
 
   read(fd: number, offset: number, target: Uint8Array, done: Done): boolean {

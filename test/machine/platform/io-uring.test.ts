@@ -118,3 +118,21 @@ it.each([
   const args = ['--input-type=module', '-e', script];
   expect(String(execFileSync(process.execPath, args, { env }))).toBe('content\n');
 });
+
+it.runIf(hasRing)('reports the exception of a thread that has a read in flight', () => {
+  const source = resolve(import.meta.dirname, '../../../src/platform/linux/io-uring.ts');
+  const thread = `import('${source}').then(({ readByRing }) => {
+    const fd = require('node:fs').openSync('${source}');
+    const read = () => readByRing(fd, 0, new Uint8Array(512), read);
+    read();
+    setTimeout(() => {
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 50); // the read completes
+      throw new Error('a bug');
+    }, 10);
+  })`;
+  const script = `
+    require('koffi');
+    new (require('node:worker_threads').Worker)(${JSON.stringify(thread)}, { eval: true })
+      .on('error', ({ message }) => console.log(message));`;
+  expect(run(process.execPath, '-e', script)).toBe('a bug');
+});
