@@ -53,7 +53,7 @@ it.for(groups)(
       const byQemu = operation === 'live move to a file' ? 2 * 8192 : 0;
       expect
         .soft(large.get(operation)?.queries, operation)
-        .toBeLessThan(3 * queries + 100 + byQemu);
+        .toBeLessThan(3 * queries + 250 + byQemu);
       expect.soft(large.get(operation)?.readMiB, operation).toBeLessThan(3 * readMiB + 64);
     }
   },

@@ -46,7 +46,7 @@ export class ThinDisks {
   readonly #sizeBytes: number;
   readonly #measure: Meter;
   readonly #isChecked: boolean;
-  /** The byte that fills each MiB of data, by its offset. The first MiB belongs to the guest. */
+  /** The byte that fills each MiB of data, by its offset. The first 65 MiB belong to the guest. */
   readonly #content = new Map<number, number>();
 
   /** `isChecked`: the bytes of each result are checked. */
@@ -132,7 +132,7 @@ export class ThinDisks {
     await this.#checkCopy();
   }
 
-  /** A whole pass of each host. */
+  /** A whole pass of the disk's host. */
   async scrub(): Promise<void> {
     const hosts = [...this.cluster.daemons.keys()];
     const restart = async (scrubInterval: string): Promise<void> => {
@@ -152,10 +152,15 @@ export class ThinDisks {
       for (; ; await sleep(1000)) {
         const waitedMs = performance.now() - beganMs;
         const scrub = (await api.hosts()).find(({ name }) => name === host)?.devices?.[0]?.scrub;
-        if (scrub?.completed && scrub.ageMs < waitedMs) return assert.deepEqual(scrub.skipped, []);
+        if (scrub?.completed && scrub.ageMs + 1000 < waitedMs)
+          return assert.deepEqual(scrub.skipped, []);
       }
     }
-    const nextPass = () => Promise.all(hosts.map((one) => passOf(this.cluster.api(one), one)));
+    const { components } = await this.cluster
+      .api(host)
+      .call('GET /v1/objects/:object', { object: 'db/disk0' });
+    const owner = String(components[0]?.host);
+    const nextPass = () => passOf(this.cluster.api(owner), owner);
     await restart('5s');
     await nextPass();
     await this.#measure('scrub', nextPass);
@@ -168,7 +173,7 @@ export class ThinDisks {
       await until('the snapshot is taken', async () =>
         (await api.call('GET /v1/tasks')).tasks.every(({ endedAt }) => endedAt !== null),
       );
-      if (index % 10 === 5) await this.#write([index / 100, index], [(index + 10) / 100, 0]);
+      if (index % 10 === 5) await this.#write([(index + 10) / 100, index], [index / 100, 0]);
     }
     await this.#readLayers('32 snapshots');
     await this.#step('removal of 1 of 32 snapshots', 'snapshot remove db s15');
@@ -183,7 +188,7 @@ export class ThinDisks {
     await this.#tools.done(
       'qemu-io',
       ...this.#changes([
-        [0.01, 1],
+        [0.1, 1],
         [0.3, 2],
         [0.7, 3],
         [1, 4],
@@ -270,7 +275,7 @@ export class ThinDisks {
     const map: { start: number; length: number; zero: boolean }[] = JSON.parse(
       await this.#tools.done('qemu-img', 'map', '--output=json', `-f${format}`, file),
     );
-    const data = map.filter(({ start, zero }) => !zero && start >= MiB);
+    const data = map.filter(({ start, zero }) => !zero && start >= 65 * MiB);
     const wanted = [...this.#content.values()].filter((byte) => byte !== 0);
     assert.equal(
       data.reduce((sum, { length }) => sum + length, 0),
