@@ -32,7 +32,7 @@ export interface Absence {
   isAnythingGone(): boolean;
 }
 
-export function createAbsence(options: {
+interface AbsenceOptions {
   readonly clock: Clock;
   readonly timings: Timings;
   readonly usage: Usage;
@@ -40,7 +40,9 @@ export function createAbsence(options: {
   readonly members: () => readonly HostId[];
   /** The host is in maintenance and keeps its data. */
   readonly isExpectedBack?: (host: HostId) => boolean;
-}): Absence {
+}
+
+export function createAbsence(options: AbsenceOptions): Absence {
   const { clock, timings, heartbeats } = options;
   /** This host has received no heartbeat before this time. */
   const startedAtMs = clock.now();
