@@ -98,8 +98,8 @@ export class FolderFiles {
     try {
       if (this.#isClosed) throw new Error(`${this.#where.folder} is closed`);
       const { bsize, blocks, bfree, bavail, files, ffree } = statfsSync(this.#root);
-      // Without a free inode no file can be created; some file systems do not count inodes.
-      const hasInodes = files === 0 || ffree > 0;
+      // A new replica needs two inodes, and a probe of the device one. Some file systems do not count inodes.
+      const hasInodes = files === 0 || ffree >= 3;
       // Counted like `df` does: space that is reserved for root or by a quota cannot be used.
       return {
         totalBytes: bsize * (blocks - bfree + bavail),
