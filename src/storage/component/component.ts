@@ -140,7 +140,7 @@ class Component implements OpenComponent {
   noteVersions(token: string, stamp: Partial<Stamp>): void {
     if (token !== this.token) return;
     this.parts.logged?.note(stamp);
-    if (stamp.version !== undefined) this.parts.intent.holes.isAllowed = stamp.isMirrored === true;
+    if (stamp.version !== undefined) this.parts.intent.allowHoles(stamp.isMirrored === true);
   }
 
   fence(fence: Fence): Promise<FenceResult> {
@@ -354,7 +354,6 @@ class Component implements OpenComponent {
       );
     }
     this.token = null; // from here on no request of an older writer begins
-    intent.holes.isAllowed = false;
     if (!inFlight.isIdle) await new Promise<void>((resolve) => inFlight.idle(resolve));
     if (!reading.isIdle) await new Promise<void>((resolve) => reading.idle(resolve));
     // The component may have been reopened meanwhile, and then the header belongs to the new instance. That does not
@@ -362,6 +361,7 @@ class Component implements OpenComponent {
     if (this.blocks.isClosed) throw this.closedMeanwhile();
     // A new writer did not issue the writes that failed.
     if (compareFences(fence, header.meta.fence) > 0) this.unreportedErrors.clear();
+    intent.allowHoles(false);
     await header.change({ fence });
     this.token = newToken();
     const { formerDamage } = this;

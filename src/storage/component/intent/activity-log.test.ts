@@ -81,10 +81,4 @@ describe('the activity log', () => {
     expect(log.holes.held.next(32 * GiB)).toBeNull();
     expect(log.holes.held.size).toBeGreaterThan(31 * GiB);
   });
-
-  it('releases the holes when the other replica has left', async () => {
-    const log = await withHoles(32 * GiB);
-    log.holes.isAllowed = false;
-    expect(log.age(RegionSet.of([1])).size).toBe(32 * GiB);
-  });
 });

@@ -72,7 +72,6 @@ export class HeldHoles {
   /** Call this for each of the writer's messages. Returns the regions that are no longer held. */
   age(isEndOfPeriod: boolean): RegionSet {
     this.#firstWrites = 0;
-    if (!this.isAllowed) return this.releaseAll();
     const released = new RegionSet();
     for (const [index, zone] of this.#zones) {
       const isUnused = isEndOfPeriod && !zone.isUsed;

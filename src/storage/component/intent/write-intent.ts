@@ -140,7 +140,18 @@ export class WriteIntent {
     return this.#activity.isHolding;
   }
 
-  get holes(): Pick<HeldHoles, 'isAllowed' | 'wroteFirst'> {
+  /** See `HeldHoles.isAllowed`. */
+  allowHoles(isAllowed: boolean): void {
+    const { holes } = this.#activity;
+    if (holes.isAllowed === isAllowed) return;
+    holes.isAllowed = isAllowed;
+    const released = holes.releaseAll();
+    if (released.size === 0) return;
+    this.#release(released);
+    this.#writeBack(() => {});
+  }
+
+  get holes(): Pick<HeldHoles, 'wroteFirst'> {
     return this.#activity.holes;
   }
 

@@ -71,6 +71,14 @@ describe('first writes all over a thin disk', () => {
     expect(await waitsForMarks(await busy(1))).toBe(true);
   });
 
+  it('wait for their marks as soon as the other replica has left', async () => {
+    const disk = await busy();
+    disk.world.stopHost(disk.host(2));
+    await disk.writeAndFlush(1, placeOf(64), block);
+    await disk.run(10);
+    expect(await waitsForMarks(disk)).toBe(true);
+  });
+
   it('leave nothing held once they have ended', async () => {
     const disk = await busy();
     await disk.run(1000);
