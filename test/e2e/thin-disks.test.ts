@@ -1,4 +1,5 @@
-// Every operation asks and reads as much on a thin disk of 16 TiB as on one of 1 GiB with the same data.
+// Every operation asks and reads as much on a thin disk of 16 TiB as on one of 1 GiB with the same data, apart from
+// the costs that docs/reference/limits.md lists.
 //
 // @coveredBy test/machine/backup/thin.test.ts
 
@@ -34,7 +35,8 @@ async function costs(sizeBytes: number, parts: readonly Part[]) {
 const groups: Part[][] = [
   ['copies', 'backups', 'policies'],
   ['snapshots', 'moves', 'running'],
-  ['chain', 'scrub'],
+  ['chain'],
+  ['scrub'],
 ];
 
 it.for(groups)(
@@ -51,10 +53,14 @@ it.for(groups)(
     for (const [operation, { queries, readMiB }] of small) {
       // QEMU asks about 2 GiB at a time, and the disk has two stripes.
       const byQemu = operation === 'live move to a file' ? 2 * 8192 : 0;
+      // A pass and its audits open the replica several times. Each reads 20 MiB of marks and digests, with a seek for each MiB.
+      const byOpenings = operation === 'scrub' ? 16 * 20 : 0;
       expect
         .soft(large.get(operation)?.queries, operation)
-        .toBeLessThan(3 * queries + 250 + byQemu);
-      expect.soft(large.get(operation)?.readMiB, operation).toBeLessThan(3 * readMiB + 64);
+        .toBeLessThan(3 * queries + 250 + byQemu + byOpenings);
+      expect
+        .soft(large.get(operation)?.readMiB, operation)
+        .toBeLessThan(3 * readMiB + 64 + byOpenings);
     }
   },
 );
