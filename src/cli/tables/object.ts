@@ -87,6 +87,7 @@ function unreadableText({ unreadableRanges: ranges }: ObjectReply): string {
 
 function resyncText(resync: NonNullable<ObjectReply['resync']>): string {
   const { bytesDone, bytesLeft, bytesPerSecond, secondsLeft } = resync;
+  if (resync.isEstimating === true) return `${roundSize(bytesDone)} copied, estimating the rest`;
   const left = `${roundSize(bytesLeft)} of ${roundSize(bytesDone + bytesLeft)} left`;
   if (secondsLeft === null) return left;
   const time = secondsLeft < 120 ? `${secondsLeft} s` : `${Math.ceil(secondsLeft / 60)} min`;

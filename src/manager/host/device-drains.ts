@@ -124,7 +124,8 @@ export class DeviceDrains {
     const replicas = left
       .map(({ object, disk, sizeBytes, to, problem }) => {
         const resync = to === null ? null : (storage.object(object)?.resync ?? null);
-        const bytesLeft = Math.min(sizeBytes, resync?.bytesLeft ?? sizeBytes);
+        const isKnown = resync !== null && resync.isEstimating !== true;
+        const bytesLeft = isKnown ? Math.min(sizeBytes, resync.bytesLeft) : sizeBytes;
         const state = problem !== null ? 'blocked' : to !== null ? 'moving' : 'pending';
         return { disk, sizeBytes, bytesLeft, state, to, problem } as const;
       })

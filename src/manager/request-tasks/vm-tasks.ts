@@ -153,6 +153,7 @@ export function diskPolicyTask(
         return { policy: policyText(policy) };
       }
       if (resync === null) task.progress(problems.join('; '));
+      else if (resync.isEstimating === true) task.progress('Estimating what is left to copy');
       else {
         const { bytesDone, bytesLeft } = resync;
         task.progress(

@@ -68,6 +68,9 @@ export const ObjectViewSchema = closed({
     bytesLeft: integer('Bytes still to copy.'),
     bytesPerSecond: integer('Current rate.'),
     secondsLeft: integerOrNull('Estimated time left.'),
+    isEstimating: Type.Optional(
+      field(Type.Boolean(), 'What is left is not known yet, and `bytesLeft` is 0.'),
+    ),
   }),
   unreadableBytes: integer('Bytes that no replica can read.'),
   unreadableRanges: objects(

@@ -12,6 +12,8 @@ export interface Progress {
   readonly bytesPerSecond: number;
   /** Null: not known yet. */
   readonly secondsLeft: number | null;
+  /** The data has yet to be told from the holes, so `bytesLeft` says nothing about the work. */
+  readonly isEstimating?: boolean;
 }
 
 /** Measures one piece of work from its beginning. */
@@ -64,7 +66,8 @@ export class ProgressMeter {
     const leftBytes = this.totalBytes - this.doneBytes;
     if (this.expectedBytes === null) {
       const progress = progressOf(this.doneBytes, leftBytes, bytesPerSecond);
-      return this.isEstimating ? { ...progress, secondsLeft: null } : progress;
+      if (!this.isEstimating) return progress;
+      return { ...progress, bytesDone: copiedBytes, secondsLeft: null, isEstimating: true };
     }
     // The estimate may have been too low.
     const workBytes = Math.max(this.expectedBytes - copiedBytes, Math.ceil(copiedBytes / 50));
@@ -81,8 +84,8 @@ export function sumProgress(all: readonly Progress[]): Progress | null {
     sum((one) => one.bytesLeft),
     sum((one) => one.bytesPerSecond),
   );
-  const isEstimating = all.some((one) => one.secondsLeft === null && one.bytesPerSecond > 0);
-  return isEstimating ? { ...total, secondsLeft: null } : total;
+  const isEstimating = all.some((one) => one.isEstimating);
+  return isEstimating ? { ...total, secondsLeft: null, isEstimating } : total;
 }
 
 function progressOf(bytesDone: number, bytesLeft: number, bytesPerSecond: number): Progress {

@@ -65,7 +65,8 @@ export class InSyncSet {
       this.fenced();
       return;
     }
-    if (error?.code === 'disk-full') this.noteFull(replica, error);
+    const isFull = error?.code === 'disk-full';
+    if (isFull) this.noteFull(replica);
     const isAlive = options.isReachable(replica.component.host);
     if (replica.state === 'syncing') {
       // A timeout of a reachable host is inconclusive: the component reports the cause when it is reopened.
@@ -80,7 +81,7 @@ export class InSyncSet {
     else if (!this.state.options.gate.isOpen())
       replica.keepRetrying(); // the lease is not valid: nobody is served, and the replica may be back first
     else if (this.promoteReplacement(replica))
-      this.fail(replica, error?.message ?? 'it does not respond');
+      this.fail(replica, isFull ? 'its device is full' : (error?.message ?? 'it does not respond'));
     else {
       replica.keepRetrying();
       this.keepOthers(replica);
@@ -107,7 +108,7 @@ export class InSyncSet {
     if (isClosed || replica.state !== 'inSync') return false;
     // While the lease is not valid, no replica is evicted in favour of another.
     if (!options.gate.isOpen() || this.promoteReplacement(replica)) return false;
-    if (error.code === 'disk-full') this.noteFull(replica, error);
+    if (error.code === 'disk-full') this.noteFull(replica);
     return true;
   }
 
@@ -357,14 +358,15 @@ export class InSyncSet {
   /**
    * Reports a full device as an event. The device is tried twice a second, so most of its refusals are not reported.
    */
-  private noteFull(replica: Replica, error: HoldfastError): void {
+  private noteFull(replica: Replica): void {
     const { clock, name, onEvent } = this.state.options;
     const now = clock.now();
     replica.refusedAtMs = now;
     const reportedAtMs = this.fullReportedAtMs.get(replica.component.id);
     if (reportedAtMs !== undefined && now - reportedAtMs < fullEventIntervalMs) return;
     this.fullReportedAtMs.set(replica.component.id, now);
-    onEvent('full', `${name}: ${error.message}`);
+    const { host } = replica.component;
+    onEvent('full', `The replica of ${name} on ${host} has run out of space`, replica.component);
   }
 
   /** The writer no longer knows which replicas it may use, so it gives the disk up, like one that was fenced. HA then

@@ -45,7 +45,8 @@ export interface DiskOptions extends OpenContext {
   readonly onWritesLost: () => void;
   /** Called when another writer has opened the disk. */
   readonly onFenced: () => void;
-  readonly onEvent: (type: DiskEvent, text: string) => void;
+  /** The name of the device of `on`, which the disk does not know, is added to the text. */
+  readonly onEvent: (type: DiskEvent, text: string, on?: Component) => void;
   readonly gate: Gate;
   readonly budget: RepairBudget;
   readonly change: ChangeDisk;

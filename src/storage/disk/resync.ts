@@ -5,6 +5,7 @@ import { roundSize } from '../../model/quantities.ts';
 import type { Timer } from '../../ports/clock.ts';
 import { ProgressMeter } from '../api/progress.ts';
 import { isDamage } from '../block/messages.ts';
+import { minEstimatedBytes } from '../mirror/copy/resync-passes.ts';
 import type { Mirror } from '../mirror/mirror.ts';
 import type { OpenedReplicas } from '../mirror/open-replicas.ts';
 import type { Replica } from '../mirror/replica.ts';
@@ -141,8 +142,10 @@ export class Resyncer {
       const missed = mirror.dirtyRegions();
       missed.addAll(regions);
       const onPlanned = (bytes: number) => {
-        const what = `${missed.size} regions, ${roundSize(bytes)}`;
-        options.onEvent('resync', `Resyncing the replica of ${options.name} on ${host} (${what})`);
+        // Most of a large range may be holes.
+        const what =
+          bytes < minEstimatedBytes ? ` (${missed.size} regions, ${roundSize(bytes)})` : '';
+        options.onEvent('resync', `Resyncing the replica of ${options.name} on ${host}${what}`);
         this.state.unreadable.beginPass();
         attempt.meter = new ProgressMeter(clock, bytes);
         return attempt.meter;

@@ -5,6 +5,7 @@ import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import type { EventType } from '../../model/events.ts';
 import type { ObjectId, VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
+import type { Component } from '../../model/record.ts';
 import { components, type NamespaceRecord } from '../../model/record.ts';
 import { efivarsName } from '../../model/vm/firmware.ts';
 import { diskName, type ObjectDisk, objectDisks, specOf } from '../../model/vm/vm.ts';
@@ -48,6 +49,7 @@ export interface DiskOpenerOptions {
   ) => void;
   readonly deviceBackoff: DeviceBackoff;
   readonly failingReplicas: FailingReplicas;
+  readonly deviceName: (component: Component) => string | null;
   readonly ownLink: OwnLink;
 }
 
@@ -98,7 +100,14 @@ export class DiskOpener {
       // An open that finishes after it was cancelled may be fenced by a new start of its own VM. The lock is not lost
       // then.
       onFenced: () => void (isCancelled() || holder.lost(record.vm, epoch)),
-      onEvent: (type, text) => options.emit(`storage.${type}`, text, record),
+      onEvent: (type, text, on) => {
+        const device = on === undefined ? null : options.deviceName(on);
+        options.emit(
+          `storage.${type}`,
+          device === null ? text : `${text} on the device ${device}`,
+          record,
+        );
+      },
       onDeviceError: (store, startedAtMs) =>
         options.deviceBackoff.recordFailure(store, startedAtMs),
       failingReplicas: options.failingReplicas,

@@ -181,8 +181,9 @@ function hostFullness(devices: readonly DeviceView[]): Fullness {
 function overcommitOn(
   device: DeviceReport,
   { thresholds }: StoreReport,
-): Pick<PlacementDevice, 'overcommit'> {
-  const overcommit = device.isCapped === true ? undefined : thresholds?.overcommit;
+): Pick<PlacementDevice, 'overcommit' | 'isCapped'> {
+  if (device.isCapped === true) return { isCapped: true };
+  const overcommit = thresholds?.overcommit;
   return overcommit === undefined ? {} : { overcommit };
 }
 

@@ -205,7 +205,7 @@ export class ObjectViews {
   #resync(object: ObjectId): ObjectView['resync'] {
     const found = this.#options.resyncOf(object);
     if (found === null) return null;
-    const { bytesDone, bytesLeft, bytesPerSecond, secondsLeft } = found;
-    return { bytesDone, bytesLeft, bytesPerSecond, secondsLeft };
+    const { bytesDone, bytesLeft, bytesPerSecond, secondsLeft, isEstimating = false } = found;
+    return { bytesDone, bytesLeft, bytesPerSecond, secondsLeft, isEstimating };
   }
 }

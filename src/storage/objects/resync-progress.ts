@@ -20,6 +20,10 @@ export interface ResyncReports {
   stop(): void;
 }
 
+function shown(resync: ObjectResync): ObjectResync {
+  return resync.isEstimating === true ? { ...resync, bytesLeft: 0 } : resync;
+}
+
 export function createResyncReports(options: {
   readonly peer: Peer;
   readonly clock: Clock;
@@ -52,10 +56,10 @@ export function createResyncReports(options: {
   return {
     of(object) {
       const own = options.ownOf(object);
-      if (own !== null) return own;
+      if (own !== null) return shown(own);
       for (const { atMs, all } of told.values()) {
         const found = all.find((one) => one.object === object);
-        if (found !== undefined && clock.now() - atMs < staleAfterMs) return found;
+        if (found !== undefined && clock.now() - atMs < staleAfterMs) return shown(found);
       }
       return null;
     },

@@ -5,6 +5,7 @@ import type { HostId, StoreId } from '../../model/ids.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { type DiskRecord, stripeSizeBytes } from '../../model/record.ts';
 import { devicesAt, type PlacementHost, roomOn, withReplicasBuilt } from './offers.ts';
+import { cappedNote } from './shortage.ts';
 
 /** Throws `no-capacity`. A device that is not reachable is not judged: its replica is rebuilt if it cannot grow when it
  * returns. Only a thin disk is overcommitted, and only if it does not fit otherwise. */
@@ -28,9 +29,10 @@ export function checkGrowth(
     if (device === undefined || bytes <= 0 || bytes <= roomOn(device, shape)) continue;
     const room = roomOn(device, { ...shape, mayOvercommit: policy.thick !== true });
     if (bytes > room) {
+      const note = device.isCapped && policy.thick !== true ? cappedNote : '';
       throw new HoldfastError(
         'no-capacity',
-        `${name} needs ${roundSize(bytes)} more on ${host} to grow from ${roundSize(presentBytes)} to ${roundSize(sizeBytes)}; there is room for ${roundSize(Math.max(0, Math.floor(room)))}`,
+        `${name} needs ${roundSize(bytes)} more on ${host} to grow from ${roundSize(presentBytes)} to ${roundSize(sizeBytes)}; there is room for ${roundSize(Math.max(0, Math.floor(room)))}${note}`,
       );
     }
     isOvercommitted = true;

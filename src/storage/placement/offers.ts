@@ -20,6 +20,8 @@ export interface PlacementDevice {
   readonly fullAtPercent?: number;
   /** Absent: every replica must fit into the free space. */
   readonly overcommit?: Overcommit;
+  /** Its capacity is set in the configuration, which rules out `overcommit`. */
+  readonly isCapped?: true;
   /** What the components there may grow to, by the directory. */
   readonly placedBytes?: number;
   readonly components?: number;

@@ -191,6 +191,17 @@ describe('placement', () => {
     });
   });
 
+  it('says that a configured capacity rules out overcommit, if the disk is thin', () => {
+    const one = host(1, 5);
+    const hosts: PlacementHost[] = [
+      { ...one, devices: [{ ...one, class: 'fast', isCapped: true }] },
+    ];
+    const place = (mayOvercommit: boolean) => () =>
+      placeObject({ failuresToTolerate: 0, stripes: 1, mayOvercommit }, 10, hosts);
+    expect(place(true)).toThrow('a configured capacity is never overcommitted');
+    expect(place(false)).toThrow(/\(host-1\)$/);
+  });
+
   it('names no device class if the policy has none', () => {
     const bare = [1, 2, 3].map((index) => ({ ...host(index, 50), devices: [] }));
     const policy = { failuresToTolerate: 1, stripes: 1 };

@@ -103,13 +103,20 @@ function needs(name: string, sizeBytes: number, { deviceClass }: ReplicaShape): 
   return `${name} needs ${roundSize(sizeBytes)} free ${where}`;
 }
 
+export const cappedNote = ', because a device with a configured capacity is never overcommitted';
+
 /** Explains a refusal that the free space in `host list` would seem to contradict. */
 function reserveNote(host: PlacementHost, shape: ReplicaShape, sizeBytes: number): string {
   const ratio = devicesAt(host).find(({ overcommit }) => overcommit !== undefined)?.overcommit
     ?.ratio;
   const byFreeSpace = largestFit(host, { ...shape, mayOvercommit: false, isNew: false });
   if (largestFit(host, shape) !== byFreeSpace) return `, with capacity.overcommitRatio ${ratio}`;
-  if (largestFit(host, shape, ({ freeBytes }) => freeBytes) < sizeBytes) return '';
+  if (largestFit(host, shape, ({ freeBytes }) => freeBytes) < sizeBytes) {
+    const isCapped = devicesAt(host).some(
+      (one) => one.isCapped && one.class === (shape.deviceClass ?? one.class),
+    );
+    return isCapped && shape.mayOvercommit === true ? cappedNote : '';
+  }
   const [{ fullAtPercent = limits.fullAtPercent } = {}] = devicesAt(host);
   return `, because new disks may fill a device only to ${fullAtPercent}%`;
 }

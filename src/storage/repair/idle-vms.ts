@@ -103,6 +103,6 @@ function isPoweredOff(vm: NamespaceRecord): boolean {
   return state?.protected === false && state.epoch === vm.lock.epoch;
 }
 
-function isProtected(vm: NamespaceRecord): boolean {
+export function isProtected(vm: NamespaceRecord): boolean {
   return protectionOf(vm)?.protected === true;
 }

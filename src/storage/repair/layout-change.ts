@@ -2,7 +2,7 @@
 // replica. It places and creates the new components, and then hands them to the open disk, which changes the record.
 
 import { HoldfastError } from '../../model/errors.ts';
-import type { ComponentId } from '../../model/ids.ts';
+import type { ComponentId, StoreId } from '../../model/ids.ts';
 import { componentId } from '../../model/ids.ts';
 import { replicaCount } from '../../model/policy.ts';
 import {
@@ -13,7 +13,7 @@ import {
   type DiskRecord,
   type ObjectRecord,
 } from '../../model/record.ts';
-import { isOrphan } from '../block/orphans.ts';
+import { isOrphan, objectOf } from '../block/orphans.ts';
 import type { Records } from '../directory/records.ts';
 import type { OpenDisk } from '../disk/open-disk.ts';
 import { shapeOf } from '../placement/offers.ts';
@@ -28,7 +28,12 @@ import { type Evacuation, type EvacuationView, isEvacuated, planEvacuation } fro
 import { canEvacuate, hostsOfOthers, type LayoutStep, layoutStep } from './layout-step.ts';
 import type { Relocations } from './relocation/relocations.ts';
 import { RemoteComponents, type RemoteComponentsOptions } from './remote-components.ts';
-import { isOvercommitted, ReplicaSpace, type ReplicaSpaceOptions } from './replica-space.ts';
+import {
+  isOvercommitted,
+  outOfSync,
+  ReplicaSpace,
+  type ReplicaSpaceOptions,
+} from './replica-space.ts';
 import type { Target } from './targets.ts';
 
 export type LayoutAction =
@@ -55,7 +60,7 @@ export interface LayoutChange {
   hasSlowReplica(record: DiskRecord): boolean;
   /** Whether the component's device rejected the last resync, as far as this host knows. */
   wasRefused(record: DiskRecord, component: Component): boolean;
-  /** Whether the component's device has filled up during its rebuild. Waiting for `repairDelay` would gain nothing then. */
+  /** Whether the component's device has filled up during its first copy. Waiting for `repairDelay` would gain nothing then. */
   isCrowdedOut(record: DiskRecord, component: Component): boolean;
   /** Creates a component and puts it in the place of one that is out of sync. Null if the disk is not open here,
    * or if this call has only prepared the next. */
@@ -78,7 +83,10 @@ interface LayoutChangeOptions extends RemoteComponentsOptions, EvacuationView, R
 
 export function createLayoutChange(options: LayoutChangeOptions): LayoutChange {
   const changer = new LayoutChanger(options);
-  options.directory.onChange((record, previous) => changer.abandonDropped(record, previous));
+  options.directory.onChange((record, previous) => {
+    changer.forgetBuilt(record);
+    changer.abandonDropped(record, previous);
+  });
   return changer;
 }
 
@@ -86,8 +94,9 @@ class LayoutChanger implements LayoutChange {
   private readonly options: LayoutChangeOptions;
   private readonly remote: RemoteComponents;
   private readonly space: ReplicaSpace;
-  /** The components that this host has begun to rebuild, and that have never been in sync. */
-  private readonly rebuilding = new WeakMap<OpenDisk, Set<ComponentId>>();
+  /** The components that this host has created and that have never been in sync, each with the devices on which its
+   * predecessors were given up. This outlives the open disk, because offline repair opens a disk only briefly. */
+  private readonly building = new Map<ComponentId, readonly StoreId[]>();
 
   constructor(options: LayoutChangeOptions) {
     this.options = options;
@@ -177,16 +186,20 @@ class LayoutChanger implements LayoutChange {
   }
 
   isCrowdedOut(record: DiskRecord, one: Component): boolean {
+    // A copy that fills a device for the second time waits, or a disk that fits nowhere would go back and forth.
     return (
-      this.rebuildsOf(record)?.has(one.id) === true &&
+      this.building.get(one.id)?.includes(one.store) === false &&
       this.wasRefused(record, one) &&
       this.space.isBeyondLimit(one)
     );
   }
 
-  private rebuildsOf(record: DiskRecord): Set<ComponentId> | undefined {
-    const disk = this.options.openDisk(record);
-    return disk === null ? undefined : this.rebuilding.get(disk);
+  forgetBuilt(record: ObjectRecord): void {
+    for (const id of this.building.keys()) {
+      if (objectOf(id) !== record.id) continue;
+      const isBuilding = record.kind === 'disk' && outOfSync(record).some((one) => one.id === id);
+      if (!isBuilding) this.building.delete(id);
+    }
   }
 
   probeReplicas(record: DiskRecord): void {
@@ -207,12 +220,11 @@ class LayoutChanger implements LayoutChange {
     const [position = old.id] = /^.*\.m\d+\.s\d+/.exec(old.id) ?? [];
     const id = componentId(`${position}.${disk.newSuffix()}`);
     const added: Component = { id, host, store, sizeBytes: old.sizeBytes };
+    const givenUp = this.building.get(old.id)?.concat(old.store) ?? [];
     await this.space.reserve(record, disk, [added], () =>
       this.remote.createAndCommit(record, [added], () => disk.replaceReplica(old.id, added)),
     );
-    // A second rebuild in a row waits, or a disk that fits nowhere would be copied back and forth.
-    const rebuilds = this.rebuilding.get(disk) ?? new Set();
-    if (!rebuilds.delete(old.id)) this.rebuilding.set(disk, rebuilds.add(id));
+    this.building.set(id, givenUp);
     return added;
   }
 
@@ -243,7 +255,6 @@ class LayoutChanger implements LayoutChange {
 
   watchSpace(open: readonly DiskRecord[]): void {
     this.space.poll(open);
-    for (const record of open) for (const id of record.inSync) this.rebuildsOf(record)?.delete(id);
   }
 
   /** Tells hosts to remove components that the record has dropped. A host that is unreachable now will see only this
@@ -323,6 +334,10 @@ class LayoutChanger implements LayoutChange {
     await this.space.reserve(record, disk, stripes, () =>
       this.remote.createAndCommit(record, stripes, () => disk.addMirror(stripes)),
     );
+    // A drain looks for another place by itself.
+    const isMove = mirror >= replicaCount(record.policy);
+    if (isMove && this.options.relocations.hasDrainedReplica(record)) return;
+    for (const { id } of stripes) this.building.set(id, []);
   }
 
   private async restripe(

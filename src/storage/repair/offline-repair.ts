@@ -9,6 +9,7 @@
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { HostId, StoreId, VmId } from '../../model/ids.ts';
+import { replicaCount } from '../../model/policy.ts';
 import { backoffMs } from '../../model/primitives/backoff.ts';
 import { Deferred } from '../../model/primitives/deferred.ts';
 import {
@@ -34,7 +35,7 @@ import {
 } from './offline-session.ts';
 
 /** How many VMs one host repairs at once. Copying a large disk may take hours, so a repair older than `recentMs` frees
- * its slot, up to `total`. */
+ * its slot, up to `total`. Only `total` limits the first attempt for a last copy. */
 const maxRunning = { recent: 2, total: 8 };
 const recentMs = 60_000;
 /** After a repair, the lock is left to others for this long. The time doubles with each repair that changed nothing. */
@@ -196,35 +197,52 @@ class OfflineScheduler {
   /** The VMs that are due, beginning with those whose disks have the fewest usable replicas. */
   private *byDanger(vms: readonly VmId[]): Work<VmId[]> {
     if (this.isFull()) return [];
-    const { directory, isStoreReachable } = this.options;
-    const replicasOf = ({ blueprint, inSync }: DiskRecord) =>
-      blueprint.mirrors.filter(({ stripes }) =>
-        stripes.every(
-          ({ id, host, store }) => inSync.includes(id) && isStoreReachable(host, store),
-        ),
-      ).length;
+    const { directory } = this.options;
+    const replicasOf = (disk: DiskRecord): number => this.usableReplicas(disk);
+    const isBusy = this.isBusy();
     const due = yield* flatMapOf(vms, (vm) => {
       const record = directory.namespace(vm);
-      if (record === null || !this.isDue(record)) return [];
+      if (record === null || (isBusy && !this.isUrgent(record)) || !this.isDue(record)) return [];
       const disks = disksOf(directory, record).filter((disk) => hasWork(this.options, disk));
       return [{ vm, replicas: Math.min(Number.MAX_SAFE_INTEGER, ...disks.map(replicasOf)) }];
     });
     return due.sort((a, b) => a.replicas - b.replicas).map(({ vm }) => vm);
   }
 
+  private usableReplicas({ blueprint, inSync }: DiskRecord): number {
+    const { isStoreReachable } = this.options;
+    return blueprint.mirrors.filter(({ stripes }) =>
+      stripes.every(({ id, host, store }) => inSync.includes(id) && isStoreReachable(host, store)),
+    ).length;
+  }
+
   /** It reads the record anew, which may have changed between two slices. */
   private consider(id: VmId): void {
     const vm = this.options.directory.namespace(id);
     if (vm === null || this.isFull() || this.running.has(vm.vm)) return;
-    if (this.isDue(vm)) this.begin(vm);
+    if ((!this.isBusy() || this.isUrgent(vm)) && this.isDue(vm)) this.begin(vm);
+  }
+
+  /** Whether a disk is down to its last copy, and no repair has failed in the same circumstances. */
+  private isUrgent(vm: NamespaceRecord): boolean {
+    const { options } = this;
+    const isLastCopy = (disk: DiskRecord): boolean =>
+      replicaCount(disk.policy) > 1 && this.usableReplicas(disk) === 1 && hasWork(options, disk);
+    if (!disksOf(options.directory, vm).some(isLastCopy)) return false;
+    const backoff = this.backoffs.get(vm.vm);
+    return backoff === undefined || backoff.fingerprint !== this.fingerprintOf(vm);
   }
 
   private isFull(): boolean {
+    return this.running.size >= maxRunning.total;
+  }
+
+  private isBusy(): boolean {
     const sinceMs = this.options.clock.now() - recentMs;
     const recent = [...this.running.values()].filter(
       ({ session }) => session.startedAtMs > sinceMs,
     );
-    return recent.length >= maxRunning.recent || this.running.size >= maxRunning.total;
+    return recent.length >= maxRunning.recent;
   }
 
   private isDue(vm: NamespaceRecord): boolean {
@@ -289,12 +307,16 @@ class OfflineScheduler {
 
   /** Sums up what a repair would change, and what it depends on. */
   private fingerprintOf(vm: NamespaceRecord): string {
-    const { directory, isStoreReachable } = this.options;
+    const { directory, isStoreReachable, absence } = this.options;
     const disks = disksOf(directory, vm).map(({ blueprint, inSync, policy, acceptFrom }) => [
       acceptFrom,
       policy,
       inSync,
-      components(blueprint).map(({ id, host, store }) => [id, isStoreReachable(host, store)]),
+      components(blueprint).map(({ id, host, store }) => [
+        id,
+        isStoreReachable(host, store),
+        absence.isGone(host, store),
+      ]),
     ]);
     const moves = disksOf(directory, vm).map((disk) =>
       this.options.relocations.hasLeavingReplica(disk),

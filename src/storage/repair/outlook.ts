@@ -3,12 +3,14 @@
 
 import type { HostId, ObjectId } from '../../model/ids.ts';
 import { replicaCount } from '../../model/policy.ts';
+import { append } from '../../model/primitives/multimap.ts';
 import {
   type Component,
   components,
   type DiskRecord,
   type NamespaceRecord,
 } from '../../model/record.ts';
+import { namesText } from '../../model/text/names-text.ts';
 import { diskName } from '../../model/vm/vm.ts';
 import { flatMapOf, type Work } from '../../ports/slices.ts';
 import type { DiskRepair, RepairWait } from '../api/inventory.ts';
@@ -20,6 +22,7 @@ import type { RepairObstacles } from '../objects/repair-obstacles.ts';
 import type { ResyncReports } from '../objects/resync-progress.ts';
 import { availableBytesOn, devicesAt, type PlacementHost } from '../placement/offers.ts';
 import type { Absence } from './absence.ts';
+import { firstReachableVoter, isProtected } from './idle-vms.ts';
 
 interface Sources {
   readonly directory: Directory;
@@ -33,14 +36,19 @@ interface Sources {
 interface View extends Sources {
   /** Those that could take a replica. */
   readonly hosts: readonly PlacementHost[];
+  /** The names of the stopped VMs that each host is repairing. */
+  readonly inRepair: ReadonlyMap<HostId | null, readonly string[]>;
 }
 
 export function repairOutlook(sources: Sources): Work<DiskRepair[]> {
   const hosts = sources.hostViews
     .placementHosts()
     .filter((one) => one.kind === 'full' && devicesAt(one).length > 0);
-  const view = { ...sources, hosts };
-  return flatMapOf([...sources.directory.namespaces()], (vm) =>
+  const vms = [...sources.directory.namespaces()];
+  const inRepair = new Map<HostId | null, string[]>();
+  for (const { lock, name } of vms) if (lock.use === 'repair') append(inRepair, lock.holder, name);
+  const view = { ...sources, hosts, inRepair };
+  return flatMapOf(vms, (vm) =>
     vm.lifecycle === 'ready' ? vm.disks.flatMap((object) => repairOf(view, vm, object) ?? []) : [],
   );
 }
@@ -58,12 +66,17 @@ function repairOf(view: View, vm: NamespaceRecord, object: ObjectId): DiskRepair
     copies: holders.length,
     writer: vm.lock.holder,
     progress: view.resyncReports.of(object),
-    wait: isUsable ? waitOf(view, record, holders) : { reason: 'inaccessible' },
+    wait: isUsable ? waitOf(view, vm, record, holders) : { reason: 'inaccessible' },
   };
 }
 
 /** Null: all that the disk lacks is being copied. */
-function waitOf(view: View, record: DiskRecord, holders: readonly HostId[]): RepairWait | null {
+function waitOf(
+  view: View,
+  vm: NamespaceRecord,
+  record: DiskRecord,
+  holders: readonly HostId[],
+): RepairWait | null {
   const { isReachable, hosts, absence } = view;
   const wanted = replicaCount(record.policy);
   const filled = view.resyncReports.of(record.id)?.components ?? [];
@@ -80,10 +93,11 @@ function waitOf(view: View, record: DiskRecord, holders: readonly HostId[]): Rep
   if (new Set([...holders, ...able]).size < wanted) return { reason: 'host' };
   const lacking = all.filter((one) => !isCovered(one));
   const devices = hosts.flatMap(devicesAt);
-  const full = lacking.find(({ store }) =>
-    devices.some((one) => one.store === store && availableBytesOn(one) <= 0),
-  );
-  if (full !== undefined) return { reason: 'space', detail: `a device of ${full.host} is full` };
+  for (const { host, store } of lacking) {
+    const device = devices.find((one) => one.store === store);
+    if (device !== undefined && availableBytesOn(device) <= 0)
+      return { reason: 'space', detail: `the device ${device.name} of ${host} is full` };
+  }
   const obstacle = view.obstacles.of(record.id);
   if (obstacle !== null)
     return { reason: obstacle.isSpace ? 'space' : 'fault', detail: obstacle.text };
@@ -91,5 +105,19 @@ function waitOf(view: View, record: DiskRecord, holders: readonly HostId[]): Rep
     0,
     ...lacking.filter(isAway).map(({ host, store }) => absence.goneInMs(host, store)),
   );
-  return delayMs > 0 ? { reason: 'delay', delayMs } : { reason: 'turn' };
+  return delayMs > 0
+    ? { reason: 'delay', delayMs }
+    : { reason: 'turn', detail: turnText(view, vm) };
+}
+
+function turnText({ isReachable, inRepair }: View, vm: NamespaceRecord): string {
+  const { holder } = vm.lock;
+  if (holder !== null) return `${holder} has the VM's lock, and has not begun the copy`;
+  if (isProtected(vm)) return 'the VM is left to HA until it starts or the repair delay is over';
+  const host = firstReachableVoter(vm, isReachable);
+  if (host === null) return 'no voter of the VM is reachable';
+  const others = inRepair.get(host);
+  return others === undefined
+    ? `${host} has yet to begin its next attempt`
+    : `${host} is repairing ${namesText(others, 3)}`;
 }

@@ -7,6 +7,7 @@ import type { Clock } from '../../ports/clock.ts';
 import type { SpaceDemand, StorageSpace } from '../api/space.ts';
 import { estimateDataBytes } from '../block/data-estimate.ts';
 import type { Directory } from '../directory/directory.ts';
+import type { FailingReplicas } from '../disk/failing-replicas.ts';
 import type { OpenDisk } from '../disk/open-disk.ts';
 import { devicesAt, type PlacementHost } from '../placement/offers.ts';
 import type { Target } from './targets.ts';
@@ -17,6 +18,7 @@ export interface ReplicaSpaceOptions {
   readonly clock: Clock;
   readonly directory: Directory;
   readonly space: StorageSpace;
+  readonly failingReplicas: FailingReplicas;
   readonly placementHosts: () => PlacementHost[];
   readonly openDisk: (record: DiskRecord) => OpenDisk | null;
 }
@@ -125,16 +127,18 @@ export class ReplicaSpace {
 
   #stopAtLimit(record: DiskRecord | null, isNew: boolean): void {
     if (record === null || !isOvercommitted(record)) return;
-    const { openDisk, space } = this.#options;
+    const { openDisk, space, failingReplicas } = this.#options;
     const disk = openDisk(record);
     if (disk === null) return;
     for (const { id, host, store } of outOfSync(record)) {
-      if (this.#fits({ host, store }, 0)) continue;
+      if (this.#fits({ host, store }, 0) || failingReplicas.isDamaged(id)) continue;
+      // A stopped replica is not opened, which would hide damage. So only a copy that has begun is stopped.
+      const isCopying = disk.resync()?.components.includes(id) === true;
       // A replica that was briefly away may catch up, within half of the guests' part.
       const newComponents = [{ host, store, bytes: disk.resync()?.bytesLeft ?? 0 }];
       const isSmall =
         space.shortage({ objects: [], newComponents, freesSpace: true }, true) === null;
-      if (isNew || !isSmall || disk.refusedReplicas().includes(id))
+      if (isNew || (isCopying && !isSmall) || disk.refusedReplicas().includes(id))
         disk.stopFilling(id).catch(() => undefined); // the disk was closed
     }
   }
@@ -169,6 +173,6 @@ export function isOvercommitted({ overcommitted, blueprint, policy }: DiskRecord
   return overcommitted === true && blueprint.thick !== true && policy.thick !== true;
 }
 
-function outOfSync(record: DiskRecord): Component[] {
+export function outOfSync(record: DiskRecord): Component[] {
   return allComponents(record).filter(({ id }) => !record.inSync.includes(id));
 }

@@ -3,6 +3,7 @@
 import type { HostId } from '../../model/ids.ts';
 import { repairPriorityOf } from '../../model/settings/repair-priority.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
+import { deviceWith, nameOf } from '../devices/report.ts';
 import { FailingReplicas } from '../disk/failing-replicas.ts';
 import { inThisThread } from '../export/data-plane.ts';
 import { hostPresence } from '../export/host-presence.ts';
@@ -42,6 +43,11 @@ export function addDisks(parts: WithConsensus) {
   const disks = new ServedDisks({
     ...parts,
     deviceBackoff,
+    deviceName({ host, store }) {
+      const report = heartbeats.lastFrom(host)?.store;
+      const device = report === undefined ? null : deviceWith(report, store);
+      return device && nameOf(device);
+    },
     failingReplicas,
     ownLink: link.paths,
     presence,

@@ -6,7 +6,7 @@ import type { ComponentId, Epoch, HostId, ObjectId, StoreId } from '../../model/
 import type { JsonValue } from '../../model/json.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { IoCounters } from '../../model/monitoring/disk-io.ts';
-import type { Blueprint, DiskRecord, Fence } from '../../model/record.ts';
+import type { Blueprint, Component, DiskRecord, Fence } from '../../model/record.ts';
 import type { RepairPriority } from '../../model/settings/repair-priority.ts';
 import type { SharedDevice } from '../../ports/disk.ts';
 import type { ZeroOptions } from '../block/block-device.ts';
@@ -262,7 +262,7 @@ export interface ControlProcedures {
   ): Promise<ChangeResult>;
   diskStatus(disk: Handle, status: DiskStatus): void;
   exportStatus(server: Handle, status: ExportStatus): void;
-  diskEvent(disk: Handle, type: DiskEvent, text: string): void;
+  diskEvent(disk: Handle, type: DiskEvent, text: string, on?: Component): void;
   writesLost(disk: Handle): void;
   fenced(disk: Handle): void;
   storeRejected(disk: Handle, store: StoreId, begunAtMs: number): void;

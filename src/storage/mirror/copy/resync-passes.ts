@@ -15,7 +15,7 @@ import type { JobOptions, RepairBudget, Turn } from './repair-budget.ts';
 const maxPasses = 3;
 const pauseMs = 5000;
 /** A shorter copy is over before an estimate of it would be of use. */
-const minEstimatedBytes = 1024 * 1024 * 1024;
+export const minEstimatedBytes = 1024 * 1024 * 1024;
 /** The target is flushed after so many bytes. A sync delays the guests on its device by as much as it has to write. */
 const flushAfterBytes = {
   idle: 32 * 1024 * 1024,
@@ -71,13 +71,17 @@ export class ResyncPasses {
     const { regionBytes } = limits;
     if (meter.get().bytesLeft < minEstimatedBytes) return;
     const query: EmptyQuery = (offset, length, done) => {
-      const next = regions.next(Math.floor(offset / regionBytes));
+      const next = regions.next(
+        Math.floor(offset / regionBytes),
+        Math.ceil((offset + length) / regionBytes),
+      );
       if (next === null || this.#isOver || !isWanted()) done(length);
       else if (next * regionBytes > offset) done(next * regionBytes - offset);
       else emptyBytes(offset, length, done);
     };
     meter.isEstimating = true;
-    meter.expect(await estimateDataBytes(clock, { sizeBytes, emptyBytes: query }, regionBytes));
+    const expect = (bytes: number): void => meter.expect(bytes);
+    expect(await estimateDataBytes(clock, { sizeBytes, emptyBytes: query }, regionBytes, expect));
   }
 
   /** `done` is not called once the work is no longer wanted. The last copies are not flushed. */

@@ -162,7 +162,7 @@ export class RemoteDisks implements DataPlane {
       },
       diskStatus: (handle, status) => this.#setStatus(handle, status),
       exportStatus: (handle, status) => this.#setExportStatus(handle, status),
-      diskEvent: (handle, type, text) => optionsOf(handle)?.onEvent(type, text),
+      diskEvent: (handle, type, text, on) => optionsOf(handle)?.onEvent(type, text, on),
       writesLost: (handle) => optionsOf(handle)?.onWritesLost(),
       fenced: (handle) => optionsOf(handle)?.onFenced(),
       storeRejected: (handle, store, atMs) => optionsOf(handle)?.onDeviceError(store, atMs),

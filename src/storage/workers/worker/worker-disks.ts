@@ -165,8 +165,8 @@ export class WorkerDisks {
         ),
         onWritesLost: () => control.notify('writesLost', handle),
         onFenced: () => control.notify('fenced', handle),
-        onEvent: (type, text) => {
-          control.notify('diskEvent', handle, type, text);
+        onEvent: (type, text, on) => {
+          control.notify('diskEvent', handle, type, text, on);
           clock.defer(() => this.#pushStatus(handle));
         },
         onDeviceError: (store, atMs) => control.notify('storeRejected', handle, store, atMs),

@@ -56,3 +56,17 @@ it('the scrub finds a corrupt block without a visit to each region', async () =>
   await cluster.until(() => isFound() === true, 20_000);
   expect(work.operations).toBeLessThan(2000);
 });
+
+it('neither the events nor the progress of a copy show holes as work', async () => {
+  const { cluster, manager } = await largeDisk(TiB);
+  await cluster.wait(manager.setDiskPolicy('web', 'disk0', { ...single, failuresToTolerate: 1 }));
+  const { events } = cluster.machine('host-1');
+  const announced = () => events.find(({ text }) => text.startsWith('Resyncing'))?.text;
+  await cluster.until(() => announced() !== undefined, 30_000, 0.1);
+  expect(manager.object('web/disk0').resync).toMatchObject({
+    bytesLeft: 0,
+    secondsLeft: null,
+    isEstimating: true,
+  });
+  expect(announced()).toMatch(/on host-\d$/);
+});

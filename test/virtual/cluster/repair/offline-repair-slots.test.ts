@@ -80,3 +80,27 @@ it('the VM with the fewest replicas is among the first to be repaired', async ()
   await cluster.until(() => opened().length >= 2, 120_000);
   expect(opened().slice(0, 2)).toContain(manager.object('last/disk0').object);
 });
+
+it.each([
+  [1, []],
+  [2, [expect.stringMatching(/waits for its turn: host-1 is repairing [abc]\b.* [abc]$/)]],
+])(
+  'a third VM waits for two others only if it has a spare copy (copies: %d)',
+  async (copies, waits) => {
+    const cluster = await Cluster.started({ hosts: 3 });
+    const { manager, disk } = cluster.machine('host-1');
+    const disks = [
+      { sizeBytes: 512 * MiB, policy: { failuresToTolerate: copies - 1, stripes: 1 } },
+    ];
+    const hosts = copies === 1 ? ids(1) : ids(1, 2, 3);
+    for (const name of 'abc')
+      await cluster.wait(manager.createVm({ name, memoryBytes: 64 * MiB, disks, hosts }));
+    const policy = { failuresToTolerate: 1, stripes: 1, ...(copies === 2 && { replicas: 3 }) };
+    for (const name of 'abc') await cluster.wait(manager.setDiskPolicy(name, 'disk0', policy));
+    cluster.hideHoles();
+    disk.slowerByMs = 100;
+    await cluster.run(8000);
+    expect(manager.status().repair?.disks).toBe(3);
+    expect(manager.status().repair?.waits.map(({ text }) => text)).toEqual(waits);
+  },
+);

@@ -9,13 +9,13 @@ const repairDelayMs = 40_000;
 const dataMiB = 8;
 
 /** A thin disk on host-1 and host-2, which host-1 has open. The status is that of host-3. */
-async function withDisk(hosts: number, witnesses: string[] = []) {
+async function withDisk(hosts: number, witnesses: string[] = [], sizeBytes = GiB) {
   const devices = fastDevices.map((one) => ({ ...one, diskBytes: 4 * GiB }));
   const cluster = new Cluster({ hosts, witnesses, devices, timings: { repairDelayMs } });
   const thresholds = { ...defaultThresholds, overcommit: { ratio: 2, isStrict: false } };
   for (const { virtual } of cluster.machines) virtual.capacityOptions = { thresholds };
   await cluster.start();
-  await cluster.makeWeb({ disks: [{ sizeBytes: GiB }], policy: fastPolicy });
+  await cluster.makeWeb({ disks: [{ sizeBytes }], policy: fastPolicy });
   const { manager, virtual } = cluster.machine('host-1');
   const socket = '/s/web.sock';
   await cluster.wait(
@@ -121,4 +121,33 @@ it('a rebuild whose source hangs has no time left, and continues with the source
   drive('host-1').slowerByMs = 0;
   await repaired(120_000);
   expect(second()).toBe(target);
+});
+
+it('a copy for the new policy of a stopped VM leaves its full device when another gets room', async () => {
+  const devices = ['a', 'b'].map((name) => ({ ...fastDevices[0], name }));
+  const cluster = await Cluster.started({ hosts: 3, devices, workers: [1] });
+  await cluster.runWeb({ disks: [{ sizeBytes: 8 * MiB }], policy: fastPolicy });
+  const { manager, events } = cluster.machine('host-1');
+  await cluster.wait(manager.stopVm('web', { force: true }));
+  const drive = (name: string) => cluster.machine('host-3').virtual.device(name).disk;
+  const said = (what: string) => events.some(({ text }) => text.includes(what));
+  drive('b').capacityBytes = drive('b').usedBytes;
+  await cluster.run(2000);
+  await cluster.wait(manager.setDiskPolicy('web', 'disk0', { ...fastPolicy, replicas: 3 }));
+  await cluster.until(() => said('Resyncing'), 30_000, 0.1);
+  drive('a').capacityBytes = drive('a').usedBytes;
+  await cluster.run(60_000);
+  expect(said('web/disk0 on host-3 has run out of space on the device a')).toBe(true);
+  expect(manager.status().repair?.waits[0]?.text).toMatch('the device a of host-3 is full');
+  drive('b').capacityBytes = GiB;
+  await cluster.until(() => manager.status().repair === undefined, 30_000, 500);
+});
+
+it('a damaged replica of an overcommitted disk leaves a full device without the repair delay', async () => {
+  const { drive, second, loseFiles, repaired, waitsFor } = await withDisk(3, [], 6 * GiB);
+  await loseFiles();
+  drive('host-2').capacityBytes = drive('host-2').usedBytes;
+  await waitsFor('space');
+  await repaired(repairDelayMs / 2);
+  expect(second()).toBe('host-3');
 });

@@ -82,6 +82,10 @@ export function Resync({
   resync: NonNullable<ObjectReply['resync']>;
 }) {
   const { bytesDone, bytesLeft, bytesPerSecond, secondsLeft } = resync;
+  if (resync.isEstimating === true) {
+    const text = `Resync: ${roundSize(bytesDone)} copied, estimating the rest`;
+    return <Progress label={`Resync of ${name}`} fraction={0} text={text} />;
+  }
   const rest =
     secondsLeft === null
       ? ''
