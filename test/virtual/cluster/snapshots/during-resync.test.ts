@@ -1,13 +1,24 @@
 // A replica returns and gets the pieces that it has missed, while the VM is backed up or its snapshots change. Afterwards
 // the replicas are equal, and a guest checks every block on the one that was away.
 
-import { expect, it } from 'vitest';
+import { beforeEach, expect, it, vi } from 'vitest';
 import { fileOf } from '../../../../src/simulator/checkers/storage/replicas.ts';
+import { RepairBudget } from '../../../../src/storage/mirror/copy/repair-budget.ts';
 import { firstOf, inLongRun } from '../../../support/effort.ts';
 import { MiB, webWithSnapshots } from './web-with-snapshots.ts';
 
 const sizeBytes = 32 * MiB;
 const busy = { blocks: 96, intervalMs: 20 };
+
+// With its reserved share, the resync of so small a disk would be over before any operation. Here it gives way to the guest.
+beforeEach(() => {
+  const addJob = Reflect.get(RepairBudget.prototype, 'addJob');
+  const spy = vi.spyOn(RepairBudget.prototype, 'addJob');
+  spy.mockImplementation(function (this: RepairBudget, options) {
+    return addJob.call(this, { ...options, isRestoring: () => false });
+  });
+  return () => spy.mockRestore();
+});
 
 async function web() {
   const vm = await webWithSnapshots(true, { disks: [{ sizeBytes }] }, ({ workload }) =>
