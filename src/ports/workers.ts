@@ -26,7 +26,7 @@ export interface StartedWorker {
 export interface WorkerThreads {
   /** At least 1, and constant while the daemon runs. */
   readonly count: number;
-  /** For the simulator: a disk moves to another worker this often, whatever the load. */
+  /** For tests: a disk moves to another worker this often, whatever the load. */
   readonly shuffleMs?: number | undefined;
   /** Starts a thread that calls `runWorker`, with several attempts if need be. If that throws, the daemon ends. */
   start(index: number): StartedWorker;

@@ -608,7 +608,7 @@ describe('a disk', () => {
       kind === 'read' && file.endsWith('.data') ? 100 : 1;
     world.startHost(two);
     await world.clock.until(() => said('Resyncing the replica'), 20_000);
-    await world.clock.run(150);
+    await world.clock.run(50);
     world.crash(one, false);
     void write(2);
     void write(2, 4096);
