@@ -45,6 +45,16 @@ it.each([
   for (const bytes of all) expect(Math.abs(bytes / MiB / (count + 112) - 1)).toBeLessThan(0.3);
 });
 
+it('does not ask about each part of a long hole', async () => {
+  let queries = 0;
+  const emptyBytes: EmptyQuery = (_offset, length, done) => {
+    queries += 1;
+    done(length);
+  };
+  expect(await estimateDataBytes(new VirtualClock(), { sizeBytes: TiB, emptyBytes })).toBe(0);
+  expect(queries).toBeLessThanOrEqual(8);
+});
+
 it('counts as data what a disk says nothing about', async () => {
   const clock = new VirtualClock();
   expect(await clock.wait(estimateDataBytes(clock, { sizeBytes: TiB, emptyBytes() {} }))).toBe(TiB);

@@ -48,7 +48,11 @@ export async function estimateDataBytes(
     const jitter = (queries * queries * Math.SQRT2) % 1;
     queries += 1;
     const offset = at + Math.floor((jitter * stepBytes) / blockBytes) * blockBytes;
-    const empty = await new Promise<number>((done) => disk.emptyBytes(offset, end - offset, done));
+    const empty = await new Promise<number>((done) =>
+      disk.emptyBytes(offset, disk.sizeBytes - offset, done),
+    );
+    for (const other of waiting)
+      if (other.at >= offset && other.end <= offset + empty) other.at = other.end;
     const steps = Math.max(1, Math.floor((offset + empty - at) / stepBytes));
     part.at = offset + empty >= end ? end : at + steps * stepBytes;
     if (empty >= Math.min(blockBytes, end - offset)) return false;
