@@ -33,6 +33,7 @@ import { ClosingLine } from './scripts/closing-line.ts';
 import { CpuTimes } from './scripts/cpu-times.ts';
 import { LongestFirst } from './scripts/longest-first.ts';
 import { machineTests, packageTests } from './scripts/test-groups.ts';
+import { simulationFlags } from './src/platform/simulation-flags.ts';
 
 const MINUTE_MS = 60_000;
 /** The limits of `make test` only end a hang, so a slow machine must not reach them. */
@@ -40,21 +41,7 @@ const patient = { testTimeout: 10 * MINUTE_MS, hookTimeout: 10 * MINUTE_MS };
 const unitTests = ['{src,test,web}/**/*.test.ts', '!test/e2e/**', `!${packageTests}**`];
 const cpuTime = 'test/support/cpu-time.ts';
 const setupFiles = [cpuTime, 'test/support/setup.ts'];
-/** V8's flags for workers that simulate one cluster after another. */
-const simulating = [
-  // Nearly all that a simulation allocates is garbage at once, and every core has its own worker.
-  ...['--max-semi-space-size=64', '--no-parallel-scavenge'],
-  // A full collection between two simulations would discard compiled code that the next one needs.
-  ...['--initial-old-space-size=512', '--retain-maps-for-n-gc=1000', '--no-flush-bytecode'],
-  // Most code is only lukewarm, and Node 20 would spend a fifth of the time on optimising it. Later ones lack the first flag.
-  ...(process.version.startsWith('v20.')
-    ? [
-        '--interrupt-budget=500000',
-        '--max-inlined-bytecode-size-cumulative=200',
-        '--no-turbo-loop-peeling',
-      ]
-    : []),
-];
+
 const machineFiles = machineTests
   .filter((folder) => folder !== packageTests)
   .flatMap((folder) =>
@@ -83,7 +70,7 @@ export default defineConfig({
           experimental: { viteModuleRunner: false, nodeLoader: false },
           // The next file in a worker finds its modules loaded and optimised.
           isolate: false,
-          execArgv: simulating,
+          execArgv: simulationFlags,
           setupFiles: [cpuTime],
           // Nothing here waits for real time, and `make test` lets these tests starve while the others need the CPUs.
           // So they have no limit of their own, and that of the whole step ends an endless loop.
@@ -97,7 +84,7 @@ export default defineConfig({
           include: machineFiles.filter((file) => !needsIsolation(file)),
           experimental: { viteModuleRunner: false, nodeLoader: false },
           isolate: false,
-          execArgv: simulating,
+          execArgv: simulationFlags,
           setupFiles,
           ...patient,
         },

@@ -3,6 +3,7 @@
 
 import { setFlagsFromString } from 'node:v8';
 import { Worker } from 'node:worker_threads';
+import { simulationFlags } from '../../platform/simulation-flags.ts';
 import type { Finding, ShrunkFinding } from './explore-seed.ts';
 import type { WorkerMessage, WorkerReply, WorkerTask } from './explore-worker.ts';
 
@@ -96,11 +97,7 @@ export async function explorePool(options: PoolOptions): Promise<PoolResult> {
 }
 
 async function startWorker(): Promise<Worker> {
-  // Every processor is busy with a thread of its own: one that helps another thread to collect garbage keeps its own
-  // waiting.
-  setFlagsFromString('--no-parallel-scavenge');
-  // Nearly all that a run allocates is garbage a moment later, and a larger young generation copies less of it.
-  setFlagsFromString('--max-semi-space-size=32');
+  for (const flag of simulationFlags) setFlagsFromString(flag);
   const program = new URL(
     `./explore-worker${import.meta.url.endsWith('.ts') ? '.ts' : '.js'}`,
     import.meta.url,

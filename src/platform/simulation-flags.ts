@@ -1,0 +1,16 @@
+// V8's flags for threads that simulate one cluster after another.
+
+export const simulationFlags: readonly string[] = [
+  // Nearly all that a simulation allocates is garbage at once, and every core has its own worker.
+  ...['--max-semi-space-size=64', '--no-parallel-scavenge'],
+  // A full collection between two simulations would discard compiled code that the next one needs.
+  ...['--initial-old-space-size=512', '--retain-maps-for-n-gc=1000', '--no-flush-bytecode'],
+  // Most code is only lukewarm, and Node 20 would spend a fifth of the time on optimising it. Later ones lack the first flag.
+  ...(process.version.startsWith('v20.')
+    ? [
+        '--interrupt-budget=500000',
+        '--max-inlined-bytecode-size-cumulative=200',
+        '--no-turbo-loop-peeling',
+      ]
+    : []),
+];
