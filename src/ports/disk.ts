@@ -40,6 +40,9 @@ export interface DiskFile {
   dropCached(range?: FileRange): Promise<void>;
   /** Cuts or extends (with zeros, sparse) the file. */
   resize(sizeBytes: number): Promise<void>;
+  /** Appends zeros without writing them: the range, which must lie beyond the end of the file, gets its space and stays a
+   * hole. False: the zeros have to be written. */
+  preallocate?(range: FileRange): Promise<boolean>;
   /** When the file was last written, in Unix milliseconds. Absent if the device does not record that. */
   modifiedAt?(): Promise<number | null>;
   close(): Promise<void>;

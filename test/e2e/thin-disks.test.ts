@@ -51,13 +51,11 @@ it.for(groups)(
     ];
     expect([...small.values()].some(({ queries }) => queries > 0)).toBe(true);
     for (const [operation, { queries, readMiB }] of small) {
-      // QEMU asks about 2 GiB at a time, and the disk has two stripes.
-      const byQemu = operation === 'live move to a file' ? 2 * 8192 : 0;
-      // A pass and its audits open the replica several times. Each reads 20 MiB of marks and digests, with a seek for each MiB.
+      // A pass and its audits open the replica several times. Each reads up to 20 MiB of marks and digests, with a seek for each MiB.
       const byOpenings = operation === 'scrub' ? 16 * 20 : 0;
       expect
         .soft(large.get(operation)?.queries, operation)
-        .toBeLessThan(3 * queries + 250 + byQemu + byOpenings);
+        .toBeLessThan(3 * queries + 250 + byOpenings);
       expect
         .soft(large.get(operation)?.readMiB, operation)
         .toBeLessThan(3 * readMiB + 64 + byOpenings);

@@ -71,7 +71,7 @@ class NodeDiskFile implements DiskFile {
   readonly #name: string;
   readonly #limiters: DeviceLimiters;
   readonly #traits: FileSystemTraits;
-  /** Lone ranges that are being allocated. */
+  /** Ranges that are being allocated. */
   #allocating = 0;
   readonly #reads: CallBatcher;
   readonly #writes: CallBatcher;
@@ -247,13 +247,18 @@ class NodeDiskFile implements DiskFile {
   wroteAlone({ offset, length }: FileRange): void {
     const { reservesAround } = this.#traits;
     if (!reservesAround || this.#closed !== null || this.#allocating >= maxAllocating) return;
+    this.#allocate(offset, length, () => {});
+  }
+
+  #allocate(offset: number, length: number, done: (isAllocated: boolean) => void): void {
     const { changes } = this.#underWay;
     changes.began();
     this.#allocating += 1;
     this.#limiters.calls.run((ended) =>
-      allocateExactly(this.#handle.fd, offset, length, () => {
+      allocateExactly(this.#handle.fd, offset, length, (isAllocated) => {
         ended();
         this.#allocating -= 1;
+        done(isAllocated);
         changes.ended();
       }),
     );
@@ -344,6 +349,16 @@ class NodeDiskFile implements DiskFile {
     const truncate = () => this.#handle.truncate(sizeBytes);
     await this.#explained('resizing', this.#limiters.calls.runAsync(truncate));
     this.sizeBytes = sizeBytes;
+  }
+
+  preallocate({ offset, length }: FileRange): Promise<boolean> {
+    if (this.#closed !== null || this.#failure !== null) return Promise.resolve(false);
+    return new Promise((resolve) =>
+      this.#allocate(offset, length, (isAllocated) => {
+        if (!isAllocated) return resolve(false);
+        resolve(this.resize(Math.max(this.sizeBytes, offset + length)).then(() => true));
+      }),
+    );
   }
 
   async modifiedAt(): Promise<number> {

@@ -44,12 +44,12 @@ export function allocateExactly(
   fd: number,
   offset: number,
   length: number,
-  done: () => void,
+  done: (isAllocated: boolean) => void,
 ): void {
   limiter.run((ended) =>
-    fallocate.async(fd, keepSize, offset, length, () => {
+    fallocate.async(fd, keepSize, offset, length, (error: Error | null, result: number) => {
       ended();
-      done();
+      done(error === null && result === 0);
     }),
   );
 }

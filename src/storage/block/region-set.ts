@@ -3,14 +3,18 @@
 // which the host renews no lease. Here a region takes one bit, and bulk operations work on runs of equal bytes.
 
 import { limits } from '../../model/limits.ts';
+import { equalWords } from './zero-runs.ts';
+
+const noBits = new Uint8Array(0);
 
 export class RegionSet {
   private bits: Uint8Array;
   private count: number;
 
   /** Takes over `bits` as the set's own bitmap. `count`: how many of them are set. */
-  constructor(bits = new Uint8Array(0), count = countOf(bits)) {
-    this.bits = bits;
+  constructor(bits = noBits, count = countOf(bits)) {
+    // Each copy of a large, empty bitmap would cost its size.
+    this.bits = count === 0 ? noBits : bits;
     this.count = count;
   }
 
@@ -24,7 +28,8 @@ export class RegionSet {
     return this.count;
   }
 
-  /** The bitmap: eight regions in each byte, the first in the lowest bit. Callers must not change it. */
+  /** The bitmap: eight regions in each byte, the first in the lowest bit. It may end after the last region of the set. Callers
+   * must not change it. */
   get bytes(): Uint8Array {
     return this.bits;
   }
@@ -67,8 +72,9 @@ export class RegionSet {
   }
 
   addAll({ bits, count }: RegionSet): void {
+    if (count === 0) return;
     if (bits.length > this.bits.length) this.grow(bits.length);
-    for (let index = 0; count > 0 && index < bits.length; ) {
+    for (let index = 0; index < bits.length; ) {
       const byte = bits[index] as number;
       const end = endOfBytes(bits, index, bits.length);
       if (byte === 0xff) this.fill(8 * index, 8 * end, 0xff);
@@ -81,8 +87,9 @@ export class RegionSet {
   /** Returns those regions that were in the set. */
   deleteAll({ bits, count }: RegionSet): RegionSet {
     const before = this.count;
+    if (count === 0 || before === 0) return new RegionSet();
     const both = new Uint8Array(Math.min(bits.length, this.bits.length));
-    for (let index = 0; count > 0 && this.count > 0 && index < both.length; ) {
+    for (let index = 0; this.count > 0 && index < both.length; ) {
       const byte = bits[index] as number;
       const end = endOfBytes(bits, index, both.length);
       if (byte === 0xff) {
@@ -106,7 +113,7 @@ export class RegionSet {
   }
 
   copy(): RegionSet {
-    return new RegionSet(this.bits.slice(), this.count);
+    return this.count === 0 ? new RegionSet() : new RegionSet(this.bits.slice(), this.count);
   }
 
   /** The first region of the set that is not below `from` and is below `end`, or null. */
@@ -215,12 +222,6 @@ function endOfBytes(bits: Uint8Array, from: number, end: number): number {
   at += 4 * equalWords(words, Math.imul(byte, 0x0101_0101));
   while (at < end && bits[at] === byte) at += 1;
   return at;
-}
-
-function equalWords(words: Int32Array, word: number): number {
-  let count = 0;
-  while (count < words.length && words[count] === word) count += 1;
-  return count;
 }
 
 const bitCounts = Uint8Array.from({ length: 256 }, (_, byte) => {

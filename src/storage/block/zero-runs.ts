@@ -33,8 +33,21 @@ export function isAllZero(bytes: Uint8Array, from: number, length: number): bool
   let at = from;
   for (; at < end && (bytes.byteOffset + at) % 4 !== 0; at += 1) if (bytes[at] !== 0) return false;
   if (at === end) return true;
-  const words = new Uint32Array(bytes.buffer, bytes.byteOffset + at, Math.floor((end - at) / 4));
-  for (let index = 0; index < words.length; index += 1) if (words[index] !== 0) return false;
+  const words = new Int32Array(bytes.buffer, bytes.byteOffset + at, Math.floor((end - at) / 4));
+  if (equalWords(words, 0) < words.length) return false;
   for (at += 4 * words.length; at < end; at += 1) if (bytes[at] !== 0) return false;
   return true;
+}
+
+/** How many of the first words equal this one. */
+export function equalWords(words: Int32Array, word: number): number {
+  const { length } = words;
+  let count = 0;
+  for (; count + 4 <= length; count += 4) {
+    const first = ((words[count] as number) ^ word) | ((words[count + 1] as number) ^ word);
+    const second = ((words[count + 2] as number) ^ word) | ((words[count + 3] as number) ^ word);
+    if ((first | second) !== 0) break;
+  }
+  while (count < length && words[count] === word) count += 1;
+  return count;
 }

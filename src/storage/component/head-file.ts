@@ -1,22 +1,14 @@
-// Writes the parts of a `.head` file that follow its header. All of them are written, zeros too, so that a component can be
+// Writes the parts of a `.head` file that follow its header. All of them get their space, zeros too, so that a component can be
 // fenced and written to even if its device is full by then.
 
 import type { DiskFile, LocalDisk } from '../../ports/disk.ts';
 import { syncFile, writeTo } from '../../ports/disk-calls.ts';
-import { bytesOf } from '../block/entries.ts';
 import { bitmapBytes } from '../block/region-set.ts';
 import { BitmapFormat } from './intent/bitmap-format.ts';
 import type { WriteIntent } from './intent/write-intent.ts';
-import {
-  bitmapOffset,
-  draftPath,
-  headerPath,
-  summaryBytes,
-  summaryOffset,
-  tablePages,
-} from './layout.ts';
+import { bitmapOffset, draftPath, headerPath, summaryBytes, summaryOffset } from './layout.ts';
 import { type ComponentMeta, isProven, nextSlot, type ProvenMeta } from './meta.ts';
-import type { Summary } from './table/summary.ts';
+import { type Summary, summaryBytesPerRead } from './table/summary.ts';
 
 /** Durably appends clear bits and blank digests, up to this size. */
 export async function extendHead(
@@ -27,19 +19,21 @@ export async function extendHead(
   const from = bitmapBytes(meta.sizeBytes);
   const bits = new Uint8Array(bitmapBytes(sizeBytes));
   const format = new BitmapFormat(meta);
+  const { offset, bytes } = isProven(meta)
+    ? format.encodeFrom(format.pages(meta.sizeBytes), bits)
+    : { offset: bitmapOffset + from, bytes: bits.subarray(from) };
   const summaryEnd = summaryBytes(meta.sizeBytes);
-  const writes = isProven(meta)
-    ? [
-        format.encodeFrom(format.pages(meta.sizeBytes), bits),
-        {
-          offset: summaryOffset + summaryEnd,
-          bytes: new Uint8Array(summaryBytes(sizeBytes) - summaryEnd),
-        },
-      ]
-    : [{ offset: bitmapOffset + from, bytes: bits.subarray(from) }];
-  const needed = writes.filter(({ bytes }) => bytes.length > 0);
-  for (const { offset, bytes } of needed) await writeTo(head, offset, bytes);
-  if (needed.length > 0) await syncFile(head);
+  const blankBytes = isProven(meta) ? summaryBytes(sizeBytes) - summaryEnd : 0;
+  if (bytes.length > 0) await writeTo(head, offset, bytes);
+  if (blankBytes > 0) await writeZeros(head, summaryOffset + summaryEnd, blankBytes);
+  if (bytes.length + blankBytes > 0) await syncFile(head);
+}
+
+/** Zeros that were never written need not be read either. */
+async function writeZeros(head: DiskFile, offset: number, length: number): Promise<void> {
+  const mayStayHole = length > summaryBytesPerRead && offset >= head.sizeBytes;
+  if (mayStayHole && (await head.preallocate?.({ offset, length }))) return;
+  await writeTo(head, offset, new Uint8Array(length));
 }
 
 /** The bitmap and the summary of a new file of format 2. */
@@ -49,11 +43,12 @@ export async function fillHead(
   bits: Uint8Array,
   summary: Summary,
 ): Promise<void> {
-  const bitmap = new BitmapFormat(meta).encodeFrom(0, bits);
+  const padded = new Uint8Array(bitmapBytes(meta.sizeBytes));
+  padded.set(bits.subarray(0, padded.length));
+  const bitmap = new BitmapFormat(meta).encodeFrom(0, padded);
   await writeTo(head, bitmap.offset, bitmap.bytes);
-  const digests = new Uint8Array(summaryBytes(meta.sizeBytes));
-  digests.set(bytesOf(summary.slice(0, tablePages(meta.sizeBytes))));
-  await writeTo(head, summaryOffset, digests);
+  await writeZeros(head, summaryOffset, summaryBytes(meta.sizeBytes));
+  for (const { offset, bytes } of summary.usedPages()) await writeTo(head, offset, bytes);
 }
 
 /** Puts a new file of format 2 in the place of a closed component's, by one rename. `sequence`: no header of the component

@@ -227,6 +227,10 @@ class MeasuredFile implements DiskFile {
     return this.#watch.attempt(this.#file.resize(sizeBytes));
   }
 
+  async preallocate(range: FileRange): Promise<boolean> {
+    return (await this.#file.preallocate?.(range)) ?? false;
+  }
+
   async modifiedAt(): Promise<number | null> {
     return (await this.#file.modifiedAt?.()) ?? null;
   }

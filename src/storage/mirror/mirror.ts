@@ -18,6 +18,7 @@ import { DirtyRegions } from './dirty-regions.ts';
 import { type DivergenceOptions, findDivergence } from './divergence.ts';
 import { emptyOnAll } from './empty-query.ts';
 import { GroupFlush } from './group-flush.ts';
+import { HoleAhead } from './hole-ahead.ts';
 import { IntentClearing } from './intent-clearing.ts';
 import { createRangeLocks } from './range-locks.ts';
 import {
@@ -67,6 +68,7 @@ export class Mirror {
   );
   private readonly stripe: Stripe;
   private readonly clearing: IntentClearing;
+  private readonly holeAhead: HoleAhead;
 
   constructor(
     replicas: Replica[],
@@ -112,6 +114,9 @@ export class Mirror {
         this.emptyOn(this.withSource(null, [replica]), offset, length, done),
     };
     this.clearing = new IntentClearing(this.stripe);
+    this.holeAhead = new HoleAhead(this.stripe, (offset, length, done) =>
+      this.emptyOn(this.withSource(null, []), offset, length, done),
+    );
   }
 
   replace(old: Replica, added: Replica): void {
@@ -143,7 +148,7 @@ export class Mirror {
     done: (bytes: number) => void,
   ): void {
     if (scope === 'all') this.emptyOn(this.targets(), offset, length, done);
-    else this.emptyOn(this.withSource(null, []), offset, length, done);
+    else this.holeAhead.emptyBytes(offset, length, done);
   }
 
   /** Checks a block of this replica that was reported as bad, and replaces it from another replica if it is. The block

@@ -145,6 +145,19 @@ describe('a file of the store', () => {
     await again.close();
   });
 
+  it('gives a preallocated range its space, and leaves it a hole', async () => {
+    const disk = await makeDisk();
+    const file = await disk.open('files/head', { create: true });
+    const length = 4 * 2 ** 20;
+    expect(await file.preallocate({ offset: length, length })).toBe(true);
+    await file.close();
+    const again = await disk.open('files/head', { create: false });
+    expect(again.sizeBytes).toBe(2 * length);
+    expect((await disk.allocation('files')).files.get('files/head')).toBeGreaterThanOrEqual(length);
+    expect(await new Promise((resolve) => again.nextData(0, resolve))).toBe(Infinity);
+    await again.close();
+  });
+
   it('does what an array in memory does', async () => {
     const disk = await makeDisk();
     const offset = fc.nat(5000);

@@ -73,7 +73,9 @@ export class BitmapFormat {
     for (const page of sequences.keys()) {
       const copyAt = (copy: number): Uint8Array =>
         stored.subarray((2 * page + copy) * blockBytes, (2 * page + copy + 1) * blockBytes);
-      const sequence = Math.max(...[0, 1].map((copy) => this.#sequenceOf(page, copyAt(copy))));
+      const newer = claimedSequence(copyAt(1)) > claimedSequence(copyAt(0)) ? 1 : 0;
+      let sequence = this.#sequenceOf(page, copyAt(newer));
+      if (sequence < 0) sequence = this.#sequenceOf(page, copyAt(1 - newer));
       if (sequence < 0) return { bits, sequences, isDamaged: true };
       const from = page * this.pageBytes;
       bits.set(copyAt(sequence % 2).subarray(headerBytes, headerBytes + bits.length - from), from);
@@ -86,6 +88,9 @@ export class BitmapFormat {
   #sequenceOf(page: number, copy: Uint8Array): number {
     const view = new DataView(copy.buffer, copy.byteOffset, copy.length);
     const isOurs = view.getUint32(4) === this.owner && view.getUint32(8) === page;
-    return isOurs && view.getUint32(0) === crc32(copy.subarray(4)) ? view.getFloat64(12) : -1;
+    return isOurs && view.getUint32(0) === crc32(copy.subarray(4)) ? claimedSequence(copy) : -1;
   }
 }
+
+const claimedSequence = (copy: Uint8Array): number =>
+  new DataView(copy.buffer, copy.byteOffset).getFloat64(12);

@@ -9,7 +9,8 @@ import { isAllZero } from '../../block/zero-runs.ts';
 import { summaryBytes, summaryOffset } from '../layout.ts';
 
 const { blockBytes } = limits;
-const bytesPerRead = 1024 * 1024;
+/** A read of this size skips a hole. */
+export const summaryBytesPerRead = 1024 * 1024;
 
 export interface SummaryPage {
   readonly number: number;
@@ -26,9 +27,13 @@ export class Summary {
   static async read(head: DiskFile, sizeBytes: number): Promise<Summary> {
     const summary = new Summary();
     const end = summaryBytes(sizeBytes);
-    for (let from = 0; from < end; from += bytesPerRead) {
-      const bytes = new Uint8Array(Math.min(bytesPerRead, end - from));
+    const buffer = new Uint8Array(Math.min(summaryBytesPerRead, end));
+    // Backwards, because a hole that Linux has read ahead passes for data.
+    for (let piece = Math.ceil(end / summaryBytesPerRead) - 1; piece >= 0; piece -= 1) {
+      const from = piece * summaryBytesPerRead;
+      const bytes = buffer.subarray(0, end - from);
       await readFrom(head, summaryOffset + from, bytes);
+      if (isAllZero(bytes, 0, bytes.length)) continue;
       for (let at = 0; at < bytes.length; at += blockBytes) {
         if (isAllZero(bytes, at, blockBytes)) continue;
         const number = (from + at) / blockBytes;
@@ -79,6 +84,15 @@ export class Summary {
   takeChanged(): SummaryPage[] {
     const numbers = [...this.#changed];
     this.#changed.clear();
+    return this.#copiesOf(numbers);
+  }
+
+  /** Copies of the pages that may not be blank. */
+  usedPages(): SummaryPage[] {
+    return this.#copiesOf([...this.#pages.keys()]);
+  }
+
+  #copiesOf(numbers: readonly number[]): SummaryPage[] {
     return numbers.map((number) => ({
       number,
       offset: summaryOffset + number * blockBytes,
