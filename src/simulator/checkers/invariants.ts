@@ -203,6 +203,10 @@ export class Invariants implements Observer {
     if (!writer.bypassesStore(stamp.disk)) this.#disks.acknowledged(writer, stamp, isDurable);
   }
 
+  flushed({ vm }: DiskWriter, stamp: Stamp): void {
+    if (!this.#removedVms.has(vm)) this.#disks.flushed(vm, stamp);
+  }
+
   emitted(machine: Machine, event: ClusterEvent): void {
     const { type, vm } = event;
     this.#kills.emitted(machine, event);

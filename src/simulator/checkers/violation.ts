@@ -50,7 +50,7 @@ export const invariantNames = [
   'devices-stopped',
   /** The record names the new in-sync set before a write is acknowledged without the other replicas. */
   'in-sync-before-acknowledge',
-  /** When a write-through (FUA) is acknowledged, it is durable on each in-sync replica. So is a guest's last write
+  /** A write is durable on each in-sync replica when its FUA or flush is acknowledged. So is a guest's last write
    * when its lock is transferred. */
   'flushed-is-durable',
   /** Replicas differ only where one of them has a write-intent mark, unless a device's files were damaged. */

@@ -74,6 +74,7 @@ export interface Observer {
   resumedStale?(machine: Machine, guest: DiskWriter, problem: string): void;
   /** The write has been acknowledged to its writer; `isDurable`: it was a write-through (FUA). */
   acknowledged?(machine: Machine, writer: DiskWriter, stamp: Stamp, isDurable: boolean): void;
+  flushed?(writer: DiskWriter, stamp: Stamp): void;
   /** A write came too late on storage that all hosts see: a newer guest had already used the disk. */
   staleWrite?(path: string, problem: string): void;
   /** A backup or a clone is no instant of its source. */
@@ -637,6 +638,7 @@ export class Machine {
       misread: (reader, problem) => world.notify('misread', this, reader, problem),
       resumedStale: (guest, problem) => world.notify('resumedStale', this, guest, problem),
       acknowledged: (...write) => world.notify('acknowledged', this, ...write),
+      flushed: (...write) => world.notify('flushed', ...write),
     };
   }
 

@@ -133,6 +133,16 @@ export class Disks {
   /** The source of a migration has yielded the lock of this epoch. The target's guest takes the source's writes for
    * flushed at its next flush, but the target does not know of them. */
   yielded(vm: VmId, epoch: Epoch): void {
+    this.#assertSynced(vm, epoch, 'its lock is transferred');
+  }
+
+  /** A guest's flush was acknowledged, and this write was its last. */
+  flushed(vm: VmId, { serial, epoch }: Stamp): void {
+    if (this.#lastWrites.get(vm)?.stamp.serial === serial)
+      this.#assertSynced(vm, epoch, 'a flush was acknowledged');
+  }
+
+  #assertSynced(vm: VmId, epoch: number, occasion: string): void {
     const last = this.#lastWrites.get(vm);
     const record = last === undefined ? null : this.#ledger.disk(last.disk);
     if (last === undefined || record === null || last.stamp.epoch !== epoch) return;
@@ -140,7 +150,7 @@ export class Disks {
       if (!record.inSync.includes(copy.id) || !this.#copies.hasUnsynced(copy, last.stamp)) continue;
       this.#report(
         'flushed-is-durable',
-        `${record.vm} ${record.name}: its lock is transferred, but the in-sync replica on ${copy.host} may lose write ${last.stamp.serial}`,
+        `${record.vm} ${record.name}: ${occasion}, but the in-sync replica on ${copy.host} may lose write ${last.stamp.serial}`,
       );
     }
   }

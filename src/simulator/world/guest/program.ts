@@ -59,6 +59,8 @@ export interface ProgramSurroundings {
   resumedStale(guest: DiskWriter, problem: string): void;
   /** One of the writer's writes was acknowledged, as durable or not. */
   acknowledged(writer: DiskWriter, stamp: Stamp, isDurable: boolean): void;
+  /** The flush that followed this write was acknowledged. */
+  flushed(writer: DiskWriter, stamp: Stamp): void;
 }
 
 export interface AttachedDisk {
@@ -401,17 +403,18 @@ export class Program {
       this.#with.acknowledged(this.#writer, stamp, fua);
       if (!fua) this.#unflushed[disk]?.push(token);
       if (fua || random.chance(0.2)) this.#lookBack(disk);
-      else this.#flush(disk);
+      else this.#flush(disk, stamp);
     });
   }
 
-  #flush(disk: number): void {
+  #flush(disk: number, last: Stamp): void {
     const tokens = this.#unflushed[disk] ?? [];
     this.#unflushed[disk] = [];
     this.#clients[disk]?.flush((error) => {
       if (this.#isOver) return;
       if (error !== 0) return this.#giveUp();
       this.#with.truth.flushed(tokens, this.#boot);
+      this.#with.flushed(this.#writer, last);
       this.#lookBack(disk);
     });
   }
