@@ -1,4 +1,4 @@
-// `make planted-bugs`: searches for each planted bug from seed 1, on all cores, and reports the seed and the invariant
+// `make planted-bugs`: searches for each planted bug on all cores, and reports the seed and the invariant
 // that found it.
 //
 // Usage: planted-bugs.ts [--seeds LIMIT] [WORD...]   search for the bugs whose names contain one of the words
@@ -62,7 +62,12 @@ async function search(bugs: readonly PlantedBug[], maxSeed: number): Promise<boo
       const { name } = bug;
       const onProgress = (seed: number) =>
         console.log(`        ${name}: not found up to seed ${seed}`);
-      const { found, ignored } = await searchFor(bug, { maxSeed, jobs, onProgress });
+      const { found, ignored } = await searchFor(bug, { maxSeed, jobs, onProgress }).catch(
+        (error: unknown) => {
+          console.log(`        ${name}: ${String(error)}`);
+          return { found: null, ignored: [] };
+        },
+      );
       finished += 1;
       const result = found === null ? 'NOT FOUND' : `${found.invariant}, seed ${found.seed}`;
       console.log(`${finished}/${bugs.length}`.padEnd(8) + `${name}: ${result}`);

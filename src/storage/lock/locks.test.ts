@@ -8,6 +8,7 @@ import { haService, protectionKey } from '../../model/ha/protection.ts';
 import { type Epoch, hostId, incarnation, storeId, type VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import { type NamespaceRecord, nextJoined, type Voter } from '../../model/record.ts';
+import { pause } from '../../ports/clock.ts';
 
 let world: LeaseWorld;
 let clock: LeaseWorld['clock'];
@@ -81,6 +82,18 @@ describe('a lock', () => {
     const state = { protected: true, epoch: 1, priority: 'medium', memoryBytes: 1, cpus: 1 };
     await clock.wait(store(1).setMetadata(vm, haService, protectionKey, state));
     await expect(clock.wait(store(2).lock(vm, wanted))).resolves.toBeGreaterThan(0);
+  });
+
+  it('keeps a change that its taker has not heard of', async () => {
+    const keys = Array.from({ length: 40 }, (_, index) => `note${index}`);
+    const writes = keys.map(async (key, index) => {
+      await pause(clock, index / 4);
+      await store(1 + (index % 3)).setMetadata(vm, 'runner', key, 'kept');
+    });
+    await clock.wait(Promise.all([...writes, store(1).lock(vm, {})]));
+    await clock.wait(store(1).setMetadata(vm, 'runner', 'last', 'kept'));
+    const lost = keys.filter((key) => store(1).getMetadata('runner', key).values.length === 0);
+    expect(lost).toEqual([]);
   });
 
   it('is taken together with metadata that say why, or neither is', async () => {

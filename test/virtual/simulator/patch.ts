@@ -16,6 +16,8 @@ export interface Patch {
 export interface PlantedBug extends Patch {
   /** Only a violation of one of these counts as found. A patch that merely throws proves nothing. */
   readonly foundBy: readonly InvariantName[];
+  /** A seed that has found it, and is tried first. If it no longer does, the search begins at seed 1. */
+  readonly seed?: number;
   /** A file in scenarios/ that is run in place of random ones, because these rarely have the timing. */
   readonly scenario?: string;
   /** An end-to-end test that is run in place of the simulator, which lacks this code. It needs root. */

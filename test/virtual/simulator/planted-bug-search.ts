@@ -1,5 +1,5 @@
 // Searches for a planted bug: patches a copy of the compiled program and runs its `sim explore`, or the bug's
-// scenario, from seed 1 on. A bug outside the core names an end-to-end test instead, and one that the simulator rarely
+// scenario. A bug outside the core names an end-to-end test instead, and one that the simulator rarely
 // reaches a test on virtual time.
 
 import { execFile } from 'node:child_process';
@@ -71,13 +71,20 @@ export async function searchFor(bug: PlantedBug, options: SearchOptions): Promis
     if (bug.scenario !== undefined) {
       return { found: await searchScenario(program, bug, bug.scenario), ignored: [] };
     }
+    const firstFinding = async (from: number, seeds: number): Promise<Finding | undefined> => {
+      const range = ['--from', from, '--seeds', seeds, '--jobs', Math.min(jobs, seeds)];
+      return (await explore(program, '--no-recovery', '--stop-after', 1, ...range)).found[0];
+    };
+    const counts = ({ invariant }: Finding): boolean =>
+      bug.foundBy.some((name) => name === invariant);
     const ignored: Finding[] = [];
+    const known = bug.seed === undefined ? undefined : await firstFinding(bug.seed, 1);
+    if (known !== undefined && counts(known)) return { found: known, ignored };
     for (let from = 1; from <= maxSeed && ignored.length < maxIgnored; ) {
       const seeds = Math.min(seedsPerBatch, maxSeed - from + 1);
-      const range = ['--from', from, '--seeds', seeds, '--jobs', jobs];
-      const [found] = (await explore(program, '--no-recovery', '--stop-after', 1, ...range)).found;
+      const found = await firstFinding(from, seeds);
       if (found !== undefined) {
-        if (bug.foundBy.some((name) => name === found.invariant)) return { found, ignored };
+        if (counts(found)) return { found, ignored };
         ignored.push(found);
       }
       from = found === undefined ? from + seeds : found.seed + 1;

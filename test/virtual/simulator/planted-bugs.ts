@@ -60,6 +60,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     find: 'if (holder === null) return 0;\n    const now',
     replace: 'if (holder !== undefined) return 0;\n    const now',
     foundBy: fencing,
+    seed: 3,
   },
   {
     name: 'voter forgets its promises when it restarts',
@@ -68,6 +69,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     find: 'Math.max(this.#startedAtMs, this.#inTouchSince(record, from)) +',
     replace: '0 *',
     foundBy: fencing,
+    seed: 18,
   },
   {
     name: 'paused guest resumed without a majority',
@@ -78,6 +80,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     replace: `if (entry.guest?.state !== 'paused' || entry.disks === null || entry.isYielded) return;
       if (deadlineMs === null) return entry.guest.resume(this.#context.clock.now() + 4000);`,
     foundBy: fencing,
+    seed: 17,
   },
   {
     name: 'guard gets a later deadline than the lease has',
@@ -86,6 +89,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     find: 'entry.guest?.extend(deadlineMs);\n    const { onLeaseValid }',
     replace: 'entry.guest?.extend(deadlineMs + 4000);\n    const { onLeaseValid }',
     foundBy: fencing,
+    seed: 14,
   },
   {
     name: 'voters changed in one jump',
@@ -98,6 +102,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     }
     const voting = this.#voting;`,
     foundBy: consensus,
+    seed: 8,
   },
   {
     name: 'joint record decided by the old voters alone',
@@ -106,6 +111,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     find: 'return groupsOf(voting).every((group)',
     replace: 'return groupsOf(voting).slice(0, 1).every((group)',
     foundBy: consensus,
+    seed: 8,
   },
   {
     name: 'no safety margin',
@@ -114,6 +120,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     find: 'runMs: leaseDurationMs - safetyMarginMs',
     replace: 'runMs: leaseDurationMs',
     foundBy: fencing,
+    seed: 61,
   },
   {
     name: 'directory as authority',
@@ -122,6 +129,10 @@ export const plantedBugs: readonly PlantedBug[] = [
     find: 'withLockTaken(current, this.#self, wanted.use)',
     replace: 'withLockTaken(this.#known(vm), this.#self, wanted.use)',
     foundBy: ['protection-kept', ...consensus],
+    failingTest: {
+      file: 'src/storage/lock/locks.test.ts',
+      title: 'keeps a change that its taker has not heard of',
+    },
   },
   {
     name: 'HA starts what is not protected any more',
@@ -132,6 +143,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     replace: `protectionOf as recorded } from '../../model/ha/protection.ts';
 const protectionOf = (record) => recorded(record) && { ...recorded(record), protected: true };`,
     foundBy: ['ha-starts-protected'],
+    seed: 1,
   },
   {
     name: 'protection reported without commit',
@@ -140,6 +152,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     find: 'await this.#vmAccess.protect(vm, value);',
     replace: 'void this.#vmAccess.protect(vm, value);',
     foundBy: ['protection-kept'],
+    seed: 1,
   },
   {
     name: 'acceptor answers before it is durable',
@@ -149,6 +162,10 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     replace: `this.#queue.push({ what: entry, done: (error) => (error === null ? null : done(error)) });
     this.#clock.defer(() => done(null));`,
     foundBy: consensus,
+    failingTest: {
+      file: 'src/storage/register/acceptor.test.ts',
+      title: 'only when the first one is durable',
+    },
   },
   {
     name: 'acceptor does not keep its promise',
@@ -157,6 +174,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     find: 'this.#change(object, register, { ...register.state, promised: ballot });',
     replace: 'this.#change(object, register, { ...register.state });',
     foundBy: consensus,
+    seed: 1,
   },
   {
     name: 'acceptor forgets its promise when it restarts',
@@ -166,6 +184,10 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     replace: `register.written = register.state.accepted?.ballot ?? null;
       register.state = { ...register.state, promised: register.written };`,
     foundBy: consensus,
+    failingTest: {
+      file: 'src/storage/register/acceptor.test.ts',
+      title: 'keeps after the loss of power',
+    },
   },
   {
     name: 'in-sync change after the acknowledgement',
@@ -175,6 +197,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     replace: `if (failing.length === 0) return;
       for (const replica of failing) replica.drop();`,
     foundBy: ['in-sync-before-acknowledge'],
+    seed: 3,
   },
   {
     name: 'take-over that skips the disks epoch',
@@ -183,15 +206,22 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     find: 'if (compareFences(fence, header.meta.fence) < 0) {',
     replace: 'if (fence.epoch < 0) {',
     foundBy: ['no-stale-write'],
+    failingTest: {
+      file: 'src/storage/component/component.test.ts',
+      title: 'serves only who took it last',
+    },
   },
   {
     name: 'resync joins before it is complete',
     why: 'the record counts a copy that does not hold everything yet',
     file: 'storage/disk/resync.ts',
+    // It goes around the check of the replica's version, which would refuse the join.
     find: 'mirror.resync(missed, replica, how, () => this.join(mirror, replica, isCurrent));',
     replace: `mirror.resync(missed, replica, how, () => {});
-      Promise.resolve().then(() => this.join(mirror, replica, isCurrent));`,
+      Promise.resolve().then(() =>
+        this.inSync.join(replica, () => isCurrent() && ['syncing', 'joining'].includes(replica.state), () => {}));`,
     foundBy: durability,
+    seed: 1,
   },
   {
     name: 'returning copy counts without resync',
@@ -200,6 +230,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     find: 'missed.addAll(regions);',
     replace: 'missed.deleteAll(missed);',
     foundBy: durability,
+    seed: 3,
   },
   {
     name: 'FLUSH of one copy only',
@@ -208,6 +239,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     find: 'this.replicas.filter(takesPartInFlushes)',
     replace: 'this.replicas.filter(takesPartInFlushes).slice(0, 1)',
     foundBy: durability,
+    seed: 1,
   },
   {
     name: 'loss of un-synced writes not noticed',
@@ -216,6 +248,10 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     find: 'if (mayHaveLost && !this.durability.isClean) return this.loseWrites();',
     replace: '',
     foundBy: durability,
+    failingTest: {
+      file: 'test/virtual/storage/disk/power-loss-during-eviction.test.ts',
+      title: 'the other one has lost writes',
+    },
   },
   {
     name: 'a read does not verify its checksum',
@@ -224,6 +260,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     find: 'done(blocks.mismatch(first, whole, adopt), bytes);',
     replace: 'done(null, bytes);',
     foundBy: durability,
+    seed: 20,
   },
   {
     name: 'no range locks',
@@ -243,6 +280,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
           const regions = this.dirty.removeQuiet(this.dirty.quietOnes());
           for (const replica of this.replicas) replica.clearIntent(regions);`,
     foundBy: durability,
+    seed: 3,
   },
   {
     name: 'marks cleared while a replica is away',
@@ -251,6 +289,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     find: 'const isComplete = inSync.length === replicas.length;',
     replace: 'const isComplete = inSync.length > 0;',
     foundBy: durability,
+    seed: 3,
   },
   {
     name: 'marks called equal without a flush',
@@ -456,6 +495,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     find: 'const all = withKnowledge(promises[0] as Found, promises);',
     replace: 'const all = withKnowledge(promises.at(-1) as Found, promises);',
     foundBy: consensus,
+    seed: 3,
   },
   {
     name: 'lock transfer ignores the ticket and the epoch',
@@ -476,15 +516,20 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     find: "await guest.pause();\n    if (guest.state !== 'paused')",
     replace: "if (guest.state === 'exited')",
     foundBy: fencing,
+    seed: 18,
   },
   {
     name: 'lock transfer resumes the source without a lease',
     why: 'a source that has no answer takes the guest back, although the target may have the lock',
     file: 'runner/migration/source-transfer.ts',
     find: "if (!entry.isLost) this.#reached('migration.revoking');",
-    replace:
-      'if (!entry.isLost) await this.#transfer.guest.resume(clock.now() + timings.leaseDurationMs);',
+    replace: `if (!entry.isLost) this.#reached('migration.revoking');
+    if (!entry.isLost) await this.#transfer.guest.resume(clock.now() + timings.leaseDurationMs);`,
     foundBy: fencing,
+    failingTest: {
+      file: 'test/virtual/cluster/lock-transfer/ticket.test.ts',
+      title: 'until the revocation is committed',
+    },
   },
   {
     name: 'lock transfer without a flush',
@@ -494,6 +539,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     replace:
       '  checkpoint(done: () => void): void {\n    if (this.replicas.length > 0) return done();',
     foundBy: durability,
+    seed: 18,
   },
   {
     name: 'disarmed HA restarts VMs',
@@ -502,6 +548,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     find: 'if (disarm === null) return false;',
     replace: 'if (disarm === null || createdMs >= 0) return false;',
     foundBy: ['disarmed-starts-nothing'],
+    scenario: 'protection/disarm-during-a-failover.yaml',
   },
   {
     name: 'required anti-affinity is not checked',
@@ -510,6 +557,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     find: 'if (rival !== undefined) return { name: rival.vm.name, label };',
     replace: 'if (rival !== undefined && !isHard) return { name: rival.vm.name, label };',
     foundBy: ['hard-rules-kept'],
+    scenario: 'placement/separate-required-waits.yaml',
   },
   {
     name: 'Ceph take-over without a fence',
@@ -613,6 +661,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     find: 'entry.hang.expectDump(event.isAnnounced);',
     replace: "killUnable(teardown, entry, 'halted', 'it has panicked');",
     foundBy: ['spares-healthy-guests'],
+    seed: 2,
   },
   {
     name: 'guest is not excused while it is stalled',
@@ -621,6 +670,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     find: 'this.#held.add(stall);',
     replace: '',
     foundBy: ['ends-only-hung'],
+    seed: 2,
   },
   {
     name: 'cards are matched by position',
