@@ -73,13 +73,14 @@ function acceleratorOption(
 
 /** Under TCG the guest gets 8 KiB more. If the size is a multiple of 256 KiB, QEMU 7.2 collects dirty pages by a fast
  * path that does not reset TCG's TLBs. It then misses later writes, and a migration corrupts the guest's memory.
- * Huge pages cannot have that size: see `missesWrites`. */
+ * Huge pages cannot have that size, and Debian 12's firmware for secure boot crashes with it: see `missesWrites`. */
 function memoryOption(
-  { memoryBytes, incoming, settings }: MachineLaunch,
+  { memoryBytes, incoming, settings, uefi }: MachineLaunch,
   accelerator: Accelerator,
 ): string {
   const wholeBytes = Math.ceil(memoryBytes / mebibyte) * mebibyte;
-  const oddBytes = accelerator === 'tcg' && settings?.hugepages !== true ? 8192 : 0;
+  const mayBeOdd = settings?.hugepages !== true && uefi !== 'uefi-secure-boot';
+  const oddBytes = accelerator === 'tcg' && mayBeOdd ? 8192 : 0;
   const bytes = incoming?.ramBytes ?? wholeBytes + oddBytes;
   const size = bytes % mebibyte === 0 ? `${bytes / mebibyte}M` : `${bytes / 1024}K`;
   const spareBytes = (settings?.maxMemoryBytes ?? 0) - memoryBytes;

@@ -529,9 +529,9 @@ export class GuestMigration {
   }
 }
 
-/** Under TCG, QEMU 7.2 misses writes to DIMMs and huge pages while it copies them: see `memoryOption`, whose odd size
- * these cannot have. */
+/** Under TCG, QEMU 7.2 misses writes to memory of a round size while it copies that: see `memoryOption`. */
 function missesWrites(machine: RunningMachine | null): boolean {
-  const { accelerator, added, settings } = machine?.started ?? {};
-  return accelerator === 'tcg' && ((added?.dimms.length ?? 0) > 0 || settings?.hugepages === true);
+  const { accelerator, added } = machine?.started ?? {};
+  const isRound = (machine?.facts?.ramBytes ?? 0) % (256 * 1024) === 0;
+  return accelerator === 'tcg' && (isRound || (added?.dimms.length ?? 0) > 0);
 }

@@ -29,6 +29,14 @@ function values(argv: readonly string[], option: string): string[] {
   return argv.filter((_, index) => argv[index - 1] === option);
 }
 
+test('an emulated guest with secure boot has whole MiB, or its firmware would crash', () => {
+  const disks = [{ name: 'efivars', socket: '/run/holdfast/nbd/e.sock' }];
+  const memory = (uefi) =>
+    values(commandLine({ ...launch, disks, uefi }, files, 'tcg', null), '-m');
+  expect(memory('uefi')).toEqual(['99336K']);
+  expect(memory('uefi-secure-boot')).toEqual(['97M']);
+});
+
 test('only a card that may be booted from has a boot ROM', () => {
   const nics = [{ name: 'nic0', mac: '52:54:00:00:00:01', model: 'virtio', bridge: 'br0' }];
   const card = (bootOrder) =>
