@@ -18,6 +18,7 @@ interface Item {
   readonly vmName?: string;
   readonly label?: string;
   readonly kind?: string;
+  readonly address?: string;
   readonly startedAt?: number;
   readonly index?: number;
   readonly recovery?: { readonly failedAtMs: number };
@@ -27,6 +28,8 @@ const byNameAndId = ({ name = '', id = '' }: Item): string => `${nameKey(name)}\
 
 const sortKeys: Partial<Record<RouteKey, (item: Item) => string>> = {
   'GET /v1/hosts/:host/workers': ({ index }) => String(index).padStart(3, '0'),
+  'GET /v1/hosts/:host/passthrough-devices': ({ name = '', address }) =>
+    `${nameKey(name)}\0${address}`,
   'GET /v1/migrations': ({ startedAt = 0, id }) => `${timeKey(startedAt, 'asc')} ${id}`,
   'GET /v1/recoveries': ({ recovery, vm }) => `${timeKey(recovery?.failedAtMs ?? 0, 'asc')} ${vm}`,
   'GET /v1/objects': ({ vmName = '', vm, kind, label = '' }) =>
