@@ -8,7 +8,6 @@ import { haService, protectionKey } from '../../model/ha/protection.ts';
 import { type Epoch, hostId, incarnation, storeId, type VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
 import { type NamespaceRecord, nextJoined, type Voter } from '../../model/record.ts';
-import { pause } from '../../ports/clock.ts';
 
 let world: LeaseWorld;
 let clock: LeaseWorld['clock'];
@@ -85,15 +84,18 @@ describe('a lock', () => {
   });
 
   it('keeps a change that its taker has not heard of', async () => {
-    const keys = Array.from({ length: 40 }, (_, index) => `note${index}`);
-    const writes = keys.map(async (key, index) => {
-      await pause(clock, index / 4);
-      await store(1 + (index % 3)).setMetadata(vm, 'runner', key, 'kept');
-    });
-    await clock.wait(Promise.all([...writes, store(1).lock(vm, {})]));
-    await clock.wait(store(1).setMetadata(vm, 'runner', 'last', 'kept'));
-    const lost = keys.filter((key) => store(1).getMetadata('runner', key).values.length === 0);
-    expect(lost).toEqual([]);
+    let isDeaf = true;
+    for (const { peer } of [host(2), host(3)]) {
+      for (const method of ['send', 'request']) {
+        const original = peer[method].bind(peer);
+        peer[method] = (to, ...rest) => (isDeaf && to === h1) || original(to, ...rest);
+      }
+    }
+    await clock.wait(store(2).setMetadata(vm, 'runner', 'note', 'kept'));
+    expect(store(1).getMetadata('runner', 'note').values).toEqual([]);
+    isDeaf = false;
+    await clock.wait(store(1).lock(vm, {}));
+    expect(store(1).getMetadata('runner', 'note').values).toEqual([{ vm, value: 'kept' }]);
   });
 
   it('is taken together with metadata that say why, or neither is', async () => {

@@ -363,8 +363,9 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     name: 'resync target stays out of flushes',
     why: 'it joins, and then loses flushed writes',
     file: 'storage/mirror/copy/replica-resync.ts',
-    find: 'target.isCatchingUp = false;',
-    replace: '',
+    // It gets its version, without which it could not join.
+    find: 'keep(done);',
+    replace: 'keep(() => { target.isCatchingUp = true; done(); });',
     ...ofDegradedDisk('flushes for the guest without waiting'),
   },
   {

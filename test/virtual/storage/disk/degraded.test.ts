@@ -238,6 +238,8 @@ describe('a disk with a replica away', () => {
     for (let block = 0; block < 200; block += 1) void disk.write(5, block * 4096, { length: 4096 });
     void disk.write(6, 7 * MiB, page);
     await resynced(disk);
+    // The comparison at the end would make up for the marks, but format 1 has none.
+    expect(world.trace.filter((line) => line.includes('diverged:'))).toEqual([]);
     expect(world.dataOf(world.record.blueprint.mirrors[2]?.stripes[0] as Component)[7 * MiB]).toBe(
       6,
     );
