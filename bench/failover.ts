@@ -92,8 +92,9 @@ async function crash() {
     ]);
     for (const [index, { host, atSeconds }] of crashes.entries()) {
       const master = /^masters (\w+)$/.exec(result.checks[index]?.saw ?? '')?.[1];
+      // On a slow machine the steps fall behind their times.
       const restarts = result.recoveries.filter(
-        ({ failedAtMs }) => Math.abs(failedAtMs - atSeconds * 1000) < 1000,
+        ({ failedAtMs }) => Math.abs(failedAtMs / 1000 - atSeconds) < cycleSeconds / 2,
       );
       if (restarts.length === 0) continue; // nothing ran there
       const ms = Math.max(
@@ -123,7 +124,7 @@ async function crash() {
 
 async function many() {
   for (const count of values.vms.split(',').map(Number)) {
-    const watchedSeconds = 20 + Math.ceil(count / 20);
+    const watchedSeconds = 20 + Math.ceil(count / 10);
     const result = await play('A host with many VMs dies', [
       `duration: ${5 + watchedSeconds}s`,
       'cluster: {hosts: 4, guest: process}',
