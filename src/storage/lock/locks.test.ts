@@ -84,16 +84,15 @@ describe('a lock', () => {
   });
 
   it('keeps a change that its taker has not heard of', async () => {
-    let isDeaf = true;
     for (const { peer } of [host(2), host(3)]) {
       for (const method of ['send', 'request']) {
         const original = peer[method].bind(peer);
-        peer[method] = (to, ...rest) => (isDeaf && to === h1) || original(to, ...rest);
+        peer[method] = (to, type, ...rest) =>
+          (to === h1 && /^(dir|reg)/.test(type)) || original(to, type, ...rest);
       }
     }
     await clock.wait(store(2).setMetadata(vm, 'runner', 'note', 'kept'));
     expect(store(1).getMetadata('runner', 'note').values).toEqual([]);
-    isDeaf = false;
     await clock.wait(store(1).lock(vm, {}));
     expect(store(1).getMetadata('runner', 'note').values).toEqual([{ vm, value: 'kept' }]);
   });
