@@ -7,6 +7,8 @@ import { limits } from '../../../model/limits.ts';
 const polite = { idle: 16, besideOneRequest: 1 / 2, least: 1 / 5 };
 /** The least keeps the source, the link and the target busy together. The most bounds the memory. */
 export const reservedRegions = { least: 8, most: 64 } as const;
+/** One each at the source, on the link and at the target. A guest's write waits behind all of them. */
+const leastBesideGuests = 3;
 /** What a guest's request costs beside its bytes, in regions. */
 const requestCost = 1 / 16;
 
@@ -35,6 +37,6 @@ export function reservedPace(share: number, guests: GuestDemand): Pace {
   const unused = politeRegions(guests);
   if (unused >= least / 2) return { regions: Math.max(least, unused), duty: 1 };
   const load = guests.guestBytes / limits.regionBytes + guests.guestRequests * requestCost;
-  const regions = Math.min(most, Math.max(least, (load * share) / (1 - share)));
+  const regions = Math.min(most, Math.max(leastBesideGuests, (load * share) / (1 - share)));
   return { regions, duty: Math.min(1, Math.max(unused / least, share * (1 + load / regions))) };
 }

@@ -19,7 +19,7 @@ export const minEstimatedBytes = 1024 * 1024 * 1024;
 /** The target is flushed after so many bytes. A sync delays the guests on its device by as much as it has to write. */
 const flushAfterBytes = {
   idle: 32 * 1024 * 1024,
-  reserved: 8 * 1024 * 1024,
+  reserved: 2 * 1024 * 1024,
   yielding: 1024 * 1024,
 };
 
