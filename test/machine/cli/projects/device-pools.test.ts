@@ -1,6 +1,7 @@
 // Which device pools a project may use, and what its members see of them.
 
 import { expect, it } from 'vitest';
+import { password } from '../access/remote-host.ts';
 import { twoProjects } from './two-projects.ts';
 
 async function withPools() {
@@ -53,4 +54,19 @@ it('shows a member only its pools, and no other VM', async () => {
     expect((await ann(`GET /v1/${path}`)).text).not.toMatch(/secret|gpu/);
   expect((await ann('GET /v1/hosts/host-1/passthrough-devices')).status).toBe(403);
   expect((await ann('DELETE /v1/device-pools/dongle')).status).toBe(403);
+});
+
+it('skips none of several identical devices in a list with pages', async () => {
+  const { cluster, access, as } = await withPools();
+  for (const _ of [1, 2]) cluster.machine('host-1').virtual.passthrough.add('gpu');
+  await access.users.create({ name: 'vera', role: 'viewer', password });
+  const vera = as(await access.logins.login('vera', password, 'set-up'));
+  const list = '/v1/hosts/host-1/passthrough-devices';
+  let pages = 0;
+  for (let path = `${list}?limit=1`; path !== undefined; pages += 1) {
+    const { headers } = (await vera.open(`GET ${path}`)).resume();
+    path = /<(.*)>/.exec(headers.link ?? '')?.[1];
+  }
+  expect(pages).toBeGreaterThan(3);
+  expect((await vera(`GET ${list}`)).body).toHaveLength(pages);
 });
