@@ -101,6 +101,7 @@ const mayImport = {
     'platform/net/nbd-socket.ts',
     'platform/net/pki.ts',
     'platform/promises.ts',
+    'platform/simulation-flags.ts',
     'ports/nbd/',
     'storage/export/nbd/sparse-copy.ts',
     'yaml',
