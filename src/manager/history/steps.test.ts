@@ -31,6 +31,14 @@ it('counts two steps once that a stalled daemon has seen as one', () => {
   expect(steps.events(events).map(({ at }) => at)).toEqual([0, 0]);
 });
 
+it('counts a step once that a drifting daemon has followed late', () => {
+  const steps = new TimeSteps([
+    ...stepsOf('early', [0, -600_005, ['late']]),
+    ...stepsOf('late', [8500, -598_996, ['early']]),
+  ]);
+  expect(steps.events([eventOf('early', 9, 3000)])).toMatchObject([{ at: 3000 }]);
+});
+
 it('moves a run that has ended by the steps that were taken without a majority, too', () => {
   const shared = (run: string) =>
     stepsOf(

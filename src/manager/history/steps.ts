@@ -24,6 +24,7 @@ const migrationKeys = ['startedAt', 'copyingAt', 'switchingAt'];
 const nestedKeys = ['election', 'restart'];
 /** Hosts that are in touch follow a step within this time. */
 const sameStepMs = 60_000;
+const maxDriftMs = 5000;
 /** A daemon that was stalled sees steps in quick succession as one. */
 const maxMergedSteps = 4;
 
@@ -90,8 +91,12 @@ export class TimeSteps {
   }
 }
 
+/** A daemon that follows a step late has drifted meanwhile. To count a large step twice would be the greater error. */
+const isSameSize = (aMs: number, bMs: number): boolean =>
+  Math.abs(aMs - bMs) <= clockToleranceMs + Math.min(maxDriftMs, Math.abs(aMs) / 100);
+
 const isSame = (a: Step, b: Step): boolean =>
-  Math.abs(a.byMs - b.byMs) <= clockToleranceMs && Math.abs(a.at - b.at) < sameStepMs;
+  isSameSize(a.byMs, b.byMs) && Math.abs(a.at - b.at) < sameStepMs;
 
 /** Each short series of steps, taken as one. */
 function seriesOf(steps: readonly Step[]): { at: number; byMs: number; parts: Step[] }[] {
@@ -117,9 +122,7 @@ function missedBy(
   const ownSeries = seriesOf(own);
   const recorded = seriesOf(others)
     .filter(({ at, byMs }) =>
-      ownSeries.some(
-        (it) => Math.abs(it.byMs - byMs) <= clockToleranceMs && it.at > at - sameStepMs,
-      ),
+      ownSeries.some((it) => isSameSize(it.byMs, byMs) && it.at > at - sameStepMs),
     )
     .flatMap(({ parts }) => parts);
   return others.filter(
