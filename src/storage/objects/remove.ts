@@ -170,7 +170,7 @@ export function isIncomplete({ lifecycle }: NamespaceRecord): boolean {
 }
 
 /** The voters that a disk was created with, by its descriptor in the namespace object. */
-function initialVoting(namespace: NamespaceRecord, object: ObjectId): Voting {
+export function initialVoting(namespace: NamespaceRecord, object: ObjectId): Voting {
   const described = Object.values(namespace.files)
     .map((file) => JSON.parse(file) as { object?: string } & Partial<Voting>)
     .find((file) => file.object === object);

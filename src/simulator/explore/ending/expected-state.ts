@@ -8,6 +8,7 @@ import { isQuorum, type NamespaceRecord, type ObjectRecord } from '../../../mode
 import { layersOf } from '../../../model/snapshots/chain.ts';
 import { diskMovesKey, readMoveState } from '../../../model/storage/disk-move.ts';
 import { hardDisks, objectDisks, runnerService, specOf } from '../../../model/vm/vm.ts';
+import { initialVoting } from '../../../storage/objects/remove.ts';
 import type { Ledger } from '../../checkers/ledger.ts';
 import type { Expected } from '../../checkers/liveness.ts';
 import { isGivenUp } from '../../checkers/restart-limits.ts';
@@ -77,7 +78,13 @@ export function orphanProblems(
   const halfMade = ledger
     .namespaces()
     .filter(({ lifecycle }) => lifecycle !== 'ready')
-    .filter((record) => objectsOf(ledger, record).every((one) => one === null || isReachable(one)));
+    .filter(isReachable)
+    // Only its voters can tell that a disk was never created.
+    .filter((record) =>
+      record.disks.every((id) =>
+        isReachable(ledger.record(id) ?? { ...record, ...initialVoting(record, id) }),
+      ),
+    );
   const orphans = ledger
     .disks()
     .filter((disk) => ledger.namespace(disk.vm) === null && isReachable(disk));
