@@ -1,8 +1,9 @@
 // Decides whether offline repair may take a VM's lock: the VM must be powered off, and the lock free or abandoned.
 // Protected VMs are left to HA, which starts them. But a protected VM that nobody has run for `repairDelay` is treated
-// as powered off, so that it does not lose more replicas and votes.
+// as powered off, so that it does not lose more replicas and votes. So is one in the error state, at once.
 
-import { protectionOf } from '../../model/ha/protection.ts';
+import { haService, protectionOf } from '../../model/ha/protection.ts';
+import { attemptsKey, isInForce, readAttempts } from '../../model/ha/restart.ts';
 import type { HostId, StoreId, VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import { type NamespaceRecord, votersOf } from '../../model/record.ts';
@@ -80,6 +81,7 @@ export class IdleVms {
     const { clock, timings, absence } = this.options;
     const host = runnerOf(vm);
     if (host !== null) return absence.isHostGone(host);
+    if (isInErrorState(vm)) return true;
     return clock.now() - (this.idleSince.get(vm.vm) ?? clock.now()) >= timings.repairDelayMs;
   }
 }
@@ -101,6 +103,13 @@ function runnerOf({ lock: { holder, use } }: NamespaceRecord): HostId | null {
 function isPoweredOff(vm: NamespaceRecord): boolean {
   const state = protectionOf(vm);
   return state?.protected === false && state.epoch === vm.lock.epoch;
+}
+
+function isInErrorState(vm: NamespaceRecord): boolean {
+  const state = protectionOf(vm);
+  return (
+    state !== null && isInForce(readAttempts(vm.metadata[haService]?.[attemptsKey]).error, state)
+  );
 }
 
 export function isProtected(vm: NamespaceRecord): boolean {
