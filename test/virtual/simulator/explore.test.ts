@@ -65,7 +65,7 @@ describe('a run', () => {
   // The last number seeds the latencies, with which the plan reaches that point.
   it.each([
     [1276, 'the guest of vm2 hangs', 1276],
-    [1986, 'the removal of s1 goes on', 1],
+    [1986, 'the removal of s1 goes on', 2],
   ])('of seed %i finds nothing after "%s"', async (planSeed, text, seed) => {
     const plan = operatedPlanOf(planSeed);
     const { run, lines } = await story({ ...plan, scenario: { ...plan.scenario, seed } });
