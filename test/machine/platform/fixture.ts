@@ -30,7 +30,7 @@ export { cleanUp };
 
 export async function temporaryFolder(place = tmpdir()): Promise<string> {
   const folder = await mkdtemp(join(place, 'holdfast-test-'));
-  cleanUp(() => rm(folder, { recursive: true, force: true }));
+  cleanUp(() => rm(folder, { recursive: true, force: true, maxRetries: 5 }));
   return folder;
 }
 

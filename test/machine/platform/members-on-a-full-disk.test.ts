@@ -11,6 +11,8 @@ import { patiently } from '../patience.ts';
 import { cleanUp, member, temporaryFolder } from './fixture.ts';
 
 async function membersOnFullDisk() {
+  vi.useFakeTimers({ toFake: ['setTimeout'] });
+  cleanUp(() => vi.useRealTimers());
   const path = join(await temporaryFolder(), 'members.json');
   const members = await openMembers(path);
   await members.merge([member('host-1', '10.0.0.1'), member('host-2', '10.0.0.2')]);
@@ -23,17 +25,18 @@ async function membersOnFullDisk() {
     syncBuiltinESMExports();
   };
   cleanUp(free);
-  return { members, path, free, refused: () => spy.mock.calls.length };
+  const untilRefused = async () => {
+    while (spy.mock.calls.length === 0 || vi.getTimerCount() === 0) await new Promise(setImmediate);
+  };
+  return { members, path, free, untilRefused };
 }
 
 it('a host that joined elsewhere is known all the same, and written when there is room', async () => {
-  vi.useFakeTimers({ toFake: ['setTimeout'] });
-  cleanUp(() => vi.useRealTimers());
-  const { members, path, free, refused } = await membersOnFullDisk();
+  const { members, path, free, untilRefused } = await membersOnFullDisk();
   const told = [member('host-1', '10.0.0.1'), member('host-4', '10.0.0.4')];
   members.mergeInBackground(told, hostId('host-1'));
   expect(members.list().map(({ name }) => name)).toContain('host-4');
-  while (refused() === 0 || vi.getTimerCount() === 0) await new Promise(setImmediate);
+  await untilRefused();
   free();
   vi.advanceTimersByTime(10_000);
   await members.merge([]); // after what is written now
@@ -42,8 +45,10 @@ it('a host that joined elsewhere is known all the same, and written when there i
 });
 
 it('a daemon starts that was given ca.key, or a site', async () => {
-  const { members } = await membersOnFullDisk();
+  const { members, untilRefused } = await membersOnFullDisk();
   const addresses = { storage: { address: '10.0.0.2:7440' }, ha: { address: '10.0.0.2:7441' } };
   const config = { name: 'host-2', site: null, tls: { caKey: 'ca.key' }, ...addresses };
   correctOwnEntry(config as HostConfig, members); // `runOnce` ends with what it throws
+  await untilRefused();
+  expect(members.get(hostId('host-2'))?.issuer).toBe(true);
 });

@@ -1,4 +1,5 @@
 import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { runDirInUse } from '../../../src/daemon/run-dir.ts';
@@ -12,13 +13,14 @@ it('is the former one while guests run there, also where the daemon before did n
   const folder = await temporaryFolder();
   const [former, wanted] = [join(folder, 'run'), join(folder, 'other')];
   const kept = smallFile(join(folder, 'run-dir'));
-  const script = 'while :; do sleep 1; done';
+  const script = 'echo started; read line';
   const mark = qmpChardev(runFiles(former, vmId('web')));
   const guest = spawn('sh', ['-c', script, 'guest', mark], { detached: true });
   const end = () => process.kill(-(guest.pid as number), 'SIGKILL');
   cleanUp(() => guest.exitCode ?? guest.signalCode ?? end());
+  await once(guest.stdout, 'data'); // `spawn` returns before the kernel shows the arguments
   expect(await runDirInUse(wanted, kept, former, quietLog())).toBe(former);
-  const ended = new Promise((resolve) => guest.once('exit', resolve));
+  const ended = once(guest, 'exit');
   end();
   await ended;
   expect(await runDirInUse(wanted, kept, former, quietLog())).toBe(wanted);
