@@ -22,12 +22,14 @@ const types = ['ext4', 'xfs', 'btrfs'] as const;
 const sizeBytes = 16 * 2 ** 20;
 const blocks = sizeBytes / 4096;
 const idleVms = Array.from({ length: 12 }, (_, at) => `idle-${at}`);
-const timings = `timings:
+const settings = `timings:
   heartbeatInterval: 300ms
   leaseDuration: 3s
   bitmapClear: 300ms
   resyncRetry: 300ms
   repairInterval: 500ms
+capacity:
+  overcommitRatio: 1000
 `;
 
 /** Each sector of a block holds the number of its write. */
@@ -39,6 +41,12 @@ class Ledger {
   /** Blocks whose last write was acknowledged, not flushed, and is gone: the proof that the cuts are real. */
   lostUnflushed = 0;
   readonly #acknowledged = new Map<number, number>();
+  readonly #offsetOf: (block: number) => number;
+
+  /** `placeOf` gives the offset in the disk for each MiB of the ledger. */
+  constructor(placeOf = (index: number) => index * 2 ** 20) {
+    this.#offsetOf = (block) => placeOf(Math.floor(block / 256)) + (block % 256) * 4096;
+  }
 
   async batch(client: NbdClient, random: SeededRandom, range = blocks): Promise<void> {
     const chosen = [...new Set(Array.from({ length: 16 }, () => random.below(range)))];
@@ -47,7 +55,7 @@ class Ledger {
     const isFua = random.chance(0.1);
     for (const block of chosen)
       this.#allowed.set(block, [...(this.#allowed.get(block) ?? [0]), number]);
-    await Promise.all(chosen.map((block) => client.write(block * 4096, bytes, isFua)));
+    await Promise.all(chosen.map((block) => client.write(this.#offsetOf(block), bytes, isFua)));
     for (const block of chosen) this.#acknowledged.set(block, number);
     if (!isFua && random.chance(0.3)) return;
     if (!isFua) await client.flush();
@@ -62,7 +70,7 @@ class Ledger {
   async check(client: NbdClient, range = blocks): Promise<string[]> {
     const wrong: string[] = [];
     for (let first = 0; first < range; first += 256) {
-      const bytes = await client.read(first * 4096, 256 * 4096).catch(String);
+      const bytes = await client.read(this.#offsetOf(first), 256 * 4096).catch(String);
       if (typeof bytes === 'string') return [`blocks from ${first} on: ${bytes}`];
       for (let block = first; block < first + 256; block += 1) {
         const sectors = Array.from({ length: 8 }, (_, at) =>
@@ -93,16 +101,16 @@ async function start(program: string): Promise<void> {
   for (const [at, host] of hosts.entries())
     drives.set(host, new Drive(join(cluster.folder, host), types[at] as 'xfs'));
   await cluster.using(program, () =>
-    cluster.start(3, (config) => withProcessGuests(config) + timings),
+    cluster.start(3, (config) => withProcessGuests(config) + settings),
   );
 }
 
-const create = (name: string, replicas = 2) =>
+const create = (name: string, replicas = 2, diskBytes = sizeBytes) =>
   cluster.api('host-1').call('POST /v1/vms', {
     body: {
       name,
       memoryBytes: 16 * 2 ** 20,
-      disks: [{ sizeBytes, policy: { failuresToTolerate: 1, replicas, stripes: 1 } }],
+      disks: [{ sizeBytes: diskBytes, policy: { failuresToTolerate: 1, replicas, stripes: 1 } }],
     },
   });
 const open = (host: string, vm: string, limitMs = 180_000) =>
@@ -120,6 +128,8 @@ async function cutPower(victims: readonly string[]): Promise<void> {
 
 const boot = (victims: readonly string[]) => Promise.all(victims.map((host) => cluster.boot(host)));
 const logs = () => hosts.map((host) => readFileSync(cluster.log(host), 'utf8')).join('');
+const damageReports = () =>
+  logs().match(/.*"storage\.(replicaDamaged|diverged|unreadable|damaged)".*/g);
 const count = (text: string) => logs().split(text).length - 1;
 
 /** Resolves when a host begins to write a new `.head` file, or after so long. */
@@ -209,8 +219,34 @@ it(`loses no flushed block in ${cuts} power cuts`, { timeout: 0 }, async () => {
     await served.end();
   }
   console.log(`${JSON.stringify(hit)}; ${ledger.lostUnflushed} unflushed blocks were lost`);
-  expect(logs().match(/.*"storage\.(replicaDamaged|diverged|unreadable|damaged)".*/g)).toBeNull();
+  expect(damageReports()).toBeNull();
   expect(Math.min(hit.conversion, hit.resync, ledger.lostUnflushed)).toBeGreaterThan(0);
+});
+
+it('loses no flushed block in the holes of a large disk, also on a full drive', {
+  timeout: 1_800_000,
+}, async () => {
+  const random = new SeededRandom(seed);
+  await start(currentProgram);
+  await create('db', 3, 2 * 2 ** 40);
+  const ledgers: Ledger[] = [];
+  for (const [cut, full] of [null, null, null, ...drives.values()].entries()) {
+    // Each MiB lies in a page of the summary that has been blank so far.
+    const ledger = new Ledger((index) => (index * 128 + cut * 16) * 2 ** 30);
+    ledgers.push(ledger);
+    const moment = async () => {
+      await until('the client has flushed', () => ledger.flushes > 0);
+      full?.fillUntilNextMount();
+      await sleep(random.below(full === null ? 500 : 3000));
+    };
+    expect(await round(ledger, random, moment), `seed ${seed}`).toEqual([]);
+  }
+  for (const host of hosts) {
+    const served = await open(host, 'db');
+    for (const one of ledgers) expect(await one.check(served.client), `seed ${seed}`).toEqual([]);
+    await served.end();
+  }
+  expect(damageReports(), `seed ${seed}`).toBeNull();
 });
 
 it('loses flushed blocks if data files are not synced', { timeout: 1_800_000 }, async ({

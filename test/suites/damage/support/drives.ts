@@ -1,6 +1,6 @@
 // File systems on loop devices that can lose their power: what the kernel has not yet written to them is gone afterwards.
 
-import { execFileSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import {
   chmodSync,
   closeSync,
@@ -38,6 +38,16 @@ export class Drive {
 
   mount(): void {
     run('mount', '-o', 'loop', this.#image, this.#folder);
+    rmSync(join(this.#folder, 'filler'), { force: true });
+  }
+
+  fillUntilNextMount(): void {
+    const filler = join(this.#folder, 'filler');
+    for (let offset = 0, length = 2 ** 30; length >= 4096; ) {
+      const { status } = spawnSync('fallocate', ['-o', `${offset}`, '-l', `${length}`, filler]);
+      if (status === 0) offset += length;
+      else length /= 2;
+    }
   }
 
   /** Btrfs has this call only from Linux 6.19. Before that, its loop device is made to fail all writes. */
