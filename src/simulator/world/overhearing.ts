@@ -13,9 +13,9 @@ export function overheardManager(
   process: Process,
   removing: (vm: VmId, isUnderWay: () => boolean) => void,
 ): Manager {
-  return {
-    ...manager,
-    removeVm: (nameOrId, ...condition) => {
+  const overheard =
+    (remove: Manager['removeVm']): Manager['removeVm'] =>
+    (nameOrId, ...condition) => {
       const found = manager.vms().find(({ id, name }) => id === nameOrId || name === nameOrId);
       let isAnswered = false;
       const answered = () => {
@@ -23,10 +23,14 @@ export function overheardManager(
       };
       // A VM that this host does not know can be removed only by its id.
       removing(found?.id ?? vmId(nameOrId), () => !isAnswered && process.isAlive);
-      const removal = manager.removeVm(nameOrId, ...condition);
+      const removal = remove(nameOrId, ...condition);
       removal.then(answered, answered);
       return removal;
-    },
+    };
+  return {
+    ...manager,
+    removeVm: overheard(manager.removeVm),
+    removeLostVm: overheard(manager.removeLostVm),
   };
 }
 

@@ -233,7 +233,13 @@ export class RouteWorld {
       await attempt(() => users.setPassword('admin', password));
       await attempt(() => this.#access.factors.reset('admin'));
       const source = String(this.cluster.now());
-      this.#token = (await this.cluster.wait(logins.login('admin', password, source))).token;
+      const login = () => this.cluster.wait(logins.login('admin', password, source));
+      const { token } = await login().catch(async (error) => {
+        if (error.code !== 'rate-limited') throw error;
+        await this.cluster.run(60_000);
+        return login();
+      });
+      this.#token = token;
     }
     manager.shutdown.cancelHost();
     await attempt(() => manager.shutdown.cancelCluster());

@@ -78,10 +78,12 @@ function requestOf(operation: Operation, kind: Kind, values: Values, random: See
   const request = { method, url: query.size === 0 ? url : `${url}?${query.toString()}`, headers };
   if (schema === undefined) return { request, mustFail: false };
   const valid = values.valid(schema, '', oddness);
-  // The simulator takes every new VM's disks for blank, and would report a running clone's data as corrupt.
-  if (path.endsWith('/clone')) Object.assign(valid as object, { start: false });
+
   const wrong = kind === 'invalid' ? values.odd() : values.spoiled(valid);
-  const whole = JSON.stringify(spoilsBody ? wrong : valid);
+  // The simulator takes every new VM's disks for blank, and would report a running clone's data as corrupt.
+  const keepCloneOff = (key: string, value: unknown) =>
+    path.endsWith('/clone') && key === 'start' && value === true ? false : value;
+  const whole = JSON.stringify(spoilsBody ? wrong : valid, keepCloneOff);
   const isCut = spoilsBody && kind === 'invalid' && random.chance(0.3);
   headers['content-type'] = jsonType;
   return {
