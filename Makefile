@@ -116,7 +116,7 @@ build/file-disks/built: test/suites/files/disks.sh | packages-files
 
 test-kvm: packages-debian package
 	@test/suites/kvm/debian-root.sh
-	@$(SANDBOX) $(NODE) $(VITEST) --project kvm --bail 1 --reporter verbose $(ARGS)
+	@REPORTER=verbose $(SANDBOX) $(NODE) $(VITEST) --project kvm --bail 1 $(ARGS)
 
 # Each QEMU is tested in a Debian root that has it. QEMUS=10.0.2 runs only one; `make test-installed-qemu` needs no root.
 QEMUS := 7.2 10.0.2 10.0

@@ -60,7 +60,8 @@ export default defineConfig({
     maxConcurrency: 2,
     maxWorkers: 2,
     sequence: { sequencer: LongestFirst },
-    reporters: ['default', new CpuTimes(), new ClosingLine()],
+    // `--reporter` would replace all three, and `make release-check` reads the closing line.
+    reporters: [process.env['REPORTER'] ?? 'default', new CpuTimes(), new ClosingLine()],
     projects: [
       {
         test: {

@@ -37,6 +37,10 @@ describe('the map', () => {
     expect({ status, stderr }).toEqual({ status: 1, stderr: '' });
   });
 
+  it('has no target that replaces the reporter of the closing line', () => {
+    expect(readFileSync('Makefile', 'utf8')).not.toContain('--reporter');
+  });
+
   it('gives every source file a longer suite', () => {
     const sources = tracked.filter((file) =>
       /^(src|native|web|packaging)\/.*(?<!\.test\.ts)$/.test(file),

@@ -108,7 +108,9 @@ async function withDataDisk(vm: string, command: string): Promise<string> {
 
 afterEach(async ({ task }) => {
   if (task.result?.state !== 'fail') return;
-  const logs = await machine.run(`journalctl --lines 80 --output cat; tail /run/holdfast*/*/*.log`);
+  const logs = await machine.run(
+    `journalctl --output cat | grep -v '^error: connect to' | tail -n 80; tail /run/holdfast*/*/*.log`,
+  );
   console.error(`${machine.console().slice(-1500)}\n${logs.out}`);
 });
 afterAll(() => machine.remove());
