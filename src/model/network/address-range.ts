@@ -67,3 +67,22 @@ export function isWithin(ranges: readonly string[], text: string): boolean {
   parsedLists.set(ranges, parsed);
   return parsed.some((outer) => outer && inner && rangeContains(outer, inner));
 }
+
+export interface InterfaceAddress {
+  /** Without the prefix length, in the one spelling that is stored. */
+  readonly ip: string;
+  readonly subnet: AddressRange;
+  /** With the prefix length. */
+  readonly text: string;
+}
+
+/** Reads an address with the prefix length of its subnet, such as `192.0.2.11/24`. Null if the text is none. */
+export function parseInterfaceAddress(text: string): InterfaceAddress | null {
+  const [, address = '', length] = /^([^/]+)\/([1-9]\d{0,2})$/.exec(text) ?? [];
+  const own = parseRange(address);
+  const prefixLength = Number(length);
+  if (own === null || prefixLength > own.prefixLength) return null;
+  const hostMask = (1n << BigInt(own.prefixLength - prefixLength)) - 1n;
+  const subnet = { ...own, first: own.first & ~hostMask, last: own.first | hostMask, prefixLength };
+  return { ip: rangeText(own), subnet, text: `${rangeText(own)}/${prefixLength}` };
+}
