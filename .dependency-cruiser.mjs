@@ -58,7 +58,7 @@ const mayImport = {
     'platform/net/identity.ts',
     'platform/net/nbd-socket.ts',
   ],
-  yaml: ['model'],
+  yaml: ['model', 'schema/network/host-network.ts'],
   import: ['model', 'schema', 'ports/nbd/client.ts', 'platform/http/'],
   daemon: [...core, 'schema', 'platform', 'backup', 'qemu', 'process-guest', 'api', 'yaml'],
   // Only the types of the manager, to which steps send requests.

@@ -21,6 +21,7 @@ import { taskRoutes } from '../../src/api/routes/monitoring/tasks.ts';
 import { webhookRoutes } from '../../src/api/routes/monitoring/webhooks.ts';
 import { whyRoutes } from '../../src/api/routes/monitoring/why.ts';
 import { firewallRoutes } from '../../src/api/routes/network/firewall.ts';
+import { hostNetworkRoutes } from '../../src/api/routes/network/host-networks.ts';
 import { promotionRoutes } from '../../src/api/routes/standby/promotion.ts';
 import { standbyRoutes } from '../../src/api/routes/standby/standbys.ts';
 import { backupFileRoutes } from '../../src/api/routes/storage/backup-files.ts';
@@ -164,6 +165,13 @@ export const apiSubjects: Readonly<Record<string, ApiSubject>> = {
     guide: 'hosts.md',
     routes: [hostRoutes, deviceRoutes, maintenanceRoutes, updateRoutes],
     types: ['Host'],
+  },
+  'host-networks': {
+    title: 'Host networks',
+    contents: 'The ports, bonds, bridges and VLANs of the hosts',
+    guide: 'host-networks.md',
+    routes: [hostNetworkRoutes],
+    types: [],
   },
   monitoring: {
     title: 'Monitoring',

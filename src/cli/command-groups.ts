@@ -12,6 +12,7 @@ const loaders = new Map<string, (word: string) => Promise<CommandGroup>>([
   ['drill', async () => (await import('./drill/drill-commands.ts')).drillCommands],
   ['apply', async () => (await import('./apply/apply-command.ts')).applyCommand],
   ['inventory', async () => (await import('./inventory/inventory-command.ts')).inventoryCommand],
+  ['network', async () => (await import('./network/network-commands.ts')).networkCommands],
   ['firewall', async () => (await import('./firewall/firewall-commands.ts')).firewallCommands],
   ['pool', async () => (await import('./pools/pool-commands.ts')).poolCommands],
   ['disk', async () => (await import('./disk/disk.ts')).diskCommands],

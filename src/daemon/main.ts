@@ -50,6 +50,7 @@ import { jailSettings } from './jail-settings.ts';
 import type { IssuerHost } from './join/names.ts';
 import { createJoinTokens, type JoinTokens } from './join/tokens.ts';
 import { openMemberPorts } from './member-ports.ts';
+import { hostNetwork } from './network/host-network.ts';
 import { takePrecedence } from './precedence.ts';
 import { probeLog } from './probe-log.ts';
 import { remoteOptions } from './remote-access.ts';
@@ -145,6 +146,7 @@ async function runOnce(
       mailSender: createMailSender(),
       floatingAddress: floatingAddress(config, log),
       software: hostSoftware(config),
+      hostNetwork: hostNetwork(),
       system: hostSystem(config),
       hostFaults: faults.current,
       probe: probeLog(log.child('points')),

@@ -226,6 +226,7 @@ export function createModules(
     copyExport: createExportCopier(ports.streams),
     memberAt: (ip) => memberAt(members, ip),
     addressesOf: (name) => members.list().find((it) => it.name === name),
+    guestContacts: () => networkProbes?.contacts() ?? [],
     hasTwoNetworks: () => members.list().some(hasTwoNetworks),
     installationOf(name) {
       const member = members.list().find((it) => it.name === name);

@@ -49,6 +49,7 @@ import { routedMetadata } from './metadata/routing.ts';
 import { createMigrations } from './migration/migrations.ts';
 import { LoadStats } from './monitoring/load/stats.ts';
 import { createObservers } from './monitoring/observers.ts';
+import { HostNetworks } from './network/host-networks.ts';
 import { DevicePools } from './pools/pools.ts';
 import { Projects } from './projects/projects.ts';
 import { assertNotTemporary } from './records/temporary.ts';
@@ -183,6 +184,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     shutdown: parts.downtime.shutdown,
     upgrade: context.upgrade,
     update: new ClusterUpdate(loggingAs(context, 'update'), capacity, parts.downtime),
+    hostNetworks: new HostNetworks(loggingAs(context, 'network'), capacity, parts.downtime),
     ha: createHaControl(context),
     drills: new Drills(context, capacity, parts.history),
     capacity,

@@ -36,6 +36,10 @@ export const eventTypes = {
   'update.failed':
     'A step of `cluster update` has failed or its host stays away, so the update has stopped.',
   'update.finished': 'The last host has finished `cluster update`.',
+  'network.step': 'A host has begun a step of `network apply`.',
+  'network.failed':
+    'A host has rolled its change of the network back, or cannot make it, so the change has stopped.',
+  'network.finished': 'The last host has finished `network apply`.',
   'admission.changed': 'The reserve of admission control was changed.',
   'admission.warned': 'A VM was started although it breaks the reserve of admission control.',
   'balancing.changed': 'Automatic balancing was turned on or off.',

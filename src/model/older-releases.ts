@@ -119,6 +119,7 @@ export const features = {
   replicaFormat: { level: 5, subject: 'Format 2 of replicas' },
   blockAcceptance: { level: 5, subject: 'Accepting unreadable blocks' },
   shutdownGrace: { level: 5, subject: 'A time to shut down for one VM' },
+  hostNetworks: { level: 5, subject: "Changing the hosts' networks" },
   partialNetworkFaults: { level: 5, subject: "Reporting a host's firewall or MTU as a fault" },
 } as const;
 

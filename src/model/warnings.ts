@@ -10,6 +10,7 @@ export const warningCodes = [
   'no-master',
   'cluster-shutdown',
   'update-stopped',
+  'network-change-stopped',
   'address-down',
   'host-maintenance',
   'host-shutting-down',

@@ -10,6 +10,7 @@ import type { CephPort } from './disk-provider.ts';
 import type { FloatingAddress } from './floating-address.ts';
 import type { GuestDriver } from './guests.ts';
 import type { HistoryFiles } from './history-files.ts';
+import type { HostNetwork } from './host-network.ts';
 import type { HostSoftware } from './host-software.ts';
 import type { HostSystem } from './host-system.ts';
 import type { GuestConsoles } from './hypervisor/consoles.ts';
@@ -61,6 +62,8 @@ export interface HostPorts {
   readonly floatingAddress?: FloatingAddress;
   /** Absent if the host cannot take part in `cluster update`. */
   readonly software?: HostSoftware;
+  /** Absent if the host cannot take part in `network apply`. */
+  readonly hostNetwork?: HostNetwork;
   /** Absent: the host tells nothing of its software and drives. */
   readonly system?: HostSystem;
   /** What the daemon lacks of its machine at present; null: nothing. */

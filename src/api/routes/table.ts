@@ -22,6 +22,7 @@ import { taskRoutes } from './monitoring/tasks.ts';
 import { webhookRoutes } from './monitoring/webhooks.ts';
 import { whyRoutes } from './monitoring/why.ts';
 import { firewallRoutes } from './network/firewall.ts';
+import { hostNetworkRoutes } from './network/host-networks.ts';
 import { promotionRoutes } from './standby/promotion.ts';
 import { standbyRoutes } from './standby/standbys.ts';
 import { backupFileRoutes } from './storage/backup-files.ts';
@@ -53,6 +54,7 @@ export const generalRoutes = {
   ...haRoutes,
   ...addressRoutes,
   ...updateRoutes,
+  ...hostNetworkRoutes,
   ...drillRoutes,
   ...whyRoutes,
   ...vmRoutes,

@@ -20,6 +20,7 @@ import { drillHandlers } from './cluster/drill-handlers.ts';
 import { haHandlers } from './cluster/ha-handlers.ts';
 import { type HostCommands, hostHandlers } from './cluster/host-handlers.ts';
 import { maintenanceHandlers } from './cluster/maintenance-handlers.ts';
+import { hostNetworkHandlers } from './cluster/network-handlers.ts';
 import { updateHandlers } from './cluster/update-handlers.ts';
 import { routeUpgrades } from './console-upgrade.ts';
 import { listenPrivately } from './listen.ts';
@@ -159,6 +160,7 @@ export function addRoutes(
     ...taskHandlers(manager),
     ...addressHandlers(manager),
     ...updateHandlers(manager),
+    ...hostNetworkHandlers(manager),
     ...drillHandlers(manager),
     ...historyHandlers(manager, streams),
     ...firewallHandlers(manager),

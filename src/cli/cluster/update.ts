@@ -1,14 +1,11 @@
 // `holdfast cluster update`: updates and reboots the hosts, one at a time.
 
-import { setTimeout as sleep } from 'node:timers/promises';
 import { type Command, type CommandUnknownOpts, Option } from '@commander-js/extra-typings';
-import { ApiError } from '../../api/client/client.ts';
-import { HoldfastError } from '../../model/errors.ts';
 import { isUpdating, rebootChoices, updateRefusal } from '../../model/ha/update.ts';
 import { namesText } from '../../model/text/names-text.ts';
 import { printableLines } from '../../model/text/printable.ts';
 import type { UpdatePlan, UpdateReply, UpdateRequest } from '../../schema/cluster/update.ts';
-import { withProgressLine } from '../maintenance/drain-progress.ts';
+import { followRollout } from '../maintenance/follow-rollout.ts';
 import { assertConfirmed, isInteractive } from '../shell/confirm.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
@@ -19,7 +16,6 @@ import { showView, watchOption } from '../shell/watch.ts';
 import { accumulated } from '../values/option-rules.ts';
 import { currentText, planText, statusText } from './update-text.ts';
 
-const pollMs = 1000;
 const names = accumulated((text: string) => text.split(','));
 const allowDowntime =
   'go on although VMs cannot migrate or objects depend on one host; a reboot interrupts them';
@@ -165,20 +161,9 @@ async function follow(session: Session, first: UpdateReply) {
   session.tell(
     'The update goes on if this command ends. `holdfast cluster update status` shows it.',
   );
-  let status = first;
-  await withProgressLine(session, async (show) => {
-    while (isUpdating(status.state)) {
-      await sleep(pollMs);
-      try {
-        status = await session.call('GET /v1/cluster/update');
-        if (isUpdating(status.state)) show(inline(currentText(status)));
-      } catch (error) {
-        // The host that is asked has its turn too.
-        const isAway = error instanceof ApiError || error instanceof HoldfastError;
-        if (!isAway || !['unreachable', 'timeout', 'stopped'].includes(error.code)) throw error;
-        show('waiting for the host that was asked');
-      }
-    }
+  return followRollout(session, first, {
+    load: () => session.call('GET /v1/cluster/update'),
+    isAtWork: ({ state }) => isUpdating(state),
+    text: currentText,
   });
-  return status;
 }

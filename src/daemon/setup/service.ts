@@ -26,6 +26,12 @@ export interface ServiceState {
   readonly hasFailed: boolean;
 }
 
+/** Only that daemon may change its machine. One of a demo or a lab just happens to run there. */
+export async function isSystemdService(): Promise<boolean> {
+  const cgroups = await readFile('/proc/self/cgroup', 'utf8').catch(() => '');
+  return cgroups.split('\n').some((line) => line.endsWith(`/${unit}`));
+}
+
 /** Every call waits while systemd reloads its units, which can take long on a busy machine. */
 const systemctl = (args: readonly string[]): Promise<string> =>
   runTool('systemctl', args, { timeoutMs: 120_000 });

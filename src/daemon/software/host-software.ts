@@ -1,13 +1,14 @@
 // The `HostSoftware` port of a real host.
 
 import { execFile } from 'node:child_process';
-import { readFile, stat } from 'node:fs/promises';
+import { stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { HoldfastError, ifMissing } from '../../model/errors.ts';
 import { bootId } from '../../platform/linux/boot-id.ts';
 import type { HostSoftware, UpdateMeans } from '../../ports/host-software.ts';
 import type { HostConfig } from '../config.ts';
+import { isSystemdService } from '../setup/service.ts';
 import { distributionUpgrade } from './distribution-upgrade.ts';
 import { oldGuests, rebootReason } from './old-code.ts';
 import { UpdateScript } from './update-script.ts';
@@ -36,9 +37,7 @@ export function hostSoftware(
 }
 
 async function meansOf(path: string): Promise<UpdateMeans> {
-  // A daemon of a demo or a lab must neither upgrade nor reboot the machine that it happens to run on.
-  const cgroups = await readFile('/proc/self/cgroup', 'utf8').catch(() => '');
-  const canReboot = /\/holdfast\.service$/m.test(cgroups);
+  const canReboot = await isSystemdService();
   const file = await stat(path).catch(ifMissing(null));
   if (file === null) {
     const problem = `there is no ${path}, and only the systemd service upgrades the distribution`;

@@ -19,6 +19,8 @@ const publicSettings = new Set([
   'shutdown',
   'update',
   'updateProgress',
+  'networkChange',
+  'networkProgress',
   'remoteAccess',
 ]);
 

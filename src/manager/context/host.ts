@@ -7,6 +7,7 @@ import type { Emit } from '../../model/events.ts';
 import type { HostAddresses } from '../../model/host.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
+import type { GuestContact } from '../../model/network/guest-networks.ts';
 import type { ClusterSettings } from '../../model/settings/settings.ts';
 import type { Peer } from '../../peer/peer.ts';
 import type { HostPorts } from '../../ports/ports.ts';
@@ -36,6 +37,7 @@ type Ports = Pick<
   | 'mailSender'
   | 'floatingAddress'
   | 'software'
+  | 'hostNetwork'
   | 'system'
 >;
 
@@ -80,6 +82,8 @@ export interface HostContext extends Ports, Lifetime {
   readonly removeHost: (host: HostId) => Promise<void>;
   /** Takes this host off both networks for a drill, or brings it back. */
   readonly setOffline: (isOffline: boolean) => void;
+  /** When this host's probes last passed on each network of guests. */
+  readonly guestContacts: () => readonly GuestContact[];
   /** Since when this host listens to the others. */
   readonly upSinceMs: () => number;
 }

@@ -2,6 +2,7 @@
 
 import { HoldfastError, isError } from '../../model/errors.ts';
 import { isUpdating, stepTexts } from '../../model/ha/update.ts';
+import { changeStepTexts } from '../../model/network/host-change.ts';
 import { counted } from '../../model/text/counted.ts';
 import { afterDrainFix, unreadableText } from '../../model/text/unreadable-text.ts';
 import type { DeviceDrainReply } from '../../schema/cluster/devices.ts';
@@ -102,6 +103,26 @@ export function updateTask({ tasks, update }: Manager, user: User): StartedTask<
       throw new HoldfastError('conflict', `The update has failed: ${problem}`);
     if (!isUpdating(state)) throw new HoldfastError('stopped', `The update was ${state}`);
     task.progress(`${current.name}: ${stepTexts[current.step]}`, (100 * done) / hosts.length);
+    return null;
+  });
+}
+
+/** Follows a change of the hosts' networks while hosts are at work. */
+export function networkChangeTask(
+  { tasks, hostNetworks }: Manager,
+  user: User,
+): StartedTask<object> {
+  const cancel = () => hostNetworks.cancel();
+  const spec = { kind: 'network.apply', title: "Change the hosts' networks", user, cancel };
+  return tasks.follow('', spec, async (task) => {
+    const { state, hosts, problem, current } = await hostNetworks.status();
+    if (state === 'failed')
+      throw new HoldfastError('conflict', `The change has failed: ${problem}`);
+    if (state === 'cancelled') throw new HoldfastError('stopped', 'The change was cancelled');
+    const turn = hosts.findIndex(({ name }) => name === current);
+    const step = hosts[turn]?.step;
+    if (step === undefined) return { hosts: hosts.map(({ name }) => name) };
+    task.progress(`${current}: ${changeStepTexts[step]}`, (100 * turn) / hosts.length);
     return null;
   });
 }

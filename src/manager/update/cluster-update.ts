@@ -20,6 +20,7 @@ import { findHost } from '../maintenance/stop-check.ts';
 import { watchAbsence } from './absence-watch.ts';
 import { faultOf } from './health.ts';
 import { requestTimeoutMs, type UpdateMessages } from './messages.ts';
+import { isNetworkChanging, networkIsChanging } from './network-status.ts';
 import { type PlanContext, planUpdate } from './plan.ts';
 import { nextStepOf, progressOf, type UpdateStatus, updateStatusOf } from './status.ts';
 import { UpdateTurn } from './turn.ts';
@@ -81,6 +82,7 @@ export class ClusterUpdate {
       ...(request.allowRestart === true && { allowRestart: true }),
     };
     return this.#change(() => {
+      if (isNetworkChanging(this.#context)) throw updateRefusal([networkIsChanging]);
       if (settings.get('update')?.id === last?.id) return order;
       throw updateRefusal(['another update is under way']);
     });
@@ -97,6 +99,7 @@ export class ClusterUpdate {
   async resume({ skip = [], allowDowntime, allowRestart }: UpdateResume): Promise<UpdateReply> {
     return this.#change(() => {
       const { order, hosts, state, current } = this.#open();
+      if (isNetworkChanging(this.#context)) throw updateRefusal([networkIsChanging]);
       const skipped = new Set<string>(skip.map((name) => findHost(this.#context, name)));
       const isAtWork = current !== null && isUpdating(state) && !faultOf(this.#context, current);
       if (isAtWork && skipped.has(current)) {

@@ -6,6 +6,9 @@ import { stopBlockers } from '../maintenance/stop-check.ts';
 import { dependsOn } from '../maintenance/stop-impact.ts';
 import { isOnHaNetwork } from '../vm/views.ts';
 
+/** What an update and a change of the hosts' networks have in common. */
+export type Rollout = Pick<UpdateOrder, 'hosts' | 'allowDowntime' | 'allowRestart'>;
+
 export interface Obstacle {
   readonly text: string;
   /** It ends by itself, however long that takes. Otherwise it is a fault. */
@@ -24,7 +27,7 @@ export function faultOf({ ha, storage, timings }: HostContext, host: string): st
   return store.store === 'failed' ? `the store of ${host} has failed` : null;
 }
 
-function clusterFault(context: HostContext, order: UpdateOrder): Obstacle | null {
+function clusterFault(context: HostContext, order: Rollout): Obstacle | null {
   if (context.settings.get('shutdown') !== null) return fault('the cluster is shut down');
   for (const host of context.members()) {
     const text = order.hosts.includes(host) ? faultOf(context, host) : null;
@@ -34,7 +37,7 @@ function clusterFault(context: HostContext, order: UpdateOrder): Obstacle | null
 }
 
 /** Why this host must not stop now; null if it may. `allowDowntime` excuses only what no waiting could cure. */
-export function stopObstacle(context: HostContext, order: UpdateOrder): Obstacle | null {
+export function stopObstacle(context: HostContext, order: Rollout): Obstacle | null {
   const { self } = context;
   const broken = clusterFault(context, order);
   if (broken !== null) return broken;
@@ -48,7 +51,7 @@ export function stopObstacle(context: HostContext, order: UpdateOrder): Obstacle
 }
 
 /** Why this host is not fully back yet; null if it is. */
-export function recoveryObstacle(context: HostContext, order: UpdateOrder): Obstacle | null {
+export function recoveryObstacle(context: HostContext, order: Rollout): Obstacle | null {
   const { self, storage } = context;
   const broken = clusterFault(context, order);
   if (broken !== null) return broken;

@@ -19,10 +19,14 @@ import { dependsOn } from '../maintenance/stop-impact.ts';
 import { byName } from '../name-order.ts';
 import { faultOf } from './health.ts';
 import { requestTimeoutMs, type UpdateMessages } from './messages.ts';
+import { isNetworkChanging, networkIsChanging } from './network-status.ts';
 
-export interface PlanContext extends HostContext {
+export interface AbsenceContext extends HostContext {
   readonly capacity: Capacity;
   readonly maintenance: Maintenance;
+}
+
+export interface PlanContext extends AbsenceContext {
   readonly network: AnyNetwork<UpdateMessages>;
 }
 
@@ -37,7 +41,8 @@ export async function planUpdate(
   await context.storage.caughtUp();
   const hosts: HostPlan[] = [];
   const shutdown = context.settings.get('shutdown') === null ? [] : ['the cluster is shut down'];
-  const refusals = [...shutdown];
+  const isChanging = isNetworkChanging(context);
+  const refusals = [...shutdown, ...(isChanging ? [networkIsChanging] : [])];
   const turns = turnsOf(context, request);
   for (const host of turns) {
     const planned = await planHost(context, host, request);
@@ -53,7 +58,7 @@ export async function planUpdate(
 }
 
 /** One for each host in maintenance without which others must not stop. */
-function maintenanceRefusals(context: PlanContext, turns: readonly HostId[]): string[] {
+export function maintenanceRefusals(context: HostContext, turns: readonly HostId[]): string[] {
   const away = context.members().filter((it) => context.settings.get('maintenance', it) !== null);
   return away.sort().flatMap((host) => {
     const isThere = ({ votes, components }: ObjectView): boolean =>
@@ -71,7 +76,7 @@ function maintenanceRefusals(context: PlanContext, turns: readonly HostId[]): st
 }
 
 /** The master comes late, which saves elections, and this host last, so that its user sees the others. */
-function turnsOf(context: PlanContext, { hosts }: UpdateRequest): HostId[] {
+export function turnsOf(context: HostContext, { hosts }: Pick<UpdateRequest, 'hosts'>): HostId[] {
   const { self, ha } = context;
   if (hosts !== undefined) return [...new Set(hosts)].map((name) => findHost(context, name));
   const lateness = (host: HostId): number => (host === self ? 2 : Number(host === ha.master()));
@@ -91,6 +96,22 @@ async function planHost(
       canReboot: true,
       problem: asHoldfastError(error).message,
     }));
+  const absence = await planAbsence(context, name, allowDowntime);
+  const refusals = [
+    means.problem !== null && `${name} cannot update itself: ${means.problem}`,
+    reboot === 'always' && !means.canReboot && `${name} does not run as the systemd service`,
+    ...absence.refusals,
+    restartRefusal(context, name, absence.plan.restarts, request),
+  ].filter((text) => text !== false);
+  return { plan: { name, script: means.script, ...absence.plan }, refusals };
+}
+
+/** What it costs to empty the host, and to do without it for a while. */
+export async function planAbsence(
+  context: AbsenceContext,
+  name: HostId,
+  allowDowntime: boolean,
+): Promise<{ plan: Omit<HostPlan, 'name' | 'script'>; refusals: string[] }> {
   const { estimate, restarts } = await context.maintenance.status(name);
   const { vms, stuck } = await guestsOf(context, name);
   const lasting = async (isInherent: boolean): Promise<string[]> =>
@@ -102,16 +123,13 @@ async function planHost(
     `${texts[0]}${texts.length > 1 ? `, and ${texts.length - 1} more` : ''}`;
   const names = stuck.map((vm) => vm.name);
   const refusals = [
-    means.problem !== null && `${name} cannot update itself: ${means.problem}`,
-    reboot === 'always' && !means.canReboot && `${name} does not run as the systemd service`,
     faults.length > 0 && `without ${name}, ${more(faults)}`,
     !allowDowntime && inherent.length > 0 && `without ${name}, ${more(inherent)} (${allowIt})`,
     !allowDowntime && names.length > 0 && `${more(names)} cannot leave ${name} (${allowIt})`,
-    restartRefusal(context, name, restarts, request),
   ].filter((text) => text !== false);
   const migrationMs = estimate?.durationMs ?? 0;
   const blockers = [...faults, ...inherent];
-  const plan = { name, script: means.script, vms, migrationMs, stuck, blockers };
+  const plan = { vms, migrationMs, stuck, blockers };
   return { plan: { ...plan, ...(restarts && { restarts }) }, refusals };
 }
 
@@ -131,7 +149,7 @@ function restartRefusal(
 /** Each VM must have a target, and all together must fit the other hosts. One that is tied to a VM with PCI or USB devices
  * can migrate only after that has stopped, so it is not judged now. */
 async function guestsOf(
-  context: PlanContext,
+  context: AbsenceContext,
   host: HostId,
 ): Promise<Pick<HostPlan, 'vms' | 'stuck'>> {
   const { ha, capacity } = context;

@@ -70,7 +70,7 @@ function turnOf(context: HostContext, order: UpdateOrder, hosts: string[], host:
 }
 
 /** A host that is away cannot report its failure. */
-function absenceOf({ ha, clock, upSinceMs }: HostContext, host: string): string | null {
+export function absenceOf({ ha, clock, upSinceMs }: HostContext, host: string): string | null {
   const silentForMs = ha.hosts().find((it) => it.host === host)?.silentForMs;
   const isLate = (silentForMs ?? clock.now() - upSinceMs()) >= updateLimits.awayMs;
   return isLate ? `${host} has been away for over ${formatDuration(updateLimits.awayMs)}` : null;

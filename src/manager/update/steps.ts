@@ -8,16 +8,26 @@ import {
   type UpdateStep,
   updateLimits,
 } from '../../model/ha/update.ts';
-import type { VmId } from '../../model/ids.ts';
-import { asksForDevices } from '../../model/passthrough/counts.ts';
 import { formatDuration } from '../../model/quantities.ts';
 import type { HostSoftware } from '../../ports/host-software.ts';
 import type { HostContext } from '../context/host.ts';
-import { Origins } from '../maintenance/origins.ts';
 import type { PlannedDowntime } from '../maintenance/planned-downtime.ts';
-import { fault, type Obstacle, progress, recoveryObstacle, stopObstacle } from './health.ts';
+import { GuestMoves } from './guest-moves.ts';
+import {
+  fault,
+  type Obstacle,
+  progress,
+  type Rollout,
+  recoveryObstacle,
+  stopObstacle,
+} from './health.ts';
 
 export type Outcome = UpdateStep | Obstacle;
+
+const rolloutOf = (order: UpdateOrder): Rollout => ({
+  ...order,
+  allowRestart: allowsRestarts(order),
+});
 
 /** It has memory for one step only: make a new one for the next. */
 export class StepRun {
@@ -25,16 +35,15 @@ export class StepRun {
   readonly #downtime: PlannedDowntime;
   readonly #software: HostSoftware;
   readonly #beganMs: number;
-  readonly #beganAt: number;
+  readonly #moves: GuestMoves;
   #hasActed = false;
-  #blockedSinceMs: number | null = null;
 
   constructor(context: HostContext, downtime: PlannedDowntime, software: HostSoftware) {
     this.#context = context;
     this.#downtime = downtime;
     this.#software = software;
     this.#beganMs = context.clock.now();
-    this.#beganAt = context.clock.wallTime();
+    this.#moves = new GuestMoves(context, downtime);
   }
 
   async advance(order: UpdateOrder, own: UpdateProgress): Promise<Outcome> {
@@ -43,7 +52,7 @@ export class StepRun {
       case 'waiting':
         return stopObstacle(this.#context, order) ?? 'emptying';
       case 'emptying':
-        return this.#empty(order);
+        return (await this.#moves.empty(rolloutOf(order))) ?? 'installing';
       case 'installing':
         return this.#install(order, own);
       case 'rebooting':
@@ -51,7 +60,7 @@ export class StepRun {
       case 'recovering':
         return recoveryObstacle(this.#context, order) ?? 'returning';
       case 'returning':
-        return this.#return(own);
+        return (await this.#moves.bringBack(own.ownsMaintenance)) ?? 'done';
       case 'pending':
       case 'done':
         return own.step;
@@ -61,40 +70,6 @@ export class StepRun {
   /** Takes back what would keep the host from working on without its reboot. */
   abort(step: UpdateStep): void {
     if (step === 'rebooting') this.#downtime.shutdown.cancelHost();
-  }
-
-  async #empty(order: UpdateOrder): Promise<Outcome> {
-    // The check follows the setting, as that of `maintenance on` does, and knows `allowDowntime`.
-    const request = { on: true, force: true, ...(allowsRestarts(order) && { allowRestart: true }) };
-    if (!this.#hasActed) await this.#downtime.maintenance.set(this.#context.self, request);
-    this.#hasActed = true;
-    return (await this.#obstacle(order)) ?? 'installing';
-  }
-
-  /** A fault comes first, because the guests may wait for it to end. */
-  async #obstacle(order: UpdateOrder): Promise<Obstacle | null> {
-    const guests = await this.#guestObstacle(order);
-    const stop = stopObstacle(this.#context, order);
-    return stop?.isProgress === false ? stop : (guests ?? stop);
-  }
-
-  /** Null when no guest is left, or only such as may be shut down. */
-  async #guestObstacle({ allowDowntime }: UpdateOrder): Promise<Obstacle | null> {
-    const { self, clock } = this.#context;
-    const { on, confirmed, vms } = await this.#downtime.maintenance.status(self);
-    if (!on) throw new Error('its maintenance was ended');
-    if (!confirmed) return fault('it does not report its guests');
-    if (vms.length === 0) return null;
-    const isBlocked = vms.every(({ state }) => state === 'blocked');
-    this.#blockedSinceMs = isBlocked ? (this.#blockedSinceMs ?? clock.now()) : null;
-    if (clock.now() - (this.#blockedSinceMs ?? Infinity) < updateLimits.blockedMs) {
-      const [first] = vms;
-      const why = first?.problem == null ? '' : `, ${first.name}: ${first.problem}`;
-      return progress(`${vms.length} left${why}`);
-    }
-    if (allowDowntime) return null;
-    const texts = vms.slice(0, 3).map(({ name, problem }) => `VM ${name} cannot leave: ${problem}`);
-    throw new Error(texts.join('; '));
   }
 
   async #install(order: UpdateOrder, own: UpdateProgress): Promise<Outcome> {
@@ -117,7 +92,7 @@ export class StepRun {
     if (this.#hasActed) return fault('the operating system has not rebooted');
     if (!(await this.#software.means()).canReboot)
       throw new Error('only the systemd service can reboot its host; reboot it yourself');
-    const obstacle = await this.#obstacle(order);
+    const obstacle = await this.#moves.obstacle(rolloutOf(order));
     if (obstacle !== null) return obstacle;
     // The shutdown takes time, so the checks are made once more after it.
     if (shutdown.hostStatus().phase === 'done') {
@@ -125,41 +100,5 @@ export class StepRun {
       this.#hasActed = true;
     } else await shutdown.host();
     return progress('');
-  }
-
-  async #return({ ownsMaintenance }: UpdateProgress): Promise<Outcome> {
-    const { self, ha, settings, events } = this.#context;
-    if (ownsMaintenance && !this.#hasActed)
-      await this.#downtime.maintenance.set(self, { on: false });
-    this.#hasActed = true;
-    if (settings.get('maintenance', self) !== null) return 'done';
-    // If the new software cannot run the VMs, no further host must get it.
-    const stranded = events
-      .all()
-      .findLast(({ type, at }) => type === 'vm.cannotReturn' && at >= this.#beganAt);
-    if (stranded !== undefined) throw new Error(stranded.text);
-    const origins = new Map(new Origins(this.#context).boundFor(self));
-    const away = ha
-      .hosts()
-      .flatMap(({ host, running }) => (host === self ? [] : running))
-      .filter(({ vm }) => origins.get(vm)?.reason === 'maintenance');
-    const [first] = away;
-    if (ha.migrations.active().some(({ to }) => to === self))
-      return progress(`${away.length} left`);
-    if (first === undefined) return this.#unstarted([...origins.keys()]) ?? 'done';
-    return fault(ha.migrations.refusal(first.vm, self) ?? `VM ${first.name} has not returned`);
-  }
-
-  /** A VM that was shut down because of its PCI or USB devices must run again before the next host's turn. */
-  #unstarted(vms: readonly VmId[]): Obstacle | null {
-    const { ha, storage } = this.#context;
-    const rows = ha.hosts().flatMap(({ running }) => running);
-    const view = vms
-      .filter((vm) => !rows.some((it) => it.vm === vm && it.state === 'running'))
-      .flatMap((vm) => storage.vm(vm) ?? [])
-      .find(
-        ({ vm, spec }) => asksForDevices(spec) && ha.protectionStatus(vm).status === 'protected',
-      );
-    return view === undefined ? null : fault(`VM ${view.name} has not started again`);
   }
 }

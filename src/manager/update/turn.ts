@@ -10,14 +10,13 @@ import {
   updateLimits,
 } from '../../model/ha/update.ts';
 import { formatDuration } from '../../model/quantities.ts';
-import { pause } from '../../ports/clock.ts';
 import type { HostSoftware } from '../../ports/host-software.ts';
 import type { HostContext } from '../context/host.ts';
 import type { PlannedDowntime } from '../maintenance/planned-downtime.ts';
 import { isLeftInMaintenance, progressOf, type UpdateStatus, updateStatusOf } from './status.ts';
 import { StepRun } from './steps.ts';
+import { TurnLoop } from './turn-loop.ts';
 
-const pollMs = 1000;
 /** For this long a daemon counts as just started. */
 const startMs = 60_000;
 const wasAway = `it was away for over ${formatDuration(updateLimits.awayMs)}`;
@@ -28,43 +27,15 @@ export class UpdateTurn {
   readonly #context: HostContext;
   readonly #downtime: PlannedDowntime;
   readonly #software: HostSoftware;
+  readonly #loop: TurnLoop;
   #run: StepRun | null = null;
   #faultSinceMs: number | null = null;
-  #isStepNew = false;
-  #state: 'idle' | 'working' | 'woken' | 'stopped' = 'idle';
 
   constructor(context: HostContext, downtime: PlannedDowntime, software: HostSoftware) {
     this.#context = context;
     this.#downtime = downtime;
     this.#software = software;
-    context.settings.onChange(() => this.#wake());
-    context.onStop(() => {
-      this.#state = 'stopped';
-    });
-    this.#wake();
-  }
-
-  #wake(): void {
-    if (this.#state === 'working') this.#state = 'woken';
-    if (this.#state !== 'idle' || this.#context.settings.get('update') === null) return;
-    this.#state = 'woken';
-    void this.#work();
-  }
-
-  async #work(): Promise<void> {
-    const { clock, log } = this.#context;
-    const isWoken = (): boolean => this.#state === 'woken';
-    while (isWoken()) {
-      await pause(clock, this.#isStepNew ? 0 : pollMs);
-      this.#isStepNew = false;
-      if (!isWoken()) return;
-      this.#state = 'working';
-      const isWorkLeft = await this.#advance().catch((error: unknown) => {
-        log.warn(`cannot record the progress of the update: ${asHoldfastError(error).message}`);
-        return true;
-      });
-      if (this.#state === 'working') this.#state = isWorkLeft ? 'woken' : 'idle';
-    }
+    this.#loop = new TurnLoop(context, 'update', () => this.#advance());
   }
 
   /** Returns whether to look again without a change of the settings. */
@@ -135,7 +106,7 @@ export class UpdateTurn {
     const outcome = await this.#run.advance(order, own).catch((error: unknown) => ({
       problem: asHoldfastError(error).message,
     }));
-    if (this.#state === 'stopped') return;
+    if (this.#loop.isStopped) return;
     if (typeof outcome === 'string') return this.#enter(order, own, outcome);
     if ('problem' in outcome) return this.#fail(order, own, outcome.problem);
     this.detail = outcome.text === '' ? null : outcome.text;
@@ -173,7 +144,7 @@ export class UpdateTurn {
     const { self, settings, clock } = this.#context;
     await settings.set('updateProgress', { ...own, since: clock.wallTime() }, self);
     this.#run = null;
-    this.#isStepNew = true;
+    this.#loop.hurry();
     this.#faultSinceMs = null;
     this.detail = null;
   }

@@ -19,6 +19,7 @@ import { temporaryMarks } from '../records/temporary.ts';
 import type { ClusterStatus } from '../replies.ts';
 import type { ManagerContext } from '../shared-context.ts';
 import { followedTags } from '../standby/follow/gaps.ts';
+import { networkChangeWarnings } from '../update/network-status.ts';
 import { updateWarnings } from '../update/status.ts';
 import type { VmInfo } from '../vm/info.ts';
 import { backupWarnings, jobWarnings } from './backups.ts';
@@ -90,6 +91,7 @@ export function* clusterWarnings(
     ...caRotationWarnings(context),
     ...jobWarnings(yield* jobInfos(context)),
     ...updateWarnings(context),
+    ...networkChangeWarnings(context),
     ...addressWarnings(context),
     ...standbyWarnings(standbys, followedTags(context)),
   ];

@@ -79,6 +79,8 @@ const commands = {
   'POST /v1/cluster/balance/disks': ['cluster balance --only disks --apply'],
   'GET /v1/cluster/upgrade': ['cluster upgrade status'],
   'POST /v1/cluster/upgrade/finish': ['cluster upgrade finish'],
+  'GET /v1/network': ['network show'],
+  'POST /v1/network/change/cancel': ['network cancel'],
   'POST /v1/cluster/update': ['cluster update'],
   'POST /v1/cluster/update/pause': ['cluster update pause'],
   'POST /v1/cluster/update/resume': ['cluster update resume'],

@@ -48,6 +48,7 @@ export const defaultEmailEvents: readonly EventType[] = [
   'storage.replicaDamaged',
   'storage.diverged',
   'update.failed',
+  'network.failed',
   'backup.failed',
   'backup.missed',
   'standby.failed',

@@ -34,6 +34,9 @@ export type GuestNetwork = {
   readonly part?: (typeof networkParts)[number];
 };
 
+/** A network on which a host's probes pass; with `mtu`, those of that size. `atMs` is on the host's monotonic clock. */
+export type GuestContact = Omit<GuestNetwork, 'part'> & { readonly atMs: number };
+
 /** A host's offer, or its capabilities in a reply. */
 type Announced = { readonly networkFaults?: readonly NetworkFault[] } | null | undefined;
 

@@ -9,7 +9,7 @@ export const interfaceTypes = ['port', 'bond', 'bridge', 'vlan'] as const;
 export const bondModes = ['active-backup', '802.3ad'] as const;
 export type BondMode = (typeof bondModes)[number];
 
-export interface Addressing {
+export type Addressing = {
   /** Absent: see `mtuOf`. */
   readonly mtu?: number;
   /** Each with the prefix length of its subnet. */
@@ -19,7 +19,7 @@ export interface Addressing {
   readonly gateways?: readonly string[];
   readonly routes?: readonly { readonly to: string; readonly via: string }[];
   readonly dns?: readonly string[];
-}
+};
 
 export type HostInterface = Addressing &
   (

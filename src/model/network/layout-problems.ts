@@ -20,7 +20,7 @@ import { hasVlan, vlanBounds, vlanLimits } from './vlan-ranges.ts';
 
 export interface LayoutProblem {
   /** The interface, and perhaps its key. */
-  readonly path: readonly [name: string, key?: string];
+  readonly path: readonly [name: string, key?: string | undefined];
   readonly text: string;
 }
 

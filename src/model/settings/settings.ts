@@ -9,6 +9,7 @@ import type { HostId } from '../ids.ts';
 import type { EmailNotification } from '../monitoring/email.ts';
 import type { SystemRecord } from '../monitoring/host-system.ts';
 import type { StoredGroup } from '../network/firewall-group.ts';
+import type { NetworkOrder, NetworkProgress } from '../network/host-change.ts';
 import type { MemberFault, StoredMember, StoredPool } from '../passthrough/pool.ts';
 import type { StandbyGaps, StandbyTag } from '../standby/standby.ts';
 import type { StorageDefinition } from '../storage/storage.ts';
@@ -85,6 +86,10 @@ export interface SettingValues {
   readonly update: UpdateOrder;
   /** By host. */
   readonly updateProgress: UpdateProgress;
+  /** The last `network apply`. */
+  readonly networkChange: NetworkOrder;
+  /** By host. */
+  readonly networkProgress: NetworkProgress;
   /** The hosts serve the API over HTTPS. */
   readonly remoteAccess: { readonly port: number };
   /** By the id of a record of the cluster address, which exists or is being created. */
@@ -139,6 +144,7 @@ type RecordedKind =
   | 'migrationRate'
   | 'poolFaults'
   | 'updateProgress'
+  | 'networkProgress'
   | 'codeUse'
   | 'addressClaim'
   | 'backupJobRuns'
@@ -168,6 +174,7 @@ export const settingRules: Readonly<Partial<Record<SettingKind, SettingRule>>> =
   maintenance: { isByHost: true },
   migrationRate: { isByHost: true },
   updateProgress: { isByHost: true, mustBeSaved: true },
+  networkProgress: { isByHost: true, mustBeSaved: true },
   storage: { mustBeSaved: true },
   backupRepository: { mustBeSaved: true },
   addressClaim: { mustBeSaved: true },

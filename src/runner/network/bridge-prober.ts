@@ -3,7 +3,7 @@
 // a prober of its own.
 
 import type { HostId } from '../../model/ids.ts';
-import type { NetworkFault } from '../../model/network/guest-networks.ts';
+import type { GuestContact, NetworkFault } from '../../model/network/guest-networks.ts';
 import { backoffMs } from '../../model/primitives/backoff.ts';
 import { append } from '../../model/primitives/multimap.ts';
 import type { AnyNetwork } from '../../peer/any-network.ts';
@@ -62,6 +62,13 @@ export class BridgeProber {
 
   works(vlan: number): boolean {
     return this.#segments.get(vlan)?.works === true;
+  }
+
+  contacts(): GuestContact[] {
+    const network = { bridge: this.#bridge, ...(this.#mtu !== undefined && { mtu: this.#mtu }) };
+    return [...this.#segments].flatMap(([vlan, { works, contactAtMs: atMs }]) =>
+      works && atMs !== null ? { ...network, vlan, atMs } : [],
+    );
   }
 
   setVlans(vlans: readonly number[]): void {

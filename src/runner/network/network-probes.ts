@@ -3,7 +3,7 @@
 
 import type { HostId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
-import type { NetworkFault } from '../../model/network/guest-networks.ts';
+import type { GuestContact, NetworkFault } from '../../model/network/guest-networks.ts';
 import { AnyNetwork } from '../../peer/any-network.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { atTick, type Clock, type Timer } from '../../ports/clock.ts';
@@ -67,6 +67,10 @@ export class NetworkProbes {
   /** The same object until they change. */
   get faults(): readonly NetworkFault[] {
     return this.#faults;
+  }
+
+  contacts(): GuestContact[] {
+    return [...this.#probers.values()].flatMap(({ all }) => all.flatMap((it) => it.contacts()));
   }
 
   start(): void {

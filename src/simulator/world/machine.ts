@@ -16,6 +16,7 @@ import type { RuleCounts } from '../../model/vm/port-rules.ts';
 import type { BackupRepositories } from '../../ports/backup-repositories.ts';
 import type { FloatingAddress } from '../../ports/floating-address.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
+import type { HostNetwork } from '../../ports/host-network.ts';
 import type { HostSoftware } from '../../ports/host-software.ts';
 import type { HostSystem } from '../../ports/host-system.ts';
 import type { LoadPort } from '../../ports/hypervisor/load.ts';
@@ -202,6 +203,8 @@ export class Machine {
   floatingAddress: ((process: Process, clock: MachineClock) => FloatingAddress) | null = null;
   /** The operating system of its next daemon; null: it cannot update itself. */
   software: (() => HostSoftware) | null = null;
+  /** Its own network, for its next daemon; null: that cannot change it. */
+  hostNetwork: ((process: Process) => HostNetwork) | null = null;
   /** What its next daemon tells of it; null: nothing. */
   system: HostSystem | null = null;
   readonly #world: Surroundings;
@@ -545,6 +548,7 @@ export class Machine {
           floatingAddress: this.floatingAddress(process, this.#clock),
         }),
         ...(this.software && { software: this.software() }),
+        ...(this.hostNetwork && { hostNetwork: this.hostNetwork(process) }),
         ...(this.system && { system: this.system }),
         ...(this.load && { load: this.load }),
         hostFaults: () => this.config.faults(),

@@ -145,6 +145,8 @@ export class VirtualNetwork {
   readonly #endpoints = new Map<HostId, Endpoint>();
   /** From -> to, for links that carry nothing. */
   readonly #cut = new Map<HostId, Set<HostId>>();
+  /** Hosts whose own set-up cuts them off. Healing the links does not end that. */
+  readonly #unplugged = new Set<HostId>();
   /** Connections between workers. */
   readonly #lanes = new Set<Session>();
   /** Hosts whose workers cannot connect or be connected to, as behind a proxy that passes only TLS. */
@@ -287,6 +289,10 @@ export class VirtualNetwork {
   cut(from: HostId, to: HostId): void {
     const targets = this.#cut.get(from) ?? new Set();
     this.#cut.set(from, targets.add(to));
+    this.#timeOut(from, to);
+  }
+
+  #timeOut(from: HostId, to: HostId): void {
     const session = this.#endpoints.get(from)?.sessions.get(to);
     for (const one of [session ?? [], this.#lanesOf(from, to)].flat()) {
       this.#time.after(this.#giveUpMs(), () => {
@@ -296,7 +302,24 @@ export class VirtualNetwork {
   }
 
   heal(from: HostId, to: HostId): void {
-    if (this.#cut.get(from)?.delete(to) !== true) return;
+    if (this.#cut.get(from)?.delete(to) === true) this.#resume(from, to);
+  }
+
+  setPlugged(host: HostId, isPlugged: boolean): void {
+    if (this.#unplugged.has(host) !== isPlugged) return;
+    if (isPlugged) this.#unplugged.delete(host);
+    else this.#unplugged.add(host);
+    for (const other of this.#endpoints.keys()) {
+      for (const [from, to] of other === host
+        ? []
+        : [[host, other] as const, [other, host] as const])
+        if (isPlugged) this.#resume(from, to);
+        else this.#timeOut(from, to);
+    }
+  }
+
+  #resume(from: HostId, to: HostId): void {
+    if (this.isCut(from, to)) return;
     const session = this.#endpoints.get(from)?.sessions.get(to);
     if (session !== undefined) this.#sendAgain(session, from, to);
     else this.#connectSoon(from, to);
@@ -324,12 +347,14 @@ export class VirtualNetwork {
   }
 
   isCut(from: HostId, to: HostId): boolean {
+    if (this.#unplugged.size > 0 && (this.#unplugged.has(from) || this.#unplugged.has(to)))
+      return true;
     return this.#cut.size > 0 && this.#cut.get(from)?.has(to) === true;
   }
 
   get isWhole(): boolean {
     const isUncut = [...this.#cut.values()].every((targets) => targets.size === 0);
-    return isUncut && this.#blackHoles.size === 0;
+    return isUncut && this.#blackHoles.size + this.#unplugged.size === 0;
   }
 
   #isBlackHole(a: HostId, b: HostId): boolean {

@@ -95,6 +95,7 @@ function failure(status: number, body: string): ApiError {
 const readOnlyPosts: readonly RouteKey[] = [
   'POST /v1/cluster/what-if',
   'POST /v1/cluster/update/plan',
+  'POST /v1/network/plan',
   'POST /v1/conversions',
 ];
 

@@ -89,7 +89,11 @@ it('gives viewers no change but that of their own account, and no console', () =
         route,
       ),
   );
-  expect(others).toEqual(['POST /v1/cluster/what-if', 'POST /v1/cluster/update/plan']);
+  expect(others).toEqual([
+    'POST /v1/cluster/what-if',
+    'POST /v1/cluster/update/plan',
+    'POST /v1/network/plan',
+  ]);
   expect(open.filter((route) => /console|logs|vnc|screenshot|users/.test(route))).toEqual([]);
   const belowAdmin = [...open, ...routesFor('operator')];
   expect(belowAdmin.filter((route) => /serve|ca-key|hosts\/tokens|users/.test(route))).toEqual([]);

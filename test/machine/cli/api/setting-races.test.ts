@@ -7,6 +7,7 @@ import { Turns } from '../../../../src/host/settings/turns.ts';
 import { createAccess } from '../../../../src/manager/access/access.ts';
 import { createRandom } from '../../../../src/platform/random.ts';
 import { createSecrets } from '../../../../src/platform/secrets.ts';
+import { VirtualHostNetwork } from '../../../../src/simulator/world/host-network.ts';
 import { virtualSoftware } from '../../../../src/simulator/world/software.ts';
 import type { Cluster } from '../../../support/cluster.ts';
 import { SilentLog } from '../../../support/silent-log.ts';
@@ -101,6 +102,7 @@ it('keeps each change that succeeds, and refuses one with an old ETag', async ()
   for (const { virtual } of cluster.machines) {
     const open = async () => ({ id: 'r', encrypted: true });
     Object.assign(virtual.repositories!, { open, setKeys: async () => {} });
+    new VirtualHostNetwork(virtual, cluster.world);
     const software = virtualSoftware(virtual, cluster.world.time);
     virtual.software = () => ({ ...software(), runScript: async () => 'running' });
     virtual.capabilities = { ...virtual.capabilities, hasRbdDriver: true };

@@ -43,6 +43,9 @@ const enrol = { secret: 'A'.repeat(32), code: '000001' };
 
 /** They run in this order on one cluster. */
 export const races: readonly Race[] = [
+  one(['POST /v1/network/change', { vlans: { bridge: 'br0', add: [20] } }]),
+  one(['POST /v1/network/change/cancel']),
+
   one(['POST /v1/cluster/update', { hosts: ['host-1'], reboot: 'never' }]),
   both(['POST /v1/cluster/update/pause'], ['POST /v1/cluster/update/resume']),
   one(['POST /v1/cluster/update/cancel']),
@@ -222,5 +225,6 @@ export const otherRoutes: readonly RouteKey[] = [
   'POST /v1/conversions',
   'POST /v1/plans',
   'POST /v1/cluster/update/plan',
+  'POST /v1/network/plan',
   'POST /v1/cluster/what-if',
 ];

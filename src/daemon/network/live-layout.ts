@@ -1,0 +1,172 @@
+// The network that the kernel has now, as a layout, with what a layout cannot say about it.
+
+import {
+  type Addressing,
+  bondModes,
+  type HostInterface,
+  type HostLayout,
+  isInterfaceName,
+} from '../../model/network/host-layout.ts';
+import type { HostLink } from '../../model/network/host-report.ts';
+import { vlanRanges } from '../../model/network/vlan-ranges.ts';
+import { type IpLink, isPort, linkStateOf, readLinks, readPorts, toolJson } from './ports.ts';
+
+/** An entry of `ip -json route show table all`. */
+interface IpRoute {
+  readonly dst: string;
+  readonly dev?: string;
+  readonly gateway?: string;
+  readonly protocol?: string;
+  readonly table?: string;
+  readonly nexthops?: readonly { readonly dev: string }[];
+}
+
+/** An entry of `bridge -json -compressvlans vlan show`. */
+interface PortVlans {
+  readonly ifname: string;
+  readonly vlans: readonly { vlan: number; vlanEnd?: number; flags?: readonly string[] }[];
+}
+
+export interface KernelNetwork {
+  readonly links: readonly IpLink[];
+  readonly ports: Awaited<ReturnType<typeof readPorts>>;
+  readonly routes: readonly IpRoute[];
+  readonly vlans: readonly PortVlans[];
+}
+
+export interface LiveNetwork {
+  readonly links: readonly Omit<HostLink, 'managedBy'>[];
+  readonly layout: HostLayout;
+}
+
+/** The cluster address lives for 2 s at a time, and belongs to no host. */
+const floatingSeconds = 5;
+
+export async function readLiveNetwork(): Promise<LiveNetwork> {
+  const links = await readLinks();
+  const routesOf = (version: string): Promise<IpRoute[]> =>
+    toolJson<IpRoute[]>('ip', '-json', version, 'route', 'show', 'table', 'all');
+  const filters = links.some((it) => it.linkinfo?.info_data?.vlan_filtering === 1);
+  return liveNetworkOf({
+    links,
+    ports: await readPorts(links),
+    routes: [...(await routesOf('-4')), ...(await routesOf('-6').catch(() => []))], // IPv6 may be off
+    vlans: filters ? await toolJson('bridge', '-json', '-compressvlans', 'vlan', 'show') : [],
+  });
+}
+
+export function liveNetworkOf(kernel: KernelNetwork): LiveNetwork {
+  const layout: Record<string, HostInterface> = {};
+  const links = kernel.links.map((link) => {
+    const { ifname: name, mtu, max_mtu: maxMtu = 0, master = null } = link;
+    const it = interfaceOf(kernel, link);
+    if (it !== null) layout[name] = { ...it, mtu, ...addressingOf(kernel, link) };
+    const port = kernel.ports.find((one) => one.name === name);
+    return {
+      ...{ name, mac: null, speedMbps: null, neighbour: null, link: linkStateOf(link), ...port },
+      type: it?.type ?? ('other' as const),
+      master,
+      lower: link.linkinfo?.info_kind === 'veth' ? null : (link.link ?? null),
+      mtu,
+      maxMtu: maxMtu > 0 ? maxMtu : null,
+      addresses: addressesOf(link).map(({ local, prefixlen }) => `${local}/${prefixlen}`),
+      vlans: it?.type === 'bridge' ? (it.vlans ?? []) : [],
+      extras: [...extrasOf(kernel, link)],
+    };
+  });
+  return { links, layout };
+}
+
+function typeOf(link: IpLink): HostInterface['type'] | null {
+  if (!isInterfaceName(link.ifname)) return null;
+  if (isPort(link)) return 'port';
+  const kind = link.linkinfo?.info_kind;
+  return kind === 'bond' || kind === 'bridge' || kind === 'vlan' ? kind : null;
+}
+
+const membersOf = ({ links }: KernelNetwork, { ifname }: IpLink): IpLink[] =>
+  links.filter(({ master }) => master === ifname);
+
+function interfaceOf(kernel: KernelNetwork, link: IpLink): HostInterface | null {
+  const type = typeOf(link);
+  const data = link.linkinfo?.info_data ?? {};
+  const members = membersOf(kernel, link).filter((member) => typeOf(member) !== null);
+  const names = members.map(({ ifname }) => ifname);
+  if (type === 'port')
+    return { type, mac: kernel.ports.find(({ name }) => name === link.ifname)?.mac ?? null };
+  if (type === 'vlan') return link.link ? { type, on: link.link, id: data.id ?? 0 } : null;
+  if (type === 'bond')
+    return { type, ports: names, mode: data.mode === '802.3ad' ? data.mode : 'active-backup' };
+  if (type === null) return null;
+  const [uplink] = names;
+  const tagged = vlansOf(kernel, uplink).map(
+    ({ vlan, vlanEnd = vlan }) => `${Math.max(vlan, 2)}-${vlanEnd}`,
+  );
+  return {
+    type,
+    ...(uplink && { uplink }),
+    ...(data.vlan_filtering === 1 && { vlans: vlanRanges(tagged) }),
+  };
+}
+
+const vlansOf = ({ vlans }: KernelNetwork, port: string | undefined): PortVlans['vlans'] =>
+  vlans.find(({ ifname }) => ifname === port)?.vlans ?? [];
+
+function addressesOf({ addr_info: all = [] }: IpLink): NonNullable<IpLink['addr_info']> {
+  return all.filter(({ family, scope, valid_life_time: seconds = Infinity }) => {
+    return (family === 'inet' || scope === 'global') && seconds > floatingSeconds;
+  });
+}
+
+/** Without those that follow from an address, or that a server has announced. */
+function routesOf({ routes }: KernelNetwork, { ifname }: IpLink): IpRoute[] {
+  return routes.filter(
+    ({ dev, nexthops, protocol = 'boot', table }) =>
+      (dev === ifname || nexthops?.some((hop) => hop.dev === ifname)) &&
+      table !== 'local' &&
+      !['kernel', 'dhcp', 'ra'].includes(protocol),
+  );
+}
+
+const isPlain = (route: IpRoute): route is IpRoute & { gateway: string } =>
+  route.gateway !== undefined && route.table === undefined;
+
+function addressingOf(kernel: KernelNetwork, link: IpLink): Addressing {
+  const all = addressesOf(link);
+  const addresses = all.filter((it) => !it.dynamic).map((it) => `${it.local}/${it.prefixlen}`);
+  const dhcp = all.some(({ dynamic, family }) => dynamic && family === 'inet');
+  // dhclient does not mark its routes.
+  const plain = dhcp && addresses.length === 0 ? [] : routesOf(kernel, link).filter(isPlain);
+  const gateways = plain.flatMap(({ dst, gateway }) => (dst === 'default' ? gateway : []));
+  const routes = plain.flatMap(({ dst: to, gateway: via }) =>
+    to === 'default' ? [] : { to, via },
+  );
+  const lists = Object.entries({ addresses, gateways, routes }).filter(
+    ([, list]) => list.length > 0,
+  );
+  return { ...Object.fromEntries(lists), ...(dhcp && { dhcp }) };
+}
+
+function* extrasOf(kernel: KernelNetwork, link: IpLink): Generator<string> {
+  const type = typeOf(link);
+  const data = link.linkinfo?.info_data ?? {};
+  if (type === 'bond') {
+    if (!bondModes.some((mode) => mode === data.mode)) yield `the mode ${data.mode}`;
+    if (data.arp_interval) yield 'ARP monitoring';
+    if (data.primary) yield `the primary port ${data.primary}`;
+  }
+  if (type === 'bridge') {
+    const members = membersOf(kernel, link).map(({ ifname }) => ifname);
+    const uplink = membersOf(kernel, link).find((member) => typeOf(member) !== null)?.ifname;
+    for (const member of members) if (member !== uplink) yield `the further port ${member}`;
+    if (data.stp_state) yield 'STP';
+    for (const { vlan, flags = [] } of vlansOf(kernel, uplink))
+      if (vlan !== 1 && flags.length > 0) yield `VLAN ${vlan} without a tag`;
+  }
+  if (type === 'vlan' && data.protocol === '802.1ad') yield 'tags of 802.1ad';
+  if (addressesOf(link).some(({ dynamic, family }) => dynamic && family === 'inet6'))
+    yield 'an IPv6 address from a router';
+  for (const route of routesOf(kernel, link))
+    if (!isPlain(route))
+      yield `the route to ${route.dst}${route.table ? ` in table ${route.table}` : ''}`;
+}

@@ -1,0 +1,182 @@
+// What a host hears before it changes its network, and whether it hears all that afterwards. Only an answer counts: the
+// absence of a fault proves nothing. See docs/internals/protocols/host-networks.md.
+
+import { type GuestContact, networkText } from '../../model/network/guest-networks.ts';
+import type { KnownAddress, NetworkOrder } from '../../model/network/host-change.ts';
+import {
+  addressesIn,
+  type HostLayout,
+  isNeighbour,
+  mtuOf,
+} from '../../model/network/host-layout.ts';
+import { ipVersion } from '../../model/network/ip.ts';
+import { isFromOlderRelease } from '../../model/older-releases.ts';
+import { mapInPool } from '../../model/primitives/pool.ts';
+import { typedPeer } from '../../peer/typed-peer.ts';
+import type { HostNetwork } from '../../ports/host-network.ts';
+import type { HostContext } from '../context/host.ts';
+import { changeProgressOf } from '../update/network-status.ts';
+import { daemonAddresses } from './facts.ts';
+import type { HostNetworkMessages } from './messages.ts';
+
+export interface Contact {
+  /** Such as `h2 on the storage network`. */
+  readonly text: string;
+  /** `sinceMs`: probes that passed earlier do not count. */
+  isHeard(sinceMs: number): Promise<boolean>;
+}
+
+export interface Hearing {
+  /** The sessions with the other hosts, on which guests depend. */
+  readonly sessions: readonly Contact[];
+  readonly others: readonly Contact[];
+  /** Hosts in subnets that are new. They decide nothing. */
+  readonly hoped: readonly Contact[];
+}
+
+/** Several jumbo frames. A session that has agreed on packets which no longer pass cannot carry it. */
+const echoText = '.'.repeat(32 * 1024);
+/** The sessions cover all hosts, so a few pings in each subnet suffice. */
+const hostsPerSubnet = 4;
+const atOnce = 16;
+
+export async function unheard(contacts: readonly Contact[], sinceMs: number): Promise<Contact[]> {
+  const heard = await mapInPool(contacts, atOnce, (contact) => contact.isHeard(sinceMs));
+  return contacts.filter((_, index) => !heard[index]);
+}
+
+/** One lost packet must not excuse the change from a check. */
+async function heardNow(contacts: readonly Contact[]): Promise<Contact[]> {
+  const silent = await unheard(await unheard(contacts, -Infinity), -Infinity);
+  return contacts.filter((contact) => !silent.includes(contact));
+}
+
+export async function listen(
+  context: HostContext,
+  port: HostNetwork,
+  order: NetworkOrder,
+  layouts: { readonly from: HostLayout; readonly to: HostLayout },
+): Promise<Hearing> {
+  const pings = new Pings(context, port, order, layouts);
+  const { neighbours, hoped } = await pings.neighbours();
+  return {
+    sessions: await heardNow(sessionsOf(context)),
+    others: [
+      ...(await pings.own()),
+      ...(await pings.routers()),
+      ...neighbours,
+      ...guestNetworksOf(context),
+    ],
+    hoped,
+  };
+}
+
+function sessionsOf({ self, peer, storagePeer, timings }: HostContext): Contact[] {
+  return Object.entries({ HA: peer, storage: storagePeer }).flatMap(([network, one]) =>
+    one
+      .connected()
+      .filter((host) => host !== self)
+      .map((host) => ({
+        text: `${host} on the ${network} network`,
+        isHeard: () =>
+          typedPeer<HostNetworkMessages>(one)
+            .ask(host, 'hostNetwork.echo', echoText, timings.suspectAfterMs)
+            .then(() => true, isFromOlderRelease),
+      })),
+  );
+}
+
+function guestNetworksOf({ guestContacts }: HostContext): Contact[] {
+  const textOf = (it: GuestContact): string =>
+    `${it.mtu === undefined ? '' : `packets of ${it.mtu} bytes on `}${networkText(it)}`;
+  return guestContacts().map((before) => ({
+    text: textOf(before),
+    isHeard: async (sinceMs) =>
+      guestContacts().some(
+        ({ bridge, vlan, mtu, atMs }) =>
+          atMs >= sinceMs && bridge === before.bridge && vlan === before.vlan && mtu === before.mtu,
+      ),
+  }));
+}
+
+class Pings {
+  readonly #context: HostContext;
+  readonly #port: HostNetwork;
+  readonly #order: NetworkOrder;
+  readonly #from: HostLayout;
+  readonly #to: HostLayout;
+
+  constructor(
+    context: HostContext,
+    port: HostNetwork,
+    order: NetworkOrder,
+    layouts: Parameters<typeof listen>[3],
+  ) {
+    this.#context = context;
+    this.#port = port;
+    this.#order = order;
+    this.#from = layouts.from;
+    this.#to = layouts.to;
+  }
+
+  #ping(text: string, ip: string, mtu?: number): Contact {
+    const size = mtu === undefined ? '' : ` with packets of ${mtu} bytes`;
+    return { text: `${text}${size}`, isHeard: () => this.#port.reaches(ip, mtu) };
+  }
+
+  /** Other hosts connect to these. */
+  own(): Promise<Contact[]> {
+    const own = daemonAddresses(this.#context, this.#context.self);
+    return heardNow(own.map((ip) => this.#ping(`its own address ${ip}`, ip)));
+  }
+
+  /** A router that stays must answer again. So must a new gateway, if the old one did. */
+  async routers(): Promise<Contact[]> {
+    const gatewaysIn = (layout: HostLayout): string[] =>
+      Object.values(layout).flatMap((it) => it.gateways ?? []);
+    const routersIn = (layout: HostLayout): Set<string> =>
+      new Set([
+        ...gatewaysIn(layout),
+        ...Object.values(layout).flatMap(({ routes = [] }) => routes.map(({ via }) => via)),
+      ]);
+    const answering = new Set<string>();
+    for (const ip of routersIn(this.#from))
+      if ((await heardNow([this.#ping('', ip)])).length > 0) answering.add(ip);
+    const isSuccessor = (ip: string): boolean =>
+      gatewaysIn(this.#to).includes(ip) &&
+      gatewaysIn(this.#from).some((old) => answering.has(old) && ipVersion(old) === ipVersion(ip));
+    const needed = [...routersIn(this.#to)].filter((ip) => answering.has(ip) || isSuccessor(ip));
+    return needed.map((ip) => this.#ping(`the router ${ip}`, ip));
+  }
+
+  /** Other hosts in each subnet, with small packets and with the largest that both ends take. */
+  async neighbours(): Promise<{ neighbours: Contact[]; hoped: Contact[] }> {
+    const [neighbours, hoped]: [Contact[], Contact[]] = [[], []];
+    for (const name of new Set(addressesIn(this.#to).map(({ on }) => on))) {
+      const near = this.#order.addresses
+        .flatMap((it) => {
+          const mtu = this.#mtuNow(it);
+          return mtu !== null && isNeighbour(this.#to[name] ?? {}, it.ip) ? { ...it, mtu } : [];
+        })
+        .sort((a, b) => b.mtu - a.mtu);
+      await mapInPool(near.slice(0, hostsPerSubnet), hostsPerSubnet, async ({ host, ip, mtu }) => {
+        const old = Object.keys(this.#from).find((one) => isNeighbour(this.#from[one] ?? {}, ip));
+        const size = Math.min(mtu, mtuOf(this.#to, name));
+        const [small, large] = [undefined, size].map((it) =>
+          this.#ping(`${host} at ${ip}`, ip, it),
+        ) as [Contact, Contact];
+        if (old === undefined) return void hoped.push(small, large);
+        const isNewSize = size !== Math.min(mtu, mtuOf(this.#from, old));
+        const heard = await heardNow(isNewSize ? [small] : [small, large]);
+        neighbours.push(...heard, ...(isNewSize && heard.length > 0 ? [large] : []));
+      });
+    }
+    return { neighbours, hoped };
+  }
+
+  /** Null if the address is this host's, or is not there at present. */
+  #mtuNow({ host, mtuBefore, mtuAfter }: KnownAddress): number | null {
+    if (host === this.#context.self) return null;
+    return changeProgressOf(this.#context, this.#order, host)?.isKept ? mtuAfter : mtuBefore;
+  }
+}

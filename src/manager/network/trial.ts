@@ -1,0 +1,114 @@
+// Tries this host's part of a change of the network, and keeps it only if the host still hears all that it heard before.
+
+import { asHoldfastError } from '../../model/errors.ts';
+import {
+  type NetworkOrder,
+  type NetworkTurn,
+  trialLimitMs,
+} from '../../model/network/host-change.ts';
+import { namesText } from '../../model/text/names-text.ts';
+import { pause } from '../../ports/clock.ts';
+import type { HostNetwork } from '../../ports/host-network.ts';
+import type { HostContext } from '../context/host.ts';
+import { addressFacts, usedNetworks } from './facts.ts';
+import { type Contact, type Hearing, listen, unheard } from './hearing.ts';
+import { planHost } from './host-plan.ts';
+
+export interface TrialControl {
+  readonly isWanted: () => boolean;
+  readonly report: (detail: string) => void;
+}
+
+export interface Verdict {
+  readonly isKept: boolean;
+  /** Null if the change was kept, or is no longer wanted. */
+  readonly problem: string | null;
+  readonly warnings: readonly string[];
+}
+
+/** The part of the machine's limit after which the daemon gives up itself, so that it can say what it has missed. */
+const ownShare = 0.9;
+/** A bond adds a port 5 s after its link has come up, and may begin to use it then. */
+const settleMs = 6000;
+const roundPauseMs = 500;
+
+export const notKept = (problem: string | null): Verdict => ({
+  isKept: false,
+  problem,
+  warnings: [],
+});
+const listed = (contacts: readonly Contact[]): string =>
+  namesText(
+    contacts.map(({ text }) => text),
+    4,
+  );
+
+export async function tryChange(
+  context: HostContext,
+  port: HostNetwork,
+  { order, turn }: { readonly order: NetworkOrder; readonly turn: NetworkTurn },
+  control: TrialControl,
+): Promise<Verdict> {
+  const { self, clock, timings } = context;
+  const report = await port.inspect();
+  const facts = {
+    ...addressFacts(context, self),
+    report,
+    used: await usedNetworks(context),
+    takeOver: order.takeOver,
+  };
+  const { wanted, takeover, isHarmless, refusals, checksum } = planHost(turn.wanted, facts);
+  const [refusal] = refusals;
+  if (refusal !== undefined) return notKept(refusal.text);
+  if (checksum !== turn.planned || !(isHarmless || turn.isEmptied))
+    return notKept(`the network of ${self} has changed since the plan was made`);
+  const hearing = await listen(context, port, order, {
+    from: { ...report.kept, ...takeover?.found },
+    to: wanted,
+  });
+  if (!control.isWanted()) return notKept(null);
+  const limitMs = trialLimitMs(timings);
+  const endMs = clock.now() + ownShare * limitMs;
+  let why: string | null;
+  try {
+    await port.begin({ id: order.id, kept: report.kept, wanted, takeover, isHarmless, limitMs });
+    why = await objection(context, hearing, { endMs, isHarmless, ...control });
+    if (why === null && control.isWanted() && !(await port.keep(order.id)))
+      why = 'its daemon has not confirmed the change in time';
+  } catch (error) {
+    why = asHoldfastError(error).message;
+  }
+  await port.rollBack();
+  // Keeping may have failed after its rename.
+  if ((await port.keptChange()) !== order.id)
+    return notKept(why && `${self} has rolled back: ${why}`);
+  const silent = await unheard(await unheard(hearing.hoped, 0), 0);
+  return {
+    isKept: true,
+    problem: null,
+    warnings: silent.map(({ text }) => `does not reach ${text}`),
+  };
+}
+
+/** Null once a single round has heard everything, or when the change is no longer wanted. */
+async function objection(
+  { clock, timings }: HostContext,
+  { sessions, others }: Hearing,
+  { endMs, isHarmless, isWanted, report }: TrialControl & { endMs: number; isHarmless: boolean },
+): Promise<string | null> {
+  // A probe that passes later than this was sent after the change.
+  const sinceMs =
+    clock.now() + Math.max(isHarmless ? 1500 : settleMs, 3 * timings.heartbeatIntervalMs);
+  for (let lostRounds = 0; isWanted(); await pause(clock, roundPauseMs)) {
+    const isSettled = clock.now() >= sinceMs;
+    const lost = await unheard(sessions, sinceMs);
+    lostRounds = lost.length === 0 ? 0 : lostRounds + 1;
+    // The guests are still here, and pause within seconds.
+    if (isHarmless && lostRounds >= 2) return `it no longer heard ${listed(lost)}`;
+    const missed = lost.length > 0 ? lost : await unheard(others, sinceMs);
+    if (missed.length === 0 && isSettled) return null;
+    if (missed.length > 0 && clock.now() >= endMs) return `it no longer heard ${listed(missed)}`;
+    if (missed.length > 0) report(`waiting for ${listed(missed)}`);
+  }
+  return null;
+}
