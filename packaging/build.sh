@@ -134,6 +134,7 @@ add_manual
 install -D -m 644 -t "$tree/usr/share/holdfast/monitoring" monitoring/*
 install -D -m 644 -t "$tree/usr/share/holdfast" packaging/swtpm.apparmor
 install -m 755 -t "$tree/usr/share/holdfast" examples/smartd/smartd-hook
+install -D -m 644 packaging/lldpd.conf "$tree/etc/lldpd.d/holdfast.conf"
 install -D -m 644 packaging/needrestart.conf "$tree/etc/needrestart/conf.d/holdfast.conf"
 add_completion
 add_control_files

@@ -5,6 +5,7 @@ import { errorsPage, eventsPage } from './catalogues.ts';
 import { cliPage } from './cli.ts';
 import { configurationPage } from './configuration.ts';
 import { featureLevelsPage } from './feature-levels.ts';
+import { networkFilePage } from './network-file.ts';
 import { operationsPage } from './operations.ts';
 import { qemuPage } from './qemu.ts';
 import { sizesPage } from './sizes.ts';
@@ -17,6 +18,7 @@ export const referencePages: Readonly<Record<string, () => string>> = {
   'cli.md': cliPage,
   'configuration.md': configurationPage,
   'vm-file.md': vmFilePage,
+  'network-file.md': networkFilePage,
   'vm-settings.md': vmSettingsPage,
   ...apiPages,
   'terraform.md': terraformPage,

@@ -109,7 +109,7 @@ function judgeBond(
   if (ports.length < 2)
     return warning(
       `${bond} has fewer than two ports`,
-      `Add one to its \`bond-slaves\` ${inStanza}.`,
+      `Add one to its \`ports\` in the network file, or to its \`bond-slaves\` ${inStanza}.`,
     );
   const [miiMs, arpMs] = [Number(option('miimon')), Number(option('arp_interval'))];
   const hasTarget = option('arp_ip_target') !== '' || option('ns_ip6_target') !== '';

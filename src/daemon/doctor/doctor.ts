@@ -21,7 +21,7 @@ import {
   checkQemu,
   checkVhost,
 } from './guest-checks.ts';
-import { checkMtu, checkPorts, checkRoundTrips } from './network-checks.ts';
+import { checkMtu, checkNetworkFiles, checkPorts, checkRoundTrips } from './network-checks.ts';
 import { checkPassthrough } from './passthrough-checks.ts';
 import { checkStorage } from './storage-checks.ts';
 import { checkPanic, checkSmartd, checkWatchdog } from './system-checks.ts';
@@ -81,6 +81,7 @@ function systemChecks(subject: Subject): Check[] {
   const files = new SystemFiles();
   const bonds = async () => checkBonds(subject, await machine(), files);
   return [
+    { name: 'bridges', title: "the network's files", run: () => checkNetworkFiles() },
     { name: 'bonds', title: 'the bonds', run: bonds },
     { name: 'watchdog', title: 'the watchdog', run: async () => checkWatchdog(files) },
     { name: 'panic', title: 'the reboot after a panic', run: async () => checkPanic(files) },

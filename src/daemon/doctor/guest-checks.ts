@@ -158,7 +158,7 @@ export function checkBridges({ status }: Subject, interfaces: readonly IpInterfa
       missing.set(bridge, [...(missing.get(bridge) ?? []), name]);
     }
   }
-  const how = 'in /etc/network/interfaces, with the network card under `bridge_ports`';
+  const how = "with `holdfast network apply`, or in the host's own network configuration";
   for (const [bridge, hosts] of missing) {
     const text = `${bridge} is on ${hosts.join(', ')} but not here; VMs that use it cannot fail over to this host`;
     findings.push(warning(text, `Create ${bridge} ${how}.`));
@@ -176,7 +176,7 @@ function judgeBridge(bridge: IpInterface, interfaces: readonly IpInterface[]): F
   const names = uplinks.map(({ ifname }) => ifname).join(', ');
   if (!flags.includes('UP')) return warning(`${name} is down`, `Run \`ip link set ${name} up\`.`);
   if (uplinks.length === 0) {
-    const fix = 'Add a network card to its `bridge_ports`, or use another bridge for VMs.';
+    const fix = 'Connect it to a network card, or use another bridge for VMs.';
     return warning(`${name} has no uplink; its VMs cannot reach other machines`, fix);
   }
   if (!uplinks.some((one) => one.flags.includes('LOWER_UP'))) {

@@ -12,6 +12,7 @@ import {
 } from '../../model/address.ts';
 import type { Member } from '../../platform/net/members.ts';
 import type { ClusterReply } from '../../schema/cluster/cluster.ts';
+import { currentLink, readKept } from '../network/kept-layout.ts';
 import {
   chooseAddress,
   findOwnAddress,
@@ -177,4 +178,15 @@ export async function checkMtu(
     return ok(`${path}; the daemon's probes have found no loss of large frames`);
   };
   return Promise.all(peers.map(check));
+}
+
+export async function checkNetworkFiles(root = '/'): Promise<Finding[]> {
+  if ((await readKept(root)).layout !== null) return [];
+  const text = `The files in ${currentLink} are damaged or edited; the next boot may have no network`;
+  return [
+    findingsOf('bridges').warning(
+      text,
+      'Write them again with `holdfast network apply FILE --take-over`.',
+    ),
+  ];
 }

@@ -12,6 +12,7 @@ import {
 import { ipVersion } from '../../model/network/ip.ts';
 import { isFromOlderRelease } from '../../model/older-releases.ts';
 import { mapInPool } from '../../model/primitives/pool.ts';
+import { namesText } from '../../model/text/names-text.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
 import type { HostNetwork } from '../../ports/host-network.ts';
 import type { HostContext } from '../context/host.ts';
@@ -20,8 +21,9 @@ import { daemonAddresses } from './facts.ts';
 import type { HostNetworkMessages } from './messages.ts';
 
 export interface Contact {
-  /** Such as `h2 on the storage network`. */
+  /** Such as `h2`, and `on the storage network`. */
   readonly text: string;
+  readonly place?: string;
   /** `sinceMs`: probes that passed earlier do not count. */
   isHeard(sinceMs: number): Promise<boolean>;
 }
@@ -43,6 +45,14 @@ const atOnce = 16;
 export async function unheard(contacts: readonly Contact[], sinceMs: number): Promise<Contact[]> {
   const heard = await mapInPool(contacts, atOnce, (contact) => contact.isHeard(sinceMs));
   return contacts.filter((_, index) => !heard[index]);
+}
+
+/** Such as `h1, h2 on the HA network; the router 192.0.2.1`. */
+export function contactsText(contacts: readonly Contact[]): string {
+  const at = (place?: string): string[] =>
+    contacts.flatMap((it) => (it.place === place ? it.text : [])).sort();
+  const places = [...new Set(contacts.map(({ place }) => place))];
+  return places.map((place) => `${namesText(at(place), 4)} ${place ?? ''}`.trim()).join('; ');
 }
 
 /** One lost packet must not excuse the change from a check. */
@@ -77,7 +87,8 @@ function sessionsOf({ self, peer, storagePeer, timings }: HostContext): Contact[
       .connected()
       .filter((host) => host !== self)
       .map((host) => ({
-        text: `${host} on the ${network} network`,
+        text: host,
+        place: `on the ${network} network`,
         isHeard: () =>
           typedPeer<HostNetworkMessages>(one)
             .ask(host, 'hostNetwork.echo', echoText, timings.suspectAfterMs)

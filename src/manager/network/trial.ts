@@ -6,12 +6,11 @@ import {
   type NetworkTurn,
   trialLimitMs,
 } from '../../model/network/host-change.ts';
-import { namesText } from '../../model/text/names-text.ts';
 import { pause } from '../../ports/clock.ts';
 import type { HostNetwork } from '../../ports/host-network.ts';
 import type { HostContext } from '../context/host.ts';
 import { addressFacts, usedNetworks } from './facts.ts';
-import { type Contact, type Hearing, listen, unheard } from './hearing.ts';
+import { contactsText, type Hearing, listen, unheard } from './hearing.ts';
 import { planHost } from './host-plan.ts';
 
 export interface TrialControl {
@@ -37,11 +36,6 @@ export const notKept = (problem: string | null): Verdict => ({
   problem,
   warnings: [],
 });
-const listed = (contacts: readonly Contact[]): string =>
-  namesText(
-    contacts.map(({ text }) => text),
-    4,
-  );
 
 export async function tryChange(
   context: HostContext,
@@ -104,11 +98,12 @@ async function objection(
     const lost = await unheard(sessions, sinceMs);
     lostRounds = lost.length === 0 ? 0 : lostRounds + 1;
     // The guests are still here, and pause within seconds.
-    if (isHarmless && lostRounds >= 2) return `it no longer heard ${listed(lost)}`;
+    if (isHarmless && lostRounds >= 2) return `it no longer heard ${contactsText(lost)}`;
     const missed = lost.length > 0 ? lost : await unheard(others, sinceMs);
     if (missed.length === 0 && isSettled) return null;
-    if (missed.length > 0 && clock.now() >= endMs) return `it no longer heard ${listed(missed)}`;
-    if (missed.length > 0) report(`waiting for ${listed(missed)}`);
+    if (missed.length > 0 && clock.now() >= endMs)
+      return `it no longer heard ${contactsText(missed)}`;
+    if (missed.length > 0) report(`waiting for ${contactsText(missed)}`);
   }
   return null;
 }

@@ -16,7 +16,7 @@ it('has no lintian errors or warnings', async () => {
 it('owns no data or configuration of the host, which dpkg could delete', async () => {
   const paths = await here.sh(`dpkg-deb --fsys-tarfile "${packageFile}" | tar --list`);
   const others = paths.split('\n').filter((path) => !/^\.\/(lib|usr)\/|\/$/.test(path));
-  expect(others).toEqual(['./etc/needrestart/conf.d/holdfast.conf']);
+  expect(others).toEqual(['./etc/lldpd.d/holdfast.conf', './etc/needrestart/conf.d/holdfast.conf']);
 });
 
 describe('a runtime that the builder names', () => {

@@ -10,6 +10,8 @@ cd "$(dirname "$0")/../../../.."
 release=$1
 out=$PWD/build/package-root/$release
 packages=systemd-sysv,dbus,man-db,linux-image-cloud-amd64,tiny-initramfs,udev,qemu-guest-agent,needrestart,apparmor
+# A network for `holdfast network` to take over, and a neighbour for it to show.
+packages+=,ifupdown,bridge-utils,lldpd
 # What Ansible needs on a host.
 [ "$release" != bookworm ] || packages+=,python3,openssh-server
 recommends=ovmf,swtpm
@@ -41,6 +43,6 @@ if ! depends=$depends unshare --mount mmdebstrap --mode=root --variant=apt --inc
     exit 1
 fi
 rm -f "$out"/root/etc/{resolv.conf,hostname,apt/apt.conf.d/99mmdebstrap,dpkg/dpkg.cfg.d/99mmdebstrap}
-# The test that needs sshd starts it.
-rm -f "$out"/root/etc/systemd/system/multi-user.target.wants/ssh.service
+# The tests that need these start them.
+rm -f "$out"/root/etc/systemd/system/multi-user.target.wants/{ssh,lldpd}.service
 echo "$stamp" >"$out/stamp"

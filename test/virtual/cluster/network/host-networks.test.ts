@@ -92,13 +92,12 @@ it('adds a VLAN to all hosts and moves no guest, and keeps the VLAN that a VM us
   expect(await cluster.wait(at().plan({ file }))).toMatchObject({ hosts: [], refusals: [] });
 
   await cluster.wait(
-    cluster
-      .at(1)
-      .createVm({
-        name: 'db',
-        disks: [{ sizeBytes: 2 ** 20 }],
-        nics: [{ bridge: 'br0', vlan: 21 }],
-      }),
+    cluster.at(1).createVm({
+      name: 'db',
+      memoryBytes: 96 * 2 ** 20,
+      disks: [{ sizeBytes: 2 ** 20 }],
+      nics: [{ bridge: 'br0', vlan: 21 }],
+    }),
   );
   expect((await refusals({ file: fileWith({ vlans: [20] }) }))[0]).toEqual({
     path: ['interfaces', 'br0', 'vlans'],
@@ -124,7 +123,7 @@ it('takes a network over only on request, and empties each host for that', async
   expectUnharmed();
 });
 
-it('rolls a wrong bond back within a minute, stops there, and goes on when the file is right', async () => {
+it('rolls a wrong bond back within a minute, and stops there', async () => {
   const {
     cluster,
     networks,
@@ -143,7 +142,7 @@ it('rolls a wrong bond back within a minute, stops there, and goes on when the f
   expect(await settled()).toMatchObject({
     state: 'failed',
     problem: expect.stringMatching(
-      /^host-2 has rolled back: it no longer heard host-1 on the HA network/,
+      /^host-2 has rolled back: it no longer heard host-1, host-3 on the HA network/,
     ),
     hosts: [{ step: 'done', isKept: false }, { step: 'pending' }, { step: 'pending' }],
   });
