@@ -1,6 +1,7 @@
 // What the web UI may import. docs/internals/architecture.md explains the rules.
 
 const page = { path: '^web/', pathNot: '\\.test\\.ts$' };
+const networkFile = '^src/yaml/network-file\\.ts$';
 
 /** @type {import('dependency-cruiser').IConfiguration} */
 export default {
@@ -11,7 +12,14 @@ export default {
       comment: 'The web UI knows a host only through its API. Only the simulator runs the core.',
       severity: 'error',
       from: { ...page, pathNot: [page.pathNot, '^web/src/pages/simulator/'] },
-      to: { path: '^src/', pathNot: '^src/(model|schema|api/routes)/' },
+      to: { path: '^src/', pathNot: ['^src/(model|schema|api/routes)/', networkFile] },
+    },
+    {
+      name: 'web-loads-yaml-on-demand',
+      comment: 'The reader of network files brings the YAML parser and TypeBox.',
+      severity: 'error',
+      from: page,
+      to: { path: networkFile, dynamic: false },
     },
     {
       name: 'web-takes-only-types',

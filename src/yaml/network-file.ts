@@ -7,6 +7,8 @@ import { YamlFile } from './documents.ts';
 import { problemText } from './problems.ts';
 import { readBySchema } from './schema.ts';
 
+export { InvalidFile } from './problems.ts';
+
 export const networkFileKind = { what: 'a network file', maxBytes: 512 * 1024 } as const;
 
 export interface ReadNetworkFile {

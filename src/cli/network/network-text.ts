@@ -1,7 +1,7 @@
 // The hosts' networks, and the plan and the progress of a change, as text.
 
 import { changeStepTexts } from '../../model/network/host-change.ts';
-import { counted } from '../../model/text/counted.ts';
+import { linkText, turnLines } from '../../model/network/network-words.ts';
 import type {
   HostNetworkReply,
   NetworkChangeReply,
@@ -9,13 +9,6 @@ import type {
 } from '../../schema/network/host-network.ts';
 import type { Io } from '../shell/io.ts';
 import { columns, pairs, textLines, withNotes } from '../shell/tables.ts';
-
-type Link = HostNetworkReply['interfaces'][number];
-
-function linkText({ link, speedMbps }: Link): string {
-  if (link !== 'up' || speedMbps === null) return link;
-  return speedMbps >= 1000 ? `${speedMbps / 1000} Gbit/s` : `${speedMbps} Mbit/s`;
-}
 
 export function networksText(io: Io, hosts: readonly HostNetworkReply[]): string {
   const rows = hosts.flatMap(({ name, interfaces }) =>
@@ -58,13 +51,7 @@ export function networksText(io: Io, hosts: readonly HostNetworkReply[]): string
 }
 
 export function planText({ hosts }: NetworkPlan): string {
-  return hosts
-    .map(({ name, changes, warnings, isEmptied, vms }) => {
-      const guests = isEmptied ? `is emptied first (${counted(vms, 'VM')})` : 'keeps its guests';
-      const lines = [...changes, ...warnings.map((text) => `warning: ${text}`)];
-      return textLines([`${name} ${guests}:`, ...lines.map((line) => `  ${line}`)]);
-    })
-    .join('');
+  return hosts.map((turn) => textLines(turnLines(turn))).join('');
 }
 
 function stepText({ step, detail }: NetworkChangeReply['hosts'][number]): string {

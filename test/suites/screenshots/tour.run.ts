@@ -7,6 +7,8 @@ import { join } from 'node:path';
 import type { Page } from 'playwright-core';
 import { expect, it, onTestFinished } from 'vitest';
 import { launchBrowser, violations } from '../../e2e/support/browser.ts';
+import { password as hostPassword, remoteHost } from '../../machine/cli/access/remote-host.ts';
+import { networkedCluster } from '../../support/host-networks.ts';
 import { doomed, estate, password } from './estate.ts';
 
 const root = join(import.meta.dirname, '../../..');
@@ -108,9 +110,9 @@ class Tour {
   }
 }
 
-async function logIn(page: Page, user: string): Promise<void> {
+async function logIn(page: Page, user: string, secret = password): Promise<void> {
   await page.getByLabel('User', { exact: true }).fill(user);
-  await page.getByLabel('Password').fill(password);
+  await page.getByLabel('Password').fill(secret);
   await page.keyboard.press('Enter');
   await page.getByRole('button', { name: 'Log out' }).waitFor();
 }
@@ -171,4 +173,61 @@ it('shows every page without a flaw', { timeout: 3_600_000 }, async ({ signal })
   await tour.inspect('failed-backup', '/backups');
   await visitFrame(page, tour, 'failed-backup');
   expect([...tour.problems, ...lab.daemonExits]).toEqual([]);
+});
+
+// The hosts of the lab have no networks that Holdfast could change, so this cluster is simulated.
+it("changes the hosts' networks", { timeout: 1_200_000 }, async () => {
+  const { cluster, fileWith, bridges } = networkedCluster();
+  const { host, url, access } = await remoteHost({ cluster, webFolder: join(root, 'dist/web') });
+  await host.runVm('web', 'host-2');
+  await access.users.create({ name: 'alice', role: 'admin', password: hostPassword });
+  const browser = await launchBrowser();
+  onTestFinished(() => browser.close());
+  const page = await browser.newPage({ viewport: sizes.wide, reducedMotion: 'reduce' });
+  page.setDefaultTimeout(120_000);
+  const tour = new Tour(page);
+  const dialog = page.getByRole('dialog');
+  const click = (name: string) => page.getByRole('button', { name }).last().click();
+  async function plan(shown: string | RegExp): Promise<void> {
+    await click('Show the plan');
+    await dialog.getByText(shown).first().waitFor();
+  }
+  async function begin(): Promise<void> {
+    await click('Begin the change');
+    await dialog.waitFor({ state: 'detached' });
+  }
+  await page.goto(`${url}/networks`);
+  await logIn(page, 'alice', hostPassword);
+
+  await click('Add or remove VLANs');
+  await page.getByLabel('VLANs to add').fill('20, 100-199');
+  await plan('br0: add VLAN');
+  await tour.inspect('networks', 'vlans');
+  await begin();
+  await cluster.run(20_000);
+  await page.getByRole('cell', { name: '20, 100-199' }).nth(2).waitFor();
+
+  await click('Edit the network file');
+  const text = page.getByLabel('Network file', { exact: true });
+  expect(await text.inputValue()).toContain('vlans: [20, 100-199]');
+  await text.fill(fileWith('5000'));
+  await plan('line 2: interfaces.br0.vlans');
+  await tour.inspect('networks', 'mistake');
+  await text.fill(fileWith('20', 'eno9'));
+  await plan(/line 4: .* has no port eno9/);
+  const buffer = Buffer.from(fileWith('20', 'eno3'));
+  await page.getByLabel('Upload').setInputFiles({ name: 'a.yaml', mimeType: 'text/yaml', buffer });
+  await dialog.getByRole('alert').waitFor({ state: 'detached' });
+  expect(await dialog.getByRole('button', { name: 'Begin' }).isDisabled()).toBe(true);
+  await plan('emptied first (1 VM)');
+  await tour.inspect('networks', 'plan');
+  await begin();
+  await page.getByRole('progressbar', { name: 'Changed hosts' }).waitFor();
+  await cluster.run(90_000);
+  await page.getByText('has rolled back: it no longer heard').first().waitFor();
+  await tour.inspect('networks', '/networks');
+  await click('Give the change up');
+  await dialog.getByRole('button', { name: 'Give the change up' }).click();
+  await page.getByText('Cancelled: 0 of 3 hosts changed').waitFor();
+  expect([tour.problems, new Set(bridges())]).toEqual([[], new Set(['eno1 20,100-199'])]);
 });

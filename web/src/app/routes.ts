@@ -40,6 +40,7 @@ export const pages: Readonly<Record<string, ComponentType>> = {
   '/': lazy(async () => (await import('../pages/overview/overview-page.tsx')).OverviewPage),
   '/hosts': hosts,
   '/devices': hosts,
+  '/networks': hosts,
   '/what-if': hosts,
   '/updates': hosts,
   '/hosts/:host': lazy(async () => (await import('../pages/hosts/host-page.tsx')).HostPage),

@@ -20,6 +20,8 @@ interface DialogProps {
   readonly onSubmit?: () => unknown;
   /** Stays in sight above the buttons, however far the form is scrolled. */
   readonly warning?: ComponentChildren;
+  /** Further buttons, before the one that submits. */
+  readonly actions?: ComponentChildren;
   readonly submitLabel?: string;
   readonly isDestructive?: boolean;
   readonly disabledReason?: string | null | undefined;
@@ -71,6 +73,7 @@ export function Dialog(props: DialogProps) {
         {error && !isAtField && <ErrorState error={error} />}
         <div class="dialog-actions">
           <Button onClick={close}>{onSubmit ? 'Cancel' : 'Close'}</Button>
+          {props.actions}
           {onSubmit && (
             <Button
               type="submit"

@@ -80,6 +80,7 @@ const parts: Readonly<Record<string, readonly Part[]>> = {
   VMs: [['Import VM', '/import', 'VMware', 'Proxmox', 'libvirt', 'OVF']],
   Hosts: [
     ['Devices', '/devices', 'disks', 'drives', 'scrub'],
+    ['Networks', '/networks', 'ports', 'bonds', 'bridges', 'VLANs', 'MTU'],
     ['What if', '/what-if', 'capacity'],
     ['Updates', '/updates', 'upgrade', 'versions'],
   ],

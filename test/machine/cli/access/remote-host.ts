@@ -16,6 +16,7 @@ import { createRandom } from '../../../../src/platform/random.ts';
 import { createSecrets } from '../../../../src/platform/secrets.ts';
 import { createIdentityProvider } from '../../../../src/platform/sign-in/identity-provider.ts';
 import { totp } from '../../../../src/platform/sign-in/totp.ts';
+import type { Cluster } from '../../../support/cluster.ts';
 import { memorySettings } from '../../../support/memory-settings.ts';
 import { testFolder } from '../run-cli.ts';
 import { eventListeners, served } from '../served-cluster.ts';
@@ -38,8 +39,9 @@ interface Answer {
 /** The port is open unless `isOff`. Everything ends with the test. */
 export async function remoteHost({
   isOff = false,
+  cluster,
   ...https
-}: Partial<HttpsOptions> & { readonly isOff?: boolean } = {}) {
+}: Partial<HttpsOptions> & { readonly isOff?: boolean; readonly cluster?: Cluster } = {}) {
   const folder = testFolder();
   const credentials = await hostCredentials();
   const settings = memorySettings();
@@ -57,7 +59,7 @@ export async function remoteHost({
     level: () => 2,
     addEvent: (event) => events.push(event),
   });
-  const host = await served(undefined, {
+  const host = await served(cluster, {
     remote: {
       host: 'host-1',
       access,

@@ -1,4 +1,4 @@
-// The hosts of the cluster, their devices, what their failure would cost, and their updates.
+// The hosts of the cluster, their devices and networks, what their failure would cost, and their updates.
 
 import { useLocation } from 'preact-iso';
 import { parseAddress } from '../../../../src/model/address.ts';
@@ -18,11 +18,18 @@ import { DeviceTable, fillLevels } from './devices.tsx';
 import { useHostDetails } from './host-details.ts';
 import { HostBadges, isConnected } from './host-state.tsx';
 import { useLoadColumns } from './load-columns.tsx';
+import { Networks } from './networks/networks.tsx';
 import { OutageNote } from './outage.tsx';
 import { Updates } from './updates.tsx';
 import { WhatIf } from './what-if.tsx';
 
-const views = { hosts: 'Hosts', devices: 'Devices', 'what-if': 'What if', updates: 'Updates' };
+const views = {
+  hosts: 'Hosts',
+  devices: 'Devices',
+  networks: 'Networks',
+  'what-if': 'What if',
+  updates: 'Updates',
+};
 
 function HostTable({ hosts }: { hosts: readonly HostReply[] }) {
   const memory = memoryByHost(
@@ -122,6 +129,8 @@ export function HostsPage() {
         <Loading />
       ) : view === 'what-if' ? (
         <WhatIf status={status} />
+      ) : view === 'networks' ? (
+        <Networks />
       ) : view === 'updates' ? (
         <Updates />
       ) : (
