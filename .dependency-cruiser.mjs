@@ -85,6 +85,7 @@ const mayImport = {
     'manager/cards/security.ts',
     'manager/firewall/rules.ts',
     'manager/pools/admission.ts',
+    'yaml/network-file.ts',
   ],
   cli: [
     'model',

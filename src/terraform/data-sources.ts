@@ -9,6 +9,7 @@ export interface DataSource {
   readonly route:
     | 'GET /v1/vms'
     | 'GET /v1/hosts'
+    | 'GET /v1/network'
     | 'GET /v1/images'
     | 'GET /v1/firewall-groups'
     | 'GET /v1/device-pools'
@@ -24,8 +25,8 @@ function listOf(
   meaning: string,
   changes: Changes = {},
   inputs = adjusted(routeAttributes(route, 'query'), { limit: null, cursor: null }),
+  key = route.slice(route.lastIndexOf('/') + 1).replace('-', '_'),
 ): DataSource {
-  const key = route.slice(route.lastIndexOf('/') + 1).replace('-', '_');
   const item = { kind: 'object', attributes: reported(routeAttributes(route, 'reply')) } as const;
   const all: Attributes = {
     ...inputs,
@@ -80,6 +81,13 @@ export const dataSources: Readonly<Record<string, DataSource>> = {
     'hosts.system.uptimeMs': null,
     'hosts.system.daemonUptimeMs': null,
   }),
+  holdfast_host_interfaces: listOf(
+    'GET /v1/network',
+    'The hosts, each with its ports, bonds, bridges and VLAN interfaces.',
+    {},
+    {},
+    'hosts',
+  ),
   holdfast_images: listOf('GET /v1/images', 'The images of the library.'),
   holdfast_firewall_groups: listOf(
     'GET /v1/firewall-groups',

@@ -36,7 +36,7 @@ export interface Resource {
   /** For messages, such as `storage policy`. */
   readonly noun: string;
   readonly meaning: string;
-  /** With `id` and `name`. */
+  /** With `id`, and with `name` unless a cluster has only one. */
   readonly attributes: Attributes;
   /** What `tofu import` takes. */
   readonly importSyntax: string;

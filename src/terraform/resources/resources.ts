@@ -3,6 +3,7 @@
 import { devicePoolResource } from './device-pool.ts';
 import { firewallGroupResource } from './firewall-group.ts';
 import { grantResource } from './grant.ts';
+import { hostNetworksResource } from './host-networks.ts';
 import { imageResource } from './image.ts';
 import { jobResource } from './job.ts';
 import { policyResource } from './policy.ts';
@@ -22,5 +23,6 @@ export const resources: Readonly<Record<string, Resource>> = Object.fromEntries(
     grantResource,
     firewallGroupResource,
     devicePoolResource,
+    hostNetworksResource,
   ].map((resource) => [resource.type, resource]),
 );

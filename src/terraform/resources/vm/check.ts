@@ -68,7 +68,11 @@ export async function checkVm(
   const isRoomOpen = typeof name === 'string' && run.shrinking.has(name);
   if (prior !== null && isSmaller(prior, planned)) run.shrinking.add(prior['project']);
   const ignored = project ? ['quota-exceeded', 'forbidden'] : isRoomOpen ? ['quota-exceeded'] : [];
-  const refusals = (reply?.refusals ?? []).filter(({ code }) => !ignored.includes(code));
+  const mayGetBridge = run.pending('holdfast_host_networks', 'cluster') !== undefined;
+  const refusals = (reply?.refusals ?? []).filter(
+    ({ code, details }) =>
+      !ignored.includes(code) && !(mayGetBridge && details?.kind === 'missing-bridge'),
+  );
   if (refusals.length > 0) return refusals.map((refusal) => atCard(new ApiError(refusal), planned));
   if (typeof name === 'string' && reply?.gain && !isRoomOpen) {
     run.gains.set((prior ?? replaced)?.['id'] ?? config['name'], { ...reply.gain, project: name });
