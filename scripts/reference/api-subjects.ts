@@ -22,6 +22,7 @@ import { webhookRoutes } from '../../src/api/routes/monitoring/webhooks.ts';
 import { whyRoutes } from '../../src/api/routes/monitoring/why.ts';
 import { firewallRoutes } from '../../src/api/routes/network/firewall.ts';
 import { hostNetworkRoutes } from '../../src/api/routes/network/host-networks.ts';
+import { privateNetworkRoutes } from '../../src/api/routes/network/private-networks.ts';
 import { promotionRoutes } from '../../src/api/routes/standby/promotion.ts';
 import { standbyRoutes } from '../../src/api/routes/standby/standbys.ts';
 import { backupFileRoutes } from '../../src/api/routes/storage/backup-files.ts';
@@ -111,6 +112,13 @@ export const apiSubjects: Readonly<Record<string, ApiSubject>> = {
     contents: "Reach a guest's screen, serial console, logs and agent",
     guide: 'console.md',
     routes: [consoleRoutes, guestAgentRoutes],
+  },
+  'private-networks': {
+    title: 'Private networks',
+    contents: 'Networks that join VMs across hosts, and nothing else',
+    guide: 'private-networks.md',
+    routes: [privateNetworkRoutes],
+    types: ['Private network'],
   },
   firewall: {
     title: 'Firewall groups',

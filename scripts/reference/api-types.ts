@@ -16,6 +16,7 @@ import { UpgradeStatusSchema } from '../../src/schema/cluster/upgrade.ts';
 import { ActionSchema, ErrorSchema, SubjectSchema } from '../../src/schema/common.ts';
 import { HistoryEventSchema } from '../../src/schema/monitoring/history.ts';
 import { FirewallGroupSchema, FirewallRuleSchema } from '../../src/schema/network/firewall.ts';
+import { PrivateNetworkSchema } from '../../src/schema/network/private-networks.ts';
 import {
   ComponentSchema,
   ObjectInfoSchema,
@@ -65,6 +66,7 @@ const replyTypes: NamedTypes = {
   'Backup job': BackupJobSchema,
   'Firewall rule': FirewallRuleSchema,
   'Firewall group': FirewallGroupSchema,
+  'Private network': PrivateNetworkSchema,
   'Device pool': DevicePoolSchema,
   Project: ProjectSchema,
   Subject: SubjectSchema,

@@ -28,6 +28,7 @@ const exampleInputs: Partial<Record<RouteKey, object>> = {
   },
   'POST /v1/backups/verify': { repository: '/mnt/backup', vm: 'web' },
   'POST /v1/backups/test': { repository: '/mnt/backup', vm: 'web' },
+  'POST /v1/backups/group-test': { repository: '/mnt/backup', vms: ['db', 'web'] },
   'GET /v1/backups/:backup/screenshot': { repository: '/mnt/backup' },
   'GET /v1/backups/:backup/cards': { repository: '/mnt/backup' },
   'POST /v1/backups/prune': { repository: '/mnt/backup', keep: { daily: 7 } },
@@ -140,6 +141,7 @@ const exampleInputs: Partial<Record<RouteKey, object>> = {
   'POST /v1/device-pools': { name: 'gpu', bus: 'pci' },
   'PATCH /v1/device-pools/:pool': { description: 'For inference' },
   'POST /v1/device-pools/:pool/devices': { host: 'h1', address: '0000:01:00.0' },
+  'POST /v1/private-networks': { name: 'backend', project: 'shop' },
   'POST /v1/firewall-groups': {
     name: 'web',
     rules: [{ direction: 'in', action: 'allow', protocol: 'tcp', ports: ['80', '443'] }],

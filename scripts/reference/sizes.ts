@@ -2,6 +2,7 @@
 
 import { limits } from '../../src/model/limits.ts';
 import { firewallLimits } from '../../src/model/network/firewall-group.ts';
+import { privateNetworkLimits } from '../../src/model/network/private-networks.ts';
 import { poolLimits } from '../../src/model/passthrough/pool.ts';
 import { maxDevicesPerBus } from '../../src/model/passthrough/requests.ts';
 import { formatSize } from '../../src/model/quantities.ts';
@@ -19,6 +20,7 @@ const sizes = {
   'Size of a disk': `${formatSize(limits.minDiskBytes)} to ${formatSize(limits.maxDiskBytes)}`,
   'Snapshots of a VM': maxSnapshots,
   'Network cards of a VM': maxNics,
+  'Private networks': `${privateNetworkLimits.perProject} in a project, ${privateNetworkLimits.perCluster} in a cluster`,
   'Firewall groups': `${firewallLimits.groupsPerCard} on a card, ${firewallLimits.groupsPerProject} in a project, ${firewallLimits.groups} in a cluster`,
   'Rules of a firewall group': firewallLimits.rulesPerGroup,
   'Firewall rules as JSON': `${formatSize(firewallLimits.groupBytes)} in a group, ${formatSize(firewallLimits.vmBytes)} in a VM`,

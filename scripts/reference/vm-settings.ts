@@ -31,6 +31,10 @@ const copies: Readonly<Record<Copy, readonly [title: string, madeBy: string]>> =
   cephRecovery: ['Recovery from Ceph', '[`vm recover --from`](#recovery-from-ceph)'],
   test: ['Test', '`backup test` and `standby test`, as a temporary VM'],
   bridgedTest: ['Test on a bridge', '`standby test --bridge`, as a temporary VM'],
+  networkTest: [
+    'Test on private networks',
+    '`backup test` of several VMs and `standby test --private-network`, as a temporary VM without `removalLock`',
+  ],
 };
 const kinds = Object.keys(copies) as Copy[];
 
@@ -57,7 +61,7 @@ const aspects: Readonly<Record<Aspect, readonly [title: string, whenDropped?: st
   ],
   networks: [
     'Networks',
-    'It has no cards, does not boot from the network, and runs only `exec:` checks. With `--bridge`, its bridged cards are on that bridge instead, with only their model, filter and firewall, and all checks run.',
+    'It has no cards, does not boot from the network, and runs only `exec:` checks. With `--bridge`, its bridged cards are on that bridge instead, with only their model, filter and firewall, and all checks run. In a test on private networks, each bridged card is on the one that stands for its bridge and VLAN, and only `exec:` checks run.',
   ],
   groups: [
     'Groups',

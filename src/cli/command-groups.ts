@@ -14,6 +14,10 @@ const loaders = new Map<string, (word: string) => Promise<CommandGroup>>([
   ['inventory', async () => (await import('./inventory/inventory-command.ts')).inventoryCommand],
   ['network', async () => (await import('./network/network-commands.ts')).networkCommands],
   ['firewall', async () => (await import('./firewall/firewall-commands.ts')).firewallCommands],
+  [
+    'private-network',
+    async () => (await import('./private-network/commands.ts')).privateNetworkCommands,
+  ],
   ['pool', async () => (await import('./pools/pool-commands.ts')).poolCommands],
   ['disk', async () => (await import('./disk/disk.ts')).diskCommands],
   ['image', async () => (await import('./images/image-commands.ts')).imageCommands],

@@ -30,6 +30,7 @@ import { createProcessDriver } from '../process-guest/driver.ts';
 import { createGuestConsoles } from '../qemu/console/consoles.ts';
 import { createQemuDriver } from '../qemu/driver.ts';
 import type { MigrationStreams } from '../qemu/migration/streams.ts';
+import { openPrivateBridges } from '../qemu/network/private/private-bridges.ts';
 import { openProbeTaps } from '../qemu/network/probe-taps.ts';
 import { vmRequestProblem } from '../schema/vm/vm-request-check.ts';
 import { defaultOvercommitRatio } from '../storage/devices/fullness.ts';
@@ -215,6 +216,9 @@ async function besideGuests(config: HostConfig, clusterId: string, clock: Clock,
   return {
     consoles: createGuestConsoles({ runDir: config.runDir, clock, log }),
     probePorts: networkProbes && runsBridgedGuests ? await openProbeTaps(probes) : undefined,
+    privateBridges: runsBridgedGuests
+      ? await openPrivateBridges({ ...probes, owner: `${clusterId}/${config.name}` })
+      : undefined,
   };
 }
 

@@ -51,6 +51,7 @@ import { LoadStats } from './monitoring/load/stats.ts';
 import { createObservers } from './monitoring/observers.ts';
 import { HostNetworks } from './network/host-networks.ts';
 import { DevicePools } from './pools/pools.ts';
+import { PrivateNetworks } from './private-network/networks.ts';
 import { Projects } from './projects/projects.ts';
 import { assertNotTemporary } from './records/temporary.ts';
 import { DeviceEncryption } from './settings/encryption.ts';
@@ -97,6 +98,17 @@ function diskRequests(context: ManagerContext) {
   };
 }
 
+function changeGuards({ storage }: ManagerContext) {
+  return {
+    assertNotTemporary: assertNotTemporary.bind(null, storage),
+    assertNotStandby: assertNotStandby.bind(null, storage),
+  };
+}
+
+function guestNetworking(context: ManagerContext) {
+  return { firewall: new FirewallGroups(context), privateNetworks: new PrivateNetworks(context) };
+}
+
 /** A new feature adds its line to the result. */
 export function createManager(context: ManagerContext, parts: HostedParts) {
   const { storage, runner, ha, events, forwarding } = context;
@@ -129,15 +141,14 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     ...createVmRequests(context),
     ...createVmRecoverer(context),
     ...routedMetadata(context),
-    assertNotTemporary: assertNotTemporary.bind(null, storage),
-    assertNotStandby: assertNotStandby.bind(null, storage),
+    ...changeGuards(context),
     ...createPlanning(context),
     cloneVm: forwarding.routed('cloneVm', createCloning(context)),
     snapshots: createSnapshots(context),
     migrations: createMigrations(context),
     consoles,
     guestAgents,
-    firewall: new FirewallGroups(background),
+    ...guestNetworking(background),
 
     // Disks and storage
     ...createDiskChanges(context),

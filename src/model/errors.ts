@@ -41,6 +41,10 @@ export const errorCatalogue = {
     meaning: 'No firewall group that the caller may see has this name or id.',
     ...advise`Run ${action('GET /v1/firewall-groups')} to see the groups.`,
   },
+  'unknown-private-network': {
+    meaning: 'No private network that the caller may see, or the VM may use, has this name.',
+    ...advise`Run ${action('GET /v1/private-networks')} to see the networks.`,
+  },
   'unknown-pool': {
     meaning: 'No device pool that the caller may see has this name.',
     ...advise`Run ${action('GET /v1/device-pools')} to see the pools.`,

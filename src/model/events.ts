@@ -216,6 +216,8 @@ export const eventTypes = {
     'Hosts that could not reach each other changed the same setting, and this change has lost.',
   'firewall.groupSet': 'A firewall group was created or changed.',
   'firewall.groupRemoved': 'A firewall group was removed.',
+  'privateNetwork.created': 'A private network was created.',
+  'privateNetwork.removed': 'A private network was removed.',
   'pool.set': 'A device pool was created, or its description was changed.',
   'pool.removed': 'A device pool was removed.',
   'pool.deviceAdded': 'A PCI or USB device was added to a pool.',

@@ -19,6 +19,7 @@ import type { ProbePorts } from './hypervisor/probe-ports.ts';
 import type { ImageDownloads } from './image-downloads.ts';
 import type { Log } from './log.ts';
 import type { MailSender, WebhookSender } from './notifications.ts';
+import type { PrivateBridges } from './private-bridges.ts';
 import type { Probe } from './probe.ts';
 import type { Random } from './random.ts';
 import type { Streams } from './streams.ts';
@@ -41,6 +42,8 @@ export interface HostPorts {
   readonly guests: GuestDriver;
   /** Absent if the host does not probe the networks of its guests. */
   readonly probePorts?: ProbePorts | undefined;
+  /** Absent if the host cannot have private networks. */
+  readonly privateBridges?: PrivateBridges | undefined;
   /** Absent if the host cannot use Ceph. */
   readonly ceph?: CephPort;
   /** Absent if the host cannot use backup repositories. */

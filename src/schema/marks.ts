@@ -29,6 +29,10 @@ export type Mark =
   /** An object: a change to the address filter and the firewall of a card. */
   | 'cardSecurity'
   | 'network'
+  /** A private network that is read or removed. */
+  | 'privateNetwork'
+  /** A private network that only VMs know. */
+  | 'orphanedNetwork'
   /** A firewall group that is read or edited. */
   | 'firewallGroup'
   /** A device pool that is read. */

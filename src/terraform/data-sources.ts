@@ -12,6 +12,7 @@ export interface DataSource {
     | 'GET /v1/network'
     | 'GET /v1/images'
     | 'GET /v1/firewall-groups'
+    | 'GET /v1/private-networks'
     | 'GET /v1/device-pools'
     | 'GET /v1/hosts/:host/passthrough-devices';
   readonly attributes: Attributes;
@@ -92,6 +93,10 @@ export const dataSources: Readonly<Record<string, DataSource>> = {
   holdfast_firewall_groups: listOf(
     'GET /v1/firewall-groups',
     'The firewall groups, with their rules and VMs.',
+  ),
+  holdfast_private_networks: listOf(
+    'GET /v1/private-networks',
+    'The private networks, with their bridges and VMs.',
   ),
   holdfast_device_pools: listOf(
     'GET /v1/device-pools',

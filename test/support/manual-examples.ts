@@ -60,6 +60,7 @@ function stable(lines: readonly string[]): string[] {
   return lines.map((line) =>
     line
       .replace(/\b(?=[a-f]*\d)[0-9a-f]{8,}(-[0-9a-f]{4,})*\b|\b([0-9A-F]{2}:){7,}\w\w/g, 'ID')
+      .replace(/\bhfn[0-9a-f]{12}\b( \(VNI \d+\))?/g, 'BRIDGE')
       .replace(/\b([0-9a-f]{2}:){5}[0-9a-f]{2}\b/g, 'MAC')
       .replace(/(\d{4}-\d\d-\d\d[ T])?\d\d:\d\d(:\d\d(\.\d+)?)?Z?|\d{8}T\d{6}Z?/g, 'TIME')
       .replace(/\b([\d.]+ ?(ms|s|min|m|h|d)\b ?)+/g, 'DURATION ')

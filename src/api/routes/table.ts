@@ -23,6 +23,7 @@ import { webhookRoutes } from './monitoring/webhooks.ts';
 import { whyRoutes } from './monitoring/why.ts';
 import { firewallRoutes } from './network/firewall.ts';
 import { hostNetworkRoutes } from './network/host-networks.ts';
+import { privateNetworkRoutes } from './network/private-networks.ts';
 import { promotionRoutes } from './standby/promotion.ts';
 import { standbyRoutes } from './standby/standbys.ts';
 import { backupFileRoutes } from './storage/backup-files.ts';
@@ -68,6 +69,7 @@ export const generalRoutes = {
   ...consoleRoutes,
   ...guestAgentRoutes,
   ...firewallRoutes,
+  ...privateNetworkRoutes,
   ...diskRoutes,
   ...storageRoutes,
   ...cephRoutes,

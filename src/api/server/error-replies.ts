@@ -12,6 +12,7 @@ const statuses: Partial<Record<ErrorCode, number>> = {
   'unknown-image': 404,
   'download-failed': 422,
   'unknown-firewall-group': 404,
+  'unknown-private-network': 404,
   'unknown-pool': 404,
   'unknown-project': 404,
   'quota-exceeded': 409,

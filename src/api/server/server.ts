@@ -32,6 +32,7 @@ import { taskHandlers } from './monitoring/task-handlers.ts';
 import { webhookHandlers } from './monitoring/webhook-handlers.ts';
 import { whyHandlers } from './monitoring/why-handlers.ts';
 import { firewallHandlers } from './network/firewall-handlers.ts';
+import { privateNetworkHandlers } from './network/private-network-handlers.ts';
 import { promotionHandlers } from './standby/promotion-handlers.ts';
 import { standbyHandlers } from './standby/standby-handlers.ts';
 import { backupFileHandlers } from './storage/backup-file-handlers.ts';
@@ -164,6 +165,7 @@ export function addRoutes(
     ...drillHandlers(manager),
     ...historyHandlers(manager, streams),
     ...firewallHandlers(manager),
+    ...privateNetworkHandlers(manager),
     ...devicePoolHandlers(manager),
     ...webhookHandlers(manager),
     ...emailHandlers(manager),

@@ -84,8 +84,9 @@ function creationLines({ body, images }: ImportPlan): string[] {
       return `disk${index}: ${what}${where}${from(`disk${index}`)}`;
     }),
     ...(body.nics ?? []).map((nic, index) => {
-      const { bridge, vlan } = nic;
-      const network = bridge === undefined ? 'user networking' : `bridge ${bridge}`;
+      const { bridge, privateNetwork, vlan } = nic;
+      const other = bridge === undefined ? 'user networking' : `bridge ${bridge}`;
+      const network = privateNetwork === undefined ? other : `private network ${privateNetwork}`;
       const parts = [
         network,
         ...(vlan === undefined ? [] : [`VLAN ${vlan}`]),

@@ -7,14 +7,22 @@ import { replaceFile } from '../console/screenshot.ts';
 import type { Session } from '../shell/session.ts';
 import { textLines } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
+import { holdOption, printOutcomes } from '../tasks/outcomes.ts';
 import { resultOf } from '../tasks/wait-for-task.ts';
 import { durationUpTo } from '../values/quantity-arguments.ts';
 import { repositoryCommand, repositoryKeys } from './repository-options.ts';
 
+const isBackupId = (text: string): boolean => new RegExp(backupIdPattern).test(text);
+
 export function addTestCommands(group: Command, session: Session): void {
   repositoryCommand(group, 'test')
-    .description('Boot a backup in a temporary VM without network')
-    .argument('<backup>', 'id of the backup, or a VM for its newest backup')
+    .description('Boot backups in temporary VMs, cut off from their networks')
+    .argument('<backups...>', 'ids of the backups, or VMs for their newest backups')
+    .option(
+      '--private-network',
+      'the copies keep their addresses, and reach each other on temporary private networks (default with several backups, or with --hold)',
+    )
+    .addOption(holdOption())
     .option(
       '--timeout <duration>',
       'how long the guest may take to answer (default: 10min)',
@@ -24,18 +32,38 @@ export function addTestCommands(group: Command, session: Session): void {
     .option('--policy <name>', 'storage policy of its disks (default: what they had)')
     .option('--no-wait', 'return when the task has begun')
     .note(
-      'The test passes when the guest agent answers. In any case, it keeps a screenshot in the repository and removes the VM. Ctrl-C ends only the wait; `holdfast task cancel` ends the task.',
+      'The test passes when the guest agent answers. In any case, it keeps a screenshot in the repository and removes the VM. A single backup has no network. Several start in order. Ctrl-C ends only the wait; `holdfast task cancel` ends the task.',
     )
-    .examples('holdfast backup test web --from /mnt/backup')
-    .action(async (given, { from, keyFile, timeout: timeoutMs, wait, ...placement }) => {
+    .examples(
+      'holdfast backup test web --from /mnt/backup',
+      'holdfast backup test db web --from /mnt/backup --hold 30min',
+    )
+    .action(async (all, options) => {
+      const {
+        from,
+        keyFile,
+        timeout: timeoutMs,
+        wait,
+        privateNetwork,
+        hold,
+        ...placement
+      } = options;
       const at = await repositoryKeys(session, from, keyFile);
-      const which = new RegExp(backupIdPattern).test(given) ? { backup: given } : { vm: given };
+      const [given = ''] = all;
+      if (all.length > 1 || privateNetwork || hold !== undefined) {
+        const which = { backups: all.filter(isBackupId), vms: all.filter((it) => !isBackupId(it)) };
+        const body = { ...at, ...which, ...placement, timeoutMs, holdMs: hold };
+        const begun = await session.call('POST /v1/backups/group-test', { body });
+        if (wait) return printOutcomes(session, await resultOf(session, begun), 'passed');
+        return session.print(begun, () => `Testing ${inline(all.join(', '))}: task ${begun.id}.\n`);
+      }
+      const which = isBackupId(given) ? { backup: given } : { vm: given };
       const begun = await session.call('POST /v1/backups/test', {
         body: { ...at, ...which, ...placement, timeoutMs },
       });
       if (!wait) return session.print(begun, () => `Testing ${given}: task ${begun.id}.\n`);
-      const options = `--from ${at.repository}${at.keyFile ? ` --key-file ${at.keyFile}` : ''}`;
-      session.print(await resultOf(session, begun), (result) => passedText(result, options));
+      const place = `--from ${at.repository}${at.keyFile ? ` --key-file ${at.keyFile}` : ''}`;
+      session.print(await resultOf(session, begun), (result) => passedText(result, place));
     });
   repositoryCommand(group, 'screenshot')
     .description("Save the display at the end of a backup's last test as a PNG file")

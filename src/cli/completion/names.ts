@@ -15,6 +15,7 @@ const listRoutes = {
   image: 'GET /v1/images',
   project: 'GET /v1/projects',
   firewallGroup: 'GET /v1/firewall-groups',
+  privateNetwork: 'GET /v1/private-networks',
   user: 'GET /v1/users',
   storage: 'GET /v1/storages',
   repository: 'GET /v1/backup-repositories',

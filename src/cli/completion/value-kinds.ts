@@ -27,6 +27,7 @@ const argumentKinds: Readonly<Record<string, NameKind>> = {
   user: 'user',
   project: 'project',
   'firewall-group': 'firewallGroup',
+  'private-network': 'privateNetwork',
   pool: 'pool',
   policy: 'policy',
 };

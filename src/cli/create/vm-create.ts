@@ -50,9 +50,10 @@ Network cards:
     floating=ADDRESS|MAC                  an address that it shares, as for VRRP
     firewall=GROUP[,in=allow|drop][,out=allow|drop]
                                           a firewall (default: in=drop,out=allow)
+  private=NETWORK                         attach to a private network, with the same options
   user[,forward=[udp:][ADDRESS:]HOSTPORT:GUESTPORT][,restrict=yes]
                                           QEMU user-mode networking
-  Both take [,label=NAME][,mac=MAC][,model=virtio|e1000e][,mtu=N].`;
+  All take [,label=NAME][,mac=MAC][,model=virtio|e1000e][,mtu=N].`;
 
 /** The command, with the options for what the VM has and boots. */
 function createCommand(vm: Command) {

@@ -11,13 +11,14 @@ import type {
   PromotionPlans,
 } from '../../schema/standby/promotion.ts';
 import type { TaskReply } from '../../schema/tasks.ts';
-import { type PointInTime, pointInTime, timesOf, timeText } from '../history/time-argument.ts';
+import { type PointInTime, pointInTime, timesOf } from '../history/time-argument.ts';
 import { assertConfirmed, isInteractive } from '../shell/confirm.ts';
-import { AlreadyReported, UsageError } from '../shell/failure.ts';
+import { UsageError } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { columns, withNotes } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
+import { holdOption, pointText, printOutcomes } from '../tasks/outcomes.ts';
 import { resultOrCancel } from '../tasks/wait-for-task.ts';
 import { durationUpTo } from '../values/quantity-arguments.ts';
 import { orNone } from './follow-text.ts';
@@ -66,6 +67,13 @@ function addTest(group: Command, session: Session): void {
       '--bridge <name>',
       'an isolated bridge on which the copies reach each other (default: no network)',
     )
+    .addOption(
+      new Option(
+        '--private-network',
+        'the copies keep their addresses, and reach each other on temporary private networks',
+      ).conflicts('bridge'),
+    )
+    .addOption(holdOption())
     .option(
       '--timeout <duration>',
       'how long each guest may take to answer (default: 10min)',
@@ -74,12 +82,17 @@ function addTest(group: Command, session: Session): void {
     .note(
       'The copies start in order. Each passes when its guest agent answers and its service checks pass. Then all are removed.',
     )
-    .examples('holdfast standby test --tag prod')
+    .examples(
+      'holdfast standby test --tag prod',
+      'holdfast standby test --tag prod --private-network --hold 30min',
+    )
     .action(async (vms, options) => {
       const body = {
         ...selectionOf(vms, options),
         ...(await pointOf(session, options.at)),
         bridge: options.bridge,
+        privateNetwork: options.privateNetwork,
+        holdMs: options.hold,
         timeoutMs: options.timeout,
       };
       await report(session, await session.call('POST /v1/standbys/test', { body }), 'passed');
@@ -171,9 +184,6 @@ function addDemote(group: Command, session: Session): void {
 const ask = (io: Io, question: string): Promise<void> =>
   assertConfirmed(io, question, 'It', 'Nothing was changed.');
 
-const pointText = (createdAt: number | null): string =>
-  createdAt === null ? '-' : timeText(createdAt).slice(0, 19);
-
 function planText(io: Io, { vms: plans, missing }: PromotionPlans): string {
   const rows = plans.map(({ name, mode, createdAt, lossMs, text }) => [
     name,
@@ -194,21 +204,5 @@ async function report(
   begun: TaskReply<Outcomes>,
   success: string,
 ): Promise<void> {
-  const { io } = session;
-  const result = await resultOrCancel(session, begun);
-  const rows = result.vms.map(({ name, error, createdAt, elapsedMs }) => [
-    name,
-    error === null ? io.style('green', success) : io.style('red', 'failed'),
-    pointText(createdAt),
-    `${(elapsedMs / 1000).toFixed(1)} s`,
-  ]);
-  const remarks = [
-    ...result.vms.flatMap(({ name, notes }) => notes.map((note) => `${name}: ${note}.`)),
-    ...result.vms.flatMap(({ name, error }) =>
-      error ? `${name}: ${error.message}. ${error.todo}`.trim() : [],
-    ),
-  ];
-  const table = columns(io, ['NAME', 'RESULT', 'DATA AS OF (UTC)', 'DONE AFTER'], rows);
-  session.print(result, () => withNotes(table, remarks));
-  if (result.vms.some(({ error }) => error !== null)) throw new AlreadyReported();
+  printOutcomes(session, await resultOrCancel(session, begun), success);
 }

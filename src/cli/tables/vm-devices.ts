@@ -20,6 +20,7 @@ type Nic = NonNullable<Spec['nics']>[number];
 export function nicText(nic: Nic): string {
   const { label, bridge, vlan, mac, model, mtu, queues, forwards = [], restrict } = nic;
   return [
+    ...(nic.privateNetwork === undefined ? [] : [`private=${nic.privateNetwork}`]),
     bridge === undefined ? 'user' : `bridge=${bridge}`,
     ...(vlan === undefined ? [] : [`vlan=${vlan}`]),
     ...forwards.map(({ protocol, hostAddress, hostPort, guestPort }) => {

@@ -21,18 +21,25 @@ const securityLists = ['ip', 'floating', 'allow', 'firewall'];
 export function nicArgument(text: string): NicRequestBody {
   const parts = text.split(',');
   const isUser = parts.includes('user');
-  if (!isUser && !parts.some((part) => part.trim().startsWith('bridge='))) {
-    throw new InvalidArgumentError('Expected bridge=NAME or user, such as bridge=br0.');
+  if (!isUser && !parts.some((part) => /^(bridge|private)=/.test(part.trim()))) {
+    throw new InvalidArgumentError(
+      'Expected bridge=NAME, private=NETWORK or user, such as bridge=br0.',
+    );
   }
   const common = ['label', 'mac', 'model', 'mtu'];
   const others = parts.filter((part) => part !== 'user');
   const settings = isUser
     ? new Settings(others, ['restrict', ...common], ['forward'])
-    : new Settings(others, ['bridge', 'vlan', 'queues', ...common, ...securityKeys], securityLists);
+    : new Settings(
+        others,
+        ['bridge', 'private', 'vlan', 'queues', ...common, ...securityKeys],
+        securityLists,
+      );
   const { filter, firewall, ...security } = cardSecurity(settings);
   const forwards = settings.all('forward').map(forward);
   return {
     ...(isUser ? { user: true } : settings.field('bridge', String, 'bridge')),
+    ...settings.field('private', String, 'privateNetwork'),
     ...settings.field('vlan', wholeNumber(1, 4094), 'vlan'),
     ...settings.field('label', labelArgument, 'label'),
     ...settings.field('mac', String, 'mac'),

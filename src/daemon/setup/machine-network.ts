@@ -58,9 +58,9 @@ export interface AddressChoice {
   readonly others: readonly OwnAddress[];
 }
 
-/** Bridges that container and VM managers create for networks within one machine. */
+/** Bridges that container and VM managers create for networks within one machine, and those of private networks. */
 export const machineLocal =
-  /^(docker\d|br-[0-9a-f]{12}$|virbr\d|lxcbr\d|lxdbr\d|incusbr\d|podman\d|cni)/;
+  /^(docker\d|br-[0-9a-f]{12}$|virbr\d|lxcbr\d|lxdbr\d|incusbr\d|podman\d|cni|hf[nt][0-9a-f]{12}$)/;
 
 async function ip<Entry>(...args: string[]): Promise<Entry[]> {
   return JSON.parse((await runTool('ip', ['-json', ...args])).trim() || '[]') as Entry[];

@@ -232,7 +232,8 @@ export class GossipedSettings implements ClusterSettings {
     if (!hasLost(self, before, after)) return;
     const { kind, key } = before;
     // These have random ids as their keys.
-    const named = this.get('user', key) ?? this.get('firewallGroup', key);
+    const named =
+      this.get('user', key) ?? this.get('firewallGroup', key) ?? this.get('privateNetwork', key);
     reportLoss(emit, kind, named?.name ?? key, before, after);
   }
 

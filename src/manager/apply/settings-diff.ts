@@ -10,6 +10,7 @@ import type { VmSpec } from '../../model/vm/vm.ts';
 import type { Difference } from '../../schema/vm/plan.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import { changedNics } from '../cards/nics.ts';
+import { withPrivateBridge } from '../cards/private-cards.ts';
 import { cardSetting } from '../cards/setting.ts';
 import type { HostContext } from '../context/host.ts';
 import { withGroupCopies } from '../firewall/group-copies.ts';
@@ -72,7 +73,9 @@ function diffNics(
   { vm, spec }: VmView,
   request: VmRequest,
 ) {
-  const { nics: requests = [], cloudInit, project = spec.project } = request;
+  const { nics: given = [], cloudInit, project = spec.project } = request;
+  const joining = { ...spec, ...(project && { project }) };
+  const requests = given.map((nic) => withPrivateBridge(nic, joining, context.settings));
   const current = spec.nics ?? [];
   const names = cardNames(
     current.map(({ name }) => name),

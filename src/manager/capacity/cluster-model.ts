@@ -6,6 +6,7 @@ import type { Target } from '../../ha/placement/placement.ts';
 import { roomOf, totalBytes } from '../../model/ha/footprint.ts';
 import { timings as defaultTimings, timingNames } from '../../model/limits.ts';
 import { networksOf } from '../../model/network/guest-networks.ts';
+import { isPrivateBridge } from '../../model/network/private-networks.ts';
 import { added, asksForDevices, type PoolCounts } from '../../model/passthrough/counts.ts';
 import { requestsOf } from '../../model/passthrough/requests.ts';
 import { hasSecondPath, isDisarmed } from '../../model/settings/settings.ts';
@@ -112,7 +113,10 @@ function vmOf(
   const { usb } = guest ?? one;
   const nextPci = one.pci ?? [];
   const pci = host === null ? nextPci : (guest?.pci ?? []);
-  const networks = networksOf(view.activeSpec.nics).map(({ bridge, vlan }) => ({ bridge, vlan }));
+  // A private network has no cable of its own that a rehearsal could pull.
+  const networks = networksOf(view.activeSpec.nics)
+    .filter(({ bridge }) => !isPrivateBridge(bridge))
+    .map(({ bridge, vlan }) => ({ bridge, vlan }));
   const disks = objectDisks(view.spec.disks);
   const objects = storage.objects(vm).map((object) => ({
     disk: object.kind === 'disk' ? object.name : null,

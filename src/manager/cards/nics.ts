@@ -47,7 +47,8 @@ export function changedNics(
     if (name === undefined) throw refused('nics', `a VM has at most ${maxNics} network cards`);
     wanted.set(name, request);
   }
-  for (const [name, request] of wanted) {
+  for (const [name, given] of wanted) {
+    const request = setting.withBridge?.(given) ?? given;
     const isTaken = (mac: string): boolean =>
       owners.get(mac) !== undefined || [...cards.values()].some((card) => card.mac === mac);
     const mac = request.mac ?? cards.get(name)?.mac ?? derivedMac(vm, name, isTaken);
@@ -96,7 +97,7 @@ function toNic(name: string, mac: string, request: NicRequest): Nic {
   const { bridge, user = false, vlan, model = 'virtio', mtu, forwards = [], restrict } = request;
   if ((bridge === undefined) !== user) throw refused(name, 'expected either a bridge or `user`');
   const common = { name, mac, model, ...(mtu === undefined ? {} : { mtu }) };
-  const { queues } = request;
+  const { queues, privateNetwork } = request;
   if (queues !== undefined && (user || model !== 'virtio')) {
     throw refused(name, 'only a virtio card on a bridge has `queues`');
   }
@@ -107,6 +108,7 @@ function toNic(name: string, mac: string, request: NicRequest): Nic {
     return {
       ...common,
       bridge,
+      ...(privateNetwork === undefined ? {} : { privateNetwork }),
       ...(vlan === undefined ? {} : { vlan }),
       ...(queues === undefined ? {} : { queues }),
     };

@@ -28,6 +28,8 @@ export interface CardSetting {
   readonly isLenient?: boolean;
   /** Throws for an unknown group. Absent: the names stay. */
   readonly groupIds?: (names: readonly string[]) => readonly string[];
+  /** Gives a request that names a private network its bridge. */
+  readonly withBridge?: (request: NicRequestBody) => NicRequestBody;
 }
 
 /** Multicast and broadcast addresses are never a source. */

@@ -36,6 +36,7 @@ type Ports = Pick<
   | 'webhookSender'
   | 'mailSender'
   | 'floatingAddress'
+  | 'privateBridges'
   | 'software'
   | 'hostNetwork'
   | 'system'

@@ -118,7 +118,8 @@ function withKeptDevices({ origin, source, options, notes }: CopyStep): VmSpec {
   for (const { name } of all.filter((disk) => !disks.includes(disk)))
     notes.push(`It has no ${name}, whose content was not accessible`);
   const isOnNetworks = keeps(origin, 'networks');
-  const nics = spec.nics?.filter((nic) => isOnNetworks || (options.bridge && isBridged(nic))) ?? [];
+  const isRejoined = (options.bridge ?? options.testNetwork) !== undefined;
+  const nics = spec.nics?.filter((nic) => isOnNetworks || (isRejoined && isBridged(nic))) ?? [];
   const cards = isOnNetworks && nics.length > 0 ? ['net', ...nics.map(({ name }) => name)] : [];
   const bootable = ['disk', ...disks.map(({ name }) => name), ...cards];
   const bootOrder = spec.boot === 'disk' ? order.filter((one) => bootable.includes(one)) : [];

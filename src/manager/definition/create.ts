@@ -2,9 +2,11 @@
 
 import type { VmId } from '../../model/ids.ts';
 import type { JsonValue } from '../../model/json.ts';
+import { isOnTestNetwork, privateBridgesOf } from '../../model/network/private-networks.ts';
 import { withoutDeviceLabels } from '../../model/vm/device-labels/labels.ts';
 import type { VmSpec } from '../../model/vm/vm.ts';
 import type { Creation } from '../../storage/api/storage.ts';
+import { untilOffered } from '../cards/private-cards.ts';
 import { addressValuesOf } from '../identity/addresses.ts';
 import { externalDisksOf, identityOf } from '../identity/identity.ts';
 import { knownFacts, sizedVm } from '../images/lookup.ts';
@@ -57,6 +59,11 @@ export async function createVm(
     store.createVm({ ...spec, ...marksOf(request) }, request, { ...creation, ...marked, vm }),
   );
   emit('vm.created', `Created VM ${name}`, { vm, name });
+  // The hosts create a network that is not defined only when they hear of a VM on it.
+  const brought = privateBridgesOf(spec).filter(
+    (it) => !context.settings.get('privateNetwork', it),
+  );
+  if (brought.length > 0) await untilOffered(context, brought);
   return vm;
 }
 
@@ -86,7 +93,7 @@ async function define(context: VmContext, draft: Draft, vm: VmId): Promise<VmSpe
   const sized = sizedVm(possible, knownFacts(context));
   const request = withDefaultStorage(sized, runner.cephPools.defaultStorage());
   let spec = await toSpec(request, policies);
-  if (spec.uuid !== undefined) {
+  if (spec.uuid !== undefined && !isOnTestNetwork(request)) {
     await identities.owners.caughtUp();
     identities.check({ vm: draft.id ?? null, name: spec.name, values: identityOf(spec) });
   }

@@ -46,6 +46,8 @@ const table = {
   cephRecovery: { drops: [], skips: rescue },
   test: { drops: [...addresses, ...ties], ...temporary },
   bridgedTest: { drops: ['identity', 'forwards', ...ties], ...temporary },
+  /** Its cards are on private networks of the test's own, where its identity cannot meet that of its source. */
+  networkTest: { drops: ['forwards', ...ties], ...temporary },
 } as const;
 
 export type Origin = keyof typeof table;

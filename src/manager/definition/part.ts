@@ -40,7 +40,10 @@ export interface CopySource {
 
 /** What the user has chosen for a copy. */
 export type CopyOptions = Pick<VmRequest, 'name' | 'policy'> &
-  Pick<RestoreRequestBody, 'storage' | 'bridge' | 'addresses' | 'pools'>;
+  Pick<RestoreRequestBody, 'storage' | 'bridge' | 'addresses' | 'pools'> & {
+    /** The random id from which the private networks of a test follow. */
+    readonly testNetwork?: string;
+  };
 
 export interface CopyStep {
   readonly context: HostContext;

@@ -4,6 +4,7 @@
 import { HoldfastError } from '../../model/errors.ts';
 import { type Subject, vmSubject } from '../../model/facts/subject.ts';
 import type { VmId } from '../../model/ids.ts';
+import { isOnTestNetwork } from '../../model/network/private-networks.ts';
 import { backingOf } from '../../model/storage/backing.ts';
 import { withPresentSecurity } from '../../model/vm/card-state.ts';
 import { uuidOf } from '../../model/vm/machine-settings.ts';
@@ -22,8 +23,9 @@ export interface Owners {
   get(value: string): Owner | undefined;
 }
 
-/** Without `vm`, there is no default UUID. */
+/** Without `vm`, there is no default UUID. A copy on a test's networks only borrows its identity. */
 export function identityOf(spec: Pick<VmSpec, 'uuid' | 'nics'>, vm = ''): string[] {
+  if (isOnTestNetwork(spec)) return [];
   const uuid = spec.uuid ?? uuidOf(vm);
   return [...(uuid === null ? [] : [uuid]), ...(spec.nics ?? []).map(({ mac }) => mac)];
 }

@@ -16,7 +16,7 @@ export const reachesHost = ({ user, restrict }: Pick<NicRequest, 'user' | 'restr
 
 /** What only an admin may give to a card, each as the subject of a sentence. A revert takes no exemptions. */
 function privilegesOf(card: NicRequest, isFiltered: boolean): string[] {
-  const { forwards = [], mac, bridge } = card;
+  const { forwards = [], mac, bridge = card.privateNetwork } = card;
   const isChosen = isFiltered && bridge !== undefined && mac !== undefined && !isGeneratedMac(mac);
   return [
     ...(reachesHost(card) ? ['user networking without `restrict`'] : []),

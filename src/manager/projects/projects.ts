@@ -13,9 +13,11 @@ import {
   unknownProject,
 } from '../../model/settings/projects.ts';
 import type { SetSetting, SettingWrite } from '../../model/settings/settings.ts';
+import type { VmSpec } from '../../model/vm/vm.ts';
 import { atOnce, flatMapOf, inSlices, pacing, type Work } from '../../ports/slices.ts';
 import type { ProjectChangeBody, ProjectReply } from '../../schema/access/projects.ts';
 import type { VmView } from '../../storage/api/storage.ts';
+import { bridgeNamed } from '../cards/private-cards.ts';
 import { checkedRange } from '../cards/security.ts';
 import { violationsOf } from '../quotas/card-rules.ts';
 import { totalOf, usageOf } from '../quotas/usage.ts';
@@ -119,6 +121,12 @@ export class Projects {
           hint: 'Remove them first: `holdfast firewall list` shows them.',
         });
       }
+      const { id } = this.#find(name);
+      if ([...settings.all('privateNetwork').values()].some((one) => one.project?.id === id)) {
+        throw new HoldfastError('conflict', `Project ${name} still has private networks`, {
+          hint: 'Remove them first: `holdfast private-network list` shows them.',
+        });
+      }
       await Promise.all(this.#grants(name).map(([key]) => set('projectGrant', null, key)));
       return { ...project, ...(await set('project', null, name)) };
     }, condition);
@@ -152,6 +160,11 @@ export class Projects {
   awaitedOutside(project: string): Set<string> {
     const others = this.#context.storage.vms().filter(({ spec }) => spec.project !== project);
     return new Set(others.flatMap(({ spec }) => spec.after ?? []));
+  }
+
+  /** The bridge that a card of this VM would get for the name of a private network. Throws if there is none. */
+  privateBridge(name: string, vm: Pick<VmSpec, 'project' | 'nics'>): string {
+    return bridgeNamed(name, vm, this.#context.settings);
   }
 
   ownerOfObject(id: string): VmId | undefined {

@@ -4,6 +4,7 @@
 import { HoldfastError } from '../../model/errors.ts';
 import { vmSubject } from '../../model/facts/subject.ts';
 import type { VmId } from '../../model/ids.ts';
+import { isPrivateBridge, mayJoin } from '../../model/network/private-networks.ts';
 import { policyText } from '../../model/policy.ts';
 import { getOrInsert } from '../../model/primitives/multimap.ts';
 import {
@@ -15,7 +16,7 @@ import {
 } from '../../model/settings/projects.ts';
 import type { MoveDestination } from '../../model/storage/disk-move.ts';
 import { builtInStorage } from '../../model/storage/storage.ts';
-import { networkOf } from '../../model/vm/nic.ts';
+import { isBridged, type Nic, networkOf } from '../../model/vm/nic.ts';
 import { separateLabels, type VmSpec } from '../../model/vm/vm.ts';
 import type { VmCheckReply } from '../../schema/vm/plan.ts';
 import type { ChangeCheck, SpecEditor, VmView } from '../../storage/api/storage.ts';
@@ -165,12 +166,23 @@ export class ProjectLimits {
   }
 
   #assertCards({ project = '' }: VmSpec, gain: Gain): void {
-    const stored = this.#context.settings.get('project', project);
+    const { settings } = this.#context;
+    const stored = settings.get('project', project);
     if (stored === null) return;
     const { networks, pools = [] } = stored;
     const pool = gain.pools.find((one) => !allows(pools, one));
     if (pool !== undefined) throw notAllowed(project, `the device pool ${pool}`, pools);
-    const refused = gain.nics.find((nic) => !allowsNetwork(networks, nic));
+    const isAllowed = (nic: Nic): boolean =>
+      isBridged(nic) && isPrivateBridge(nic.bridge)
+        ? mayJoin(stored, nic.bridge, settings.get('privateNetwork', nic.bridge))
+        : allowsNetwork(networks, nic);
+    const refused = gain.nics.find((nic) => !isAllowed(nic));
+    if (refused && isPrivateBridge(networkOf(refused))) {
+      const text = `Project ${project} may not use the private network ${networkOf(refused)}`;
+      throw new HoldfastError('forbidden', text, {
+        hint: "Use one of the project's own. An admin can add this bridge to the project's networks.",
+      });
+    }
     if (refused) throw notAllowed(project, `the network ${networkOf(refused)}`, networks);
     assertCardsAllowed(project, stored, gain.cards);
   }

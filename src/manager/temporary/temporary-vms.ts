@@ -7,11 +7,15 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
+import { isOnTestNetwork } from '../../model/network/private-networks.ts';
 import { formatDuration } from '../../model/quantities.ts';
+import { isCommandCheck } from '../../model/vm/service-checks.ts';
+import type { Outcomes } from '../../schema/standby/promotion.ts';
 import type { Consoles } from '../console/consoles.ts';
 import { chunkBytes } from '../console/rpc.ts';
 import type { VmCopy } from '../definition/copy.ts';
 import { keeps } from '../definition/origins.ts';
+import type { Group, Member } from '../group/group.ts';
 import type { GuestAgents } from '../guest-agent/guest-agents.ts';
 import {
   ownerKey,
@@ -34,9 +38,13 @@ interface GuestAccess {
 }
 
 export function asTemporary(copy: VmCopy, owner: TemporaryMark): VmCopy {
-  const { origin, request } = copy;
+  const { origin } = copy;
+  // It comes with the identity of the source, and would keep the VM from being removed.
+  const { removalLock: _, ...request } = copy.request;
   if (keeps(origin, 'networks') || request.disks.some(({ path, image }) => path ?? image))
     throw new HoldfastError('internal', 'A temporary VM must not use an existing network or disk');
+  if (keeps(origin, 'identity') && !isOnTestNetwork(request))
+    throw new HoldfastError('internal', 'A temporary VM must not have the identity of another');
   const description = `Temporary: it is removed when task ${owner.task} ends.`;
   return {
     ...copy,
@@ -68,15 +76,22 @@ export class TemporaryVms {
   }
 
   /** Starts the VM, and resolves with the time until its guest answered and its checks passed. After a timeout the guest still runs. */
-  async boot(vm: VmId, task: TaskControl, timeoutMs: number): Promise<number> {
+  async boot(
+    vm: VmId,
+    task: TaskControl,
+    timeoutMs: number,
+    onStarted = () => {},
+  ): Promise<number> {
     const { power, views, clock, tasks } = this.#context;
     task.control.assertWanted();
     task.progress(`Booting ${views.find(vm).name}, and waiting for its guest agent`);
     const { epoch } = await power.start(vm);
+    onStarted();
     const startedAtMs = clock.now();
     while (!(await this.#answers(vm))) {
       task.control.assertWanted();
-      const { lock } = views.find(vm);
+      const { lock, spec } = views.find(vm);
+      const without = isOnTestNetwork(spec) ? 'DHCP or a gateway' : 'a network';
       if (lock.holder === null && lock.epoch >= epoch) {
         throw new HoldfastError('not-running', 'The guest has stopped before its agent answered', {
           hint: '',
@@ -87,7 +102,7 @@ export class TemporaryVms {
           'timeout',
           `The guest agent has not answered within ${formatDuration(timeoutMs)}`,
           {
-            hint: 'The guest must start qemu-guest-agent without a network. A slow one needs a longer --timeout.',
+            hint: `The guest must start qemu-guest-agent without ${without}. A slow one needs a longer --timeout.`,
           },
         );
       }
@@ -95,6 +110,47 @@ export class TemporaryVms {
     }
     await this.#untilServing(vm, task, startedAtMs + timeoutMs);
     return Math.round(clock.now() - startedAtMs);
+  }
+
+  /** Like `boot`, for the copy of one VM of a group: after those that it starts after, and those of a higher priority. */
+  async bootInOrder<Vm extends Member>(
+    vm: VmId,
+    group: Group<Vm>,
+    source: Vm,
+    timeoutMs: number,
+  ): Promise<number> {
+    await group.awaitDependencies(source, () => true);
+    return this.boot(vm, group.task, timeoutMs, await group.awaitPriority(source));
+  }
+
+  /** What a booted copy has proved, as sentences without a full stop. `checks` are those of its source. */
+  bootNotes(vm: VmId, bootMs: number, checks: readonly string[] = []): string[] {
+    const { spec, service } = this.#context.views.again(vm);
+    const isServing = service?.state === 'serving';
+    const passed = isServing ? 'Its service checks passed' : 'Its guest answered';
+    const skipped = checks.filter((check) => !isServing || !spec.checks?.includes(check));
+    const isUnreachable = isOnTestNetwork(spec) && !skipped.every(isCommandCheck);
+    const why = isUnreachable
+      ? ': the host makes tcp and http checks, and has no way into a private network'
+      : '';
+    return [
+      `${passed} ${Math.ceil(bootMs / 1000)} s after its start`,
+      ...(skipped.length > 0
+        ? [`${skipped.length} of its service checks could not be run${why}`]
+        : []),
+    ];
+  }
+
+  /** Leaves the task's VMs running for people to look at. They learn the outcomes now, and may cancel the rest. */
+  async hold(task: TaskControl, { vms }: Outcomes, holdMs = 0): Promise<void> {
+    const { clock, tasks } = this.#context;
+    if (holdMs === 0) return;
+    const failures = vms.flatMap(({ name, error }) => (error ? `${name}: ${error.message}` : []));
+    for (const failure of failures) task.warn(failure);
+    const passed = `${vms.length - failures.length} of ${vms.length} passed`;
+    task.progress(`${passed}; keeping the temporary VMs for ${formatDuration(holdMs)}`);
+    for (const endMs = clock.now() + holdMs; clock.now() < endMs; await tasks.pause())
+      task.control.assertWanted();
   }
 
   async #untilServing(vm: VmId, task: TaskControl, deadlineMs: number): Promise<void> {
@@ -105,8 +161,9 @@ export class TemporaryVms {
       const problem = service?.problem ?? `it is ${power}`;
       if (service?.state === 'unknown') return task.warn(`Its service was not checked: ${problem}`);
       if (service?.state === 'failing' || power === 'off' || clock.now() >= deadlineMs) {
+        const where = isOnTestNetwork(spec) ? "with only the test's VMs" : 'without a network';
         throw new HoldfastError('timeout', `The guest has booted, but is not serving: ${problem}`, {
-          hint: 'The check must pass without a network, within its grace period and --timeout.',
+          hint: `The check must pass ${where}, within its grace period and --timeout.`,
         });
       }
       task.control.assertWanted();

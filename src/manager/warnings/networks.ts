@@ -16,6 +16,7 @@ import {
   networkText,
   sharedRemedy,
 } from '../../model/network/guest-networks.ts';
+import { isPrivateBridge } from '../../model/network/private-networks.ts';
 import { counted } from '../../model/text/counted.ts';
 import { capitalised } from '../../model/text/state-words.ts';
 import { type Warning, warning } from '../../model/warnings.ts';
@@ -73,9 +74,10 @@ export function networkWarnings(
 function everywhere(fault: NetworkFault, hosts: readonly HostId[]): Warning {
   const what = isPartial(fault) ? causeText(fault) : 'is cut off';
   const text = `${capitalised(networkText(fault))} ${what} on all hosts, so no VM is migrated`;
-  const fix = isPartial(fault)
-    ? `${sharedRemedy(fault)}.`
-    : 'The cause is probably the switch. Check its power and its configuration.';
+  const fix =
+    isPartial(fault) || isPrivateBridge(fault.bridge)
+      ? `${sharedRemedy(fault)}.`
+      : 'The cause is probably the switch. Check its power and its configuration.';
   return warning('network-down', text, fix, ...hosts.map(hostSubject));
 }
 

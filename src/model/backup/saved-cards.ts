@@ -1,6 +1,7 @@
-// The bridged network cards in a backup's definition, which is untrusted.
+// The bridged network cards, the start order and the service checks in a backup's definition, which is untrusted.
 
 import type { JsonValue } from '../json.ts';
+import { restartPriorities } from '../vm/vm.ts';
 
 interface SavedCard {
   readonly name: string;
@@ -23,4 +24,11 @@ export function savedCards(definition: JsonValue): SavedCard[] {
       addresses: listOf(addresses).filter(isText),
     };
   });
+}
+
+/** It leaves out what is malformed. */
+export function savedRules(definition: JsonValue) {
+  const { after, checks, priority: saved } = fieldsOf(definition);
+  const priority = restartPriorities.find((one) => one === saved) ?? 'medium';
+  return { after: listOf(after).filter(isText), checks: listOf(checks).filter(isText), priority };
 }

@@ -93,6 +93,8 @@ const commands = {
   'POST /v1/tasks/:id/cancel': ['task cancel :id'],
   'GET /v1/firewall-groups': ['firewall list'],
   'GET /v1/firewall-groups/:group': ['firewall show :group'],
+  'GET /v1/private-networks': ['private-network list'],
+  'GET /v1/private-networks/:network': ['private-network show :network'],
   'GET /v1/device-pools': ['pool list'],
   'GET /v1/device-pools/:pool': ['pool show :pool'],
   'GET /v1/hosts/:host/passthrough-devices': ['pool devices :host'],

@@ -1,6 +1,8 @@
 // What a host has found out about the networks of its guests. It is part of the host's offer, and is advice for
 // placement and for operators; no safety rule reads it.
 
+import { isPrivateBridge, tunnelPort } from './private-networks.ts';
+
 /** `down`: the bridge is switched off or gone. `no-uplink`: none of its uplinks has a carrier. `unheard`: the links are
  * up, but the probes of the other hosts do not arrive. `firewall`: the host's own firewall drops bridged traffic. `mtu`:
  * large packets are lost. */
@@ -112,6 +114,8 @@ export function faultText(fault: NetworkFault, host?: string): string {
 
 /** What to do about the fault, as a sentence without its full stop. */
 export function faultRemedy({ bridge, vlan, cause }: NetworkFault, host: string): string {
+  if (isPrivateBridge(bridge) && cause !== 'firewall')
+    return `Let UDP port ${tunnelPort} and IP fragments pass between the storage addresses of ${host} and the other hosts; \`holdfast private-network show ${bridge}\` has each host's state`;
   if (cause === 'down') return `Create bridge ${bridge} on ${host}, or set it up`;
   if (cause === 'firewall')
     return `Accept traffic from ${bridge} to ${bridge} in the firewall on ${host}; \`holdfast doctor\` there prints the command`;
@@ -124,7 +128,7 @@ export function faultRemedy({ bridge, vlan, cause }: NetworkFault, host: string)
 
 /** The same for a fault that all hosts have. */
 export function sharedRemedy(fault: NetworkFault | undefined): string {
-  return fault !== undefined && isPartial(fault)
+  return fault !== undefined && (isPartial(fault) || isPrivateBridge(fault.bridge))
     ? faultRemedy(fault, 'each host')
     : 'Check the power and the configuration of the switch';
 }

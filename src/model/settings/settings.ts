@@ -10,6 +10,7 @@ import type { EmailNotification } from '../monitoring/email.ts';
 import type { SystemRecord } from '../monitoring/host-system.ts';
 import type { StoredGroup } from '../network/firewall-group.ts';
 import type { NetworkOrder, NetworkProgress } from '../network/host-change.ts';
+import type { StoredPrivateNetwork } from '../network/private-networks.ts';
 import type { MemberFault, StoredMember, StoredPool } from '../passthrough/pool.ts';
 import type { StandbyGaps, StandbyTag } from '../standby/standby.ts';
 import type { StorageDefinition } from '../storage/storage.ts';
@@ -126,6 +127,8 @@ export interface SettingValues {
   readonly projectGrant: StoredGrant;
   /** By a random id. */
   readonly firewallGroup: StoredGroup;
+  /** By the name of its bridge, which is random. */
+  readonly privateNetwork: StoredPrivateNetwork;
   /** By name. */
   readonly devicePool: StoredPool;
   /** By host: its devices in all pools. The entry stays when its last device goes. */

@@ -32,6 +32,8 @@ interface NicBase extends Labelled {
 
 export interface BridgeNic extends NicBase, CardSecurity {
   readonly bridge: string;
+  /** The name of the private network whose bridge that is. Only shown. */
+  readonly privateNetwork?: string;
   /** The card is an untagged port of this VLAN. The bridge must have VLAN filtering on. */
   readonly vlan?: number;
   /** Queue pairs of a virtio card. Absent: as the VM's hardware says. */

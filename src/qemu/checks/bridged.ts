@@ -1,5 +1,6 @@
 // Network checks through a guest's bridged cards.
 
+import { isPrivateBridge } from '../../model/network/private-networks.ts';
 import type { BridgeNic } from '../../model/vm/nic.ts';
 import { checkLimits, type NetworkCheck } from '../../model/vm/service-checks.ts';
 import { connectOnLink } from '../../platform/linux/link-socket.ts';
@@ -43,6 +44,8 @@ export class BridgedChecks {
     nics: readonly BridgeNic[],
     claimed: readonly string[],
   ): Promise<CheckOutcome> {
+    if (nics.length > 0 && nics.every(({ bridge }) => isPrivateBridge(bridge)))
+      return { kind: 'impossible', why: 'the host has no way into a private network' };
     const network = await this.#networkFor(nics);
     if (nics.every((nic) => subnetsOf(nic, network).length === 0)) {
       const segments = nics.map(({ bridge, vlan }) =>

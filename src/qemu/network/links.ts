@@ -22,6 +22,10 @@ export interface Link {
   readonly forwardsLinkLocal?: boolean;
   /** The interface of this namespace that carries its frames, as for a VLAN or a VXLAN. */
   readonly lower: string | null;
+  /** The number of its interface group; absent for a group with a name, such as `default`. */
+  readonly group?: number;
+  /** The local address of a VXLAN. */
+  readonly tunnelEnd?: string;
 }
 
 export interface Bridge extends Link {
@@ -41,6 +45,7 @@ interface IpLink {
   readonly mtu: number;
   readonly flags: readonly string[];
   readonly operstate?: string;
+  readonly group?: string;
   readonly master?: string;
   readonly link?: string | null;
   readonly linkinfo?: {
@@ -50,6 +55,8 @@ interface IpLink {
       readonly vlan_default_pvid?: number;
       readonly vlan_protocol?: string;
       readonly link?: string;
+      readonly local?: string;
+      readonly local6?: string;
       readonly nf_call_iptables?: number;
       readonly nf_call_ip6tables?: number;
     };
@@ -60,6 +67,7 @@ interface IpLink {
 function linkOf(link: IpLink): Link | Bridge {
   const { info_kind: kind = null, info_data: data, info_slave_data: port } = link.linkinfo ?? {};
   const isUp = link.flags.includes('UP');
+  const tunnelEnd = data?.local ?? data?.local6;
   return {
     name: link.ifname ?? '',
     index: link.ifindex,
@@ -73,6 +81,8 @@ function linkOf(link: IpLink): Link | Bridge {
     forwardsLinkLocal: Number(port?.group_fwd_mask ?? 0) !== 0,
     // For a veth, `link` is its peer.
     lower: kind === 'veth' ? null : (link.link ?? data?.link ?? null),
+    ...(Number(link.group) > 0 && { group: Number(link.group) }),
+    ...(tunnelEnd !== undefined && { tunnelEnd }),
     ...(kind === 'bridge' && {
       filtersVlans: data?.vlan_filtering === 1,
       defaultVlan: data?.vlan_default_pvid ?? 0,

@@ -3,11 +3,13 @@
 // passes before the VLAN is set, and a tap that is up needs no more work.
 
 import { createHash } from 'node:crypto';
+import { isPrivateBridge } from '../../model/network/private-networks.ts';
 import { isBridged } from '../../model/vm/nic.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
 import type { RunFiles, Tap } from '../run-files.ts';
 import { runTool } from '../tool.ts';
 import { type Bridge, findLink, type Link, listBridges } from './links.ts';
+import { privatePortGroup } from './private/isolation.ts';
 
 type Port = Omit<Tap, 'nic'> & { readonly hasAddressFilter?: boolean };
 
@@ -94,7 +96,8 @@ export async function attachTap(tap: Port, { mayStayDown = false } = {}): Promis
   // The tap gets the bridge's MTU: a lower one would lower that of the bridge. A bridge that was just made again may
   // not have its uplink's MTU yet, so a tap that returns keeps its own.
   const mtu = Math.max(bridge.mtu, link.address === highAddress(tap) ? link.mtu : 0);
-  await set('address', highAddress(tap), 'mtu', String(mtu), 'master', bridge.name);
+  const group = ['group', String(isPrivateBridge(bridge.name) ? privatePortGroup : 0)];
+  await set('address', highAddress(tap), 'mtu', String(mtu), ...group, 'master', bridge.name);
   try {
     if (tap.vlan !== undefined) await setVlan(tap.name, tap.vlan, bridge);
     await set('up', ...(tap.hasAddressFilter ? linkLocalOptions(tap) : []));

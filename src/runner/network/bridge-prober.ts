@@ -4,6 +4,7 @@
 
 import type { HostId } from '../../model/ids.ts';
 import type { GuestContact, NetworkFault } from '../../model/network/guest-networks.ts';
+import { isPrivateBridge } from '../../model/network/private-networks.ts';
 import { backoffMs } from '../../model/primitives/backoff.ts';
 import { append } from '../../model/primitives/multimap.ts';
 import type { AnyNetwork } from '../../peer/any-network.ts';
@@ -76,7 +77,14 @@ export class BridgeProber {
       if (!vlans.includes(vlan)) this.#segments.delete(vlan);
     for (const vlan of vlans)
       if (!this.#segments.has(vlan))
-        this.#segments.set(vlan, new Segment(this.#context.periodMs, this.#mtu !== undefined));
+        this.#segments.set(
+          vlan,
+          new Segment(
+            this.#context.periodMs,
+            this.#mtu !== undefined,
+            isPrivateBridge(this.#bridge),
+          ),
+        );
   }
 
   faults(): NetworkFault[] {

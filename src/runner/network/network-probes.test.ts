@@ -20,9 +20,10 @@ class Segments {
   passes = () => true;
   sent = [];
 
-  constructor(count, vlans = [0, 20], mtu?) {
+  constructor(count, vlans = [0, 20], mtu?, bridge = 'br0') {
+    this.bridge = bridge;
     this.mtu = mtu;
-    this.nics = vlans.map((vlan) => ({ bridge: 'br0', mtu, ...(vlan > 0 && { vlan }) }));
+    this.nics = vlans.map((vlan) => ({ bridge, mtu, ...(vlan > 0 && { vlan }) }));
     for (let n = 1; n <= count; n++) this.boot(`h${n}`);
   }
 
@@ -36,7 +37,7 @@ class Segments {
       ports: this.#ports(name, host),
       peers: [this.#peer(name, host)],
       catalog: { vmIds: () => ['vm'], vm: () => ({ spec, activeSpec: spec }) },
-      bridges: () => ['br0'],
+      bridges: () => [this.bridge],
       mayProbeMtus: () => this.mtu !== undefined,
       timings: { heartbeatIntervalMs: 500, suspectAfterMs: 1500 },
       clock: this.clock,
@@ -48,7 +49,7 @@ class Segments {
 
   #ports(from, host) {
     return {
-      want: (vlans) => void (host.vlans = vlans.get('br0') ?? []),
+      want: (vlans) => void (host.vlans = vlans.get(this.bridge) ?? []),
       vlansOf: () => (host.hasLink ? host.vlans : []),
       mtuOf: () => host.mtu ?? 9000,
       send: (_, to, frame, isBroadcast) => {
@@ -134,6 +135,12 @@ test('bridges that were never connected have no fault, and few probes', async ()
   world.sent = [];
   await world.clock.run(60_000);
   expect(world.sent.length).toBeLessThanOrEqual(3 * 2 * 6);
+});
+
+test('a private network has a fault even if it has never worked', async () => {
+  const world = new Segments(3, [0], undefined, 'hfn0123456789ab');
+  world.passes = () => false;
+  expect((await world.seen(12)).sort()).toEqual(['h1:0', 'h2:0', 'h3:0']);
 });
 
 test.each([2, 3])('all of %i hosts report a dead switch, also after a restart', async (count) => {

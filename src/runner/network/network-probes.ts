@@ -4,6 +4,7 @@
 import type { HostId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { GuestContact, NetworkFault } from '../../model/network/guest-networks.ts';
+import { isTestBridge } from '../../model/network/private-networks.ts';
 import { AnyNetwork } from '../../peer/any-network.ts';
 import type { Peer } from '../../peer/peer.ts';
 import { atTick, type Clock, type Timer } from '../../ports/clock.ts';
@@ -69,8 +70,12 @@ export class NetworkProbes {
     return this.#faults;
   }
 
+  /** Without the networks of tests, which may go at any moment. */
   contacts(): GuestContact[] {
-    return [...this.#probers.values()].flatMap(({ all }) => all.flatMap((it) => it.contacts()));
+    const lasting = [...this.#probers].flatMap(([bridge, { all }]) =>
+      isTestBridge(bridge) ? [] : all,
+    );
+    return lasting.flatMap((it) => it.contacts());
   }
 
   start(): void {

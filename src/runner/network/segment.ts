@@ -23,6 +23,7 @@ export class Segment {
   contactAtMs: number | null = null;
   readonly #periodMs: number;
   readonly #isLarge: boolean;
+  readonly #isConnected: boolean;
   #losses = 0;
   #lostAtMs = Number.NEGATIVE_INFINITY;
   /** Lasts until the next contact, so that it outlives the restart of the host that gave it. */
@@ -30,10 +31,12 @@ export class Segment {
   #firstLostAtMs = 0;
   #isSingledOut = false;
 
-  /** `isLarge`: it is about large frames, on a VLAN where small ones pass. */
-  constructor(periodMs: number, isLarge = false) {
+  /** `isLarge`: it is about large frames, on a VLAN where small ones pass, which shows that the hosts are connected.
+   * `isConnected`: they are meant to be, so frames need not have passed before. */
+  constructor(periodMs: number, isLarge = false, isConnected = false) {
     this.#periodMs = periodMs * (isLarge ? periods.large : 1);
     this.#isLarge = isLarge;
+    this.#isConnected = isLarge || isConnected;
   }
 
   /** The next round should follow at once. */
@@ -84,8 +87,7 @@ export class Segment {
     this.#lostAtMs = nowMs;
     const sinceMs = (this.contactAtMs ?? -Infinity) - periods.sameFault * this.#periodMs;
     const lastMs = Math.max(...trips.map(({ contactAtMs }) => contactAtMs ?? -Infinity));
-    // Small frames show that the hosts are connected, so large ones need not have passed before.
-    this.#hasEvidence ||= lastMs > sinceMs || (this.#isLarge && this.contactAtMs === null);
+    this.#hasEvidence ||= lastMs > sinceMs || (this.#isConnected && this.contactAtMs === null);
     this.#isSingledOut ||= lastMs > this.#firstLostAtMs + this.#periodMs;
   }
 

@@ -1,5 +1,6 @@
 // Schemas of the test of a backup, and of the screenshot that it keeps.
 
+import { Type } from 'typebox';
 import {
   between,
   boolean,
@@ -27,6 +28,28 @@ export const TestRequestSchema = closed({
   policy,
 });
 
+const some = (what: string) => ({ maxItems: 200, description: `a list of at most 200 ${what}` });
+
+export const holdMs = optional(
+  between(0, 86_400_000),
+  'How long the VMs then keep running, for their consoles and agents. Cancelling the task ends that sooner.',
+  '0',
+);
+
+export const GroupTestRequestSchema = closed({
+  ...repositoryKeys,
+  backups: optional(Type.Array(BackupId, some('backups')), 'Backups to test.'),
+  vms: optional(Type.Array(VmNameOrId, some('VMs')), 'VMs whose newest backups are tested too.'),
+  timeoutMs: optional(
+    between(1000, 86_400_000),
+    'How long each guest may take to answer.',
+    '10 minutes',
+  ),
+  holdMs,
+  storage,
+  policy,
+});
+
 export const TestResultSchema = closed({
   backup: text('Id of the backup.'),
   vmName: text('Name that its VM had.'),
@@ -39,4 +62,5 @@ export const ScreenshotQuerySchema = closed(repositoryKeys);
 export const ScreenshotSchema = closed({ png: text('A PNG file, in base64.') });
 
 export type TestRequestBody = Infer<typeof TestRequestSchema>;
+export type GroupTestRequest = Infer<typeof GroupTestRequestSchema>;
 export type TestTaskResult = Infer<typeof TestResultSchema>;

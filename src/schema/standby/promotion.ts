@@ -2,6 +2,7 @@
 
 import { Type } from 'typebox';
 import { BackupId } from '../backup/backups.ts';
+import { holdMs } from '../backup/boot-test.ts';
 import {
   between,
   closed,
@@ -100,6 +101,12 @@ export const StandbyTestRequestSchema = closed({
     'An isolated bridge on which the copies reach each other.',
     'they have no network',
   ),
+  privateNetwork: optional(
+    Flag,
+    'Instead of `bridge`: the copies keep their MAC and IP addresses, and reach each other on temporary private networks.',
+    'false',
+  ),
+  holdMs,
   timeoutMs: optional(
     between(1000, 86_400_000),
     'How long each guest may take to answer.',

@@ -14,6 +14,7 @@ import {
   type Infer,
   integer,
   marked,
+  Name,
   objectOrNull,
   optional,
   orNull,
@@ -54,7 +55,11 @@ const nic = {
           'the name of a bridge: at most 15 letters, digits, dots, hyphens and underscores',
       }),
     ),
-    'Linux bridge to attach to. The VM runs only on hosts that have it. Give either this or `user`.',
+    'Linux bridge to attach to. The VM runs only on hosts that have it. Give this, `privateNetwork` or `user`.',
+  ),
+  privateNetwork: optional(
+    marked('network', Name),
+    'Private network to attach to. The card then has the `bridge` of that network, which decides if both are given.',
   ),
   user: optional(
     Flag,

@@ -43,6 +43,7 @@ import { VirtualPassthrough } from './guest/passthrough.ts';
 import type { DisksOfVm, DiskWriter, ProgramSurroundings, Workload } from './guest/program.ts';
 import type { VirtualNetwork } from './network.ts';
 import { overheardLog, overheardManager } from './overhearing.ts';
+import { VirtualPrivateBridges } from './private-bridges.ts';
 import { MachineClock, Process } from './process.ts';
 import type { SeededRandom } from './random.ts';
 import { LocalStreams } from './streams.ts';
@@ -177,6 +178,7 @@ export class Machine {
   /** Its PCI and USB devices. */
   readonly passthrough: VirtualPassthrough;
   readonly uplinks = new Uplinks(this);
+  readonly privateBridges = new VirtualPrivateBridges(this);
   /** Why the machine cannot use the storage that all hosts see; null: it can. */
   sharedStorageProblem: string | null = null;
   /** How long it takes to check a path on that storage. */
@@ -317,6 +319,7 @@ export class Machine {
     this.isPowered = false;
     this.#shutdown = null;
     this.#endDaemon(true);
+    this.privateBridges.powerOff();
     for (const guest of [...this.guests.values()]) guest.exit(false, 'power');
     this.guests.clear();
     this.#hypervisor.killIncoming();
@@ -547,6 +550,7 @@ export class Machine {
         ...(this.floatingAddress && {
           floatingAddress: this.floatingAddress(process, this.#clock),
         }),
+        privateBridges: this.privateBridges,
         ...(this.software && { software: this.software() }),
         ...(this.hostNetwork && { hostNetwork: this.hostNetwork(process) }),
         ...(this.system && { system: this.system }),

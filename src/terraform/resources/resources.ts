@@ -7,6 +7,7 @@ import { hostNetworksResource } from './host-networks.ts';
 import { imageResource } from './image.ts';
 import { jobResource } from './job.ts';
 import { policyResource } from './policy.ts';
+import { privateNetworkResource } from './private-network.ts';
 import { projectResource } from './project.ts';
 import type { Resource } from './resource.ts';
 import { scheduleResource } from './schedule.ts';
@@ -24,5 +25,6 @@ export const resources: Readonly<Record<string, Resource>> = Object.fromEntries(
     firewallGroupResource,
     devicePoolResource,
     hostNetworksResource,
+    privateNetworkResource,
   ].map((resource) => [resource.type, resource]),
 );

@@ -67,8 +67,17 @@ export async function talkingLab(signal: AbortSignal, options: Parameters<typeof
   const api: ApiClient['call'] = (...request) => client().call(...request);
   const vmOf = (name: string) => client().vm(name);
   const nft = (host: string, script: string) => run([...inHost(id, host), 'nft', script]);
+  async function talkerOf(name: string): Promise<Talker> {
+    const { id: vm } = await vmOf(name);
+    const logs = cluster.hosts.map(({ runDir }) => join(runDir, vm, 'serial.log'));
+    const type = (text: string) =>
+      api('POST /v1/vms/:vm/console/input', { vm, body: { data: btoa(text) } });
+    const output = () => logs.filter(existsSync).map((log) => readFileSync(log, 'latin1'));
+    return new Talker(name, type, () => output().join('\n'));
+  }
   return {
     ...lab,
+    talkerOf,
     cli,
     api,
     vmOf,
@@ -79,12 +88,7 @@ export async function talkingLab(signal: AbortSignal, options: Parameters<typeof
     /** Creates a VM with the built-in guest. */
     async guest(name: string, flags: string): Promise<Talker> {
       await cli(`vm create ${name} --memory 96MiB ${flags}`);
-      const { id: vm } = await vmOf(name);
-      const logs = cluster.hosts.map(({ runDir }) => join(runDir, vm, 'serial.log'));
-      const type = (text: string) =>
-        api('POST /v1/vms/:vm/console/input', { vm, body: { data: btoa(text) } });
-      const output = () => logs.filter(existsSync).map((log) => readFileSync(log, 'latin1'));
-      return new Talker(name, type, () => output().join('\n'));
+      return talkerOf(name);
     },
 
     /** The lab's crash leaves the host's kernel on the guests' segment, where it would still answer. */

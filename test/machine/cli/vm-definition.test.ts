@@ -62,7 +62,7 @@ it('sends the same from a VM file, whose paths are relative to it', async () => 
 });
 
 it.each([
-  [['--nic', 'br0'], 'Expected bridge=NAME or user'],
+  [['--nic', 'br0'], 'Expected bridge=NAME, private=NETWORK or user'],
   [['--nic', 'bridge=br0,queues=17'], 'queues=17: Expected a whole number from 1 to 16'],
   [['--nic', 'bridge=br0,vlan=5000'], 'vlan=5000: Expected a whole number from 1 to 4094'],
   [['--nic', 'bridge=br0,forward=1:2'], 'expected one of bridge=..'],

@@ -100,5 +100,12 @@ it('operating/backup-files.md', async () => {
 it('operating/backup-tests.md', async () => {
   const { runner, prepare } = await withNas();
   await prepare('backup create web --to nas');
+  for (const vm of ['db', 'shop']) {
+    const after = vm === 'db' ? '' : ' --after db';
+    await prepare(
+      `vm create ${vm} --memory 2G --disk 1G --boot counter --nic bridge=br0${after}`,
+      `backup create ${vm} --to nas`,
+    );
+  }
   await examplesOf('operating/backup-tests.md', runner).rest();
 });

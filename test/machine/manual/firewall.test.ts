@@ -17,3 +17,9 @@ it('operating/firewall.md', async () => {
   await cluster.wait(host!.settings.set('firewallGroup', null, manager.firewall.find('mail').id));
   await rest();
 });
+
+it('operating/private-networks.md', async () => {
+  const { prepare, rest } = await manual('operating/private-networks.md');
+  await prepare('vm create web --memory 2G --disk size=1G --nic bridge=br0');
+  await rest();
+});

@@ -20,6 +20,7 @@ import {
   ShieldCheck,
   Usb,
   Users,
+  Waypoints,
 } from 'lucide-preact';
 import type { ComponentType } from 'preact';
 import { lazy } from 'preact-iso';
@@ -46,6 +47,14 @@ export const pages: Readonly<Record<string, ComponentType>> = {
   '/hosts/:host': lazy(async () => (await import('../pages/hosts/host-page.tsx')).HostPage),
   '/storage': storage,
   '/storage/storages': storage,
+  '/private-networks': lazy(
+    async () =>
+      (await import('../pages/private-networks/private-networks-page.tsx')).PrivateNetworksPage,
+  ),
+  '/private-networks/:network': lazy(
+    async () =>
+      (await import('../pages/private-networks/private-networks-page.tsx')).PrivateNetworkPage,
+  ),
   '/firewall': lazy(async () => (await import('../pages/firewall/firewall-page.tsx')).FirewallPage),
   '/firewall/:group': lazy(
     async () => (await import('../pages/firewall/group-page.tsx')).GroupPage,
@@ -88,6 +97,7 @@ const navigation: readonly MenuGroup[] = [
       { label: 'Images', href: '/images', icon: Disc3 },
       { label: 'Hosts', href: '/hosts', icon: Server },
       { label: 'Storage', href: '/storage', icon: HardDrive },
+      { label: 'Private networks', href: '/private-networks', icon: Waypoints },
       { label: 'Firewall', href: '/firewall', icon: BrickWall },
       { label: 'Device pools', href: '/pools', icon: Usb },
     ],
@@ -121,7 +131,7 @@ const navigation: readonly MenuGroup[] = [
 ];
 
 const memberPages =
-  /^\/(vms|images|import|firewall|pools|backups|failovers|availability|events|tasks|projects|users)(\/|$)/;
+  /^\/(vms|images|import|private-networks|firewall|pools|backups|failovers|availability|events|tasks|projects|users)(\/|$)/;
 
 /** The other pages need a role for the cluster. */
 export const isOpenPage = (path: string): boolean => !isMember() || memberPages.test(path);

@@ -152,6 +152,8 @@ const pages: Readonly<Record<string, readonly [string, ...ActionRoute[]]>> = {
   '/settings/encryption': ['Encryption', 'GET /v1/cluster/encryption'],
   '/firewall': ['Firewall', 'GET /v1/firewall-groups'],
   '/firewall/:group': ['firewall group :group', 'GET /v1/firewall-groups/:group'],
+  '/private-networks': ['Private networks', 'GET /v1/private-networks'],
+  '/private-networks/:network': ['private network :network', 'GET /v1/private-networks/:network'],
   '/pools': ['Device pools', 'GET /v1/device-pools'],
   '/pools/:pool': ['device pool :pool', 'GET /v1/device-pools/:pool'],
   '/tasks': ['Tasks', 'GET /v1/tasks'],

@@ -9,6 +9,7 @@ import {
   VerifyRequestSchema,
 } from '../../../schema/backup/backups.ts';
 import {
+  GroupTestRequestSchema,
   ScreenshotQuerySchema,
   ScreenshotSchema,
   TestRequestSchema,
@@ -22,6 +23,7 @@ import {
   BackupScheduleRequestSchema,
   BackupScheduleSchema,
 } from '../../../schema/backup/schedules.ts';
+import { OutcomesSchema } from '../../../schema/standby/promotion.ts';
 import type { RouteTable } from '../route.ts';
 
 const resultKeys = Object.keys(CreatedBackupSchema.properties).join(', ');
@@ -70,6 +72,16 @@ export const backupRoutes = {
     body: TestRequestSchema,
     taskResult: TestResultSchema,
     auditAs: 'test a backup',
+  },
+  'POST /v1/backups/group-test': {
+    role: 'admin',
+    summary: 'Boot the backups of several VMs together, on temporary private networks.',
+    details:
+      'The reply is the task that does it. The copies keep their MAC and IP addresses, and start in order. The failure of one does not stop the others.',
+    operationId: 'testBackupGroup',
+    body: GroupTestRequestSchema,
+    taskResult: OutcomesSchema,
+    auditAs: 'test several backups together',
   },
   'GET /v1/backups/:backup/screenshot': {
     role: 'admin',

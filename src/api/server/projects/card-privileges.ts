@@ -13,7 +13,10 @@ import type { NicRequestBody } from '../../../schema/vm/devices.ts';
 import type { MarkedField } from '../access/marked-fields.ts';
 
 type Projects = Manager['projects'];
-type Card = Pick<NicRequestBody, 'bridge' | 'vlan' | 'user' | 'mac' | 'allow' | 'floating'>;
+type Card = Pick<
+  NicRequestBody,
+  'bridge' | 'privateNetwork' | 'vlan' | 'user' | 'mac' | 'allow' | 'floating'
+>;
 
 /** For a caller who is no admin. Call it after `checkRequest`, which gives a member's request its VM's id and its project. */
 export function* assertCardPrivileges(
@@ -53,6 +56,10 @@ function assertVm(
   const checked = (card: Card): Card =>
     stored.filter ? card : { ...(card.floating && { floating: card.floating }) };
   const cards = cardsOf(present);
+  const bridgeOf = (card: Card): string | undefined =>
+    card.bridge ??
+    (card.privateNetwork &&
+      projects.privateBridge(card.privateNetwork, { ...present, ...(project && { project }) }));
   if (present && present.project !== project)
     for (const { mac: _, ...card } of cards) assertCard(project, checked(card), [], []);
   for (const { mark, holder, key } of fields) {
@@ -60,7 +67,7 @@ function assertVm(
     const card = holder[key] as Card;
     const same = cards.filter(({ name, bridge, vlan }) => {
       const isSameNetwork =
-        mark === 'cardSecurity' || (bridge === card.bridge && vlan === card.vlan);
+        mark === 'cardSecurity' || (bridge === bridgeOf(card) && vlan === card.vlan);
       return (isPlan || name === key) && isSameNetwork;
     });
     assertCard(project, checked(card), same, cards);

@@ -7,6 +7,7 @@ import { unreadableWarnings } from '../../../manager/warnings/unreadable.ts';
 import { vmWarnings } from '../../../manager/warnings/vms.ts';
 import { totalOf } from '../../../model/monitoring/availability.ts';
 import type { NetworkFault } from '../../../model/network/guest-networks.ts';
+import { isPrivateBridge } from '../../../model/network/private-networks.ts';
 import { allowsVlan } from '../../../model/settings/projects.ts';
 import { filterOf, inSlices } from '../../../ports/slices.ts';
 import type { BackupJobReply } from '../../../schema/backup/jobs.ts';
@@ -14,11 +15,12 @@ import type { ClusterReply, HostReply } from '../../../schema/cluster/cluster.ts
 import type { DevicePoolReply } from '../../../schema/cluster/device-pools.ts';
 import type { VmExplanationReply } from '../../../schema/monitoring/why.ts';
 import type { FirewallGroupReply } from '../../../schema/network/firewall.ts';
+import type { PrivateNetworkReply } from '../../../schema/network/private-networks.ts';
 import type { ReplyOf } from '../../routes/call.ts';
 import type { RouteKey, Routes } from '../../routes/table.ts';
 import type { AnyHandler } from '../handlers.ts';
 import { collected, turns } from '../turns.ts';
-import { type Scope, scopes, withheld } from './scope.ts';
+import { askAdmin, type Scope, scopes, withheld } from './scope.ts';
 
 type Filter<Reply> = (reply: Reply, scope: Scope) => Reply | Promise<Reply>;
 type FilteredKey = {
@@ -70,6 +72,15 @@ export const replyFilters: { [Key in FilteredKey]: Filter<ReplyOf<Key>> | null }
   'GET /v1/firewall-groups/:group': withOwnVms,
   'GET /v1/firewall-orphans': ofOwnVms,
   'POST /v1/vms/:vm/firewall-orphans/:orphan/adopt': withOwnVms,
+  'GET /v1/private-networks': (all, scope) =>
+    all
+      .filter(({ bridge }) => scope.seesPrivateBridge(bridge))
+      .map((one) => ownNetwork(one, scope)),
+  'GET /v1/private-networks/:network': (network, scope) => ({
+    ...ownNetwork(network, scope),
+    // A host's reason may name other networks, and the hosts' addresses.
+    hosts: network.hosts.map((one) => ({ ...one, problem: one.problem && askAdmin })),
+  }),
   'GET /v1/device-pools': (all, scope) =>
     all.filter(({ name }) => scope.allows('pools', name)).map((pool) => plainPool(pool, scope)),
   'GET /v1/device-pools/:pool': plainPool,
@@ -107,6 +118,11 @@ function withOwnVms<Group extends FirewallGroupReply>(group: Group, scope: Scope
   return { ...group, vms: ofOwnVms(group.vms, scope) };
 }
 
+function ownNetwork<Network extends PrivateNetworkReply>(network: Network, scope: Scope): Network {
+  const project = scope.sees(network.project) ? network.project : null;
+  return { ...network, project, vms: ofOwnVms(network.vms, scope) };
+}
+
 /** Without other VMs, and without what tells of the hosts' own use of a device. */
 function plainPool(pool: DevicePoolReply, scope: Scope): DevicePoolReply {
   const devices = pool.devices.map(({ serial, problem, usedBy, ...device }) => ({
@@ -140,7 +156,11 @@ function plainHosts(
 ): HostReply[] {
   const networks = scope.allowed('networks').map((one) => one.split(':')[0]);
   const own = (bridges: readonly string[]) =>
-    bridges.filter((one) => networks.includes(one) || networks.includes('*'));
+    bridges.filter((one) =>
+      isPrivateBridge(one)
+        ? scope.seesPrivateBridge(one)
+        : networks.includes(one) || networks.includes('*'),
+    );
   const isOwnFault = ({ bridge, vlan }: NetworkFault): boolean =>
     vlan ? allowsVlan(scope.allowed('networks'), bridge, vlan) : own([bridge]).length > 0;
   const offered = ({ storages: _, ...all }: NonNullable<HostReply['capabilities']>) => ({

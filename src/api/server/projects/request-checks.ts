@@ -99,6 +99,21 @@ export const requestChecks: Record<Mark, Check | null> = {
     else if (method !== 'GET') throw forbidden('Changing a firewall group without a project');
   }),
 
+  privateNetwork: ifGiven(async ({ scope, method }, name, { holder, key }) => {
+    const { bridge, project } = await scope.manager.privateNetworks.find(name, (one) =>
+      scope.seesPrivateBridge(one.bridge),
+    );
+    holder[key] = bridge;
+    if (method !== 'GET') {
+      if (!scope.sees(project)) throw forbidden('Removing this private network');
+      scope.enter(project);
+    }
+  }),
+
+  orphanedNetwork: ifGiven(() => {
+    throw forbidden('Defining an orphaned network');
+  }),
+
   devicePool: ifGiven(({ scope }, name) => {
     if (!scope.allows('pools', name)) throw unknownPool(name);
   }),

@@ -86,6 +86,13 @@ export class Scope {
     return allows(this.allowed(kind), name, isDefault);
   }
 
+  /** Whether the VMs of a project in which the caller has any role may join this private network. */
+  seesPrivateBridge(bridge: string): boolean {
+    const { role, projects } = this.token;
+    const { privateNetworks } = this.manager;
+    return role !== 'none' || projects.some((one) => privateNetworks.isOpenTo(one.project, bridge));
+  }
+
   /** Looks only among the VMs that the caller sees, so that the others cannot change the answer. */
   findVm(nameOrId: string) {
     const known = this.manager.projects

@@ -12,6 +12,7 @@ export function backupHandlers(manager: Manager): Handlers<typeof backupRoutes> 
     'POST /v1/backups/verify': ({ body, user }) => manager.repository.verify(body, user),
     'POST /v1/backups/prune': ({ body, user }) => manager.repository.prune(body, user),
     'POST /v1/backups/test': ({ body, user }) => manager.backupTests.start(body, user),
+    'POST /v1/backups/group-test': ({ body, user }) => manager.backupTests.startGroup(body, user),
     'GET /v1/backups/:backup/screenshot': async ({ params, query }) => ({
       png: Buffer.from(await manager.backupTests.screenshot(params.backup, query)).toString(
         'base64',

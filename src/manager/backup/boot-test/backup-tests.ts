@@ -1,15 +1,23 @@
 // `backup test`: restores a backup as a temporary VM, and sees whether its guest comes up. The original is not involved,
-// and need not exist.
+// and need not exist. Several backups are tested together on private networks.
 
 import type { Backup, RepositoryAddress } from '../../../model/backup/backup.ts';
+import { lineageIdOf } from '../../../model/backup/lineage.ts';
+import { savedCards, savedRules } from '../../../model/backup/saved-cards.ts';
 import { withTest } from '../../../model/backup/status.ts';
 import { asHoldfastError, HoldfastError, withHint } from '../../../model/errors.ts';
 import { advise } from '../../../model/facts/action.ts';
 import type { VmId } from '../../../model/ids.ts';
 import type { DeviceSettings } from '../../../model/passthrough/requests.ts';
-import type { TestRequestBody, TestTaskResult } from '../../../schema/backup/boot-test.ts';
+import type {
+  GroupTestRequest,
+  TestRequestBody,
+  TestTaskResult,
+} from '../../../schema/backup/boot-test.ts';
+import type { Outcomes } from '../../../schema/standby/promotion.ts';
 import type { Task } from '../../../schema/tasks.ts';
 import type { RequestCheck } from '../../../schema/vm/vm-request-check.ts';
+import { Group, type Member, rankOf, titleOf } from '../../group/group.ts';
 import { testNotes } from '../../pools/supply.ts';
 import { changeStatus, refreshStatus } from '../../records/backup-status.ts';
 import { refused } from '../../refused.ts';
@@ -26,6 +34,8 @@ import { type RestoreOrder, restoreVm } from '../restore/restore-job.ts';
 import { planRestore } from '../restore/restore-plan.ts';
 
 const defaultTimeoutMs = 600_000;
+
+type TestOrder = RestoreOrder & Member & { readonly checks: readonly string[] };
 
 export class BackupTests {
   readonly #context: ManagerContext;
@@ -44,23 +54,45 @@ export class BackupTests {
     await storage.caughtUp();
     const { id, problem } = await this.#choose(request);
     const order = await this.#order(request, id);
-    const { at, backup } = order;
+    const { backup } = order;
     const title = `Test backup ${backup.id} of VM ${backup.vmName}`;
     const spec = { kind: 'backup.test', title, user, bytesVerb: 'restored' };
     return tasks.begin(spec, async (task) => {
       if (problem !== null) task.warn(`${problem}. The test takes ${id}.`);
       for (const note of order.copy.notes) task.warn(`${note}.`);
-      try {
-        const result = await this.#test(order, task, request.timeoutMs ?? defaultTimeoutMs);
-        await this.#report(at, backup, null);
-        return result;
-      } catch (cause) {
-        const { code, message } = asHoldfastError(cause);
-        if (code === 'backup-damaged') await refreshStatus(this.#context, at);
-        if (code !== 'stopped') await this.#report(at, backup, message.slice(0, 300));
-        throw cause;
-      }
+      const timeoutMs = request.timeoutMs ?? defaultTimeoutMs;
+      return this.#reporting(order, () => this.#test(order, task, timeoutMs));
     });
+  }
+
+  async startGroup(request: GroupTestRequest, user: string | null): Promise<Task<Outcomes>> {
+    const context = this.#context;
+    const { timeoutMs = defaultTimeoutMs, holdMs } = request;
+    context.upgrade.require('privateNetwork');
+    await context.storage.caughtUp();
+    const { orders, problems } = await this.#orders(request);
+    const spec = { kind: 'backup.groupTest', title: titleOf('Test the backups of', orders), user };
+    return context.tasks.begin(spec, (task) =>
+      this.#temporaryVms.during(task, async () => {
+        for (const problem of problems) task.warn(problem);
+        const group = new Group(context, task, orders);
+        const outcomes = await group.run((order, report) => {
+          report.point = { backup: order.backup.id, createdAt: order.backup.createdAt };
+          report.notes.push(...order.copy.notes);
+          return this.#reporting(order, async () => {
+            const vm = await group.limited(() => {
+              group.step(`Restoring ${order.name}`);
+              return this.#restore(order, task);
+            });
+            const booting = this.#temporaryVms.bootInOrder(vm, group, order, timeoutMs);
+            const { bootMs } = await this.#withScreenshot(order, vm, task, booting);
+            report.notes.push(...this.#temporaryVms.bootNotes(vm, bootMs, order.checks));
+          });
+        });
+        await this.#temporaryVms.hold(task, outcomes, holdMs);
+        return outcomes;
+      }),
+    );
   }
 
   async screenshot(backup: string, request: RepositoryRequest): Promise<Uint8Array> {
@@ -71,16 +103,20 @@ export class BackupTests {
     });
   }
 
-  async #order(request: TestRequestBody, id: string): Promise<RestoreOrder> {
+  async #order(request: TestRequestBody, id: string, testNetwork?: string): Promise<TestOrder> {
     const { random } = this.#context;
     const at = addressOf(request);
     const detail = await requireRepositories(this.#context).read(at, id);
     const { backup } = detail;
     const name = `test-${backup.vmName.slice(0, 40)}-${random.id().slice(0, 6)}`;
-    const wanted = { ...request, name, allowDegraded: true };
-    const copy = planRestore(this.#context, detail, wanted, this.#check, 'test');
+    const isJoined = testNetwork !== undefined && savedCards(detail.definition).length > 0;
+    const wanted = { ...request, name, allowDegraded: true, ...(isJoined && { testNetwork }) };
+    const origin = isJoined ? 'networkTest' : 'test';
+    const copy = planRestore(this.#context, detail, wanted, this.#check, origin);
     const notes = testNotes(detail.definition as DeviceSettings);
-    return { at, backup, copy: { ...copy, notes }, renewed: null };
+    const { checks, ...spec } = savedRules(detail.definition);
+    const member = { vm: backup.vm as VmId, name: backup.vmName, spec, checks };
+    return { ...member, at, backup, copy: { ...copy, notes }, renewed: null };
   }
 
   async #choose(request: TestRequestBody): Promise<{ id: string; problem: string | null }> {
@@ -93,34 +129,89 @@ export class BackupTests {
     return { id: newest.backup.id, problem: newest.problem };
   }
 
-  #test(order: RestoreOrder, task: TaskControl, timeoutMs: number): Promise<TestTaskResult> {
+  /** In the order of their priority. `problems` are warnings about the choice of the newest backups. */
+  async #orders({ backups = [], vms = [], ...request }: GroupTestRequest) {
     const context = this.#context;
+    if (backups.length + vms.length === 0)
+      throw refused('vms', 'expected at least one VM or backup');
+    const list = vms.length > 0 && (await requireRepositories(context).list(addressOf(request)));
+    const newest = list ? vms.map((vm) => newestFor(context, list, { ...request, vm })) : [];
+    const testNetwork = context.random.id();
+    const orders = new Map<string, TestOrder>();
+    for (const id of new Set([...backups, ...newest.map(({ backup }) => backup.id)])) {
+      const order = await this.#order(request, id, testNetwork);
+      // Both would have the same addresses.
+      const other = orders.get(lineageIdOf(order.backup))?.backup.id;
+      if (other !== undefined)
+        throw refused('backups', `${other} and ${id} are both of VM ${order.name}`);
+      orders.set(lineageIdOf(order.backup), order);
+    }
+    const problems = newest.flatMap(({ backup, problem }) =>
+      problem === null ? [] : `${problem}. The test takes ${backup.id}.`,
+    );
+    return { orders: [...orders.values()].sort((a, b) => rankOf(a) - rankOf(b)), problems };
+  }
+
+  /** Records the outcome of the test in the status of the backup's VM. */
+  async #reporting<Result>(
+    { at, backup }: RestoreOrder,
+    test: () => Promise<Result>,
+  ): Promise<Result> {
+    try {
+      const result = await test();
+      await this.#report(at, backup, null);
+      return result;
+    } catch (cause) {
+      const { code, message } = asHoldfastError(cause);
+      if (code === 'backup-damaged') await refreshStatus(this.#context, at);
+      if (code !== 'stopped') await this.#report(at, backup, message.slice(0, 300));
+      throw cause;
+    }
+  }
+
+  #test(order: RestoreOrder, task: TaskControl, timeoutMs: number): Promise<TestTaskResult> {
+    const { clock } = this.#context;
     const { id: backup, vmName } = order.backup;
     return this.#temporaryVms.during(task, async () => {
-      const begunAtMs = context.clock.now();
-      const copy = asTemporary(order.copy, { host: context.self, task: task.id });
-      const vm = await restoreVm(
-        context,
-        requireRepositories(context),
-        { ...order, copy },
-        task.control.step(),
-      );
-      const restoreMs = Math.round(context.clock.now() - begunAtMs);
-      const bootMs = await this.#temporaryVms
-        .boot(vm, task, timeoutMs)
-        .catch(async (cause: unknown) => {
-          if (task.control.cancellation !== null || !(await this.#keepScreenshot(order, vm, task)))
-            throw cause;
-          const { path, keyFile } = order.at;
-          const command = `holdfast backup screenshot ${backup} --from ${path}${keyFile ? ` --key-file ${keyFile}` : ''}`;
-          throw withHint(
-            cause,
-            advise`\`${command}\` shows its display. ${asHoldfastError(cause)}`,
-          );
-        });
-      const hasScreenshot = await this.#keepScreenshot(order, vm, task);
-      return { backup, vmName, restoreMs, bootMs, hasScreenshot };
+      const begunAtMs = clock.now();
+      const vm = await this.#restore(order, task);
+      const restoreMs = Math.round(clock.now() - begunAtMs);
+      const booting = this.#temporaryVms.boot(vm, task, timeoutMs);
+      return {
+        backup,
+        vmName,
+        restoreMs,
+        ...(await this.#withScreenshot(order, vm, task, booting)),
+      };
     });
+  }
+
+  #restore(order: RestoreOrder, task: TaskControl): Promise<VmId> {
+    const context = this.#context;
+    const copy = asTemporary(order.copy, { host: context.self, task: task.id });
+    return restoreVm(
+      context,
+      requireRepositories(context),
+      { ...order, copy },
+      task.control.step(),
+    );
+  }
+
+  /** Keeps a screenshot at the end of the boot, also if that fails. */
+  async #withScreenshot(
+    order: RestoreOrder,
+    vm: VmId,
+    task: TaskControl,
+    booting: Promise<number>,
+  ) {
+    const bootMs = await booting.catch(async (cause: unknown) => {
+      if (task.control.cancellation !== null || !(await this.#keepScreenshot(order, vm, task)))
+        throw cause;
+      const { path, keyFile } = order.at;
+      const command = `holdfast backup screenshot ${order.backup.id} --from ${path}${keyFile ? ` --key-file ${keyFile}` : ''}`;
+      throw withHint(cause, advise`\`${command}\` shows its display. ${asHoldfastError(cause)}`);
+    });
+    return { bootMs, hasScreenshot: await this.#keepScreenshot(order, vm, task) };
   }
 
   /** A backup on a read-only share can pass its test too. */

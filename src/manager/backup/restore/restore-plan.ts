@@ -10,6 +10,7 @@ import type { RequestCheck } from '../../../schema/vm/vm-request-check.ts';
 import type { HostContext } from '../../context/host.ts';
 import { planCopy, type VmCopy } from '../../definition/copy.ts';
 import { keeps, type Origin } from '../../definition/origins.ts';
+import type { CopyOptions } from '../../definition/part.ts';
 import { withoutGroups } from '../../definition/parts/rules.ts';
 import { deviceNotes } from '../../pools/supply.ts';
 
@@ -18,7 +19,7 @@ const maxNoteLength = 200;
 export function planRestore(
   context: HostContext,
   { backup, definition }: BackupDetail,
-  wanted: RestoreRequestBody,
+  wanted: RestoreRequestBody & Pick<CopyOptions, 'testNetwork'>,
   check: RequestCheck,
   origin: Origin = wanted.identity === 'new' ? 'renewedRestore' : 'restore',
 ): VmCopy {

@@ -1,12 +1,14 @@
 // A VM's network cards, with its copies of their firewall groups.
 
 import { type CardSecurity, securityOf } from '../../../model/network/card-security.ts';
+import { privateBridgesOf, testBridge } from '../../../model/network/private-networks.ts';
 import { hasDeviceLabels } from '../../../model/vm/device-labels/labels.ts';
-import type { Nic } from '../../../model/vm/nic.ts';
+import { type Nic, networkOf } from '../../../model/vm/nic.ts';
 import { isCommandCheck, withoutCheckAddresses } from '../../../model/vm/service-checks.ts';
 import type { VmSpec } from '../../../model/vm/vm.ts';
 import type { NicRequestBody } from '../../../schema/vm/devices.ts';
 import { changedNics, type NicChanges, type NicRequest } from '../../cards/nics.ts';
+import { onBridge } from '../../cards/private-cards.ts';
 import type { CardSetting } from '../../cards/security.ts';
 import { cardSetting } from '../../cards/setting.ts';
 import { importedCopies, lostGroupNotes, withGroupCopies } from '../../firewall/group-copies.ts';
@@ -38,13 +40,15 @@ export const cardsPart: Part = {
     if (spec.nics?.some((nic) => 'filter' in nic)) upgrade.require('addressFilter');
     if (spec.nics?.some((nic) => 'firewall' in nic)) upgrade.require('firewall');
     if (hasDeviceLabels(spec)) upgrade.require('deviceLabel');
+    if (privateBridgesOf(spec).length > 0) upgrade.require('privateNetwork');
   },
   copy(spec, step) {
     const { origin } = step;
     const nics = spec.nics?.map((nic) => copiedCard(nic, step)) ?? [];
     const firewallGroups = importedCopies(spec);
     step.notes.push(...lostGroupNotes(spec, step.context.settings));
-    const isCutOff = nics.length === 0 && !keeps(origin, 'networks');
+    // The host makes the other checks, and has no way into a private network.
+    const isCutOff = origin === 'networkTest' || (nics.length === 0 && !keeps(origin, 'networks'));
     const checks = isCutOff ? spec.checks?.filter(isCommandCheck) : spec.checks;
     return {
       nics,
@@ -63,17 +67,27 @@ function withChangedCards(
   { context, vm, origin }: Step,
 ): VmSpec {
   const { nics: current = [], ...rest } = spec;
-  const setting = { ...cardSetting(context, spec, ip), isLenient: !needs(origin, 'cardFilter') };
-  const nics = changedNics(vm, current, changes, context.identities.owners.besides(vm), setting);
+  const isTest = origin === 'networkTest';
+  const setting = {
+    ...cardSetting(context, spec, ip, isTest),
+    isLenient: !needs(origin, 'cardFilter'),
+  };
+  const owners = isTest ? new Map() : context.identities.owners.besides(vm);
+  const nics = changedNics(vm, current, changes, owners, setting);
   return withGroupCopies<VmSpec>(nics.length === 0 ? rest : { ...spec, nics }, context.settings);
 }
 
-function copiedCard({ name, mac, ...nic }: Nic, { origin, options, notes }: CopyStep): NicRequest {
+function copiedCard(whole: Nic, { origin, options, notes }: CopyStep): NicRequest {
+  const { name, mac, ...nic } = whole;
   const { forwards, addresses, ...rest }: NicRequest = nic;
   let card: NicRequest = keeps(origin, 'networks')
     ? rest
     : { model: nic.model, ...securityOf(rest as CardSecurity) };
-  if (rest.bridge && options.bridge) card = { ...card, bridge: options.bridge };
+  if (rest.bridge && options.bridge) card = onBridge(card, options.bridge);
+  if (options.testNetwork !== undefined) {
+    const { vlan: _, ...untagged } = rest;
+    card = onBridge(untagged, testBridge(options.testNetwork, networkOf(whole)));
+  }
   if (keeps(origin, 'identity')) card = { ...card, mac };
   if (forwards && keeps(origin, 'forwards')) card = { ...card, forwards };
   else if (forwards) notes.push(`The ports that are forwarded to ${name} are not copied`);

@@ -12,6 +12,7 @@ import {
   roomOf,
   sizingOf,
 } from '../../../model/ha/footprint.ts';
+import { isPrivateBridge } from '../../../model/network/private-networks.ts';
 import { hasFeature } from '../../../model/older-releases.ts';
 import { counted } from '../../../model/text/counted.ts';
 import {
@@ -21,6 +22,7 @@ import {
   unmetText,
 } from '../../../model/vm/capabilities.ts';
 import { legacyHardware, newHardware, withCards, withCpu } from '../../../model/vm/hardware.ts';
+import { isBridged, type Nic } from '../../../model/vm/nic.ts';
 import { hardDisks, objectDisks, requirementsOf, type VmSpec } from '../../../model/vm/vm.ts';
 import {
   addressedBytes,
@@ -174,11 +176,17 @@ function withSpareNicPorts(spec: VmSpec, level: number): VmSpec {
 
 /** Throws if no host has all that the VM requires. Access to its storage may come and go, and is not checked. */
 function assertSomeHostCanRun(spec: VmSpec, hosts: Hosts): void {
-  const requires = requirementsOf({ ...spec, disks: objectDisks(spec.disks) });
+  // A private bridge may come only with the VM.
+  const isPrivate = (nic: Nic): boolean => isBridged(nic) && isPrivateBridge(nic.bridge);
+  const nics = spec.nics?.filter((nic) => !isPrivate(nic)) ?? [];
+  const all = requirementsOf({ ...spec, disks: objectDisks(spec.disks) });
+  const { bridges: own = [], bridgeMtus = {} } = requirementsOf({ ...spec, nics }) ?? {};
+  const requires = all && { ...all, bridges: own, bridgeMtus };
   if (hosts.some(({ offer }) => unmetRequirement(requires, offer) === null)) return;
   const online = hosts.filter(({ offer }) => offer !== undefined);
   const why = unmetText(requires, online) ?? 'no host that runs VMs is online';
-  const bridges = [...new Set(online.flatMap(({ offer }) => offer?.bridges ?? []))].sort();
+  const offered = new Set(online.flatMap(({ offer }) => offer?.bridges ?? []));
+  const bridges = [...offered].filter((one) => !isPrivateBridge(one)).sort();
   const existing =
     bridges.length === 0 ? 'No host has a bridge' : `Existing bridges: ${bridges.join(', ')}`;
   const lacks = (what: 'bridges' | 'vlanBridges'): boolean =>

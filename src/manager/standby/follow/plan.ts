@@ -17,6 +17,7 @@ import type { VmSpec } from '../../../model/vm/vm.ts';
 import type { RequestCheck } from '../../../schema/vm/vm-request-check.ts';
 import { planRestore } from '../../backup/restore/restore-plan.ts';
 import type { NicRequest } from '../../cards/nics.ts';
+import { onBridge } from '../../cards/private-cards.ts';
 import type { VmCopy } from '../../definition/copy.ts';
 import { checkDraft } from '../../definition/create.ts';
 import { withSettings } from '../../definition/parts/settings.ts';
@@ -78,12 +79,12 @@ function mappingTo(ownNics: readonly NicRequest[], nic: NicRequest): NicMapping 
 }
 
 function mappedNic(nic: NicRequest, { bridges = {}, vlans = {} }: NicMapping): NicRequest {
-  const { bridge, vlan: own = null, ...rest } = nic;
+  const { vlan: own = null, ...rest } = nic;
+  const { bridge } = nic;
   if (bridge === undefined) return nic;
   const { [own ?? 'none']: vlan = own } = vlans;
   return {
-    ...rest,
-    bridge: new Map(Object.entries(bridges)).get(bridge) ?? bridge,
+    ...onBridge(rest, new Map(Object.entries(bridges)).get(bridge) ?? bridge),
     ...(vlan !== null && { vlan }),
   };
 }

@@ -12,7 +12,7 @@ import { copyOf, namedAddress, ownershipOf, successorOf } from '../../records/ow
 import { repositoryNamed } from '../../repositories/resolving.ts';
 import type { ManagerContext } from '../../shared-context.ts';
 import { assertAccessible } from '../../vm/in-use.ts';
-import { selected } from './group.ts';
+import { selected } from './selection.ts';
 import { repositoriesOf } from './takeover-watch.ts';
 
 /** With an error, that VM cannot be demoted. */

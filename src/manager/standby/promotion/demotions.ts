@@ -20,6 +20,7 @@ import type { Task } from '../../../schema/tasks.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import type { RunBackup } from '../../backup/order.ts';
 import { endStaleLock } from '../../definition/template-mark.ts';
+import { Group, type Report, titleOf } from '../../group/group.ts';
 import {
   changeOwnership,
   copyOf,
@@ -37,7 +38,6 @@ import { requireRepositories } from '../../repositories/requests.ts';
 import { repositoryNamed } from '../../repositories/resolving.ts';
 import type { ManagerContext } from '../../shared-context.ts';
 import { demotionTargets } from './demotion-targets.ts';
-import { Group, type Report, titleOf } from './group.ts';
 import type { TakeoverWatch } from './takeover-watch.ts';
 
 interface Parts {

@@ -22,6 +22,7 @@ import type {
 import type { Task } from '../../../schema/tasks.ts';
 import type { VmView } from '../../../storage/api/storage.ts';
 import type { DefinedTask } from '../../dispatch/definition.ts';
+import { Group, type Report, titleOf } from '../../group/group.ts';
 import { emptyPoolHint } from '../../pools/supply.ts';
 import {
   changeOwnership,
@@ -40,7 +41,6 @@ import { requireRepositories } from '../../repositories/requests.ts';
 import type { ManagerContext } from '../../shared-context.ts';
 import { assertAccessible } from '../../vm/in-use.ts';
 import { leftBehind } from '../follow/gaps.ts';
-import { Group, type Report, selected, titleOf } from './group.ts';
 import {
   type Choice,
   chosenPoint,
@@ -50,6 +50,7 @@ import {
   planWithoutPoint,
 } from './plan.ts';
 import { type IsSchedule, takeOverSchedules } from './schedules.ts';
+import { selected } from './selection.ts';
 import { repositoriesOf, type TakeoverWatch } from './takeover-watch.ts';
 
 type Order = PromoteRequest['vms'][number];

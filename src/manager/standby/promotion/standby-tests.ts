@@ -12,13 +12,14 @@ import { CloneJob } from '../../clone/clone-job.ts';
 import { planCopy, type VmCopy } from '../../definition/copy.ts';
 import type { CopySource } from '../../definition/part.ts';
 import type { DefinedTask } from '../../dispatch/definition.ts';
+import { Group, type Report, titleOf } from '../../group/group.ts';
 import { testNotes } from '../../pools/supply.ts';
 import type { TemporaryMark } from '../../records/temporary.ts';
 import { refused } from '../../refused.ts';
 import type { ManagerContext } from '../../shared-context.ts';
 import { asTemporary, type TemporaryVms } from '../../temporary/temporary-vms.ts';
-import { Group, type Report, selected, titleOf } from './group.ts';
 import { chosenPoint, noPoint } from './plan.ts';
+import { selected } from './selection.ts';
 
 const defaultTimeoutMs = 600_000;
 
@@ -26,6 +27,8 @@ type CopyOrder = {
   readonly snapshot: string;
   readonly mark: TemporaryMark;
   readonly bridge: string | null;
+  /** See `CopyOptions`. */
+  readonly testNetwork?: string;
 };
 
 export class StandbyTests {
@@ -46,11 +49,16 @@ export class StandbyTests {
         title: `Copy standby VM ${name} for a test`,
         cancelRole: 'admin',
       }),
-      work(view, { snapshot, mark, bridge }, task) {
+      work(view, { snapshot, mark, bridge, testNetwork }, task) {
         const name = `test-${view.name.slice(0, 40)}-${context.random.id().slice(0, 6)}`;
         const options = { name, ...(bridge && { bridge }) };
-        const plan = (source: CopySource): VmCopy =>
-          asTemporary(planCopy(context, bridge ? 'bridgedTest' : 'test', source, options), mark);
+        const plan = (source: CopySource): VmCopy => {
+          const copy =
+            testNetwork !== undefined && source.spec.nics?.some(isBridged)
+              ? planCopy(context, 'networkTest', source, { name, testNetwork })
+              : planCopy(context, bridge ? 'bridgedTest' : 'test', source, options);
+          return asTemporary(copy, mark);
+        };
         return new CloneJob(context, { name, snapshot, keepTpm: true }, task, plan).run(view);
       },
     });
@@ -60,14 +68,17 @@ export class StandbyTests {
     const context = this.#context;
     const views = await selected(context, request);
     for (const { spec } of views) standbyOf(spec);
-    if (request.bridge !== undefined) this.#assertUnused(request.bridge);
+    const { bridge, privateNetwork = false, holdMs } = request;
+    if (privateNetwork && bridge !== undefined)
+      throw refused('bridge', 'it excludes privateNetwork');
+    if (privateNetwork) context.upgrade.require('privateNetwork');
+    if (bridge !== undefined) this.#assertUnused(bridge);
+    const order = { ...request, ...(privateNetwork && { testNetwork: context.random.id() }) };
     const spec = { kind: 'standby.test', title: titleOf('Test the failover of', views), user };
     return context.tasks.begin(spec, (task) =>
       this.#temporaryVms.during(task, async () => {
         const group = new Group(context, task, views);
-        const outcomes = await group.run((view, report) =>
-          this.#test(group, view, request, report),
-        );
+        const outcomes = await group.run((view, report) => this.#test(group, view, order, report));
         for (const { vm, name, backup, elapsedMs, error } of outcomes.vms) {
           const text = `Standby VM ${name} has ${error ? `failed its test: ${error.message}` : 'passed its test'}`;
           context.emit(
@@ -77,6 +88,7 @@ export class StandbyTests {
             { backup, elapsedMs },
           );
         }
+        await this.#temporaryVms.hold(task, outcomes, holdMs);
         return outcomes;
       }),
     );
@@ -96,11 +108,11 @@ export class StandbyTests {
   async #test(
     group: Group,
     view: VmView,
-    request: StandbyTestRequest,
+    request: StandbyTestRequest & Pick<CopyOrder, 'testNetwork'>,
     report: Report,
   ): Promise<void> {
     const { self, storage, views, timings } = this.#context;
-    const { bridge = null, timeoutMs = defaultTimeoutMs } = request;
+    const { bridge = null, timeoutMs = defaultTimeoutMs, testNetwork } = request;
     const { vm } = await group.limited(() => {
       const points = recoveryPoints(views.find(view.vm).spec).filter(
         ({ snapshot }) => snapshot !== null,
@@ -111,20 +123,17 @@ export class StandbyTests {
       group.step(`Copying ${view.name}`);
       const mark = { host: self, task: group.task.id };
       return group.follow(
-        this.#copy.startHere(view.vm, { snapshot: point.snapshot, mark, bridge }),
+        this.#copy.startHere(view.vm, {
+          snapshot: point.snapshot,
+          mark,
+          bridge,
+          ...(testNetwork && { testNetwork }),
+        }),
       );
     });
     report.notes.push(...testNotes(view.spec));
     await group.until(() => storage.vm(vm)?.lifecycle === 'ready', timings.changeTimeoutMs);
-    await group.awaitDependencies(view, () => true);
-    const bootMs = await this.#temporaryVms.boot(vm, group.task, timeoutMs);
-    const { spec, service } = views.again(vm);
-    const isServing = service?.state === 'serving';
-    const passed = isServing ? 'Its service checks passed' : 'Its guest answered';
-    report.notes.push(`${passed} ${Math.ceil(bootMs / 1000)} s after its start`);
-    const skipped =
-      view.spec.checks?.filter((check) => !isServing || !spec.checks?.includes(check)) ?? [];
-    if (skipped.length > 0)
-      report.notes.push(`${skipped.length} of its service checks could not be run`);
+    const bootMs = await this.#temporaryVms.bootInOrder(vm, group, view, timeoutMs);
+    report.notes.push(...this.#temporaryVms.bootNotes(vm, bootMs, view.spec.checks));
   }
 }

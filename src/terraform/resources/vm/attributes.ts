@@ -28,6 +28,11 @@ const request = adjusted(routeAttributes('POST /v1/vms', 'body'), {
     meaning:
       'A network card. Without labels, cards are told apart by `mac`, then by their network. Its `filter`, `addresses`, `floating`, `allow` and `firewall` change at once, and each is left alone until the block has it.',
   },
+  'nics.bridge': {
+    meaning:
+      'Linux bridge to attach to, such as the `bridge` of a `holdfast_private_network`. Give either this or `user`.',
+  },
+  'nics.privateNetwork': null,
   'nics.mac': chosen,
   'nics.label': chosen,
   'nics.firewall.groups': {

@@ -6,6 +6,7 @@ import { HoldfastError } from '../../../model/errors.ts';
 import { imagePrefix } from '../../../model/images/image.ts';
 import { limits } from '../../../model/limits.ts';
 import { isWithin } from '../../../model/network/address-range.ts';
+import { isPrivateBridge } from '../../../model/network/private-networks.ts';
 import { hasFeature } from '../../../model/older-releases.ts';
 import { sum } from '../../../model/primitives/totals.ts';
 import {
@@ -253,7 +254,10 @@ function existing<Request>(run: Run, request: Request): Request {
 
 function networkRefusals({ name, networks }: Values, config: Values): HoldfastError[] {
   if (!Array.isArray(networks) || hasUnknown(networks)) return [];
-  const refused = (cardsOf(config) as Nic[]).filter((card) => !allowsNetwork(networks, card));
+  // A project's own private networks are not in its list.
+  const refused = (cardsOf(config) as Nic[]).filter(
+    (card) => !isPrivateBridge(networkOf(card)) && !allowsNetwork(networks, card),
+  );
   return refused.map((card) =>
     notAllowed(String(name), `the network ${networkOf(card)}`, networks),
   );

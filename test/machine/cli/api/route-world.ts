@@ -47,6 +47,9 @@ export const fixedHints: Hints = {
   project: ['shop'],
   group: ['http'],
   orphan: ['http'],
+  network: ['backend'],
+  bridge: ['br0', 'hfn0123456789ab'],
+  privateNetwork: ['backend'],
   storage: ['ceph'],
   webhook: ['hook'],
   notification: [email.name],
@@ -95,6 +98,7 @@ const settingKinds = [
   ...(['deviceDrain', 'encryptedDevices', 'firewallGroup', 'devicePool', 'poolMembers'] as const),
   ...(['storage', 'defaultStorage', 'remoteAccess', 'user', 'userRole', 'userPassword'] as const),
   ...(['apiToken', 'timingProfile', 'secondPath', 'email', 'project', 'projectGrant'] as const),
+  'privateNetwork',
 ];
 
 export class RouteWorld {
@@ -255,6 +259,12 @@ export class RouteWorld {
     if (manager.email.list().length === 0) await local('POST', '/v1/email-notifications', email);
     if (manager.projects.stored('shop') === null)
       await local('POST', '/v1/projects', { name: 'shop' });
+    if (
+      (await settle(this.cluster, manager.privateNetworks.list())).every(
+        ({ name }) => name !== 'backend',
+      )
+    )
+      await local('POST', '/v1/private-networks', { name: 'backend' });
     if (manager.firewall.list().every(({ name }) => name !== 'http'))
       await local('POST', '/v1/firewall-groups', { name: 'http' });
     const { settings } = this.cluster.machine('host-1').host!;

@@ -60,6 +60,9 @@ export const races: readonly Race[] = [
   both(['PATCH /v1/firewall-groups/:group', { addRule }], undefined, { rules: [{}, {}] }),
   one(['DELETE /v1/firewall-groups/:group']),
 
+  one(['POST /v1/private-networks', { name }]),
+  one(['DELETE /v1/private-networks/:network']),
+
   one(['POST /v1/device-pools', { name, bus: 'pci' }]),
   both(
     ['PATCH /v1/device-pools/:pool', { description: 'a' }],

@@ -26,6 +26,7 @@ const nothing: Aim = {
   after: 'no-vm',
   group: 'no-group',
   pool: 'no-pool',
+  network: 'no-network',
 };
 
 /** Gives the other project a running VM with a past, and a removed one whose name the member's VM now has. */
@@ -40,6 +41,7 @@ async function furnish({ manager, addVm, runVm, ended, cluster }: World) {
   await manager.firewall.create({ name: 'common' });
   await manager.pools.create({ name: 'secret-pool', bus: 'pci' });
   await manager.firewall.create({ name: 'secret-group', project });
+  await manager.privateNetworks.create({ name: 'secret-net', project });
   const nics = [{ bridge: 'br1', firewall: { groups: ['common', 'secret-group'] } }];
   await runVm('secret-db', 'host-2', { project, nics });
   await addVm('secret-moved', { project, nics });
@@ -80,6 +82,7 @@ async function furnish({ manager, addVm, runVm, ended, cluster }: World) {
     after: 'secret-db',
     group: 'secret-group',
     pool: 'secret-pool',
+    network: 'secret-net',
   };
   const aims: Aim[] = [
     byName,
@@ -186,7 +189,7 @@ it('finds no access to another project and no trace of it, unless a check is rem
   // `why` names other VMs only while memory is short, and `run` needs a job: members.test.ts has those cases.
   // firewall.test.ts has those of a group that both projects use.
   for (const [name, filter] of Object.entries(replyFilters)) {
-    if (filter !== null && !/\/(why|run|:group|:pool|adopt)$/.test(name))
+    if (filter !== null && !/\/(why|run|:group|:pool|:network|adopt)$/.test(name))
       await plant(replyFilters, name, null, ({ key }) => key === name);
   }
   await plant(
@@ -217,6 +220,7 @@ it('finds no access to another project and no trace of it, unless a check is rem
     image: 'GET /v1/images/:image',
     firewallGroup: 'GET /v1/firewall-groups/:group',
     devicePool: 'GET /v1/device-pools/:pool',
+    privateNetwork: 'GET /v1/private-networks/:network',
   })) {
     await plant(requestChecks, mark, null, ({ key }) => key === route);
   }

@@ -50,6 +50,7 @@ const plain: Readonly<Record<string, string>> = {
   'PUT /v1/vms/:vm/backup-schedules/:schedule': 'calendar verify',
   'GET /v1/backups/:backup/files': '?path ?after',
   'GET /v1/backups/:backup/files/content': '?path',
+  'POST /v1/private-networks': 'name',
   'POST /v1/firewall-groups': `name ${rule('rules')}`,
   'PATCH /v1/firewall-groups/:group': `name ${rule('rules')} ${rule('addRule.rule')}`,
   'POST /v1/vms/:vm/firewall-orphans/:orphan/adopt': ':orphan group',

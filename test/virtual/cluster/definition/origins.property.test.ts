@@ -9,7 +9,7 @@ import { addPool } from '../../../support/device-pools.ts';
 import { seedCount } from '../../../support/effort.ts';
 import { SeededRandom } from '../../../support/seeded-random.ts';
 import { type Site, SitePair } from '../standby/site-pair.ts';
-import { kindsOfCopy, promised, settingsOf } from './promises.ts';
+import { kindsOfCopy, promised, settingsOf, testNetworks } from './promises.ts';
 import { RandomVm, settingSamples } from './random-vm.ts';
 
 const repository = 'shared';
@@ -118,6 +118,16 @@ it.each(seeds)('each copy keeps what the manual says, seed %d', async (seed) => 
       .result(backupTests.start({ repository, backup: backup.id, timeoutMs }, null))
       .catch(String),
   );
+  // Beside the original, whose identity it keeps. Without a bridged card, it is an ordinary test.
+  const isJoined = source.spec.nics?.some((card) => 'bridge' in card);
+  const group = { repository, backups: [backup.id], timeoutMs };
+  await copy(
+    isJoined ? 'Test on private networks' : 'Test',
+    first,
+    () => first.result(first.manager.backupTests.startGroup(group, null)),
+    { bridge: isJoined ? testNetworks : '' },
+  );
+  expect(first.manager.vms().filter(({ name }) => name.startsWith('test-'))).toEqual([]);
   const standby = await copy('Standby', second, () =>
     second.result(standbys.add({ vm: 'web', repository }, null)),
   );
@@ -158,5 +168,5 @@ it('adds a card to a VM whose boot order is left from before it got a boot image
 
 it('draws every setting, and knows every kind of copy', () => {
   expect(settingSamples.flatMap(Object.keys)).toEqual(expect.arrayContaining([...settingKeys]));
-  expect(kindsOfCopy).toHaveLength(9);
+  expect(kindsOfCopy).toHaveLength(10);
 });

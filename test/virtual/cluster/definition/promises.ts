@@ -44,6 +44,9 @@ export function settingsOf({ id, spec }) {
   };
 }
 
+/** In place of the name of a bridge. */
+export const testNetworks = 'the networks of the test';
+
 const withCards = (vm, change) => ({ ...vm, nics: vm.nics.map(change) });
 
 /** By the row of the table. */
@@ -64,12 +67,25 @@ const dropping = {
   }),
   'Forwarded ports': (vm) => withCards(vm, (card) => without(card, 'forwards')),
   Networks(vm, bridge) {
+    const isPrivate = bridge === testNetworks;
     const nics = vm.nics
       .filter((card) => bridge && card.bridge)
-      .map((card) => ({ ...without(card, 'vlan', 'mtu', 'queues', 'label'), bridge }));
-    const checks = vm.checks?.filter((check) => nics.length > 0 || check.startsWith('exec:'));
+      .map((card) =>
+        isPrivate
+          ? { ...without(card, 'vlan'), bridge: expect.stringMatching(/^hft/) }
+          : { ...without(card, 'vlan', 'mtu', 'queues', 'label'), bridge },
+      );
+    const checks = vm.checks?.filter(
+      (check) => (nics.length > 0 && !isPrivate) || check.startsWith('exec:'),
+    );
     const bootOrder = vm.bootOrder.filter((device) => !/^(net|nic)/.test(device));
-    return { ...vm, nics, checks, bootOrder, description: expect.stringContaining('task') };
+    return {
+      ...without(vm, 'removalLock'),
+      nics,
+      checks,
+      bootOrder,
+      description: expect.stringContaining('task'),
+    };
   },
   Groups: (vm) => without(vm, 'separate', 'separateRequired', 'together'),
 };

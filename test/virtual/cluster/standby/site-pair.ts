@@ -130,6 +130,11 @@ export class SitePair {
         added: [...backups].flatMap(([id, { backup }]) => (known.includes(id) ? [] : backup)),
         removed: [],
       }),
+      list: async () => ({
+        repository: { id: 'r1', encrypted: false },
+        backups: [...backups.values()].map(({ backup }) => backup),
+        unreadable: [],
+      }),
       read: async (_at, id) => backups.get(id)!,
       holding: (_at, _backups, work) => work(),
       restore: () => jobOf(Promise.resolve(null)),

@@ -34,6 +34,7 @@ import { askToRemoveBackup, OpenDialog, PruneDialog } from './backup-dialogs.tsx
 import { type RepositoryForm, repositoryKeys } from './backup-values.ts';
 import { CopyDialog } from './copy/copy-dialog.tsx';
 import { FilesDialog } from './files-dialog.tsx';
+import { GroupTestDialog } from './group-test-dialog.tsx';
 import { RestoreAllDialog } from './restore/restore-all.tsx';
 import { RestoreDialog } from './restore/restore-dialog.tsx';
 import { TestDialog } from './test-dialog.tsx';
@@ -181,6 +182,14 @@ export function Repository(props: { at: RepositoryForm; vm?: VmReply; more?: Com
               dialog={<RestoreAllDialog at={at} backups={backups} />}
             >
               Restore all
+            </DialogButton>
+          )}
+          {!vm && (
+            <DialogButton
+              icon={MonitorCheck}
+              dialog={<GroupTestDialog at={at} backups={backups} />}
+            >
+              Test together
             </DialogButton>
           )}
           <DialogButton icon={Scissors} dialog={<PruneDialog vm={vm} at={at} />}>

@@ -2,12 +2,10 @@
 
 import { ArrowDownToLine, ArrowUpFromLine, MonitorCheck } from 'lucide-preact';
 import { forcedWarning, lossText, missingText } from '../../../../src/model/standby/loss-text.ts';
-import type { Outcomes, PlanRequest } from '../../../../src/schema/standby/promotion.ts';
+import type { PlanRequest } from '../../../../src/schema/standby/promotion.ts';
 import type { StandbyReply } from '../../../../src/schema/standby/standbys.ts';
-import type { TaskReply } from '../../../../src/schema/tasks.ts';
 import { call } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
-import { resultOf } from '../../api/task.ts';
 import { confirm, Dialog } from '../../components/dialog.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
 import {
@@ -19,8 +17,8 @@ import {
   TextField,
   useForm,
 } from '../../components/fields.tsx';
-import { toast, toastError } from '../../components/toast.tsx';
-import { formatDuration, formatTime, plural } from '../../format.ts';
+import { formatTime, plural } from '../../format.ts';
+import { HoldField, reportOutcomes } from '../vms/outcomes.tsx';
 
 interface Props {
   readonly standbys: readonly StandbyReply[];
@@ -29,8 +27,6 @@ interface Props {
 /** `vms` is `all`, `tag TAG` or `vm ID`. */
 const everything = { vms: 'all', backup: '' };
 type Choice = typeof everything;
-
-const maxRemarks = 8;
 
 function vmOptions(
   vms: readonly Pick<StandbyReply, 'vm' | 'name' | 'tags'>[],
@@ -48,23 +44,6 @@ function requestOf({ vms, backup }: Choice): PlanRequest {
   const [kind, value = ''] = vms.split(' ');
   if (kind === 'vm') return { vms: [value], ...(backup && { backup }) };
   return kind === 'tag' ? { tag: value } : { all: true };
-}
-
-function report(begun: TaskReply<Outcomes>, success: string): void {
-  toast(`${begun.title}: the task has begun`);
-  resultOf(begun).then(({ vms }) => {
-    const errors = vms.flatMap(({ name, error }) =>
-      error ? `${name}: ${error.message}. ${error.todo}` : [],
-    );
-    const notes = vms.flatMap((one) => one.notes.map((note) => `${one.name}: ${note}.`));
-    const time = formatDuration(vms.at(-1)?.elapsedMs ?? 0);
-    const text = `${vms.length - errors.length} of ${plural(vms.length, 'VM')} ${success} after ${time}`;
-    toast(
-      text,
-      errors.length > 0 ? 'danger' : 'good',
-      [...errors, ...notes].slice(0, maxRemarks).join(' '),
-    );
-  }, toastError);
 }
 
 function ChoiceFields({ standbys, value, onChange }: Props & Bound<Choice>) {
@@ -92,20 +71,34 @@ function ChoiceFields({ standbys, value, onChange }: Props & Bound<Choice>) {
 }
 
 function TestDialog({ standbys }: Props) {
-  const [{ choice, bridge }, bind] = useForm({ choice: everything, bridge: '' });
-  const body = { ...requestOf(choice), ...(bridge && { bridge }) };
+  const [{ choice, privateNetwork, bridge, hold }, bind] = useForm({
+    choice: everything,
+    privateNetwork: false,
+    bridge: '',
+    hold: '',
+  });
+  const network = privateNetwork ? { privateNetwork } : bridge && { bridge };
+  const body = { ...requestOf(choice), ...network, ...(hold && { holdMs: Number(hold) * 60_000 }) };
   const test = async (): Promise<void> =>
-    report(await call('POST /v1/standbys/test', { body }), 'passed');
+    reportOutcomes(await call('POST /v1/standbys/test', { body }), 'passed');
   return (
     <Dialog title="Test the failover" submitLabel="Test" onSubmit={test}>
       <p>Temporary copies boot in their start order, and are removed again.</p>
       <ChoiceFields standbys={standbys} {...bind('choice')} />
-      <TextField
-        label="Isolated bridge"
-        placeholder="No network"
-        hint="The copies reach each other on it. It must not lead to production."
-        {...bind('bridge')}
+      <CheckField
+        label="Private networks"
+        hint="The copies keep their MAC and IP addresses, and reach only each other."
+        {...bind('privateNetwork')}
       />
+      {!privateNetwork && (
+        <TextField
+          label="Isolated bridge"
+          placeholder="No network"
+          hint="The copies reach each other on it. It must not lead to production."
+          {...bind('bridge')}
+        />
+      )}
+      <HoldField {...bind('hold')} />
     </Dialog>
   );
 }
@@ -143,7 +136,7 @@ async function askToPromote(body: PlanRequest, start: boolean): Promise<void> {
     isDestructive: plans.some(({ lossMs }) => lossMs !== 0),
     ...(isForced && { typeToConfirm: 'force' }),
     run: async () =>
-      report(await call('POST /v1/standbys/promote', { body: { vms, start } }), 'promoted'),
+      reportOutcomes(await call('POST /v1/standbys/promote', { body: { vms, start } }), 'promoted'),
   });
 }
 
@@ -176,7 +169,9 @@ function DemoteDialog() {
       submitLabel="Shut down and demote"
       isDestructive
       disabledReason={vms === '' ? 'Choose the VMs first.' : null}
-      onSubmit={async () => report(await call('POST /v1/standbys/demote', { body }), 'demoted')}
+      onSubmit={async () =>
+        reportOutcomes(await call('POST /v1/standbys/demote', { body }), 'demoted')
+      }
     >
       <p>
         They are shut down, get a last backup, and become standby VMs. Then promote them in the

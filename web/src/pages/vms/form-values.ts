@@ -1,6 +1,7 @@
 // Between the texts of a VM's form and the API. A change keeps whatever the form does not show.
 
 import { securityOf } from '../../../../src/model/network/card-security.ts';
+import { isPrivateBridge } from '../../../../src/model/network/private-networks.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import type { VmChangeBody } from '../../../../src/schema/vm/vm-change.ts';
 import type { VmRequestBody } from '../../../../src/schema/vm/vm-request.ts';
@@ -49,7 +50,10 @@ export const cardsOf = (nics: readonly Nic[]): Card[] => nics.map(cardOf);
 
 function attachment({ network, vlan }: Card) {
   if (network === userNetwork) return { user: true };
-  return { bridge: network, ...(vlan === '' ? {} : { vlan: Number(vlan) }) };
+  return {
+    bridge: network,
+    ...(vlan === '' || isPrivateBridge(network) ? {} : { vlan: Number(vlan) }),
+  };
 }
 
 export function cardRequest(card: Card, demands: Demands) {

@@ -2,9 +2,11 @@
 
 import { Fragment } from 'preact';
 import { type CardSecurity, hasSecurity } from '../../../../src/model/network/card-security.ts';
+import { isPrivateBridge } from '../../../../src/model/network/private-networks.ts';
 import { vmSettings } from '../../../../src/model/vm/settings/table.ts';
 import type { VmReply } from '../../../../src/schema/vm/vm.ts';
 import { cluster } from '../../api/live.ts';
+import { useResource } from '../../api/resource.ts';
 import {
   type Bound,
   binder,
@@ -66,16 +68,28 @@ export function SettingsFields({ value, onChange }: Bound<Settings>) {
   );
 }
 
-export const knownBridges = (): string[] => [
-  ...new Set(cluster.value?.hosts.flatMap((host) => host.capabilities?.bridges ?? [])),
-];
+/** Without those of private networks. */
+export const knownBridges = (): string[] =>
+  [...new Set(cluster.value?.hosts.flatMap((host) => host.capabilities?.bridges ?? []))].filter(
+    (name) => !isPrivateBridge(name),
+  );
 
 const isBridge = (network: string): boolean => network !== '' && network !== userNetwork;
 
-export const networkOptions = (bridges: readonly string[]): Option<string>[] => [
-  ...bridges.map((name) => ({ value: name, label: `Bridge ${name}` })),
-  { value: userNetwork, label: 'User-mode network (NAT)' },
-];
+export const hasVlans = (network: string): boolean =>
+  isBridge(network) && !isPrivateBridge(network);
+
+/** These bridges, and the private networks. */
+export function useNetworkOptions(bridges: readonly string[]): Option<string>[] {
+  const { data = [] } = useResource('GET /v1/private-networks', { everyMs: Infinity });
+  const own = data.filter(({ kind, bridge }) => kind === 'defined' || bridges.includes(bridge));
+  const others = bridges.filter((name) => own.every(({ bridge }) => bridge !== name));
+  return [
+    ...others.map((name) => ({ value: name, label: `Bridge ${name}` })),
+    ...own.map(({ name, bridge }) => ({ value: bridge, label: `Private network ${name}` })),
+    { value: userNetwork, label: 'User-mode network (NAT)' },
+  ];
+}
 
 export function VlanField(props: Bound<string> & { label: string }) {
   return <NumberField min={1} max={4094} placeholder="None" {...props} />;
@@ -93,7 +107,7 @@ export function CardFields({ value, onChange, context, demands, present = [] }: 
   const canAdd = value.at(-1)?.network !== '';
   const rows: readonly Card[] = canAdd ? [...value, { network: '', vlan: '' }] : value;
   const bridges = [...new Set([...knownBridges(), ...value.map(({ network }) => network)])];
-  const options = [{ value: '', label: 'None' }, ...networkOptions(bridges.filter(isBridge))];
+  const options = [{ value: '', label: 'None' }, ...useNetworkOptions(bridges.filter(isBridge))];
   return (
     <>
       {rows.map((card, at) => {
@@ -106,7 +120,7 @@ export function CardFields({ value, onChange, context, demands, present = [] }: 
                 options={options}
                 {...bind('network')}
               />
-              {isBridge(card.network) && (
+              {hasVlans(card.network) && (
                 <VlanField label={`VLAN of card ${at + 1}`} {...bind('vlan')} />
               )}
             </div>

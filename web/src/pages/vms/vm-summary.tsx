@@ -67,7 +67,8 @@ function diskText(disk: VmReply['spec']['disks'][number]): string {
 function cardText(nic: NonNullable<VmReply['spec']['nics']>[number]): string {
   const { bridge = 'user network', vlan, mac, filter, firewall } = nic;
   const filterText = filter && `${filter.toUpperCase()} filter`;
-  const parts = [bridge, vlan && `VLAN ${vlan}`, mac, filterText, firewall && 'firewall'];
+  const network = nic.privateNetwork ? `private network ${nic.privateNetwork}` : bridge;
+  const parts = [network, vlan && `VLAN ${vlan}`, mac, filterText, firewall && 'firewall'];
   return parts.filter(Boolean).join(', ');
 }
 

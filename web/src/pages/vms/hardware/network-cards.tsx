@@ -2,7 +2,7 @@
 
 import { Plus, Trash2 } from 'lucide-preact';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
-import { call } from '../../../api/client.ts';
+import { call, path } from '../../../api/client.ts';
 import { refusal } from '../../../api/session.ts';
 import { Button } from '../../../components/button.tsx';
 import { confirm, Dialog } from '../../../components/dialog.tsx';
@@ -16,12 +16,13 @@ import { FoldedSecurity } from '../../firewall/card/folded-security.tsx';
 import { securityFormOf } from '../../firewall/card/security-values.ts';
 import { reportChange } from '../change-report.ts';
 import { cardRequest, userNetwork } from '../form-values.ts';
-import { knownBridges, networkOptions, VlanField } from '../settings-fields.tsx';
+import { hasVlans, knownBridges, useNetworkOptions, VlanField } from '../settings-fields.tsx';
 
 type Nic = NonNullable<VmReply['spec']['nics']>[number];
 
 function AddCardDialog({ vm }: { vm: VmReply }) {
   const bridges = knownBridges();
+  const networks = useNetworkOptions(bridges);
   const [form, bind] = useForm({
     network: bridges[0] ?? userNetwork,
     vlan: '',
@@ -50,8 +51,8 @@ function AddCardDialog({ vm }: { vm: VmReply }) {
       onSubmit={add}
     >
       <div class="grid fields">
-        <SelectField label="Network" options={networkOptions(bridges)} {...bind('network')} />
-        {!isUser && <VlanField label="VLAN" {...bind('vlan')} />}
+        <SelectField label="Network" options={networks} {...bind('network')} />
+        {hasVlans(form.network) && <VlanField label="VLAN" {...bind('vlan')} />}
       </div>
       <div class="grid fields">
         <SelectField
@@ -100,7 +101,12 @@ export function NetworkCards({ vm }: { vm: VmReply }) {
     },
     {
       header: 'Network',
-      cell: ({ bridge = 'User-mode network', vlan }) => `${bridge}${vlan ? `, VLAN ${vlan}` : ''}`,
+      cell: ({ bridge = 'User-mode network', vlan, privateNetwork }) =>
+        privateNetwork ? (
+          <a href={path`/private-networks/${bridge}`}>{privateNetwork}</a>
+        ) : (
+          `${bridge}${vlan ? `, VLAN ${vlan}` : ''}`
+        ),
     },
     { header: 'Model', secondary: true, cell: ({ model }) => model },
     { header: 'MAC address', secondary: true, cell: ({ mac }) => <span class="mono">{mac}</span> },

@@ -1,18 +1,16 @@
 // One task for several VMs, which keeps to their start order. The failure of one VM does not stop the others.
 
-import { haLimits } from '../../../ha/limits.ts';
-import { asHoldfastError, errorData, HoldfastError } from '../../../model/errors.ts';
-import type { VmId } from '../../../model/ids.ts';
-import { Semaphore } from '../../../model/primitives/semaphore.ts';
-import type { RecoveryPoint } from '../../../model/vm/standby-mark.ts';
-import { restartPriorities } from '../../../model/vm/vm.ts';
-import { flatMapOf, inSlices } from '../../../ports/slices.ts';
-import type { Outcome, Outcomes, PlanRequest } from '../../../schema/standby/promotion.ts';
-import type { VmView } from '../../../storage/api/storage.ts';
-import { type StopSlot, stopSlots } from '../../maintenance/stop-order.ts';
-import { refused } from '../../refused.ts';
-import type { ManagerContext } from '../../shared-context.ts';
-import type { StartedTask, TaskControl } from '../../tasks/registry.ts';
+import { haLimits } from '../../ha/limits.ts';
+import { asHoldfastError, errorData } from '../../model/errors.ts';
+import type { VmId } from '../../model/ids.ts';
+import { Semaphore } from '../../model/primitives/semaphore.ts';
+import type { RecoveryPoint } from '../../model/vm/standby-mark.ts';
+import { restartPriorities, type VmSpec } from '../../model/vm/vm.ts';
+import type { Outcome, Outcomes } from '../../schema/standby/promotion.ts';
+import type { VmView } from '../../storage/api/storage.ts';
+import { type StopSlot, stopSlots } from '../maintenance/stop-order.ts';
+import type { ManagerContext } from '../shared-context.ts';
+import type { StartedTask, TaskControl } from '../tasks/registry.ts';
 
 /** For the steps that need a backup worker, or read whole disks. */
 const stepsAtOnce = 4;
@@ -22,47 +20,30 @@ export interface Report {
   readonly notes: string[];
 }
 
-/** `applies` filters only what `tag` and `all` select, and `kind` names those VMs. */
-export async function selected(
-  { storage, views, upgrade, clock }: ManagerContext,
-  { vms, tag, all }: Pick<PlanRequest, 'vms' | 'tag' | 'all'>,
-  kind = 'standby VM',
-  applies = (view: VmView): boolean => view.spec.standby !== undefined,
-): Promise<VmView[]> {
-  upgrade.require('standbyVm');
-  if ([vms, tag, all].filter(Boolean).length !== 1)
-    throw refused('vms', 'expected one of vms, tag and all');
-  await storage.caughtUp();
-  const ids = new Set(vms?.map((name) => views.find(name).vm) ?? storage.vmIds());
-  const isWanted = (view: VmView): boolean =>
-    view.lifecycle === 'ready' &&
-    applies(view) &&
-    (tag === undefined || view.spec.tags?.includes(tag) === true);
-  const finding = flatMapOf(ids, (vm) => {
-    const view = storage.vm(vm);
-    return view !== null && (vms !== undefined || isWanted(view)) ? [view] : [];
-  });
-  const found = await inSlices(clock, finding);
-  const rank = ({ spec }: VmView): number => restartPriorities.indexOf(spec.priority ?? 'medium');
-  if (found.length > 0)
-    return found.sort((a, b) => rank(a) - rank(b) || (a.name < b.name ? -1 : 1));
-  const tagged = tag === undefined ? '' : ` with the tag ${tag}`;
-  throw new HoldfastError('unknown-vm', `There is no ${kind}${tagged}`);
-}
+/** A VM, or what a backup has of one. */
+export type Member = Pick<VmView, 'vm' | 'name'> & {
+  readonly spec: Pick<VmSpec, 'after' | 'priority'>;
+};
 
-export function titleOf(verb: string, views: readonly VmView[]): string {
+/** The highest priority has the lowest rank. */
+export const rankOf = ({ spec }: Member): number =>
+  restartPriorities.indexOf(spec.priority ?? 'medium');
+
+export function titleOf(verb: string, views: readonly Member[]): string {
   return `${verb} ${views.length === 1 ? `VM ${views[0]?.name}` : `${views.length} VMs`}`;
 }
 
-export class Group {
+export class Group<Vm extends Member = VmView> {
   readonly task: TaskControl;
   readonly #context: ManagerContext;
-  readonly #views: readonly VmView[];
+  readonly #views: readonly Vm[];
   readonly #slots: ReadonlyMap<VmId, StopSlot>;
   readonly #outcomes = new Map<VmId, Outcome>();
+  readonly #started = new Set<VmId>();
+  readonly #ranks = new Map<VmId, number>();
   readonly #steps = new Semaphore(stepsAtOnce);
 
-  constructor(context: ManagerContext, task: TaskControl, views: readonly VmView[]) {
+  constructor(context: ManagerContext, task: TaskControl, views: readonly Vm[]) {
     this.#context = context;
     this.task = task;
     this.#views = views;
@@ -70,12 +51,18 @@ export class Group {
       views.map(({ vm, name, spec }) => ({ vm, name, after: spec.after ?? [] })),
       0,
     );
+    // What another VM starts after has at least that VM's priority, or the two would wait for each other.
+    const own = new Map(views.map((view) => [view.vm, rankOf(view)]));
+    for (const [vm, { dependants }] of [...this.#slots].reverse()) {
+      const inherited = dependants.flatMap((other) => this.#ranks.get(other) ?? []);
+      this.#ranks.set(vm, Math.min(own.get(vm) ?? 0, ...inherited));
+    }
   }
 
-  async run(work: (view: VmView, report: Report) => Promise<void>): Promise<Outcomes> {
+  async run(work: (view: Vm, report: Report) => Promise<void>): Promise<Outcomes> {
     const { clock } = this.#context;
     const begunAtMs = clock.now();
-    const runOne = async (view: VmView): Promise<void> => {
+    const runOne = async (view: Vm): Promise<void> => {
       const { vm, name } = view;
       const report: Report = { point: null, notes: [] };
       const failure = await work(view, report).then(
@@ -133,7 +120,7 @@ export class Group {
   }
 
   /** Waits until the VMs after which this one starts have failed, or are done and ready. */
-  async awaitDependencies({ vm }: VmView, isReady: (other: VmId) => boolean): Promise<void> {
+  async awaitDependencies({ vm }: Vm, isReady: (other: VmId) => boolean): Promise<void> {
     const others = [...this.#slots].flatMap(([other, { dependants }]) =>
       dependants.includes(vm) ? other : [],
     );
@@ -142,8 +129,17 @@ export class Group {
     await this.until(() => started.every(isReady), haLimits.dependencyMs);
   }
 
+  /** Waits until all VMs of a higher priority have been started, or have failed. Resolves with the function that says
+   * that this one has been started. */
+  async awaitPriority({ vm }: Vm): Promise<() => void> {
+    const rank = this.#ranks.get(vm) ?? 0;
+    const higher = [...this.#ranks].flatMap(([other, its]) => (its < rank ? other : []));
+    await this.until(() => higher.every((it) => this.#started.has(it) || this.#outcomes.has(it)));
+    return () => void this.#started.add(vm);
+  }
+
   /** Waits until the VMs that start after this one are off, or have failed. */
-  async awaitDependants({ vm }: VmView): Promise<void> {
+  async awaitDependants({ vm }: Vm): Promise<void> {
     const { storage, views } = this.#context;
     const isOff = (other: VmId): boolean => {
       const view = storage.vm(other);
