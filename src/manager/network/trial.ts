@@ -61,6 +61,8 @@ export async function tryChange(
     to: wanted,
   });
   if (!control.isWanted()) return notKept(null);
+  const filled = isHarmless || order.allowDowntime ? null : whyNotEmpty(context);
+  if (filled !== null) return notKept(`${self} has not tried the change, because ${filled}`);
   const limitMs = trialLimitMs(timings);
   const endMs = clock.now() + ownShare * limitMs;
   let why: string | null;
@@ -82,6 +84,13 @@ export async function tryChange(
     problem: null,
     warnings: silent.map(({ text }) => `does not reach ${text}`),
   };
+}
+
+/** The host was emptied, but looking and listening have taken time since. */
+function whyNotEmpty({ self, settings, runner }: HostContext): string | null {
+  if (settings.get('maintenance', self) === null) return 'its maintenance was ended';
+  const guest = runner.running().find(({ state }) => state === 'running');
+  return guest === undefined ? null : `VM ${guest.name} has come to it`;
 }
 
 /** Null once a single round has heard everything, or when the change is no longer wanted. */

@@ -210,6 +210,24 @@ it('rolls back when it is cancelled', async () => {
   expectUnharmed();
 });
 
+it('begins no trial on a host whose maintenance was ended after it was emptied', async () => {
+  const { cluster, bonded, begin, settled, uplinks, expectUnharmed } = await started();
+  await begin({ file: bonded('eno3') });
+  const { events } = cluster.machine('host-2');
+  await cluster.until(
+    () => events.some(({ details }) => details?.['step'] === 'trying'),
+    60_000,
+    10,
+  );
+  await cluster.wait(cluster.at(2).maintenance.set('host-2', { on: false }));
+  expect(await settled()).toMatchObject({
+    state: 'failed',
+    problem: 'host-2 has not tried the change, because its maintenance was ended',
+  });
+  expect(uplinks()).toEqual(['eno1', 'eno1', 'eno1']);
+  expectUnharmed();
+});
+
 it('does only what its plan has shown', async () => {
   const { cluster, networks, at, fileWith, begin, settled } = await started();
   const file = fileWith({ vlans: [20] });
