@@ -10,6 +10,8 @@ export const tracedEvents: ReadonlySet<unknown> = new Set<EventType>([
   'host.quarantineEnded',
   'host.networkFailed',
   'host.networkRestored',
+  'network.step',
+  'network.failed',
   'vm.evacuating',
   'vm.ready',
   'vm.silent',

@@ -1,7 +1,9 @@
-// Steps in which an administrator creates a project, runs a backup job or a drill, or updates the cluster.
+// Steps in which an administrator creates a project, runs a backup job or a drill, updates the cluster, or changes the hosts'
+// networks.
 
 import type { Manager } from '../../manager/api.ts';
 import type { DrillKind } from '../../model/ha/drill.ts';
+import { vlanLimits } from '../../model/network/vlan-ranges.ts';
 import { integer, label } from '../fields.ts';
 import { at, itsHost, simulatorStep } from './definition.ts';
 import { flag, host, key, named, optional, size, via, vm, word } from './keys.ts';
@@ -13,6 +15,25 @@ async function drill({ drills }: Manager, kind: DrillKind, name: string): Promis
   const guests = (await drills.plan({ kind, name })).guests.map(({ vm }) => vm);
   await drills.start({ kind, name, guests, timeoutMs: drillTimeoutMs }, null);
   return 'the drill has begun';
+}
+
+/** The ports of a simulated machine, of which eno3 leads nowhere. */
+const bondPorts = { bond: ['eno1', 'eno2'], wrongBond: ['eno3'] } as const;
+const networkTexts = {
+  addVlan: "adds a VLAN to the hosts' networks",
+  bond: 'gives the hosts a bond',
+  wrongBond: 'gives the hosts a bond that leads nowhere',
+  cancel: "cancels the change of the hosts' networks",
+};
+
+/** The hosts' present file, with a bond of these ports below the bridge. */
+async function bonded({ hostNetworks }: Manager, ports: readonly string[]) {
+  const { interfaces = {}, hosts } = await hostNetworks.file();
+  const bond0 = { type: 'bond', ports } as const;
+  const changed = Object.entries(hosts).map(
+    ([name, own]) => [name, { ...own, bond0, br0: { ...own['br0'], uplink: 'bond0' } }] as const,
+  );
+  return { interfaces, hosts: Object.fromEntries(changed) };
 }
 
 export const administrationSteps = {
@@ -58,5 +79,27 @@ export const administrationSteps = {
     text: ({ action, via }) => `an administrator ${action}s the cluster update${at(via)}`,
     request: async ({ action, allowDowntime }, { update }) =>
       `it is ${(await update[action](allowDowntime ? { allowDowntime } : {})).state}`,
+  }),
+  changeNetwork: simulatorStep({
+    keys: {
+      action: word('addVlan', 'bond', 'wrongBond', 'cancel'),
+      vlan: optional(key(integer(vlanLimits.first, vlanLimits.last))),
+      allowDowntime: flag,
+      via,
+    },
+    problem: ({ action, vlan }) =>
+      (action === 'addVlan') === (vlan === undefined)
+        ? { text: 'addVlan needs the key vlan, and no other change takes it' }
+        : null,
+    text: ({ action, via }) => `an administrator ${networkTexts[action]}${at(via)}`,
+    async request({ action, vlan, allowDowntime = false }, manager) {
+      const { hostNetworks } = manager;
+      if (action === 'cancel') return `it is ${(await hostNetworks.cancel()).state}`;
+      const wanted =
+        action === 'addVlan'
+          ? { vlans: { bridge: 'br0', add: [vlan as number] } }
+          : { file: await bonded(manager, bondPorts[action]) };
+      return `it is ${(await hostNetworks.begin({ ...wanted, allowDowntime })).state}`;
+    },
   }),
 };

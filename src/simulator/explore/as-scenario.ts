@@ -112,7 +112,7 @@ function recovery(plan: Plan, { done }: Exploration): StepKind[] {
   ];
 }
 
-/** The requests that end maintenance, drains, required encryption, an update and disarming. */
+/** The requests that end maintenance, drains, required encryption, an update, a change of the network and disarming. */
 function operationEnds(done: readonly StepKind[]): StepKind[] {
   const hosts = new Set(done.flatMap((step) => (step.kind === 'maintenance' ? [step.host] : [])));
   const ends = [...hosts].map(
@@ -127,6 +127,8 @@ function operationEnds(done: readonly StepKind[]): StepKind[] {
     ends.push({ kind: 'requireEncryption', on: false, via: null });
   if (done.some(({ kind }) => kind === 'update'))
     ends.push({ kind: 'update', action: 'cancel', via: null });
+  if (done.some(({ kind }) => kind === 'changeNetwork'))
+    ends.push({ kind: 'changeNetwork', action: 'cancel', via: null });
   const isDisarmed = done.some(({ kind }) => kind === 'ha');
   return isDisarmed ? [...ends, { kind: 'ha', armed: true, via: null }] : ends;
 }

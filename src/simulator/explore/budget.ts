@@ -46,7 +46,11 @@ export const quietMs = 12_000;
 const detectingIntervalMs = 1000;
 
 /** How long Holdfast itself may keep taking hosts away after these steps. */
-const goesOnMs: Partial<Record<StepKind['kind'], number>> = { drillHost: 30_000, update: Infinity };
+const goesOnMs: Partial<Record<StepKind['kind'], number>> = {
+  drillHost: 30_000,
+  update: Infinity,
+  changeNetwork: Infinity,
+};
 
 export class Budget implements Observer {
   readonly #world: World;

@@ -27,6 +27,7 @@ import {
 import { mendGuestSystems } from './ending/guest-systems.ts';
 import { endOperations, MigrationLeftovers } from './ending/maintenance.ts';
 import { MemoryAudit } from './ending/memory-audit.ts';
+import { NetworkAudit } from './ending/network-audit.ts';
 import { OperationAudit } from './ending/operation-audit.ts';
 import { SnapshotAudit } from './ending/snapshot-audit.ts';
 import { UpdateAudit } from './ending/update-audit.ts';
@@ -70,6 +71,7 @@ export function explore(plan: Plan, options: ExploreOptions): Exploration {
   const invariants = new Invariants(world);
   const operations = new OperationAudit(world, invariants.ledger);
   const update = new UpdateAudit(world);
+  const networks = new NetworkAudit(world);
   const memory = new MemoryAudit();
   world.observe(memory);
   const faults = new Faults(world, plan);
@@ -80,7 +82,7 @@ export function explore(plan: Plan, options: ExploreOptions): Exploration {
     tellStory(world, plan, faults, isBroken);
     if (options.skipsRecovery !== true)
       livenessProblems = recover(
-        { world, plan, invariants, leftovers, operations, update, isBroken },
+        { world, plan, invariants, leftovers, operations, update, networks, isBroken },
         faults.lostDisks,
       );
   }
@@ -88,7 +90,9 @@ export function explore(plan: Plan, options: ExploreOptions): Exploration {
   return {
     seed: scenario.seed,
     violations: violations(),
-    livenessProblems: isBroken() ? [] : [...memory.problems, ...livenessProblems],
+    livenessProblems: isBroken()
+      ? []
+      : [...memory.problems, ...networks.findings, ...livenessProblems],
     simulatedMs: world.time.now(),
     events: world.time.events,
     done: faults.done,
@@ -135,12 +139,13 @@ interface Run {
   readonly leftovers: MigrationLeftovers;
   readonly operations: OperationAudit;
   readonly update: UpdateAudit;
+  readonly networks: NetworkAudit;
   isBroken(): boolean;
 }
 
 /** Heals what is not abandoned, and returns what is still wrong when the time to recover is over. */
 function recover(
-  { world, plan, invariants, leftovers, operations, update, isBroken }: Run,
+  { world, plan, invariants, leftovers, operations, update, networks, isBroken }: Run,
   lost: ReadonlySet<string>,
 ): string[] {
   if (isBroken() || plan.faultBound === 'none') return [];
@@ -153,6 +158,7 @@ function recover(
   const audit = new SnapshotAudit();
   const uplinks = new UplinkAudit(world, invariants);
   const isWhole = abandoned.length === 0 && lost.size === 0;
+  const rollouts = [update, networks];
   const clocks = new ClockAudit(world, plan);
   const problems = () => {
     const { ledger, rules } = invariants;
@@ -170,7 +176,7 @@ function recover(
     const isSettled = isWhole && cut === undefined;
     const urgent = [
       ...mendGuestSystems(world),
-      ...endOperations(world, (host) => isSettled && update.mustRelease(host)),
+      ...endOperations(world, (host) => isSettled && rollouts.some((it) => it.mustRelease(host))),
       ...liveness(world, due, invariants),
     ];
     if (cut !== undefined) return urgent;
@@ -178,7 +184,7 @@ function recover(
       ...world.machines.flatMap((one) =>
         one.isShuttingDown ? [`${one.name} does not finish its shutdown`] : [],
       ),
-      ...update.problems(isWhole),
+      ...rollouts.flatMap((it) => it.problems(isWhole)),
       ...urgent,
       ...leftovers.problems(),
       ...(isWhole ? rules.splitGroups() : []),
@@ -211,9 +217,10 @@ function recover(
         return [];
       endMs = world.nowMs() + recoverWithinMs;
     }
-    // The time limit for the recovery restarts at the end of the pause, of a host's shutdown, and of an update.
-    if (update.mayStillWait) latestMs = world.nowMs() + longestPauseMs + recoverWithinMs;
-    const mayWait = update.mayStillWait || (isWhole && uplinks.stranded().length > 0);
+    // The time limit for the recovery restarts at the end of the pause, of a host's shutdown, and of a rollout.
+    const isRolling = rollouts.some((it) => it.mayStillWait);
+    if (isRolling) latestMs = world.nowMs() + longestPauseMs + recoverWithinMs;
+    const mayWait = isRolling || (isWhole && uplinks.stranded().length > 0);
     if (mayWait || hasPause(world) || world.machines.some((one) => one.isShuttingDown))
       endMs = Math.min(latestMs, world.nowMs() + recoverWithinMs);
   }

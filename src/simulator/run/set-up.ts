@@ -17,6 +17,7 @@ import { applySettings } from '../../scenario/steps/capacity.ts';
 import { hiddenVms } from '../strategies/hidden-vms.ts';
 import { cephDefinition } from '../world/ceph/ceph.ts';
 import type { Workload } from '../world/guest/program.ts';
+import { VirtualHostNetwork } from '../world/host-network.ts';
 import { type Machine, type MachineOptions } from '../world/machine.ts';
 import { virtualSoftware } from '../world/software.ts';
 import { World } from '../world/world.ts';
@@ -58,6 +59,7 @@ export function createWorld(scenario: Scenario, options: SetUpOptions): World {
   const common = [
     ...new Set(scenario.vms.flatMap((vm) => vm.networks?.map((it) => it.bridge) ?? [])),
   ];
+  const changesNetworks = scenario.steps.some(({ kind }) => kind === 'changeNetwork');
   for (const { name, accelerator = 'none', poolDevices } of cluster.hosts) {
     const machine = world.machine(name);
     for (const [pool, kind] of Object.entries(cluster.pools ?? {})) {
@@ -65,6 +67,7 @@ export function createWorld(scenario: Scenario, options: SetUpOptions): World {
         machine.passthrough.add(kind, { name: pool });
     }
     machine.software = virtualSoftware(machine, world.time);
+    if (changesNetworks) void new VirtualHostNetwork(machine, world);
     const bridges = scenario.vms.flatMap(({ suitableHosts: hosts }) =>
       hosts?.includes(name) ? bridgeOf(hosts) : [],
     );

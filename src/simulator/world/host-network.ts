@@ -51,7 +51,7 @@ export class VirtualHostNetwork {
         gateways: [gateway],
       },
     };
-    machine.hostNetwork = (process) => this.#port(process);
+    machine.hostNetwork = (process) => this.port(process);
   }
 
   get live(): HostLayout {
@@ -83,12 +83,17 @@ export class VirtualHostNetwork {
       network.setPlugged(this.#machine.name, isPlugged);
   }
 
-  #undo(): void {
+  #end(): void {
     this.#trial = null;
+    this.#world.notify('trialEnded', this.#machine, this.#wired() === undefined);
+  }
+
+  #undo(): void {
+    this.#end();
     this.#plug();
   }
 
-  #port(process: Process): HostNetwork {
+  port(process: Process): HostNetwork {
     if (this.#trialBoot !== this.#machine.boots) this.#undo();
     /** A frozen daemon acts when it wakes, and a dead one never. */
     const later = <Result>(delayMs: number, act: () => Result): Promise<Result> =>
@@ -108,7 +113,7 @@ export class VirtualHostNetwork {
         later(50, () => {
           if (this.#trial?.id !== id) return false;
           Object.assign(this, { kept: this.#trial.wanted, keptChange: id, isForeign: false });
-          this.#trial = null;
+          this.#end();
           return true;
         }),
       rollBack: () => later(50, () => void (this.#trial && this.#undo())),
@@ -120,6 +125,7 @@ export class VirtualHostNetwork {
     const { time } = this.#world;
     this.#trial = trial;
     this.#trialBoot = this.#machine.boots;
+    this.#world.notify('trialBegan', this.#machine, trial);
     this.#plug(trial.isHarmless && this.#wired() !== undefined);
     time.after(switchMs, () => this.#plug());
     time.after(trial.limitMs, () => void (this.#trial === trial && this.#undo()));

@@ -16,7 +16,7 @@ import type { RuleCounts } from '../../model/vm/port-rules.ts';
 import type { BackupRepositories } from '../../ports/backup-repositories.ts';
 import type { FloatingAddress } from '../../ports/floating-address.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
-import type { HostNetwork } from '../../ports/host-network.ts';
+import type { HostNetwork, NetworkTrial } from '../../ports/host-network.ts';
 import type { HostSoftware } from '../../ports/host-software.ts';
 import type { HostSystem } from '../../ports/host-system.ts';
 import type { LoadPort } from '../../ports/hypervisor/load.ts';
@@ -85,6 +85,9 @@ export interface Observer {
   /** A user has asked for the VM to be removed; `isUnderWay` says whether that user still waits for the answer. */
   removing?(vm: VmId, isUnderWay: () => boolean): void;
   hostRemoved?(host: HostId): void;
+  trialBegan?(machine: Machine, trial: NetworkTrial): void;
+  /** The trial of its network is kept or undone. `isCutOff`: by the layout that it has now. */
+  trialEnded?(machine: Machine, isCutOff: boolean): void;
   /** The daemon has thrown an error of its own code, and ends if nobody caught that; else it has logged it. */
   daemonFailed?(machine: Machine, error: unknown): void;
   wrote?(machine: Machine, file: string, offset: number, bytes: Uint8Array): void;

@@ -1,5 +1,5 @@
-// Exploration with projects, firewalls, service checks, drills, updates and backup jobs: each of them happens, and its check notices
-// a product that is broken on purpose.
+// Exploration with projects, firewalls, service checks, drills, updates, backup jobs and changes of the hosts' networks: each of
+// them happens, and its check notices a product that is broken on purpose.
 //
 // @coveredBy test/virtual/simulator/scenarios.test.ts
 // @coveredBy test/e2e/explore.test.ts
@@ -10,6 +10,7 @@ import { HungGuests } from '../../../src/ha/master/hung-guests.ts';
 import { Networks } from '../../../src/host/networks.ts';
 import { CopyUpdater } from '../../../src/manager/firewall/copy-updater.ts';
 import { Projects } from '../../../src/manager/projects/projects.ts';
+import { GuestMoves } from '../../../src/manager/update/guest-moves.ts';
 import { StepRun } from '../../../src/manager/update/steps.ts';
 import { inOwnTurn, settlePromises } from '../../../src/platform/promises.ts';
 import { readScenario } from '../../../src/scenario/read.ts';
@@ -18,11 +19,12 @@ import { explore } from '../../../src/simulator/explore/explore-run.ts';
 import { defaultWorkload } from '../../../src/simulator/run/set-up.ts';
 import { VirtualGuest } from '../../../src/simulator/world/guest/guest.ts';
 import { Hypervisor } from '../../../src/simulator/world/guest/hypervisor.ts';
+import { VirtualHostNetwork } from '../../../src/simulator/world/host-network.ts';
 
 afterEach(() => void vi.restoreAllMocks());
 
 /** Explores these steps on three hosts with the VMs web and db. */
-async function run(seconds: number, steps: readonly string[], ofWeb = '') {
+async function run(seconds: number, steps: readonly string[], ofWeb = '', skipsRecovery = false) {
   const scenario = readScenario(`
 name: directed
 duration: ${seconds}s
@@ -33,7 +35,7 @@ steps: [${steps.map((step) => `{${step}}`).join(', ')}]`);
   const lines: string[] = [];
   const options = { settle: settlePromises(), crc32, log: (line) => lines.push(line) };
   const { violations, livenessProblems } = await inOwnTurn(() =>
-    explore({ ...plan, faultBound: 'data' }, options),
+    explore({ ...plan, faultBound: 'data' }, { ...options, skipsRecovery }),
   );
   const found = [...violations.map(({ text }) => text), ...livenessProblems];
   const count = (text: string) => lines.filter((line) => line.includes(text)).length;
@@ -140,6 +142,48 @@ it('notices an update that leaves a host in maintenance', async () => {
   expect(found).toContain('the maintenance of h1 does not end on h1');
 });
 
+it('sees a change of the network to its end, and gives up one that has rolled back', async () => {
+  const steps = ['at: 0s, changeNetwork: addVlan, vlan: 30', 'at: 14s, changeNetwork: wrongBond'];
+  const { found, count } = await run(15, steps);
+  expect([found, count(': trying the change'), count('has rolled back')]).toEqual([[], 4, 1]);
+  expect(count('it is cancelled')).toBe(1);
+});
+
+it.each([
+  [
+    'tries a change of its network under db',
+    'addVlan, vlan: 30',
+    (real) => ({ begin: (trial) => real.begin({ ...trial, isHarmless: false }) }),
+  ],
+  [
+    'has kept a network that cuts it off',
+    'wrongBond',
+    (real) => ({ begin: (trial) => real.begin(trial).then(() => real.keep(trial.id)) }),
+  ],
+  [
+    'try one change at once',
+    'addVlan, vlan: 30',
+    () => {
+      let kept = null;
+      const keep = async (id) => (kept = id) !== null;
+      return { keep, keptChange: async () => kept, rollBack: async () => {} };
+    },
+  ],
+])('notices in a change of the network: %s', async (finding, change, flaw) => {
+  broken(VirtualHostNetwork.prototype, 'port', (port, daemon) => {
+    const real = port(daemon);
+    return { ...real, ...flaw(real) };
+  });
+  const { found } = await run(10, [`at: 0s, changeNetwork: ${change}`], '', true);
+  expect(found).toContainEqual(expect.stringContaining(finding));
+});
+
+it('notices a change of the network that leaves a host in maintenance', async () => {
+  broken(GuestMoves.prototype, 'bringBack', async () => null);
+  const { found } = await run(4, ['at: 0s, changeNetwork: bond', 'at: 3s, changeNetwork: cancel']);
+  expect(found).toContainEqual(expect.stringMatching(/^the maintenance of h. does not end/));
+});
+
 it('waits for a backup job, and checks each of its backups', async () => {
   const { found, count } = await run(1, ['at: 0s, backupJob: nightly']);
   expect([found, count('is one instant of its source')]).toEqual([[], 2]);
@@ -153,4 +197,13 @@ it('draws each feature in some plans, together with backups, snapshots and full 
     expect(having(kind, 'backup', 'createSnapshot', 'fillDisk'), kind).toBeGreaterThan(5);
     expect(having(kind), kind).toBeLessThan(40);
   }
+});
+
+it('draws changes of the network in some plans, also beside updates, drills and backups', () => {
+  const changing = Array.from({ length: 300 }, (_, seed) => planOf(seed).scenario.steps)
+    .map((steps) => steps.map(({ kind }) => kind))
+    .filter((kinds) => kinds.includes('changeNetwork'));
+  expect(changing.length).toBeLessThan(40);
+  for (const kind of ['update', 'drillHost', 'backup', 'crash'] as const)
+    expect(changing.filter((kinds) => kinds.includes(kind)).length, kind).toBeGreaterThan(3);
 });

@@ -35,6 +35,7 @@ import { withPools } from './faults/pools.ts';
 import { drawSlowDevices } from './faults/slow-devices.ts';
 import { withUplinkFaults } from './faults/uplinks.ts';
 import { withFirewalls } from './firewall.ts';
+import { withNetworkChanges } from './host-networks.ts';
 import { withLongTimes } from './long-times.ts';
 import { withMaintenance } from './maintenance.ts';
 import { withMixedOperations } from './mixed.ts';
@@ -48,7 +49,8 @@ import { withWorkers } from './workers.ts';
 /** The same seed gives the same plan. Each part draws from a stream of its own. */
 export function planOf(seed: number): Plan {
   const random = new SeededRandom(`plan ${seed}`);
-  let plan = withSecondPath(random.stream('second path'), operatedPlanOf(seed));
+  let plan = withNetworkChanges(random.stream('host networks'), operatedPlanOf(seed));
+  plan = withSecondPath(random.stream('second path'), plan);
   plan = withUplinkFaults(random.stream('uplinks'), plan);
   plan = withEncryption(random.stream('encryption'), plan);
   plan = withFirewalls(random.stream('firewalls'), plan);
@@ -59,8 +61,8 @@ export function planOf(seed: number): Plan {
   return withWrongClocks(random.stream('clocks'), plan);
 }
 
-/** The plan without the second path, faults of uplinks, encryption, firewalls, device pools, damaged files, faults
- * inside guests and wrong clocks. */
+/** The plan without changes of the hosts' networks, the second path, faults of uplinks, encryption, firewalls, device pools,
+ * damaged files, faults inside guests and wrong clocks. */
 export function operatedPlanOf(seed: number): Plan {
   const random = new SeededRandom(`plan ${seed}`);
   let plan = withAdministration(random.stream('administration'), roomyPlanOf(seed));

@@ -10,9 +10,9 @@ import type { Machine, Observer } from '../../world/machine.ts';
 import type { World } from '../../world/world.ts';
 import type { Plan } from '../plan.ts';
 
-/** An update rightly waits for as long as maintenance has only faulty hosts to go to. */
+/** An update or a change of the network rightly waits for as long as maintenance has only faulty hosts to go to. */
 export function keepsUplinksCut({ scenario }: Plan): boolean {
-  return scenario.steps.every(({ kind }) => kind !== 'update');
+  return scenario.steps.every(({ kind }) => kind !== 'update' && kind !== 'changeNetwork');
 }
 
 const runningOn = ({ guests }: Machine): VirtualGuest[] =>
