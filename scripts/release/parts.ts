@@ -30,6 +30,7 @@ const backups = [
   'src/runner/snapshots/freeze.ts',
   'src/qemu/capture/',
 ];
+const hostNetworks = ['src/daemon/network/', 'src/manager/network/', 'src/model/network/'];
 const api = ['src/api/', 'src/schema/'];
 const lab = ['src/lab/', 'src/process-guest/', 'native/process-guest/', 'guest/'];
 const formats = under('src/model', 'feature-level.ts', 'older-', 'version.ts', 'record.ts');
@@ -202,9 +203,10 @@ export function partsFrom(seed: number): readonly Part[] {
       paths: [...core, 'scenarios/', 'test/virtual/', 'test/support/'],
     },
     suite('postgres', [...store, 'src/manager/maintenance/', 'guest/debian/']),
-    suite('package', [...packaging, ...formats, 'src/manager/update/']),
+    suite('package', [...packaging, ...formats, ...hostNetworks, 'src/manager/update/']),
     fileOf('kvm', 'kvm', [...guests, 'packaging/']),
     fileOf('kvm', 'vlan', ['src/qemu/network/', 'src/runner/network/', 'src/ha/networks/']),
+    fileOf('kvm', 'network', hostNetworks),
     fileOf('kvm', 'firewall', [
       'src/qemu/network/',
       ...under('src/model', 'network/', 'vm/card-state.ts', 'vm/port-rules.ts'),

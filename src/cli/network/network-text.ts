@@ -67,7 +67,7 @@ export function currentText({ hosts, current, problem }: NetworkChangeReply): st
 
 export function statusText(
   io: Io,
-  { state, problem, nextStep, hosts }: NetworkChangeReply,
+  { state, problem, nextStep, hosts, current }: NetworkChangeReply,
 ): string {
   const summary = pairs(io, [
     ['Change', state === 'failed' ? io.style('red', state) : state],
@@ -75,7 +75,11 @@ export function statusText(
     ['Next step', nextStep],
   ]);
   if (hosts.length === 0) return summary;
-  const rows = hosts.map((host) => [host.name, host.isKept ? 'new' : 'old', stepText(host)]);
+  const rows = hosts.map((host) => [
+    host.name,
+    host.isKept ? 'new' : 'old',
+    host.name === current && host.step === 'done' ? state : stepText(host),
+  ]);
   const notes = hosts.flatMap(({ name, warnings }) =>
     warnings.map((text) => `warning: ${name} ${text}`),
   );

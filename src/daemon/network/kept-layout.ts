@@ -24,7 +24,6 @@ export const currentLink = `${keptFolder}/current`;
 
 const sealLabel = 'host network';
 const formatVersion = 1;
-const unitName = 'holdfast-network.service';
 
 export const managerUnits: Readonly<Record<ExclusiveManager, readonly string[]>> = {
   ifupdown: ['networking.service', 'ifup@.service'],
@@ -37,11 +36,12 @@ export const networkdSettings = {
   content: '[Network]\nManageForeignRoutingPolicyRules=no\n',
 } as const;
 
-const unit = `[Unit]
+const copyingUnit = `[Unit]
 Description=The network that \`holdfast network apply\` has set up
 DefaultDependencies=no
 RequiresMountsFor=${keptFolder}
 ConditionPathExists=${currentLink}
+Wants=systemd-networkd.service
 Before=systemd-networkd.service network-pre.target
 
 [Service]
@@ -53,6 +53,28 @@ ExecStart=/bin/cp -r ${currentLink}/files/. ${liveFolder}
 [Install]
 WantedBy=multi-user.target
 `;
+
+/** The unit of systemd-networkd would hold a boot up for two minutes if a cable is out, or if no change was ever kept. */
+const waitingUnit = `[Unit]
+Description=Wait for the network that \`holdfast network apply\` has set up
+DefaultDependencies=no
+ConditionPathExistsGlob=${currentLink}/files/*
+After=systemd-networkd.service
+Before=network-online.target
+
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+ExecStart=-/lib/systemd/systemd-networkd-wait-online --operational-state=degraded --timeout=20
+
+[Install]
+WantedBy=network-online.target
+`;
+
+const bootUnits = {
+  'holdfast-network.service': copyingUnit,
+  'holdfast-network-online.service': waitingUnit,
+};
 
 export interface Kept {
   readonly id: string | null;
@@ -119,13 +141,13 @@ export async function prepareBoot(
   replaces: readonly ExclusiveManager[],
 ): Promise<void> {
   const units = join(root, '/etc/systemd/system');
-  await put(join(units, unitName), unit);
+  for (const [name, content] of Object.entries(bootUnits)) await put(join(units, name), content);
   for (const manager of replaces) {
     const condition = `[Unit]\nConditionPathExists=!${currentLink}/replaces-${manager}\n`;
     for (const name of managerUnits[manager])
       await put(join(units, `${name}.d/holdfast.conf`), condition);
   }
-  const enable = ['--root', root, '--quiet', 'enable', unitName, 'systemd-networkd.service'];
+  const enable = ['--root', root, '--quiet', 'enable', ...Object.keys(bootUnits)];
   await runTool('systemctl', enable, { timeoutMs: 60_000 });
   for (const target of ['multi-user', 'network-online'])
     await syncFolder(join(units, `${target}.target.wants`)).catch(ifMissing(undefined));

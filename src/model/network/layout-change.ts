@@ -23,7 +23,7 @@ type Found = Generator<readonly [text: string, isHarmless: boolean]>;
 /** What an interface is built of, such as `bond of eno1, eno2 (active-backup)`. */
 export function buildText(it: HostInterface): string {
   if (it.type === 'bond') return `bond of ${it.ports.join(', ')} (${it.mode})`;
-  if (it.type === 'vlan') return `VLAN ${it.id} on ${it.on}`;
+  if (it.type === 'vlan') return `interface in VLAN ${it.id} on ${it.on}`;
   if (it.type === 'port') return it.mac === null ? 'port' : `port ${it.mac}`;
   return it.uplink === undefined ? 'bridge without uplink' : `bridge on ${it.uplink}`;
 }
@@ -65,7 +65,7 @@ function* structure(from: HostLayout, to: HostLayout, name: string): Found {
   const mtu = mtuOf(to, name);
   if (old === undefined) {
     const takesMembers = it.type !== 'vlan' && lowersOf(it).some((lower) => lower in from);
-    yield [`add a ${buildText(it)}, with MTU ${mtu}`, !takesMembers];
+    yield [`add the ${buildText(it)}, with MTU ${mtu}`, !takesMembers];
   } else {
     if (buildText(old) !== buildText(it))
       yield [`change from ${buildText(old)} to ${buildText(it)}`, false];

@@ -30,7 +30,9 @@ it(page, async () => {
   await next('network show');
   await next('network add-vlan');
   await next('network apply network.yaml');
-  await next('network apply wrong.yaml', { status: 1 });
+  await prepare('network apply wrong.yaml --yes --no-wait');
+  await cluster.run(70_000);
+  await next('network status');
 
   // What only the hosts know is reported with its line too.
   writeFileSync(paths['wrong.yaml'], text.replace('eno2', 'eno7').replace('h3:', 'h4:'));

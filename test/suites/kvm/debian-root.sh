@@ -9,6 +9,8 @@ cd "$(dirname "$0")/../../.."
 out=$PWD/build/kvm-root
 packages=linux-image-amd64,tiny-initramfs,systemd-sysv,udev,dbus,kmod,procps,openssh-server
 packages+=,nfs-kernel-server,iputils-ping,curl,xorriso,iperf3,netcat-openbsd
+# For a host with its own systemd.
+packages+=,systemd-container
 # What docs/operating/encryption.md installs, and the layers that may lie above or below dm-crypt.
 packages+=,cryptsetup,tpm2-tools,e2fsprogs,lvm2,mdadm,btrfs-progs
 

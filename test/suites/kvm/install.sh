@@ -8,7 +8,8 @@
 #
 # In the layout `shared` they share the machine's network. In `switched` each has a network namespace that
 # /usr/local/sbin/switched-network makes, and h3 runs guests too. In `single` there is only h1, and udev announces drives.
-# `devices` is like `shared`, with the boot image `devices` that /usr/local/sbin/device-guest builds.
+# `devices` is like `shared`, with the boot image `devices` that /usr/local/sbin/device-guest builds. In `managed`, h2 is
+# the container of /usr/local/sbin/managed-host.
 #
 # Usage: install.sh ACCELERATOR LAYOUT
 set -euo pipefail
@@ -62,6 +63,12 @@ if [ "$layout" = switched ]; then
     sed -i '/^ExecStart=bridge/a ExecStart=/usr/local/sbin/switched-network' /etc/systemd/system/machine-setup.service
 fi
 
+if [ "$layout" = managed ]; then
+    subnet=10.9.0
+    for n in 1 2 3; do ip address add "$subnet.$n" dev lo; done
+    sed -i '/^ExecStart=bridge/a ExecStart=/usr/local/sbin/managed-host switch' /etc/systemd/system/machine-setup.service
+fi
+
 if [ "$layout" = devices ]; then
     /usr/local/sbin/device-guest
     sed -i 's/^ExecStart=modprobe -a .*/& nvme xhci_pci usb_storage sd_mod/' /etc/systemd/system/machine-setup.service
@@ -103,3 +110,19 @@ if [ "$layout" = single ]; then
         install -D -m 644 /dev/stdin /etc/systemd/system/systemd-udev-trigger.service.d/few.conf
 fi
 touch -r /usr /etc/.updated /var/.updated # or the first boot rebuilds caches
+
+if [ "$layout" = managed ]; then
+    h2=/var/lib/machines/h2
+    systemctl disable holdfast-h2
+    mkdir -p $h2/usr $h2/var/lib $h2/var/log $h2/root
+    cp -a /etc /bin /sbin /lib /lib64 $h2
+    cp -a /var/run /var/.updated $h2/var
+    mv /var/lib/holdfast-h2 $h2/var/lib
+    rm $h2/etc/systemd/system/*.wants/*
+    cp /etc/systemd/system/holdfast-h2.service $h2/etc/systemd/system/holdfast.service
+    sed -i '/^Before=/d' $h2/etc/systemd/system/holdfast.service
+    cp /etc/systemd/system/holdfast-h2.service.d/* $h2/etc/systemd/system/holdfast.service.d
+    systemctl --root $h2 enable holdfast
+    systemd-id128 new >$h2/etc/machine-id
+    systemctl enable h2
+fi

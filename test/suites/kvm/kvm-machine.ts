@@ -70,7 +70,9 @@ export class KvmMachine extends Machine {
   }
 
   /** install.sh describes the layouts. */
-  async install(layout: 'shared' | 'switched' | 'single' | 'devices' = 'shared'): Promise<void> {
+  async install(
+    layout: 'shared' | 'switched' | 'single' | 'devices' | 'managed' = 'shared',
+  ): Promise<void> {
     this.isEmulated = !(await canNestKvm());
     // The daemon's own test would reject a KVM as slow as the emulated one.
     const accelerator = this.isEmulated ? 'kvm' : 'auto';
