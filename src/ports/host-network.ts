@@ -10,6 +10,8 @@ export interface NetworkTrial {
   readonly kept: HostLayout;
   readonly wanted: HostLayout;
   readonly takeover: Takeover | null;
+  /** Interfaces outside both layouts whose files must stay. */
+  readonly spared: readonly string[];
   /** No other interface may lose a packet. Otherwise all may be down for a moment. */
   readonly isHarmless: boolean;
   /** After this time the machine undoes the change, whatever the daemon does. So does a reboot. */
@@ -18,7 +20,7 @@ export interface NetworkTrial {
 
 export interface HostNetwork {
   inspect(): Promise<NetworkReport>;
-  /** Whether the address answers a ping; with `mtu`, one that fills a packet of that size. */
+  /** Whether the address or name answers a ping; with `mtu`, one that fills a packet of that size. */
   reaches(ip: string, mtu?: number): Promise<boolean>;
   /** Resolves when the layout is in force. If it rejects, a part may be: call `rollBack`. */
   begin(trial: NetworkTrial): Promise<void>;

@@ -17,10 +17,12 @@ import { vlanRanges, vlansText } from '../../model/network/vlan-ranges.ts';
 import type { HostNetwork, NetworkTrial } from '../../ports/host-network.ts';
 import { runTool } from '../../qemu/tool.ts';
 import { isSystemdService } from '../setup/service.ts';
-import { readKept } from './kept-layout.ts';
+import { liveFolder, readKept } from './kept-layout.ts';
 import { type LiveNetwork, readLiveNetwork } from './live-layout.ts';
 import { isActive, managersOf, readClaims } from './managers.ts';
+import { filePrefix } from './networkd-files.ts';
 import { patience } from './ports.ts';
+import { readResolver } from './resolver.ts';
 import { beginTrial, keepTrial, rollBackTrial } from './trial.ts';
 
 /** The bytes of the IP and ICMP headers, by IP version. */
@@ -36,7 +38,7 @@ export function hostNetwork(): HostNetwork {
       // It repeats the request until one is answered.
       return runTool(
         'ping',
-        ['-n', '-q', '-c', '1', '-i', '0.5', '-w', '2', ...size, ip],
+        ['-n', '-q', '-c', '1', '-i', '0.5', '-w', '2', ...size, '--', ip],
         patience,
       ).then(
         () => true,
@@ -63,13 +65,22 @@ async function inspect(): Promise<NetworkReport> {
   const kept = withPresentNames(stored.layout ?? {}, live);
   const managers = managersOf(live, kept, isOwn ? await readClaims(stored.replaces) : new Map());
   const isForeign = (name: string): boolean => (managers.get(name) ?? 'holdfast') !== 'holdfast';
+  const { resolver, servers } = await readResolver();
+  const found = Object.entries(live.layout).flatMap(([name, it]) => {
+    const dns = it.dhcp ? undefined : servers.get(name);
+    return isForeign(name) ? [[name, { ...it, ...(dns && { dns }) }] as const] : [];
+  });
+  const hasFile = (name: string): boolean =>
+    existsSync(`${liveFolder}/${filePrefix}${name}.network`);
   return {
     problem: await obstacle(),
     links: live.links.map((link) => ({ ...link, managedBy: managers.get(link.name) ?? null })),
     kept,
     isDamaged: stored.layout === null,
-    found: Object.fromEntries(Object.entries(live.layout).filter(([name]) => isForeign(name))),
-    hasResolver: existsSync('/run/systemd/resolve/resolv.conf'),
+    found: Object.fromEntries(found),
+    strays: isOwn ? found.map(([name]) => name).filter(hasFile) : [],
+    gateways: live.gateways,
+    resolver,
   };
 }
 

@@ -37,6 +37,7 @@ export interface KernelNetwork {
 export interface LiveNetwork {
   readonly links: readonly Omit<HostLink, 'managedBy'>[];
   readonly layout: HostLayout;
+  readonly gateways: readonly string[];
 }
 
 /** The cluster address lives for 2 s at a time, and belongs to no host. */
@@ -74,7 +75,10 @@ export function liveNetworkOf(kernel: KernelNetwork): LiveNetwork {
       extras: [...extrasOf(kernel, link)],
     };
   });
-  return { links, layout };
+  const gateways = kernel.routes
+    .filter(isPlain)
+    .flatMap(({ dst, gateway }) => (dst === 'default' ? gateway : []));
+  return { links, layout, gateways: [...new Set(gateways)] };
 }
 
 function typeOf(link: IpLink): HostInterface['type'] | null {

@@ -24,6 +24,8 @@ export interface Switch {
   readonly files: string;
   /** Interfaces that change hands. They are built anew, because a layout does not say all about them. */
   readonly rebuilt: readonly string[];
+  /** Other interfaces whose files stay. */
+  readonly spared: readonly string[];
   readonly isHarmless: boolean;
 }
 
@@ -76,9 +78,12 @@ function* mtus({ from, to }: Switch): Generator<string> {
 export function switchCommands(change: Switch): string[] {
   const networkd = 'systemd-networkd.service';
   const files = quoted(change.files);
+  const spared = change.spared.map(
+    (name) => `[ "\${file%.*}" = ${quoted(`${liveFolder}/${filePrefix}${name}`)} ] || `,
+  );
   const copying = [
     `mkdir -p ${liveFolder}`,
-    `for file in ${liveFolder}/${filePrefix}*; do [ -e ${files}/"\${file##*/}" ] || rm -f "$file"; done`,
+    `for file in ${liveFolder}/${filePrefix}*; do [ -e ${files}/"\${file##*/}" ] || ${spared.join('')}rm -f "$file"; done`,
     // A reload leaves an interface alone if its file is untouched.
     `for file in ${files}/*; do [ ! -e "$file" ] || cmp -s "$file" ${liveFolder}/"\${file##*/}" || install -m 644 "$file" ${liveFolder} || failed=yes; done`,
   ];

@@ -3,15 +3,23 @@
 // undoes it too. See docs/internals/protocols/host-networks.md.
 
 import { existsSync } from 'node:fs';
-import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { copyFile, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { ifMissing } from '../../model/errors.ts';
 import type { HostLayout } from '../../model/network/host-layout.ts';
 import type { ExclusiveManager } from '../../model/network/host-report.ts';
 import { syncFolder } from '../../platform/disk/durable-file.ts';
 import type { NetworkTrial } from '../../ports/host-network.ts';
 import { runTool } from '../../qemu/tool.ts';
-import { currentLink, keptFolder, prepareBoot, readKept, writeChange } from './kept-layout.ts';
-import { networkdFiles } from './networkd-files.ts';
+import {
+  currentLink,
+  keptFolder,
+  liveFolder,
+  prepareBoot,
+  readKept,
+  writeChange,
+} from './kept-layout.ts';
+import { filePrefix, networkdFiles } from './networkd-files.ts';
 import { quoted, switchCommands } from './switch-script.ts';
 
 const folder = '/run/holdfast-network';
@@ -36,10 +44,10 @@ const opening = 'PATH=/usr/sbin:/usr/bin:/sbin:/bin\numask 022\nfailed=';
 const locking = `exec 9>${folder}.lock`;
 
 export function trialScripts(trial: NetworkTrial): Record<'apply' | 'undo' | 'keep', string> {
-  const { kept, wanted, takeover, isHarmless } = trial;
+  const { kept, wanted, takeover, spared, isHarmless } = trial;
   const { found = {}, stops = [] } = takeover ?? {};
   const id = quoted(trial.id);
-  const common = { rebuilt: Object.keys(found), isHarmless };
+  const common = { rebuilt: Object.keys(found), spared, isHarmless };
   const apply = [
     ...stops.map((manager) => managerCommands[manager].stop),
     ...switchCommands({
@@ -110,6 +118,10 @@ export async function beginTrial(trial: NetworkTrial): Promise<void> {
   await mkdir(join(folder, 'before'), { recursive: true });
   for (const [name, content] of networkdFiles(layoutBefore(trial)))
     await writeFile(join(folder, 'before', name), content);
+  // The files in force may say more than the layout, if somebody has edited them.
+  for (const name of await readdir(liveFolder).catch(ifMissing([])))
+    if (name.startsWith(filePrefix))
+      await copyFile(join(liveFolder, name), join(folder, 'before', name));
   for (const [name, content] of Object.entries(trialScripts(trial)))
     await writeFile(join(folder, name), content);
   await writeFile(join(folder, 'id'), trial.id);

@@ -1,6 +1,8 @@
 // What a host hears before it changes its network, and whether it hears all that afterwards. Only an answer counts: the
 // absence of a fault proves nothing. See docs/internals/protocols/host-networks.md.
 
+import { parseAddress } from '../../model/address.ts';
+import type { HostId } from '../../model/ids.ts';
 import { type GuestContact, networkText } from '../../model/network/guest-networks.ts';
 import type { KnownAddress, NetworkOrder } from '../../model/network/host-change.ts';
 import {
@@ -65,7 +67,11 @@ export async function listen(
   context: HostContext,
   port: HostNetwork,
   order: NetworkOrder,
-  layouts: { readonly from: HostLayout; readonly to: HostLayout },
+  layouts: {
+    readonly from: HostLayout;
+    readonly to: HostLayout;
+    readonly gateways: readonly string[];
+  },
 ): Promise<Hearing> {
   const pings = new Pings(context, port, order, layouts);
   const { neighbours, hoped } = await pings.neighbours();
@@ -73,7 +79,7 @@ export async function listen(
     sessions: await heardNow(sessionsOf(context)),
     others: [
       ...(await pings.own()),
-      ...(await pings.routers()),
+      ...(await pings.routers(layouts.gateways)),
       ...neighbours,
       ...guestNetworksOf(context),
     ],
@@ -135,29 +141,43 @@ class Pings {
     return { text: `${text}${size}`, isHeard: () => this.#port.reaches(ip, mtu) };
   }
 
-  /** Other hosts connect to these. */
+  /** Other hosts connect to its own addresses. Hosts that go by names must also be found again, for new sessions. */
   own(): Promise<Contact[]> {
-    const own = daemonAddresses(this.#context, this.#context.self);
-    return heardNow(own.map((ip) => this.#ping(`its own address ${ip}`, ip)));
+    const { self, members, addressesOf } = this.#context;
+    const namesOf = (host: HostId): string[] =>
+      [addressesOf(host)?.storageAddress, addressesOf(host)?.haAddress]
+        .flatMap((address = '') => parseAddress(address)?.host ?? [])
+        .filter((name) => ipVersion(name) === null);
+    const names = [...new Set([self, ...members()].flatMap(namesOf))].slice(0, hostsPerSubnet);
+    const own = daemonAddresses(this.#context, self).map((ip) =>
+      this.#ping(`its own address ${ip}`, ip),
+    );
+    return heardNow([...own, ...names.map((name) => this.#ping(name, name))]);
   }
 
-  /** A router that stays must answer again. So must a new gateway, if the old one did. */
-  async routers(): Promise<Contact[]> {
-    const gatewaysIn = (layout: HostLayout): string[] =>
-      Object.values(layout).flatMap((it) => it.gateways ?? []);
-    const routersIn = (layout: HostLayout): Set<string> =>
-      new Set([
-        ...gatewaysIn(layout),
-        ...Object.values(layout).flatMap(({ routes = [] }) => routes.map(({ via }) => via)),
-      ]);
-    const answering = new Set<string>();
-    for (const ip of routersIn(this.#from))
-      if ((await heardNow([this.#ping('', ip)])).length > 0) answering.add(ip);
-    const isSuccessor = (ip: string): boolean =>
-      gatewaysIn(this.#to).includes(ip) &&
-      gatewaysIn(this.#from).some((old) => answering.has(old) && ipVersion(old) === ipVersion(ip));
-    const needed = [...routersIn(this.#to)].filter((ip) => answering.has(ip) || isSuccessor(ip));
-    return needed.map((ip) => this.#ping(`the router ${ip}`, ip));
+  /** The router to a destination must answer if the last one did. `gateways` includes those from DHCP. */
+  async routers(gateways: readonly string[]): Promise<Contact[]> {
+    const defaults = (list: readonly string[]) =>
+      list.map((via) => ({ to: `IPv${ipVersion(via)}`, via }));
+    const routesIn = (layout: HostLayout) =>
+      Object.values(layout).flatMap((it) => [...defaults(it.gateways ?? []), ...(it.routes ?? [])]);
+    const before = [...defaults(gateways), ...routesIn(this.#from)];
+    const fixed = routesIn(this.#to);
+    const hasLease =
+      Object.values(this.#to).some(({ dhcp }) => dhcp) && !fixed.some(({ to }) => to === 'IPv4');
+    const after = [
+      ...fixed,
+      ...(hasLease ? defaults(gateways).filter(({ to }) => to === 'IPv4') : []),
+    ];
+    const old = [...new Set(before.map(({ via }) => via))].map((ip) => this.#ping(ip, ip));
+    const answering = new Set((await heardNow(old)).map(({ text }) => text));
+    const needed = after.filter(
+      ({ to, via }) =>
+        answering.has(via) || before.some((it) => it.to === to && answering.has(it.via)),
+    );
+    return [...new Set(needed.map(({ via }) => via))].map((ip) =>
+      this.#ping(`the router ${ip}`, ip),
+    );
   }
 
   /** Other hosts in each subnet, with small packets and with the largest that both ends take. */

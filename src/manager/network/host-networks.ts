@@ -145,7 +145,7 @@ export class HostNetworks {
 
 /** What Holdfast manages. On a host where that is nothing, what others have built on its ports; a bridge without a port
  * may be that of Docker or libvirt. */
-function describedBy({ kept, found, links }: NetworkReport): HostLayout {
+function describedBy({ kept, found, links, strays }: NetworkReport): HostLayout {
   if (Object.keys(kept).length > 0) return kept;
   const isWired = (name: string): boolean =>
     found[name]?.type === 'port' || lowersOf(found[name]).some(isWired);
@@ -154,7 +154,7 @@ function describedBy({ kept, found, links }: NetworkReport): HostLayout {
     hasAddress(found[name]) ||
     Object.values(found).some((it) => lowersOf(it).includes(name));
   const isListed = (name: string): boolean =>
-    links.some((it) => it.name === name && it.managedBy === 'ifupdown');
+    strays.includes(name) || links.some((it) => it.name === name && it.managedBy === 'ifupdown');
   return Object.fromEntries(
     Object.entries(found).filter(([name]) => (isWired(name) && isUsed(name)) || isListed(name)),
   );

@@ -17,7 +17,7 @@ const link = (name: string, more = {}) => ({
 const eno1 = { type: 'port', mac: 'aa:00:00:00:00:01' };
 const br0 = { type: 'bridge', uplink: 'eno1', vlans: ['20'], addresses: ['192.0.2.11/24'] };
 
-function plan(wanted, { manager = 'holdfast', more = [], found = {}, ...facts } = {}) {
+function plan(wanted, { manager = 'holdfast', more = [], found = {}, said = {}, ...facts } = {}) {
   const links = [
     link('eno1', { mac: eno1.mac, master: 'br0', managedBy: manager }),
     link('eno2', { mac: 'aa:00:00:00:00:02', link: 'down' }),
@@ -33,7 +33,16 @@ function plan(wanted, { manager = 'holdfast', more = [], found = {}, ...facts } 
     manager === 'holdfast'
       ? { kept: { eno1, br0 }, found }
       : { kept: {}, found: { eno1, br0, ...found } };
-  const report = { problem: null, links, isDamaged: false, hasResolver: false, ...layouts };
+  const report = {
+    problem: null,
+    links,
+    isDamaged: false,
+    strays: [],
+    gateways: [],
+    resolver: 'nobody',
+    ...layouts,
+    ...said,
+  };
   return planHost(wanted, {
     host: 'h1',
     report,
@@ -132,4 +141,29 @@ it('refuses to take over what it could not keep working', () => {
   expect(refusals({ eno1, br1: br0 }, { manager: 'netplan' })[0]).toContain(
     'netplan would set up br0 of h1 again',
   );
+});
+
+it('takes all that damaged files have set up, also if the file names only a free port', () => {
+  const damaged = { manager: 'hand', said: { isDamaged: true, strays: ['eno1', 'br0'] } };
+  expect(refusals({ eno2: port() }, { ...damaged, takeOver: false })).toEqual([
+    'the network files of h1 are damaged or edited (--take-over writes them again)',
+    'h1 would lose 192.0.2.11, at which the other hosts reach it',
+  ]);
+});
+
+it('empties a host whose address from DHCP would be given up for a moment', () => {
+  const leased = { type: 'bridge', uplink: 'eno1', vlans: [], dhcp: true };
+  const isHarmless = (more) =>
+    plan({ eno1, br0: leased, ...more }, { said: { kept: { eno1, br0: leased } } }).isHarmless;
+  expect(isHarmless({ br0: { ...leased, vlans: ['7'] } })).toBe(true);
+  expect(isHarmless({ br0: { ...leased, dns: ['192.0.2.1'] } })).toBe(false);
+  expect(isHarmless({ v: { type: 'vlan', on: 'br0', id: 7 } })).toBe(false);
+});
+
+it('warns that the name servers may go with the manager that has written them', () => {
+  const { warnings } = plan(
+    { eno1, br0 },
+    { manager: 'NetworkManager', said: { resolver: 'another program' } },
+  );
+  expect(warnings).toEqual([expect.stringContaining('may lose its name servers')]);
 });

@@ -18,6 +18,7 @@ import {
   type NetworkReport,
   type Takeover,
 } from '../../model/network/host-report.ts';
+import { ipVersion } from '../../model/network/ip.ts';
 import { differences } from '../../model/network/layout-change.ts';
 import type { LayoutProblem } from '../../model/network/layout-problems.ts';
 import { hasVlan } from '../../model/network/vlan-ranges.ts';
@@ -51,6 +52,8 @@ export interface HostPlan {
   readonly takeover: Takeover | null;
   readonly changes: readonly string[];
   readonly isHarmless: boolean;
+  /** The interface that has a default gateway, if none will have one for its IP version. */
+  readonly losesGateway: string | null;
   readonly warnings: readonly string[];
   /** Their paths have the names of the given layout. */
   readonly refusals: readonly Refusal[];
@@ -79,6 +82,7 @@ export function planHost(given: HostLayout, facts: HostFacts): HostPlan {
     takeover,
     changes,
     isHarmless: takeover === null && found.every(({ isHarmless }) => isHarmless),
+    losesGateway: lostGateway(from, wanted, report),
     warnings: [...warnings(wanted, takeover, report)],
     refusals: unfound.length > 0 ? unfound : refusals,
     checksum: checksumOf([changes, wanted]),
@@ -139,7 +143,9 @@ function takeoverOf(wanted: HostLayout, report: NetworkReport): Takeover | null 
   const { found, links } = report;
   const managerOf = (name: string): HostLink['managedBy'] =>
     links.find((it) => it.name === name)?.managedBy ?? null;
-  const taken = new Set(Object.keys(wanted).filter((name) => Object.hasOwn(found, name)));
+  // The change replaces the damaged files, on which these would depend at the next boot.
+  const named = [...Object.keys(wanted), ...(report.isDamaged ? report.strays : [])];
+  const taken = new Set(named.filter((name) => Object.hasOwn(found, name)));
   for (const name of taken) {
     const isExclusive = exclusiveManagers.some((manager) => manager === managerOf(name));
     const fellows = Object.keys(found).filter(
@@ -178,7 +184,11 @@ function* takeoverRefusals(
   if (takeover === null) return;
   const taken = linksOf(report, takeover.found);
   const first = taken.findLast(({ name }) => name in wanted);
-  if (!facts.takeOver && first?.managedBy)
+  if (!facts.takeOver && report.isDamaged)
+    yield {
+      text: `the network files of ${host} are damaged or edited (--take-over writes them again)`,
+    };
+  else if (!facts.takeOver && first?.managedBy)
     yield {
       path: [first.name],
       text: `${first.name} of ${host} ${managerText(first.managedBy)} (--take-over takes it over)`,
@@ -242,6 +252,20 @@ function* losses(
   }
 }
 
+function lostGateway(from: HostLayout, wanted: HostLayout, report: NetworkReport): string | null {
+  const versionsOf = ({ gateways = [], dhcp }: HostInterface): (number | null)[] => [
+    ...gateways.map(ipVersion),
+    ...(dhcp && report.gateways.length > 0 ? [4] : []),
+  ];
+  const staying = Object.entries(report.found).flatMap(([name, it]) => (name in from ? [] : it));
+  const left = [...Object.values(wanted), ...staying].flatMap(versionsOf);
+  const [name = null] =
+    Object.entries(from).find(([, it]) =>
+      versionsOf(it).some((version) => !left.includes(version)),
+    ) ?? [];
+  return name;
+}
+
 function* warnings(
   wanted: HostLayout,
   takeover: Takeover | null,
@@ -249,13 +273,15 @@ function* warnings(
 ): Generator<string> {
   for (const { name, extras } of linksOf(report, takeover?.found ?? {}))
     for (const extra of extras) yield `${name} loses ${extra}`;
+  if (takeover !== null && takeover.stops.length > 0 && report.resolver === 'another program')
+    yield 'another program writes /etc/resolv.conf, which may lose its name servers; write that file yourself, or install systemd-resolved and give `dns`';
   if (takeover?.stops.includes('ifupdown'))
     yield 'the commands in /etc/network/interfaces, such as post-up, no longer run';
   for (const [name, it] of Object.entries(wanted)) {
     const link = report.links.find((one) => one.name === name);
     if (it.type === 'port' && link === undefined) yield `the port ${name} is missing`;
     if (it.type === 'port' && link?.link === 'down') yield `${name} has no link`;
-    if (it.dns !== undefined && !report.hasResolver)
+    if (it.dns !== undefined && report.resolver !== 'systemd-resolved')
       yield `the name servers of ${name} have no effect without systemd-resolved`;
   }
 }

@@ -8,6 +8,7 @@ import { addressesIn, type HostLayout, mtuOf } from '../../model/network/host-la
 import { managerText, type NetworkReport } from '../../model/network/host-report.ts';
 import { layoutProblems } from '../../model/network/layout-problems.ts';
 import {
+  declinesGateway,
   type FileProblem,
   fileProblems,
   layoutIn,
@@ -18,13 +19,14 @@ import { namesText } from '../../model/text/names-text.ts';
 import type { AnyNetwork } from '../../peer/any-network.ts';
 import { inSlices, pacing } from '../../ports/slices.ts';
 import type { NetworkPlan, NetworkRequest } from '../../schema/network/host-network.ts';
+import type { HostContext } from '../context/host.ts';
 import { refused } from '../refused.ts';
 import { faultOf } from '../update/health.ts';
 import { isNetworkChanging, networkIsChanging } from '../update/network-status.ts';
 import { type AbsenceContext, maintenanceRefusals, planAbsence, turnsOf } from '../update/plan.ts';
 import { updateStatusOf } from '../update/status.ts';
 import { addressFacts, usedNetworks } from './facts.ts';
-import { checksumOf, type HostPlan, planHost } from './host-plan.ts';
+import { checksumOf, type HostPlan, planHost, type UsedNetwork } from './host-plan.ts';
 import { type HostNetworkMessages, inspectTimeoutMs } from './messages.ts';
 
 export interface NetworkContext extends AbsenceContext {
@@ -80,7 +82,7 @@ export async function planChange(
       refusals.push(plain(`${report} (--hosts names the hosts to change without it)`));
       continue;
     }
-    const given = layoutFor(host, report, request);
+    const given = layoutFor(host, report, request, facts.used);
     isMeant ||= given !== null;
     if (typeof given === 'string') refusals.push(plain(given));
     if (given === null || typeof given === 'string') continue;
@@ -90,6 +92,11 @@ export async function planChange(
         text,
         path: request.file && path ? pathIn(request.file, host, ...path) : [],
       });
+    // No other host would notice, and the operator may come from another subnet.
+    if (request.file && plan.losesGateway !== null && !declinesGateway(request.file, host)) {
+      const text = `${host} would lose its default gateway; if that is meant, give one of its interfaces \`gateways: []\``;
+      refusals.push({ text, path: pathIn(request.file, host, plan.losesGateway) });
+    }
     if (plan.changes.length === 0) continue;
     if (report.problem !== null)
       refusals.push(plain(`${host} cannot change its network: ${report.problem}`));
@@ -154,6 +161,7 @@ function layoutFor(
   host: HostId,
   report: NetworkReport,
   request: NetworkRequest,
+  used: readonly UsedNetwork[],
 ): HostLayout | string | null {
   if (request.file !== undefined) return layoutIn(request.file, host);
   const { bridge: name = '', add = [], remove = [] } = request.vlans ?? {};
@@ -164,6 +172,8 @@ function layoutFor(
       ? `${name} of ${host} ${managerText(manager)}; take it over with a network file first`
       : null;
   if (add.length === 0 && bridge.vlans === undefined) return report.kept;
+  if (bridge.vlans === undefined && used.some((it) => it.bridge === name))
+    return `${name} of ${host} filters no VLANs, and filtering would cut off guests that tag their own frames; if none does, give it \`vlans\` in a network file`;
   const vlans = vlanRanges([...(bridge.vlans ?? []), ...add.map(String)], remove.map(String));
   const layout = { ...report.kept, [name]: { ...bridge, vlans } };
   const [problem] = layoutProblems(layout);
@@ -205,9 +215,17 @@ function duplicates(
   });
 }
 
-/** Whether the order is to repair the network of one host, which may be cut off and unable to give up its guests. */
-export function isRepair(turns: number, allowDowntime = false): boolean {
-  return allowDowntime && turns === 1;
+/** Whether the order is to repair the network of one host that is cut off, and so cannot give up its guests. */
+export function isRepair(
+  context: HostContext,
+  hosts: readonly string[],
+  allowDowntime: boolean,
+): boolean {
+  const { self, peers } = context;
+  const [host] = hosts;
+  if (!allowDowntime || host === undefined || hosts.length > 1) return false;
+  if (host !== self) return faultOf(context, host) !== null;
+  return peers.some((peer) => peer.connected().every((other) => other === self));
 }
 
 async function absenceRefusals(
@@ -215,7 +233,7 @@ async function absenceRefusals(
   plans: ReadonlyMap<HostId, HostPlan>,
   { allowDowntime = false }: NetworkRequest,
 ): Promise<string[]> {
-  if (isRepair(plans.size, allowDowntime)) return [];
+  if (isRepair(context, [...plans.keys()], allowDowntime)) return [];
   const emptied = [...plans].flatMap(([host, { isHarmless }]) => (isHarmless ? [] : host));
   const faults = (emptied.length === 0 ? [] : [...plans.keys()]).flatMap(
     (host) => faultOf(context, host) ?? [],

@@ -59,15 +59,25 @@ export async function tryChange(
   const hearing = await listen(context, port, order, {
     from: { ...report.kept, ...takeover?.found },
     to: wanted,
+    gateways: report.gateways,
   });
   if (!control.isWanted()) return notKept(null);
   const filled = isHarmless || order.allowDowntime ? null : whyNotEmpty(context);
   if (filled !== null) return notKept(`${self} has not tried the change, because ${filled}`);
   const limitMs = trialLimitMs(timings);
   const endMs = clock.now() + ownShare * limitMs;
+  const spared = report.strays.filter((name) => takeover?.found[name] === undefined);
   let why: string | null;
   try {
-    await port.begin({ id: order.id, kept: report.kept, wanted, takeover, isHarmless, limitMs });
+    await port.begin({
+      id: order.id,
+      kept: report.kept,
+      wanted,
+      takeover,
+      spared,
+      isHarmless,
+      limitMs,
+    });
     why = await objection(context, hearing, { endMs, isHarmless, ...control });
     if (why === null && control.isWanted() && !(await port.keep(order.id)))
       why = 'its daemon has not confirmed the change in time';

@@ -85,12 +85,18 @@ export class ChangeTurn {
         `the daemon of ${self} has restarted long after the change was ordered`,
       );
     if (isBefore && job?.turn.isEmptied === false) return this.#enter(own, 'trying');
-    const isLenient = job !== null && isRepair(job.order.turns.length, job.order.allowDowntime);
+    const hosts = job?.order.turns.map(({ host }) => host) ?? [self];
+    const rollout: Rollout = { hosts, allowDowntime: job?.order.allowDowntime ?? false };
+    const isLenient = isRepair(this.#context, hosts, rollout.allowDowntime);
     if (!isLenient) await storage.caughtUp();
     let obstacle: Obstacle | null;
     try {
-      obstacle = await this.#obstacle(own, job);
+      obstacle = await this.#obstacle(own, rollout);
     } catch (error) {
+      // Nobody else would end the maintenance, so that is tried again.
+      const isLeft =
+        own.ownsMaintenance && this.#context.settings.get('maintenance', self) !== null;
+      if (own.step === 'returning' && isLeft) throw error;
       return this.#giveUp(own, asHoldfastError(error).message);
     }
     if (this.#loop.isStopped) return;
@@ -110,10 +116,8 @@ export class ChangeTurn {
     return step === 'recovering' ? 'returning' : 'done';
   }
 
-  #obstacle(own: NetworkProgress, job: Job | null): Promise<Obstacle | null> | Obstacle | null {
+  #obstacle(own: NetworkProgress, rollout: Rollout): Promise<Obstacle | null> | Obstacle | null {
     const context = this.#context;
-    const hosts = job?.order.turns.map(({ host }) => host) ?? [context.self];
-    const rollout: Rollout = { hosts, allowDowntime: job?.order.allowDowntime ?? false };
     this.#moves ??= new GuestMoves(context, this.#downtime);
     if (own.step === 'waiting') return stopObstacle(context, rollout);
     if (own.step === 'emptying') return this.#moves.empty(rollout);

@@ -51,8 +51,12 @@ export interface NetworkReport {
   readonly isDamaged: boolean;
   /** What others have set up, as the kernel has it. */
   readonly found: HostLayout;
-  /** Name servers of a layout have an effect. */
-  readonly hasResolver: boolean;
+  /** Those of `found` that depend on files of Holdfast all the same: after damage, or since a rollback has set them up. */
+  readonly strays: readonly string[];
+  /** The default gateways that the kernel has, also those from DHCP. */
+  readonly gateways: readonly string[];
+  /** Who writes /etc/resolv.conf. Only with systemd-resolved do the name servers of a layout have an effect. */
+  readonly resolver: 'systemd-resolved' | 'another program' | 'nobody';
 }
 
 /** The interfaces that a change takes from other managers. */

@@ -2,12 +2,14 @@
 
 import {
   bottomUp,
+  bridgeVlans,
   type HostInterface,
   type HostLayout,
   hasAddress,
   isNeighbour,
   lowersOf,
   mtuOf,
+  uppersOf,
 } from './host-layout.ts';
 import { vlanRanges, vlansText } from './vlan-ranges.ts';
 
@@ -50,8 +52,26 @@ export function differences(
   return [...names].flatMap((name) => {
     const found = [...structure(from, to, name)];
     if (to[name] !== undefined) found.push(...settings(from[name], to[name], routed));
-    return found.map(([text, isHarmless]) => ({ text: `${name}: ${text}`, isHarmless }));
+    const keepsLeases = [name, ...lowersOf(from[name]), ...lowersOf(to[name])].every((one) =>
+      keepsLease(from, to, one),
+    );
+    return found.map(([text, isHarmless]) => ({
+      text: `${name}: ${text}`,
+      isHarmless: isHarmless && keepsLeases,
+    }));
   });
+}
+
+/** systemd-networkd gives up an address from DHCP whenever it sets the interface up again. The VLANs of guests are set on a
+ * bridge's uplink, so they do not count. */
+function keepsLease(from: HostLayout, to: HostLayout, name: string): boolean {
+  const setUp = (layout: HostLayout): string =>
+    JSON.stringify([
+      settingsOf(layout[name]),
+      uppersOf(layout, name).sort(),
+      bridgeVlans(layout, name)?.own,
+    ]);
+  return from[name]?.dhcp !== true || setUp(from) === setUp(to);
 }
 
 function* structure(from: HostLayout, to: HostLayout, name: string): Found {

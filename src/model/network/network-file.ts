@@ -121,6 +121,11 @@ export function layoutIn(file: NetworkFile, host: string): HostLayout {
   ]);
 }
 
+/** Whether the file says with `gateways: []` that the host is to have none. */
+export function declinesGateway(file: NetworkFile, host: string): boolean {
+  return [...entriesOf(file, host).values()].some(({ gateways }) => gateways?.length === 0);
+}
+
 /** Where the file says something about an interface of a host. An implied port is found where it is named. */
 export function pathIn(file: NetworkFile, host: string, name: string, key?: string): string[] {
   const places = [

@@ -156,6 +156,13 @@ export class VirtualHostNetwork {
       },
     );
     const layouts = isForeign ? { kept: {}, found: kept } : { kept, found: {} };
-    return { problem: null, links, isDamaged: false, hasResolver: true, ...layouts };
+    const gateways = Object.values(live).flatMap((it) => it.gateways ?? []);
+    const sound = {
+      problem: null,
+      isDamaged: false,
+      strays: [],
+      resolver: 'systemd-resolved',
+    } as const;
+    return { ...sound, links, gateways, ...layouts };
   }
 }

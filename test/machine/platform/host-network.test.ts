@@ -11,6 +11,7 @@ import { currentLink, readKept, writeChange } from '../../../src/daemon/network/
 import { liveNetworkOf } from '../../../src/daemon/network/live-layout.ts';
 import { managersOf } from '../../../src/daemon/network/managers.ts';
 import { networkdFiles } from '../../../src/daemon/network/networkd-files.ts';
+import { serversIn } from '../../../src/daemon/network/resolver.ts';
 import { switchCommands } from '../../../src/daemon/network/switch-script.ts';
 import { trialScripts } from '../../../src/daemon/network/trial.ts';
 
@@ -56,7 +57,7 @@ it("changes only the uplink's file for a new VLAN, so that nothing else is set u
 
 it('raises an MTU from the port inwards, and lowers it the other way', () => {
   const order = (from, to) =>
-    switchCommands({ from, to, files: '', rebuilt: [], isHarmless: false }).flatMap(
+    switchCommands({ from, to, files: '', rebuilt: [], spared: [], isHarmless: false }).flatMap(
       (line) => /dev '(\w+)' mtu/.exec(line)?.[1] ?? [],
     );
   expect(order(layout, withMtu(9000))).toEqual(['eno1', 'bond0', 'br0', 'own']);
@@ -70,6 +71,7 @@ it('writes scripts that a shell can read', () => {
     kept: {},
     wanted: withMtu(9000),
     takeover,
+    spared: ['br9'],
     isHarmless: false,
     limitMs: 1,
   });
@@ -144,5 +146,14 @@ it('leaves the network of a machine alone whose service it is not', async () => 
   expect(await hostNetwork().inspect()).toMatchObject({
     problem: expect.stringContaining('systemd service'),
     kept: {},
+  });
+});
+
+it('reads the name servers of systemd-resolved', () => {
+  const output =
+    'Global:\nLink 2 (eno1):\nLink 3 (br0): 192.0.2.1#dns.example\n        2001:db8::1\nLink 4 (br1): 10.0.0.1\n';
+  expect(Object.fromEntries(serversIn(output))).toEqual({
+    br0: ['192.0.2.1', '2001:db8::1'],
+    br1: ['10.0.0.1'],
   });
 });

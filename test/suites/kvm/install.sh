@@ -117,6 +117,7 @@ if [ "$layout" = managed ]; then
     mkdir -p $h2/usr $h2/var/lib $h2/var/log $h2/root
     cp -a /etc /bin /sbin /lib /lib64 $h2
     cp -a /var/run /var/.updated $h2/var
+    cp --remove-destination /usr/lib/os-release $h2/etc # systemd-nspawn reads it before it mounts /usr
     mv /var/lib/holdfast-h2 $h2/var/lib
     rm $h2/etc/systemd/system/*.wants/*
     cp /etc/systemd/system/holdfast-h2.service $h2/etc/systemd/system/holdfast.service

@@ -160,6 +160,12 @@ it('gives back a network that was made by hand', async () => {
   expect(ran).toMatchObject({ status: 1, out: expect.stringContaining('gamma has rolled back') });
   await ended();
   expect(await managers()).toEqual(['ifupdown', 'ifupdown', 'hand']);
+  // A further change must not take away the files by which the bridge has come back.
+  const free = (file) => Object.assign(file, { interfaces: {}, hosts: { gamma: { eth1: {} } } });
+  expect(await apply(free)).toMatchObject({ status: 0 });
+  expect(await apply((file) => Object.assign(free(file).hosts, { gamma: {} }))).toMatchObject({
+    status: 0,
+  });
   expect(await gamma.sh('ip route')).toMatch(/default via 192.0.2.9[^]*198.51.100.0\/24/);
 });
 

@@ -1,6 +1,6 @@
 // `network apply` on machines whose wrong layout cuts them off from the cluster.
 
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { updateLimits } from '../../../../src/model/ha/update.ts';
 import { VirtualHostNetwork } from '../../../../src/simulator/world/host-network.ts';
 import { virtualSoftware } from '../../../../src/simulator/world/software.ts';
@@ -248,14 +248,66 @@ it('does only what its plan has shown', async () => {
   });
 });
 
-it('refuses a change with a host down, but repairs a single host that the cluster needs', async () => {
-  const { cluster, bonded, begin, settled, uplinks, refusals } = await started();
+it('refuses to take the quorum away while a host is down, even if downtime is allowed', async () => {
+  const { cluster, bonded, begin } = await started();
   cluster.machine('host-3').virtual.cutPower();
   await cluster.run(8000);
   const file = bonded('eno1', 'eno2');
   await expect(begin({ file })).rejects.toThrow('host-3 does not answer');
-  expect((await refusals({ file, hosts: ['host-1'] }))[0].text).toContain('without host-1');
-  await begin({ file, hosts: ['host-1'], allowDowntime: true });
-  await cluster.until(() => uplinks()[0] === 'bond0', updateLimits.blockedMs + 10_000, 500);
+  await expect(begin({ file, hosts: ['host-1'], allowDowntime: true })).rejects.toThrow(
+    'without host-1',
+  );
+});
+
+it('repairs a host that is cut off, from that host', async () => {
+  const { cluster, networks, fileWith, begin, uplinks } = await started();
+  const [network] = networks;
+  network.kept = {
+    eno3: { type: 'port', mac: null },
+    br0: { ...network.kept['br0'], uplink: 'eno3' },
+  };
+  cluster.machine('host-1').virtual.cutPower();
+  cluster.machine('host-1').virtual.powerOn();
+  await cluster.run(8000);
+  const request = { file: fileWith(), hosts: ['host-1'] };
+  await begin({ ...request, allowDowntime: true });
+  await cluster.until(() => network.keptChange !== null, updateLimits.blockedMs + 20_000, 500);
+  await cluster.run(10_000);
+  expect(uplinks()[0]).toBe('eno1');
+  expect(await cluster.wait(cluster.at(2).hostNetworks.status())).toMatchObject({ state: 'done' });
+  expect(
+    cluster
+      .at(2)
+      .hosts()
+      .filter((it) => it.maintenance),
+  ).toEqual([]);
+});
+
+it('refuses what no trial would notice: a lost gateway, and filtering under guests that may tag', async () => {
+  const { cluster, networks, fileWith, refusals } = await started();
+  const { gateways: _, ...br0 } = fileWith().interfaces.br0;
+  const [lost] = await refusals({ file: { ...fileWith(), interfaces: { br0 } } });
+  expect(lost.text).toContain('would lose its default gateway');
+  expect(await refusals({ file: fileWith({ gateways: [] }) })).toEqual([]);
+  delete networks[0].kept['br0'].vlans;
+  const disks = [{ sizeBytes: 2 ** 20 }];
+  await cluster.wait(
+    cluster
+      .at(1)
+      .createVm({ name: 'router', memoryBytes: 96 * 2 ** 20, disks, nics: [{ bridge: 'br0' }] }),
+  );
+  const [filtering] = await refusals({ vlans: { bridge: 'br0', add: [20] } });
+  expect(filtering.text).toContain('br0 of host-1 filters no VLANs');
+});
+
+it('ends its maintenance although the first attempt fails', async () => {
+  const { cluster, bonded, begin, settled, untilTrial, expectUnharmed } = await started();
+  await begin({ file: bonded('eno1', 'eno2'), hosts: ['host-2'] });
+  await untilTrial();
+  const set = vi
+    .spyOn(cluster.at(2).maintenance, 'set')
+    .mockRejectedValueOnce(new Error('the turn was lost'));
   expect(await settled()).toMatchObject({ state: 'done' });
+  expect(set).toHaveBeenCalledTimes(2);
+  expectUnharmed();
 });
