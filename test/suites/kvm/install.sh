@@ -122,7 +122,7 @@ if [ "$layout" = managed ]; then
     rm $h2/etc/systemd/system/*.wants/*
     cp /etc/systemd/system/holdfast-h2.service $h2/etc/systemd/system/holdfast.service
     sed -i '/^Before=/d' $h2/etc/systemd/system/holdfast.service
-    cp /etc/systemd/system/holdfast-h2.service.d/* $h2/etc/systemd/system/holdfast.service.d
+    cp /etc/systemd/system/holdfast-h2.service.d/nice.conf $h2/etc/systemd/system/holdfast.service.d
     systemctl --root $h2 enable holdfast
     systemd-id128 new >$h2/etc/machine-id
     systemctl enable h2
