@@ -13,7 +13,7 @@ import { deviceCapacity } from '../values/quantity-arguments.ts';
 const parts: Parts = {
   run: async () => addRun,
   'prepare-restart': async () => (await import('./prepare-restart.ts')).addPrepareRestart,
-  'token join': async () => (await import('../setup/join-commands.ts')).addJoining,
+  'token invite join': async () => (await import('../setup/join-commands.ts')).addJoining,
   'share-ca-key': async () => addShareCaKey,
   'rotate-certificate': async () => (await import('./rotate-certificate.ts')).addRotateCertificate,
   'reissue-certificate accept-members': async () =>

@@ -1,19 +1,22 @@
-// `holdfast host token|join|install-service`: bring a further machine into the cluster.
+// `holdfast host token|invite|join|install-service`: bring a further machine into the cluster.
 
 import { type Command, Option } from '@commander-js/extra-typings';
 import { configFileIn, defaultHostDir, findHost } from '../../daemon/setup/default-host.ts';
 import { systemdRuns } from '../../daemon/setup/service.ts';
 import { HoldfastError, isError } from '../../model/errors.ts';
+import { readJoinCode } from '../../model/join-code.ts';
 import { UsageError } from '../shell/failure.ts';
 import { readInput } from '../shell/input.ts';
 import { hostName } from '../shell/names.ts';
 import type { Session } from '../shell/session.ts';
 import { defaultHostName, freeDefaultDir, joiningAddresses } from './defaults.ts';
+import { addInvite } from './invite-command.ts';
 import { finishNewHost, guestSettings, machineNetwork, newHostOptions } from './new-host.ts';
 import { startedText, startHost } from './start-host.ts';
 
 export function addJoining(host: Command, session: Session): void {
   addToken(host, session);
+  addInvite(host, session);
   addJoin(host, session);
   addInstallService(host, session);
 }
@@ -43,8 +46,10 @@ function addJoin(host: Command, session: Session): void {
     .option('--token <token>', 'the token itself; other users can see it in the process list')
     .option(
       '--token-file <file>',
-      'file with the token, or - for standard input (this or --token is required)',
+      'file with the token, or - for standard input (this, --token or --code is required)',
     )
+    .option('--code <code>', 'the join code that `holdfast host invite` shows, instead of a token')
+    .option('--from <address>', 'the address that `holdfast host invite` shows with the code')
     .option('--name <name>', "name of this host (default: the machine's short name)", hostName)
     .addOption(newHostOptions.address)
     .addOption(newHostOptions.storageAddress)
@@ -62,10 +67,11 @@ function addJoin(host: Command, session: Session): void {
     .examples(
       'holdfast host join --token-file join.token',
       'holdfast host join --token-file join.token --name witness --kind witness',
+      'holdfast host join --from 192.0.2.11 --code CODE',
     )
     .action(async (options) => {
       const { site, kind } = options;
-      const token = await readToken(options.token, options.tokenFile);
+      const token = await tokenOf(options);
       // Imported here, because the certificate library takes long to load.
       const { joinCluster } = await import('../../daemon/cluster-init.ts');
       const { readJoinToken } = await import('../../platform/net/pki.ts');
@@ -140,6 +146,25 @@ function addInstallService(host: Command, session: Session): void {
       const { installedUnit } = started;
       session.print({ config, installedUnit, started: true }, () => startedText(started));
     });
+}
+
+interface TokenOptions {
+  readonly token?: string;
+  readonly tokenFile?: string;
+  readonly code?: string;
+  readonly from?: string;
+}
+
+async function tokenOf({ token, tokenFile, code, from }: TokenOptions): Promise<string> {
+  if (code === undefined && from === undefined) return readToken(token, tokenFile);
+  const hint = '`holdfast host invite` on a host of the cluster shows the address and the code.';
+  if (code === undefined || from === undefined || (token ?? tokenFile) !== undefined) {
+    throw new UsageError('--code and --from go together, and without a token.', hint);
+  }
+  const exact = readJoinCode(code);
+  if (exact === null) throw new UsageError('The join code has a typing error.', hint);
+  const { fetchToken } = await import('../../daemon/join/invitation.ts');
+  return fetchToken(from, exact);
 }
 
 async function readToken(token: string | undefined, file: string | undefined): Promise<string> {

@@ -64,6 +64,10 @@ function JoinDialog({ token }: { token: string }) {
       <Button variant="primary" icon={Copy} onClick={copy}>
         Copy
       </Button>
+      <p>
+        For the installer, run <code>holdfast host invite</code> on a host. It shows a code that is
+        short enough to type.
+      </p>
       {joined.length > 0 && <Notice tone="good" title={`${joined.join(', ')} has joined`} />}
     </Dialog>
   );
