@@ -61,6 +61,16 @@ const mayImport = {
   yaml: ['model', 'schema/network/host-network.ts'],
   import: ['model', 'schema', 'ports/nbd/client.ts', 'platform/http/'],
   daemon: [...core, 'schema', 'platform', 'backup', 'qemu', 'process-guest', 'api', 'yaml'],
+  installer: [
+    'model',
+    'schema',
+    'yaml',
+    'daemon',
+    'platform',
+    'ports/device.ts',
+    'qemu/tool.ts',
+    'storage/devices/open.ts',
+  ],
   // Only the types of the manager, to which steps send requests.
   scenario: ['model', 'yaml', 'manager/api.ts'],
   // Not the parts of `scenario` that read files.
@@ -92,6 +102,7 @@ const mayImport = {
     'schema',
     'api/client/',
     'import',
+    'installer',
     'daemon',
     'manager/definition/offline-check.ts',
     'manager/firewall/rules.ts',

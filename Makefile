@@ -15,7 +15,7 @@ SUITE :=
 SUITES := $(sort unit e2e debian long $(notdir $(wildcard test/suites/*)))
 BENCHMARKS := $(basename $(notdir $(wildcard bench/*.ts)))
 
-.PHONY: build help setup demo package check test bench lint format golden examples reference screenshots clean
+.PHONY: build help setup demo package iso apt-repository check test bench lint format golden examples reference screenshots clean
 .PHONY: explore fuzz soak planted-bugs release-check test-affected crash-test packages node24 minio tofu terraform guest debian-image package-root
 .DELETE_ON_ERROR:
 
@@ -34,6 +34,12 @@ demo: packages build guest $(if $(filter --debian,$(ARGS)),debian-image) ## show
 package: build guest ## build the Debian package into build/package/; NODE_DIR=DIR ships that Node
 	@scripts/setup.sh package
 	@packaging/build.sh
+
+iso: packages-iso package ## build the installer for USB and PXE into build/installer/; needs root
+	@packaging/installer/iso.sh
+
+apt-repository: packages-apt-repository $(if $(DEB),,package) ## add the package to a signed apt repository; KEY=GPG-KEY, DIR=build/apt, DEB=FILE
+	@packaging/apt-repository.sh "$(KEY)" "$(or $(DIR),build/apt)" "$(or $(DEB),build/package/holdfast.deb)"
 
 check: node_modules/.stamp ## the everyday tests: static checks and most tests on virtual time
 	@$(RUN) scripts/test.ts check
@@ -88,7 +94,7 @@ planted-bugs: packages-test build guest ## check that the tests find each plante
 
 TEST_NODE := $(NODE)
 TESTS = --project $* --disableConsoleIntercept
-$(patsubst %,test-%,$(filter-out kvm long qemu terraform,$(SUITES))): test-%: packages-test build guest
+$(patsubst %,test-%,$(filter-out installer kvm long qemu terraform,$(SUITES))): test-%: packages-test build guest
 	@$(SANDBOX) $(TEST_NODE) $(VITEST) $(TESTS) $(ARGS)
 
 test-unit test-ceph: TEST_NODE := $(TS_NODE)
@@ -117,6 +123,9 @@ build/file-disks/built: test/suites/files/disks.sh | packages-files
 test-kvm: packages-debian package
 	@test/suites/kvm/debian-root.sh
 	@REPORTER=verbose $(SANDBOX) $(NODE) $(VITEST) --project kvm --bail 1 $(ARGS)
+
+test-installer: packages-test-installer iso
+	@REPORTER=verbose $(SANDBOX) scripts/own-network.sh $(NODE) $(VITEST) --project installer --maxWorkers=1 --bail 1 $(ARGS)
 
 # Each QEMU is tested in a Debian root that has it. QEMUS=10.0.2 runs only one; `make test-installed-qemu` needs no root.
 QEMUS := 7.2 10.0.2 10.0

@@ -7,6 +7,7 @@
 // e2e      Real daemons, guests and clients, against the output of `make build guest`.
 // package  Installs the Debian package and the npm package, and uses them. package-trixie repeats some on Debian 13.
 // kvm      The Debian package on KVM, for `make test-kvm`.
+// installer  Blank emulated machines that boot the installer, for `make test-installer`.
 // crash    The long kill -9 loop of `make crash-test`.
 // damage   Damaged files under real daemons, for `make test-damage`.
 // migration  The faults of `make test-migration`.
@@ -201,6 +202,14 @@ export default defineConfig({
           include: ['test/suites/kvm/*.run.ts'],
           testTimeout: 20 * MINUTE_MS,
           hookTimeout: 2 * MINUTE_MS,
+        },
+      },
+      {
+        test: {
+          name: 'installer',
+          include: ['test/suites/installer/*.run.ts'],
+          testTimeout: 90 * MINUTE_MS,
+          hookTimeout: 5 * MINUTE_MS,
         },
       },
       {

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Installs the Debian packages that are missing; silent if none is.
 #
-# Usage: scripts/setup.sh demo|ceph|debian|test|qemu|files|ansible|package|test-package|bench
+# Usage: scripts/setup.sh demo|ceph|debian|test|qemu|files|ansible|package|test-package|iso|test-installer|apt-repository|bench
 #
 # Root installs directly, other users through sudo. If neither is possible, the script prints the command to run.
 set -eu
@@ -13,11 +13,13 @@ demo='qemu-system-x86 qemu-utils gcc libc6-dev iproute2 nftables xorriso libzstd
 ceph="$demo ceph-mon ceph-mgr ceph-osd ceph-common qemu-block-extra"
 # To build the Debian image (file systems, partition table, boot loader) and to log in to its guests.
 debian="$demo mmdebstrap debian-archive-keyring e2fsprogs dosfstools mtools fdisk syslinux syslinux-common openssh-client swtpm"
+# To index and sign an apt repository.
+apt_repository='apt-utils gnupg'
 # To test: independent NBD clients and servers, fincore for the page cache, ping for the lab, and Btrfs.
 # Prometheus checks the alert rules; its service is neither started nor enabled. Chromium drives the web UI.
 test="$debian $ceph mount ovmf libnbd-bin nbdkit fio util-linux-extra iputils-ping btrfs-progs xfsprogs e2fsprogs prometheus chromium openssl"
 # Imports are tested with lzop and an sshd of their own; its service is neither started nor enabled.
-test="$test lzop openssh-server"
+test="$test lzop openssh-server $apt_repository"
 # To test the QEMU driver.
 qemu="$demo mount ovmf swtpm nbdkit libnbd-bin dosfstools mtools e2fsprogs util-linux-extra iputils-ping"
 # To read files from backups. libguestfs boots an installed kernel, which a container lacks.
@@ -29,6 +31,9 @@ ansible="$debian ansible-core"
 package="$demo build-essential debhelper"
 # To test the package: its checker, and containers that boot systemd.
 test_package="$test $package lintian systemd-container"
+# To build the installer, and to boot it: firmware, a TPM, and DHCP and TFTP without a service.
+iso="$package mmdebstrap debian-archive-keyring squashfs-tools dosfstools mtools"
+test_installer="$iso ovmf swtpm ipxe-qemu dnsmasq-base fdisk e2fsprogs openssh-client"
 # To benchmark: the systems that Holdfast is compared with.
 bench="$ceph nbdkit fio iperf3 etcd-server restic"
 
@@ -42,9 +47,12 @@ files) packages=$files ;;
 ansible) packages=$ansible ;;
 package) packages=$package ;;
 test-package) packages=$test_package ;;
+iso) packages=$iso ;;
+test-installer) packages=$test_installer ;;
+apt-repository) packages=$apt_repository ;;
 bench) packages=$bench ;;
 *)
-    echo 'usage: scripts/setup.sh demo|ceph|debian|test|qemu|files|ansible|package|test-package|bench' >&2
+    echo 'usage: scripts/setup.sh demo|ceph|debian|test|qemu|files|ansible|package|test-package|iso|test-installer|apt-repository|bench' >&2
     exit 2
     ;;
 esac

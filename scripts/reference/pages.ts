@@ -1,5 +1,6 @@
 // The generated pages of docs/reference. test/machine/cli/reference.test.ts fails if the files differ from them.
 
+import { answerFilePage } from './answer-file.ts';
 import { apiPages } from './api.ts';
 import { errorsPage, eventsPage } from './catalogues.ts';
 import { cliPage } from './cli.ts';
@@ -19,6 +20,7 @@ export const referencePages: Readonly<Record<string, () => string>> = {
   'configuration.md': configurationPage,
   'vm-file.md': vmFilePage,
   'network-file.md': networkFilePage,
+  'answer-file.md': answerFilePage,
   'vm-settings.md': vmSettingsPage,
   ...apiPages,
   'terraform.md': terraformPage,

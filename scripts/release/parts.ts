@@ -42,6 +42,11 @@ const packaging = [
   'src/daemon/',
   'src/cli/setup/',
 ];
+const installer = [
+  ...under('packaging', 'installer/', 'debian/'),
+  ...under('src', 'installer/', 'cli/installer/', 'cli/setup/'),
+  ...under('src/daemon', 'join/', 'network/kept-layout.ts', 'network/networkd-files.ts'),
+];
 const setUp = [
   'Makefile',
   ...under('scripts', 'setup.sh', 'debian-root.sh', 'node', 'typescript/'),
@@ -218,6 +223,7 @@ export function partsFrom(seed: number): readonly Part[] {
       'src/manager/pools/',
       'native/',
     ]),
+    ...['unattended', 'console'].map((file) => fileOf('installer', file, installer)),
     ...['trixie', 'bookworm'].map(freshRoot),
   ];
 }

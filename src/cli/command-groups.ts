@@ -45,6 +45,7 @@ const loaders = new Map<string, (word: string) => Promise<CommandGroup>>([
   ['logout', async () => (await import('./access/login-commands.ts')).logoutCommand],
   ['api', async () => (await import('./access/api-command.ts')).apiCommands],
   ['terraform', async () => (await import('./terraform/commands.ts')).terraformCommands],
+  ['installer', async () => (await import('./installer/installer-commands.ts')).installerCommands],
   ['doctor', async () => (await import('./setup/doctor-command.ts')).doctorCommand],
   [
     'support-bundle',

@@ -1,0 +1,115 @@
+// `holdfast installer ...`: prepare answer files on any machine, and the hidden commands that the installer's image runs.
+
+import { Command } from '@commander-js/extra-typings';
+import { Interrupted, UsageError } from '../shell/failure.ts';
+import { throwMistakes } from '../shell/input.ts';
+import type { Session } from '../shell/session.ts';
+import { pairs, tableOf } from '../shell/tables.ts';
+import { counted } from '../shell/texts.ts';
+
+export function installerCommands(session: Session) {
+  const installer = new Command('installer')
+    .description('Prepare the unattended installation of hosts')
+    .examples(
+      'holdfast installer template > answers.yaml',
+      'holdfast installer check answers.yaml',
+    );
+  addTemplate(installer, session);
+  addHardware(installer, session);
+  addCheck(installer, session);
+  installer
+    .command('start', { hidden: true })
+    .argument('[file]')
+    .action((file) => start(session, file));
+  installer
+    .command('first-boot', { hidden: true })
+    .action(async () => (await import('./first-boot.ts')).firstBoot(session));
+  return installer;
+}
+
+function addTemplate(installer: Command, session: Session): void {
+  installer
+    .command('template')
+    .description('Print an answer file for a new cluster, with a new join code, to be filled in')
+    .examples('holdfast installer template > answers.yaml')
+    .action(async () => {
+      const { createJoinCode } = await import('../../daemon/join/invitation.ts');
+      const { answerTemplate } = await import('../../installer/answers/template.ts');
+      session.print({ text: answerTemplate(createJoinCode()) }, ({ text }) => text);
+    });
+}
+
+async function readHardware() {
+  const { readDrives } = await import('../../installer/drives/drives.ts');
+  const { readPorts } = await import('../../daemon/network/ports.ts');
+  return { drives: await readDrives(), ports: await readPorts() };
+}
+
+function addHardware(installer: Command, session: Session): void {
+  installer
+    .command('hardware')
+    .description("List the serial numbers of this machine's drives, and its MAC addresses")
+    .note("An answer file names drives and ports by these. The installer's menu shows them too.")
+    .examples('holdfast installer hardware')
+    .action(async () => {
+      const { roundSize } = await import('../../model/quantities.ts');
+      session.print(await readHardware(), ({ drives, ports }) => {
+        const driveTable = tableOf(session.io, drives, ({ path, serial, sizeBytes, model }) => ({
+          DRIVE: path,
+          SERIAL: serial ?? '-',
+          SIZE: roundSize(sizeBytes),
+          MODEL: model ?? '-',
+        }));
+        const portTable = tableOf(session.io, ports, ({ name, mac, link }) => ({
+          PORT: name,
+          MAC: mac ?? '-',
+          LINK: link,
+        }));
+        return `${driveTable}\n${portTable}`;
+      });
+    });
+}
+
+function addCheck(installer: Command, session: Session): void {
+  installer
+    .command('check')
+    .description('Check an answer file, and show what it would install')
+    .argument('<file>', 'the answer file, or - for standard input')
+    .note(
+      'This works on any machine, and changes nothing. Only the installer can check that a machine has the drives and ports.',
+    )
+    .examples('holdfast installer check answers.yaml')
+    .action(async (file) => {
+      const { readAnswerFile } = await import('../../installer/answers/answer-file.ts');
+      const { summaryOf } = await import('../../installer/answers/summary.ts');
+      const hosts = (await readAnswerFile(file).catch(throwMistakes)).hosts();
+      const names = hosts.map(({ plan }) => plan.name);
+      session.print({ hosts: names }, () => {
+        const texts = hosts.map(({ plan, serials }) =>
+          pairs(
+            session.io,
+            summaryOf(plan, serials, ({ mac }) => `${mac}`),
+          ),
+        );
+        return `${texts.join('\n')}\nThe file is valid, and has ${counted(names.length, 'host')}.\n`;
+      });
+    });
+}
+
+/** Installs this machine, by the answer file or else by questions. */
+async function start(session: Session, file: string | undefined): Promise<void> {
+  const { hasTpm, install, runsFromMedium } = await import('../../installer/install.ts');
+  if (!runsFromMedium()) {
+    throw new UsageError('This command works only on a machine that has booted the installer.');
+  }
+  const tell = (line: string): void => session.tell(line);
+  if (file !== undefined) {
+    const { readAnswerFile } = await import('../../installer/answers/answer-file.ts');
+    const { plan, drives } = (await readAnswerFile(file)).forMachine(await readHardware());
+    return install(plan, drives, tell);
+  }
+  const { interview } = await import('../../installer/answers/interview.ts');
+  const answers = await interview({ ...(await readHardware()), hasTpm: hasTpm() });
+  if (answers === null) throw new Interrupted('Nothing was changed.');
+  await install(answers.plan, answers.drives, tell);
+}

@@ -1,0 +1,89 @@
+// The machine's drives, and the reasons why the installer must not erase one.
+
+import { roundSize } from '../../model/quantities.ts';
+import { printable } from '../../model/text/printable.ts';
+import { run } from '../tools.ts';
+import { searchDrive } from './store-search.ts';
+
+const minDriveBytes = 16 * 2 ** 30;
+/** The labels that packaging/installer/iso.sh gives. */
+const mediumLabels = ['HOLDFAST_INSTALLER', 'HF-ANSWERS'];
+
+export interface Drive {
+  readonly path: string;
+  readonly serial: string | null;
+  readonly model: string | null;
+  readonly sizeBytes: number;
+  readonly sectorBytes: number;
+  /** It has the installer or its answer file. */
+  readonly isMedium: boolean;
+  /** It is mounted, or carries an active array or volume. */
+  readonly isInUse: boolean;
+}
+
+interface Listed {
+  readonly name: string;
+  readonly type: string;
+  readonly size: number;
+  readonly 'log-sec': number;
+  readonly serial: string | null;
+  readonly model: string | null;
+  readonly label: string | null;
+  readonly mountpoint: string | null;
+  readonly children?: readonly Listed[];
+}
+
+const withParts = (device: Listed): Listed[] => [
+  device,
+  ...(device.children ?? []).flatMap(withParts),
+];
+
+export async function readDrives(): Promise<Drive[]> {
+  const columns = 'NAME,TYPE,SIZE,LOG-SEC,SERIAL,MODEL,LABEL,MOUNTPOINT';
+  const listing = await run('lsblk', '--json', '--bytes', '--paths', '--output', columns);
+  return (JSON.parse(listing) as { blockdevices: Listed[] }).blockdevices
+    .filter(({ name, type, size }) => type === 'disk' && size > 0 && !name.startsWith('/dev/zram'))
+    .map((drive) => ({
+      path: drive.name,
+      serial: drive.serial?.trim() || null,
+      model: drive.model?.trim() || null,
+      sizeBytes: drive.size,
+      sectorBytes: drive['log-sec'],
+      isMedium: withParts(drive).some(({ label }) => mediumLabels.includes(label ?? '')),
+      isInUse: withParts(drive).some(
+        ({ type, mountpoint }) => mountpoint !== null || !['disk', 'part'].includes(type),
+      ),
+    }));
+}
+
+export function driveText({ path, serial, model, sizeBytes }: Drive): string {
+  const facts = [roundSize(sizeBytes), serial && `serial ${serial}`, model].filter(Boolean);
+  return printable(`${path} (${facts.join(', ')})`);
+}
+
+/** Why the drive must not be erased, as a predicate of it; null if it may be. This writes nothing to the drive. */
+async function refusalOf(drive: Drive): Promise<string | null> {
+  if (drive.isMedium) return "is the installer's own medium";
+  if (drive.isInUse) return 'is in use';
+  if (drive.sizeBytes < minDriveBytes) return `is smaller than ${roundSize(minDriveBytes)}`;
+  const found = await searchDrive(drive.path);
+  if (found === null) return null;
+  const what = found.isStore
+    ? 'holds a Holdfast store'
+    : `may hold a Holdfast store: ${printable(found.obstacle)}`;
+  const wipe = `blockdev --setrw ${drive.path} && wipefs --all ${drive.path}`;
+  return `${what}. If you are sure that its data is not needed, erase it in the installer's shell: ${wipe}`;
+}
+
+/** Why the installer must not take these drives, in sentences; none if it may. */
+export async function refusalsOf(drives: readonly Drive[]): Promise<string[]> {
+  const refusals: string[] = [];
+  for (const drive of drives) {
+    const refusal = await refusalOf(drive);
+    if (refusal !== null) refusals.push(`${driveText(drive)} ${refusal}`);
+  }
+  if (new Set(drives.map(({ sectorBytes }) => sectorBytes)).size > 1) {
+    refusals.push('The drives of a mirror must have sectors of the same size');
+  }
+  return refusals;
+}

@@ -1,0 +1,154 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { createJoinCode } from '../../../src/daemon/join/invitation.ts';
+import { AnswerFile, type Hardware } from '../../../src/installer/answers/answer-file.ts';
+import { layoutOf } from '../../../src/installer/plan.ts';
+import type { InvalidFile } from '../../../src/yaml/problems.ts';
+import { runCaptured, testFolder } from '../cli/run-cli.ts';
+
+const code = createJoinCode();
+const key = `ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI${'A'.repeat(43)} you@example.com`;
+const sample = `cluster: {name: lab, firstHost: h1, code: ${code}}
+rootPassword: correct horse
+gateway: 192.0.2.1
+hosts:
+  - name: h1
+    drives: [A1, 007]
+    ports: [52:54:00:00:01:01, 52-54-00-00-01-0A]
+    address: 192.0.2.11/24
+  - name: h2
+    drives: [B1]
+    ports: [5254.0000.0201]
+    address: 192.0.2.12/24
+`;
+
+function machine(serials: readonly string[], macs: readonly string[]): Hardware {
+  const plain = { model: null, sizeBytes: 2 ** 40, sectorBytes: 512 };
+  return {
+    drives: serials.map((serial, index) => ({
+      ...{ ...plain, isMedium: false, isInUse: false },
+      ...{ path: `/dev/nvme${index}n1`, serial },
+    })),
+    ports: macs.map((mac, index) => ({ name: `eno${index}`, mac })),
+  };
+}
+
+const first = machine(['OTHER', '007', 'a1'], ['52:54:00:00:01:01', '52:54:00:00:01:0a']);
+const second = machine(['B1'], ['52:54:00:00:02:01', '52:54:00:00:02:02']);
+const read = (text: string) => new AnswerFile(text, 'a.yaml');
+
+function mistakes(work: () => unknown): readonly string[] {
+  try {
+    work();
+    return [];
+  } catch (error) {
+    return (error as InvalidFile).lines;
+  }
+}
+
+describe('a machine', () => {
+  it('takes the entry that names its drives, and only those drives', () => {
+    const { plan, drives } = read(sample).forMachine(first);
+    expect(drives.map(({ path }) => path)).toEqual(['/dev/nvme2n1', '/dev/nvme1n1']);
+    expect(plan.membership).toEqual({
+      by: 'creating',
+      cluster: 'lab',
+      invitation: { code, hosts: ['h2'] },
+    });
+    expect(layoutOf(plan.network)).toEqual({
+      eno0: { type: 'port', mac: '52:54:00:00:01:01' },
+      eno1: { type: 'port', mac: '52:54:00:00:01:0a' },
+      bond0: { type: 'bond', ports: ['eno0', 'eno1'], mode: 'active-backup' },
+      br0: {
+        ...{ type: 'bridge', uplink: 'bond0', vlans: [] },
+        ...{ addresses: ['192.0.2.11/24'], gateways: ['192.0.2.1'] },
+      },
+    });
+  });
+
+  it('joins the first host with the code, however that was typed', () => {
+    const typed = code.toLowerCase().replaceAll('-', '').replaceAll('0', 'o');
+    const { plan } = read(sample.replace(code, typed)).forMachine(second);
+    expect(plan.membership).toEqual({ by: 'code', address: '192.0.2.11', code });
+  });
+
+  it('gets a tagged address, and a storage network on a VLAN or on its own port', () => {
+    const text = `vlan: 10\n${sample}`
+      .replace('.11/24', '$&\n    storage: {address: 10.0.0.11/24, vlan: 20}')
+      .replace(
+        '.12/24',
+        '$&\n    storage: {address: 10.0.0.12/24, ports: 525400000202, mtu: 9000}',
+      );
+    expect(layoutOf(read(text).forMachine(first).plan.network)).toMatchObject({
+      'br0.10': { type: 'vlan', on: 'br0', id: 10, addresses: ['192.0.2.11/24'] },
+      storage: { type: 'vlan', on: 'br0', id: 20, addresses: ['10.0.0.11/24'] },
+    });
+    expect(layoutOf(read(text).forMachine(second).plan.network)['eno1']).toEqual({
+      ...{ type: 'port', mac: '52:54:00:00:02:02' },
+      ...{ addresses: ['10.0.0.12/24'], mtu: 9000 },
+    });
+  });
+
+  it.each([
+    [['X'], 'a.yaml:4: hosts: no entry names a drive of this machine, which has X'],
+    [['A1'], 'a.yaml:6: hosts[0].drives[1]: this machine has no such drive; it has A1'],
+    [['A1', '007', '007'], 'a.yaml:6: hosts[0].drives[1]: 2 drives of this machine have this'],
+    [['A1', '007', 'B1'], 'a.yaml:10: hosts[1].drives: names a drive of this machine, as the'],
+    [['B1'], 'a.yaml:11: hosts[1].ports[0]: this machine has no such port; it has 52:54:00'],
+  ])('with the drives %j is refused', (serials, expected) => {
+    const hardware = { ...first, drives: machine(serials, []).drives };
+    expect(mistakes(() => read(sample).forMachine(hardware))).toEqual([
+      expect.stringContaining(expected),
+    ]);
+  });
+});
+
+const otherDigit = code.endsWith('2') ? '3' : '2';
+
+it.each([
+  ['drives: [B1]', 'drive: [B1]', ':10: hosts[1].drive: '],
+  ['[B1]', '[a1]', ':10: hosts[1].drives[0]: line 6 has this drive already'],
+  ['[B1]', '[B1, B2, B3]', ':10: hosts[1].drives: has 3 entries'],
+  ['name: h2', 'name: h1', ':9: hosts[1].name: line 5 has this name already'],
+  ['.12/24', '.11/25', ':12: hosts[1].address: line 8 has this address already'],
+  ['.12/24', '.12', ':12: hosts[1].address: expected an IP address with the prefix length'],
+  ['.12/24', '.255/24', ':12: hosts[1].address: 192.0.2.255/24 is the first or last address'],
+  ['192.0.2.12', '198.51.100.12', ':3: gateway: for h2, 192.0.2.1 is in no subnet of br0'],
+  ['5254.0000.0201', 'eno1', ':11: hosts[1].ports[0]: expected a MAC address'],
+  ['.12/24', '$&\n    storage: {address: 10.0.0.2/24, vlan: 2}', ':9: hosts[1]: either all hosts'],
+  ['firstHost: h1', 'firstHost: h9', ':1: cluster.firstHost: no entry of hosts has this name'],
+  [`, code: ${code}`, '', ':1: cluster.code: is missing'],
+  [`${code}}`, `${code.slice(0, -1)}${otherDigit}}`, ':1: cluster.code: this is no join code'],
+  ['gateway:', `join: {address: 192.0.2.9, code: ${code}}\n$&`, ':3: join: give either this or'],
+  ['rootPassword: correct horse', '', ':1: nobody could log in'],
+  ['correct horse', '"correct\\nroot:horse"', ':2: rootPassword: expected 8 to 256 characters'],
+  ['rootPassword:', 'rootPasswordHash:', ':2: rootPasswordHash: expected a hash'],
+  ['gateway:', `sshKeys: ${key.replace('AAAA you', ' you')}\n$&`, ':3: sshKeys: expected a public'],
+  ['gateway:', 'timeServers: ["a\\nallow all"]\n$&', ':3: timeServers[0]: expected an IP address'],
+  ['gateway:', 'encryptionPassphrase:\n$&', ':3: encryptionPassphrase: expected a passphrase'],
+])('names the line, and no secret, of the mistake %#', (from, to, expected) => {
+  const lines = mistakes(() => read(sample.replace(from, to)));
+  expect(lines).toEqual([expect.stringContaining(`a.yaml${expected}`)]);
+  expect(lines[0]).not.toMatch(new RegExp(`horse|${code.slice(0, 11)}`));
+});
+
+it('prints a template that is valid once it has a key, with a new code each time', async () => {
+  const file = join(testFolder(), 'answers.yaml');
+  const { out } = await runCaptured(['installer', 'template']);
+  expect((await runCaptured(['installer', 'template'])).out).not.toBe(out);
+  writeFileSync(file, out);
+  expect(await runCaptured(['installer', 'check', file])).toMatchObject({
+    status: 2,
+    err: expect.stringContaining('nobody could log in'),
+  });
+  writeFileSync(file, out.replace(/# - ssh.*/, `- ${key}`));
+  expect((await runCaptured(['installer', 'check', file])).out).toContain('valid, and has 3 hosts');
+});
+
+it('installs nothing on a machine that has not booted the installer', async () => {
+  expect(await runCaptured(['installer', 'start', 'answers.yaml'])).toMatchObject({
+    status: 2,
+    err: expect.stringContaining('only on a machine that has booted the installer'),
+  });
+});
