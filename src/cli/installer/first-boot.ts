@@ -58,9 +58,9 @@ class FirstBoot {
     await this.#bindKey();
     // An administrator may have joined by hand.
     if ((await findHost()).kind !== 'found') await this.#makeHost();
-    await startHost(this.#session, config);
     const { name, cluster, api } = await readConfig(config);
     const client = createClient([api.socket]);
+    await client.answeringSocket().catch(() => startHost(this.#session, config));
     const { membership } = this.#task;
     if (membership.by === 'creating')
       await client.call('PUT /v1/cluster/remote-access', { body: { enabled: true } });

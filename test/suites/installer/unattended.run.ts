@@ -73,8 +73,10 @@ it('installs from USB with BIOS and with Secure Boot, and by PXE', async () => {
   site.serveAnswers(answers());
   const stick = await site.stick(answers());
   await Promise.all([h1.powerOn({ stick }), h2.powerOn({ stick }), h3.powerOn()]);
-  await h1.shows(/Loading the installer/);
-  await h1.bootFromDrivesNext();
+  for (const machine of [h1, h2]) {
+    await machine.shows(/Loading the installer/);
+    await machine.bootFromDrivesNext();
+  }
   await Promise.all(machines.map((machine) => machine.shows(/The installation is complete/)));
 });
 
