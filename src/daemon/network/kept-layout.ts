@@ -25,13 +25,13 @@ export const currentLink = `${keptFolder}/current`;
 const sealLabel = 'host network';
 const formatVersion = 1;
 
-export const managerUnits: Readonly<Record<ExclusiveManager, readonly string[]>> = {
+const managerUnits: Readonly<Record<ExclusiveManager, readonly string[]>> = {
   ifupdown: ['networking.service', 'ifup@.service'],
   NetworkManager: ['NetworkManager.service', 'NetworkManager-wait-online.service'],
 };
 
 /** By default systemd-networkd deletes the routing rules of other programs, on all interfaces. */
-export const networkdSettings = {
+const networkdSettings = {
   path: '/etc/systemd/networkd.conf.d/holdfast.conf',
   content: '[Network]\nManageForeignRoutingPolicyRules=no\n',
 } as const;

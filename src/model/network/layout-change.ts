@@ -23,7 +23,7 @@ export interface Difference {
 type Found = Generator<readonly [text: string, isHarmless: boolean]>;
 
 /** What an interface is built of, such as `bond of eno1, eno2 (active-backup)`. */
-export function buildText(it: HostInterface): string {
+function buildText(it: HostInterface): string {
   if (it.type === 'bond') return `bond of ${it.ports.join(', ')} (${it.mode})`;
   if (it.type === 'vlan') return `interface in VLAN ${it.id} on ${it.on}`;
   if (it.type === 'port') return it.mac === null ? 'port' : `port ${it.mac}`;

@@ -11,7 +11,7 @@ import { manualCluster, runnerOf } from './manual.ts';
 
 const page = 'operating/host-networks.md';
 
-it(page, async () => {
+it('operating/host-networks.md', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'holdfast-test-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const paths = {
