@@ -12,7 +12,7 @@ import type {
 } from '../../schema/network/host-network.ts';
 import { followRollout } from '../maintenance/follow-rollout.ts';
 import { assertConfirmed, isInteractive } from '../shell/confirm.ts';
-import { AlreadyReported, UsageError } from '../shell/failure.ts';
+import { AlreadyReported, Refusals, UsageError } from '../shell/failure.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
 import { showView, watchOption } from '../shell/watch.ts';
@@ -166,10 +166,7 @@ async function change(
   const shown = isIdle ? 'The hosts have these networks already.\n' : planText(plan);
   if (dryRun) session.print(plan, () => shown);
   else if (!session.json) io.out(shown);
-  if (plan.refusals.length > 0) {
-    const reasons = plan.refusals.map(located).join('\n');
-    throw new HoldfastError('conflict', `The network cannot be changed:\n${reasons}`, { hint: '' });
-  }
+  if (plan.refusals.length > 0) throw new Refusals(plan.refusals.map(located));
   if (dryRun) return;
   const what = `${counted(plan.hosts.length, 'host')} will be changed.`;
   if (!yes && !isIdle && !isInteractive(io)) throw new UsageError(what, 'Add --yes to confirm.');

@@ -28,6 +28,15 @@ export class FileError extends UsageError {
   }
 }
 
+/** The cluster refuses a request for several reasons. Each line of the message is one. */
+export class Refusals extends HoldfastError {
+  readonly lines: readonly string[];
+  constructor(lines: readonly string[]) {
+    super('conflict', lines.join('\n'), { hint: '' });
+    this.lines = lines;
+  }
+}
+
 /** The user stopped the command before it was done. */
 export class Interrupted extends Error {
   readonly hint: string;
@@ -61,7 +70,9 @@ export function printFailure(io: Io, error: unknown, format: OutputFormat): numb
   if (error instanceof AlreadyReported) return exitStatus.failed;
   const reply = describeError(error);
   const lines =
-    error instanceof FileError || error instanceof InvalidFile ? error.lines : undefined;
+    error instanceof FileError || error instanceof InvalidFile || error instanceof Refusals
+      ? error.lines
+      : undefined;
   io.err(format === 'table' ? errorText(reply, lines) : recordText(format, { error: reply }));
   return error instanceof UsageError ? exitStatus.wrongUsage : exitStatus.failed;
 }

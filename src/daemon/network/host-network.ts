@@ -76,6 +76,7 @@ async function inspect(): Promise<NetworkReport> {
     problem: await obstacle(),
     links: live.links.map((link) => ({ ...link, managedBy: managers.get(link.name) ?? null })),
     kept,
+    lacks: [...lacks(kept, live)],
     isDamaged: stored.layout === null,
     found: Object.fromEntries(found),
     strays: isOwn ? found.map(([name]) => name).filter(hasFile) : [],

@@ -5,6 +5,7 @@
 //     /etc/holdfast-network/current -> ID/
 //     ID/files/             the files of systemd-networkd
 //     ID/layout.json        sealed, with a checksum of those files
+//     ID/pin-mtus           a shell script that runs after systemd-networkd has started
 //     ID/replaces-MANAGER   that manager no longer starts
 
 import { mkdir, readdir, readFile, readlink, rm, symlink } from 'node:fs/promises';
@@ -16,7 +17,7 @@ import { type ExclusiveManager, exclusiveManagers } from '../../model/network/ho
 import { seal, unseal } from '../../model/primitives/seal.ts';
 import { syncFolder, writeFileDurably } from '../../platform/disk/durable-file.ts';
 import { runTool } from '../../qemu/tool.ts';
-import { networkdFiles } from './networkd-files.ts';
+import { filePrefix, networkdFiles } from './networkd-files.ts';
 
 export const keptFolder = '/etc/holdfast-network';
 export const liveFolder = '/run/systemd/network';
@@ -35,6 +36,13 @@ const networkdSettings = {
   path: '/etc/systemd/networkd.conf.d/holdfast.conf',
   content: '[Network]\nManageForeignRoutingPolicyRules=no\n',
 } as const;
+
+/** A bridge follows the MTU of its ports until its own is changed, and systemd-networkd sets none that is right already. */
+export const pinMtus = `for file in $(grep -ls ^Kind=bridge ${liveFolder}/${filePrefix}*.netdev); do
+name=$(sed -n s/^Name=//p "$file") mtu=$(sed -n s/^MTUBytes=//p "$file")
+for try in $(seq 50); do [ -e "/sys/class/net/$name" ] && break; sleep 0.2; done
+ip link set dev "$name" mtu $((mtu + 1)); ip link set dev "$name" mtu "$mtu"
+done`;
 
 const copyingUnit = `[Unit]
 Description=The network that \`holdfast network apply\` has set up
@@ -65,10 +73,11 @@ Before=network-online.target
 [Service]
 Type=oneshot
 RemainAfterExit=yes
+ExecStart=-/bin/sh ${currentLink}/pin-mtus
 ExecStart=-/lib/systemd/systemd-networkd-wait-online --operational-state=degraded --timeout=20
 
 [Install]
-WantedBy=network-online.target
+WantedBy=multi-user.target network-online.target
 `;
 
 const bootUnits = {
@@ -130,6 +139,7 @@ export async function writeChange(
   await mkdir(join(folder, 'files'), { recursive: true, mode: 0o755 });
   for (const [name, content] of files) await put(join(folder, 'files', name), content);
   for (const manager of replaces) await put(join(folder, `replaces-${manager}`), '');
+  await put(join(folder, 'pin-mtus'), `${pinMtus}\n`);
   const stored = { version: formatVersion, checksum: checksumOf(files), layout };
   await put(join(folder, 'layout.json'), seal(`${JSON.stringify(stored)}\n`, sealLabel, 1));
   await put(join(root, networkdSettings.path), networkdSettings.content);

@@ -8,6 +8,7 @@ import {
   isInterfaceName,
 } from '../../model/network/host-layout.ts';
 import type { HostLink } from '../../model/network/host-report.ts';
+import { ipVersion } from '../../model/network/ip.ts';
 import { vlanRanges } from '../../model/network/vlan-ranges.ts';
 import { type IpLink, isPort, linkStateOf, readLinks, readPorts, toolJson } from './ports.ts';
 
@@ -18,6 +19,7 @@ interface IpRoute {
   readonly gateway?: string;
   readonly protocol?: string;
   readonly table?: string;
+  readonly metric?: number;
   readonly nexthops?: readonly { readonly dev: string }[];
 }
 
@@ -75,9 +77,9 @@ export function liveNetworkOf(kernel: KernelNetwork): LiveNetwork {
       extras: [...extrasOf(kernel, link)],
     };
   });
-  const gateways = kernel.routes
-    .filter(isPlain)
-    .flatMap(({ dst, gateway }) => (dst === 'default' ? gateway : []));
+  const gateways = plainRoutes(kernel).flatMap(({ dst, gateway }) =>
+    dst === 'default' ? gateway : [],
+  );
   return { links, layout, gateways: [...new Set(gateways)] };
 }
 
@@ -132,15 +134,25 @@ function routesOf({ routes }: KernelNetwork, { ifname }: IpLink): IpRoute[] {
   );
 }
 
-const isPlain = (route: IpRoute): route is IpRoute & { gateway: string } =>
-  route.gateway !== undefined && route.table === undefined;
+/** The routes that a layout can express: for each destination in the main table, the router that is in use. */
+function plainRoutes({ routes }: KernelNetwork): (IpRoute & { readonly gateway: string })[] {
+  const best = new Map<string, IpRoute & { readonly gateway: string }>();
+  for (const route of routes) {
+    if (route.gateway === undefined || route.table !== undefined) continue;
+    const key = `${route.dst} ${ipVersion(route.gateway)}`;
+    const isBetter = !best.has(key) || (route.metric ?? 0) < (best.get(key)?.metric ?? 0);
+    if (isBetter) best.set(key, route as IpRoute & { gateway: string });
+  }
+  return [...best.values()];
+}
 
 function addressingOf(kernel: KernelNetwork, link: IpLink): Addressing {
   const all = addressesOf(link);
   const addresses = all.filter((it) => !it.dynamic).map((it) => `${it.local}/${it.prefixlen}`);
   const dhcp = all.some(({ dynamic, family }) => dynamic && family === 'inet');
   // dhclient does not mark its routes.
-  const plain = dhcp && addresses.length === 0 ? [] : routesOf(kernel, link).filter(isPlain);
+  const own = new Set(dhcp && addresses.length === 0 ? [] : routesOf(kernel, link));
+  const plain = plainRoutes(kernel).filter((route) => own.has(route));
   const gateways = plain.flatMap(({ dst, gateway }) => (dst === 'default' ? gateway : []));
   const routes = plain.flatMap(({ dst: to, gateway: via }) =>
     to === 'default' ? [] : { to, via },
@@ -170,7 +182,7 @@ function* extrasOf(kernel: KernelNetwork, link: IpLink): Generator<string> {
   if (type === 'vlan' && data.protocol === '802.1ad') yield 'tags of 802.1ad';
   if (addressesOf(link).some(({ dynamic, family }) => dynamic && family === 'inet6'))
     yield 'an IPv6 address from a router';
-  for (const route of routesOf(kernel, link))
-    if (!isPlain(route))
-      yield `the route to ${route.dst}${route.table ? ` in table ${route.table}` : ''}`;
+  const plain = new Set<IpRoute>(plainRoutes(kernel));
+  for (const { dst, gateway, table } of routesOf(kernel, link).filter((it) => !plain.has(it)))
+    yield `the route to ${dst}${gateway ? ` via ${gateway}` : ''}${table ? ` in table ${table}` : ''}`;
 }

@@ -12,7 +12,7 @@ import {
   mtuOf,
 } from '../../model/network/host-layout.ts';
 import { vlanRanges } from '../../model/network/vlan-ranges.ts';
-import { liveFolder } from './kept-layout.ts';
+import { liveFolder, pinMtus } from './kept-layout.ts';
 import { filePrefix } from './networkd-files.ts';
 
 export const quoted = (text: string): string => `'${text.replaceAll("'", "'\\''")}'`;
@@ -96,6 +96,12 @@ export function switchCommands(change: Switch): string[] {
   ];
   // After the reload, systemd-networkd no longer makes again what is deleted.
   if (change.isHarmless)
-    return [...copying, ...starting, 'networkctl reload || failed=yes', ...byHand];
-  return [`systemctl stop systemd-networkd.socket ${networkd}`, ...copying, ...byHand, ...starting];
+    return [...copying, ...starting, 'networkctl reload || failed=yes', ...byHand, pinMtus];
+  return [
+    `systemctl stop systemd-networkd.socket ${networkd}`,
+    ...copying,
+    ...byHand,
+    ...starting,
+    pinMtus,
+  ];
 }

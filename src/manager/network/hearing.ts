@@ -49,7 +49,7 @@ export async function unheard(contacts: readonly Contact[], sinceMs: number): Pr
   return contacts.filter((_, index) => !heard[index]);
 }
 
-/** Such as `h1, h2 on the HA network; the router 192.0.2.1`. */
+/** Such as `h1, h2 on the HA network; a router at 192.0.2.1`. */
 export function contactsText(contacts: readonly Contact[]): string {
   const at = (place?: string): string[] =>
     contacts.flatMap((it) => (it.place === place ? it.text : [])).sort();
@@ -103,9 +103,13 @@ function sessionsOf({ self, peer, storagePeer, timings }: HostContext): Contact[
   );
 }
 
-function guestNetworksOf({ guestContacts }: HostContext): Contact[] {
+function guestNetworksOf({ guestContacts, settings }: HostContext): Contact[] {
+  const nameOf = (it: GuestContact): string => {
+    const name = settings.get('privateNetwork', it.bridge)?.name;
+    return name === undefined ? networkText(it) : `the private network ${name}`;
+  };
   const textOf = (it: GuestContact): string =>
-    `${it.mtu === undefined ? '' : `packets of ${it.mtu} bytes on `}${networkText(it)}`;
+    `${it.mtu === undefined ? '' : `packets of ${it.mtu} bytes on `}${nameOf(it)}`;
   return guestContacts().map((before) => ({
     text: textOf(before),
     isHeard: async (sinceMs) =>
@@ -176,7 +180,7 @@ class Pings {
         answering.has(via) || before.some((it) => it.to === to && answering.has(it.via)),
     );
     return [...new Set(needed.map(({ via }) => via))].map((ip) =>
-      this.#ping(`the router ${ip}`, ip),
+      this.#ping(`a router at ${ip}`, ip),
     );
   }
 

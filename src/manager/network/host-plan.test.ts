@@ -38,6 +38,7 @@ function plan(wanted, { manager = 'holdfast', more = [], found = {}, said = {}, 
     links,
     isDamaged: false,
     strays: [],
+    lacks: [],
     gateways: [],
     resolver: 'nobody',
     ...layouts,
@@ -166,4 +167,12 @@ it('warns that the name servers may go with the manager that has written them', 
     { manager: 'NetworkManager', said: { resolver: 'another program' } },
   );
   expect(warnings).toEqual([expect.stringContaining('may lose its name servers')]);
+});
+
+it('repairs what the kernel has lost of the layout', () => {
+  const said = { lacks: ['br0 lacks VLAN 20'] };
+  expect(plan({ eno1, br0 }, { said })).toMatchObject({
+    changes: ['repair: br0 lacks VLAN 20'],
+    isHarmless: false,
+  });
 });

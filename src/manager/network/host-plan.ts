@@ -68,7 +68,8 @@ export function planHost(given: HostLayout, facts: HostFacts): HostPlan {
   const { wanted, names, refusals: unfound } = findPorts(given, facts);
   const takeover = takeoverOf(wanted, report);
   const from = { ...report.kept, ...takeover?.found };
-  const found = differences(from, wanted, facts.peers);
+  const repairs = report.lacks.map((lack) => ({ text: `repair: ${lack}`, isHarmless: false }));
+  const found = [...repairs, ...differences(from, wanted, facts.peers)];
   const changes = [...takeoverTexts(takeover, report), ...found.map(({ text }) => text)];
   const labelOf = (name: string): string => [...names].find(([, now]) => now === name)?.[0] ?? name;
   const refusals = [

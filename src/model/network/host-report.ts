@@ -47,6 +47,8 @@ export interface NetworkReport {
   readonly links: readonly HostLink[];
   /** What Holdfast manages. */
   readonly kept: HostLayout;
+  /** What the kernel lacks of that, as after a command by hand. */
+  readonly lacks: readonly string[];
   /** Its files for that are damaged or were edited. `kept` is then empty, and their interfaces count as made by hand. */
   readonly isDamaged: boolean;
   /** What others have set up, as the kernel has it. */

@@ -157,7 +157,11 @@ function* routing(layout: HostLayout, name: string, it: HostInterface): Found {
   }
   for (const { to, via } of routes) {
     const problem = unusable(via);
+    const rivals = Object.values(layout).flatMap(
+      (other) => other.routes?.filter((one) => one.to === to) ?? [],
+    );
     if (problem !== null) yield ['routes', problem];
+    else if (rivals.length > 1) yield ['routes', `the host has a second route to ${to}`];
     else if (parseRange(to)?.version !== ipVersion(via))
       yield ['routes', `${to} is no IPv${ipVersion(via)} subnet, such as 198.51.100.0/24`];
   }

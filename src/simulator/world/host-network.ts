@@ -161,6 +161,7 @@ export class VirtualHostNetwork {
       problem: null,
       isDamaged: false,
       strays: [],
+      lacks: [],
       resolver: 'systemd-resolved',
     } as const;
     return { ...sound, links, gateways, ...layouts };

@@ -115,7 +115,8 @@ it("reads the kernel's network without the cluster address, and says what a layo
     ],
     ports: [{ name: 'eno1', mac }],
     routes: [
-      { dst: 'default', dev: 'own', gateway: '192.0.2.1' },
+      { dst: 'default', dev: 'own', gateway: '192.0.2.3', metric: 900 },
+      { dst: 'default', dev: 'own', gateway: '192.0.2.1', metric: 50 },
       { dst: '192.0.2.0/24', dev: 'own', protocol: 'kernel' },
       { dst: 'default', dev: 'own', gateway: '192.0.2.2', table: '7' },
     ],
@@ -130,7 +131,8 @@ it("reads the kernel's network without the cluster address, and says what a layo
   expect(live.links.flatMap(({ extras }) => extras)).toEqual([
     'the mode balance-rr',
     'STP',
-    'the route to default in table 7',
+    'the route to default via 192.0.2.3',
+    'the route to default via 192.0.2.2 in table 7',
   ]);
   expect([...lacks(layout, live)]).toEqual(['br0 lacks VLAN 22']);
   const managers = managersOf(live, {}, new Map([['br0', 'ifupdown']]));

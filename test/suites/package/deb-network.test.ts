@@ -59,7 +59,7 @@ async function ended(): Promise<NetworkChangeReply> {
 /** A container's interfaces outlive it, and those of a machine do not. */
 async function cutPowerAndBoot(host: Container): Promise<void> {
   await host.cutPower();
-  await here.sh(`ip -n ${host.netns} link delete br0 || true
+  await here.sh(`for bridge in br0 br1; do ip -n ${host.netns} link delete $bridge || true; done
     for port in eth0 eth1; do ip -n ${host.netns} link set $port down mtu 1500; done`);
   await host.boot();
 }
@@ -177,6 +177,30 @@ it('takes all hosts over, and they boot with that network', async () => {
   expect(await beta.succeeds('systemctl is-active networking')).toBe(false);
   expect(await beta.sh('ip route')).toContain('198.51.100.0/24 via 192.0.2.9');
   expect((await apply(() => {})).out).toContain('already');
+});
+
+it("keeps a bridge's MTU below that of its uplink, also after a boot", async () => {
+  const br1 = { type: 'bridge', uplink: 'eth1', mtu: 1500 };
+  const narrow = (file) => {
+    for (const name of ['alpha', 'beta'])
+      Object.assign(file.hosts[name], { br1, eth1: { mtu: 9000 } });
+  };
+  const mtus = (host: Container) => host.sh('cat /sys/class/net/br1/mtu /sys/class/net/eth1/mtu');
+  expect(await apply(narrow)).toMatchObject({ status: 0 });
+  await cutPowerAndBoot(beta);
+  await ended();
+  expect([await mtus(alpha), await mtus(beta)]).toEqual(['1500\n9000', '1500\n9000']);
+  await beta.sh('ip link set br1 mtu 1400');
+  expect(await apply(() => {})).toMatchObject({
+    status: 0,
+    out: expect.stringContaining('repair: br1 has MTU 1400'),
+  });
+  expect(await mtus(beta)).toBe('1500\n9000');
+  const remove = (file) => {
+    for (const name of ['alpha', 'beta'])
+      Object.assign(file.hosts[name], { br1: undefined, eth1: undefined });
+  };
+  expect(await apply(remove)).toMatchObject({ status: 0 });
 });
 
 it('rolls back by its timer while the daemon hangs', async () => {

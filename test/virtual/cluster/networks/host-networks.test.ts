@@ -158,7 +158,7 @@ it.each([
     'a gateway that does not answer',
     { gateways: ['192.0.2.254'] },
     'host-2',
-    'the router 192.0.2.254',
+    'a router at 192.0.2.254',
   ],
   // The first host still uses small packets with the others.
   [
