@@ -170,6 +170,8 @@ export async function launchGuest(
       throw guestFailed(`this host's clock is ${nowMs - status.nowMs} ms ahead of the guard's`);
     }
     await guest.waitUntilUp();
+    // The limit may end while the taps are attached. A guest that was killed reports no exit.
+    if (tooLong !== null) throw tooLong;
     if (rbdDisksOf(launch).length > 0) {
       // Its Ceph clients would connect later, and nobody would know that they have to be fenced.
       if (!guest.hasResponded)

@@ -111,7 +111,6 @@ export const InterfaceEntrySchema = closed({
   ),
   dns: optional(listOf(Ip, 4, 'IP addresses'), 'Name servers. They need systemd-resolved.'),
 });
-export type InterfaceEntry = Infer<typeof InterfaceEntrySchema>;
 
 const Interfaces = Type.Record(Type.String(), InterfaceEntrySchema, {
   maxProperties: maxInterfaces,
