@@ -40,7 +40,7 @@ const networkdSettings = {
 /** A bridge follows the MTU of its ports until its own is changed, and systemd-networkd sets none that is right already. */
 export const pinMtus = `for file in $(grep -ls ^Kind=bridge ${liveFolder}/${filePrefix}*.netdev); do
 name=$(sed -n s/^Name=//p "$file") mtu=$(sed -n s/^MTUBytes=//p "$file")
-for try in $(seq 50); do [ -e "/sys/class/net/$name" ] && break; sleep 0.2; done
+for try in $(seq 50); do ip link show dev "$name" >/dev/null 2>&1 && break; sleep 0.2; done
 ip link set dev "$name" mtu $((mtu + 1)); ip link set dev "$name" mtu "$mtu"
 done`;
 

@@ -142,7 +142,7 @@ export async function launchGuest(
   // They load while QEMU starts. Attaching the taps waits for them, and reports a failure.
   const newTaps = launch.incoming === undefined ? guest.taps.map(({ name }) => name) : [];
   guest.rules.enforce(newTaps).catch(() => undefined);
-  let tooLong: HoldfastError | null = null;
+  let tooLong = null as HoldfastError | null;
   const limitMs = startTimeoutMs + pinningMs(launch.settings ?? {}, launch.memoryBytes);
   const following = followLease(table, launch, guest);
   const timer = clock.after(limitMs, () => {

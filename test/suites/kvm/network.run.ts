@@ -59,8 +59,8 @@ async function problemAfterRollback(): Promise<string | null> {
     hosts: [],
     refusals: [],
   });
-  expect(await onH2('ls /sys/class/net/bond0; cat /proc/net/vlan/cluster')).toMatch(
-    /lower_eth1\s+lower_eth2[^]*VID: 10\s/,
+  expect(await onH2('ip -brief link show master bond0; cat /proc/net/vlan/cluster')).toMatch(
+    /^eth1@.*\neth2@.*\ncluster +VID: 10\s/,
   );
   expect(await api.vm('web')).toMatchObject({ host: 'h2' });
   expect(await boot()).toBe(guestBoot);
@@ -110,7 +110,7 @@ it('adds and removes a VLAN under a guest, which loses no packet', async () => {
   });
   guestBoot = await boot();
   const flaps = () =>
-    onH2('cd /sys/class/net; cat br0/carrier_changes bond0/carrier_changes eth?/carrier_changes');
+    onH2(`ip -json -stats -stats link | grep -o "carrier_changes.:[0-9]*"`);
   const before = await flaps();
   await machine.sh(
     'systemd-run --unit ping --property KillSignal=SIGINT --property StandardOutput=file:/run/ping ping -i 0.3 192.0.2.10',
