@@ -109,8 +109,7 @@ it('adds and removes a VLAN under a guest, which loses no packet', async () => {
     return api.call('POST /v1/vms/:vm/start', { vm: 'web', body: { on: 'h2' } });
   });
   guestBoot = await boot();
-  const flaps = () =>
-    onH2(`ip -json -stats -stats link | grep -o "carrier_changes.:[0-9]*"`);
+  const flaps = () => onH2(`ip -json -stats -stats link | grep -o "carrier_changes.:[0-9]*"`);
   const before = await flaps();
   await machine.sh(
     'systemd-run --unit ping --property KillSignal=SIGINT --property StandardOutput=file:/run/ping ping -i 0.3 192.0.2.10',
