@@ -318,6 +318,7 @@ static bool disk_step(struct disk *disk, uint64_t number)
 
 static volatile struct progress own_progress;
 volatile struct progress *progress = &own_progress;
+void (*after_step)(struct disk *disk);
 
 void count_from(struct disk *disk, uint64_t first, long interval_ms, uint64_t panic_after)
 {
@@ -327,6 +328,8 @@ void count_from(struct disk *disk, uint64_t first, long interval_ms, uint64_t pa
 		report("wrote %llu", (unsigned long long)number);
 		progress->flushed = number;
 		disks_look(disk);
+		if (after_step != NULL)
+			after_step(disk);
 		if (number == panic_after)
 			panic();
 		pause_ms(interval_ms);

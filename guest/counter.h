@@ -37,6 +37,9 @@ extern volatile struct progress {
 	uint64_t flushed; /* 0 until the first step of this boot is complete */
 } *progress;
 
+/* Called after each step, if it is set. */
+extern void (*after_step)(struct disk *disk);
+
 /* CRC-32 as in zlib and Ethernet. */
 uint32_t crc32_of(const void *data, size_t bytes);
 /* Reads the two number pages and takes the newer whole one. Retries until the disk answers. */

@@ -6,7 +6,8 @@
  * can say which writes were acknowledged, and after a crash which of them are still there. Nothing
  * here knows about Holdfast's insides: it is an ordinary guest that happens to be honest and talkative.
  * What it writes and reports is told in counter.c. With a virtio network card it also serves its
- * counter over HTTP (network.c), and takes commands from tests (commands.c).
+ * counter over HTTP (network.c), and takes commands from tests (commands.c). Without one, it takes
+ * the commands of `holdfast cluster qualify` (exercise.c).
  *
  * Kernel command line:
  *   holdfast.interval_ms=200  pause between two numbers, in ms
@@ -22,6 +23,7 @@
 
 #include "counter.h"
 #include "devices.h"
+#include "exercise.h"
 #include "kernel.h"
 #include "network.h"
 
@@ -32,7 +34,8 @@ int main(void)
 	mount("devtmpfs", "/dev", "devtmpfs", MS_NOSUID, NULL);
 	console.fd = open("/dev/console", O_WRONLY | O_NOCTTY | O_NONBLOCK | O_CLOEXEC);
 	modules_load("/modules/base");
-	network_start();
+	if (!network_start())
+		after_step = exercise_look;
 	char line[2048];
 	command_line(line, sizeof line);
 	struct disk disk;

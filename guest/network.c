@@ -88,10 +88,10 @@ static void run_in_child(void (*job)(void))
 	_exit(0);
 }
 
-void network_start(void)
+bool network_start(void)
 {
 	if (!has_virtio_device(VIRTIO_ID_NET))
-		return;
+		return false;
 	void *shared = mmap(NULL, sizeof *progress, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	if (shared == MAP_FAILED || socketpair(AF_UNIX, SOCK_DGRAM, 0, relay) != 0)
 		abort();
@@ -99,4 +99,5 @@ void network_start(void)
 	run_in_child(network_configure);
 	run_in_child(http_serve);
 	run_in_child(commands_serve);
+	return true;
 }

@@ -1,5 +1,7 @@
 /* The interface of network.c. */
 #pragma once
+#include <stdbool.h>
 
-void network_start(void);
+/* Returns whether the guest has a network card. */
+bool network_start(void);
 void network_relay_lines(void);

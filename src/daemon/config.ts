@@ -115,6 +115,7 @@ export function statePaths(dataDir: string) {
     usedTokens: join(dataDir, 'used-tokens.json'),
     runDir: join(dataDir, 'run-dir'),
     starts: join(dataDir, 'starts.json'),
+    qualifications: join(dataDir, 'qualifications.json'),
   };
 }
 

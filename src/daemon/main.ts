@@ -54,6 +54,7 @@ import { openMemberPorts } from './member-ports.ts';
 import { hostNetwork } from './network/host-network.ts';
 import { takePrecedence } from './precedence.ts';
 import { probeLog } from './probe-log.ts';
+import { machineTests } from './qualification/machine-tests.ts';
 import { remoteOptions } from './remote-access.ts';
 import { removeFromConfig } from './remove-device.ts';
 import { runDirInUse } from './run-dir.ts';
@@ -149,6 +150,7 @@ async function runOnce(
       software: hostSoftware(config),
       hostNetwork: hostNetwork(),
       system: hostSystem(config),
+      machineTests: machineTests(config),
       hostFaults: faults.current,
       probe: probeLog(log.child('points')),
       restart,

@@ -35,7 +35,6 @@ import { NetworkProbes } from '../runner/network/network-probes.ts';
 import { createRunner } from '../runner/runner.ts';
 import { serveImage } from '../storage/export/image-export.ts';
 import { createLocalNbd } from '../storage/export/local-nbd.ts';
-import { createExportCopier } from '../storage/export/nbd/sparse-copy.ts';
 import { createStore, type Store } from '../storage/store.ts';
 import { memberAt } from './members.ts';
 import { Networks } from './networks.ts';
@@ -223,10 +222,11 @@ export function createModules(
     policies,
     projectLimits,
     exportDisks: exporterOf(base, runner),
-    copyExport: createExportCopier(ports.streams),
+    nbd: createLocalNbd(ports.streams, log.child('nbd')),
     memberAt: (ip) => memberAt(members, ip),
     addressesOf: (name) => members.list().find((it) => it.name === name),
     guestContacts: () => networkProbes?.contacts() ?? [],
+    probeAlso: (wanted) => networkProbes?.also(wanted) ?? false,
     hasTwoNetworks: () => members.list().some(hasTwoNetworks),
     installationOf(name) {
       const member = members.list().find((it) => it.name === name);

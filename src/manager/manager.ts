@@ -53,6 +53,7 @@ import { HostNetworks } from './network/host-networks.ts';
 import { DevicePools } from './pools/pools.ts';
 import { PrivateNetworks } from './private-network/networks.ts';
 import { Projects } from './projects/projects.ts';
+import { Qualifications } from './qualification/qualifications.ts';
 import { assertNotTemporary } from './records/temporary.ts';
 import { DeviceEncryption } from './settings/encryption.ts';
 import { createHaControl } from './settings/ha-control.ts';
@@ -134,6 +135,8 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     ...parts.scheduleBackend,
   };
   new CopyWriter(background).start();
+  const snapshots = createSnapshots(context);
+  const drills = new Drills(context, capacity, parts.history);
   const scheduled = createScheduling(scheduling, forwarding);
 
   return {
@@ -144,7 +147,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     ...changeGuards(context),
     ...createPlanning(context),
     cloneVm: forwarding.routed('cloneVm', createCloning(context)),
-    snapshots: createSnapshots(context),
+    snapshots,
     migrations: createMigrations(context),
     consoles,
     guestAgents,
@@ -197,7 +200,8 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     update: new ClusterUpdate(loggingAs(context, 'update'), capacity, parts.downtime),
     hostNetworks: new HostNetworks(loggingAs(context, 'network'), capacity, parts.downtime),
     ha: createHaControl(context),
-    drills: new Drills(context, capacity, parts.history),
+    drills,
+    qualifications: new Qualifications(background, { consoles, temporaryVms, snapshots, drills }),
     capacity,
 
     // Observation

@@ -121,6 +121,7 @@ export const features = {
   shutdownGrace: { level: 5, subject: 'A time to shut down for one VM' },
   hostNetworks: { level: 5, subject: "Changing the hosts' networks" },
   privateNetwork: { level: 5, subject: 'A private network' },
+  qualification: { level: 5, subject: 'A qualification' },
   partialNetworkFaults: { level: 5, subject: "Reporting a host's firewall or MTU as a fault" },
 } as const;
 

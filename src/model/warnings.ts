@@ -32,6 +32,7 @@ export const warningCodes = [
   'device-full',
   'device-filling',
   'device-slow',
+  'device-loses-writes',
   'scrub-overdue',
   'scrub-failing',
   'device-draining',

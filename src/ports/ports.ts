@@ -18,6 +18,7 @@ import type { LoadPort } from './hypervisor/load.ts';
 import type { ProbePorts } from './hypervisor/probe-ports.ts';
 import type { ImageDownloads } from './image-downloads.ts';
 import type { Log } from './log.ts';
+import type { MachineTests } from './machine-tests.ts';
 import type { MailSender, WebhookSender } from './notifications.ts';
 import type { PrivateBridges } from './private-bridges.ts';
 import type { Probe } from './probe.ts';
@@ -69,6 +70,8 @@ export interface HostPorts {
   readonly hostNetwork?: HostNetwork;
   /** Absent: the host tells nothing of its software and drives. */
   readonly system?: HostSystem;
+  /** Absent if the host cannot take part in `cluster qualify`. */
+  readonly machineTests?: MachineTests;
   /** What the daemon lacks of its machine at present; null: nothing. */
   readonly hostFaults?: () => HostFaults | null;
   /** Observes the protocols' probe points; a no-op in production. */

@@ -14,6 +14,7 @@ import { drillRoutes } from './cluster/drills.ts';
 import { haRoutes } from './cluster/ha.ts';
 import { hostRoutes } from './cluster/hosts.ts';
 import { maintenanceRoutes } from './cluster/maintenance.ts';
+import { qualificationRoutes } from './cluster/qualifications.ts';
 import { updateRoutes } from './cluster/update.ts';
 import { emailRoutes } from './monitoring/email.ts';
 import { historyRoutes } from './monitoring/history.ts';
@@ -57,6 +58,7 @@ export const generalRoutes = {
   ...updateRoutes,
   ...hostNetworkRoutes,
   ...drillRoutes,
+  ...qualificationRoutes,
   ...whyRoutes,
   ...vmRoutes,
   ...powerRoutes,

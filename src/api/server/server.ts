@@ -21,6 +21,7 @@ import { haHandlers } from './cluster/ha-handlers.ts';
 import { type HostCommands, hostHandlers } from './cluster/host-handlers.ts';
 import { maintenanceHandlers } from './cluster/maintenance-handlers.ts';
 import { hostNetworkHandlers } from './cluster/network-handlers.ts';
+import { qualificationHandlers } from './cluster/qualification-handlers.ts';
 import { updateHandlers } from './cluster/update-handlers.ts';
 import { routeUpgrades } from './console-upgrade.ts';
 import { listenPrivately } from './listen.ts';
@@ -163,6 +164,7 @@ export function addRoutes(
     ...updateHandlers(manager),
     ...hostNetworkHandlers(manager),
     ...drillHandlers(manager),
+    ...qualificationHandlers(manager),
     ...historyHandlers(manager, streams),
     ...firewallHandlers(manager),
     ...privateNetworkHandlers(manager),

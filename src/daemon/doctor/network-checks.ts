@@ -10,6 +10,7 @@ import {
   type NetworkName,
   parseAddress,
 } from '../../model/address.ts';
+import { qualificationLimits } from '../../model/qualification/steps.ts';
 import type { Member } from '../../platform/net/members.ts';
 import type { ClusterReply } from '../../schema/cluster/cluster.ts';
 import { currentLink, readKept } from '../network/kept-layout.ts';
@@ -26,8 +27,6 @@ const networks = ['storage', 'ha'] as const;
 const networkTitles = { storage: 'storage', ha: 'HA' } as const;
 /** Half of the time that a host allows for a TCP connect. */
 const maxRoundTripMs = 200;
-/** From here on, the network rather than an SSD decides how long a write takes. */
-const slowStorageMs = 10;
 const handshakes = 5;
 
 const addressOf = (member: Member, network: NetworkName): Address =>
@@ -124,7 +123,7 @@ export function judgeRoundTrip(
   if (result.roundTripMs >= maxRoundTripMs) {
     return failed(`${text}; hosts need less than ${maxRoundTripMs} ms`, fix);
   }
-  const isSlow = network === 'storage' && result.roundTripMs > slowStorageMs;
+  const isSlow = network === 'storage' && result.roundTripMs > qualificationLimits.slowRoundTripMs;
   return isSlow ? warning(`${text}; every write of a guest waits for this`, fix) : ok(text);
 }
 

@@ -5,6 +5,7 @@ import { open, stat, statfs, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { limits, timings } from '../../model/limits.ts';
 import { emptyFirst } from '../../model/monitoring/host-faults.ts';
+import { qualificationLimits } from '../../model/qualification/steps.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { within } from '../../platform/time-limit.ts';
 import { type Finding, findingsOf, formatMs, median, type Subject } from './finding.ts';
@@ -35,8 +36,6 @@ const fileSystems = new Map<number, FileSystem>([
 
 const samples = 20;
 const sampleForMs = 2000;
-/** About what a hard disk without a write cache needs. */
-const slowSyncMs = 30;
 const hungAfterMs = 10_000;
 
 export interface Space {
@@ -97,7 +96,8 @@ export function judgeSyncs(
   if (longestMs >= timeoutMs) {
     return failed(`${text}; a replica that takes ${formatMs(timeoutMs)} can be evicted`, fix);
   }
-  if (medianMs > slowSyncMs) return warning(`${text}; every flush of a guest waits for this`, fix);
+  if (medianMs > qualificationLimits.slowFlushMs)
+    return warning(`${text}; every flush of a guest waits for this`, fix);
   return ok(text);
 }
 

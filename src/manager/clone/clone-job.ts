@@ -92,8 +92,8 @@ export class CloneJob {
         const text = `Copying ${name}: ${roundSize(doneBytes)} of ${roundSize(sizeBytes)}`;
         task.progress(text, (100 * (earlierBytes + doneBytes)) / totalBytes);
       };
-      await this.#context
-        .copyExport({ from, to: { socket, exportName: name }, onProgress, until: work.done })
+      await this.#context.nbd
+        .copy({ from, to: { socket, exportName: name }, onProgress, until: work.done })
         .catch(async (error: unknown) => {
           await capture.verify(); // a broken view has the better reason
           throw reworded(error, (why) => `Cannot copy ${name}: ${why}`, '');

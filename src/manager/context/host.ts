@@ -7,13 +7,13 @@ import type { Emit } from '../../model/events.ts';
 import type { HostAddresses } from '../../model/host.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
-import type { GuestContact } from '../../model/network/guest-networks.ts';
+import type { GuestContact, GuestNetwork } from '../../model/network/guest-networks.ts';
 import type { ClusterSettings } from '../../model/settings/settings.ts';
 import type { Peer } from '../../peer/peer.ts';
 import type { HostPorts } from '../../ports/ports.ts';
 import type { Runner } from '../../runner/api.ts';
-import type { CopyExport } from '../../storage/api/export-copy.ts';
 import type { StorageLimits } from '../../storage/api/limits.ts';
+import type { LocalNbd } from '../../storage/api/local-nbd.ts';
 import type { Storage } from '../../storage/api/storage.ts';
 import type { Policies } from '../policy/policies.ts';
 import type { ProjectLimits } from '../quotas/limits.ts';
@@ -40,6 +40,7 @@ type Ports = Pick<
   | 'software'
   | 'hostNetwork'
   | 'system'
+  | 'machineTests'
 >;
 
 export interface HostContext extends Ports, Lifetime {
@@ -63,7 +64,7 @@ export interface HostContext extends Ports, Lifetime {
   readonly upgrade: Upgrade;
   readonly policies: Policies;
   readonly exportDisks: ExportDisks;
-  readonly copyExport: CopyExport;
+  readonly nbd: LocalNbd;
   /** All hosts of the cluster, this one included. HA knows them only once it has started. */
   readonly members: () => readonly HostId[];
   /** The member with this IP address on the storage or HA network. */
@@ -85,6 +86,8 @@ export interface HostContext extends Ports, Lifetime {
   readonly setOffline: (isOffline: boolean) => void;
   /** When this host's probes last passed on each network of guests. */
   readonly guestContacts: () => readonly GuestContact[];
+  /** Probes these networks too, for a while. False if this host makes no probes. */
+  readonly probeAlso: (networks: readonly GuestNetwork[]) => boolean;
   /** Since when this host listens to the others. */
   readonly upSinceMs: () => number;
 }

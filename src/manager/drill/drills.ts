@@ -58,9 +58,9 @@ export class Drills {
     new DrillParticipant(context).serve();
   }
 
-  async plan(subject: DrillSubject): Promise<DrillPlan> {
+  async plan(subject: DrillSubject, partOf?: string): Promise<DrillPlan> {
     const fault = faultOf(this.#context, subject);
-    return { ...fault, refusals: await refusalsOf(this.#context, this.#capacity, fault) };
+    return { ...fault, refusals: await refusalsOf(this.#context, this.#capacity, fault, partOf) };
   }
 
   async list(): Promise<DrillList> {
@@ -70,7 +70,11 @@ export class Drills {
     return { drills: reportsIn(events, isRunning), gaps };
   }
 
-  async start(request: DrillRequest, user: string | null): Promise<Task<DrillReport>> {
+  async start(
+    request: DrillRequest,
+    user: string | null,
+    partOf?: string,
+  ): Promise<Task<DrillReport>> {
     const { tasks, random, members } = this.#context;
     const fault = this.#confirmed(request);
     const turn = random.id();
@@ -81,7 +85,7 @@ export class Drills {
         ),
       );
       await tasks.pause(); // the master learns which guests are marked
-      const refusals = await refusalsOf(this.#context, this.#capacity, fault);
+      const refusals = await refusalsOf(this.#context, this.#capacity, fault, partOf);
       if (refusals.length > 0) throw drillRefusal(refusals);
       for (const grant of grants) if (grant.status === 'rejected') throw grant.reason;
       const { timeoutMs = drillLimits.timeoutMs.default } = request;

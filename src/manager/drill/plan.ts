@@ -6,6 +6,7 @@ import { drillLimits } from '../../model/ha/drill.ts';
 import { haService } from '../../model/ha/protection.ts';
 import { attemptsKey, readAttempts } from '../../model/ha/restart.ts';
 import { hasTaskEnded } from '../../model/operations/task.ts';
+import { qualificationKind } from '../../model/qualification/steps.ts';
 import type { WarningCode } from '../../model/warnings.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
 import { atOnce } from '../../ports/slices.ts';
@@ -74,14 +75,18 @@ export function faultOf(
   };
 }
 
+/** `partOf`: the qualification that orders the drill. */
 export async function refusalsOf(
   context: ManagerContext,
   capacity: Capacity,
   fault: Fault,
+  partOf?: string,
 ): Promise<DrillPlan['refusals']> {
   const { tasks } = await context.tasks.list();
-  const active = tasks.filter((task) => !hasTaskEnded(task));
+  const active = tasks.filter((task) => !hasTaskEnded(task) && task.id !== partOf);
   if (active.some(({ kind }) => kind === 'drill')) return [anotherDrill];
+  if (active.some(({ kind }) => kind === qualificationKind))
+    return ['The cluster is being qualified'];
   const vms = context.views.infos();
   const status = atOnce(clusterStatus(context, vms));
   const degraded = [

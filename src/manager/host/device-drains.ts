@@ -19,6 +19,21 @@ interface Found extends DeviceView {
 type Request = { readonly force?: boolean };
 
 /** A device is named by its id, its path, or `main`. */
+export function findDevice(context: HostContext, hostName: string, device: string): Found {
+  const host = findHost(context, hostName);
+  const { devices = [] } = context.storage.hosts().find((it) => it.host === host) ?? {};
+  if (devices.length === 0) {
+    const text = `${host} has not reported its devices to ${context.self}`;
+    throw new HoldfastError('unreachable', text, { hint: 'Bring the host back first.' });
+  }
+  const path = device.replace(/(?<=.)\/+$/, '');
+  const found =
+    devices.find(({ store }) => store === device) ?? devices.find(({ name }) => name === path);
+  if (found !== undefined) return { ...found, host };
+  const hint = `Its devices are: ${devices.map(({ name }) => name).join(', ')}.`;
+  throw new HoldfastError('unknown-object', `${host} has no device ${device}`, { hint });
+}
+
 export class DeviceDrains {
   readonly #context: HostContext;
 
@@ -28,7 +43,7 @@ export class DeviceDrains {
 
   async status(host: string, device: string): Promise<DeviceDrainReply> {
     await this.#context.storage.caughtUp();
-    return this.#status(this.#find(host, device));
+    return this.#status(findDevice(this.#context, host, device));
   }
 
   /** Resolves when the drain is saved; the replicas move afterwards. Unless forced, rejects with `conflict` if one of
@@ -37,7 +52,7 @@ export class DeviceDrains {
     const { settings, storage, upgrade, clock, events } = this.#context;
     upgrade.require('deviceDrain');
     await storage.caughtUp();
-    const found = this.#find(host, device);
+    const found = findDevice(this.#context, host, device);
     const store = idOf(found);
     await settings.edit(async (set) => {
       if (settings.get('deviceDrain', store) !== null) return;
@@ -58,7 +73,7 @@ export class DeviceDrains {
   /** Replicas that have moved stay where they are. */
   async cancel(host: string, device: string): Promise<DeviceDrainReply> {
     const { settings, events } = this.#context;
-    const found = this.#find(host, device);
+    const found = findDevice(this.#context, host, device);
     if (found.store !== null && settings.get('deviceDrain', found.store) !== null) {
       await settings.change('deviceDrain', () => null, found.store);
       events.emit('storage.drainCancelled', `${titleOf(found)} takes replicas again`);
@@ -69,7 +84,7 @@ export class DeviceDrains {
   async remove(host: string, device: string, { force = false }: Request = {}): Promise<void> {
     const { settings, storage, upgrade } = this.#context;
     upgrade.require('deviceRemoval');
-    const found = this.#find(host, device);
+    const found = findDevice(this.#context, host, device);
     const { name, store } = found;
     if (name === mainDeviceName) {
       const text = `The main device of ${found.host} cannot be removed: it holds the host's votes and settings`;
@@ -85,21 +100,6 @@ export class DeviceDrains {
     if (store !== null && settings.get('deviceDrain', store) !== null) {
       await settings.change('deviceDrain', () => null, store);
     }
-  }
-
-  #find(hostName: string, device: string): Found {
-    const host = findHost(this.#context, hostName);
-    const { devices = [] } = this.#context.storage.hosts().find((it) => it.host === host) ?? {};
-    if (devices.length === 0) {
-      const text = `${host} has not reported its devices to ${this.#context.self}`;
-      throw new HoldfastError('unreachable', text, { hint: 'Bring the host back first.' });
-    }
-    const path = device.replace(/(?<=.)\/+$/, '');
-    const found =
-      devices.find(({ store }) => store === device) ?? devices.find(({ name }) => name === path);
-    if (found !== undefined) return { ...found, host };
-    const hint = `Its devices are: ${devices.map(({ name }) => name).join(', ')}.`;
-    throw new HoldfastError('unknown-object', `${host} has no device ${device}`, { hint });
   }
 
   async #assertDrainable(found: Found): Promise<void> {

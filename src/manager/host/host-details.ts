@@ -1,13 +1,14 @@
 // The hosts as `GET /v1/hosts` lists them: with what the status, which is polled, leaves out.
 
 import { hostUrlOf } from '../../model/host.ts';
+import { driveKeyOf } from '../../model/monitoring/host-system.ts';
 import { inSlices } from '../../ports/slices.ts';
 import type { HostReply } from '../../schema/cluster/cluster.ts';
 import type { ClusterHealth } from '../health/health.ts';
 import type { HostInfo } from '../replies.ts';
 import type { ManagerContext } from '../shared-context.ts';
 import { deviceRepairs } from './device-repairs.ts';
-import { driveKeyOf, SystemPublisher } from './system-publisher.ts';
+import { SystemPublisher } from './system-publisher.ts';
 
 /** Also begins to publish this host's own details. With `repair`, the result goes through all objects. */
 export function createHostDetails(context: ManagerContext, health: Pick<ClusterHealth, 'hosts'>) {

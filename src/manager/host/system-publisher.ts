@@ -3,7 +3,7 @@
 
 import { mainDeviceName } from '../../model/device.ts';
 import { asHoldfastError } from '../../model/errors.ts';
-import type { Drive, SystemRecord } from '../../model/monitoring/host-system.ts';
+import { type Drive, driveKeyOf, type SystemRecord } from '../../model/monitoring/host-system.ts';
 import { settlesWithin } from '../../ports/clock.ts';
 import type { HostSystem } from '../../ports/host-system.ts';
 import type { DeviceView } from '../../storage/api/storage.ts';
@@ -18,11 +18,6 @@ const rereadMs = 10 * 60_000;
 const readTimeoutMs = 3000;
 /** The times in the record move only if the cluster's time was stepped by more than this. */
 const driftMs = 60_000;
-
-/** Null for a data device that was never read. */
-export function driveKeyOf({ name, store }: Pick<DeviceView, 'name' | 'store'>): string | null {
-  return name === mainDeviceName ? name : store;
-}
 
 export class SystemPublisher {
   readonly #context: HostContext;

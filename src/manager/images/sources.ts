@@ -62,7 +62,7 @@ export class ImageSources {
   }
 
   async #fromLibrary(name: string, until: Promise<unknown>): Promise<OpenImage> {
-    const { storage, copyExport } = this.#context;
+    const { storage, nbd } = this.#context;
     await storage.caughtUp();
     const { vm, spec } = readyImage(storage, name);
     function fail(error: unknown): never {
@@ -75,7 +75,7 @@ export class ImageSources {
       facts: spec.libraryImage,
       copyTo({ socket, name: exportName }, onPart) {
         const onProgress = (doneBytes: number) => onPart(doneBytes / from.sizeBytes);
-        return copyExport({ from, to: { socket, exportName }, onProgress, until }).catch(fail);
+        return nbd.copy({ from, to: { socket, exportName }, onProgress, until }).catch(fail);
       },
       async close() {},
     };

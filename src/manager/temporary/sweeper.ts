@@ -48,14 +48,16 @@ export class Sweeper {
   }
 
   #sweep(): void {
-    const { self, storage, ha, clock } = this.#context;
+    const { self, storage, ha, clock, timings } = this.#context;
     const online = ha
       .hosts()
       .filter(isOnline)
       .map(({ host }) => host)
       .sort();
+    // A qualification drills its own host, for a time that grows with the leases.
+    const patienceMs = Math.max(abandonedAfterMs, 5 * timings.leaseDurationMs);
     // The hosts join in one after the other, because the first may not reach the VM.
-    const timeoutMs = abandonedAfterMs + 2 * intervalMs * online.indexOf(self);
+    const timeoutMs = patienceMs + 2 * intervalMs * online.indexOf(self);
     const before = this.#downSinceMs;
     this.#downSinceMs = new Map();
     this.#isDue = false;

@@ -14,6 +14,7 @@ import type { Outcomes } from '../../schema/standby/promotion.ts';
 import type { Consoles } from '../console/consoles.ts';
 import { chunkBytes } from '../console/rpc.ts';
 import type { VmCopy } from '../definition/copy.ts';
+import type { Draft } from '../definition/create.ts';
 import { keeps } from '../definition/origins.ts';
 import type { Group, Member } from '../group/group.ts';
 import type { GuestAgents } from '../guest-agent/guest-agents.ts';
@@ -45,9 +46,13 @@ export function asTemporary(copy: VmCopy, owner: TemporaryMark): VmCopy {
     throw new HoldfastError('internal', 'A temporary VM must not use an existing network or disk');
   if (keeps(origin, 'identity') && !isOnTestNetwork(request))
     throw new HoldfastError('internal', 'A temporary VM must not have the identity of another');
+  return { ...copy, ...markedTemporary({ origin, request }, owner) };
+}
+
+export function markedTemporary({ origin, request }: Draft, owner: TemporaryMark): Draft {
   const description = `Temporary: it is removed when task ${owner.task} ends.`;
   return {
-    ...copy,
+    origin,
     request: { ...request, description },
     mark: [temporaryService, ownerKey, owner],
   };
@@ -65,7 +70,7 @@ export class TemporaryVms {
     this.#sweeper = new Sweeper(context, this.#activeTasks);
   }
 
-  /** All VMs that `work` creates with `asTemporary` are removed when it settles, or when this host dies. */
+  /** All VMs that `work` creates with a mark of this task are removed when it settles, or when this host dies. */
   async during<Result>(task: TaskControl, work: () => Promise<Result>): Promise<Result> {
     this.#activeTasks.add(task.id);
     try {

@@ -30,6 +30,7 @@ import { encryptionWarnings } from './encryption.ts';
 import { firewallWarnings } from './firewall.ts';
 import { hostFaultWarnings } from './host-faults.ts';
 import { hostWarnings } from './hosts.ts';
+import { lostWriteWarnings } from './lost-writes.ts';
 import { downtimeWarnings } from './maintenance.ts';
 import { networkWarnings, staysOf } from './networks.ts';
 import { processorWarnings } from './processors.ts';
@@ -65,6 +66,7 @@ export function* clusterWarnings(
     ...downtimeWarnings(hosts, settings.get('shutdown') !== null),
     ...hostFaultWarnings(storage.hosts()),
     ...hostWarnings(status, damaged, staysOn),
+    ...lostWriteWarnings(context),
     ...encryptionWarnings(storage.hosts()),
     ...networkWarnings(hosts, vms, ha.migrations),
     ...clockWarnings(hosts),

@@ -62,6 +62,7 @@ const commands = {
   'GET /v1/hosts/:host/devices/:device/drain': ['host drain-device :host :device --status'],
   'PUT /v1/hosts/:host/devices/:device/drain': ['host drain-device :host :device'],
   'DELETE /v1/hosts/:host/devices/:device/drain': ['host drain-device :host :device --cancel'],
+  'POST /v1/hosts/:host/devices/:device/accept': ['host accept-device :host :device'],
   'DELETE /v1/hosts/:host/devices/:device': ['host remove-device :host :device'],
   'GET /v1/hosts/:host/update-log': ['cluster update log :host'],
   'GET /v1/cluster/ok-to-stop': ['host ok-to-stop :hosts'],

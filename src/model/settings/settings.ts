@@ -12,6 +12,7 @@ import type { StoredGroup } from '../network/firewall-group.ts';
 import type { NetworkOrder, NetworkProgress } from '../network/host-change.ts';
 import type { StoredPrivateNetwork } from '../network/private-networks.ts';
 import type { MemberFault, StoredMember, StoredPool } from '../passthrough/pool.ts';
+import type { PowerRecord } from '../qualification/power-record.ts';
 import type { StandbyGaps, StandbyTag } from '../standby/standby.ts';
 import type { StorageDefinition } from '../storage/storage.ts';
 import type { ClusterRole, StoredToken } from './access.ts';
@@ -31,6 +32,8 @@ export interface SettingValues {
   };
   /** By the id of a device. Replicas leave it and avoid it. */
   readonly deviceDrain: { readonly host: HostId; readonly since: number };
+  /** By `recordKeyOf`. */
+  readonly powerTest: PowerRecord;
   /** Replicas and votes leave and avoid the devices that are not known to be encrypted. */
   readonly encryptedDevices: { readonly isRequired: boolean };
   /** HA restarts and moves nothing by itself. */

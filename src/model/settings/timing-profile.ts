@@ -38,6 +38,13 @@ function fastTimingsOf(configured: Timings): FailoverTimings {
   return timingsProblem({ ...configured, ...fast }) === null ? fast : configured;
 }
 
+export function timingsInForce(
+  configured: Timings,
+  settings: Pick<ClusterSettings, 'get'>,
+): FailoverTimings {
+  return timingProfileOf(settings) === 'fast' ? fastTimingsOf(configured) : configured;
+}
+
 /** Returns a function that gives the timings in force. It returns the same object until they change. */
 export function followTimingProfile(
   configured: Timings,

@@ -3,7 +3,7 @@
 
 import { readdir, readFile, realpath, stat } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
-import type { Drive } from '../../model/monitoring/host-system.ts';
+import type { Drive, DriveModel } from '../../model/monitoring/host-system.ts';
 
 export interface KernelFolders {
   readonly sys: string;
@@ -48,24 +48,43 @@ export async function btrfsMembers(name: string, sys: string): Promise<string[]>
   return [];
 }
 
-async function driveAt(place: string, udev: string): Promise<Drive> {
+async function propertiesOf(place: string, udev: string): Promise<(key: string) => string> {
   const lines = (await textIn(`${udev}/b${(await textIn(`${place}/dev`)).trim()}`)).split('\n');
-  const property = (key: string) =>
+  return (key) =>
     (lines.find((line) => line.startsWith(`E:${key}=`)) ?? '')
       .slice(`E:${key}=`.length)
       .replace(/\\x([\da-f]{2})/g, (_, hex: string) => String.fromCharCode(parseInt(hex, 16)));
+}
+
+/** What may be shared of a drive. */
+export async function driveModelOf(
+  { name, model }: Drive,
+  { sys, udev } = kernelFolders,
+): Promise<DriveModel> {
+  const place = `${sys}/class/block/${name}`;
+  // sysfs has only four characters of a SATA drive's revision.
+  const firmware =
+    firmwareText((await propertiesOf(place, udev))('ID_REVISION')) ??
+    firmwareText(await textIn(`${place}/device/firmware_rev`)) ??
+    firmwareText(await textIn(`${place}/device/rev`));
+  return { model, firmware, writeCache: firmwareText(await textIn(`${place}/queue/write_cache`)) };
+}
+
+async function driveAt(place: string, udev: string): Promise<Drive> {
+  const property = await propertiesOf(place, udev);
   // sysfs cuts the model of a SATA drive to 16 characters, and udev gives the WWN of a SAS drive as its serial number.
-  const model = cleaned(property('ID_MODEL_ENC')) ?? cleaned(await textIn(`${place}/device/model`));
+  const model =
+    firmwareText(property('ID_MODEL_ENC')) ?? firmwareText(await textIn(`${place}/device/model`));
   const serial =
-    cleaned(await textIn(`${place}/device/serial`)) ?? // NVMe
-    cleaned((await textIn(`${place}/device/vpd_pg80`)).slice(vpdHeaderBytes)) ?? // SATA, SAS
-    cleaned(property('ID_SERIAL_SHORT')) ??
-    cleaned(await textIn(`${place}/serial`)); // virtio, which asks the device
+    firmwareText(await textIn(`${place}/device/serial`)) ?? // NVMe
+    firmwareText((await textIn(`${place}/device/vpd_pg80`)).slice(vpdHeaderBytes)) ?? // SATA, SAS
+    firmwareText(property('ID_SERIAL_SHORT')) ??
+    firmwareText(await textIn(`${place}/serial`)); // virtio, which asks the device
   return { name: basename(place), model, serial };
 }
 
 /** The firmware chooses these bytes, and pads them with spaces or zeros. The standards allow only printable ASCII. */
-function cleaned(text: string): string | null {
+export function firmwareText(text: string): string | null {
   return (
     text
       .replace(/[^!-~]+/g, ' ')

@@ -3,7 +3,11 @@
 
 import type { HostId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
-import type { GuestContact, NetworkFault } from '../../model/network/guest-networks.ts';
+import type {
+  GuestContact,
+  GuestNetwork,
+  NetworkFault,
+} from '../../model/network/guest-networks.ts';
 import { isTestBridge } from '../../model/network/private-networks.ts';
 import { AnyNetwork } from '../../peer/any-network.ts';
 import type { Peer } from '../../peer/peer.ts';
@@ -42,6 +46,7 @@ export class NetworkProbes {
   #faults: readonly NetworkFault[] = [];
   #timer: Timer | null = null;
   #hasMetOthers = false;
+  #othersUntilMs = 0;
 
   constructor(options: NetworkProbesOptions) {
     const { self, peers, timings } = options;
@@ -78,11 +83,19 @@ export class NetworkProbes {
     return lasting.flatMap((it) => it.contacts());
   }
 
+  /** Probes networks that no VM may use yet, until the caller names others or has not called for a while. */
+  also(networks: readonly GuestNetwork[]): true {
+    this.#used.others = networks;
+    this.#othersUntilMs = this.#options.clock.now() + 10 * this.#context.periodMs;
+    return true;
+  }
+
   start(): void {
     const { clock, bridges, log } = this.#options;
     this.#timer = atTick(clock, this.#context.periodMs, () => this.start());
     // A host that is a cluster by itself needs no ports.
     this.#hasMetOthers ||= this.#context.others().length > 0;
+    if (clock.now() > this.#othersUntilMs) this.#used.others = [];
     this.#want(this.#used.of(this.#hasMetOthers ? bridges() : []));
     for (const prober of [...this.#probers.values()].flatMap(({ all }) => all)) {
       prober

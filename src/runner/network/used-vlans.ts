@@ -2,7 +2,7 @@
 // few of the others, so that a large cluster does not stall the heartbeats.
 
 import type { VmId } from '../../model/ids.ts';
-import { defaultMtu } from '../../model/network/guest-networks.ts';
+import { defaultMtu, type GuestNetwork } from '../../model/network/guest-networks.ts';
 import { append } from '../../model/primitives/multimap.ts';
 import { type BridgeNic, isBridged } from '../../model/vm/nic.ts';
 import type { StorageCatalog } from '../../storage/api/storage.ts';
@@ -12,6 +12,8 @@ const vmsPerCall = { new: 500, known: 50 };
 const maxVlansPerBridge = 256;
 
 export class UsedVlans {
+  /** They count like the cards of a VM. */
+  others: readonly GuestNetwork[] = [];
   readonly #catalog: Pick<StorageCatalog, 'vmIds' | 'vm'>;
   /** In the order in which they were read. */
   readonly #cards = new Map<VmId, readonly BridgeNic[]>();
@@ -25,7 +27,7 @@ export class UsedVlans {
     if (bridges.length === 0) return new Map();
     this.#read();
     const used = new Map<string, Set<number>>();
-    for (const cards of this.#cards.values())
+    for (const cards of [...this.#cards.values(), this.others])
       for (const { bridge, vlan = 0 } of cards)
         used.set(bridge, (used.get(bridge) ?? new Set<number>()).add(vlan));
     const ordered = (vlans: Set<number>): number[] =>
@@ -37,7 +39,7 @@ export class UsedVlans {
   /** The VLANs whose cards have each MTU, as of the last call of `of`. Of many MTUs in a VLAN, the largest and the least count. */
   byMtu(bridge: string): Map<number, number[]> {
     const mtus = new Map<number, Set<number>>();
-    for (const cards of this.#cards.values())
+    for (const cards of [...this.#cards.values(), this.others])
       for (const { vlan = 0, mtu = defaultMtu } of cards.filter((it) => it.bridge === bridge))
         mtus.set(vlan, (mtus.get(vlan) ?? new Set<number>()).add(mtu));
     const vlans = new Map<number, number[]>();

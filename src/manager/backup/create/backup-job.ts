@@ -147,7 +147,13 @@ function missingDisksOf({ spec, disks }: VmCapture): string[] {
     .filter((name) => !disks.some((disk) => disk.name === name));
 }
 
-function sourceOf({ name, sizeBytes, socket, exportName, changes }: CapturedDisk): SourceDisk {
+export function sourceOf({
+  name,
+  sizeBytes,
+  socket,
+  exportName,
+  changes,
+}: CapturedDisk): SourceDisk {
   const disk = { name, sizeBytes, socketPath: socket, exportName };
   if (changes === null) return disk;
   const bitmap = changes.context.replace('qemu:dirty-bitmap:', '');

@@ -1,0 +1,121 @@
+// Which steps a request asks for, and the reasons to refuse it.
+
+import { HoldfastError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
+import type { HostId } from '../../model/ids.ts';
+import { hasTaskEnded } from '../../model/operations/task.ts';
+import {
+  qualificationKind,
+  type StepName,
+  stepNames,
+  steps,
+} from '../../model/qualification/steps.ts';
+import { namesText } from '../../model/text/names-text.ts';
+import { flatMapOf, inSlices } from '../../ports/slices.ts';
+import type { QualificationRequest } from '../../schema/cluster/qualification.ts';
+import { findHost } from '../maintenance/stop-check.ts';
+import { temporaryMarks } from '../records/temporary.ts';
+import { refused } from '../refused.ts';
+import type { ManagerContext } from '../shared-context.ts';
+import type { VmInfo } from '../vm/info.ts';
+
+const needGuests: readonly StepName[] = ['migration', 'snapshot', 'backup', 'load', 'drills'];
+/** They take hosts or networks away, or would spoil the measurements. */
+const rivalTasks = [qualificationKind, 'drill', 'cluster.update', 'network.apply'];
+
+export function stepsOf(request: QualificationRequest): StepName[] {
+  const { disruptive = false, pullPower, only, loadMs, networks = [] } = request;
+  const allowed = { harmless: true, disruptive, power: pullPower !== undefined };
+  const barred = only?.find((step) => !allowed[steps[step].level]);
+  if (barred !== undefined) {
+    const lack = barred === 'power' ? 'a host whose power is pulled' : 'a disruptive run';
+    throw refused('only', `the step ${barred} needs ${lack}`);
+  }
+  const usual = allowed.power && !disruptive ? [] : stepNames;
+  const chosen = new Set((only ?? usual).filter((step) => allowed[steps[step].level]));
+  if (allowed.power) chosen.add('power');
+  if (needGuests.some((step) => chosen.has(step))) chosen.add('guests');
+  if (loadMs !== undefined && !chosen.has('load'))
+    throw refused('loadMs', 'it applies only to the step load of a disruptive run');
+  if (networks.length > 0 && !chosen.has('networks'))
+    throw refused('networks', 'this run does not have the step networks');
+  return stepNames.filter((step) => chosen.has(step));
+}
+
+/** The VMs that are not known to be off, other than those of the run. HA may start a protected one at any moment. */
+export function realVms(context: ManagerContext, run: string | null): Promise<VmInfo[]> {
+  const { storage, views, clock } = context;
+  const marks = temporaryMarks(storage);
+  const isReal = ({ id, power, protection }: VmInfo): boolean =>
+    marks.get(id)?.task !== run && (power !== 'off' || protection.status === 'protected');
+  return inSlices(
+    clock,
+    flatMapOf(views.eachInfo(), (vm) => (isReal(vm) ? [vm] : [])),
+  );
+}
+
+const listOf = (vms: readonly VmInfo[]): string => namesText(vms.map(({ name }) => name).sort());
+
+/** A drive that lies would damage the replicas and votes that are being written. */
+export async function powerRefusal(
+  context: ManagerContext,
+  host: HostId,
+  run: string | null,
+): Promise<HoldfastError | null> {
+  const { storage } = context;
+  const usesHost = (vm: VmInfo): boolean =>
+    vm.host === host ||
+    (storage.vm(vm.id) === null ? [] : storage.objects(vm.id)).some(
+      ({ voters, nextVoters, components, next }) =>
+        [...voters, ...nextVoters].includes(host) ||
+        [...components, ...next].some((it) => it.host === host),
+    );
+  const users = (await realVms(context, run)).filter(usesHost);
+  if (users.length === 0) return null;
+  const text = `The power test is refused, because ${host} has guests, replicas or votes of VMs that are not off: ${listOf(users)}`;
+  const hint = `Stop these VMs. If the other hosts can hold their replicas and votes, you can instead run \`holdfast host maintenance on ${host} --evacuate-data\`.`;
+  return new HoldfastError('conflict', text, { hint });
+}
+
+export async function assertPossible(
+  context: ManagerContext,
+  { disruptive, pullPower, networks = [] }: QualificationRequest,
+): Promise<void> {
+  const { self, storage, upgrade, peers } = context;
+  upgrade.require('qualification');
+  await storage.caughtUp();
+  await assertNoRival(context, null);
+  const bridges = new Set(context.hosts().flatMap((it) => it.capabilities?.bridges ?? []));
+  const unknown = networks.find(({ bridge }) => !bridges.has(bridge));
+  if (unknown) throw refused('networks', `no host has a bridge ${unknown.bridge}`);
+  const vms = disruptive ? await realVms(context, null) : [];
+  if (vms.length > 0) {
+    const text = `A disruptive qualification is refused beside VMs that are not off: ${listOf(vms)}`;
+    throw new HoldfastError('conflict', text, {
+      hint: 'Stop them, or run only the harmless steps.',
+    });
+  }
+  if (pullPower === undefined) return;
+  const host = findHost(context, pullPower);
+  if (host === self) {
+    const text = `${self} cannot test its own power: another host must note its writes`;
+    const isAlone = context.members().length === 1;
+    const hint = isAlone ? 'Add a second host.' : 'Run the command on another host.';
+    throw new HoldfastError('conflict', text, { hint });
+  }
+  if (!peers.some((peer) => peer.isConnected(host)))
+    throw new HoldfastError('unreachable', `${host} does not answer`);
+  const refusal = await powerRefusal(context, host, null);
+  if (refusal !== null) throw refusal;
+}
+
+/** Each run looks again when its own task exists, so of two that begin at once, at least one ends. */
+export async function assertNoRival({ tasks }: ManagerContext, own: string | null): Promise<void> {
+  const rival = (await tasks.list()).tasks.find(
+    (task) => task.id !== own && rivalTasks.includes(task.kind) && !hasTaskEnded(task),
+  );
+  if (rival === undefined) return;
+  const text = `The cluster cannot be qualified while task ${rival.id} runs (${rival.title})`;
+  const hint = advise`Wait for its end. ${action('GET /v1/tasks')} shows its progress.`;
+  throw new HoldfastError('conflict', text, { hint });
+}

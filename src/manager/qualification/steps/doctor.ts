@@ -1,0 +1,88 @@
+// The step `doctor`. Its own words name addresses and paths, so the report has one sentence of ours for each check.
+
+import { append } from '../../../model/primitives/multimap.ts';
+import { mapInPool } from '../../../model/primitives/pool.ts';
+import { hostsText } from '../../../model/qualification/figures.ts';
+import { counted } from '../../../model/text/counted.ts';
+import type { DoctorFinding } from '../../../ports/machine-tests.ts';
+import type { QualificationFinding } from '../../../schema/cluster/qualification-report.ts';
+import type { Member, Run } from '../run.ts';
+
+const subjects: Readonly<Record<string, readonly [subject: string, advice: string]>> = {
+  daemon: ['the daemon or its service', 'Check `holdfast cluster status`'],
+  kvm: ['KVM', 'Enable VT-x or AMD-V in the firmware'],
+  qemu: ['QEMU or one of its tools', 'Install or update the package'],
+  bridges: ['the bridges of guests', 'Give all hosts the same bridges, and let their traffic pass'],
+  passthrough: ['a PCI or USB device in a pool', 'Check the device and the IOMMU'],
+  'file-system': ['the file system of a device', 'Use ext4 or XFS, and keep space free'],
+  fsync: ['the flushes of a device', 'Check the drive and its load'],
+  encryption: ['encryption at rest', 'Check that no data reaches a plain drive'],
+  ports: ["the host's addresses or ports", 'Use static addresses, and open the ports'],
+  'round-trip': ['the path to another host', 'Check the network and the firewalls'],
+  mtu: ['the MTU', 'Give all hosts and switches the same MTU'],
+  clock: ['the clock', 'Run a time daemon that reaches its servers'],
+  bonds: ['the redundancy of the networks', 'Give each network a bond of two working ports'],
+  watchdog: ['the hardware watchdog', 'Have systemd use a watchdog'],
+  panic: ['the reboot after a kernel panic', 'Set `kernel.panic`'],
+  smartd: ['the reports of failing drives', 'Run smartd with the hook of Holdfast'],
+  raid: ['a software RAID', 'Replace the missing drive'],
+  ceph: ['the access to Ceph', "Check Ceph's health and the host's packages"],
+};
+
+/** One cause makes one finding, and the steps that measure are more exact than `doctor`. */
+function isReportedElsewhere(run: Run, host: Member, { check, status }: DoctorFinding): boolean {
+  const found = (...codes: QualificationFinding['code'][]): QualificationFinding[] =>
+    run.findings.filter((it) => it.severity === 'failed' && codes.includes(it.code));
+  const isOwn = ({ hosts }: QualificationFinding): boolean => hosts.includes(host.number);
+  const ofLinks = found('host-silent', 'link-down', 'link-mtu');
+  switch (check) {
+    case 'kvm':
+      return status === 'warning' && run.wants('guests');
+    case 'fsync':
+      return (status === 'warning' && run.wants('devices')) || found('device-unusable').some(isOwn);
+    case 'round-trip':
+      return (status === 'warning' && run.wants('links')) || ofLinks.length > 0;
+    case 'mtu':
+      return ofLinks.length > 0;
+    case 'bridges':
+      return found('network-missing', 'network-mtu').some(isOwn);
+    case 'daemon':
+      return status === 'warning' && [...ofLinks, ...found('device-unusable')].some(isOwn);
+    default:
+      return false;
+  }
+}
+
+export async function runDoctor(run: Run): Promise<void> {
+  const hosts = run.answering();
+  const byCheck = new Map<string, (DoctorFinding & { host: number; said: string })[]>();
+  const counts = { ok: 0, skipped: 0, warning: 0, failed: 0 };
+  await mapInPool(hosts, Math.ceil(hosts.length / 4), async (host, index) => {
+    run.progress(host.name, index / hosts.length);
+    const checks = await run.ask(host, 'qualify.doctor', null).catch((error: unknown) => {
+      run.failed(`\`doctor\` could not run on host ${host.number}`, [host.number], error);
+      return [];
+    });
+    for (const one of checks) {
+      counts[one.status] += 1;
+      if (one.status === 'ok') continue;
+      const said = `${host.name}, ${one.check}, ${one.status}: ${one.text}. ${one.fix ?? ''}`;
+      if (one.status === 'skipped' || isReportedElsewhere(run, host, one)) run.explain([said]);
+      else append(byCheck, one.check, { ...one, host: host.number, said });
+    }
+  });
+  for (const [check, all] of byCheck) {
+    const [subject, advice] = subjects[check] ?? [`the check \`${check}\``, 'Correct it'];
+    for (const severity of ['failed', 'warning'] as const) {
+      const own = all.filter(({ status }) => status === severity);
+      if (own.length === 0) continue;
+      const where = [...new Set(own.map(({ host }) => host))].sort((a, b) => a - b);
+      const verb = severity === 'failed' ? 'finds a fault in' : 'warns about';
+      const text = `On ${hostsText(where)}, \`doctor\` ${verb} ${subject}`;
+      const next = `${advice}. \`holdfast doctor\` on the host has the details.`;
+      run.find({ code: 'doctor', severity, hosts: where, text, next }, ...own.map((it) => it.said));
+    }
+  }
+  const skipped = counts.skipped > 0 ? `, and ${counts.skipped} could not be made` : '';
+  run.note(`${counted(counts.ok, 'check')} found nothing${skipped}`);
+}
