@@ -1,7 +1,8 @@
 // Checks that a fully created VM is removed only when a user asks for it. Hosts also clean up half-created and
 // half-removed VMs, and that must never hit a VM in use. Likewise for a disk, unless it is a scratch disk that no guest
-// has.
+// has. A temporary VM may go at any time.
 
+import { temporaryService } from '../../manager/records/temporary.ts';
 import type { VmId } from '../../model/ids.ts';
 import type { DiskRecord, NamespaceRecord } from '../../model/record.ts';
 import { isScratch, specOf } from '../../model/vm/vm.ts';
@@ -14,6 +15,7 @@ export class Removals {
   readonly #made = new Set<VmId>();
   /** VMs that their users have asked to remove; for each request, whether it is still under way. */
   readonly #unwanted = new Map<VmId, (() => boolean)[]>();
+  readonly #temporary = new Set<VmId>();
   /** `VM/DISK`, once for each request that has not had its effect. */
   readonly #unwantedDisks: string[] = [];
 
@@ -48,6 +50,7 @@ export class Removals {
     record: NamespaceRecord,
     users: (disk: string) => string[],
   ): void {
+    if (record.metadata[temporaryService] !== undefined) this.#temporary.add(record.vm);
     for (const { name, before: former, after } of diskRenewals(before, record)) {
       if (former === undefined) continue;
       const what = `${record.name}/${name}`;
@@ -66,7 +69,7 @@ export class Removals {
 
   removed(record: NamespaceRecord | DiskRecord): void {
     const { vm, name, kind } = record;
-    if (!this.#made.has(vm) || this.#unwanted.has(vm)) return;
+    if (!this.#made.has(vm) || this.#unwanted.has(vm) || this.#temporary.has(vm)) return;
     const what = kind === 'disk' ? `${name} of VM ${vm}` : `VM ${name}`;
     this.#report('removed-by-user', `${what} was removed, but no user asked for that`);
   }

@@ -21,6 +21,7 @@ import type { HostSoftware } from '../../ports/host-software.ts';
 import type { HostSystem } from '../../ports/host-system.ts';
 import type { LoadPort } from '../../ports/hypervisor/load.ts';
 import type { MailSender, WebhookSender } from '../../ports/notifications.ts';
+import type { HostPorts } from '../../ports/ports.ts';
 import type { Point } from '../../ports/probe.ts';
 import type { StepKind } from '../../scenario/steps/steps.ts';
 import type { VirtualCeph } from './ceph/ceph.ts';
@@ -212,6 +213,8 @@ export class Machine {
   hostNetwork: ((process: Process) => HostNetwork) | null = null;
   /** What its next daemon tells of it; null: nothing. */
   system: HostSystem | null = null;
+  /** Null: its next daemon cannot take part in a qualification. */
+  hardware: { ports(process: Process): Partial<HostPorts> } | null = null;
   readonly #world: Surroundings;
   readonly cpus: number;
   /** Passed to its next daemon. */
@@ -558,6 +561,7 @@ export class Machine {
         ...(this.hostNetwork && { hostNetwork: this.hostNetwork(process) }),
         ...(this.system && { system: this.system }),
         ...(this.load && { load: this.load }),
+        ...this.hardware?.ports(process),
         hostFaults: () => this.config.faults(),
         scratchFiles: virtualScratchFiles(this.disk),
         ...(this.history === null ? {} : { history: this.history.attach(process) }),

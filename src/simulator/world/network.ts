@@ -3,6 +3,7 @@
 // ends time out, and what was sent on it is then lost. Links are cut and healed per direction. A frame that is
 // too large for a link blocks its direction of the session in the same way, but new sessions can be opened.
 
+import { sinkPayload } from '../../manager/qualification/participant/link-meter.ts';
 import { supportedLevel } from '../../model/feature-level.ts';
 import type { HostId } from '../../model/ids.ts';
 import { releaseBuffer } from '../../ports/buffers.ts';
@@ -52,6 +53,8 @@ const manners: NetworkProfile = {
 
 /** The largest frame that fits into a packet of 1500 bytes, after the headers of IP, TCP and TLS. */
 const smallFrameBytes = 1420;
+
+const usualBytesPerSecond = 1.1e9;
 
 /** Removed hosts are called less often, and each time only for a moment: `slowRedialMs` and `reachTimeoutMs` of the
  * real network. */
@@ -151,6 +154,8 @@ export class VirtualNetwork {
   readonly #lanes = new Set<Session>();
   /** Hosts whose workers cannot connect or be connected to, as behind a proxy that passes only TLS. */
   readonly refusesLanes = new Set<HostId>();
+  /** By host, for ports that are slower than the usual. Only the frames of bandwidth tests take time by their size. */
+  readonly portBytesPerSecond = new Map<HostId, number>();
   /** Hosts whose ports drop large frames, in both directions. */
   readonly #blackHoles = new Set<HostId>();
 
@@ -428,6 +433,7 @@ export class VirtualNetwork {
   }
 
   #send(session: Session, from: Endpoint, to: HostId, chunks: readonly Uint8Array[]): boolean {
+    if (chunks[1]?.buffer === sinkPayload.buffer) return this.#sink(session, from.host, to, chunks);
     const frame = chunks.length === 1 ? (chunks[0] as Uint8Array) : concatenate(chunks);
     if (chunks.length > 1) for (const chunk of chunks) releaseBuffer(chunk);
     const delayMs = chunks[1] === probePayload ? this.#probeDelayMs() : this.#delayMs();
@@ -438,6 +444,22 @@ export class VirtualNetwork {
     if (duplicate > 0 && this.#random.chance(duplicate)) {
       this.#deliver(session, from.host, to, frame.slice(), this.#delayMs());
     }
+    return true;
+  }
+
+  /** Nobody reads the payload of a bandwidth test, so only its time is simulated. */
+  #sink(session: Session, from: HostId, to: HostId, chunks: readonly Uint8Array[]): true {
+    const [head, payload] = chunks as [Uint8Array, Uint8Array];
+    const rates = [from, to].map((it) => this.portBytesPerSecond.get(it) ?? usualBytesPerSecond);
+    const queuedMs = Math.max(this.#delayMs(), session.to(to).lastArrivalMs - this.#time.now());
+    const frame = head.fill(0, 16, 20); // the length of the payload
+    this.#deliver(
+      session,
+      from,
+      to,
+      frame,
+      queuedMs + (1000 * payload.length) / Math.min(...rates),
+    );
     return true;
   }
 

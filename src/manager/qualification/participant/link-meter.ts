@@ -20,6 +20,8 @@ const framesInFlight = 4;
 /** Heartbeats share the connection, so frames grow only while they wait less than this. */
 const queueMs = 40;
 
+export const sinkPayload = new Uint8Array(mostFrameBytes);
+
 const peerOn = ({ peer, storagePeer }: HostContext, { network }: LinkTo) =>
   typedPeer<QualificationMessages>(network === 'ha' ? peer : storagePeer);
 
@@ -65,10 +67,9 @@ async function largestPassing(
 export async function measureBandwidth(context: HostContext, link: LinkTo): Promise<number> {
   const { clock, timings } = context;
   const peer = peerOn(context, link);
-  const zeros = new Uint8Array(mostFrameBytes);
   const send = (bytes: number): Promise<number> =>
     new Promise((resolve, reject) => {
-      const [sentMs, payload] = [clock.now(), zeros.subarray(0, bytes)];
+      const [sentMs, payload] = [clock.now(), sinkPayload.subarray(0, bytes)];
       peer.request(link.to, 'qualify.sink', null, payload, silenceMs(timings), (error) =>
         error === null ? resolve(clock.now() - sentMs) : reject(error),
       );

@@ -9,6 +9,17 @@ import { type Stalls, stallKinds } from '../../../ports/hypervisor/stalls.ts';
 import type { Process } from '../process.ts';
 import type { VirtualTime } from '../time.ts';
 
+/** How far it has come with the commands of a qualification, at the time `atMs`. */
+export interface ExerciseMemory {
+  readonly firstId: number;
+  readonly lastId: number;
+  readonly rounds: number;
+  readonly wrong: number;
+  /** Null: it does not write. */
+  readonly pauseMs: number | null;
+  readonly atMs: number;
+}
+
 /** Its times are true times, so it can be copied to another host. */
 export interface OsMemory {
   /** Null: it has no agent. */
@@ -20,6 +31,7 @@ export interface OsMemory {
   panickedAtMs: number | null;
   /** It releases no disk until then. */
   keepsDisksUntilMs: number;
+  exercise?: ExerciseMemory;
 }
 
 const freezeTimeoutMs = 30_000;
