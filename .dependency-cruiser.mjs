@@ -12,6 +12,7 @@ export const core = ['model', 'ports', 'peer', 'storage', 'runner', 'ha', 'manag
 const mayImport = {
   model: [],
   schema: ['model'],
+  report: ['model', 'schema'],
   ports: ['model'],
   peer: ['model', 'ports'],
   storage: ['model', 'ports', 'peer'],
@@ -47,6 +48,7 @@ const mayImport = {
   api: [
     'model',
     'schema',
+    'report',
     'ports',
     'peer',
     'storage/api/',
@@ -100,6 +102,7 @@ const mayImport = {
   cli: [
     'model',
     'schema',
+    'report',
     'api/client/',
     'import',
     'installer',
@@ -130,7 +133,7 @@ const pattern = (target) =>
 
 const test = '\\.test\\.ts$';
 const knownModules = `^src/(${Object.keys(mayImport).join('|')})/`;
-const pureModules = `^src/(${[...core, 'simulator'].join('|')})/`;
+const pureModules = `^src/(${[...core, 'simulator', 'report'].join('|')})/`;
 
 const moduleRules = Object.entries(mayImport).map(([module, targets]) => ({
   name: `module-${module}`,

@@ -12,7 +12,7 @@ export default {
       comment: 'The web UI knows a host only through its API. Only the simulator runs the core.',
       severity: 'error',
       from: { ...page, pathNot: [page.pathNot, '^web/src/pages/simulator/'] },
-      to: { path: '^src/', pathNot: ['^src/(model|schema|api/routes)/', networkFile] },
+      to: { path: '^src/', pathNot: ['^src/(model|schema|report|api/routes)/', networkFile] },
     },
     {
       name: 'web-loads-yaml-on-demand',

@@ -12,6 +12,7 @@ const pollMs = 250;
 export async function* statesOf<Result>(
   client: ApiClient,
   first: TaskReply<Result>,
+  outageMs: number = taskLimits.outageMs,
 ): AsyncGenerator<TaskReply<Result>, void, void> {
   let task = first;
   let answeredAtMs = performance.now();
@@ -23,8 +24,7 @@ export async function* statesOf<Result>(
       answeredAtMs = performance.now();
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
-      const mayPass =
-        error.code === 'unreachable' && performance.now() - answeredAtMs < taskLimits.outageMs;
+      const mayPass = error.code === 'unreachable' && performance.now() - answeredAtMs < outageMs;
       const text = `The outcome of task ${task.id} is unknown: ${error.message}`;
       if (!mayPass) throw new HoldfastError('outcome-unknown', text, { cause: error });
     }

@@ -1,6 +1,6 @@
 // `holdfast cluster update`: updates and reboots the hosts, one at a time.
 
-import { type Command, type CommandUnknownOpts, Option } from '@commander-js/extra-typings';
+import { type Command, Option } from '@commander-js/extra-typings';
 import { isUpdating, rebootChoices, updateRefusal } from '../../model/ha/update.ts';
 import { namesText } from '../../model/text/names-text.ts';
 import { printableLines } from '../../model/text/printable.ts';
@@ -13,7 +13,7 @@ import { defined } from '../shell/settings.ts';
 import { inline } from '../shell/terminal.ts';
 import { counted } from '../shell/texts.ts';
 import { showView, watchOption } from '../shell/watch.ts';
-import { accumulated } from '../values/option-rules.ts';
+import { accumulated, refuseForeignOptions } from '../values/option-rules.ts';
 import { currentText, planText, statusText } from './update-text.ts';
 
 const names = accumulated((text: string) => text.split(','));
@@ -77,16 +77,6 @@ async function planned(session: Session, body: UpdateRequest, asks: boolean) {
     body: allowing,
     plan: await session.call('POST /v1/cluster/update/plan', { body: allowing }),
   };
-}
-
-/** Commander gives `update` its options wherever they stand, so `cancel --dry-run` would cancel. */
-function refuseForeignOptions(update: CommandUnknownOpts, action: CommandUnknownOpts): void {
-  const foreign = update.options.find(
-    (option) =>
-      update.getOptionValueSource(option.attributeName()) === 'cli' &&
-      !action.options.some(({ long }) => long === option.long),
-  );
-  if (foreign !== undefined) throw new UsageError(`Unknown option '${foreign.long}'.`);
 }
 
 function addControls(update: Command, session: Session): void {

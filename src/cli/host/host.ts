@@ -26,6 +26,8 @@ const parts: Parts = {
   shutdown: async () => (await import('../maintenance/shutdown-commands.ts')).addHostShutdown,
   'add-device': async () => addDeviceCommand,
   'drain-device remove-device': async () => (await import('./device-commands.ts')).addDeviceRemoval,
+  'accept-device': async () =>
+    (await import('../qualification/qualify-commands.ts')).addAcceptDevice,
   remove: async () => addRemove,
 };
 

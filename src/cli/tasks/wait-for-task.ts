@@ -44,11 +44,18 @@ export async function resultOrCancel<Result>(
   return resultOf(session, begun).finally(stop.release);
 }
 
+interface Following {
+  /** How long the task's host may be unreachable. */
+  readonly outageMs?: number | undefined;
+  readonly onPoll?: (task: TaskReply) => Promise<void>;
+}
+
 /** Resolves with the task when it has ended, in whatever state. */
 export async function waitForTask<Result>(
   session: Session,
   first: TaskReply<Result>,
   timeoutMs = Number.POSITIVE_INFINITY,
+  { outageMs, onPoll }: Following = {},
 ): Promise<TaskReply<Result>> {
   const { io, json } = session;
   const deadlineMs = performance.now() + timeoutMs;
@@ -64,11 +71,12 @@ export async function waitForTask<Result>(
     io.err(`${line}\n`);
   }
   try {
-    for await (task of statesOf(await session.client(), first)) {
+    for await (task of statesOf(await session.client(), first, outageMs)) {
       if (hasTaskEnded(task)) break;
       if (performance.now() >= deadlineMs) {
         throw new HoldfastError('timeout', `Task ${task.id} is still ${task.state}`, { hint: '' });
       }
+      await onPoll?.(task);
       if (!json) show();
     }
     return task;

@@ -43,6 +43,16 @@ export function accumulated<Item>(
   ];
 }
 
+/** Commander gives a parent its options wherever they stand, so `cluster update cancel --dry-run` would cancel. */
+export function refuseForeignOptions(parent: CommandUnknownOpts, action: CommandUnknownOpts): void {
+  const foreign = parent.options.find(
+    (option) =>
+      parent.getOptionValueSource(option.attributeName()) === 'cli' &&
+      !action.options.some(({ long }) => long === option.long),
+  );
+  if (foreign !== undefined) throw new UsageError(`Unknown option '${foreign.long}'.`);
+}
+
 function repetitionCheck(command: CommandUnknownOpts, option: Option): () => void {
   let earlier: unknown;
   return () => {

@@ -1,0 +1,64 @@
+// Follows a qualification to its end, and tells the user when to pull the plug.
+
+import { ApiError } from '../../api/client/client.ts';
+import { drillLimits } from '../../model/ha/drill.ts';
+import { plugOrder } from '../../report/words.ts';
+import type { Qualification, QualificationRequest } from '../../schema/cluster/qualification.ts';
+import type { TaskReply } from '../../schema/tasks.ts';
+import { interruption } from '../shell/process/signals.ts';
+import type { Session } from '../shell/session.ts';
+import { eraseToEnd, inline, lineStart } from '../shell/terminal.ts';
+import { waitForTask } from '../tasks/wait-for-task.ts';
+
+/** Ctrl-C cancels the run, which still has a report. A second one ends the wait. */
+export async function follow(
+  session: Session,
+  begun: TaskReply,
+  { pullPower, disruptive }: QualificationRequest,
+): Promise<Qualification> {
+  const { io } = session;
+  const { id } = begun;
+  const load = () => session.call('GET /v1/qualifications/:id', { id });
+  const say = (text: string): void =>
+    io.err(`${io.errIsTerminal ? lineStart + eraseToEnd : ''}${text}\n`);
+  let waitsFor: Qualification['waitsFor'] = null;
+  function announce(now: Qualification['waitsFor']): void {
+    const order = now === waitsFor ? null : plugOrder(pullPower ?? '', now, waitsFor);
+    if (order !== null) say(`\n>>> ${inline(order)}\n`);
+    waitsFor = now;
+  }
+  const stop = interruption('The command');
+  stop.signal.addEventListener('abort', () => {
+    stop.release();
+    announce(null);
+    if (!session.json) say('Cancelling the run, and cleaning up.');
+  });
+  let isCancelled = false;
+  let seenProgress = '';
+  async function poll({ progress }: TaskReply): Promise<void> {
+    if (stop.signal.aborted && !isCancelled) {
+      await session.call('POST /v1/tasks/:id/cancel', { id });
+      isCancelled = true;
+    }
+    if (pullPower === undefined || progress.text === seenProgress) return;
+    const run = await load();
+    seenProgress = progress.text;
+    if (!stop.signal.aborted) announce(run.waitsFor);
+  }
+  // A drill cuts off the leader, too. What fails meanwhile is tried again at the next poll.
+  const failure = await waitForTask(session, begun, Infinity, {
+    outageMs: disruptive ? drillLimits.awayMs.max : undefined,
+    onPoll: (task) => poll(task).catch(() => {}),
+  }).then(
+    ({ error }) => error && new ApiError(error),
+    (error: unknown) => error as Error,
+  );
+  stop.release();
+  announce(null);
+  const run = await load().catch((error: unknown) => {
+    throw failure ?? error;
+  });
+  if (failure !== null && run.report.outcome !== 'cancelled')
+    session.tell(`warning: ${inline(failure.message)}`);
+  return run;
+}
