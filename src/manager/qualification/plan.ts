@@ -109,12 +109,20 @@ export async function assertPossible(
   if (refusal !== null) throw refusal;
 }
 
-/** Each run looks again when its own task exists, so of two that begin at once, at least one ends. */
-export async function assertNoRival({ tasks }: ManagerContext, own: string | null): Promise<void> {
+/** Each run looks again when its own task exists, so of two that begin at once, at least one ends. If they see each
+ * other, the one with the smaller id gives the other a moment to end. */
+export async function assertNoRival(
+  context: ManagerContext,
+  own: string | null,
+  retries = 4,
+): Promise<void> {
+  const { tasks } = context;
   const rival = (await tasks.list()).tasks.find(
     (task) => task.id !== own && rivalTasks.includes(task.kind) && !hasTaskEnded(task),
   );
   if (rival === undefined) return;
+  if (own !== null && own < rival.id && rival.kind === qualificationKind && retries > 0)
+    return tasks.pause().then(() => assertNoRival(context, own, retries - 1));
   const text = `The cluster cannot be qualified while task ${rival.id} runs (${rival.title})`;
   const hint = advise`Wait for its end. ${action('GET /v1/tasks')} shows its progress.`;
   throw new HoldfastError('conflict', text, { hint });

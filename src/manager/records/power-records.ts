@@ -14,7 +14,7 @@ type Settings = Pick<ClusterSettings, 'get' | 'all'>;
 
 export function testedDevice(settings: Settings, host: string, device: DeviceView): TestedDevice {
   const drives = settings.get('hostSystem', host)?.drives[driveKeyOf(device) ?? ''] ?? [];
-  return { host, store: device.store ?? '', serials: serialsOf(drives) };
+  return { host, name: device.name, store: device.store ?? '', serials: serialsOf(drives) };
 }
 
 export interface PowerHistory {

@@ -8,6 +8,7 @@ import { qualificationLimits } from '../../../model/qualification/steps.ts';
 import { AnyNetwork } from '../../../peer/any-network.ts';
 import { inTime, type Timer } from '../../../ports/clock.ts';
 import type { MachineTests } from '../../../ports/machine-tests.ts';
+import type { DeviceView } from '../../../storage/api/storage.ts';
 import type { HostContext } from '../../context/host.ts';
 import { hostOfTask } from '../../tasks/registry.ts';
 import { type Description, type QualificationMessages, silenceMs, stretched } from '../messages.ts';
@@ -26,6 +27,8 @@ export class Participant {
   readonly #files: PowerFiles;
   /** The runs that may have files here, with the time since which this daemon knows them. */
   readonly #runs = new Map<string, number>();
+  /** By run: the devices that were away at the last attempt to remove its files. */
+  readonly #missed = new Map<string, string>();
   #sweep: Timer | null = null;
 
   constructor(context: HostContext, tests: MachineTests) {
@@ -55,6 +58,7 @@ export class Participant {
       'qualify.write',
       (order) => {
         this.#remember(order.run);
+        this.#missed.delete(order.run);
         return this.#limited(this.#files.write(order));
       },
       long,
@@ -78,8 +82,8 @@ export class Participant {
   }
 
   async #describe(): Promise<Description> {
-    const { self, storage, system } = this.#context;
-    const devices = storage.hosts().find(({ host }) => host === self)?.devices ?? [];
+    const { system } = this.#context;
+    const devices = this.#devices();
     const drives: Record<string, readonly DriveModel[]> = {};
     const modelsOf = async (device: string): Promise<DriveModel[]> =>
       Promise.all(((await system?.drivesOf(device)) ?? []).map((it) => this.#tests.modelOf(it)));
@@ -111,6 +115,8 @@ export class Participant {
 
   async #removeIfOver(run: string, sinceMs: number): Promise<void> {
     const { clock, timings } = this.#context;
+    // Each attempt on a device that hangs would block another thread.
+    if (this.#missed.get(run) === this.#absentDevices()) return;
     const isOver = await this.#network
       .ask(hostOfTask(run) as HostId, 'qualify.active', null, silenceMs(timings))
       .then(
@@ -121,8 +127,22 @@ export class Participant {
   }
 
   async #remove(run: string): Promise<null> {
+    const absent = this.#absentDevices();
+    if (absent === '') this.#missed.delete(run);
+    else this.#missed.set(run, absent);
     await this.#limited(this.#files.close(run).then(() => this.#tests.remove(run)));
-    this.#runs.delete(run);
+    if (absent === '') this.#runs.delete(run);
     return null;
+  }
+
+  #devices(): readonly DeviceView[] {
+    const { self, storage } = this.#context;
+    return storage.hosts().find(({ host }) => host === self)?.devices ?? [];
+  }
+
+  #absentDevices(): string {
+    return this.#devices()
+      .flatMap(({ name, problem }) => (problem === null ? [] : name))
+      .join();
   }
 }

@@ -16,6 +16,8 @@ import { type Member, NotRun, type Run } from '../run.ts';
 const roundMs = 5;
 const leastRounds = 8;
 const silentAfterMs = 3000;
+/** After this time, the kernel of the next boot may be the one that resets a connection. */
+const quickestBootMs = 2000;
 /** For a drive that is unlocked or mounted after the daemon's start. */
 const mountMs = 120_000;
 
@@ -23,6 +25,8 @@ interface Ledger {
   readonly device: Member['devices'][number];
   readonly tested: TestedDevice;
   order: PowerOrder;
+  /** When the last acknowledged round was ordered. */
+  orderedMs: number;
   heardMs: number;
   state: 'writing' | 'rebooted' | 'failed';
 }
@@ -42,8 +46,9 @@ export async function testPower(run: Run): Promise<void> {
     }
     const order = { ...common, device: name, salt: Math.floor(random.next() * 2 ** 31) };
     const tested = testedDevice(settings, host.name, device.view);
-    return [{ device, tested, order, heardMs: clock.now(), state: 'writing' }];
+    return [{ device, tested, order, orderedMs: 0, heardMs: clock.now(), state: 'writing' }];
   });
+  const closedAtMs = watchClosings(run, host);
   let isWanted = true;
   const writers = ledgers.map((ledger) => keepWriting(run, host, ledger, () => isWanted));
   try {
@@ -54,16 +59,50 @@ export async function testPower(run: Run): Promise<void> {
   }
   run.progress(`checking the devices of ${host.name}`, 0.8);
   const written = ledgers.filter(({ state }) => state === 'rebooted');
-  const checks = await Promise.all(written.map((ledger) => check(run, host, ledger)));
-  const wasIdle = checks.some((it) => it?.wasIdle) || !written.every(hasBegun);
-  if (wasIdle) {
-    run.skip(
-      'The cut does not count, because the devices were not being written at that moment. The host was shut down, lost its network first, or lost its power too early',
+  const hasOutlived = closedAtMs.some((atMs) => isRightAfterWrites(atMs, written));
+  await judge(run, host, written, hasOutlived || !written.every(hasBegun));
+}
+
+/** Only a running kernel closes a connection, and so shows the end of a daemon that could leave no idle mark. */
+function watchClosings({ context }: Run, { name }: Member): readonly number[] {
+  const { peers, clock } = context;
+  const latestMs = peers.map(() => -Infinity);
+  for (const [index, peer] of peers.entries()) {
+    peer.onSession((host, _isUp, end) => {
+      if (host === name && end === 'closed') latestMs[index] = clock.now();
+    });
+  }
+  return latestMs;
+}
+
+function isRightAfterWrites(atMs: number, ledgers: readonly Ledger[]): boolean {
+  const afterMs = atMs - Math.max(...ledgers.map(({ orderedMs }) => orderedMs));
+  return afterMs >= 0 && afterMs < quickestBootMs;
+}
+
+/** A loss counts even if the cut does not. It is recorded at once, because the user may not wait for the other devices. */
+async function judge(
+  run: Run,
+  host: Member,
+  ledgers: readonly Ledger[],
+  isVoid: boolean,
+): Promise<void> {
+  const written = ledgers.filter(({ order }) => order.rounds > 0);
+  const checking = written.map(async (ledger) => {
+    const result = await check(run, host, ledger);
+    if (result !== null && result.lostWrites !== 0) await record(run, ledger, result);
+    return result;
+  });
+  await Promise.allSettled(checking);
+  const checks = await Promise.all(checking);
+  if (isVoid || checks.some((it) => it?.wasIdle)) {
+    return run.skip(
+      'The cut does not count, because the devices were not being written at that moment. The host was shut down, lost its network or its daemon first, or lost its power too early',
     );
   }
   for (const [index, ledger] of written.entries()) {
     const result = checks[index];
-    if (result) await record(run, ledger, result, wasIdle);
+    if (result?.lostWrites === 0) await record(run, ledger, result);
   }
 }
 
@@ -79,11 +118,14 @@ async function keepWriting(
   const { clock } = run.context;
   while (isWanted() && ledger.state === 'writing') {
     try {
+      const orderedMs = clock.now();
       const written = run.ask(host, 'qualify.write', ledger.order);
       const [isFlushed] = await Promise.all([written, pause(clock, roundMs)]);
       ledger.heardMs = clock.now();
-      if (isFlushed) ledger.order = { ...ledger.order, rounds: ledger.order.rounds + 1 };
-      else ledger.state = 'rebooted';
+      if (isFlushed) {
+        ledger.order = { ...ledger.order, rounds: ledger.order.rounds + 1 };
+        ledger.orderedMs = orderedMs;
+      } else ledger.state = 'rebooted';
     } catch (error) {
       if (isError(error, 'disk-error')) {
         ledger.state = 'failed';
@@ -121,25 +163,29 @@ async function untilRebooted(run: Run, host: Member, ledgers: readonly Ledger[])
   }
 }
 
-/** A missing file is a loss only if the device is still the same. */
+/** A missing file is a loss only if the device is still the same, which the leader may not know right after the boot. */
 async function check(run: Run, host: Member, ledger: Ledger): Promise<PowerCheck | null> {
-  const isSame = (): boolean =>
-    run.context.storage
-      .hosts()
-      .some((it) => it.reachable && it.devices.some(({ store }) => store === ledger.tested.store));
-  let result: PowerCheck | null = null;
-  let problem: unknown = 'Another device is in its place.';
-  await run.until(mountMs, async () => {
-    try {
-      const found = await run.ask(host, 'qualify.check', ledger.order);
-      if (found.lostWrites !== null || isSame()) result = found;
-    } catch (error) {
-      problem = error;
-    }
-    return result !== null;
+  const { clock, storage, timings } = run.context;
+  let result = null as PowerCheck | null;
+  let problem: unknown = 'Its test file is gone. Another device may be in its place.';
+  let upSinceMs = clock.now();
+  const hasAnswered = await run.until(qualificationLimits.returnMs, async () => {
+    result = await run.ask(host, 'qualify.check', ledger.order).catch((error: unknown) => {
+      if (isError(error, 'unreachable')) upSinceMs = clock.now();
+      else problem = error;
+      return null;
+    });
+    const isRead = result !== null && result.lostWrites !== null;
+    return isRead || clock.now() - upSinceMs > stretched(mountMs, timings);
   });
-  if (result === null) unusable(run, ledger, 'could not be read after the cut', problem);
-  return result;
+  const isSame = storage
+    .hosts()
+    .flatMap(({ reachable, devices }) => (reachable ? devices : []))
+    .some((it) => it.store === ledger.tested.store && it.problem === null);
+  if (!hasAnswered) run.skip(`${titleOf(ledger.device)} was not checked: its host has gone again`);
+  else if (result !== null && (result.lostWrites !== null || isSame)) return result;
+  else unusable(run, ledger, 'could not be read after the cut', problem);
+  return null;
 }
 
 function unusable(run: Run, { device }: Ledger, what: string, why: unknown): void {
@@ -150,17 +196,10 @@ function unusable(run: Run, { device }: Ledger, what: string, why: unknown): voi
   run.find({ code: 'device-unusable', hosts: [host], device: number, text, next }, why);
 }
 
-/** A loss counts even if the cut does not. */
-async function record(
-  run: Run,
-  ledger: Ledger,
-  result: PowerCheck,
-  wasIdle: boolean,
-): Promise<void> {
+async function record(run: Run, ledger: Ledger, result: PowerCheck): Promise<void> {
   const { settings, emit } = run.context;
   const { tested, device } = ledger;
   const lost = result.lostWrites ?? result.checkedWrites;
-  if (lost === 0 && wasIdle) return;
   if (lost > 0) {
     reportLoss(
       run,
