@@ -69,6 +69,29 @@ export function operationsPage(): string {
         .map(({ title, copiesMemory }) => [title, verbs[copiesMemory ? 'refuse' : 'overlap']]),
     ),
     'The restart by which such a VM leaves a host in maintenance waits for every operation but a merge. At the shutdown of its host it ends the operation, as a stop does.',
+    '## With a qualification',
+    'A [qualification](../operating/qualification.md) works only on its own VMs, for which the table above holds.',
+    table(
+      ['other work', 'if it is under way first', 'if it is requested during a qualification'],
+      [
+        ['another qualification, or a drill', 'The qualification is refused.', 'It is refused.'],
+        [
+          '`cluster update` or `network apply`',
+          'The qualification is refused.',
+          'It goes ahead, and the qualification ends as `interrupted`.',
+        ],
+        [
+          'the maintenance of a host',
+          'That host gets no test guest, and no host is drilled.',
+          'It goes ahead, and the steps that need the host do not pass.',
+        ],
+        [
+          'a running VM',
+          'A disruptive run is refused, and so is the power test of a host that the VM uses.',
+          'The VM starts, and those steps end.',
+        ],
+      ],
+    ),
     '## Cancelling',
     '`holdfast task cancel` ends an operation that waits, or that has not reached its final step.',
     table(

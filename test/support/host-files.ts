@@ -67,6 +67,15 @@ const fileKinds: readonly FileKind[] = [
     test: matrix,
   },
   {
+    path: 'data/qualifications\\.json',
+    protection:
+      'It is sealed, and holds only reports. A damaged one is logged and counts as empty.',
+  },
+  {
+    path: '(data|STORE)/qualify-.+',
+    protection: 'Test data of a qualification, which reports any damage to it and then removes it.',
+  },
+  {
     path: 'data/run-dir',
     protection: 'It matters only if `runDir` has changed while guests run, and is written again.',
     test: matrix,

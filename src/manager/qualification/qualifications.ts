@@ -2,6 +2,7 @@
 // docs/internals/protocols/qualification.md.
 
 import { HoldfastError } from '../../model/errors.ts';
+import { isUpdating } from '../../model/ha/update.ts';
 import { recordKeyOf } from '../../model/qualification/power-record.ts';
 import { qualificationKind, type StepName } from '../../model/qualification/steps.ts';
 import type { SettingWrite } from '../../model/settings/settings.ts';
@@ -21,6 +22,8 @@ import { powerHistory, testedDevice } from '../records/power-records.ts';
 import type { ManagerContext } from '../shared-context.ts';
 import { hostOfTask } from '../tasks/registry.ts';
 import type { TemporaryVms } from '../temporary/temporary-vms.ts';
+import { isNetworkChanging } from '../update/network-status.ts';
+import { updateStatusOf } from '../update/status.ts';
 import { Archive } from './archive.ts';
 import { type QualificationMessages, silenceMs } from './messages.ts';
 import { Participant } from './participant/participant.ts';
@@ -52,6 +55,12 @@ function summaryOf({ id, user, report }: Qualification): QualificationSummary {
   return { id, user, outcome, startedAt, steps, failures, warnings: findings.length - failures };
 }
 
+/** These outlive their tasks. */
+function changeOfHosts(context: ManagerContext): string | null {
+  if (isUpdating(updateStatusOf(context)?.state ?? 'none')) return 'a cluster update';
+  return isNetworkChanging(context) ? "a change of the hosts' networks" : null;
+}
+
 export class Qualifications {
   readonly #context: ManagerContext;
   readonly #features: Features;
@@ -69,6 +78,11 @@ export class Qualifications {
     serve('qualify.list', async () => (await this.#own()).map(summaryOf));
     serve('qualify.get', async ({ id }) => (await this.#own()).find((it) => it.id === id) ?? null);
     if (context.machineTests) new Participant(context, context.machineTests).serve();
+    // They take hosts and networks away, which would look like faults of the hardware.
+    context.settings.onChange(() => {
+      const change = this.#active && changeOfHosts(context);
+      if (change) this.#active?.task.control.cancel(`The qualification has given way to ${change}`);
+    });
     context.onStop(() => this.#active?.task.control.cancel('The daemon is stopping'));
   }
 
@@ -79,6 +93,13 @@ export class Qualifications {
     const context = this.#context;
     const wanted = stepsOf(request);
     await assertPossible(context, request);
+    const change = changeOfHosts(context);
+    if (change !== null) {
+      const hint = 'Wait for its end.';
+      throw new HoldfastError('conflict', `The cluster cannot be qualified during ${change}`, {
+        hint,
+      });
+    }
     if (this.#active !== null)
       throw new HoldfastError('conflict', `Qualification ${this.#active.task.id} is under way`);
     const spec = { kind: qualificationKind, title: 'Qualify the cluster', user };
@@ -136,7 +157,7 @@ export class Qualifications {
   }
 
   async #lead(run: Run): Promise<QualificationSummary> {
-    const { emit, members, timings, isStopping } = this.#context;
+    const { emit, members, timings } = this.#context;
     const { id, control } = run.task;
     await assertNoRival(this.#context, id);
     emit('qualification.started', 'A qualification of the cluster has begun', undefined, { id });
@@ -145,7 +166,8 @@ export class Qualifications {
     await Promise.allSettled(
       members().map((it) => this.#network.ask(it, 'qualify.end', { run: id }, silenceMs(timings))),
     );
-    const ending = control.cancellation === null || isStopping() ? 'interrupted' : 'cancelled';
+    const ending =
+      control.cancellation?.details?.kind === 'cancelled-by-user' ? 'cancelled' : 'interrupted';
     const result = run.result(work.status === 'rejected' ? ending : undefined);
     if (!(await this.#save(result))) run.task.warn('The report could not be saved');
     const { outcome } = result.report;

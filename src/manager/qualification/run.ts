@@ -1,14 +1,14 @@
 // One qualification on its leader: the report as it grows, and what all steps need. Whatever a step says with `note`,
 // `skip` or `find` is shared, and so has only our own words and numbers. All other text goes into the legend.
 
-import { asHoldfastError } from '../../model/errors.ts';
+import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import { hostsText } from '../../model/qualification/figures.ts';
 import { type StepName, stepNames, steps } from '../../model/qualification/steps.ts';
 import { sentence } from '../../model/text/sentence.ts';
 import { capitalised } from '../../model/text/state-words.ts';
 import { AnyNetwork } from '../../peer/any-network.ts';
-import { unlessObstacle } from '../../ports/clock.ts';
+import { inTime, unlessObstacle } from '../../ports/clock.ts';
 import type { Qualification, QualificationRequest } from '../../schema/cluster/qualification.ts';
 import type {
   QualificationFinding,
@@ -147,7 +147,8 @@ export class Run {
 
   find(found: Found, ...details: unknown[]): void {
     const text = sentence(capitalised(found.text));
-    const finding = { severity: 'failed', step: this.#step, device: null, ...found, text } as const;
+    const { code, severity = 'failed', step = this.#step, hosts, device = null, next } = found;
+    const finding = { code, severity, step, hosts, device, text, next };
     this.findings.push(finding);
     this.explain(details, finding);
   }
@@ -190,6 +191,14 @@ export class Run {
   /** For work that may go on by itself when the run is cancelled. */
   unlessEnded<Result>(work: Promise<Result>): Promise<Result> {
     return unlessObstacle(this.context.clock, 250, work, () => this.task.control.cancellation);
+  }
+
+  /** The same, for work on a test VM that would wait for ever on a hung drive. */
+  inTime<Result>(work: Promise<Result>): Promise<Result> {
+    const { clock, timings } = this.context;
+    const late = (): Error =>
+      new HoldfastError('timeout', 'It has not ended in time', { hint: '' });
+    return inTime(clock, stretched(600_000, timings), this.unlessEnded(work), late);
   }
 
   assertWanted(): void {

@@ -156,7 +156,7 @@ const guests = {
 
 export const outcome = field(
   Type.Enum(['running', 'passed', 'failed', 'incomplete', 'cancelled', 'interrupted']),
-  '`passed` allows warnings. `incomplete`: nothing has failed, but a wanted step has not run on all hosts. `interrupted`: the daemon that led it has ended.',
+  '`passed` allows warnings. `incomplete`: nothing has failed, but a wanted step has not run on all hosts. `interrupted`: the daemon that led it has ended, or an update or a change of the networks has begun.',
 );
 
 export const QualificationReportSchema = closed({

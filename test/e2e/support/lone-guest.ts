@@ -90,7 +90,7 @@ export class LoneGuest {
           ...['-append', `${testKernelLine} ${options.kernelArguments ?? ''}`],
           ...(options.machine ?? []),
         ],
-        { stdio: ['ignore', 'pipe', 'inherit'] },
+        { stdio: ['pipe', 'pipe', 'inherit'] },
       ),
       options.folder,
     );
@@ -128,6 +128,10 @@ export class LoneGuest {
         await sleep(20);
       }
     }
+  }
+
+  type(line: string): void {
+    this.#process.stdin?.write(`${line}\n`);
   }
 
   command(execute: string): void {

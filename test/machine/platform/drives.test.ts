@@ -4,7 +4,7 @@ import { mkdir, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { expect, it } from 'vitest';
 import { hostSystem } from '../../../src/daemon/software/host-system.ts';
-import { drivesBelow } from '../../../src/platform/linux/drives.ts';
+import { driveModelOf, drivesBelow } from '../../../src/platform/linux/drives.ts';
 import { temporaryFolder } from './fixture.ts';
 
 const page80 = (serial: string) => Buffer.from(`\0\x80\0\x41${serial}`, 'latin1');
@@ -82,4 +82,17 @@ it('does not take the drive under an empty mount point for that of the device', 
   await expect(system.drivesOf(folder)).rejects.toMatchObject({ code: 'ENOENT' });
   await writeFile(join(folder, 'holdfast-device'), '');
   await expect(system.drivesOf(folder)).resolves.toBeInstanceOf(Array);
+});
+
+it("gives a drive's model, firmware and cache, and not its serial number", async () => {
+  const sys = await temporaryFolder();
+  const place = join(sys, 'class/block/nvme0n1');
+  for (const folder of ['device', 'queue']) await mkdir(join(place, folder), { recursive: true });
+  await writeFile(join(place, 'device/firmware_rev'), 'GDC5602Q\n');
+  await writeFile(join(place, 'queue/write_cache'), 'write through\n');
+  expect(await driveModelOf(nvme, { sys, udev: sys })).toEqual({
+    model: nvme.model,
+    firmware: 'GDC5602Q',
+    writeCache: 'write through',
+  });
 });

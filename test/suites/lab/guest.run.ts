@@ -224,3 +224,41 @@ async function serveImage(): Promise<ChildProcess> {
   while (!existsSync(socket)) await sleep(20);
   return server;
 }
+
+describe('the guest of a qualification', () => {
+  let lastId = 0;
+  async function exercise(guest: LoneGuest, verb: string, rounds = 0, salt = 7) {
+    await guest.console.next(/wrote/);
+    guest.type(`exercise ${++lastId} ${verb} 0 ${salt} ${rounds}.`);
+    const answer = await guest.console.next(new RegExp(`exercised ${lastId} `));
+    const [flushed, wrong, errors] = answer.split(' ').slice(4).map(Number);
+    return { rounds: flushed, wrong, errors };
+  }
+  async function writeUntil(guest: LoneGuest, rounds: number) {
+    let state = await exercise(guest, 'write');
+    while (state.rounds < rounds) state = await sleep(100).then(() => exercise(guest, 'status'));
+    return state;
+  }
+
+  test('finds its rounds after a crash, and notices a lost write and the disk of another guest', async () => {
+    await blankDisk(256 * MiB);
+    const first = await boot();
+    await writeUntil(first, 1);
+    await exercise(first, 'verify');
+    const file = await open(image);
+    const { buffer: old } = await file.read(Buffer.alloc(4096), 0, 4096, 68 * MiB);
+    await file.close();
+    const { rounds } = await writeUntil(first, 1100);
+    await first.kill();
+
+    const second = await boot();
+    expect(await exercise(second, 'verify', rounds)).toEqual({ rounds, wrong: 0, errors: 0 });
+    await overwrite(old, 68 * MiB);
+    expect(await exercise(second, 'verify')).toMatchObject({ wrong: 1 });
+    // It is also found before it is overwritten.
+    expect(await writeUntil(second, rounds + 1024)).toMatchObject({ wrong: 2 });
+    await second.kill();
+
+    expect(await exercise(await boot(), 'verify', 10, 8)).toMatchObject({ wrong: 160 });
+  }, 600_000);
+});

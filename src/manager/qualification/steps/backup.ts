@@ -68,7 +68,7 @@ async function withReader<Result>(
   if (disk === undefined) throw new HoldfastError('inaccessible', 'A test disk cannot be read');
   const reader = await run.context.nbd.connect(disk);
   void capture.broken.then(() => reader.close());
-  const result = await run.unlessEnded(work(reader)).finally(() => reader.close());
+  const result = await run.inTime(work(reader)).finally(() => reader.close());
   await capture.verify();
   return result;
 }

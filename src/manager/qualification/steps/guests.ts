@@ -12,6 +12,9 @@ import { bootImage, type TestGuests, writesPerRound } from '../test-guests.ts';
 
 export type Snapshots = Pick<ReturnType<typeof createSnapshots>, 'create' | 'remove'>;
 
+/** A merge ends only if it copies faster than the guest writes. */
+const mergePauseMs = 100;
+
 export async function startGuests(run: Run, guests: TestGuests): Promise<void> {
   const infos = new Map(run.context.hosts().map((it) => [it.name, it]));
   const hosts = run.answering(run.fullHosts);
@@ -97,15 +100,14 @@ export async function removeSnapshot(
   guests: TestGuests,
   snapshots: Snapshots,
 ): Promise<void> {
-  const finish = (task: Task): Promise<unknown> =>
-    run.unlessEnded(run.context.tasks.resultOf(task));
+  const finish = (task: Task): Promise<unknown> => run.inTime(run.context.tasks.resultOf(task));
   const byVersion = new Map(guests.running().map((guest) => [guest.host?.row.qemu, guest]));
   let writes = 0;
   for (const guest of byVersion.values()) {
     const before = guest.rounds;
     const isRight = await guest.writingDuring('After the removal of a snapshot', async () => {
       await finish(await snapshots.create(guest.vm, { name: 'test' }, run.user));
-      await guest.write(0, 32);
+      await guest.write(mergePauseMs, 32);
       await finish(await snapshots.remove(guest.vm, 'test', run.user));
     });
     if (!isRight) return;
