@@ -19,11 +19,12 @@ import { readMachineNetwork, routeTo } from '../setup/machine-network.ts';
 import { readHardware } from './hardware.ts';
 import { measureFolder, measureProcessor } from './speeds.ts';
 
-const prefix = 'qualify-';
+/** No file of a user has such a name. It is not hidden, so that `rm *` empties a store. */
+const [prefix, suffix] = ['qualify-', '.holdfast-temporary'];
 const doctorLimitMs = 900_000;
 const handshakes = 5;
 
-const nameOf = (run: string): string => prefix + encodeURIComponent(run);
+const nameOf = (run: string): string => prefix + encodeURIComponent(run) + suffix;
 
 export function machineTests(
   config: Pick<HostConfig, 'file' | 'dataDir' | 'devices'>,
@@ -53,8 +54,8 @@ export function machineTests(
     repositoryPath: (run) => join(config.dataDir, nameOf(run)),
     async leftovers() {
       const names = await Promise.all(places.map((place) => readdir(place).catch(() => [])));
-      const own = names.flat().filter((name) => name.startsWith(prefix));
-      return [...new Set(own)].map((name) => name.slice(prefix.length));
+      const own = names.flat().filter((name) => name.startsWith(prefix) && name.endsWith(suffix));
+      return [...new Set(own)].map((name) => name.slice(prefix.length, -suffix.length));
     },
     async remove(run) {
       const paths = places.map((place) => join(place, nameOf(run)));

@@ -2,7 +2,7 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
-import type { HostId } from '../../model/ids.ts';
+import type { HostId, VmId } from '../../model/ids.ts';
 import { hasTaskEnded } from '../../model/operations/task.ts';
 import {
   qualificationKind,
@@ -42,12 +42,20 @@ export function stepsOf(request: QualificationRequest): StepName[] {
   return stepNames.filter((step) => chosen.has(step));
 }
 
-/** The VMs that are not known to be off, other than those of the run. HA may start a protected one at any moment. */
+/** The VMs that are not known to be off and idle, other than those of the run. HA may start a protected one at any moment. */
 export function realVms(context: ManagerContext, run: string | null): Promise<VmInfo[]> {
   const { storage, views, clock } = context;
   const marks = temporaryMarks(storage);
+  const isWorkedOn = (vm: VmId): boolean => {
+    const lock = storage.vm(vm)?.lock;
+    return (
+      lock !== undefined &&
+      (lock.holder !== null || storage.objects(vm).some(({ resync }) => resync !== null))
+    );
+  };
   const isReal = ({ id, power, protection }: VmInfo): boolean =>
-    marks.get(id)?.task !== run && (power !== 'off' || protection.status === 'protected');
+    marks.get(id)?.task !== run &&
+    (power !== 'off' || protection.status === 'protected' || isWorkedOn(id));
   return inSlices(
     clock,
     flatMapOf(views.eachInfo(), (vm) => (isReal(vm) ? [vm] : [])),
@@ -72,8 +80,8 @@ export async function powerRefusal(
     );
   const users = (await realVms(context, run)).filter(usesHost);
   if (users.length === 0) return null;
-  const text = `The power test is refused, because ${host} has guests, replicas or votes of VMs that are not off: ${listOf(users)}`;
-  const hint = `Stop these VMs. If the other hosts can hold their replicas and votes, you can instead run \`holdfast host maintenance on ${host} --evacuate-data\`.`;
+  const text = `The power test is refused, because ${host} has guests, replicas or votes of VMs that are busy or not off: ${listOf(users)}`;
+  const hint = `Stop these VMs, and wait for their tasks and repairs. If the other hosts can hold their replicas and votes, you can instead run \`holdfast host maintenance on ${host} --evacuate-data\`.`;
   return new HoldfastError('conflict', text, { hint });
 }
 
@@ -90,9 +98,9 @@ export async function assertPossible(
   if (unknown) throw refused('networks', `no host has a bridge ${unknown.bridge}`);
   const vms = disruptive ? await realVms(context, null) : [];
   if (vms.length > 0) {
-    const text = `A disruptive qualification is refused beside VMs that are not off: ${listOf(vms)}`;
+    const text = `A disruptive qualification is refused beside VMs that are busy or not off: ${listOf(vms)}`;
     throw new HoldfastError('conflict', text, {
-      hint: 'Stop them, or run only the harmless steps.',
+      hint: 'Stop them and wait for their tasks, or run only the harmless steps.',
     });
   }
   if (pullPower === undefined) return;

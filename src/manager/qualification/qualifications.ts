@@ -37,7 +37,8 @@ import { takeInventory } from './steps/inventory.ts';
 import { measureLinks } from './steps/links.ts';
 import { runLoad } from './steps/load.ts';
 import { probeNetworks } from './steps/networks.ts';
-import { reportPowerHistory, testPower } from './steps/power.ts';
+import { testPower } from './steps/power.ts';
+import { reportPowerHistory } from './steps/power-verdicts.ts';
 import { measureDevices, measureProcessors } from './steps/speeds.ts';
 import { TestGuests } from './test-guests.ts';
 
@@ -141,7 +142,11 @@ export class Qualifications {
     return settings.edit(async (set) => {
       let written: SettingWrite | null = null;
       for (const record of powerHistory(settings, testedDevice(settings, host, device)).open)
-        written = await set('powerTest', { ...record, isAccepted: true }, recordKeyOf(record));
+        written = await set(
+          'powerTest',
+          { ...record, isAccepted: true, isUnread: false },
+          recordKeyOf(record),
+        );
       const title = `Device ${device.name} of ${host}`;
       if (written === null)
         throw new HoldfastError('conflict', `${title} has no lost writes to accept`, { hint: '' });

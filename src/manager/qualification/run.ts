@@ -1,7 +1,7 @@
 // One qualification on its leader: the report as it grows, and what all steps need. Whatever a step says with `note`,
 // `skip` or `find` is shared, and so has only our own words and numbers. All other text goes into the legend.
 
-import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import { hostsText } from '../../model/qualification/figures.ts';
 import { type StepName, stepNames, steps } from '../../model/qualification/steps.ts';
@@ -156,9 +156,26 @@ export class Run {
   /** Reports an error by its code, unless the run is to end. */
   failed(what: string, hosts: readonly number[], error: unknown): void {
     this.assertWanted();
+    if (isError(error, 'unreachable') && this.#explainedBySilence(hosts))
+      return this.skip(what, error);
     const text = `${what} (${asHoldfastError(error).code})`;
     const next = `Read the error in \`holdfast cluster qualify show\`, and check \`holdfast cluster status\`. Then run the qualification again.`;
     this.find({ code: 'step-failed', hosts, text, next }, error);
+  }
+
+  /** A host that has gone during the run makes one finding, and later steps leave it out. Without `hosts`, any may be it. */
+  #explainedBySilence(hosts: readonly number[]): boolean {
+    const gone = this.members
+      .filter(({ number, isSilent }) => (hosts.length === 0 ? !isSilent : hosts.includes(number)))
+      .filter(({ name }) => !this.#network.reaches(name));
+    for (const host of gone.filter(({ isSilent }) => !isSilent)) {
+      host.isSilent = true;
+      const text = `Host ${host.number} has stopped answering during the run`;
+      const next =
+        'Find out why in `holdfast events` and in its system log. Then run the qualification again.';
+      this.find({ code: 'host-silent', hosts: [host.number], text, next });
+    }
+    return gone.length > 0;
   }
 
   explain(details: readonly unknown[], of: QualificationFinding | null = null): void {
@@ -180,11 +197,12 @@ export class Run {
     return this.members.filter(({ row }) => !row.witness);
   }
 
-  ask<Name extends keyof QualificationMessages>(
+  async ask<Name extends keyof QualificationMessages>(
     { name }: Pick<Member, 'name'>,
     type: Name,
     body: QualificationMessages[Name]['request'],
   ): Promise<QualificationMessages[Name]['response']> {
+    this.assertWanted();
     return this.unlessEnded(this.#network.ask(name, type, body, silenceMs(this.context.timings)));
   }
 

@@ -193,11 +193,22 @@ export class TestGuests {
   }
 
   running(): [TestGuest, ...TestGuest[]] {
-    const [first, ...others] = this.all
-      .filter(({ host }) => host !== undefined)
-      .sort((a, b) => a.home.number - b.home.number);
+    this.reportStopped();
+    const [first, ...others] = this.all.toSorted((a, b) => a.home.number - b.home.number);
     if (first === undefined) throw new NotRun('No test guest is running');
     return [first, ...others];
+  }
+
+  /** Each is reported once, and takes no further part. */
+  reportStopped(): void {
+    for (const guest of this.all.filter(({ host }) => host === undefined)) {
+      this.all.splice(this.all.indexOf(guest), 1);
+      const { number } = guest.home;
+      const error = new HoldfastError('not-running', 'It runs on no host', {
+        hint: '`holdfast events` says why.',
+      });
+      this.#run.failed(`A test guest of host ${number} has stopped`, [number], error);
+    }
   }
 
   newName(): string {
@@ -207,11 +218,15 @@ export class TestGuests {
   /** Resolves with the time of its boot. */
   async start(home: Member): Promise<number> {
     const run = this.#run;
-    const { self, power, clock } = run.context;
+    const { self, power, clock, runner } = run.context;
+    // A snapshot is refused if the cluster can never meet the policy. Naming a policy would keep the disk off Ceph.
+    const isSmall = run.members.length < 3 || run.fullHosts.length < 2;
+    const hasOneReplica = isSmall && runner.cephPools.defaultStorage() === null;
     const request = {
       name: this.newName(),
       ...({ cpus: 1, memoryBytes: 128 * mib, boot: bootImage, priority: 'lowest' } as const),
       ...({ protected: run.wants('drills'), whenHung: 'leave', allowDegraded: true } as const),
+      ...(hasOneReplica && { policy: { failuresToTolerate: 0, stripes: 1 } }),
       disks: [{ sizeBytes: 256 * mib }],
     };
     const draft = markedTemporary(

@@ -20,9 +20,11 @@ export function testedDevice(settings: Settings, host: string, device: DeviceVie
 export interface PowerHistory {
   readonly cuts: number;
   readonly lostWrites: number;
-  /** The losses that nobody has accepted. */
+  /** The losses and unread cuts that nobody has accepted. */
   readonly open: readonly PowerRecord[];
 }
+
+const isOpen = (it: PowerRecord): boolean => it.isUnread || (it.lostWrites > 0 && !it.isAccepted);
 
 export function powerHistory(settings: Settings, device: TestedDevice): PowerHistory {
   const records = [...settings.all('powerTest').values()].filter(
@@ -31,7 +33,7 @@ export function powerHistory(settings: Settings, device: TestedDevice): PowerHis
   return {
     cuts: records.reduce((sum, it) => sum + it.cuts, 0),
     lostWrites: records.reduce((sum, it) => sum + it.lostWrites, 0),
-    open: records.filter((it) => it.lostWrites > 0 && !it.isAccepted),
+    open: records.filter(isOpen),
   };
 }
 
@@ -41,7 +43,7 @@ export function devicesThatLoseWrites(
   devices: readonly DeviceView[],
 ): DeviceView[] {
   const all = [...settings.all('powerTest').values()];
-  if (!all.some((it) => it.host === host && it.lostWrites > 0)) return [];
+  if (!all.some((it) => it.host === host && isOpen(it))) return [];
   return devices.filter(
     (it) => powerHistory(settings, testedDevice(settings, host, it)).open.length > 0,
   );

@@ -23,6 +23,8 @@ export interface NetworkFault {
 }
 
 export const defaultMtu = 1500;
+/** On one bridge. It bounds the frames of a round of probes. */
+export const maxProbedMtus = 4;
 
 /** A fault can take these from a card one by one. So one that all hosts have does not hide another. */
 const networkParts = [4, 6, 'large packets'] as const;

@@ -14,6 +14,8 @@ export type PowerRecord = {
   readonly cuts: number;
   readonly lostWrites: number;
   readonly isAccepted: boolean;
+  /** The device could not be read after its last cut, as when that has destroyed its file system. */
+  readonly isUnread?: boolean;
 };
 
 export type TestedDevice = Pick<PowerRecord, 'host' | 'name' | 'store' | 'serials'>;
@@ -29,7 +31,8 @@ export const recordKeyOf = ({ store, serials }: TestedDevice): string =>
 
 /** A loss counts while any of its drives is left. Virtual drives of different hosts often share a serial number. */
 export function concerns(record: PowerRecord, device: TestedDevice): boolean {
-  if (record.lostWrites === 0) return recordKeyOf(record) === recordKeyOf(device);
+  if (record.lostWrites === 0 && !record.isUnread)
+    return recordKeyOf(record) === recordKeyOf(device);
   if (record.host !== device.host) return false;
   if (record.serials.length > 0 && device.serials.length > 0)
     return record.serials.some((it) => device.serials.includes(it));

@@ -26,7 +26,7 @@ export const qualificationLimits = {
   /** How long the power test waits for the cut, and then for the host. */
   plugMs: 1_800_000,
   returnMs: 3_600_000,
-  maxNetworks: 128,
+  maxNetworks: 256,
   /** By each host, of the runs that it has led. */
   keptReports: 10,
   /** A device, link or processor is named if others like it are this many times as fast. */

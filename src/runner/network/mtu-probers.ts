@@ -1,11 +1,8 @@
 // The probers of one bridge that send large frames: one for each MTU that cards have. They probe only the VLANs in which
 // small frames pass, so that their losses are due to the size.
 
-import type { NetworkFault } from '../../model/network/guest-networks.ts';
+import { maxProbedMtus, type NetworkFault } from '../../model/network/guest-networks.ts';
 import type { BridgeProber } from './bridge-prober.ts';
-
-/** Bounds the frames of a round. */
-const maxMtus = 4;
 
 export class MtuProbers {
   readonly small: BridgeProber;
@@ -29,7 +26,7 @@ export class MtuProbers {
   want(vlans: ReadonlyMap<number, readonly number[]>, portMtu: number): void {
     const mtus = [...vlans]
       .sort(([a, ofA], [b, ofB]) => ofB.length - ofA.length || a - b)
-      .slice(0, maxMtus)
+      .slice(0, maxProbedMtus)
       .flatMap(([mtu]) => (mtu <= portMtu ? mtu : []))
       .sort((a, b) => a - b);
     for (const [mtu, prober] of this.#large) if (!mtus.includes(mtu)) prober.setVlans([]);

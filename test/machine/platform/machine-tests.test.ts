@@ -34,6 +34,7 @@ it('finds and removes the files of one run', async () => {
     await file.close();
   }
   await mkdir(join(tests.repositoryPath('h1.b'), 'chunks'), { recursive: true });
+  await writeFile(join(device, 'qualify-h1.html'), 'a report of the user');
   expect((await tests.leftovers()).toSorted()).toEqual(['h1.a', 'h1.b']);
   await tests.remove('h1.a');
   await tests.remove('/../store');

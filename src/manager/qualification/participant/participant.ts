@@ -95,9 +95,9 @@ export class Participant {
 
   async #uplinks(): Promise<QualificationMessages['qualify.uplinks']['response']> {
     const links = (await this.#context.hostNetwork?.inspect())?.links ?? [];
-    return links.flatMap(({ master: bridge, type, vlans }) => {
-      const isOfBridge = links.some((it) => it.name === bridge && it.type === 'bridge');
-      return bridge !== null && isOfBridge && type !== 'other' ? { bridge, vlans } : [];
+    return links.flatMap(({ name: bridge, type, vlans }) => {
+      const hasUplink = links.some((it) => it.master === bridge && it.type !== 'other');
+      return type === 'bridge' && hasUplink ? { bridge, vlans } : [];
     });
   }
 

@@ -25,6 +25,8 @@ export async function backUpAndCompare(run: Run, guests: TestGuests): Promise<vo
   const guest = guests.running().find(({ home }) => home.name === self);
   if (guest === undefined || machineTests === undefined)
     throw new NotRun('The host on which the qualification was started runs no test guest');
+  if (guest.home.devices[0]?.view.fill !== 'ok')
+    throw new NotRun(`The main device of host ${guest.home.number} has no space for a backup`);
   await guest.moveTo(guest.home);
   await guest.writingDuring('After its backup', () =>
     withCapture(run, guest.vm, async (original) => {

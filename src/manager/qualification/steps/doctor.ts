@@ -39,7 +39,10 @@ function isReportedElsewhere(run: Run, host: Member, { check, status }: DoctorFi
     case 'kvm':
       return status === 'warning' && run.wants('guests');
     case 'fsync':
-      return (status === 'warning' && run.wants('devices')) || found('device-unusable').some(isOwn);
+      return (
+        (status === 'warning' && host.devices.every(({ row }) => row.speed)) ||
+        found('device-unusable').some(isOwn)
+      );
     case 'round-trip':
       return (status === 'warning' && run.wants('links')) || ofLinks.length > 0;
     case 'mtu':

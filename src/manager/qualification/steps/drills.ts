@@ -37,6 +37,7 @@ export async function drillEachHost(run: Run, guests: TestGuests, drills: Drills
   } finally {
     leases.judge(false);
   }
+  guests.reportStopped();
   const times = run.facts.failovers.flatMap(({ runsAfterMs }) => runsAfterMs ?? []);
   if (times.length === 0) return;
   run.note(`${counted(done, 'drill')}; the longest failover took ${timeText(Math.max(...times))}`);

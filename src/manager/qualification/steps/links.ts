@@ -32,7 +32,7 @@ const backOf = ({ from, to }: Link, all: readonly Link[]): Link | undefined =>
 function likeOf(link: Link, all: readonly Link[]): Link[] {
   const kindOf = ({ sender, receiver }: Link): string | null => {
     if (sender.row.witness || receiver.row.witness) return null;
-    return sender.site === receiver.site ? '' : [sender.site, receiver.site].sort().join();
+    return [sender.site, receiver.site].sort().join();
   };
   const kind = kindOf(link);
   return all.filter((it) => kind !== null && it !== link && kindOf(it) === kind);
@@ -130,7 +130,11 @@ async function measureNetwork(
     run.skip(
       'The MTU of a link could not be tested, because pings do not pass or `ping` is missing',
     );
-  reportSmallMtus(run, whole);
+  for (const site of new Set(whole.map(({ sender }) => sender.site)))
+    reportSmallMtus(
+      run,
+      whole.filter(({ sender }) => sender.site === site),
+    );
   // One at a time, because links share ports and switches.
   for (const [index, link] of whole.entries()) {
     progress(`from ${link.sender.name} to ${link.receiver.name}`, (1 + index / whole.length) / 2);

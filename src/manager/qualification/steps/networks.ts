@@ -4,9 +4,10 @@
 import {
   defaultMtu,
   type GuestNetwork,
+  maxProbedMtus,
   networksOf,
 } from '../../../model/network/guest-networks.ts';
-import { isTestBridge } from '../../../model/network/private-networks.ts';
+import { isPrivateBridge, isTestBridge } from '../../../model/network/private-networks.ts';
 import { vlanBounds, vlansText } from '../../../model/network/vlan-ranges.ts';
 import { append } from '../../../model/primitives/multimap.ts';
 import { hostsText } from '../../../model/qualification/figures.ts';
@@ -79,7 +80,6 @@ export async function probeNetworks(run: Run): Promise<void> {
 async function networksToProbe(run: Run, hosts: readonly Member[]): Promise<Network[]> {
   const { storage, clock } = run.context;
   const cards = flatMapOf(storage.vmIds(), (vm) => storage.vm(vm)?.spec.nics ?? []);
-  const named = networksOf([...(run.request.networks ?? []), ...(await inSlices(clock, cards))]);
   const uplinks = await Promise.all(hosts.map((host) => run.ask(host, 'qualify.uplinks', null)));
   const guessed = uplinks.flat().flatMap(({ bridge, vlans }) => {
     const tagged = vlans.flatMap((range) => {
@@ -91,14 +91,32 @@ async function networksToProbe(run: Run, hosts: readonly Member[]): Promise<Netw
     });
     return [0, ...tagged].map((vlan) => ({ bridge, vlan }));
   });
-  const all = networksOf([...named, ...guessed])
-    .map((it, index) => ({ mtu: defaultMtu, ...(named[index] ?? it), isGuessed: !named[index] }))
-    .filter(({ bridge }) => !isTestBridge(bridge));
-  const { maxNetworks } = qualificationLimits;
-  if (all.length > maxNetworks) run.skip(`${all.length - maxNetworks} networks were left out`);
-  return all
-    .slice(0, maxNetworks)
-    .sort((a, b) => (a.bridge === b.bridge ? a.vlan - b.vlan : a.bridge < b.bridge ? -1 : 1));
+  // A bridge that has an uplink on no host is isolated on purpose.
+  const used = networksOf(await inSlices(clock, cards)).filter(({ bridge }) =>
+    isPrivateBridge(bridge) ? !isTestBridge(bridge) : guessed.some((it) => it.bridge === bridge),
+  );
+  const named = networksOf([...used, ...(run.request.networks ?? [])]);
+  const all = networksOf([...named, ...guessed]).map((it, index) => ({
+    mtu: defaultMtu,
+    ...(named[index] ?? it),
+    isGuessed: !named[index],
+  }));
+  // The probes have limits, and the networks of VMs must not lose their place.
+  const mtusOf = (bridge: string): number[] => [
+    ...new Set(
+      [...used, ...all].flatMap((it) => (it.bridge === bridge ? (it.mtu ?? defaultMtu) : [])),
+    ),
+  ];
+  const probed = all
+    .slice(0, qualificationLimits.maxNetworks)
+    .filter(({ bridge, mtu }) => mtusOf(bridge).indexOf(mtu) < maxProbedMtus);
+  if (probed.length < all.length)
+    run.skip(
+      `Left out ${counted(all.length - probed.length, 'network')}: there are too many VLANs or MTUs`,
+    );
+  return probed.sort((a, b) =>
+    a.bridge === b.bridge ? a.vlan - b.vlan : a.bridge < b.bridge ? -1 : 1,
+  );
 }
 
 /** The VLANs of a bridge that have the same fault on the same hosts make one finding. */
@@ -123,20 +141,29 @@ function report(
     const missing = numbersOf(hosts).filter((host) => !having(null).includes(host));
     run.facts.networks.push({ bridge, vlan, mtu, reached, missing });
     for (const fault of Object.keys(faults) as FaultName[]) {
-      const group: Group = [fault, bridge, having(fault), fault === 'large' ? mtu : 0, isUnused];
+      // Only some hosts may be meant to have a bridge.
+      const isNamed = run.request.networks?.some((it) => it.bridge === network.bridge) === true;
+      const isDoubtful = fault === 'bridge' ? !isNamed : isUnused;
+      const group: Group = [fault, bridge, having(fault), fault === 'large' ? mtu : 0, isDoubtful];
       if (having(fault).length > 0) append(groups, JSON.stringify(group), vlan);
     }
   }
   for (const [key, vlans] of groups) {
-    const [fault, bridge, faulty, mtu, isUnused] = JSON.parse(key) as Group;
+    const [fault, bridge, faulty, mtu, isDoubtful] = JSON.parse(key) as Group;
     const { code, text, next } = faults[fault];
     const said = text(`Bridge ${bridge}, ${listOf(vlans)}`, hostsText(faulty), mtu);
-    run.find({ code, severity: isUnused ? 'warning' : 'failed', hosts: faulty, text: said, next });
+    run.find({
+      code,
+      severity: isDoubtful ? 'warning' : 'failed',
+      hosts: faulty,
+      text: said,
+      next,
+    });
   }
   run.note(`Probed ${counted(run.facts.networks.length, 'network')}`);
 }
 
-type Group = [fault: FaultName, bridge: number, hosts: number[], mtu: number, isUnused: boolean];
+type Group = [fault: FaultName, bridge: number, hosts: number[], mtu: number, isDoubtful: boolean];
 
 function listOf(vlans: readonly number[]): string {
   const tagged = vlans.filter((vlan) => vlan > 0).map(String);

@@ -1,16 +1,15 @@
 // The step `power`: the leader orders round after round on each device of a host, and counts those that were acknowledged. The
 // user pulls the plug. When the machine has booted again, each device must have those rounds.
 
-import { asHoldfastError, isError } from '../../../model/errors.ts';
-import { recordKeyOf, type TestedDevice } from '../../../model/qualification/power-record.ts';
+import { isError } from '../../../model/errors.ts';
 import { qualificationLimits } from '../../../model/qualification/steps.ts';
-import { counted } from '../../../model/text/counted.ts';
 import { roughDuration } from '../../../model/text/rough-duration.ts';
 import { pause } from '../../../ports/clock.ts';
-import { powerHistory, testedDevice } from '../../records/power-records.ts';
+import { testedDevice } from '../../records/power-records.ts';
 import { type PowerCheck, type PowerOrder, stretched } from '../messages.ts';
 import { powerRefusal } from '../plan.ts';
 import { type Member, NotRun, type Run } from '../run.ts';
+import { record, recordUnread, type Tested, titleOf, unusable } from './power-verdicts.ts';
 
 /** Limits the wear to 12 MiB/s while the user walks to the rack. */
 const roundMs = 5;
@@ -21,9 +20,7 @@ const quickestBootMs = 2000;
 /** For a drive that is unlocked or mounted after the daemon's start. */
 const mountMs = 120_000;
 
-interface Ledger {
-  readonly device: Member['devices'][number];
-  readonly tested: TestedDevice;
+interface Ledger extends Tested {
   order: PowerOrder;
   /** When the last acknowledged round was ordered. */
   orderedMs: number;
@@ -31,12 +28,11 @@ interface Ledger {
   state: 'writing' | 'rebooted' | 'failed';
 }
 
-const titleOf = ({ row }: Ledger['device']): string => `device ${row.device} of host ${row.host}`;
-
 export async function testPower(run: Run): Promise<void> {
   const { random, clock, settings } = run.context;
   const host = run.members.find(({ name }) => name === run.request.pullPower);
   if (host === undefined || host.isSilent) throw new NotRun('The host does not answer');
+  if (host.devices.length === 0) throw new NotRun('The host has not reported its devices');
   const common = { run: run.task.id, bootId: await run.ask(host, 'qualify.boot', null), rounds: 0 };
   const ledgers = host.devices.flatMap((device): Ledger[] => {
     const { name, problem, fill } = device.view;
@@ -129,7 +125,7 @@ async function keepWriting(
     } catch (error) {
       if (isError(error, 'disk-error')) {
         ledger.state = 'failed';
-        unusable(run, ledger, 'could not be written', error);
+        unusable(run, ledger.device, 'could not be written', error);
       } else await pause(clock, 250);
     }
   }
@@ -142,8 +138,12 @@ async function untilRebooted(run: Run, host: Member, ledgers: readonly Ledger[])
   for (; ledgers.some(({ state }) => state === 'writing'); await tasks.pause()) {
     run.assertWanted();
     const silentMs = clock.now() - Math.max(...ledgers.map(({ heardMs }) => heardMs));
-    if (silentMs > returnMs)
-      throw new NotRun(`Host ${host.number} was not back within ${roughDuration(returnMs)}`);
+    if (silentMs > returnMs) {
+      const why = `Host ${host.number} was not back within ${roughDuration(returnMs)}.`;
+      for (const ledger of ledgers.filter(({ state }) => state === 'writing'))
+        await recordUnread(run, ledger, why);
+      return run.skip(why);
+    }
     if (ledgers.some(({ state }) => state === 'rebooted')) continue;
     if (silentMs > stretched(silentAfterMs, timings)) {
       run.waitsFor = 'return';
@@ -184,84 +184,6 @@ async function check(run: Run, host: Member, ledger: Ledger): Promise<PowerCheck
     .some((it) => it.store === ledger.tested.store && it.problem === null);
   if (!hasAnswered) run.skip(`${titleOf(ledger.device)} was not checked: its host has gone again`);
   else if (result !== null && (result.lostWrites !== null || isSame)) return result;
-  else unusable(run, ledger, 'could not be read after the cut', problem);
+  else await recordUnread(run, ledger, problem);
   return null;
-}
-
-function unusable(run: Run, { device }: Ledger, what: string, why: unknown): void {
-  const { host, device: number } = device.row;
-  const text = `${titleOf(device)} ${what}, so it has not passed`;
-  const next =
-    'Check that it is mounted at boot, and look for errors in `dmesg`. If a power cut has damaged its file system, its drive probably ignores flushes.';
-  run.find({ code: 'device-unusable', hosts: [host], device: number, text, next }, why);
-}
-
-async function record(run: Run, ledger: Ledger, result: PowerCheck): Promise<void> {
-  const { settings, emit } = run.context;
-  const { tested, device } = ledger;
-  const lost = result.lostWrites ?? result.checkedWrites;
-  if (lost > 0) {
-    reportLoss(
-      run,
-      device,
-      `${lost} of its last ${result.checkedWrites} flushed writes in the cut`,
-    );
-    const text = `Device ${device.view.name} of ${tested.host} has lost ${lost} flushed writes in a power test`;
-    emit('qualification.writesLost', text, undefined, { id: run.task.id });
-  }
-  const key = recordKeyOf(tested);
-  const before = settings.get('powerTest', key);
-  const value = {
-    ...tested,
-    cuts: (before?.cuts ?? 0) + 1,
-    lostWrites: (before?.lostWrites ?? 0) + lost,
-  };
-  // A turn can fail while the host rejoins. A cancellation must not lose the verdict.
-  for (let attempt = 1; ; attempt++) {
-    try {
-      await settings.change(
-        'powerTest',
-        (it) => ({ ...value, isAccepted: lost === 0 && it?.isAccepted === true }),
-        key,
-      );
-      break;
-    } catch (error) {
-      if (attempt === 20)
-        return run.failed('A result could not be saved', [], asHoldfastError(error));
-      await pause(run.context.clock, 1000);
-    }
-  }
-  const { cuts, lostWrites } = powerHistory(settings, tested);
-  if (lost === 0)
-    run.note(
-      `${titleOf(device)}: no loss in ${lostWrites === 0 ? counted(cuts, 'cut') : 'this cut'}`,
-    );
-}
-
-function reportLoss(run: Run, device: Ledger['device'], what: string): void {
-  run.find({
-    code: 'writes-lost',
-    step: 'power',
-    hosts: [device.row.host],
-    device: device.row.device,
-    text: `${titleOf(device)} lost ${what}. In a power failure, VMs on it can lose data`,
-    next: 'Replace the drive with one that has power-loss protection. Or turn off the write cache of the drive or its controller, test again, and run `holdfast host accept-device`.',
-  });
-}
-
-/** Every report has the results of all power tests so far, so a drive that lies fails each of them. */
-export function reportPowerHistory(run: Run): void {
-  const { settings } = run.context;
-  for (const { name, devices } of run.members) {
-    for (const device of devices) {
-      const { view, row } = device;
-      const { cuts, lostWrites, open } = powerHistory(settings, testedDevice(settings, name, view));
-      Object.assign(row, { cuts, lostWrites, accepted: lostWrites > 0 && open.length === 0 });
-      const isReported = run.findings.some(
-        (it) => it.code === 'writes-lost' && it.hosts[0] === row.host && it.device === row.device,
-      );
-      if (open.length > 0 && !isReported)
-        reportLoss(run, device, `${counted(lostWrites, 'flushed write')} in an earlier power test`);
-    }
-  }
 }

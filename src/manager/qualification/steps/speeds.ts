@@ -34,6 +34,7 @@ export async function measureDevices(run: Run): Promise<void> {
   const byHost = run.answering().map((host) => host.devices.map((it) => ({ ...it, host })));
   const all = byHost.flat();
   let done = 0;
+  if (byHost.some(({ length }) => length === 0)) run.skip('A host has not reported its devices');
   // Few hosts at a time, so that most replicas are undisturbed.
   await mapInPool(byHost, Math.ceil(byHost.length / 4), async (devices) => {
     for (const device of devices) {
@@ -79,11 +80,24 @@ async function measure(run: Run, { host, view, row }: Device): Promise<void> {
   row.speed = speed;
 }
 
+/** All volumes of a RAID controller have its model, so the size counts too. A main device is often a plain boot drive. */
+function similarTo(device: Device, rivals: readonly Device[]): Device[] {
+  const modelOf = ({ row }: Device): string =>
+    [
+      Math.round(Math.log2(row.totalBytes / device.row.totalBytes)),
+      ...row.drives.map(({ model }) => model),
+    ].join();
+  const isMain = ({ row }: Device): boolean => row.device === 1;
+  const near = rivals.filter(
+    (it) => modelOf(it) === modelOf(device) || isMain(it) === isMain(device),
+  );
+  return likeOf(device, near, modelOf);
+}
+
 function slownessOf(device: Device, all: readonly Device[]): string | null {
   const valueOf = ({ row }: Device, key: keyof DeviceSpeed): number => row.speed?.[key] ?? 0;
   const rivals = all.filter(({ host, row }) => !host.row.witness && row.class === device.row.class);
-  const modelOf = ({ row }: Device): string => row.drives.map(({ model }) => model).join();
-  const like = rivals.includes(device) ? likeOf(device, rivals, modelOf) : [];
+  const like = rivals.includes(device) ? similarTo(device, rivals) : [];
   const clauses = metrics.flatMap(({ key, floorMs, says, text }) => {
     const others = like.map((it) => valueOf(it, key));
     const usual = muchBetter(valueOf(device, key), others, floorMs);

@@ -99,10 +99,12 @@ describe('an honest drive', () => {
     expect([result, leftovers()]).toEqual([['passed 1,1'], []]);
   });
 
-  it('is not accused of a loss if it was replaced while the host was off', async () => {
+  it('is in doubt until its next cut, if it got a new file system while the host was off', async () => {
     const { victim, nvme, test, cut, warned } = await rack();
     const result = await test(() => cut(() => [nvme.install(), victim.disk.replace()]));
     expect(result.sort()).toEqual(['device-unusable 2/1', 'device-unusable 2/2', 'failed 0,0']);
+    expect(warned()).toEqual(['main,nvme', 'main,nvme']);
+    expect(await test(() => cut())).toEqual(['passed 1,1']);
     expect(warned()).toEqual(['', '']);
   });
 
