@@ -15,3 +15,34 @@ it('passes the harmless steps beside a VM, which it leaves alone', async () => {
   expect([leftovers(), cluster.running('web'), cluster.boots('web')]).toEqual([[], ['host-1'], 1]);
   expect(await cluster.wait(host(3).manager.qualifications.get(result.id))).toEqual(result);
 });
+
+it.each([1, 2])('passes with %d hosts', async (hosts) => {
+  const result = await (await qualifiable({ hosts })).qualify({ only: harmlessSteps });
+  expect([result.report.outcome, result.legend.details]).toEqual(['passed', []]);
+});
+
+it('passes load and drills with a witness, which may be slow', async () => {
+  const site = await qualifiable({ witnesses: ['host-3'], cpus: [8, 4, 1], writeIntervalMs: 3000 });
+  site.hardware(3).compressedBytesPerSecond /= 10;
+  site.host(3).disk.slowerByMs = 5;
+  site.cluster.world.storageNetwork.portBytesPerSecond.set(site.host(3).name, 1e7);
+  const only = [...harmlessSteps, 'load', 'drills'] as const;
+  const { report, legend } = await site.qualify({ only, disruptive: true, loadMs: 10_000 });
+  expect([report.findings, legend.details, site.leftovers()]).toEqual([[], [], []]);
+  expect(report).toMatchObject({
+    outcome: 'passed',
+    leases: { fastIsSafe: true },
+    failovers: [{ guests: 2 }, { guests: 1 }],
+  });
+});
+
+it('is incomplete while a host is in maintenance', async () => {
+  const { cluster, host, qualify } = await qualifiable();
+  await cluster.wait(host(1).manager.maintenance.set('host-2', { on: true }));
+  const { report } = await qualify({ only: ['migration'] });
+  expect(report).toMatchObject({
+    outcome: 'incomplete',
+    findings: [],
+    guests: [{ host: 1 }, { host: 3 }],
+  });
+});
