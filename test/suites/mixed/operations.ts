@@ -1,5 +1,6 @@
 // The operations that sequences draw from. To add one, add a row; the copies that it leaves are found and checked.
 
+import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ApiClient } from '../../../src/api/client/client.ts';
@@ -235,6 +236,25 @@ const table = {
         ? ({ kind: 'vm', name: vmName } as const)
         : ({ kind: 'host', name: vm.host as string } as const);
       await follow(client.call('POST /v1/drills', { body: { ...subject, guests: [vmName] } }));
+    },
+  },
+  /** Its guests are emulated, so it never passes. A fault may also end its steps, but must not change their data. */
+  qualify: {
+    weight: 1,
+    isPossible: runs,
+    partners: ['qualify', 'migrate', 'snapshot', 'removeSnapshot', 'backup'],
+    async run({ client, follow, random }) {
+      const only = [
+        'links',
+        'devices',
+        random.pick(['migration', 'snapshot', 'backup'] as const),
+      ] as const;
+      const { id } = await follow(client.call('POST /v1/qualifications', { body: { only } }));
+      const { findings } = (await client.call('GET /v1/qualifications/:id', { id })).report;
+      assert.deepEqual(
+        findings.filter(({ code }) => code === 'data-wrong'),
+        [],
+      );
     },
   },
   migrate: {

@@ -84,6 +84,7 @@ export function isExpected(
   const isTied = hasUsb && ofUsb.of.some((name) => name === operations[index]);
   if (isTied && ofUsb.error.test(`${code}: ${message}`)) return true;
   const other = operations[1 - index];
+  if (operations[index] === 'qualify' && other === 'qualify' && code === 'conflict') return true;
   if (hasUsb && other === 'drainHost' && ofRestart.test(`${code}: ${message}`)) return true;
   if (other === 'removeSnapshot' && fault === 'cancel' && message.endsWith('is partly removed'))
     return true;

@@ -15,6 +15,7 @@ import { Sampler } from '../../../src/lab/observe/sampler.ts';
 import { Tail } from '../../../src/lab/observe/tail.ts';
 import { holdfast } from '../../../src/lab/program.ts';
 import { waitUntil } from '../../../src/lab/waiting.ts';
+import { testKernelLine } from '../../../src/model/vm/test-kernel-line.ts';
 import { readScenario } from '../../../src/scenario/read.ts';
 import type { TaskReply } from '../../../src/schema/tasks.ts';
 import type { VmReply } from '../../../src/schema/vm/vm.ts';
@@ -175,6 +176,9 @@ export async function withTestbed(
   let vm = '';
   let hasPassed = false;
   try {
+    const mixed = await buildGuest(lab.folder);
+    // For qualifications. The archive still has the built-in guest as its `init`.
+    const counter = { ...mixed, append: testKernelLine };
     const cluster = await LabCluster.start({
       lab,
       scenario,
@@ -182,7 +186,7 @@ export async function withTestbed(
       guestIntervalMs: null,
       guestNetwork: true,
       accelerator: 'tcg',
-      settings: { hypervisor: { images: { mixed: await buildGuest(lab.folder) } } },
+      settings: { hypervisor: { images: { mixed, counter } } },
       say: () => undefined,
       onDaemonExit: (host, why) => problems.push(`The daemon of ${host} has exited: ${why}`),
     });
