@@ -13,6 +13,7 @@ import { drillRoutes } from '../../src/api/routes/cluster/drills.ts';
 import { haRoutes } from '../../src/api/routes/cluster/ha.ts';
 import { hostRoutes } from '../../src/api/routes/cluster/hosts.ts';
 import { maintenanceRoutes } from '../../src/api/routes/cluster/maintenance.ts';
+import { qualificationRoutes } from '../../src/api/routes/cluster/qualifications.ts';
 import { updateRoutes } from '../../src/api/routes/cluster/update.ts';
 import { emailRoutes } from '../../src/api/routes/monitoring/email.ts';
 import { historyRoutes } from '../../src/api/routes/monitoring/history.ts';
@@ -162,9 +163,17 @@ export const apiSubjects: Readonly<Record<string, ApiSubject>> = {
   },
   cluster: {
     title: 'Cluster',
-    contents: 'Status, capacity, balance, settings of HA, the cluster address and drills',
+    contents:
+      'Status, capacity, balance, settings of HA, the cluster address, drills and qualifications',
     guide: 'capacity.md',
-    routes: [clusterRoutes, capacityRoutes, haRoutes, addressRoutes, drillRoutes],
+    routes: [
+      clusterRoutes,
+      capacityRoutes,
+      haRoutes,
+      addressRoutes,
+      drillRoutes,
+      qualificationRoutes,
+    ],
     types: ['Upgrade status'],
   },
   hosts: {

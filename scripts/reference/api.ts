@@ -85,6 +85,7 @@ const exampleInputs: Partial<Record<RouteKey, object>> = {
   'PUT /v1/cluster/address': { address: '192.0.2.10/24' },
   'GET /v1/drills/plan': { kind: 'host', name: 'h2' },
   'POST /v1/drills': { kind: 'host', name: 'h2', guests: ['db', 'web'] },
+  'POST /v1/qualifications': { networks: [{ bridge: 'br0', vlan: 20 }] },
   'POST /v1/network/plan': { file: { hosts: { h1: { eno2: { addresses: ['10.0.0.1/24'] } } } } },
   'POST /v1/network/change': { vlans: { bridge: 'br0', add: [20] } },
   'POST /v1/cluster/update/plan': { reboot: 'always' },

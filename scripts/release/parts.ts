@@ -118,7 +118,12 @@ export function partsFrom(seed: number): readonly Part[] {
     suite('backup', backups),
     suite('files', ['src/backup/worker/browse/', 'src/cli/backup/', 'web/src/pages/backups/']),
     suite('checks', ['src/qemu/checks/', 'src/runner/service/']),
-    suite('drill', ['src/manager/drill/', 'src/simulator/rehearsal/', 'src/ha/failover/']),
+    suite('drill', [
+      'src/manager/drill/',
+      'src/manager/qualification/',
+      'src/simulator/rehearsal/',
+      'src/ha/failover/',
+    ]),
     suite('lab', lab),
     suite('monitoring', [
       'monitoring/',
@@ -131,7 +136,7 @@ export function partsFrom(seed: number): readonly Part[] {
       'src/platform/sign-in/',
       ...api,
     ]),
-    suite('screenshots', ['web/', ...api]),
+    suite('screenshots', ['web/', 'src/report/', ...api]),
     suite('migration', [
       ...guests,
       ...network,

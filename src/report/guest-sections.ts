@@ -95,9 +95,9 @@ function failoverSection({ failovers }: Report): Section {
   };
 }
 
-/** Null if there was no load, or it still runs. */
+/** Null if there was no load, or the run goes on: the drills count, too. */
 export function fastVerdict({ load, leases, outcome }: Report): string | null {
-  if (load === null || (leases === null && outcome === 'running')) return null;
+  if (load === null || outcome === 'running') return null;
   if (leases === null)
     return 'There is no verdict on the timing profile `fast`, because the leases were not watched on all hosts to the end.';
   const { fastIsSafe, delayMs, fastLimitMs } = leases;

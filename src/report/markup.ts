@@ -13,10 +13,11 @@ export function element(
   attributes: Attributes,
   ...content: (Markup | readonly Markup[])[]
 ): Markup {
+  const children = ([] as Markup[]).concat(...content);
   return {
     tag,
     attributes,
-    children: content.flat().map((it) => (typeof it === 'string' ? printable(it) : it)),
+    children: children.map((it) => (typeof it === 'string' ? printable(it) : it)),
   };
 }
 

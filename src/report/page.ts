@@ -1,9 +1,10 @@
 // A report as markup for the web UI, and as the files that users share. The HTML page has no script and makes no request.
 
+import { utcText } from '../model/calendar/local-time.ts';
 import type { QualificationReport as Report } from '../schema/cluster/qualification-report.ts';
 import { element, htmlOf, type Markup } from './markup.ts';
 import { plotMarkup } from './plots.ts';
-import { type Cell, type Section, tableOf } from './section.ts';
+import { blank, type Cell, type Section, tableOf } from './section.ts';
 import { pageStyles, reportStyles } from './styles.ts';
 import { reportTitle, viewOf } from './view.ts';
 
@@ -12,12 +13,17 @@ const [maxRows, maxCellLength] = [24, 30];
 
 /** Without the id of the run, which has the name of a host. */
 export const fileNameOf = ({ startedAt }: Report, extension: string): string =>
-  `holdfast-qualification-${new Date(startedAt).toISOString().slice(0, 10)}.${extension}`;
+  `holdfast-qualification-${utcText(startedAt).slice(0, 10)}.${extension}`;
 
 /** By their extension. */
 export const reportFiles = {
   json: (report: Report): string => `${JSON.stringify(report, null, 2)}\n`,
-  html: (report: Report): string => `<!doctype html>
+  html: (report: Report): string => [...pageParts(report)].join(''),
+};
+
+/** One section at a time, so that a daemon can do its other work in between. */
+export function* pageParts(report: Report): Generator<string> {
+  yield `<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width, initial-scale=1">
@@ -26,14 +32,19 @@ export const reportFiles = {
 <style>${pageStyles}${reportStyles}</style>
 <main>
 <h1>${reportTitle}</h1>
-${htmlOf(reportMarkup(report))}
+<div class="report">`;
+  for (const section of sectionsOf(report)) yield `\n${htmlOf(section)}`;
+  yield `</div>
 <p>Hosts, devices and bridges have numbers in place of names. The report has no addresses or serial numbers.</p>
 </main>
 </html>
-`,
-};
+`;
+}
 
-export function reportMarkup(report: Report): Markup {
+export const reportMarkup = (report: Report): Markup =>
+  element('div', { class: 'report' }, [...sectionsOf(report)]);
+
+function* sectionsOf(report: Report): Generator<Markup> {
   const {
     verdict: [verdict, tone],
     summary,
@@ -48,18 +59,14 @@ export function reportMarkup(report: Report): Markup {
       paragraph(next),
     ),
   );
-  return element(
-    'div',
-    { class: 'report' },
-    element(
-      'section',
-      { class: `verdict tone-${tone}` },
-      element('h2', {}, verdict),
-      summary.map(paragraph),
-    ),
-    found.length === 0 ? [] : element('section', {}, element('h2', {}, 'Findings'), found),
-    sections.map(sectionMarkup),
+  yield element(
+    'section',
+    { class: `verdict tone-${tone}` },
+    element('h2', {}, verdict),
+    summary.map(paragraph),
   );
+  if (found.length > 0) yield element('section', {}, element('h2', {}, 'Findings'), found);
+  for (const section of sections) yield sectionMarkup(section);
 }
 
 function prose(cell: Cell): Markup[] {
@@ -79,12 +86,16 @@ function sectionMarkup(section: Section): Markup {
   const cellMarkup = (cell: Cell, index: number): Markup =>
     element(
       'td',
-      { 'data-head': head[index] ?? '', ...(isLong(cell) && { class: 'long' }) },
+      {
+        'data-head': head[index] ?? '',
+        ...(isLong(cell) && { class: 'long' }),
+        ...(cell === blank && { class: 'blank' }),
+      },
       prose(cell),
     );
   const table = element(
     'table',
-    head.length > 3 ? { class: 'wide' } : {},
+    head.length > 3 || cells.some((row) => row.some(isLong)) ? { class: 'wide' } : {},
     element(
       'thead',
       {},
@@ -108,5 +119,8 @@ function sectionMarkup(section: Section): Markup {
     notes.map(paragraph),
     element('div', { class: 'plots' }, plots.flatMap(plotMarkup)),
     element('div', { ...frame, role: 'group', 'aria-label': title }, table),
+    cells.length > maxRows
+      ? element('p', { class: 'scrolls' }, `Scroll the table for all ${cells.length} rows.`)
+      : [],
   );
 }

@@ -20,6 +20,7 @@ export const reportStyles = `
 .report .curve { stroke: var(--info-fill); stroke-width: 1.5 }
 .report .rows { margin-top: 8px; overflow: auto }
 .report .many { max-height: 480px }
+.report .scrolls { color: var(--text-muted); font-size: 13px }
 .report table { width: 100%; border-collapse: collapse; font-size: 13px }
 .report th, .report td { padding: 6px 16px 6px 0; text-align: left; vertical-align: top; white-space: nowrap }
 .report th { position: sticky; top: 0; background: var(--surface); color: var(--text-muted); font-weight: 600 }
@@ -27,12 +28,15 @@ export const reportStyles = `
 .report .long { min-width: 12em; white-space: normal; overflow-wrap: anywhere }
 .report figure, .report tr, .report .found { break-inside: avoid }
 @media screen and (max-width: 600px) {
-  .report .wide thead { display: none }
+  .report .wide thead, .report .wide .blank { display: none }
   .report .wide tr { display: flex; flex-wrap: wrap; gap: 0 12px; padding: 6px 0 }
   .report .wide td { min-width: 0; padding: 0 }
   .report .wide td::before { content: attr(data-head) " "; color: var(--text-muted) }
+  .report [aria-label="Steps"] td::before { content: none }
+  .report [data-head="Note"] { width: 100%; color: var(--text-muted) }
 }
 @media print {
+  .report .scrolls { display: none }
   .report { display: block }
   .report section { padding: 8px 0; border: 0 }
   .report .rows { max-height: none; overflow: visible }

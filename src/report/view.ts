@@ -1,6 +1,7 @@
 // A qualification's report in words, tables and plots, from which the text, the HTML page and the web UI are drawn. It is made
 // from the report alone, so no name of the legend can get into what is shared.
 
+import { utcText } from '../model/calendar/local-time.ts';
 import { steps } from '../model/qualification/steps.ts';
 import { roughDuration } from '../model/text/rough-duration.ts';
 import type { QualificationReport as Report } from '../schema/cluster/qualification-report.ts';
@@ -35,7 +36,8 @@ const statusWords: Readonly<Record<Step['status'], Word>> = {
 
 const endings: Partial<Record<Report['outcome'], string>> = {
   incomplete: 'Nothing has failed, but a step has not run in full. Its note says why.',
-  interrupted: 'The daemon that led the run has ended. Run the qualification again.',
+  interrupted:
+    'The daemon that led the run has ended, or an update or a change of the networks has begun. Run the qualification again.',
 };
 
 const unasked = {
@@ -49,7 +51,6 @@ export function viewOf(report: Report): View {
   const failures = findings.filter(({ severity }) => severity === 'failed').length;
   const [word, tone] = outcomeWords[outcome];
   const ran = report.steps.filter(({ durationMs }) => durationMs !== null).length;
-  const began = new Date(report.startedAt).toISOString().slice(0, 16).replace('T', ' ');
   const rows = report.steps.map((it) => ({
     Step: steps[it.step].title,
     Result: statusWords[it.status],
@@ -64,16 +65,16 @@ export function viewOf(report: Report): View {
       tone,
     ],
     summary: [
-      `Started at ${began} UTC. Ran ${ran} of ${rows.length} steps in ${roughDuration(report.durationMs)}.`,
+      `Started at ${utcText(report.startedAt)}. Ran ${ran} of ${rows.length} steps in ${roughDuration(report.durationMs)}.`,
       endings[outcome],
       fastVerdict(report),
     ].flatMap((text) => text ?? []),
-    findings: findings.map(({ severity, text, next }, index) => ({
+    findings: findings.map(({ code, step, severity, text, next }, index) => ({
       title: [
         `${index + 1}. ${severity === 'failed' ? 'Failure' : 'Warning'}:`,
         statusWords[severity][1],
       ],
-      text,
+      text: code === 'step-failed' ? `${steps[step].title}: ${text}` : text,
       next: `Next: ${next}`,
     })),
     sections: [

@@ -22,7 +22,12 @@ export const scopeText = (wanted: readonly StepName[]): string =>
     : `${wanted.length} of ${stepNames.length}: ${[...new Set(wanted.map((it) => steps[it].level))].join(', ')}`;
 
 export const findingsText = (count: { failures: number; warnings: number }): string =>
-  `${counted(count.failures, 'failure')}, ${counted(count.warnings, 'warning')}`;
+  [
+    count.failures && counted(count.failures, 'failure'),
+    count.warnings && counted(count.warnings, 'warning'),
+  ]
+    .filter(Boolean)
+    .join(' and ') || 'none';
 
 export const missingText = (hosts: readonly string[]): string =>
   `Runs that were led by ${hosts.join(', ')} are missing, because ${hosts.length === 1 ? 'that host' : 'these hosts'} could not be asked.`;

@@ -48,6 +48,7 @@ export async function follow(
   // A drill cuts off the leader, too. What fails meanwhile is tried again at the next poll.
   const failure = await waitForTask(session, begun, Infinity, {
     outageMs: disruptive ? drillLimits.awayMs.max : undefined,
+    quietAfter: stop.signal, // the last progress may still ask for the cut
     onPoll: (task) => poll(task).catch(() => {}),
   }).then(
     ({ error }) => error && new ApiError(error),

@@ -64,10 +64,15 @@ function repairLines(io: Io, { repair }: Device): string[] {
   ];
 }
 
-function healthText(io: Io, { problem, slow, drain = null }: Device, isHeard: boolean): string {
+function healthText(
+  io: Io,
+  { problem, slow, losesWrites, drain = null }: Device,
+  isHeard: boolean,
+): string {
   const suffix = drain === null ? '' : `, ${io.style('yellow', drain)}`;
   if (problem !== null) return io.style('red', 'failed') + suffix;
   if (!isHeard) return io.style('yellow', 'unreachable') + suffix;
+  if (losesWrites) return io.style('red', 'loses writes') + suffix;
   return (slow ? io.style('yellow', 'slow') : io.style('green', 'ok')) + suffix;
 }
 

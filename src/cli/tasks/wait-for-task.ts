@@ -48,6 +48,8 @@ interface Following {
   /** How long the task's host may be unreachable. */
   readonly outageMs?: number | undefined;
   readonly onPoll?: (task: TaskReply) => Promise<void>;
+  /** Ends the display of progress. */
+  readonly quietAfter?: AbortSignal;
 }
 
 /** Resolves with the task when it has ended, in whatever state. */
@@ -55,7 +57,7 @@ export async function waitForTask<Result>(
   session: Session,
   first: TaskReply<Result>,
   timeoutMs = Number.POSITIVE_INFINITY,
-  { outageMs, onPoll }: Following = {},
+  { outageMs, onPoll, quietAfter }: Following = {},
 ): Promise<TaskReply<Result>> {
   const { io, json } = session;
   const deadlineMs = performance.now() + timeoutMs;
@@ -77,7 +79,7 @@ export async function waitForTask<Result>(
         throw new HoldfastError('timeout', `Task ${task.id} is still ${task.state}`, { hint: '' });
       }
       await onPoll?.(task);
-      if (!json) show();
+      if (!json && !quietAfter?.aborted) show();
     }
     return task;
   } finally {

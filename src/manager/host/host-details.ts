@@ -5,6 +5,7 @@ import { driveKeyOf } from '../../model/monitoring/host-system.ts';
 import { inSlices } from '../../ports/slices.ts';
 import type { HostReply } from '../../schema/cluster/cluster.ts';
 import type { ClusterHealth } from '../health/health.ts';
+import { devicesThatLoseWrites } from '../records/power-records.ts';
 import type { HostInfo } from '../replies.ts';
 import type { ManagerContext } from '../shared-context.ts';
 import { deviceRepairs } from './device-repairs.ts';
@@ -50,15 +51,19 @@ export function createHostDetails(context: ManagerContext, health: Pick<ClusterH
   return async ({ repair = false } = {}): Promise<(HostReply & Pick<HostInfo, 'name'>)[]> => {
     const hosts = await health.hosts();
     const repairOf = repair ? await inSlices(clock, deviceRepairs(storage)) : null;
-    return hosts.map((host) => ({
-      ...host,
-      ...addressesOf(host),
-      ...systemOf(host),
-      devices: host.devices.map((device) => ({
-        ...device,
-        drives: settings.get('hostSystem', host.name)?.drives[driveKeyOf(device) ?? ''] ?? [],
-        ...(repairOf && { repair: repairOf(host.name, device.name) }),
-      })),
-    }));
+    return hosts.map((host) => {
+      const lossy = devicesThatLoseWrites(settings, host.name, host.devices);
+      return {
+        ...host,
+        ...addressesOf(host),
+        ...systemOf(host),
+        devices: host.devices.map((device) => ({
+          ...device,
+          drives: settings.get('hostSystem', host.name)?.drives[driveKeyOf(device) ?? ''] ?? [],
+          ...(lossy.includes(device) && { losesWrites: true }),
+          ...(repairOf && { repair: repairOf(host.name, device.name) }),
+        })),
+      };
+    });
   };
 }

@@ -11,6 +11,7 @@ import type {
   VmExplanationReply,
 } from '../../schema/monitoring/why.ts';
 import type { ClusterHealth } from '../health/health.ts';
+import { devicesThatLoseWrites } from '../records/power-records.ts';
 import type { ManagerContext } from '../shared-context.ts';
 import { explainHost } from './explain-host.ts';
 import { explainVm } from './explain-vm.ts';
@@ -95,6 +96,7 @@ export function createExplainer(context: ManagerContext, health: Pick<ClusterHea
       usedNetworks: cardNetworks(storage.vms().flatMap(({ spec }) => spec.nics ?? [])),
       outage: absent?.outage ?? null,
       drives: settings.get('hostSystem', name)?.drives ?? {},
+      lossyDevices: devicesThatLoseWrites(settings, name, member(name).devices),
     });
   }
 

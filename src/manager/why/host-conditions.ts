@@ -214,6 +214,7 @@ export function devices(facts: HostFacts): Condition[] {
         });
       }),
     ),
+    ...lostWrites(facts),
     ...slow.map((device) =>
       finding('device-slow', `${which(device)} is much slower than its peers`, {
         since: sinceIfSole('storage.deviceSlow', slow),
@@ -239,6 +240,31 @@ export function devices(facts: HostFacts): Condition[] {
     ...excludedDevices(facts),
   ];
   return findings.map((one) => ({ finding: one, data }));
+}
+
+function lostWrites(facts: HostFacts) {
+  const host = facts.host.name;
+  return facts.lossyDevices.map((device) =>
+    finding(
+      'device-loses-writes',
+      `Device ${device.name} of ${host} has lost flushed writes in a power test`,
+      {
+        next: 'It stays in use. In a power failure, VMs can lose data that they have flushed.',
+        actions: [
+          ...drainAdvice(
+            `To replace its drive${drivesOf(facts, device)}, empty it first`,
+            facts,
+            device,
+          ),
+          run(
+            'If you have cured the cause or take the risk, accept it',
+            'POST /v1/hosts/:host/devices/:device/accept',
+            { host, device: device.name },
+          ),
+        ],
+      },
+    ),
+  );
 }
 
 function excludedDevices({ host }: HostFacts) {

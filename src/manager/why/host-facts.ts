@@ -8,6 +8,7 @@ import type { GuestNetwork } from '../../model/network/guest-networks.ts';
 import type { SettingValues } from '../../model/settings/settings.ts';
 import type { HostOutage } from '../../schema/cluster/outage.ts';
 import type { Finding } from '../../schema/monitoring/why.ts';
+import type { DeviceView } from '../../storage/api/storage.ts';
 import type { HostInfo } from '../replies.ts';
 import type { Observation } from './messages.ts';
 import type { Survey } from './survey.ts';
@@ -34,6 +35,8 @@ export interface HostFacts {
   /** Null unless the answering host holds it to be down. */
   readonly outage: HostOutage | null;
   readonly drives: SystemRecord['drives'];
+  /** Its devices that have lost flushed writes in a power test. */
+  readonly lossyDevices: readonly DeviceView[];
 }
 
 /** A finding, with its effect on what the host takes; absent: none. */

@@ -93,6 +93,7 @@ export const hostReasons = [
   'device-failed',
   'device-full',
   'device-filling',
+  'device-loses-writes',
   'device-slow',
   'device-draining',
   'device-unencrypted',

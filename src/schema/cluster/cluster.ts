@@ -111,6 +111,10 @@ const Device = closed({
     Type.Array(DriveSchema),
     'The drives below it, as last seen; empty if they are unknown. Not in the cluster status.',
   ),
+  losesWrites: optional(
+    Type.Boolean(),
+    'True if it has lost flushed writes in a power test, and nobody has accepted that. Not in the cluster status.',
+  ),
   repair: optional(
     nullable(DeviceRepairSchema),
     'Its part in repairs and moves; null if it has none. Only with `?repair=true`.',

@@ -22,6 +22,12 @@ export const qualificationRoutes = {
     params: QualificationParamsSchema,
     reply: QualificationSchema,
   },
+  'GET /v1/qualifications/:id/page': {
+    role: 'viewer',
+    summary: 'Download the report of a qualification as a page with plots.',
+    params: QualificationParamsSchema,
+    reply: '`text/html`',
+  },
   'POST /v1/qualifications': {
     role: 'admin',
     summary: 'Start a qualification, which tests the hardware of the cluster.',

@@ -5,6 +5,7 @@ import { routeList } from '../../../../src/api/routes/route-list.ts';
 import { addRemoteAccess } from '../../../../src/api/server/access/remote-access.ts';
 import { Turns } from '../../../../src/host/settings/turns.ts';
 import { createAccess } from '../../../../src/manager/access/access.ts';
+import { recordKeyOf } from '../../../../src/model/qualification/power-record.ts';
 import { createRandom } from '../../../../src/platform/random.ts';
 import { createSecrets } from '../../../../src/platform/secrets.ts';
 import { VirtualHostNetwork } from '../../../../src/simulator/world/host-network.ts';
@@ -68,6 +69,14 @@ function clientOf(cluster: Cluster, name: string) {
   };
 }
 
+async function recordLostWrites(cluster: Cluster): Promise<void> {
+  const { settings, manager } = cluster.machine('host-3').host!;
+  const { name: host, devices } = manager.hosts().find((it) => it.name === 'host-3')!;
+  const device = { host, name: 'main', store: devices[0]!.store!, serials: [] };
+  const record = { ...device, cuts: 1, lostWrites: 1, isAccepted: false };
+  await cluster.wait(settings.change('powerTest', () => record, recordKeyOf(device)));
+}
+
 /** Makes the next edit wait for a second one, so that both begin at the same moment. */
 function startingLine() {
   const { run } = Turns.prototype;
@@ -113,6 +122,7 @@ it('keeps each change that succeeds, and refuses one with an old ETag', async ()
   await cluster.wait(site.nameRepository());
   site.backUp({ disk0: [1] }, { tags: ['x'] });
   await site.add();
+  await recordLostWrites(cluster);
   await cluster.run(3000);
   const clients = [clientOf(cluster, 'host-2'), clientOf(cluster, 'host-3')] as const;
   const losses: string[] = [];

@@ -165,6 +165,7 @@ export const races: readonly Race[] = [
   ),
   both(['PUT /v1/hosts/:host/devices/:device/drain', { force: true }]),
   both(['DELETE /v1/hosts/:host/devices/:device/drain']),
+  one(['POST /v1/hosts/:host/devices/:device/accept']),
   both(
     ['PUT /v1/hosts/:host/maintenance', { on: true, force: true, evacuateData: true }],
     ['PUT /v1/hosts/:host/maintenance', { on: true, force: true, allowRestart: true }],
@@ -215,6 +216,8 @@ export const otherRoutes: readonly RouteKey[] = [
   'POST /v1/cluster/upgrade/finish',
   'POST /v1/drills',
   'POST /v1/login-links',
+  // Only one runs at a time, and its task takes a turn for the result of a power test.
+  'POST /v1/qualifications',
   // It does what the route does that ends the task's work.
   'POST /v1/tasks/:id/cancel',
   // They store nothing.
