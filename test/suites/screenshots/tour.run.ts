@@ -8,7 +8,10 @@ import type { Page } from 'playwright-core';
 import { expect, it, onTestFinished } from 'vitest';
 import { launchBrowser, violations } from '../../e2e/support/browser.ts';
 import { password as hostPassword, remoteHost } from '../../machine/cli/access/remote-host.ts';
+import type { Served } from '../../machine/cli/served-cluster.ts';
+import { Cluster } from '../../support/cluster.ts';
 import { networkedCluster } from '../../support/host-networks.ts';
+import { equipMachines } from '../../support/qualification.ts';
 import { doomed, estate, password } from './estate.ts';
 
 const root = join(import.meta.dirname, '../../..');
@@ -175,11 +178,13 @@ it('shows every page without a flaw', { timeout: 3_600_000 }, async ({ signal })
   expect([...tour.problems, ...lab.daemonExits]).toEqual([]);
 });
 
-// The hosts of the lab have no networks that Holdfast could change, so this cluster is simulated.
-it("changes the hosts' networks", { timeout: 1_200_000 }, async () => {
-  const { cluster, fileWith, bridges } = networkedCluster();
+async function simulatedTour(
+  cluster: Cluster,
+  path: string,
+  prepare?: (host: Served) => Promise<void>,
+) {
   const { host, url, access } = await remoteHost({ cluster, webFolder: join(root, 'dist/web') });
-  await host.runVm('web', 'host-2');
+  await prepare?.(host);
   await access.users.create({ name: 'alice', role: 'admin', password: hostPassword });
   const browser = await launchBrowser();
   onTestFinished(() => browser.close());
@@ -188,6 +193,17 @@ it("changes the hosts' networks", { timeout: 1_200_000 }, async () => {
   const tour = new Tour(page);
   const dialog = page.getByRole('dialog');
   const click = (name: string) => page.getByRole('button', { name }).last().click();
+  await page.goto(`${url}${path}`);
+  await logIn(page, 'alice', hostPassword);
+  return { page, tour, dialog, click };
+}
+
+// The hosts of the lab have no networks that Holdfast could change, so this cluster is simulated.
+it("changes the hosts' networks", { timeout: 1_200_000 }, async () => {
+  const { cluster, fileWith, bridges } = networkedCluster();
+  const { page, tour, dialog, click } = await simulatedTour(cluster, '/networks', (it) =>
+    it.runVm('web', 'host-2'),
+  );
   async function plan(shown: string | RegExp): Promise<void> {
     await click('Show the plan');
     await dialog.getByText(shown).first().waitFor();
@@ -196,8 +212,6 @@ it("changes the hosts' networks", { timeout: 1_200_000 }, async () => {
     await click('Begin the change');
     await dialog.waitFor({ state: 'detached' });
   }
-  await page.goto(`${url}/networks`);
-  await logIn(page, 'alice', hostPassword);
 
   await click('Add or remove VLANs');
   await page.getByLabel('VLANs to add').fill('20, 100-199');
@@ -230,4 +244,57 @@ it("changes the hosts' networks", { timeout: 1_200_000 }, async () => {
   await dialog.getByRole('button', { name: 'Give the change up' }).click();
   await page.getByText('Cancelled: 0 of 3 hosts changed').waitFor();
   expect([tour.problems, new Set(bridges())]).toEqual([[], new Set(['eno1 20,100-199'])]);
+});
+
+// Nor can the power of the lab's hosts be cut.
+it('qualifies the cluster', { timeout: 1_200_000 }, async () => {
+  const cluster = new Cluster({ hosts: 3 });
+  const hardware = equipMachines(cluster);
+  hardware[1]?.lyingDevices.add('main');
+  hardware[2]?.missingVlans.add(21);
+  const { page, tour, dialog, click } = await simulatedTour(cluster, '/availability/qualification');
+  async function start(level: string, fill: () => Promise<unknown>): Promise<void> {
+    await click('Qualify the cluster');
+    await dialog.getByLabel('Level').selectOption(level);
+    await fill();
+    await tour.inspect('qualification', `start-${level}`);
+    await click('Start');
+    await dialog.waitFor({ state: 'detached' });
+  }
+  async function awaitCut(): Promise<void> {
+    await start('power', () => dialog.getByLabel('Host').selectOption('host-2'));
+    await page.getByRole('alert').getByText('Pull all power cords of host-2').waitFor();
+  }
+  await start('disruptive', async () => {
+    await dialog.getByLabel('Duration').selectOption('60000');
+    await dialog.getByLabel('More networks').fill('br0:20-21');
+  });
+  await cluster.run(300_000);
+  const [file] = await Promise.all([page.waitForEvent('download'), click('Download HTML')]);
+  expect(readFileSync(await file.path(), 'utf8')).toContain('VLAN 21');
+  await page.getByText('Names and details').click();
+  await tour.inspect('qualification', '/report');
+
+  await awaitCut();
+  await click('Cancel');
+  await click('Cancel the task');
+  await page.getByText('Do NOT pull').waitFor();
+  await page.getByRole('heading', { name: 'Cancelled' }).waitFor();
+
+  await awaitCut();
+  await tour.inspect('qualification', 'pull');
+  cluster.machine('host-2').crash();
+  await page.getByText('plug it in').waitFor();
+  void cluster.machine('host-2').boot();
+  await cluster.run(30_000);
+  await page.getByRole('heading', { name: 'Failed with' }).waitFor();
+  await tour.open('/availability/qualification');
+  await tour.inspect('qualification', '/list');
+  await tour.open('/hosts/host-2');
+  await page.getByText('Loses writes').waitFor();
+  await tour.inspect('qualification', '/host');
+  await click('Accept the device');
+  await dialog.getByRole('button', { name: 'Accept the device' }).click();
+  await page.getByText('Loses writes').waitFor({ state: 'detached' });
+  expect(tour.problems).toEqual([]);
 });

@@ -65,6 +65,18 @@ export function CancelTask({ task }: { task: TaskReply }) {
   );
 }
 
+export function RunningTask({ id }: { id: string }) {
+  const { data } = useResource('GET /v1/tasks/:id', { id, everyMs: 1000 });
+  return data ? (
+    <div class="stack">
+      <TaskState task={data} />
+      <div>
+        <CancelTask task={data} />
+      </div>
+    </div>
+  ) : null;
+}
+
 /** With `vm`, only the tasks of that VM are asked for. */
 export function ActiveTasks({ vm, shows }: { vm?: string; shows: (task: TaskReply) => boolean }) {
   const page = useResource('GET /v1/tasks', { query: { active: true, vm }, everyMs: 1500 });

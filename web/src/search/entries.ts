@@ -87,7 +87,10 @@ const parts: Readonly<Record<string, readonly Part[]>> = {
   Storage: [['Storages', '/storage/storages', 'Ceph']],
   'Device pools': [['PCI and USB devices', '/pools', 'passthrough', 'GPU']],
   Failovers: [['Migrations', '/failovers/migrations']],
-  Availability: [['Drills', '/availability/drills']],
+  Availability: [
+    ['Drills', '/availability/drills'],
+    ['Qualification', '/availability/qualification', 'qualify', 'hardware test', 'power cut'],
+  ],
   Users: [['API tokens', '/users', 'password', 'second factor']],
   Settings: [
     ['High availability', '/settings/ha', 'HA', 'disarm', 'admission', 'cluster address'],

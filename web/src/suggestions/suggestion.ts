@@ -3,6 +3,7 @@
 
 import { requestFor } from '../../../src/api/routes/call.ts';
 import type { Action, ActionRoute } from '../../../src/model/facts/action.ts';
+import { acceptanceWarning } from '../../../src/report/words.ts';
 import type { TaskReply } from '../../../src/schema/tasks.ts';
 import { call, ownChanges, replyTo } from '../api/client.ts';
 import { resultOf } from '../api/task.ts';
@@ -94,6 +95,11 @@ const offers: Partial<Record<ActionRoute, Offer>> = {
       warning: 'Its replicas move to other devices, and it takes no new ones.',
       ...goesOn,
     },
+  ),
+  'POST /v1/hosts/:host/devices/:device/accept': offer(
+    'Accept the device',
+    'Device :device of :host stays in use.',
+    { warning: acceptanceWarning },
   ),
   'POST /v1/cluster/balance/disks': offer(
     'Rebalance the disks',

@@ -1,7 +1,7 @@
 // The uptime and downtime of each VM over a period.
 
 import './history.css';
-import { Activity, Download, Zap } from 'lucide-preact';
+import { Activity, ClipboardCheck, Download, Zap } from 'lucide-preact';
 import { useMemo, useState } from 'preact/hooks';
 import { useRoute } from 'preact-iso';
 import {
@@ -21,6 +21,7 @@ import { isMember } from '../../api/session.ts';
 import { Button } from '../../components/button.tsx';
 import { Card } from '../../components/card.tsx';
 import { DialogButton } from '../../components/dialog-button.tsx';
+import { saveFile } from '../../components/download.ts';
 import { SelectField } from '../../components/fields.tsx';
 import { Gaps } from '../../components/gaps.tsx';
 import { Page, Tabs } from '../../components/page.tsx';
@@ -29,6 +30,8 @@ import { type Column, TableCard } from '../../components/table.tsx';
 import { formatDuration, plural } from '../../format.ts';
 import { DrillDialog } from './drill-dialog.tsx';
 import { Drills } from './drills.tsx';
+import { Qualifications } from './qualifications.tsx';
+import { QualifyDialog } from './qualify-dialog.tsx';
 
 const periods = [1, 7, 30, 90].map((days) => ({ value: String(days), label: plural(days, 'day') }));
 
@@ -64,9 +67,7 @@ const columns: readonly Column<VmAvailability>[] = [
 
 function download(report: AvailabilityReply): void {
   const csv = availabilityCsv(report, (at) => new Date(at).toISOString());
-  const href = URL.createObjectURL(new Blob([csv], { type: 'text/csv' }));
-  Object.assign(document.createElement('a'), { href, download: 'availability.csv' }).click();
-  URL.revokeObjectURL(href);
+  saveFile('availability.csv', csv, 'text/csv');
 }
 
 function Total({ vms }: { vms: readonly VmAvailability[] }) {
@@ -139,14 +140,21 @@ function Report() {
 }
 
 export function AvailabilityPage() {
-  const showsDrills = useRoute().params['tab'] === 'drills';
+  const { tab } = useRoute().params;
+  const [showsDrills, qualifies] = [tab === 'drills', tab === 'qualification'];
   const tabs = [
-    { label: 'Report', href: '/availability', isCurrent: !showsDrills },
+    { label: 'Report', href: '/availability', isCurrent: !showsDrills && !qualifies },
     { label: 'Drills', href: '/availability/drills', isCurrent: showsDrills },
+    { label: 'Qualification', href: '/availability/qualification', isCurrent: qualifies },
   ];
   const drill = (
     <DialogButton icon={Zap} needs="POST /v1/drills" dialog={<DrillDialog />}>
       Run a drill
+    </DialogButton>
+  );
+  const qualify = (
+    <DialogButton icon={ClipboardCheck} needs="POST /v1/qualifications" dialog={<QualifyDialog />}>
+      Qualify the cluster
     </DialogButton>
   );
   if (isMember())
@@ -156,9 +164,9 @@ export function AvailabilityPage() {
       </Page>
     );
   return (
-    <Page title="Availability" actions={drill}>
+    <Page title="Availability" actions={qualifies ? qualify : drill}>
       <Tabs label="View" tabs={tabs} />
-      {showsDrills ? <Drills /> : <Report />}
+      {showsDrills ? <Drills /> : qualifies ? <Qualifications /> : <Report />}
     </Page>
   );
 }

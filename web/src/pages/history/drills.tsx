@@ -9,7 +9,7 @@ import { Card } from '../../components/card.tsx';
 import { Gaps } from '../../components/gaps.tsx';
 import { EmptyCard, Loaded, Notice } from '../../components/states.tsx';
 import { type Column, Table } from '../../components/table.tsx';
-import { CancelTask, TaskState } from '../../components/task-state.tsx';
+import { RunningTask } from '../../components/task-state.tsx';
 import { formatDuration, formatTime } from '../../format.ts';
 
 const tones: Readonly<Record<DrillReport['outcome'], Tone>> = {
@@ -41,18 +41,6 @@ const columns: readonly Column<DrilledVmReply>[] = [
   },
 ];
 
-function Running({ id }: { id: string }) {
-  const { data } = useResource('GET /v1/tasks/:id', { id, everyMs: 1000 });
-  return data ? (
-    <div class="stack">
-      <TaskState task={data} />
-      <div>
-        <CancelTask task={data} />
-      </div>
-    </div>
-  ) : null;
-}
-
 function Drill({ report }: { report: DrillReport }) {
   const { id, outcome, problems, vms } = report;
   const untested = untestedText(report);
@@ -63,7 +51,7 @@ function Drill({ report }: { report: DrillReport }) {
       flush={outcome !== 'running'}
       actions={<Badge tone={tones[outcome]}>{outcome}</Badge>}
     >
-      {outcome === 'running' && <Running id={id} />}
+      {outcome === 'running' && <RunningTask id={id} />}
       {problems.length > 0 && <Notice tone={tones[outcome]}>{problems.join('. ')}.</Notice>}
       {untested && <Notice tone="info">{untested}</Notice>}
       <Table label={title} columns={columns} rows={vms} rowKey={({ vm }) => vm} empty={null} />

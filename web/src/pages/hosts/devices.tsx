@@ -39,10 +39,11 @@ export const fillLevels = {
   full: ['Full', 'danger'],
 } as const;
 
-function Health({ host, problem, fill, slow, drain, excluded }: Row) {
+function Health({ host, problem, fill, slow, drain, excluded, losesWrites }: Row) {
   if (problem !== null) return <NotedBadge word={['Failed', 'danger']} note={problem} />;
   if (host.storage === 'unreachable') return <Badge>Unreachable</Badge>;
   if (drain) return <Badge tone="info">{drain === 'drained' ? 'Drained' : 'Draining'}</Badge>;
+  if (losesWrites) return <Badge tone="danger">Loses writes</Badge>;
   if (excluded) return <NotedBadge word={['Excluded', 'warning']} note="Encryption is required" />;
   if (fill === 'full') return <Badge tone="danger">Full</Badge>;
   if (slow || fill === 'nearFull')
