@@ -1,9 +1,16 @@
-// Steps in which an administrator creates a project, runs a backup job or a drill, updates the cluster, or changes the hosts'
-// networks.
+// Steps in which an administrator creates a project, runs a backup job, a drill or a qualification, updates the cluster, or
+// changes the hosts' networks.
 
 import type { Manager } from '../../manager/api.ts';
 import type { DrillKind } from '../../model/ha/drill.ts';
 import { vlanLimits } from '../../model/network/vlan-ranges.ts';
+import { hasTaskEnded } from '../../model/operations/task.ts';
+import {
+  qualificationKind,
+  qualificationLimits,
+  stepNames,
+  steps,
+} from '../../model/qualification/steps.ts';
 import { integer, label } from '../fields.ts';
 import { at, itsHost, simulatorStep } from './definition.ts';
 import { flag, host, key, named, optional, size, via, vm, word } from './keys.ts';
@@ -15,6 +22,26 @@ async function drill({ drills }: Manager, kind: DrillKind, name: string): Promis
   const guests = (await drills.plan({ kind, name })).guests.map(({ vm }) => vm);
   await drills.start({ kind, name, guests, timeoutMs: drillTimeoutMs }, null);
   return 'the drill has begun';
+}
+
+/** A simulated repository keeps no backup that could be restored. */
+const harmless = stepNames.filter((it) => steps[it].level === 'harmless' && it !== 'backup');
+const qualifications = {
+  harmless: { only: harmless },
+  disruptive: {
+    disruptive: true,
+    only: ['load', 'drills'],
+    loadMs: qualificationLimits.loadMs.min,
+  },
+  power: {},
+} as const;
+
+async function cancelQualification({ tasks }: Manager): Promise<string> {
+  const running = (await tasks.list()).tasks.filter(
+    (it) => it.kind === qualificationKind && !hasTaskEnded(it),
+  );
+  for (const { id } of running) await tasks.cancel(id);
+  return running.length > 0 ? 'it is cancelled' : 'none is running';
 }
 
 /** The ports of a simulated machine, of which eno3 leads nowhere. */
@@ -73,6 +100,25 @@ export const administrationSteps = {
     text: ({ host, via }) => `an administrator drills ${host}${at(via)}`,
     affects: itsHost,
     request: ({ host }, manager) => drill(manager, 'host', host),
+  }),
+  qualify: simulatorStep({
+    keys: { action: word('harmless', 'disruptive', 'power', 'cancel'), of: optional(host), via },
+    problem: ({ action, of }) =>
+      (action === 'power') === (of === undefined)
+        ? { text: 'power needs the key of, and no other qualification takes it' }
+        : null,
+    text({ action, of, via }) {
+      const what = of === undefined ? `a ${action} qualification` : `the power test of ${of}`;
+      return `an administrator ${action === 'cancel' ? 'cancels the qualification' : `begins ${what}`}${at(via)}`;
+    },
+    async request({ action, of }, manager) {
+      if (action === 'cancel') return cancelQualification(manager);
+      await manager.qualifications.start(
+        { ...qualifications[action], ...(of && { pullPower: of }) },
+        null,
+      );
+      return 'the qualification has begun';
+    },
   }),
   update: simulatorStep({
     keys: { action: word('begin', 'pause', 'resume', 'cancel'), allowDowntime: flag, via },

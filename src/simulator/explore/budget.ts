@@ -48,6 +48,7 @@ const detectingIntervalMs = 1000;
 /** How long Holdfast itself may keep taking hosts away after these steps. */
 const goesOnMs: Partial<Record<StepKind['kind'], number>> = {
   drillHost: 30_000,
+  qualify: Infinity,
   update: Infinity,
   changeNetwork: Infinity,
 };

@@ -29,6 +29,7 @@ import { endOperations, MigrationLeftovers } from './ending/maintenance.ts';
 import { MemoryAudit } from './ending/memory-audit.ts';
 import { NetworkAudit } from './ending/network-audit.ts';
 import { OperationAudit } from './ending/operation-audit.ts';
+import { qualificationProblems } from './ending/qualification.ts';
 import { SnapshotAudit } from './ending/snapshot-audit.ts';
 import { UpdateAudit } from './ending/update-audit.ts';
 import { keepsUplinksCut, UplinkAudit } from './ending/uplink-audit.ts';
@@ -187,6 +188,7 @@ function recover(
       ...rollouts.flatMap((it) => it.problems(isWhole)),
       ...urgent,
       ...leftovers.problems(),
+      ...qualificationProblems(world, ledger, isWhole),
       ...(isWhole ? rules.splitGroups() : []),
       ...(isWhole ? uplinks.problems() : []),
       ...orphanProblems(ledger, isReachable),

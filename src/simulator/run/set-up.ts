@@ -2,6 +2,7 @@
 // hosts and are protected.
 
 import type { VmRequest } from '../../manager/api.ts';
+import { temporaryService } from '../../manager/records/temporary.ts';
 import { type HostId, hostId } from '../../model/ids.ts';
 import { type Timings, timings } from '../../model/limits.ts';
 import { countOf, optionalDevices, requiredDevices } from '../../model/passthrough/counts.ts';
@@ -17,6 +18,7 @@ import { applySettings } from '../../scenario/steps/capacity.ts';
 import { hiddenVms } from '../strategies/hidden-vms.ts';
 import { cephDefinition } from '../world/ceph/ceph.ts';
 import type { Workload } from '../world/guest/program.ts';
+import { VirtualHardware } from '../world/hardware/hardware.ts';
 import { VirtualHostNetwork } from '../world/host-network.ts';
 import { type Machine, type MachineOptions } from '../world/machine.ts';
 import { virtualSoftware } from '../world/software.ts';
@@ -78,7 +80,21 @@ export function createWorld(scenario: Scenario, options: SetUpOptions): World {
       vlanBridges: common,
     };
   }
+  if (scenario.steps.some(({ kind }) => kind === 'qualify')) equip(world);
   return world;
+}
+
+/** For qualifications, whose VMs no scenario lists. */
+function equip(world: World): void {
+  for (const machine of world.machines) void new VirtualHardware(machine, world);
+  world.observe({
+    reached(_, point) {
+      if (point.at !== 'register.committed' || point.record.kind !== 'namespace') return;
+      const { name, metadata } = point.record;
+      if (metadata[temporaryService] !== undefined && !world.hasVm(name))
+        world.addVm(name, [2 ** 22]);
+    },
+  });
 }
 
 /** Stands for whatever only these hosts have. */

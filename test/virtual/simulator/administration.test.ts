@@ -10,6 +10,7 @@ import { HungGuests } from '../../../src/ha/master/hung-guests.ts';
 import { Networks } from '../../../src/host/networks.ts';
 import { CopyUpdater } from '../../../src/manager/firewall/copy-updater.ts';
 import { Projects } from '../../../src/manager/projects/projects.ts';
+import { PowerFiles } from '../../../src/manager/qualification/participant/power-files.ts';
 import { GuestMoves } from '../../../src/manager/update/guest-moves.ts';
 import { StepRun } from '../../../src/manager/update/steps.ts';
 import { inOwnTurn, settlePromises } from '../../../src/platform/promises.ts';
@@ -206,4 +207,23 @@ it('draws changes of the network in some plans, also beside updates, drills and 
   expect(changing.length).toBeLessThan(40);
   for (const kind of ['update', 'drillHost', 'backup', 'crash'] as const)
     expect(changing.filter((kinds) => kinds.includes(kind)).length, kind).toBeGreaterThan(3);
+});
+
+it('notices a power test that accuses an honest drive, and keeps its file', async () => {
+  const steps = [
+    'at: 0s, powerOff: web',
+    'at: 0s, powerOff: db',
+    'at: 2s, qualify: power, of: h2',
+    'at: 2200ms, crash: h2',
+    'at: 3s, boot: h2',
+  ];
+  expect((await run(8, steps)).found).toEqual([]);
+  broken(PowerFiles.prototype, 'check', (check, order) => check({ ...order, salt: 0 }));
+  broken(PowerFiles.prototype, 'close', () => new Promise(() => {}));
+  expect(new Set((await run(8, steps)).found)).toEqual(
+    new Set([
+      'the honest device main of h2 is accused of lost writes',
+      'h2 keeps the file of a power test',
+    ]),
+  );
 });

@@ -43,7 +43,7 @@ function drawChange(random: SeededRandom, { cluster }: Scenario, vlan: number): 
   ];
 }
 
-function drawCompany(random: SeededRandom, { cluster: { hosts }, vms }: Scenario): Act[] {
+export function drawCompany(random: SeededRandom, { cluster: { hosts }, vms }: Scenario): Act[] {
   const host = random.pick(hosts).name;
   const via = drawVia(random, hosts);
   const forMs = drawSpan(random, 60_000);

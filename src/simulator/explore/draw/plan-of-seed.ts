@@ -40,6 +40,7 @@ import { withLongTimes } from './long-times.ts';
 import { withMaintenance } from './maintenance.ts';
 import { withMixedOperations } from './mixed.ts';
 import { drawPolicyChanges, possibleFailures, withExtraReplicas } from './policies.ts';
+import { withQualification } from './qualifications.ts';
 import { drawHostRemovals, drawRemovals } from './removals.ts';
 import { withPlannedRestarts } from './restarts.ts';
 import { withSites } from './sites.ts';
@@ -58,11 +59,12 @@ export function planOf(seed: number): Plan {
   plan = withDamagedVotes(random.stream('damaged votes'), plan);
   plan = withDamagedReplica(random.stream('damaged replica'), plan);
   plan = withGuestSystems(random.stream('guest systems'), plan);
+  plan = withQualification(random.stream('qualification'), plan);
   return withWrongClocks(random.stream('clocks'), plan);
 }
 
 /** The plan without changes of the hosts' networks, the second path, faults of uplinks, encryption, firewalls, device pools,
- * damaged files, faults inside guests and wrong clocks. */
+ * damaged files, faults inside guests, qualifications and wrong clocks. */
 export function operatedPlanOf(seed: number): Plan {
   const random = new SeededRandom(`plan ${seed}`);
   let plan = withAdministration(random.stream('administration'), roomyPlanOf(seed));
