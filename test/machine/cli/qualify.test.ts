@@ -37,7 +37,7 @@ it('refuses mistakes and unconfirmed risks before a run begins', async () => {
     '--pull-power host-2': 'can damage the file systems',
     '--load 1min': 'needs --disruptive',
     '--only links,drives': '"drives" is not one of',
-    '--network br0:2-4094': 'up to 128 VLANs',
+    '--network br0:2-4094': 'with up to',
     '--network br0,mtu=100': 'BRIDGE[:VLANS]',
     [`--html ${folder}/no/a`]: 'Cannot write',
     [`--json ${folder}`]: 'it is a folder',

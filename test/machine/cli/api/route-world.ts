@@ -10,6 +10,7 @@ import { hasTaskEnded } from '../../../../src/model/operations/task.ts';
 import { createSecrets } from '../../../../src/platform/secrets.ts';
 import { csrfHeader } from '../../../../src/schema/protocol.ts';
 import { cephDefinition } from '../../../../src/simulator/world/ceph/ceph.ts';
+import { VirtualHardware } from '../../../../src/simulator/world/hardware/hardware.ts';
 import { Cluster } from '../../../support/cluster.ts';
 import { SeededRandom } from '../../../support/seeded-random.ts';
 import { SilentLog } from '../../../support/silent-log.ts';
@@ -112,6 +113,7 @@ export class RouteWorld {
     const cluster = new Cluster({ hosts: hosts.length, seed, ceph: true });
     cluster.workload.intervalMs = 5000;
     for (const { virtual } of cluster.machines) virtual.passthrough.add('usb');
+    new VirtualHardware(cluster.machines[0].virtual, cluster.world); // it keeps the reports
     await cluster.start();
     const world = new RouteWorld(cluster, seed, await hostCredentials());
     await world.restore();
@@ -181,6 +183,10 @@ export class RouteWorld {
       const payload = { bandwidthBytesPerSecond: 2 ** 20 };
       const migrate = this.app.inject({ method: 'POST', url: '/v1/vms/web/migrate', payload });
       await settle(this.cluster, migrate);
+    }
+    if (path.startsWith('/v1/qualifications/')) {
+      const begun = this.#manager.qualifications.start({ only: ['processors'] }, null);
+      return { id: [(await this.cluster.wait(begun).finally(() => this.#awaitTasks())).id] };
     }
     if (path.startsWith('/v1/tokens/')) {
       return { id: this.#access.tokens.list(null).map(({ id }) => id) };
