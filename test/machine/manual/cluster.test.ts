@@ -5,6 +5,7 @@ import { thisBuild } from '../../../src/model/feature-level.ts';
 import { VirtualHistoryFiles } from '../../../src/simulator/world/disk/history-files.ts';
 import { virtualSoftware } from '../../../src/simulator/world/software.ts';
 import { examplesOf } from '../../support/manual-examples.ts';
+import { equipMachines } from '../../support/qualification.ts';
 import { install } from '../../support/upgrades.ts';
 import { offer } from '../../virtual/cluster/vm/support.ts';
 import { withoutRehearsalWorkers } from '../cli/rehearsal-thread.ts';
@@ -115,6 +116,16 @@ it('operating/drills.md', async () => {
   await runVm(page, 'web', 'h2');
   await runVm(page, 'db', 'h2');
   await page.next('drill host');
+});
+
+it('operating/qualification.md', async () => {
+  const cluster = manualCluster();
+  equipMachines(cluster)[2].missingVlans.add(20);
+  const { next, manager } = await pageOn(cluster, 'operating/qualification.md');
+  // The probes get 40 s, which pass while the command looks at its task.
+  const get = manager.tasks.get.bind(manager.tasks);
+  manager.tasks.get = (id) => cluster.run(10_000).then(() => get(id));
+  await next('cluster qualify', { status: 1 });
 });
 
 it('operating/faulty-links.md', async () => {
