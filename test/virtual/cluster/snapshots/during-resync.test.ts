@@ -29,8 +29,8 @@ async function web() {
   const disks = () => owner.manager.vm('web').objects.filter(({ kind }) => kind === 'disk');
   const isResyncing = () => disks().some(({ resync }) => resync !== null);
 
-  /** Runs the operation from its beginning to its end during one resync. */
-  async function duringResync(operation: () => Promise<void>): Promise<void> {
+  /** Begins the operation during a resync, and asserts which of the two ends first. */
+  async function duringResync(operation: () => Promise<void>, endsFirst = true): Promise<void> {
     // A pause in the writes clears the marks, so that the resync copies only what is written from now on.
     Object.assign(cluster.workload, { blocks: 0, intervalMs: 1000 });
     await cluster.run(70_000);
@@ -41,7 +41,7 @@ async function web() {
     away.disk.slowerByMs = 150;
     await cluster.until(isResyncing, 20_000, 10);
     await operation();
-    expect(isResyncing()).toBe(true);
+    expect(isResyncing()).toBe(endsFirst);
     // The guest has written one piece in three places of each region.
     expect(owner.events.map(({ text }) => text).join()).toMatch(/\(32 regions, [56](\.\d)? MiB\)/);
     away.disk.slowerByMs = 0;
@@ -89,7 +89,8 @@ it.each(firstOf(1, ['old', 'new']))('the %s one of two snapshots is merged', asy
   await create('old');
   await cluster.run(600);
   await create('new');
-  await duringResync(() => remove(name));
+  // The merge of the top layer waits for the slow replica, so the resync ends in its course. The next test has the other order.
+  await duringResync(() => remove(name), name === 'old');
   expect(listed()).toHaveLength(1);
   await expectEqualReplicas();
 });
