@@ -16,7 +16,7 @@ import { NewVmRestores } from './backup/restore/new-vm.ts';
 import type { ScheduleBackend } from './backup/schedules/context.ts';
 import { ownBackupAges } from './backup/schedules/duty.ts';
 import { createScheduling } from './backup/schedules/schedules.ts';
-import { createCapacity } from './capacity/capacity.ts';
+import { type Capacity, createCapacity } from './capacity/capacity.ts';
 import { CopyWriter } from './ceph/copy-writer.ts';
 import { recoverVms } from './ceph/recover-vms.ts';
 import { NamedStorages } from './ceph/storage-admin.ts';
@@ -110,9 +110,19 @@ function guestNetworking(context: ManagerContext) {
   return { firewall: new FirewallGroups(context), privateNetworks: new PrivateNetworks(context) };
 }
 
+function plannedDowntime(context: ManagerContext, capacity: Capacity, downtime: PlannedDowntime) {
+  return {
+    prepareRestart: (forMs: number) => context.runner.prepareRestart(forMs),
+    maintenance: downtime.maintenance,
+    shutdown: downtime.shutdown,
+    update: new ClusterUpdate(loggingAs(context, 'update'), capacity, downtime),
+    hostNetworks: new HostNetworks(loggingAs(context, 'network'), capacity, downtime),
+  };
+}
+
 /** A new feature adds its line to the result. */
 export function createManager(context: ManagerContext, parts: HostedParts) {
-  const { storage, runner, ha, events, forwarding } = context;
+  const { storage, ha, events, forwarding } = context;
   const capacity = createCapacity(context);
   const backups = createBackups(context);
   const newVms = new NewVmRestores(context);
@@ -193,12 +203,8 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     deviceDrains: new DeviceDrains(context),
     encryption: new DeviceEncryption(context),
     pools: new DevicePools(background),
-    prepareRestart: (forMs: number) => runner.prepareRestart(forMs),
-    maintenance: parts.downtime.maintenance,
-    shutdown: parts.downtime.shutdown,
     upgrade: context.upgrade,
-    update: new ClusterUpdate(loggingAs(context, 'update'), capacity, parts.downtime),
-    hostNetworks: new HostNetworks(loggingAs(context, 'network'), capacity, parts.downtime),
+    ...plannedDowntime(context, capacity, parts.downtime),
     ha: createHaControl(context),
     drills,
     qualifications: new Qualifications(background, { consoles, temporaryVms, snapshots, drills }),

@@ -104,7 +104,8 @@ export class Participant {
   #remember(run: string): void {
     const { clock, timers } = this.#context;
     if (!this.#runs.has(run)) this.#runs.set(run, clock.now());
-    this.#sweep ??= timers.after(sweepMs, () => {
+    if (this.#sweep !== null) return;
+    this.#sweep = timers.after(sweepMs, () => {
       const sweeps = [...this.#runs].map((entry) => this.#removeIfOver(...entry));
       void Promise.allSettled(sweeps).then(() => {
         this.#sweep = null;

@@ -3,7 +3,7 @@
 // A round is one numbered block in each of 16 lanes, and a flush. Round N + 1024 overwrites round N. The first block of the
 // file is the idle mark, which is written when the rounds have ended while the machine still runs.
 
-import { HoldfastError } from '../../../model/errors.ts';
+import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
 import { KeyedMutex } from '../../../model/primitives/mutex.ts';
 import { isSameBytes } from '../../../model/primitives/same-bytes.ts';
 import { settlesWithin, type Timer } from '../../../ports/clock.ts';
@@ -66,7 +66,7 @@ export class PowerFiles {
       if (isStopping()) throw new HoldfastError('unreachable', 'The daemon is stopping');
       const writer = await this.#writerOf(run, device, salt);
       const { file } = writer;
-      if (writer.failure !== null) throw writer.failure;
+      if (writer.failure !== null) throw asHoldfastError(writer.failure, 'disk-error');
       if (round < writer.rounds) return true; // a late repetition must not overwrite a later lap
       writer.idle?.cancel();
       try {

@@ -58,7 +58,11 @@ async function withCapture<Result>(
   const { captures, views } = run.context;
   const request = { purpose: 'backed up', control: controlOf(run) } as const;
   const capture = await captures.open(views.find(vm), request);
-  return work(capture).finally(() => capture.close());
+  try {
+    return await work(capture);
+  } finally {
+    await capture.close();
+  }
 }
 
 async function withReader<Result>(

@@ -32,7 +32,7 @@ const backOf = ({ from, to }: Link, all: readonly Link[]): Link | undefined =>
 function likeOf(link: Link, all: readonly Link[]): Link[] {
   const kindOf = ({ sender, receiver }: Link): string | null => {
     if (sender.row.witness || receiver.row.witness) return null;
-    return [sender.site, receiver.site].sort().join();
+    return [sender.site, receiver.site].map(String).sort().join();
   };
   const kind = kindOf(link);
   return all.filter((it) => kind !== null && it !== link && kindOf(it) === kind);

@@ -186,7 +186,9 @@ export class RouteWorld {
     }
     if (path.startsWith('/v1/qualifications/')) {
       const begun = this.#manager.qualifications.start({ only: ['processors'] }, null);
-      return { id: [(await this.cluster.wait(begun).finally(() => this.#awaitTasks())).id] };
+      const { id } = await this.cluster.wait(begun);
+      await this.#awaitTasks();
+      return { id: [id] };
     }
     if (path.startsWith('/v1/tokens/')) {
       return { id: this.#access.tokens.list(null).map(({ id }) => id) };
