@@ -13,6 +13,7 @@ import { bootId } from '../../platform/linux/boot-id.ts';
 import { driveModelOf } from '../../platform/linux/drives.ts';
 import { identityFile } from '../../ports/device.ts';
 import type { DoctorFinding, MachineTests, Route, TestFile } from '../../ports/machine-tests.ts';
+import { runTool } from '../../qemu/tool.ts';
 import { type HostConfig, statePaths } from '../config.ts';
 import { probeTcp } from '../doctor/tcp-probe.ts';
 import { readMachineNetwork, routeTo } from '../setup/machine-network.ts';
@@ -84,8 +85,18 @@ async function route(text: string): Promise<Route | null> {
   const found = await routeTo(await readMachineNetwork(), target.address);
   if (found === null) return null;
   const handshake = await probeTcp(address, handshakes);
-  const roundTripMs = handshake.outcome === 'accepted' ? handshake.roundTripMs : null;
+  const roundTripMs =
+    handshake.outcome === 'accepted'
+      ? Math.min(handshake.roundTripMs, await quickestPingMs(target.address))
+      : null;
   return { ip: target.address, mtu: found.mtu, roundTripMs };
+}
+
+/** The time of a handshake includes the delays of a busy daemon, and that of a ping does not. Infinity: none was answered. */
+async function quickestPingMs(ip: string): Promise<number> {
+  const args = ['-n', '-q', '-A', '-c', `${handshakes}`, '-w', '2', '--', ip];
+  const said = await runTool('ping', args).catch(() => '');
+  return Number(/min\/avg\S* = ([\d.]+)\//.exec(said)?.[1] ?? Infinity);
 }
 
 async function openFile(folder: string, name: string, create: boolean): Promise<TestFile | null> {

@@ -102,7 +102,7 @@ const hardware = {
     from: host,
     to: host,
     bytesPerSecond: numberOrNull("Of the daemons' TLS connection."),
-    roundTripMs: numberOrNull('The quickest of five TCP handshakes.'),
+    roundTripMs: numberOrNull('The quickest of five pings and five TCP handshakes.'),
     mtu: integerOrNull("Of the sender's route."),
     pathMtu: integerOrNull('The largest packet that has passed.'),
   }),
