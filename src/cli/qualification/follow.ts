@@ -57,6 +57,9 @@ export async function follow(
   stop.release();
   announce(null);
   const run = await load().catch((error: unknown) => {
+    session.tell(
+      'If the leading host has died, the others remove the test VMs. When it is back, `holdfast cluster qualify show` has the report.',
+    );
     throw failure ?? error;
   });
   if (failure !== null && run.report.outcome !== 'cancelled')

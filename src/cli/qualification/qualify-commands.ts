@@ -72,6 +72,8 @@ export function addQualify(cluster: Command, session: Session): void {
     .action(async (options) => {
       const { disruptive, pullPower, only, load } = options;
       if (load !== undefined && !disruptive) throw new UsageError('--load needs --disruptive.');
+      if (only?.includes('power') && !pullPower)
+        throw new UsageError('The step power needs --pull-power.');
       assertWritable(options);
       const risks = [disruptive && disruptionWarning, pullPower && cutWarning(pullPower)].filter(
         Boolean,
@@ -84,7 +86,8 @@ export function addQualify(cluster: Command, session: Session): void {
       if (!options.wait)
         return session.print(
           begun,
-          () => `${line}\nSee its report with \`holdfast cluster qualify show\`.\n`,
+          () =>
+            `${line}\nSee its report with \`holdfast cluster qualify show\`, or end it with \`holdfast task cancel ${begun.id}\`.\n`,
         );
       session.tell(line);
       deliver(session, await follow(session, begun, options), options);

@@ -174,8 +174,10 @@ export class Qualifications {
     const ending =
       control.cancellation?.details?.kind === 'cancelled-by-user' ? 'cancelled' : 'interrupted';
     const result = run.result(work.status === 'rejected' ? ending : undefined);
-    if (!(await this.#save(result))) run.task.warn('The report could not be saved');
     const { outcome } = result.report;
+    if (outcome === 'failed' || outcome === 'incomplete')
+      run.task.warn('The cluster has not passed');
+    if (!(await this.#save(result))) run.task.warn('The report could not be saved');
     const text = `The qualification of the cluster has ended: ${outcome}`;
     emit('qualification.ended', text, undefined, { id, outcome });
     if (work.status === 'rejected') throw work.reason;

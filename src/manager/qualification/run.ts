@@ -49,7 +49,7 @@ interface StepState {
 
 /** A step throws it if it cannot go on, through no fault that it could report. */
 export class NotRun extends Error {
-  /** False: the step has no meaning in this cluster, so the run can pass without it. */
+  /** False: the step has no meaning in this cluster, so the run can pass without it, unless the user has named it. */
   readonly isWanted: boolean;
 
   constructor(why: string, isWanted = true) {
@@ -117,7 +117,8 @@ export class Run {
       this.assertWanted();
       if (!(error instanceof NotRun)) this.failed('The step has ended with an error', [], error);
       else {
-        Object.assign(state, { phase: 'notRun', isWanted: error.isWanted });
+        const isWanted = error.isWanted || this.request.only?.includes(step) === true;
+        Object.assign(state, { phase: 'notRun', isWanted });
         return this.note(error.message);
       }
     }

@@ -10,8 +10,8 @@ import type { Member, Run } from '../run.ts';
 
 const subjects: Readonly<Record<string, readonly [subject: string, advice: string]>> = {
   daemon: ['the daemon or its service', 'Check `holdfast cluster status`'],
-  kvm: ['KVM', 'Enable VT-x or AMD-V in the firmware'],
-  qemu: ['QEMU or one of its tools', 'Install or update the package'],
+  kvm: ['KVM', 'Turn KVM on, in the firmware and in the configuration'],
+  qemu: ['QEMU or one of its tools', 'Install or update what `doctor` names'],
   bridges: ['the bridges of guests', 'Give all hosts the same bridges, and let their traffic pass'],
   passthrough: ['a PCI or USB device in a pool', 'Check the device and the IOMMU'],
   'file-system': ['the file system of a device', 'Use ext4 or XFS, and keep space free'],
@@ -23,7 +23,7 @@ const subjects: Readonly<Record<string, readonly [subject: string, advice: strin
   clock: ['the clock', 'Run a time daemon that reaches its servers'],
   bonds: ['the redundancy of the networks', 'Give each network a bond of two working ports'],
   watchdog: ['the hardware watchdog', 'Have systemd use a watchdog'],
-  panic: ['the reboot after a kernel panic', 'Set `kernel.panic`'],
+  panic: ['the reboot after a kernel panic', 'Set `kernel.panic` and `kernel.panic_on_oops`'],
   smartd: ['the reports of failing drives', 'Run smartd with the hook of Holdfast'],
   raid: ['a software RAID', 'Replace the missing drive'],
   ceph: ['the access to Ceph', "Check Ceph's health and the host's packages"],

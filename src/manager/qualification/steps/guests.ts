@@ -23,7 +23,7 @@ export async function startGuests(run: Run, guests: TestGuests): Promise<void> {
   if (emulating.length > 0) {
     const text = `Guests on ${hostsText(emulating)} are emulated, which is many times slower than KVM`;
     const next =
-      'Enable VT-x or AMD-V in the firmware. `holdfast doctor` says why KVM is not used.';
+      'Run `holdfast doctor` there, which says why. Often VT-x or AMD-V is off in the firmware.';
     run.find({ code: 'no-kvm', hosts: emulating, text, next });
   }
   const isBroken = run.findings.some(

@@ -128,7 +128,7 @@ async function measureNetwork(
   const whole = report(run, isDown, report(run, dropsLargePackets, asked, all), all);
   if (whole.some(({ row }) => row.pathMtu === null))
     run.skip(
-      'The MTU of a link could not be tested, because pings do not pass or `ping` is missing',
+      'A link without a largest packet in the report answers no ping, so its MTU is untested. Allow pings between the hosts, and install `ping`',
     );
   for (const site of new Set(whole.map(({ sender }) => sender.site)))
     reportSmallMtus(

@@ -13,7 +13,9 @@ import { append } from '../../../model/primitives/multimap.ts';
 import { hostsText } from '../../../model/qualification/figures.ts';
 import { qualificationLimits } from '../../../model/qualification/steps.ts';
 import { counted } from '../../../model/text/counted.ts';
+import { roughDuration } from '../../../model/text/rough-duration.ts';
 import { flatMapOf, inSlices } from '../../../ports/slices.ts';
+import { stretched } from '../messages.ts';
 import { type Member, NotRun, numbersOf, type Run } from '../run.ts';
 
 interface Network extends GuestNetwork {
@@ -36,7 +38,7 @@ const faults = {
   small: {
     code: 'network-missing',
     text: (it: string, hosts: string) => `${it}: frames of ${hosts} reach no other host`,
-    next: "Check that the bridge's uplink (`bridge vlan`) and its switch port both carry this network.",
+    next: "Check that the bridge's uplink (`bridge vlan`) and its switch port both carry this network. VLANs need a bridge with `vlan_filtering`.",
   },
   large: {
     code: 'network-mtu',
@@ -51,7 +53,11 @@ export async function probeNetworks(run: Run): Promise<void> {
   const hosts = run.answering(run.fullHosts);
   if (hosts.length < 2) throw new NotRun('It needs two hosts for guests', run.fullHosts.length > 1);
   const networks = await networksToProbe(run, hosts);
-  if (networks.length === 0) throw new NotRun('No host has a bridge with an uplink', false);
+  if (networks.length === 0)
+    throw new NotRun(
+      'No bridge has a port, bond or VLAN as its uplink. `--network` tests any other bridge',
+      false,
+    );
   const offers = new Map(run.context.hosts().map((it) => [it.name, it.capabilities]));
   const heard = new Set<string>();
   const keyOf = (host: Member, { bridge, vlan }: GuestNetwork, mtu?: number): string =>
@@ -71,8 +77,13 @@ export async function probeNetworks(run: Run): Promise<void> {
     for (const it of contacts) heard.add(keyOf(host, it, it.mtu));
     return networks.every((it) => (faultOf(host, it) ?? 'bridge') === 'bridge');
   };
-  run.progress(`probing ${counted(networks.length, 'network')}`);
-  await run.until(patienceMs, async () => (await Promise.all(hosts.map(listen))).every(Boolean));
+  const { clock, timings } = run.context;
+  const [beganMs, limitMs] = [clock.now(), stretched(patienceMs, timings)];
+  const doing = `probing ${counted(networks.length, 'network')} for up to ${roughDuration(limitMs)}`;
+  await run.until(patienceMs, async () => {
+    run.progress(doing, Math.min(1, (clock.now() - beganMs) / limitMs));
+    return (await Promise.all(hosts.map(listen))).every(Boolean);
+  });
   await Promise.allSettled(hosts.map((host) => run.ask(host, 'qualify.probe', [])));
   report(run, hosts, networks, faultOf);
 }

@@ -16,9 +16,13 @@ it('passes the harmless steps beside a VM, which it leaves alone', async () => {
   expect(await cluster.wait(host(3).manager.qualifications.get(result.id))).toEqual(result);
 });
 
-it.each([1, 2])('passes with %d hosts', async (hosts) => {
+// One host has no links and no migration, and a step that was named must run.
+it.each([
+  [1, 'incomplete'],
+  [2, 'passed'],
+])('finds no fault with %d hosts, and ends as %s', async (hosts, outcome) => {
   const result = await (await qualifiable({ hosts })).qualify({ only: harmlessSteps });
-  expect([result.report.outcome, result.legend.details]).toEqual(['passed', []]);
+  expect([result.report.outcome, result.legend.details]).toEqual([outcome, []]);
 });
 
 it('passes load and drills with a witness, which may be slow', async () => {

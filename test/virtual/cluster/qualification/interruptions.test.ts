@@ -64,6 +64,14 @@ it.each(
   expect((await get(id)).report).toMatchObject({ outcome: 'interrupted', findings: [] });
 });
 
+it('loses its VMs if the leader stays dead', async () => {
+  const { cluster, host, begin, until, leftovers } = await qualifiable(small);
+  await until(await begin(requestFor('migration')), isAt('migration'));
+  host(1).crash();
+  expect(leftovers()).not.toEqual([]);
+  await cluster.until(() => leftovers().length === 0, 120_000, 1000);
+});
+
 it.each(['load', 'drills'] as const)(
   'ends %s when a real VM is started, and refuses to begin beside it',
   async (step) => {
