@@ -621,6 +621,7 @@ class HaModule implements Ha {
       level,
       peer: typedPeer<MigrationMessages>(this.#options.peer),
       random: random.stream('moves'),
+      failAfterMs: this.#options.timings.failAfterMs,
       log: this.#log,
       membership: this.#membership,
       placement: this.#targets,

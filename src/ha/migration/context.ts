@@ -29,6 +29,8 @@ export interface MigrationContext {
   readonly runner: VmRunner;
   readonly settings: Pick<ClusterSettings, 'get'>;
   readonly membership: Membership;
+  /** As configured. */
+  readonly failAfterMs: number;
   /** The cluster's feature level. */
   readonly level: () => number;
   /** The master that this host follows; null if there is none, or if this host is stopped or has just stalled. */

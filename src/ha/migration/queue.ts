@@ -319,7 +319,8 @@ export class MigrationQueue {
     const isSourceGone = instanceOf(this.#context, from) !== order.instance;
     if (isQueued(order)) return isSourceGone;
     const silentMs = nowMs - Math.max(this.#table.updatedAtMs(id), this.#electedAtMs);
-    if (silentMs >= migrationLimits.silenceMs) return true;
+    // A cluster with long timings expects its hosts to stall for that long.
+    if (silentMs >= Math.max(migrationLimits.silenceMs, this.#context.failAfterMs)) return true;
     // The guest may yet turn up on the target, or with the source's next daemon.
     return isSourceGone && this.#context.membership.vms.report(vm)?.row.state === 'running';
   }
