@@ -106,3 +106,14 @@ it('does not take a guest for hung whose processors wait for a target that has d
   expect([cluster.running('a'), cluster.boots('a')]).toEqual([['host-2'], 1]);
   expect(cluster.at(2).events.filter(({ type }) => type === 'vm.silent')).toEqual([]);
 });
+
+it('guesses no outcome for a source that stalls for less than long timings allow', async () => {
+  const timings = { leaseDurationMs: 30_000, suspectAfterMs: 20_000, failAfterMs: 25_000 };
+  const cluster = await MigrationCluster.with({ a: { on: 2 } }, { hosts: 3, timings });
+  const [migration] = await cluster.migrate('a', 3, { bandwidthBytesPerSecond: 4 * MiB });
+  await cluster.run(1000);
+  cluster.at(2).virtual.stickThread('control', 15_000);
+  await cluster.run(12_000);
+  const known = await cluster.wait(cluster.at(1).manager.migrations.get(migration.id));
+  expect(known).toMatchObject({ endedAt: null, error: null });
+});
