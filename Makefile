@@ -120,7 +120,7 @@ test-files: packages-files build/file-disks/built
 build/file-disks/built: test/suites/files/disks.sh | packages-files
 	@$< $(@D)
 
-test-kvm: packages-debian package
+test-kvm: packages-kvm package
 	@test/suites/kvm/debian-root.sh
 	@REPORTER=verbose $(SANDBOX) $(NODE) $(VITEST) --project kvm --bail 1 $(ARGS)
 

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Installs the Debian packages that are missing; silent if none is.
 #
-# Usage: scripts/setup.sh demo|ceph|debian|test|qemu|files|ansible|package|test-package|iso|test-installer|apt-repository|bench
+# Usage: scripts/setup.sh demo|ceph|debian|test|qemu|kvm|files|ansible|package|test-package|iso|test-installer|apt-repository|bench
 #
 # Root installs directly, other users through sudo. If neither is possible, the script prints the command to run.
 set -eu
@@ -22,6 +22,8 @@ test="$debian $ceph mount ovmf libnbd-bin nbdkit fio util-linux-extra iputils-pi
 test="$test lzop openssh-server $apt_repository"
 # To test the QEMU driver.
 qemu="$demo mount ovmf swtpm nbdkit libnbd-bin dosfstools mtools e2fsprogs util-linux-extra iputils-ping"
+# To test on machines with KVM, whose drives nbdkit serves.
+kvm="$debian nbdkit"
 # To read files from backups. libguestfs boots an installed kernel, which a container lacks.
 files="$demo guestfish libguestfs-xfs"
 ls /boot/vmlinuz-* >/dev/null 2>&1 || files="$files linux-image-cloud-amd64"
@@ -43,6 +45,7 @@ ceph) packages=$ceph ;;
 debian) packages=$debian ;;
 test) packages=$test ;;
 qemu) packages=$qemu ;;
+kvm) packages=$kvm ;;
 files) packages=$files ;;
 ansible) packages=$ansible ;;
 package) packages=$package ;;
@@ -52,7 +55,7 @@ test-installer) packages=$test_installer ;;
 apt-repository) packages=$apt_repository ;;
 bench) packages=$bench ;;
 *)
-    echo 'usage: scripts/setup.sh demo|ceph|debian|test|qemu|files|ansible|package|test-package|iso|test-installer|apt-repository|bench' >&2
+    echo 'usage: scripts/setup.sh demo|ceph|debian|test|qemu|kvm|files|ansible|package|test-package|iso|test-installer|apt-repository|bench' >&2
     exit 2
     ;;
 esac

@@ -228,6 +228,11 @@ export function partsFrom(seed: number): readonly Part[] {
       'src/manager/pools/',
       'native/',
     ]),
+    fileOf('kvm', 'qualify', [
+      ...under('src', 'manager/qualification/', 'model/qualification/'),
+      ...under('src/daemon', 'qualification/', 'doctor/'),
+      'guest/exercise.c',
+    ]),
     ...['unattended', 'console'].map((file) => fileOf('installer', file, installer)),
     ...['trixie', 'bookworm'].map(freshRoot),
   ];

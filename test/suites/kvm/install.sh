@@ -9,11 +9,13 @@
 # In the layout `shared` they share the machine's network. In `switched` each has a network namespace that
 # /usr/local/sbin/switched-network makes, and h3 runs guests too. In `single` there is only h1, and udev announces drives.
 # `devices` is like `shared`, with the boot image `devices` that /usr/local/sbin/device-guest builds. In `managed`, h2 is
-# the container of /usr/local/sbin/managed-host.
+# the container of /usr/local/sbin/managed-host. In `separate`, three machines boot copies of this root, and
+# /usr/local/sbin/separate-host makes each of them one full host, with the package's own service.
 #
 # Usage: install.sh ACCELERATOR LAYOUT
 set -euo pipefail
 accelerator=$1 layout=$2
+heartbeat=5s lease=60s suspect=40s fail=50s
 
 configure() {
     local file=$1/config.yaml
@@ -25,11 +27,11 @@ configure() {
     fi
     cat >>"$file" <<END
 timings:
-  heartbeatInterval: 5s
-  leaseDuration: 60s
+  heartbeatInterval: $heartbeat
+  leaseDuration: $lease
   safetyMargin: 5s
-  suspectAfter: 40s
-  failAfter: 50s
+  suspectAfter: $suspect
+  failAfter: $fail
   componentTimeout: 60s
   registerTimeout: 20s
   commitTimeout: 10s
@@ -51,7 +53,37 @@ join() {
         /lib/systemd/system/holdfast.service >"/etc/systemd/system/holdfast-$name.service"
 }
 
+addresses() {
+    echo "--storage-address $subnet.$1 --ha-address ${ha_subnet:-$subnet}.$1"
+}
+
+# Moves a host to /var/lib/hosts, and gives it two data devices.
+set_apart() {
+    local name=$1 dir=$2 drive
+    mkdir -p /var/lib/hosts /srv/drives
+    for drive in a b; do
+        mkdir /mnt/data-$drive
+        holdfast host add-device /mnt/data-$drive --class large --skip-mount-check --config "$dir/config.yaml"
+        mv /mnt/data-$drive "/srv/drives/$name-$drive"
+    done
+    # With one CPU, I/O workers would only add the time of their start.
+    sed -i -e "s/holdfast-$name/holdfast/" -e '/^  workers:/d' -e '/^capacity:/d' -e 's/^storage:/&\n  workers: 0/' "$dir/config.yaml"
+    echo "capacity: {cpus: 4}" >>"$dir/config.yaml"
+    mv "$dir" "/var/lib/hosts/$name"
+}
+
 subnet=127.0.0 third=witness
+if [ "$layout" = separate ]; then
+    subnet=10.9.0 ha_subnet=10.9.1 third=full
+    # The time limits of a qualification grow with the lease.
+    heartbeat=3s lease=30s suspect=20s fail=25s
+    for address in {$subnet,$ha_subnet}.{1,2,3}; do ip address add "$address" dev lo; done
+    sed -i '/ eth0/!d' /etc/links
+    sed -i "s|^ExecStart=bridge.*|ExecStart=/usr/local/sbin/separate-host $accelerator|" /etc/systemd/system/machine-setup.service
+    accelerator=auto
+    printf 'kernel.panic = 10\nkernel.panic_on_oops = 1\n' >/etc/sysctl.d/90-holdfast.conf
+fi
+
 if [ "$layout" = switched ]; then
     subnet=10.9.0 third=full
     for n in 1 2 3; do
@@ -75,14 +107,14 @@ if [ "$layout" = devices ]; then
 fi
 
 dpkg --install /tmp/holdfast.deb
-holdfast cluster init --host h1 --address $subnet.1
+holdfast cluster init --host h1 $(addresses 1)
 units=(holdfast)
 if [ "$layout" != single ]; then
     units+=(holdfast-h2 holdfast-h3)
     holdfast host run --config /var/lib/holdfast/config.yaml &
     timeout 300 sh -c 'until holdfast host list; do sleep 1; done'
-    join h2 --address $subnet.2
-    join h3 --address $subnet.3 --kind $third
+    join h2 $(addresses 2)
+    join h3 $(addresses 3) --kind $third
     kill $!
     wait
     echo "capacity: {cpus: 4}" >>/var/lib/holdfast-h2/config.yaml
@@ -90,6 +122,12 @@ if [ "$layout" != single ]; then
 fi
 configure /var/lib/holdfast
 echo "capacity: {cpus: 4}" >>/var/lib/holdfast/config.yaml
+
+if [ "$layout" = separate ]; then
+    units=(holdfast)
+    set_apart h1 /var/lib/holdfast
+    for name in h2 h3; do set_apart $name /var/lib/holdfast-$name; done
+fi
 
 # At their usual priority, three daemons on one slow CPU keep QEMU from starting in time.
 for unit in "${units[@]}"; do

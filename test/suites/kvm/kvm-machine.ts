@@ -4,6 +4,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import {
+  copyFileSync,
   existsSync,
   mkdirSync,
   mkdtempSync,
@@ -21,7 +22,7 @@ import { createClock } from '../../../src/platform/clock.ts';
 import { probeAccelerator } from '../../../src/qemu/accelerator.ts';
 import type { VmReply } from '../../../src/schema/vm/vm.ts';
 import type { Ran } from '../../e2e/support/real-cluster.ts';
-import { execute, Machine } from '../package/support/machine.ts';
+import { execute, here, Machine } from '../package/support/machine.ts';
 
 const qemu = 'qemu-system-x86_64';
 const build = join(import.meta.dirname, '../../../build');
@@ -54,9 +55,18 @@ async function freePort(): Promise<number> {
   return port;
 }
 
+/** What a machine has as one of several. */
+interface Slot {
+  readonly hostName: string;
+  /** The network namespace of its QEMU. */
+  readonly namespace: string;
+  /** QEMU's options for more cards and drives. */
+  readonly hardware: readonly string[];
+}
+
 export class KvmMachine extends Machine {
   readonly #folder = mkdtempSync(join(tmpdir(), 'holdfast-test-'));
-  /** The API of h1. */
+  /** The API of h1, or of the host of its slot. */
   readonly api: ApiClient = createClient([this.#file('api')], { questionTimeoutMs: 60_000 });
   isEmulated = true;
   /** QEMU's options for devices behind an IOMMU, which the machine then has from its next boot on. */
@@ -64,6 +74,18 @@ export class KvmMachine extends Machine {
   #qemu: ChildProcess | null = null;
   #swtpm: ChildProcess | null = null;
   #port = 0;
+  readonly #slot: Slot | undefined;
+
+  constructor(slot?: Slot) {
+    super();
+    this.#slot = slot;
+  }
+
+  /** The program and its arguments, to run where QEMU forwards the port of sshd. */
+  #command(program: string, args: string[]): [string, string[]] {
+    if (this.#slot === undefined) return [program, args];
+    return ['ip', ['netns', 'exec', this.#slot.namespace, program, ...args]];
+  }
 
   #file(name: string): string {
     return join(this.#folder, name);
@@ -71,7 +93,7 @@ export class KvmMachine extends Machine {
 
   /** install.sh describes the layouts. */
   async install(
-    layout: 'shared' | 'switched' | 'single' | 'devices' | 'managed' = 'shared',
+    layout: 'shared' | 'switched' | 'single' | 'devices' | 'managed' | 'separate' = 'shared',
   ): Promise<void> {
     this.isEmulated = !(await canNestKvm());
     // The daemon's own test would reject a KVM as slow as the emulated one.
@@ -86,6 +108,18 @@ export class KvmMachine extends Machine {
       ...script,
     );
     if (status !== 0) throw new Error(`the machine's disk cannot be built:\n${out}${err}`);
+  }
+
+  /** Takes a copy of the disk of a machine that has not booted yet. */
+  async installLike(other: KvmMachine): Promise<void> {
+    this.isEmulated = other.isEmulated;
+    copyFileSync(other.#file('key'), this.#file('key'));
+    await here.sh(`cp --sparse=always ${other.#file('disk')} ${this.#file('disk')}`);
+  }
+
+  /** The image that disk.sh has made of a folder in /srv/drives. */
+  driveImage(name: string): string {
+    return this.#file(`${name}.drive`);
   }
 
   /** Gives the machine a TPM and an empty second drive, /dev/vdb, from its next boot on. Returns the drive's file. */
@@ -120,24 +154,28 @@ export class KvmMachine extends Machine {
     const options = `-machine q35 ${processor} -m 4G -nodefaults -display none -no-reboot
       -serial file:console -drive file=disk,format=raw,if=virtio,cache=unsafe -device virtio-rng-pci
       -nic user,model=virtio-net-pci,restrict=on,hostfwd=tcp:127.0.0.1:${this.#port}-10.0.2.15:22${await this.#extraHardware()}`;
+    const line = [kernelLine];
+    if (this.passable.length > 0) line.push('intel_iommu=on iommu=pt');
+    if (this.#slot) line.push(`systemd.hostname=${this.#slot.hostName}`);
     const kernel = [
       '-kernel',
       `${root}/vmlinuz`,
       '-initrd',
       `${root}/initrd.img`,
       '-append',
-      this.passable.length > 0 ? `${kernelLine} intel_iommu=on iommu=pt` : kernelLine,
+      line.join(' '),
     ];
     // The IOMMU must come before the other devices.
     const passable = this.passable.length > 0 ? [...iommu.split(' '), ...this.passable] : [];
-    this.#qemu = spawn(qemu, [...passable, ...options.split(/\s+/), ...kernel], {
+    const all = [...passable, ...options.split(/\s+/), ...(this.#slot?.hardware ?? []), ...kernel];
+    this.#qemu = spawn(...this.#command(qemu, all), {
       cwd: this.#folder,
       stdio: ['ignore', 'ignore', 'inherit'],
     });
     await this.until('sshd has started', async () => /Started.*ssh\.service/.test(this.console()));
     // One connection for all commands and for the API, because a key exchange takes seconds. It ends with the machine.
     const forward = ['-L', `${this.#file('api')}:/run/holdfast/api.sock`];
-    spawn('ssh', ['-M', '-N', ...forward, ...this.#login()], { stdio: 'ignore' });
+    spawn(...this.#command('ssh', ['-M', '-N', ...forward, ...this.#login()]), { stdio: 'ignore' });
     await this.until('root has logged in', async () => existsSync(this.#file('ssh')));
   }
 
@@ -149,7 +187,8 @@ export class KvmMachine extends Machine {
   }
 
   run(script: string): Promise<Ran> {
-    return execute('ssh', '-n', ...this.#login(), `set -e; ${script}`);
+    const [program, args] = this.#command('ssh', ['-n', ...this.#login(), `set -e; ${script}`]);
+    return execute(program, ...args);
   }
 
   /** Tries again if emulated hosts have missed the daemon's limit on a request. A failed creation leaves no VM. */
