@@ -99,7 +99,9 @@ it('boots three machines on one switch', async () => {
 it('passes healthy hosts in all harmless steps, on KVM', async () => {
   const report = await qualify('healthy', {});
   expect(report).toMatchObject({ outcome: 'passed', findings: baseline });
-  expect(stepsThatPassed(report)).toEqual(stepNames.filter((step) => steps[step].level === 'harmless'));
+  expect(stepsThatPassed(report)).toEqual(
+    stepNames.filter((step) => steps[step].level === 'harmless'),
+  );
   expect(report.guests).toMatchObject(all.map((host) => ({ host, accelerator: 'kvm' })));
   expect(report.migrations.map(({ to }) => to)).toEqual([2, 3, 1]);
   expect(report.networks).toMatchObject([0, 20, 30].map((vlan) => ({ vlan, reached: all })));
@@ -107,7 +109,11 @@ it('passes healthy hosts in all harmless steps, on KVM', async () => {
     [storageMtu, 1500].flatMap((mtu) => Array(6).fill(mtu)),
   );
   expect(report.devices.filter(({ device }) => device > 1).flatMap(({ drives }) => drives)).toEqual(
-    Array(6).fill({ model: 'QEMU NVMe Ctrl', firmware: expect.any(String), writeCache: 'write back' }),
+    Array(6).fill({
+      model: 'QEMU NVMe Ctrl',
+      firmware: expect.any(String),
+      writeCache: 'write back',
+    }),
   );
   await expectNothingLeft();
 });
@@ -148,7 +154,9 @@ it('passes a load and a drill of each host, and leaves nothing behind', async ()
   expect(stepsThatPassed(report)).toEqual(['guests', 'load', 'drills']);
   expect(report.load?.writes).toBeGreaterThan(0);
   expect(report.leases?.marginMs).toBeGreaterThan(0);
-  expect(report.failovers).toMatchObject(all.map((host) => ({ host, runsAfterMs: expect.any(Number) })));
+  expect(report.failovers).toMatchObject(
+    all.map((host) => ({ host, runsAfterMs: expect.any(Number) })),
+  );
   await expectNothingLeft();
 });
 
