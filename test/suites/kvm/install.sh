@@ -125,6 +125,9 @@ echo "capacity: {cpus: 4}" >>/var/lib/holdfast/config.yaml
 
 if [ "$layout" = separate ]; then
     units=(holdfast)
+    # So that the main devices are equally fast, however busy the emulators are.
+    printf '[Service]\nIOReadBandwidthMax=/dev/vda 30M\nIOWriteBandwidthMax=/dev/vda 30M\n' |
+        install -D -m 644 /dev/stdin /etc/systemd/system/holdfast.service.d/bandwidth.conf
     set_apart h1 /var/lib/holdfast
     for name in h2 h3; do set_apart $name /var/lib/holdfast-$name; done
 fi

@@ -19,11 +19,12 @@ const networks = [
   { name: 'trunk', mtu: 1500 },
 ];
 
-/** nbdkit's cache stands for that of the drive, and is lost with the process. With `unsafe`, a flush does not empty it. */
+/** nbdkit's cache stands for that of the drive, and is lost with the process. With `unsafe`, a flush does not empty it.
+ * Without the delays, a drive's speed would be that of the emulator, which varies by more than a qualification allows. */
 const behaviours = {
-  honest: 'cache=writeback',
+  honest: 'cache=writeback delay-write=6ms',
   slow: 'cache=writeback delay-write=400ms',
-  lying: 'cache=unsafe',
+  lying: 'cache=unsafe delay-write=6ms',
 };
 type Behaviour = keyof typeof behaviours;
 type Bay = 'a' | 'b';
@@ -52,7 +53,7 @@ class Drive {
     for (const file of [socket, ready]) rmSync(file, { force: true });
     // The image stands for the medium, so `fua` keeps flushes from this machine's drive, whose speed varies.
     const options = `--exit-with-parent --unix ${socket} --pidfile ${ready} --filter=delay --filter=cache --filter=fua
-      file ${this.image} fuamode=discard ${behaviours[this.behaviour]}`;
+      file ${this.image} fuamode=discard delay-read=40ms ${behaviours[this.behaviour]}`;
     this.#nbdkit = spawn('nbdkit', options.split(/\s+/), { stdio: 'inherit' });
     while (!existsSync(ready)) {
       if (this.#nbdkit.exitCode !== null) throw new Error('nbdkit has ended');
