@@ -168,12 +168,16 @@ it('passes a load and a drill of each host, and leaves nothing behind', async ()
 });
 
 it('names a drive that lies about flushes, and not the honest one beside it', async () => {
-  await h3.makeDrive('b', 'lying');
   let isCut = false;
   const report = await qualify('lying-drive', { pullPower: 'h3' }, async (waitsFor) => {
     if (waitsFor === 'return' && !h3.machine.isOn) await h3.powerOn();
     if (waitsFor !== 'cut' || isCut) return;
     isCut = true;
+    // Only now, because a run waits long for a drive that has lost the whole test file.
+    await h3.makeDrive('b', 'lying');
+    const writtenAt = () => h3.machine.sh('stat --format %y /mnt/data-b/qualify-*');
+    const times = new Set<string>();
+    await h3.machine.until('it has lied', async () => times.add(await writtenAt()).size > 3);
     await h3.cutPower();
   });
   const findings = [{ code: 'writes-lost', hosts: [3], device: 3 }];
