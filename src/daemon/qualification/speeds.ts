@@ -20,7 +20,7 @@ const patternMs = 700;
 async function timesOf(most: number, work: (index: number) => Promise<unknown>): Promise<number[]> {
   const timesMs: number[] = [];
   const endMs = performance.now() + patternMs;
-  while (timesMs.length < 3 || (timesMs.length < most && performance.now() < endMs)) {
+  while (timesMs.length < 5 || (timesMs.length < most && performance.now() < endMs)) {
     const beganMs = performance.now();
     await work(timesMs.length);
     timesMs.push(performance.now() - beganMs);

@@ -15,6 +15,8 @@ export async function measureAgain<Item>(
     run.progress('measuring the slowest again', 0.9);
     const dueMs = clock.now() + apartMs;
     await run.until(apartMs, () => clock.now() >= dueMs);
-    for (const item of suspects()) await measure(item).catch(() => run.assertWanted());
+    // What is truly slow may hold up the one that is measured after it.
+    for (const item of round % 2 === 0 ? suspects().toReversed() : suspects())
+      await measure(item).catch(() => run.assertWanted());
   }
 }

@@ -6,7 +6,17 @@ import type { HostInfo } from '../../replies.ts';
 import type { Description } from '../messages.ts';
 import { type Member, numbersOf, type Run } from '../run.ts';
 
+/** A daemon that has just started is still opening its devices. */
+const openingMs = 5000;
+
 export async function takeInventory(run: Run): Promise<void> {
+  await run.until(openingMs, () =>
+    run.context.storage
+      .hosts()
+      .every(
+        ({ reachable, devices }) => !reachable || devices.every(({ problem }) => problem === null),
+      ),
+  );
   // h10 comes after h9.
   const keyOf = ({ name }: HostInfo): string => name.replace(/\d+/g, (it) => it.padStart(20, '0'));
   const hosts = run.context.hosts().toSorted((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1));

@@ -19,6 +19,8 @@ const silentAfterMs = 3000;
 const quickestBootMs = 2000;
 /** For a drive that is unlocked or mounted after the daemon's start. */
 const mountMs = 120_000;
+/** By then the leader has heard which devices the host has now. */
+const newsMs = 15_000;
 
 interface Ledger extends Tested {
   order: PowerOrder;
@@ -168,6 +170,11 @@ async function check(run: Run, host: Member, ledger: Ledger): Promise<PowerCheck
   const { clock, storage, timings } = run.context;
   let result = null as PowerCheck | null;
   let problem: unknown = 'Its test file is gone. Another device may be in its place.';
+  const isSame = (): boolean =>
+    storage
+      .hosts()
+      .flatMap(({ reachable, devices }) => (reachable ? devices : []))
+      .some((it) => it.store === ledger.tested.store && it.problem === null);
   let upSinceMs = clock.now();
   const hasAnswered = await run.until(qualificationLimits.returnMs, async () => {
     result = await run.ask(host, 'qualify.check', ledger.order).catch((error: unknown) => {
@@ -176,14 +183,11 @@ async function check(run: Run, host: Member, ledger: Ledger): Promise<PowerCheck
       return null;
     });
     const isRead = result !== null && result.lostWrites !== null;
-    return isRead || clock.now() - upSinceMs > stretched(mountMs, timings);
+    const patienceMs = result !== null && isSame() ? newsMs : mountMs;
+    return isRead || clock.now() - upSinceMs > stretched(patienceMs, timings);
   });
-  const isSame = storage
-    .hosts()
-    .flatMap(({ reachable, devices }) => (reachable ? devices : []))
-    .some((it) => it.store === ledger.tested.store && it.problem === null);
   if (!hasAnswered) run.skip(`${titleOf(ledger.device)} was not checked: its host has gone again`);
-  else if (result !== null && (result.lostWrites !== null || isSame)) return result;
+  else if (result !== null && (result.lostWrites !== null || isSame())) return result;
   else await recordUnread(run, ledger, problem);
   return null;
 }
