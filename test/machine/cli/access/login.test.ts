@@ -99,6 +99,8 @@ it("reaches an import's disks through HTTPS", async () => {
   const done = new Promise<void>((resolve) => (finish = resolve));
   const work = { vm: id, disks: [{ name: 'disk0', socket }], done, finish, abort() {} };
   Object.assign(manager, { importVm: async () => ({ ...work, writtenBytes: () => 0 }) });
+  // Otherwise the wait for `done` would simulate twenty minutes, and block the server meanwhile.
+  manager.tasks.during = (waited) => waited;
   registerRemote(url, { ca, token: await tokenOf('operator') });
   const created = await importVm(
     url,
