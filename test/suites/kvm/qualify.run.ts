@@ -34,7 +34,7 @@ const baseline = [
 }));
 
 const privateWords = new RegExp(
-  String.raw`\b(h[123]|br0|eth\d|nvme\d\w*)\b|10\.9\.\d|10\.0\.2\.15|52:54:|/(mnt|var|run|dev)/|data-[ab]\b|${serialPrefix}`,
+  String.raw`\b(h[123]|br0|eth\d|sda|nvme\d\w*)\b|10\.9\.\d|10\.0\.2\.15|52:54:|/(mnt|var|run|dev)/|data-[ab]\b|${serialPrefix}`,
 );
 
 const untilReady = () =>
@@ -47,12 +47,6 @@ const untilReady = () =>
         Boolean(capabilities?.machineTypes.length),
     ),
   );
-
-/** A handshake between emulated machines takes from 4 to over 30 ms, so their links are truly slow in some runs. */
-function withoutEmulatorDelays(report: QualificationReport): QualificationReport {
-  if (!h1.machine.isEmulated) return report;
-  return { ...report, findings: report.findings.filter(({ code }) => code !== 'link-slow') };
-}
 
 /** `attend` does what the run asks of the user. */
 async function qualify(
@@ -69,7 +63,7 @@ async function qualify(
     );
     writeFileSync(join(replies, `${name}.json`), `${JSON.stringify(reply, null, 2)}\n`);
     expect(JSON.stringify(reply.report)).not.toMatch(privateWords);
-    if (reply.report.outcome !== 'running') return withoutEmulatorDelays(reply.report);
+    if (reply.report.outcome !== 'running') return reply.report;
     await attend?.(reply.waitsFor);
   }
 }
@@ -115,11 +109,9 @@ it('passes healthy hosts in all harmless steps, on KVM', async () => {
     [storageMtu, 1500].flatMap((mtu) => Array(6).fill(mtu)),
   );
   expect(report.devices.filter(({ device }) => device > 1).flatMap(({ drives }) => drives)).toEqual(
-    Array(6).fill({
-      model: 'QEMU NVMe Ctrl',
-      firmware: expect.any(String),
-      writeCache: 'write back',
-    }),
+    all
+      .flatMap(() => ['QEMU HARDDISK', 'QEMU NVMe Ctrl'])
+      .map((model) => ({ model, firmware: expect.any(String), writeCache: 'write back' })),
   );
   await expectNothingLeft();
   expect(report).toMatchObject({ outcome: 'passed', findings: baseline });

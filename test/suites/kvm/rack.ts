@@ -19,41 +19,45 @@ const networks = [
   { name: 'trunk', mtu: 1500 },
 ];
 
-/** nbdkit's cache stands for that of the drive, and is lost with the process. With `unsafe`, a flush does not empty it.
- * Without the delays, a drive's speed would be that of the emulator, which varies by more than a qualification allows. */
-const behaviours = {
-  honest: 'cache=writeback delay-write=6ms',
-  slow: 'cache=writeback delay-write=400ms',
-  lying: 'cache=unsafe delay-write=6ms',
+/** nbdkit's cache stands for that of the drive, and is lost with the process. A flush empties it, unless it is `unsafe`.
+ * QEMU's NVMe drive ignores FUA, so with `writeback` it would lose the last commit of the file system. */
+const bays = {
+  a: { device: '-device virtio-scsi-pci -device scsi-hd,rotation_rate=1', cache: 'writeback' },
+  b: { device: '-device nvme', cache: 'writethrough' },
 };
-type Behaviour = keyof typeof behaviours;
-type Bay = 'a' | 'b';
+type Bay = keyof typeof bays;
+type Behaviour = 'honest' | 'slow' | 'lying';
 
 class Drive {
   readonly name: string;
   readonly image: string;
   behaviour: Behaviour = 'honest';
   #nbdkit: ChildProcess | null = null;
+  readonly #bay: (typeof bays)[Bay];
 
-  constructor(folder: string, name: string) {
-    this.name = name;
-    this.image = join(folder, name);
+  constructor(folder: string, host: string, bay: Bay) {
+    this.name = `${host}-${bay}`;
+    this.image = join(folder, this.name);
+    this.#bay = bays[bay];
   }
 
   get hardware(): string[] {
     const server = `server.type=unix,server.path=${this.image}.sock,reconnect-delay=60`;
     return [
       ...['-blockdev', `driver=nbd,node-name=${this.name},${server}`],
-      ...['-device', `nvme,drive=${this.name},serial=${serialPrefix}${this.name}`],
+      ...`${this.#bay.device},drive=${this.name},serial=${serialPrefix}${this.name}`.split(' '),
     ];
   }
 
   async powerOn(): Promise<void> {
     const [socket, ready] = [`${this.image}.sock`, `${this.image}.pid`];
     for (const file of [socket, ready]) rmSync(file, { force: true });
+    const cache = this.behaviour === 'lying' ? 'unsafe' : this.#bay.cache;
+    // Without delays, a drive's speed would be that of the emulator, which varies by more than a qualification allows.
+    const delays = `delay-read=40ms delay-write=${this.behaviour === 'slow' ? 400 : 6}ms`;
     // The image stands for the medium, so `fua` keeps flushes from this machine's drive, whose speed varies.
     const options = `--exit-with-parent --unix ${socket} --pidfile ${ready} --filter=delay --filter=cache --filter=fua
-      file ${this.image} fuamode=discard delay-read=40ms ${behaviours[this.behaviour]}`;
+      file ${this.image} fuamode=discard cache=${cache} ${delays}`;
     this.#nbdkit = spawn('nbdkit', options.split(/\s+/), { stdio: 'inherit' });
     while (!existsSync(ready)) {
       if (this.#nbdkit.exitCode !== null) throw new Error('nbdkit has ended');
@@ -74,7 +78,7 @@ class Server {
   constructor(folder: string, number: number) {
     const name = `h${number}`;
     this.name = name;
-    this.drives = { a: new Drive(folder, `${name}-a`), b: new Drive(folder, `${name}-b`) };
+    this.drives = { a: new Drive(folder, name, 'a'), b: new Drive(folder, name, 'b') };
     // Without `vnet_hdr=off`, TCP would cross the switch unsegmented, whatever the MTU of a port.
     const cards = networks.flatMap(({ name: id }, index) => [
       ...['-netdev', `tap,id=${id},ifname=${id}-${name},script=no,downscript=no,vnet_hdr=off`],

@@ -2,6 +2,9 @@
 //
 // A round is one numbered block in each of 16 lanes, and a flush. Round N + 1024 overwrites round N. The first block of the
 // file is the idle mark, which is written when the rounds have ended while the machine still runs.
+//
+// Each round also appends a few bytes, so that its flush commits the file system's journal. That ends with a FUA write, which
+// some drives ignore although they honour flushes. Overwrites alone would never show it.
 
 import { asHoldfastError, HoldfastError } from '../../../model/errors.ts';
 import { KeyedMutex } from '../../../model/primitives/mutex.ts';
@@ -15,6 +18,8 @@ const blockBytes = 4096;
 const lanes = Array.from({ length: 16 }, (_, lane) => lane);
 const lapRounds = 1024;
 const markLane = lanes.length;
+const tailBytes = 8;
+const writesPerRound = lanes.length + 1;
 const idleAfterMs = 1000;
 
 interface Writer {
@@ -28,8 +33,19 @@ interface Writer {
   failure: unknown;
 }
 
-const offsetOf = (round: number, lane: number): number =>
-  (1 + lane * lapRounds + (round % lapRounds)) * blockBytes;
+type Write = readonly [offset: number, bytes: Uint8Array];
+
+function writesOf(salt: number, round: number): Write[] {
+  const startOf = (lane: number): number => (1 + lane * lapRounds) * blockBytes;
+  const inLane = (round % lapRounds) * blockBytes;
+  const tail = blockOf(salt, round, 0).subarray(0, tailBytes);
+  return [
+    ...lanes.map((lane): Write => [startOf(lane) + inLane, blockOf(salt, round, lane)]),
+    [startOf(lanes.length) + round * tailBytes, tail],
+  ];
+}
+
+const idleMark = (salt: number, rounds: number): Write => [0, blockOf(salt, rounds, markLane)];
 
 function blockOf(salt: number, round: number, lane: number): Uint8Array {
   const words = new Int32Array(blockBytes / 4);
@@ -70,9 +86,7 @@ export class PowerFiles {
       if (round < writer.rounds) return true; // a late repetition must not overwrite a later lap
       writer.idle?.cancel();
       try {
-        await Promise.all(
-          lanes.map((lane) => file.write(offsetOf(round, lane), blockOf(salt, round, lane))),
-        );
+        await Promise.all(writesOf(salt, round).map((write) => file.write(...write)));
         await file.sync();
       } catch (error) {
         writer.failure = error;
@@ -88,19 +102,20 @@ export class PowerFiles {
   /** The round that was under way may have overwritten the oldest one, so that is left out. */
   async check({ run, device, salt, rounds }: PowerOrder): Promise<PowerCheck> {
     const first = Math.max(0, rounds + 1 - lapRounds);
-    const checkedWrites = (rounds - first) * lanes.length;
+    const checkedWrites = (rounds - first) * writesPerRound;
     const file = await this.#tests.openFile(run, device, false);
     if (file === null) return { lostWrites: null, checkedWrites, wasIdle: false };
-    const has = async (offset: number, round: number, lane: number): Promise<boolean> =>
-      isSameBytes(await file.read(offset, blockBytes), blockOf(salt, round, lane));
+    const has = async ([offset, bytes]: Write): Promise<boolean> =>
+      isSameBytes(await file.read(offset, bytes.length), bytes);
     try {
       let lostWrites = 0;
       for (let round = first; round < rounds; round++) {
-        const found = await Promise.all(lanes.map((it) => has(offsetOf(round, it), round, it)));
+        const found = await Promise.all(writesOf(salt, round).map(has));
         lostWrites += found.filter((isThere) => !isThere).length;
       }
       // The last acknowledgement may not have reached the leader.
-      const wasIdle = (await has(0, rounds, markLane)) || (await has(0, rounds + 1, markLane));
+      const wasIdle =
+        (await has(idleMark(salt, rounds))) || (await has(idleMark(salt, rounds + 1)));
       return { lostWrites, checkedWrites, wasIdle };
     } finally {
       await file.close();
@@ -139,7 +154,7 @@ export class PowerFiles {
       const writer = this.#writers.get(device);
       if (writer === undefined) return;
       try {
-        await writer.file.write(0, blockOf(writer.salt, writer.rounds, markLane));
+        await writer.file.write(...idleMark(writer.salt, writer.rounds));
         await writer.file.sync();
       } catch (error) {
         writer.failure ??= error;

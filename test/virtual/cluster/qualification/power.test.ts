@@ -62,7 +62,7 @@ describe('an honest drive', () => {
     disk.slowerByMs = 2;
     const result = await test(async (id) => {
       await cluster.until(() => disk.writtenBytes > 66 * 2 ** 20, 10_000);
-      await cluster.until(() => disk.files.get(`qualify-${id}`)?.changes.length === 16, 100, 1);
+      await cluster.until(() => disk.files.get(`qualify-${id}`)?.changes.length === 17, 100, 1);
       await cut();
     });
     expect(result).toEqual(['passed 1,1']);
@@ -195,6 +195,20 @@ describe('a drive that lies', () => {
     await accept('main');
     await cluster.run(1000);
     expect(warned()).toEqual(['', '']);
+  });
+
+  it('is named if it keeps overwrites, and loses the last commits of its file system', async () => {
+    const { cluster, nvme, test, cut } = await rack();
+    const { disk } = nvme;
+    disk.slowerByMs = 2;
+    const result = await test(async (id) => {
+      const content = () => disk.files.get(`qualify-${id}`)!.content;
+      await cluster.until(() => disk.writtenBytes > 66 * 2 ** 20, 10_000);
+      const committed = content().sizeBytes;
+      await cluster.run(20);
+      await cut(() => content().resize(committed));
+    });
+    expect(result).toEqual(['failed 1,1', 'writes-lost 2/2']);
   });
 
   it('is named if it has lost the whole file', async () => {
