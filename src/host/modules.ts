@@ -227,6 +227,7 @@ export function createModules(
     addressesOf: (name) => members.list().find((it) => it.name === name),
     guestContacts: () => networkProbes?.contacts() ?? [],
     probeAlso: (wanted) => networkProbes?.also(wanted) ?? false,
+    networksPassingTo: async (host, all) => (await networkProbes?.passingTo(host, all)) ?? [],
     hasTwoNetworks: () => members.list().some(hasTwoNetworks),
     installationOf(name) {
       const member = members.list().find((it) => it.name === name);

@@ -88,6 +88,10 @@ export interface HostContext extends Ports, Lifetime {
   readonly guestContacts: () => readonly GuestContact[];
   /** Probes these networks too, for a while. False if this host makes no probes. */
   readonly probeAlso: (networks: readonly GuestNetwork[]) => boolean;
+  readonly networksPassingTo: (
+    host: HostId,
+    networks: readonly GuestNetwork[],
+  ) => Promise<readonly GuestNetwork[]>;
   /** Since when this host listens to the others. */
   readonly upSinceMs: () => number;
 }

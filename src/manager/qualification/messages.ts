@@ -76,6 +76,11 @@ export interface QualificationMessages {
   'qualify.uplinks': Message<null, readonly { bridge: string; vlans: readonly string[] }[]>;
   /** Probes these networks for a while, and returns where probes pass. Null: the host makes no probes. */
   'qualify.probe': Message<readonly GuestNetwork[], readonly GuestNetwork[] | null>;
+  /** Those of the probed networks whose frames pass to that host and back. */
+  'qualify.passing': Message<
+    { readonly to: HostId; readonly networks: readonly GuestNetwork[] },
+    readonly GuestNetwork[]
+  >;
   /** Watches the leases for a while, and returns the worst since the last request. Null: it was not watching. */
   'qualify.leases': Message<null, LeaseSample | null>;
   'qualify.boot': Message<null, string>;

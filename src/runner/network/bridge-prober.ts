@@ -3,7 +3,11 @@
 // a prober of its own.
 
 import type { HostId } from '../../model/ids.ts';
-import type { GuestContact, NetworkFault } from '../../model/network/guest-networks.ts';
+import type {
+  GuestContact,
+  GuestNetwork,
+  NetworkFault,
+} from '../../model/network/guest-networks.ts';
 import { isPrivateBridge } from '../../model/network/private-networks.ts';
 import { backoffMs } from '../../model/primitives/backoff.ts';
 import { append } from '../../model/primitives/multimap.ts';
@@ -110,6 +114,18 @@ export class BridgeProber {
     }
   }
 
+  /** Those of the networks on which one round trip to this host passes. It changes no verdict. */
+  async passingTo(host: HostId, networks: readonly GuestNetwork[]): Promise<GuestNetwork[]> {
+    const ready = this.#ready();
+    const own = networks.filter(
+      (it) => it.bridge === this.#bridge && it.mtu === this.#mtu && ready.has(it.vlan),
+    );
+    if (own.length === 0) return [];
+    const challenges = own.map(({ vlan }) => this.#challenge(vlan, false));
+    const trips = await this.#exchange(host, challenges);
+    return own.filter(({ vlan }) => trips.get(vlan)?.hasPassed);
+  }
+
   answer(from: HostId, challenges: readonly Challenge[]): Testimony[] {
     const { ports, clock } = this.#context;
     this.#absent.delete(from);
@@ -129,6 +145,11 @@ export class BridgeProber {
     });
   }
 
+  #challenge(vlan: number, isBroadcast: boolean): Challenge {
+    const id = this.#context.random.id();
+    return { vlan, sent: id.slice(0, 16), echo: id.slice(16), isBroadcast };
+  }
+
   #ready(): Map<number, Segment> {
     const vlans = new Set(this.#context.ports.vlansOf(this.#bridge));
     return new Map([...this.#segments].filter(([vlan]) => vlans.has(vlan)));
@@ -136,17 +157,15 @@ export class BridgeProber {
 
   /** Returns whether it has left a verdict open. */
   async #round(): Promise<boolean> {
-    const { clock, random } = this.#context;
+    const { clock } = this.#context;
     const due = [...this.#ready()].filter(([, segment]) => segment.isDue(clock.now()));
     const plan = new Map<HostId, Challenge[]>();
     const lone = due.map(([, segment]) => segment).filter(({ partner }) => partner === null);
     const count = lone.some(({ isInDoubt }) => isInDoubt) ? helpers.inDoubt : helpers.settled;
     const tried = lone.length === 0 ? [] : this.#nextHosts(count);
-    for (const [vlan, { partner, needsBroadcast: isBroadcast }] of due) {
-      for (const host of partner === null ? tried : [partner]) {
-        const id = random.id();
-        append(plan, host, { vlan, sent: id.slice(0, 16), echo: id.slice(16), isBroadcast });
-      }
+    for (const [vlan, { partner, needsBroadcast }] of due) {
+      for (const host of partner === null ? tried : [partner])
+        append(plan, host, this.#challenge(vlan, needsBroadcast));
     }
     const outcomes = await Promise.all([...plan].map((one) => this.#exchange(...one)));
     const stillReady = this.#ready();

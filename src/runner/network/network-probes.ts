@@ -90,6 +90,12 @@ export class NetworkProbes {
     return true;
   }
 
+  /** Those of the probed networks whose frames pass to this very host. The usual probes are content with any. */
+  async passingTo(host: HostId, networks: readonly GuestNetwork[]): Promise<GuestNetwork[]> {
+    const probers = [...this.#probers.values()].flatMap(({ all }) => all);
+    return (await Promise.all(probers.map((it) => it.passingTo(host, networks)))).flat();
+  }
+
   start(): void {
     const { clock, bridges, log } = this.#options;
     this.#timer = atTick(clock, this.#context.periodMs, () => this.start());

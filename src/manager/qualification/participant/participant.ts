@@ -52,6 +52,7 @@ export class Participant {
     serve('qualify.sink', () => null);
     serve('qualify.uplinks', () => this.#limited(this.#uplinks()), long);
     serve('qualify.probe', (all) => (context.probeAlso(all) ? context.guestContacts() : null));
+    serve('qualify.passing', ({ to, networks }) => context.networksPassingTo(to, networks), long);
     serve('qualify.leases', () => leases.take());
     serve('qualify.boot', () => tests.bootId);
     serve(

@@ -1,4 +1,4 @@
-// The step `networks`: each host must exchange small and large frames with another host on each network of guests. The frames
+// The step `networks`: each host must exchange small and large frames with the other hosts on each network of guests. The frames
 // are those of the daemons' usual probes, so they take no address and need no guest.
 
 import {
@@ -10,6 +10,7 @@ import {
 import { isPrivateBridge, isTestBridge } from '../../../model/network/private-networks.ts';
 import { vlanBounds, vlansText } from '../../../model/network/vlan-ranges.ts';
 import { append } from '../../../model/primitives/multimap.ts';
+import { mapInPool } from '../../../model/primitives/pool.ts';
 import { hostsText } from '../../../model/qualification/figures.ts';
 import { qualificationLimits } from '../../../model/qualification/steps.ts';
 import { counted } from '../../../model/text/counted.ts';
@@ -46,8 +47,17 @@ const faults = {
       `${it}: small frames of ${hosts} pass, but packets of ${mtu} bytes do not`,
     next: 'Give the bridge, its uplink and the switch port at least this MTU.',
   },
+  split: {
+    code: 'network-missing',
+    text: (it: string, hosts: string, mtu: number) =>
+      `${it}: the network is split. Packets of ${mtu} bytes from ${hosts} reach only some of the hosts`,
+    next: 'Check that the links between the switches carry this network, with this MTU.',
+  },
 } as const;
 type FaultName = keyof typeof faults;
+
+const keyOf = (host: Member, { bridge, vlan }: GuestNetwork, mtu?: number): string =>
+  `${host.number} ${bridge} ${vlan} ${mtu}`;
 
 export async function probeNetworks(run: Run): Promise<void> {
   const hosts = run.answering(run.fullHosts);
@@ -60,8 +70,6 @@ export async function probeNetworks(run: Run): Promise<void> {
     );
   const offers = new Map(run.context.hosts().map((it) => [it.name, it.capabilities]));
   const heard = new Set<string>();
-  const keyOf = (host: Member, { bridge, vlan }: GuestNetwork, mtu?: number): string =>
-    `${host.number} ${bridge} ${vlan} ${mtu}`;
   const hasBridge = (host: Member, it: Network): boolean =>
     offers.get(host.name)?.bridges.includes(it.bridge) === true ||
     offers.get(host.name)?.networkFaults?.some(({ bridge }) => bridge === it.bridge) === true;
@@ -84,8 +92,42 @@ export async function probeNetworks(run: Run): Promise<void> {
     run.progress(doing, Math.min(1, (clock.now() - beganMs) / limitMs));
     return (await Promise.all(hosts.map(listen))).every(Boolean);
   });
+  const isApart = await findSplits(run, hosts, networks, (host, it) => faultOf(host, it) === null);
   await Promise.allSettled(hosts.map((host) => run.ask(host, 'qualify.probe', [])));
-  report(run, hosts, networks, faultOf);
+  report(run, hosts, networks, (host, it) => (isApart(host, it) ? 'split' : faultOf(host, it)));
+}
+
+/** Hosts on one switch are each other's partners. So all that have a partner must also reach the first of them. */
+async function findSplits(
+  run: Run,
+  hosts: readonly Member[],
+  networks: readonly Network[],
+  hasPartner: (host: Member, network: Network) => boolean,
+): Promise<(host: Member, network: Network) => boolean> {
+  const unproven = new Map(hosts.map((host) => [host, new Map<Network, Member>()]));
+  for (const network of networks) {
+    const [first, ...others] = hosts.filter((host) => hasPartner(host, network));
+    // Two groups need four hosts.
+    if (first && others.length >= 3)
+      for (const host of others) unproven.get(host)?.set(network, first);
+  }
+  const prove = async ([host, targets]: [Member, Map<Network, Member>]): Promise<boolean> => {
+    await run.ask(host, 'qualify.probe', networks);
+    const attempts = [...new Set(targets.values())].map(async (target) => {
+      const open = networks.filter((it) => targets.get(it) === target);
+      const passing = await run.ask(host, 'qualify.passing', { to: target.name, networks: open });
+      const keys = new Set(passing.map((it) => keyOf(target, it, it.mtu)));
+      for (const [it, to] of targets) if (keys.has(keyOf(to, it, it.mtu))) targets.delete(it);
+    });
+    await Promise.all(attempts);
+    return targets.size === 0;
+  };
+  run.progress('looking for split networks', 1);
+  // A few at a time, or the first host would drop their frames.
+  await run.until(patienceMs, async () =>
+    (await mapInPool([...unproven], 8, prove)).every(Boolean),
+  );
+  return (host, network) => unproven.get(host)?.has(network) === true;
 }
 
 async function networksToProbe(run: Run, hosts: readonly Member[]): Promise<Network[]> {
@@ -154,8 +196,12 @@ function report(
     for (const fault of Object.keys(faults) as FaultName[]) {
       // Only some hosts may be meant to have a bridge.
       const isNamed = run.request.networks?.some((it) => it.bridge === network.bridge) === true;
-      const isDoubtful = fault === 'bridge' ? !isNamed : isUnused;
-      const group: Group = [fault, bridge, having(fault), fault === 'large' ? mtu : 0, isDoubtful];
+      // And each rack may have its own VLAN of one number, if no guest uses it.
+      const isDoubtful = { bridge: !isNamed, small: isUnused, large: isUnused, split: isGuessed }[
+        fault
+      ];
+      const size = fault === 'large' || fault === 'split' ? mtu : 0;
+      const group: Group = [fault, bridge, having(fault), size, isDoubtful];
       if (having(fault).length > 0) append(groups, JSON.stringify(group), vlan);
     }
   }

@@ -24,6 +24,8 @@ export class VirtualHardware {
   readonly lyingDevices = new Set<string>();
   /** The VLANs that its switch port does not carry. */
   readonly missingVlans = new Set<number>();
+  /** The VLANs that its switch does not pass to other switches. Machines that have the same set share a switch. */
+  localVlans: ReadonlySet<number> = new Set();
   /** What `doctor` finds, besides some checks that pass. */
   readonly findings: DoctorFinding[] = [];
   compressedBytesPerSecond = 90e6;
@@ -107,7 +109,9 @@ export class VirtualHardware {
         const other = this.#world.machine(to).hardware;
         const passes = (it: VirtualHardware) =>
           it.#carries(frame.mtu) && !it.missingVlans.has(frame.vlan);
-        if (other instanceof VirtualHardware && passes(this) && passes(other))
+        if (!(other instanceof VirtualHardware && passes(this) && passes(other))) return;
+        const switches = new Set([this.localVlans, other.localVlans]);
+        if (switches.size === 1 || ![...switches].some((it) => it.has(frame.vlan)))
           append(other.#frames, bridge, frame);
       },
       receive: (bridge) => ({

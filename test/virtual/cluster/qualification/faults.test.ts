@@ -85,6 +85,25 @@ it('finds a missing VLAN that only the uplinks name', async () => {
   expect(result.report.networks.map(({ vlan }) => vlan)).toEqual([0, 20, 30]);
 });
 
+it('finds a VLAN that is missing between two switches, beside one that a port lacks', async () => {
+  const { hardware, qualify } = await qualifiable({ hosts: 5 });
+  const localVlans = new Set([30]);
+  for (const number of [3, 5]) Object.assign(hardware(number), { localVlans });
+  hardware(1).missingVlans.add(20);
+  const result = await qualify({
+    only: ['networks'],
+    networks: [...networks, { bridge: 'br0', vlan: 20 }],
+  });
+  expect(result.report).toMatchObject({
+    outcome: 'failed',
+    findings: [
+      { text: 'Bridge 1, VLAN 20: frames of host 1 reach no other host.' },
+      { hosts: [3, 5], text: expect.stringContaining('VLAN 30: the network is split') },
+    ],
+  });
+  expect(result.report.networks.map(({ missing }) => missing)).toEqual([[], [1], [3, 5]]);
+});
+
 it('reports a test guest that has stopped between its steps', async () => {
   const { cluster, host, begin, until, end } = await qualifiable();
   const id = await begin({ only: ['migration', 'snapshot'] });
