@@ -84,6 +84,9 @@ const isSlow: Fault = {
   },
 };
 
+/** A link that was just repaired answers before the daemons use it again. */
+const recoveryMs = 15_000;
+
 const titles = { storage: 'storage network', ha: 'HA network' } as const;
 
 export async function measureLinks(run: Run): Promise<void> {
@@ -125,7 +128,13 @@ async function measureNetwork(
     progress(`MTU from ${link.sender.name} to ${link.receiver.name}`, index / all.length / 2);
     return measurePath(run, link).then(() => void asked.push(link), unmeasured(link));
   });
-  const whole = report(run, isDown, report(run, dropsLargePackets, asked, all), all);
+  const passing = report(run, dropsLargePackets, asked, all);
+  await run.until(recoveryMs, async () => {
+    const idle = passing.filter(({ isUp, row }) => !isUp && row.roundTripMs !== null);
+    await mapInPool(idle, 8, (link) => measurePath(run, link).catch(unmeasured(link)));
+    return idle.every(({ isUp }) => isUp);
+  });
+  const whole = report(run, isDown, passing, all);
   if (whole.some(({ row }) => row.pathMtu === null))
     run.skip(
       'A link without a largest packet in the report answers no ping, so its MTU is untested. Allow pings between the hosts, and install `ping`',

@@ -74,6 +74,15 @@ it.each(Object.entries(faults))('reports %s, and nothing else', async (_, [plant
   expect([result.report.outcome, ...findingsOf(result)]).toEqual(expected);
 });
 
+it('does not report a link that was repaired just before the run', async () => {
+  const { cluster, qualify } = await qualifiable();
+  cluster.world.isolate('storage', 'host-3');
+  await cluster.run(20_000);
+  cluster.world.heal('storage');
+  const result = await qualify({ only: ['links'] });
+  expect([result.report.outcome, ...findingsOf(result)]).toEqual(['passed']);
+});
+
 it('finds a missing VLAN that only the uplinks name', async () => {
   const { cluster, host, hardware, qualify } = await qualifiable();
   new VirtualHostNetwork(host(2).virtual, cluster.world).kept.br0.vlans = ['20', '30'];
