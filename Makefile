@@ -120,6 +120,10 @@ test-files: packages-files build/file-disks/built
 build/file-disks/built: test/suites/files/disks.sh | packages-files
 	@$< $(@D)
 
+test-card-names: build/card-names/bookworm/disk.raw build/card-names/trixie/disk.raw
+build/card-names/%/disk.raw: test/suites/card-names/guest.sh | packages-debian
+	@$< $* $(@D)
+
 test-kvm: packages-kvm package
 	@test/suites/kvm/debian-root.sh
 	@REPORTER=verbose $(SANDBOX) $(NODE) $(VITEST) --project kvm --bail 1 $(ARGS)

@@ -271,6 +271,14 @@ export default defineConfig({
         },
       },
       { test: { name: 'damage', include: ['test/suites/damage/*.run.ts'], ...patient } },
+      {
+        test: {
+          name: 'card-names',
+          include: ['test/suites/card-names/*.run.ts'],
+          testTimeout: 30 * MINUTE_MS,
+          hookTimeout: 2 * MINUTE_MS,
+        },
+      },
       { test: { name: 'crash', include: ['test/suites/crash/*.run.ts'] } },
       {
         test: {

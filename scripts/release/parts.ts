@@ -212,6 +212,7 @@ export function partsFrom(seed: number): readonly Part[] {
       make: ['test-long-virtual', 'SEEDS=20'],
       paths: [...core, 'scenarios/', 'test/virtual/', 'test/support/'],
     },
+    suite('card-names', ['src/qemu/devices/', 'src/qemu/hotplug/', 'src/import/']),
     suite('postgres', [...store, 'src/manager/maintenance/', 'guest/debian/']),
     suite('package', [...packaging, ...formats, ...hostNetworks, 'src/manager/update/']),
     fileOf('kvm', 'kvm', [...guests, 'packaging/']),

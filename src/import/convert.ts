@@ -9,6 +9,7 @@ import { maxNics, type NicModel, nicModels } from '../model/vm/nic.ts';
 import { type StoredSettings, storedSettings } from '../model/vm/settings/values.ts';
 import type { BootDevice } from '../model/vm/vm.ts';
 import type { NeededFile, NetworkUse, Omission } from '../schema/vm/conversion.ts';
+import { keptNames } from './card-names.ts';
 import { cpuOf, type Destination } from './cpu.ts';
 import { type ConvertedDisk, type DriveOptions, Drives } from './drives.ts';
 import {
@@ -52,6 +53,7 @@ type ConvertedNic = Partial<{
   mac: string;
   model: NicModel;
   mtu: number;
+  guestName: string;
 }> &
   NonNullable<ForeignNic['security']>;
 
@@ -106,6 +108,12 @@ export function convertDefinition(text: string, options: ConversionOptions = {})
     ...drives.names,
     ...networks.map(({ label, nic }) => [label, nic] as const),
   ]);
+  const guestNames = keptNames(
+    foreign,
+    cards.map(({ nic }) => nic),
+    options.destination,
+    omissions,
+  );
   const { uefi, secureBoot, tpm } = foreign;
   const vm: ConvertedVm = {
     name: options.name ?? nameOf(foreign, omissions),
@@ -118,8 +126,15 @@ export function convertDefinition(text: string, options: ConversionOptions = {})
     boot: 'disk',
     ...bootOrderOf(foreign.bootOrder, names),
     disks: drives.disks,
-    nics: cards.map(({ nic, attachment }) => nicOf(nic, attachment, options.nicModel, omissions)),
+    nics: cards.map(({ nic, attachment }, index) =>
+      nicOf({ ...nic, guestName: guestNames[index] }, attachment, options.nicModel, omissions),
+    ),
   };
+  if (foreign.os === 'other' && cards.some(({ nic }, at) => nic.model !== vm.nics[at]?.model))
+    omissions.addEssential(
+      'names of the cards in BSD',
+      'they change with the model, as from vmx0 to em0',
+    );
   const unusedMappings = [...networkMapper.unused, ...diskMapper.unused, ...passed.unusedMappings];
   return { format, vm, files: drives.files, networks, omissions: omissions.list, unusedMappings };
 }
@@ -135,12 +150,6 @@ function cardsOf(nics: readonly ForeignNic[], mapper: Mapper, omissions: Omissio
     throw invalid(
       `The VM has ${cards.length} network cards; the most is ${maxNics}`,
       'Map some of them to none.',
-    );
-  }
-  if (cards.length > 0) {
-    omissions.add(
-      'PCI addresses',
-      'a guest that names its network interfaces by address sees other names',
     );
   }
   return cards;
@@ -244,7 +253,7 @@ function nicOf(
   wantedModel: NicModel | undefined,
   omissions: Omissions,
 ): ConvertedNic {
-  const { label, mtu } = nic;
+  const { label, mtu, guestName } = nic;
   if (nic.isDisconnected === true)
     omissions.addEssential(
       `${label}: disconnected`,
@@ -267,6 +276,7 @@ function nicOf(
     ...(mac && { mac: mac.replace(/(..)(?!$)/g, '$1:') }),
     model,
     ...(mtu === undefined ? {} : { mtu }),
+    ...(guestName && { guestName }),
     ...(!isUser && nic.security),
   };
 }

@@ -61,6 +61,8 @@ export interface ForeignNic {
   readonly attachment?: 'bridge' | 'user' | undefined;
   readonly model: string;
   readonly mac?: string | undefined;
+  /** What Linux has called it, going by its place; absent if the definition does not tell. */
+  readonly guestName?: string | undefined;
   readonly vlan?: number | undefined;
   readonly mtu?: number | undefined;
   readonly isDisconnected?: boolean;

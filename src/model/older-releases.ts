@@ -120,6 +120,7 @@ export const features = {
   blockAcceptance: { level: 5, subject: 'Accepting unreadable blocks' },
   shutdownGrace: { level: 5, subject: 'A time to shut down for one VM' },
   hostNetworks: { level: 5, subject: "Changing the hosts' networks" },
+  guestName: { level: 5, subject: 'A network card with `guestName`' },
   privateNetwork: { level: 5, subject: 'A private network' },
   qualification: { level: 5, subject: 'A qualification' },
   partialNetworkFaults: { level: 5, subject: "Reporting a host's firewall or MTU as a fault" },

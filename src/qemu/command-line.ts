@@ -23,6 +23,7 @@ import {
   rtcOption,
   smpOption,
 } from './devices/machine-settings.ts';
+import { sharedSlot } from './devices/named-ports.ts';
 import { nicArguments, type TapDescriptors } from './devices/nics.ts';
 import { device, escaped, optionValue, type Properties, sandbox } from './devices/options.ts';
 import { fixedAddresses, hardwareOf, sparePorts } from './devices/pci.ts';
@@ -138,7 +139,7 @@ function consoleArguments(files: RunFiles, usbPorts?: number): string[] {
 }
 
 /** The devices through which a guest reports that it is alive, or has crashed. */
-function reportArguments(files: RunFiles): string[] {
+function reportArguments(launch: MachineLaunch, files: RunFiles): string[] {
   const sockets = { heartbeat: files.heartbeatSocket, agent: files.agentSocket };
   return [
     ...device('virtio-serial-pci', { addr: fixedAddresses.virtioSerial }),
@@ -146,7 +147,7 @@ function reportArguments(files: RunFiles): string[] {
       ...socketChardev(port, sockets[port]),
       ...device('virtserialport', { id: portId(port), chardev: port, name: portNames[port] }),
     ]),
-    ...device('pvpanic-pci', { addr: fixedAddresses.pvpanic }),
+    ...device('pvpanic-pci', { addr: fixedAddresses.pvpanic, ...sharedSlot(launch) }),
     ...['-action', 'panic=pause'],
   ];
 }
@@ -177,14 +178,14 @@ export function commandLine(
     ...firmwareArguments(launch),
     ...['-chardev', qmpChardev(files), '-qmp', 'chardev:qmp'],
     ...consoleArguments(files, launch.usbPorts),
-    ...reportArguments(files),
-    ...device('virtio-rng-pci', { addr: fixedAddresses.rng }),
+    ...reportArguments(launch, files),
+    ...device('virtio-rng-pci', { addr: fixedAddresses.rng, ...sharedSlot(launch) }),
     ...optionalDevices(launch.settings),
     ...generationDevice(launch),
     ...['-object', optionValue('iothread', { id: ioThreadId })],
     ...controllerArguments(controllersOf(launch)),
     ...diskArguments(launch, bootIndexes, files, kinds, inherited?.images),
-    ...(hasSparePorts(launch) ? sparePorts(diskPortCount(launch)) : []),
+    ...(hasSparePorts(launch) ? sparePorts(launch, diskPortCount(launch)) : []),
     ...nicArguments(launch, files, bootIndexes, inherited?.taps),
     ...passthroughArguments(launch, accelerator),
     ...cdromArguments(launch, bootIndexes),

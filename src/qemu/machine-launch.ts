@@ -2,6 +2,7 @@
 
 import type { DeviceIdentity } from '../model/passthrough/host-device.ts';
 import type { DeviceRequest } from '../model/passthrough/requests.ts';
+import { placeOfName } from '../model/vm/guest-names.ts';
 import type { VmSize } from '../model/vm/machine-settings.ts';
 import type { GuestLaunch, ServedDisk } from '../ports/guests.ts';
 
@@ -11,10 +12,17 @@ export interface DiskControllers {
   readonly sata: number;
 }
 
+export interface NamedPort {
+  readonly guestName: string;
+  readonly hasIoWindow: boolean;
+}
+
 /** What a guest's present network cards do not tell of its machine, once cards have been added or removed. */
 export interface NicLayout {
   /** The root ports of `nic0`, `nic1` and so on; none if the guest has no hot-plug. */
   readonly ports: readonly { readonly hasIoWindow: boolean }[];
+  /** The places of the cards whose names needed one at the start. */
+  readonly named?: readonly NamedPort[];
   /** The number of the network of each user-mode card that it has had. */
   readonly networks: Readonly<Record<string, number>>;
   /** Cards that were hot-plugged. They have no boot ROM. */
@@ -90,6 +98,17 @@ export interface MachineLaunch extends GuestLaunch {
     readonly ramBytes: number | undefined;
     readonly hasSparePorts: boolean;
   };
+}
+
+export type PortedMachine = Pick<MachineLaunch, 'nics' | 'nicLayout'>;
+
+export function namedPortsOf({ nics = [], nicLayout }: PortedMachine): readonly NamedPort[] {
+  if (nicLayout !== undefined) return nicLayout.named ?? [];
+  return nics.flatMap(({ guestName, model }) =>
+    guestName === undefined || placeOfName(guestName)?.scheme === 'onboard'
+      ? []
+      : { guestName, hasIoWindow: model === 'e1000e' },
+  );
 }
 
 export function hasPinnedDefaults({ incoming, hasPinnedDefaults: had }: MachineLaunch): boolean {

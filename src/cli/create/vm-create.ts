@@ -53,7 +53,8 @@ Network cards:
   private=NETWORK                         attach to a private network, with the same options
   user[,forward=[udp:][ADDRESS:]HOSTPORT:GUESTPORT][,restrict=yes]
                                           QEMU user-mode networking
-  All take [,label=NAME][,mac=MAC][,model=virtio|e1000e][,mtu=N].`;
+  All take [,label=NAME][,mac=MAC][,model=virtio|e1000e][,mtu=N], and
+  guest-name=NAME|none for the name that Linux gives the card, such as ens192.`;
 
 /** The command, with the options for what the VM has and boots. */
 function createCommand(vm: Command) {

@@ -29,6 +29,7 @@ export function nicText(nic: Nic): string {
     ...(restrict === true ? ['restrict=yes'] : []),
     ...[`mac=${mac}`, `model=${model}`],
     ...(mtu === undefined ? [] : [`mtu=${mtu}`]),
+    ...(nic.guestName === undefined ? [] : [`guest-name=${nic.guestName}`]),
     ...(queues === undefined ? [] : [`queues=${queues}`]),
     ...(label === undefined ? [] : [`label=${label}`]),
     ...securityParts(nic),

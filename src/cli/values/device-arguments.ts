@@ -26,7 +26,7 @@ export function nicArgument(text: string): NicRequestBody {
       'Expected bridge=NAME, private=NETWORK or user, such as bridge=br0.',
     );
   }
-  const common = ['label', 'mac', 'model', 'mtu'];
+  const common = ['label', 'mac', 'model', 'mtu', 'guest-name'];
   const others = parts.filter((part) => part !== 'user');
   const settings = isUser
     ? new Settings(others, ['restrict', ...common], ['forward'])
@@ -45,6 +45,7 @@ export function nicArgument(text: string): NicRequestBody {
     ...settings.field('mac', String, 'mac'),
     ...settings.field('model', oneOf(nicModels), 'model'),
     ...settings.field('mtu', wholeNumber(576, 65_520), 'mtu'),
+    ...settings.field('guest-name', (name) => (name === 'none' ? '' : name), 'guestName'),
     ...settings.field('queues', wholeNumber(1, maxNicQueues), 'queues'),
     ...settings.field('restrict', yesOrNo, 'restrict'),
     ...(forwards.length === 0 ? {} : { forwards }),

@@ -8,6 +8,7 @@ import {
   wholeNumber,
 } from '../foreign-vm.ts';
 import type { XmlNode } from '../xml.ts';
+import { cardNamesOf } from './card-name.ts';
 import { readFilter } from './filters.ts';
 
 const knownNicElements = new Set([
@@ -17,6 +18,7 @@ const knownNicElements = new Set([
   'target',
   'alias',
   'address',
+  'acpi',
   'boot',
   'mtu',
   'vlan',
@@ -37,6 +39,7 @@ const essentialDevices = new Map([
 export const nicLabel = (index: number): string => `net${index}`;
 
 export function readNics(domain: XmlNode, omissions: Omissions): ForeignNic[] {
+  const nameOf = cardNamesOf(domain);
   return domain.all('devices/interface').map((node, index) => {
     const label = nicLabel(index);
     const type = node.attribute('type') ?? 'ethernet';
@@ -52,6 +55,7 @@ export function readNics(domain: XmlNode, omissions: Omissions): ForeignNic[] {
       label,
       network,
       isDisconnected: node.value('link@state') === 'down',
+      guestName: nameOf(node),
       mac: node.value('mac@address'),
       attachment: type === 'user' ? 'user' : network === bridge ? 'bridge' : undefined,
       model: node.value('model@type')?.replace(/^virtio.*/, 'virtio') ?? 'rtl8139',

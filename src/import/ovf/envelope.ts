@@ -1,5 +1,6 @@
 // Reads an OVF descriptor (DMTF DSP0243, versions 0.9 to 2).
 
+import { nameInVmware } from '../card-names.ts';
 import {
   assertAtMost,
   type Content,
@@ -130,12 +131,14 @@ function readNic(
   label: string,
   adapter: VendorSettings['adapters'][number] | undefined,
 ): ForeignNic {
+  const slot = item.all('Config').find((one) => one.attribute('key') === 'slotInfo.pciSlotNumber');
   return {
     label,
     network: item.value('Connection') ?? label,
     model: (adapter?.model ?? item.value('ResourceSubType') ?? 'unspecified')
       .toLowerCase()
       .replace(/^virtio.*/, 'virtio'),
+    guestName: nameInVmware(slot?.attribute('value')),
     mac: item.value('Address') ?? item.value('MACAddress') ?? adapter?.mac,
     isDisconnected: isFalse(item.value('AutomaticAllocation')) || adapter?.isDisconnected === true,
   };

@@ -1,6 +1,7 @@
 // The OVF dialect of oVirt and Red Hat Virtualization, in an OVA or an export domain. It has no specification: the
 // numbers are those of ovirt-engine's `OvfWriter`.
 
+import { nameInQemu } from '../card-names.ts';
 import {
   type BootEntry,
   type ForeignDisk,
@@ -58,7 +59,7 @@ export function readOvirt(
   reportDevices(items, omissions);
   const sequence = node.value('DefaultBootSequence') ?? node.value('default_boot_sequence');
   const ids = [node.value('@id'), node.value('OperatingSystemSection@id')];
-  const nics = ofType(items, types.nic).map(readNic);
+  const nics = ofType(items, types.nic).map((item) => readNic(item, bios));
   const cards = nics.filter(({ model }) => model === 'passthrough');
   return {
     uuid: ids.find((id) => uuidPattern.test(id ?? '')),
@@ -151,16 +152,21 @@ function layersBelow({ items, references }: OvfSystem, top: XmlNode, folder: str
   return [...layers.values()];
 }
 
-function readNic(item: XmlNode): ForeignNic {
+function readNic(item: XmlNode, bios: string | undefined): ForeignNic {
   const label = titleOf(item);
   const network = item.value('Connection');
   const subtype = item.value('ResourceSubType') ?? 'unspecified';
   const model = nicModels[Number(subtype)] ?? subtype;
+  // Such as {type=pci, slot=0x00, bus=0x01, domain=0x0000, function=0x0}.
+  const part = (key: string): number =>
+    Number(item.value('Address')?.match(`\\b${key}=(\\w+)`)?.[1]);
+  const isQ35 = bios === undefined ? part('bus') > 0 : bios !== biosTypes.i440fx;
   return {
     label,
     model,
     network: network ?? label,
     mac: item.value('MACAddress'),
+    guestName: nameInQemu(isQ35, part('bus'), part('slot')),
     isDisconnected:
       network === undefined || isFalse(item.value('Linked')) || isFalse(item.value('IsPlugged')),
   };

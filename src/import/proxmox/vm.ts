@@ -9,6 +9,7 @@ import {
   type Omissions,
   wholeNumber,
 } from '../foreign-vm.ts';
+import { cardNameOf } from './card-name.ts';
 import { isOn, type ProxmoxConfig, parseConfig, properties } from './config.ts';
 import { driveKey, readDrives, readVolume } from './drives.ts';
 import { hostDeviceKey, readHostDevices } from './host-devices.ts';
@@ -108,7 +109,10 @@ export function readProxmox(text: string, omissions: Omissions): ForeignVm {
     nics: [...keys.keys()]
       .filter((key) => nicKey.test(key))
       .sort((a, b) => Number(a.slice(3)) - Number(b.slice(3)))
-      .map((key) => readNic(key, keys.get(key), omissions)),
+      .map((key) => ({
+        ...readNic(key, keys.get(key), omissions),
+        guestName: cardNameOf(key, keys),
+      })),
     devices: readHostDevices(keys, omissions),
     balloon: keys.get('balloon') !== '0',
     watchdog: keys.has('watchdog'),

@@ -1,5 +1,6 @@
 // Reads the `.vmx` file of a VM on ESXi, Workstation or Fusion.
 
+import { nameInVmware } from '../card-names.ts';
 import {
   type BootEntry,
   type Content,
@@ -164,6 +165,7 @@ function readNic(keys: Dictionary, label: string, omissions: Omissions): Foreign
     network: named ?? (connection === 'custom' ? get('vnet') : undefined) ?? connection,
     attachment: connection === 'nat' ? 'user' : undefined,
     model: keys.word(`${label}.virtualDev`) ?? 'vlance',
+    guestName: nameInVmware(get('pciSlotNumber')),
     mac: (isGenerated ? undefined : get('address')) ?? get('generatedAddress') ?? get('address'),
   };
 }

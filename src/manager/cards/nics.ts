@@ -8,6 +8,7 @@ import {
 } from '../../model/network/card-security.ts';
 import { crc32 } from '../../model/primitives/crc32.ts';
 import { assertDistinctLabels } from '../../model/vm/device-labels/labels.ts';
+import { guestNameProblem } from '../../model/vm/guest-names.ts';
 import { isBridged, maxNics, type Nic, nicNames, type PortForward } from '../../model/vm/nic.ts';
 import type { CardSecurityChangeBody } from '../../schema/vm/card-security.ts';
 import type { NicRequestBody } from '../../schema/vm/devices.ts';
@@ -24,7 +25,7 @@ import {
 
 export type NicRequest = NicRequestBody;
 
-/** A card that is replaced keeps its MAC address and its label unless others are given. New cards get the first free names. */
+/** A card that is replaced keeps its MAC address, label and guest name unless others are given. New cards get the first free names. */
 export type NicChanges = Pick<VmChangeBody, 'nics' | 'addNics' | 'nicSecurity'>;
 
 /** Returns the VM's cards after the changes, ordered by name. */
@@ -53,7 +54,12 @@ export function changedNics(
       owners.get(mac) !== undefined || [...cards.values()].some((card) => card.mac === mac);
     const mac = request.mac ?? cards.get(name)?.mac ?? derivedMac(vm, name, isTaken);
     const label = request.label ?? cards.get(name)?.label;
-    const card = { ...toNic(name, checkedMac(name, mac), request), ...(label && { label }) };
+    const guestName = request.guestName ?? cards.get(name)?.guestName;
+    const card = {
+      ...toNic(name, checkedMac(name, mac), request),
+      ...(label && { label }),
+      ...(guestName && { guestName }),
+    };
     cards.set(name, secured(card, request, cards.get(name), setting));
   }
   for (const [name, change] of Object.entries(nicSecurity)) {
@@ -63,9 +69,20 @@ export function changedNics(
   }
   const result = nicNames.flatMap((name) => cards.get(name) ?? []);
   assertDistinctLabels('nics', result);
+  assertGuestNames(result);
   const isKept = (name: string) => current.some(({ mac }) => mac === cards.get(name)?.mac);
   assertDistinct(result, (name) => (isKept(name) ? new Map() : owners));
   return result;
+}
+
+function assertGuestNames(nics: readonly Nic[]): void {
+  const earlier: string[] = [];
+  for (const { name, guestName } of nics) {
+    if (guestName === undefined) continue;
+    const problem = guestNameProblem(guestName, earlier);
+    if (problem !== null) throw refused(name, `it cannot be named ${guestName}: ${problem}`);
+    earlier.push(guestName);
+  }
 }
 
 function secured(

@@ -28,6 +28,8 @@ interface NicBase extends Labelled {
   readonly mac: string;
   readonly model: NicModel;
   readonly mtu?: number;
+  /** The card is put where Linux gives it this name, such as `ens192`. */
+  readonly guestName?: string;
 }
 
 export interface BridgeNic extends NicBase, CardSecurity {

@@ -146,9 +146,9 @@ export function diskArguments(
   const order = diskOrderOf(launch);
   const version = launch.qemuVersion ?? null;
   return placesOf(launch).flatMap((name, number) => {
-    if (!order.includes(name)) return rootPort(name, diskPortAddress(number));
+    if (!order.includes(name)) return rootPort(launch, name, diskPortAddress(number));
     const place = placeOf(launch, name);
-    if (hasEmptyPort(launch, name)) return rootPort(name, place.address);
+    if (hasEmptyPort(launch, name)) return rootPort(launch, name, place.address);
     const disk = launch.disks.find((one) => one.name === name);
     const source =
       disk === undefined || 'socket' in disk ? 'served' : 'path' in disk ? 'path' : 'rbd';
@@ -163,10 +163,10 @@ export function diskArguments(
     const nodes = nodeArguments(name, disk, files, kinds, layers, version, images?.get(name));
     if (attachment?.bus !== undefined) {
       // Its root port stays empty: the ports behind it keep their buses.
-      const port = place.rootPort === true ? rootPort(name, place.address) : [];
+      const port = place.rootPort === true ? rootPort(launch, name, place.address) : [];
       if (disk === undefined) return port;
       return [...port, ...nodes, ...device(driver, properties)];
     }
-    return [...nodes, ...pciDevice(name, place, [driver, properties])];
+    return [...nodes, ...pciDevice(launch, name, place, [driver, properties])];
   });
 }

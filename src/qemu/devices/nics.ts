@@ -3,16 +3,17 @@
 import { nicAddress } from '../../model/vm/hardware.ts';
 import { isBridged, maxNics, type Nic } from '../../model/vm/nic.ts';
 import type { GuestLaunch } from '../../ports/guests.ts';
-import type { MachineLaunch, NicLayout } from '../machine-launch.ts';
+import { type MachineLaunch, type NicLayout, namedPortsOf } from '../machine-launch.ts';
 import { tapsOf } from '../network/taps.ts';
 import type { RunFiles, Tap } from '../run-files.ts';
 import type { BootIndexes } from './boot-order.ts';
+import { namedPortArguments, namingProperties } from './named-ports.ts';
 import { device, optionValue, type Properties } from './options.ts';
-import { gapPorts, pciDevice, placeOf, rootPort, slotId } from './pci.ts';
+import { gapPorts, ioWindow, placeOf, rootPort, slotId } from './pci.ts';
 import { netdevId, type UserNetwork, userNetdevs, userNetworks } from './user-networks.ts';
 import { portableFeatures } from './vhost.ts';
 
-type NicMachine = Pick<MachineLaunch, 'cpus' | 'hardware' | 'nics' | 'hasVhost'>;
+type NicMachine = Pick<MachineLaunch, 'cpus' | 'hardware' | 'nics' | 'nicLayout' | 'hasVhost'>;
 
 export interface TapMode {
   readonly queues: number;
@@ -28,6 +29,10 @@ export interface TapDescriptors {
 export const cardId = (nic: string): string => `card-${nic}`;
 export const nicNumber = (nic: string): number => Number(nic.slice('nic'.length));
 
+/** Whether the card is in the root port of its own number, and not in one that its guest name needs. */
+export const isInOwnPort = (nic: Nic): boolean => namedPortsOf({ nics: [nic] }).length === 0;
+const needsIoWindow = (nic: Nic): boolean => nic.model === 'e1000e' && isInOwnPort(nic);
+
 /** The layout of a guest that starts with these cards. */
 export function firstNicLayout({
   nics = [],
@@ -40,11 +45,10 @@ export function firstNicLayout({
     ports: Array.from(
       { length: spare === undefined ? 0 : Math.min(maxNics, used + spare) },
       (_, index) => ({
-        hasIoWindow: nics.some(
-          ({ name, model }) => nicNumber(name) === index && model === 'e1000e',
-        ),
+        hasIoWindow: nics.some((nic) => nicNumber(nic.name) === index && needsIoWindow(nic)),
       }),
     ),
+    ...(!nics.every(isInOwnPort) && { named: namedPortsOf({ nics }) }),
     networks: Object.fromEntries(users.map(({ name }, index) => [name, index])),
     plugged: [],
   };
@@ -112,8 +116,8 @@ export function cardDevice(
     // A boot ROM delays every start, and is only loaded for a card that may be booted from.
     ...(bootindex === undefined ? { romfile: '' } : { bootindex }),
   };
-  const bus = slotId(nic.name);
-  if (nic.model === 'e1000e') return ['e1000e', { ...properties, bus }];
+  const place = { bus: slotId(nic.name), ...namingProperties(nic.guestName, machine) };
+  if (nic.model === 'e1000e') return ['e1000e', { ...properties, ...place }];
   const queues = queuesOf(nic, machine);
   // Each queue has an interrupt vector, and so have the control queue and configuration changes.
   const multiqueue = queues !== undefined && {
@@ -121,11 +125,8 @@ export function cardDevice(
     vectors: 2 * queues + 2,
     ...portableFeatures(machine.hardware?.machineType),
   };
-  return ['virtio-net-pci', { ...properties, ...multiqueue, host_mtu: nic.mtu, bus }];
+  return ['virtio-net-pci', { ...properties, ...multiqueue, host_mtu: nic.mtu, ...place }];
 }
-
-const portProperties = (hasIoWindow: boolean): Properties =>
-  hasIoWindow ? { 'io-reserve': undefined } : {};
 
 /** `tapFds` has the descriptors of the taps by the names of their cards. Without it, QEMU creates the taps. */
 export function nicArguments(
@@ -144,21 +145,25 @@ export function nicArguments(
   const devices =
     layout.ports.length === 0
       ? [
-          ...gapPorts(nics.map(({ name }) => placeOf(launch, name))),
-          ...nics.flatMap((nic) =>
-            pciDevice(
-              nic.name,
-              placeOf(launch, nic.name),
-              card(nic),
-              portProperties(nic.model === 'e1000e'),
-            ),
+          ...gapPorts(
+            launch,
+            nics.map(({ name }) => placeOf(launch, name)),
           ),
+          ...nics.flatMap((nic) => [
+            ...rootPort(
+              launch,
+              nic.name,
+              placeOf(launch, nic.name).address,
+              ioWindow(needsIoWindow(nic)),
+            ),
+            ...device(...card(nic)),
+          ]),
         ]
       : [
           ...layout.ports.flatMap(({ hasIoWindow }, index) =>
-            rootPort(`nic${index}`, nicAddress(index), portProperties(hasIoWindow)),
+            rootPort(launch, `nic${index}`, nicAddress(index), ioWindow(hasIoWindow)),
           ),
           ...nics.flatMap((nic) => device(...card(nic))),
         ];
-  return [...backends(launch, files, layout, tapFds), ...devices];
+  return [...backends(launch, files, layout, tapFds), ...namedPortArguments(launch), ...devices];
 }

@@ -10,10 +10,12 @@ import {
   cardId,
   createdTap,
   firstNicLayout,
+  isInOwnPort,
   nicNumber,
   type TapMode,
   tapMode,
 } from '../devices/nics.ts';
+import { hasNativeHotplug } from '../devices/pci.ts';
 import { addUserNetwork, netdevId, unplugBackend, userNetworks } from '../devices/user-networks.ts';
 import { canUseVhost, vhostDevice } from '../devices/vhost.ts';
 import type { GuestAccess } from '../guest-access.ts';
@@ -29,6 +31,14 @@ const noFreePort = 'the guest was started without a free port for it';
 
 const layoutOf = (machine: StartedMachine): NicLayout =>
   machine.nicLayout ?? firstNicLayout(machine);
+
+function portFor(nic: Nic, nicLayout: NicLayout): NicLayout['ports'][number] | undefined {
+  const own = nicLayout.ports[nicNumber(nic.name)];
+  if (nic.guestName === undefined || own === undefined) return own;
+  // An onboard index needs ACPI's hot-plug.
+  if (isInOwnPort(nic)) return hasNativeHotplug({ nicLayout }) ? undefined : own;
+  return nicLayout.named?.find(({ guestName }) => guestName === nic.guestName);
+}
 
 function firstFree(isTaken: (index: number) => boolean): number {
   let index = 0;
@@ -108,7 +118,7 @@ export class LiveNics {
   /** Throws `guest-failed` if this machine cannot take the card. */
   #layoutWith(nic: Nic, nics: readonly Nic[], layout: NicLayout): NicLayout {
     const jail = this.#options.record()?.jail;
-    const port = layout.ports[nicNumber(nic.name)];
+    const port = portFor(nic, layout);
     if (port === undefined) throw guestFailed(noFreePort);
     if (nic.model === 'e1000e' && !port.hasIoWindow) {
       throw guestFailed('only a virtio card can be hot-plugged into a free port');

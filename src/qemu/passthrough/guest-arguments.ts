@@ -5,7 +5,7 @@ import { nicAddress } from '../../model/vm/hardware.ts';
 import type { Accelerator } from '../devices/cpu.ts';
 import { firstNicLayout, nicNumber } from '../devices/nics.ts';
 import { device } from '../devices/options.ts';
-import { fixedAddresses, rootPort, slotId } from '../devices/pci.ts';
+import { busReserve, fixedAddresses, ioWindow, rootPort, slotId } from '../devices/pci.ts';
 import type { Assignment, Claim, MachineLaunch, PassedHardware } from '../machine-launch.ts';
 import { addressesOf } from './drivers.ts';
 import { pciFolder, readIommuBits, readWindows } from './pci-cards.ts';
@@ -39,7 +39,7 @@ function fillerPort(launch: MachineLaunch): string[] {
   const { nics = [], nicLayout = firstNicLayout(launch) } = launch;
   const used = Math.max(nicLayout.ports.length, ...nics.map(({ name }) => nicNumber(name) + 1));
   if (used >= nicPorts) return [];
-  return rootPort('filler', nicAddress(used), { 'bus-reserve': nicPorts - 1 - used });
+  return rootPort(launch, 'filler', nicAddress(used), busReserve(nicPorts - 1 - used));
 }
 
 /** Each window is aligned to its size, so twice their sum always has room for them. */
@@ -57,7 +57,7 @@ export function passthroughArguments(launch: MachineLaunch, accelerator: Acceler
   const devices = requests.flatMap(({ port, claim }) => {
     const name = `pci${port}`;
     const addresses = claim === null ? [] : addressesOf(claim);
-    const io = passed.windows[port]?.hasIo === true ? { 'io-reserve': undefined } : {};
+    const io = ioWindow(passed.windows[port]?.hasIo === true);
     const functions = addresses.flatMap((address, index) =>
       device('vfio-pci', {
         id: `${name}-${index}`,
@@ -69,7 +69,7 @@ export function passthroughArguments(launch: MachineLaunch, accelerator: Acceler
     );
     // Without hot-plug the guest cannot eject the device, which nothing would plug in again.
     const address = `${fixedAddresses.passedSlot}.${port}`;
-    return [...rootPort(name, address, { hotplug: false, ...io }), ...functions];
+    return [...rootPort(launch, name, address, { hotplug: false, ...io }), ...functions];
   });
   // The firmware must put no window where this host's processor and IOMMU cannot reach. The guest never migrates.
   const limit = passed.iommuBits === undefined ? [] : [`host-phys-bits-limit=${passed.iommuBits}`];

@@ -79,6 +79,11 @@ const nic = {
     between(576, 65_520, 'an MTU'),
     "MTU of the card. It must not exceed the bridge's.",
   ),
+  guestName: optional(
+    Type.String({ pattern: '^[a-z0-9]{0,15}$', description: 'an interface name such as ens192' }),
+    'Puts the card where Linux gives it this name, such as `ens192`, `enp1s0` or `eno1`. A card that is replaced keeps it; `""` removes it.',
+    '`enp32s0` for `nic0`, `enp33s0` for `nic1`, and so on',
+  ),
   queues: optional(
     between(1, maxNicQueues, 'a number of queues'),
     'Queue pairs of a virtio card on a bridge.',

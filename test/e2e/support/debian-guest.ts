@@ -12,7 +12,12 @@ export const MINUTE_MS = 60_000;
 /** An emulated boot takes half a minute on an idle machine, and many times that on a loaded one. */
 export const patiently = { timeout: 12 * MINUTE_MS, interval: 1000 };
 
-export function sshCommand(folder: string, hostKeyChecking: string, script: string): string[] {
+export function sshCommand(
+  folder: string,
+  hostKeyChecking: string,
+  script: string,
+  login = `debian@${address}`,
+): string[] {
   const options = {
     BatchMode: 'yes',
     ConnectTimeout: 60,
@@ -23,7 +28,7 @@ export function sshCommand(folder: string, hostKeyChecking: string, script: stri
     StrictHostKeyChecking: hostKeyChecking,
   };
   const flags = Object.entries(options).map(([name, value]) => `-o${name}=${value}`);
-  return ['ssh', '-F', 'none', '-i', join(folder, 'key'), ...flags, `debian@${address}`, script];
+  return ['ssh', '-F', 'none', '-i', join(folder, 'key'), ...flags, login, script];
 }
 
 export function showConsolesOnFailure(lab, vm: string): () => void {

@@ -56,6 +56,7 @@ it('operating/vmware.md', async () => {
     'ethernet0.present': 'TRUE',
     'ethernet0.networkName': 'VM Network',
     'ethernet0.virtualDev': 'vmxnet3',
+    'ethernet0.pciSlotNumber': '192',
     'ethernet0.addressType': 'vpx',
     'ethernet0.generatedAddress': '00:50:56:80:00:07',
   };

@@ -86,6 +86,29 @@ describe('PCI addresses', { timeout: patience }, () => {
     expect(layout['card-nic2']).toBe('34:0.0');
   });
 
+  test.each([
+    [
+      ['ens224', 'ens32'],
+      ['2:0.0', '1:0.0'],
+    ],
+    [
+      ['enp13s0', 'eno1'],
+      ['13:0.0', '33:0.0'],
+    ],
+    [
+      ['enp6s18', 'enp7s1'],
+      ['6:18.0', '7:1.0'],
+    ],
+  ])(
+    'of cards named %j leave room for all disks, and move no other card',
+    async (guestNames, places) => {
+      const launch = largest();
+      const nics = launch.nics.map((one, index) => ({ ...one, guestName: guestNames[index] }));
+      const layout = await layoutOf({ ...launch, nics }, 'card-nic7');
+      expect([0, 1, 2].map((index) => layout[`card-nic${index}`])).toEqual([...places, '34:0.0']);
+    },
+  );
+
   function largest() {
     const disks = Array.from({ length: 16 }, (_, index) => fileDisk(`disk${index}`));
     const nics = Array.from({ length: 8 }, (_, index) => ({

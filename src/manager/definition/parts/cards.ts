@@ -39,6 +39,7 @@ export const cardsPart: Part = {
     if (spec.nics?.some((nic) => 'queues' in nic)) upgrade.require('nicQueues');
     if (spec.nics?.some((nic) => 'filter' in nic)) upgrade.require('addressFilter');
     if (spec.nics?.some((nic) => 'firewall' in nic)) upgrade.require('firewall');
+    if (spec.nics?.some((nic) => 'guestName' in nic)) upgrade.require('guestName');
     if (hasDeviceLabels(spec)) upgrade.require('deviceLabel');
     if (privateBridgesOf(spec).length > 0) upgrade.require('privateNetwork');
   },
@@ -82,7 +83,11 @@ function copiedCard(whole: Nic, { origin, options, notes }: CopyStep): NicReques
   const { forwards, addresses, ...rest }: NicRequest = nic;
   let card: NicRequest = keeps(origin, 'networks')
     ? rest
-    : { model: nic.model, ...securityOf(rest as CardSecurity) };
+    : {
+        model: nic.model,
+        ...(nic.guestName && { guestName: nic.guestName }),
+        ...securityOf(rest as CardSecurity),
+      };
   if (rest.bridge && options.bridge) card = onBridge(card, options.bridge);
   if (options.testNetwork !== undefined) {
     const { vlan: _, ...untagged } = rest;

@@ -8,6 +8,7 @@ import type { Labelled } from './labels.ts';
 export interface Card extends Labelled {
   readonly name?: string;
   readonly mac?: string;
+  readonly guestName?: string;
   readonly bridge?: string;
   readonly vlan?: number;
   readonly model?: string;
@@ -19,6 +20,12 @@ export interface Card extends Labelled {
 
 export const plainMac = (mac: string): string => mac.toLowerCase().replaceAll('-', ':');
 
+const identities: readonly ((card: Card) => string | undefined)[] = [
+  ({ label }) => label,
+  ({ mac }) => mac && plainMac(mac),
+  ({ guestName }) => guestName,
+];
+
 const networkOf = ({ bridge, vlan }: Card): string => JSON.stringify([bridge, vlan]);
 
 function settingsOf(card: Card): string {
@@ -27,8 +34,8 @@ function settingsOf(card: Card): string {
   return JSON.stringify([networkOf(card), model, mtu, queues, restrict, ports]);
 }
 
-/** For each entry, its card; undefined for a new one. Cards are found by label, then by MAC address, then by their
- * settings, then by their network, and only then by position. Throws if that leaves a choice. */
+/** For each entry, its card; undefined for a new one. Cards are found by label, then by MAC address, then by guest
+ * name, then by their settings, then by their network, and only then by position. Throws if that leaves a choice. */
 export function matchCards<Present extends Card>(
   cards: readonly Present[],
   entries: readonly Card[],
@@ -40,7 +47,7 @@ export function matchCards<Present extends Card>(
   const mayBe = (index: number, card: Card): boolean =>
     (entry(index).label && card.label) === undefined;
 
-  for (const keyOf of [(it: Card) => it.label, ({ mac }: Card) => mac && plainMac(mac)]) {
+  for (const keyOf of identities) {
     for (const index of open().filter((one) => keyOf(entry(one)) !== undefined)) {
       found[index] = left().find((card) => keyOf(card) === keyOf(entry(index)));
     }

@@ -35,6 +35,7 @@ const request = adjusted(routeAttributes('POST /v1/vms', 'body'), {
   'nics.privateNetwork': null,
   'nics.mac': chosen,
   'nics.label': chosen,
+  'nics.guestName': chosen,
   'nics.firewall.groups': {
     meaning: 'Names or ids of firewall groups, in the order in which their rules are tried.',
   },

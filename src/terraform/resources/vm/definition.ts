@@ -67,7 +67,11 @@ export function valuesOf(vm: VmDetailReply, known: Values): Values {
     );
     return index < 0 ? Number.MAX_SAFE_INTEGER : index;
   };
-  const cards = nics?.toSorted((a, b) => place(a) - place(b));
+  const cards = nics
+    ?.toSorted((a, b) => place(a) - place(b))
+    .map((card) =>
+      cardsOf(known)[place(card)]?.guestName === '' ? { guestName: '', ...card } : card,
+    );
   return {
     ...spec,
     id: vm.id,

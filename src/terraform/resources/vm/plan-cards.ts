@@ -12,11 +12,16 @@ export function planCards({ config, prior, planned }: Change, diagnostics: Diagn
   const entries = cardsOf(config);
   const complete = (chosen: (index: number) => Values): Values[] =>
     cardsOf(planned).map((card, index) => {
-      const { name, mac, label } = { ...chosen(index), ...entries[index] };
-      return { ...card, name, mac, label };
+      const { name, mac, label, guestName } = { ...chosen(index), ...entries[index] };
+      return { ...card, name, mac, label, guestName };
     });
   if (planned['nics'] === unknownValue) return unknownValue;
-  const open = { name: unknownValue, mac: unknownValue, label: unknownValue };
+  const open = {
+    name: unknownValue,
+    mac: unknownValue,
+    label: unknownValue,
+    guestName: unknownValue,
+  };
   if (prior === null && config['clone'] === undefined) {
     return complete((index) => ({ name: `nic${index}`, mac: unknownValue }));
   }

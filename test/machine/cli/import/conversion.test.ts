@@ -40,10 +40,11 @@ it('keeps all that a Windows guest of libvirt needs', () => {
     efivars: '/var/lib/libvirt/qemu/nvram/win_VARS.fd',
     tpm: '/var/lib/libvirt/swtpm/32d72666-b87b-4b82-84cb-8d7b93f7f183/tpm2/tpm2-00.permall',
   });
-  expect(items(conversion, true)).toEqual([]);
+  const card = 'net0: settings in the guest';
+  expect(items(conversion, true)).toEqual([card]);
   // A VM that has run has UEFI variables, and then its TPM has state too.
-  expect(items(convertDefinition(windows, { absent: ['nvram', 'tpm'] }), true)).toEqual([]);
-  expect(items(convertDefinition(windows, { absent: ['tpm'] }), true)).toEqual(['tpm']);
+  expect(items(convertDefinition(windows, { absent: ['nvram', 'tpm'] }), true)).toEqual([card]);
+  expect(items(convertDefinition(windows, { absent: ['tpm'] }), true)).toEqual(['tpm', card]);
 });
 
 it("reads libvirt's boot order by device, its networks and RBD images, and names what it leaves out", () => {
@@ -69,7 +70,11 @@ it("reads libvirt's boot order by device, its networks and RBD images, and names
   ]);
   expect(conversion.networks.map(({ attached }) => attached)).toEqual([true, false]);
   expect(conversion.unusedMappings).toEqual(['/var/lib', '/var/li']);
-  expect(items(conversion, true)).toEqual(['hda: <shareable>', 'hostdev0: usb 1234:beef']);
+  expect(items(conversion, true)).toEqual([
+    'hda: <shareable>',
+    'hostdev0: usb 1234:beef',
+    'net1: its name in the guest',
+  ]);
   expect(items(conversion, false)).toEqual(
     expect.arrayContaining(['sound ich9', '<unheard-of>', 'net1: MAC address']),
   );
@@ -113,7 +118,11 @@ it('reads the current state of a Proxmox VM, not its snapshots or pending change
     tpm: '/dev/pve/vm-100-disk-2',
   });
   expect(conversion.files[0].backingFiles).toEqual(['/mnt/pve/nas/images/90/base-90-disk-0.qcow2']);
-  expect(items(conversion, true)).toEqual(['hostpci0: 0000:01:00,pcie=1']);
+  expect(items(conversion, true)).toEqual([
+    'hostpci0: 0000:01:00,pcie=1',
+    'net0: settings in the guest',
+    'net1: settings in the guest',
+  ]);
   expect(items(conversion, false)).toEqual(
     expect.arrayContaining(['snapshot before-update', 'pending changes (memory)', 'cipassword']),
   );
@@ -205,7 +214,11 @@ it("turns libvirt's filters into address filters, and names those that it cannot
     const filter = `<filterref filter='${name}'>${parameters}</filterref></interface>`;
     const conversion = convertDefinition(windows.replace('</interface>', filter));
     const [{ filter: kind, addresses } = {}] = conversion.vm.nics;
-    return [kind, addresses, items(conversion, true).length];
+    return [
+      kind,
+      addresses,
+      items(conversion, true).filter((item) => item.includes('filter')).length,
+    ];
   };
   const ip = "<parameter name='IP' value='10.0.0.1'/>";
   expect(converted('clean-traffic', ip)).toEqual(['ip', ['10.0.0.1'], 0]);

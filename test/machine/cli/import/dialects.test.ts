@@ -34,10 +34,10 @@ it("reads oVirt's settings, with the boot disk first", () => {
   expect(notes(ovirt)).toEqual([
     'VmInit',
     'only: read-only',
+    'nic1: its name in the guest',
     'nvram',
     'oVirt settings DeleteProtected',
     'video qxl',
-    'PCI addresses',
   ]);
   expect(() => convertDefinition(ovirt.replace('Type>3</Bios', 'Type>9</Bios'))).toThrow(
     'BiosType',

@@ -21,7 +21,7 @@ function converted(text: string, devices = {}) {
   const destination = { level: 4, hosts: [], pools };
   const { vm, omissions, unusedMappings } = convertDefinition(text, { destination, devices });
   const lost = omissions
-    .filter(({ essential }) => essential)
+    .filter(({ essential, item }) => essential && !item.includes('in the guest'))
     .map((it) => `${it.item}: ${it.reason}`);
   return { pci: vm.pci, usb: vm.usb, nics: vm.nics.length, lost, unusedMappings };
 }

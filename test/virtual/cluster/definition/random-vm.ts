@@ -167,6 +167,7 @@ export class RandomVm {
     return {
       ...{ ...common, bridge: 'br0', ...this.#random.pick(filters) },
       ...this.#random.pick([{}, { model: 'e1000e' }, { queues: 2 }]),
+      ...(number % 2 === 1 && { guestName: `ens${number}` }),
       ...this.#some({ vlan: 20 }, { firewall: { groups: ['ssh'] } }),
     };
   }

@@ -1,6 +1,6 @@
 // A VM's network cards. They are added and removed while the guest runs.
 
-import { Plus, Trash2 } from 'lucide-preact';
+import { Pencil, Plus, Trash2 } from 'lucide-preact';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import { call, path } from '../../../api/client.ts';
 import { refusal } from '../../../api/session.ts';
@@ -20,6 +20,8 @@ import { hasVlans, knownBridges, useNetworkOptions, VlanField } from '../setting
 
 type Nic = NonNullable<VmReply['spec']['nics']>[number];
 
+const nameHint = 'Such as ens192 or enp1s0. The card is put where Linux gives it this name.';
+
 function AddCardDialog({ vm }: { vm: VmReply }) {
   const bridges = knownBridges();
   const networks = useNetworkOptions(bridges);
@@ -28,6 +30,7 @@ function AddCardDialog({ vm }: { vm: VmReply }) {
     vlan: '',
     mac: '',
     label: '',
+    guestName: '',
     model: 'virtio' as Nic['model'],
     security: securityFormOf({}),
   });
@@ -38,7 +41,11 @@ function AddCardDialog({ vm }: { vm: VmReply }) {
     const nic = {
       ...cardRequest(form, demands),
       model: form.model,
-      ...given({ mac: form.mac.trim(), label: form.label.trim() }),
+      ...given({
+        mac: form.mac.trim(),
+        label: form.label.trim(),
+        guestName: form.guestName.trim(),
+      }),
     };
     const changed = await call('PATCH /v1/vms/:vm', { vm: vm.id, body: { addNics: [nic] } });
     reportChange(`Added a network card to ${vm.name}`, changed);
@@ -62,6 +69,12 @@ function AddCardDialog({ vm }: { vm: VmReply }) {
         />
         <TextField label="MAC address" placeholder="Automatic" {...bind('mac')} />
         <TextField label="Label" hint="For VM files and OpenTofu." {...bind('label')} />
+        <TextField
+          label="Name in Linux"
+          placeholder="Automatic"
+          hint={nameHint}
+          {...bind('guestName')}
+        />
       </div>
       {!isUser && (
         <FoldedSecurity
@@ -70,6 +83,31 @@ function AddCardDialog({ vm }: { vm: VmReply }) {
           {...bind('security')}
         />
       )}
+    </Dialog>
+  );
+}
+
+function NameDialog({ vm, nic }: { vm: VmReply; nic: Nic }) {
+  const [form, bind] = useForm({ guestName: nic.guestName ?? '' });
+  async function save(): Promise<void> {
+    const { spec } = await call('GET /v1/vms/:vm', { vm: vm.id });
+    const fresh = spec.nics?.find(({ mac }) => mac === nic.mac);
+    if (fresh === undefined) throw new Error(`${vm.name} no longer has this card.`);
+    const { name, ...card } = fresh;
+    // A card that had no address keeps none, instead of getting that of cloud-init.
+    const kept = { ...(card.filter === 'ip' && { addresses: [] }), ...card };
+    const nics = { [name]: { ...kept, guestName: form.guestName.trim() } };
+    const changed = await call('PATCH /v1/vms/:vm', { vm: vm.id, body: { nics } });
+    reportChange(`Changed ${vm.name}/${name}`, changed);
+  }
+  return (
+    <Dialog title={`Name ${vm.name}/${nic.name} in the guest`} submitLabel="Save" onSubmit={save}>
+      <TextField
+        label="Name in Linux"
+        placeholder="Automatic"
+        hint={nameHint}
+        {...bind('guestName')}
+      />
     </Dialog>
   );
 }
@@ -108,21 +146,37 @@ export function NetworkCards({ vm }: { vm: VmReply }) {
           `${bridge}${vlan ? `, VLAN ${vlan}` : ''}`
         ),
     },
+    {
+      header: 'Name in Linux',
+      secondary: true,
+      cell: ({ guestName }) => guestName ?? <span class="muted">Automatic</span>,
+    },
     { header: 'Model', secondary: true, cell: ({ model }) => model },
     { header: 'MAC address', secondary: true, cell: ({ mac }) => <span class="mono">{mac}</span> },
     {
       header: 'Actions',
       align: 'end',
       cell: (nic) => (
-        <Button
-          variant="quiet"
-          icon={Trash2}
-          needs="PATCH /v1/vms/:vm"
-          label={`Remove ${nic.name}`}
-          onClick={() => askToRemove(vm, nic)}
-        >
-          Remove
-        </Button>
+        <>
+          <DialogButton
+            variant="quiet"
+            icon={Pencil}
+            needs="PATCH /v1/vms/:vm"
+            label={`Name ${nic.name}`}
+            dialog={<NameDialog vm={vm} nic={nic} />}
+          >
+            Name
+          </DialogButton>
+          <Button
+            variant="quiet"
+            icon={Trash2}
+            needs="PATCH /v1/vms/:vm"
+            label={`Remove ${nic.name}`}
+            onClick={() => askToRemove(vm, nic)}
+          >
+            Remove
+          </Button>
+        </>
       ),
     },
   ];
