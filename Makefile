@@ -124,6 +124,10 @@ test-card-names: build/card-names/bookworm/disk.raw build/card-names/trixie/disk
 build/card-names/%/disk.raw: test/suites/card-names/guest.sh | packages-debian
 	@$< $* $(@D)
 
+test-convert: packages-convert build/vmware-guest/system.vmdk
+build/vmware-guest/system.vmdk: test/suites/convert/guest.sh | packages-convert debian-image
+	@$< $(@D)
+
 test-kvm: packages-kvm package
 	@test/suites/kvm/debian-root.sh
 	@REPORTER=verbose $(SANDBOX) $(NODE) $(VITEST) --project kvm --bail 1 $(ARGS)

@@ -15,6 +15,7 @@
 // backup   The faults of `make test-backup`.
 // s3       Backups to a real S3 server, for `make test-s3`.
 // files    Files from a backup with libguestfs, for `make test-files`.
+// convert  A VMware guest under virt-v2v, for `make test-convert`.
 // checks   Service checks of real guests, for `make test-checks`.
 // qemu     Operations under a writing guest on the installed QEMU, for `make test-qemu`.
 // mixed    The random sequences of `make test-mixed`.
@@ -162,6 +163,14 @@ export default defineConfig({
           setupFiles,
           testTimeout: 15 * MINUTE_MS,
           hookTimeout: 2 * MINUTE_MS,
+        },
+      },
+      {
+        test: {
+          name: 'convert',
+          include: ['test/suites/convert/*.run.ts'],
+          testTimeout: 60 * MINUTE_MS,
+          hookTimeout: 10 * MINUTE_MS,
         },
       },
       {

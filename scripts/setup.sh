@@ -1,7 +1,7 @@
 #!/bin/sh
 # Installs the Debian packages that are missing; silent if none is.
 #
-# Usage: scripts/setup.sh demo|ceph|debian|test|qemu|kvm|files|ansible|package|test-package|iso|test-installer|apt-repository|bench
+# Usage: scripts/setup.sh demo|ceph|debian|test|qemu|kvm|files|convert|ansible|package|test-package|iso|test-installer|apt-repository|bench
 #
 # Root installs directly, other users through sudo. If neither is possible, the script prints the command to run.
 set -eu
@@ -27,6 +27,8 @@ kvm="$debian nbdkit"
 # To read files from backups. libguestfs boots an installed kernel, which a container lacks.
 files="$demo guestfish libguestfs-xfs"
 ls /boot/vmlinuz-* >/dev/null 2>&1 || files="$files linux-image-cloud-amd64"
+# To convert a guest, and to build one that needs it.
+convert="$debian $files virt-v2v nbdkit ovmf"
 # To test the inventory and the role.
 ansible="$debian ansible-core"
 # To build the Debian package.
@@ -47,6 +49,7 @@ test) packages=$test ;;
 qemu) packages=$qemu ;;
 kvm) packages=$kvm ;;
 files) packages=$files ;;
+convert) packages=$convert ;;
 ansible) packages=$ansible ;;
 package) packages=$package ;;
 test-package) packages=$test_package ;;
@@ -55,7 +58,7 @@ test-installer) packages=$test_installer ;;
 apt-repository) packages=$apt_repository ;;
 bench) packages=$bench ;;
 *)
-    echo 'usage: scripts/setup.sh demo|ceph|debian|test|qemu|kvm|files|ansible|package|test-package|iso|test-installer|apt-repository|bench' >&2
+    echo 'usage: scripts/setup.sh demo|ceph|debian|test|qemu|kvm|files|convert|ansible|package|test-package|iso|test-installer|apt-repository|bench' >&2
     exit 2
     ;;
 esac

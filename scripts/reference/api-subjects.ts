@@ -38,6 +38,7 @@ import { storageRoutes } from '../../src/api/routes/storage/storage.ts';
 import { consoleRoutes } from '../../src/api/routes/vm/console.ts';
 import { definitionRoutes } from '../../src/api/routes/vm/definitions.ts';
 import { guestAgentRoutes } from '../../src/api/routes/vm/guest-agent.ts';
+import { guestConversionRoutes } from '../../src/api/routes/vm/guest-conversion.ts';
 import { importRoutes } from '../../src/api/routes/vm/imports.ts';
 import { migrationRoutes } from '../../src/api/routes/vm/migration.ts';
 import { powerRoutes } from '../../src/api/routes/vm/power.ts';
@@ -106,7 +107,7 @@ export const apiSubjects: Readonly<Record<string, ApiSubject>> = {
     title: 'Images and imports',
     contents: 'The image library, CD-ROM drives, and uploads of disks',
     guide: 'images.md',
-    routes: [imageRoutes, importRoutes],
+    routes: [imageRoutes, importRoutes, guestConversionRoutes],
   },
   guests: {
     title: 'Consoles and the guest agent',

@@ -117,6 +117,16 @@ export function partsFrom(seed: number): readonly Part[] {
     suite('ansible', ['examples/ansible/', 'src/cli/inventory/', ...packaging]),
     suite('backup', backups),
     suite('files', ['src/backup/worker/browse/', 'src/cli/backup/', 'web/src/pages/backups/']),
+    suite(
+      'convert',
+      under(
+        'src',
+        'daemon/convert/',
+        'backup/worker/browse/appliance.ts',
+        'qemu/firmware/',
+        'runner/snapshots/guest-conversion.ts',
+      ),
+    ),
     suite('checks', ['src/qemu/checks/', 'src/runner/service/']),
     suite('drill', [
       'src/manager/drill/',

@@ -43,6 +43,7 @@ import {
   readConfig,
   statePaths,
 } from './config.ts';
+import { V2vConverter } from './convert/guest-converter.ts';
 import { backOffAfterCrashLoop } from './crash-loop.ts';
 import { assertHasData, type HostFiles, openHostFiles } from './files/host-files.ts';
 import { floatingAddress } from './floating-address.ts';
@@ -141,7 +142,7 @@ async function runOnce(
       guests,
       ...(await besideGuests(config, certificates.clusterId, clock, log)),
       ceph,
-      ...contentPorts(config, guests.accelerator, () => requiresEncryption(host?.settings)),
+      ...contentPorts(config, guests.accelerator, log, () => requiresEncryption(host?.settings)),
       history: historyFiles(paths.history),
       load: { counters: loadCounters, files: historyFiles(paths.stats) },
       webhookSender: createWebhookSender(),
@@ -204,10 +205,20 @@ function hostCommandsOf(tokens: JoinTokens, started: () => Host): Served['hostCo
 }
 
 /** The ports that put the content of guests' disks into temporary files. */
-function contentPorts(config: HostConfig, accelerator: string, needsEncryption: () => boolean) {
+function contentPorts(
+  config: HostConfig,
+  accelerator: string,
+  log: Log,
+  needsEncryption: () => boolean,
+) {
   const { overlayFolder, ...ports } = temporaryFiles(config, needsEncryption);
   const helper = () => fileHelper(config, accelerator);
-  return { ...ports, repositories: createBackupRepositories({}, helper, overlayFolder) };
+  const runsQemu = config.kind === 'full' && config.hypervisor.driver === 'qemu';
+  return {
+    ...ports,
+    repositories: createBackupRepositories({}, helper, overlayFolder),
+    ...(runsQemu && { guestConverter: new V2vConverter({ config, helper, overlayFolder, log }) }),
+  };
 }
 
 /** The ports that reach guests and their networks without the driver. */

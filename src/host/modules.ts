@@ -284,6 +284,7 @@ function runnerOf(
     serveImage: (wanted) => serveImage({ ...wanted, streams: ports.streams, log }),
     nbd: createLocalNbd(ports.streams, log.child('nbd')),
     scratchFiles: ports.scratchFiles,
+    guestConverter: ports.guestConverter,
     peer: networks.storage,
     requireLevel: (feature) => upgrade.require(feature),
     hasLevel: (feature) => upgrade.has(feature),

@@ -58,6 +58,7 @@ import { assertNotTemporary } from './records/temporary.ts';
 import { DeviceEncryption } from './settings/encryption.ts';
 import { createHaControl } from './settings/ha-control.ts';
 import type { ManagerContext } from './shared-context.ts';
+import { createGuestConversions } from './snapshots/guest-conversions.ts';
 import { createSnapshots } from './snapshots/snapshots.ts';
 import { assertNotStandby } from './standby/guard.ts';
 import { Demotions } from './standby/promotion/demotions.ts';
@@ -158,6 +159,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     ...createPlanning(context),
     cloneVm: forwarding.routed('cloneVm', createCloning(context)),
     snapshots,
+    guestConversions: createGuestConversions(context),
     migrations: createMigrations(context),
     consoles,
     guestAgents,

@@ -119,6 +119,7 @@ export const features = {
   replicaFormat: { level: 5, subject: 'Format 2 of replicas' },
   blockAcceptance: { level: 5, subject: 'Accepting unreadable blocks' },
   shutdownGrace: { level: 5, subject: 'A time to shut down for one VM' },
+  guestConversion: { level: 5, subject: 'Converting a guest' },
   hostNetworks: { level: 5, subject: "Changing the hosts' networks" },
   guestName: { level: 5, subject: 'A network card with `guestName`' },
   privateNetwork: { level: 5, subject: 'A private network' },

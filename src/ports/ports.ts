@@ -8,6 +8,7 @@ import type { DevicePort } from './device.ts';
 import type { LocalDisk } from './disk.ts';
 import type { CephPort } from './disk-provider.ts';
 import type { FloatingAddress } from './floating-address.ts';
+import type { GuestConverter } from './guest-converter.ts';
 import type { GuestDriver } from './guests.ts';
 import type { HistoryFiles } from './history-files.ts';
 import type { HostNetwork } from './host-network.ts';
@@ -51,6 +52,8 @@ export interface HostPorts {
   readonly repositories?: BackupRepositories;
   /** Absent if the host cannot read a VM while it runs. */
   readonly scratchFiles?: ScratchFiles;
+  /** Absent if the host cannot convert guests. */
+  readonly guestConverter?: GuestConverter;
   /** Absent if guests have no consoles. */
   readonly consoles?: GuestConsoles;
   /** Absent: the host keeps its events only in memory, and has them copied nowhere. */

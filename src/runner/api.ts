@@ -37,6 +37,7 @@ import type { GuestUsage } from '../ports/hypervisor/migration.ts';
 import type { Stall } from '../ports/hypervisor/stalls.ts';
 import type { RestartPreparationReply } from '../schema/cluster/restart.ts';
 import type { AddedDisk, DiskResized } from '../schema/storage/disk.ts';
+import type { GuestConversionResult } from '../schema/vm/guest-conversion.ts';
 import type { ReadChain } from '../storage/api/salvage.ts';
 import type { ImageWriters } from './ceph/image-writers.ts';
 import type { CephPools } from './ceph-pools.ts';
@@ -170,6 +171,14 @@ export interface Snapshotter {
   create(vm: VmId, request: SnapshotRequest, control: Control): Promise<VmSnapshot>;
   /** A running guest is killed, and the VM started again. */
   revert(vm: VmId, name: string, removeLater: boolean, control: Control): Promise<void>;
+  /** Rejects with what this host lacks for `convertGuest`. */
+  assertCanConvert(): Promise<void>;
+  /** Gives the guest of a stopped VM virtio drivers and devices, under a new snapshot: wholly or not at all. */
+  convertGuest(
+    vm: VmId,
+    control: Control,
+    onStep: (text: string) => void,
+  ): Promise<GuestConversionResult>;
   /** Applies a backup, if any, to a standby VM, and keeps its recovery points. False: its mark is no longer `seen`. */
   updateStandby(
     vm: VmId,

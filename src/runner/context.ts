@@ -10,6 +10,7 @@ import type { Peer } from '../peer/peer.ts';
 import type { ScratchFiles } from '../ports/capture/scratch-files.ts';
 import type { Clock } from '../ports/clock.ts';
 import { type ImageExport } from '../ports/disk-provider.ts';
+import type { GuestConverter } from '../ports/guest-converter.ts';
 import type { GuestDriver } from '../ports/guests.ts';
 import type { Log } from '../ports/log.ts';
 import type { Probe } from '../ports/probe.ts';
@@ -52,6 +53,7 @@ export interface RunnerContext {
   /** Serves an RBD image over NBD. */
   readonly serveImage: (options: ImageExport) => Promise<{ close(): Promise<void> }>;
   readonly nbd: LocalNbd;
+  readonly guestConverter?: GuestConverter | undefined;
   readonly scratchFiles: ScratchFiles | undefined;
   /** Connects to the other hosts over the storage network. */
   readonly peer: Peer;

@@ -39,6 +39,7 @@ import { storageRoutes } from './storage/storage.ts';
 import { consoleRoutes } from './vm/console.ts';
 import { definitionRoutes } from './vm/definitions.ts';
 import { guestAgentRoutes } from './vm/guest-agent.ts';
+import { guestConversionRoutes } from './vm/guest-conversion.ts';
 import { importRoutes } from './vm/imports.ts';
 import { migrationRoutes } from './vm/migration.ts';
 import { powerRoutes } from './vm/power.ts';
@@ -66,6 +67,7 @@ export const generalRoutes = {
   ...recoverRoutes,
   ...migrationRoutes,
   ...snapshotRoutes,
+  ...guestConversionRoutes,
   ...importRoutes,
   ...imageRoutes,
   ...consoleRoutes,

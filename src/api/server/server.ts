@@ -49,6 +49,7 @@ import { storageHandlers } from './storage/storage-handlers.ts';
 import { consoleHandlers } from './vm/console-handlers.ts';
 import { definitionHandlers } from './vm/definition-handlers.ts';
 import { guestAgentHandlers } from './vm/guest-agent-handlers.ts';
+import { guestConversionHandlers } from './vm/guest-conversion-handlers.ts';
 import { importHandlers } from './vm/import-handlers.ts';
 import { migrationHandlers } from './vm/migration-handlers.ts';
 import { OpenConsoles } from './vm/open-consoles.ts';
@@ -146,6 +147,7 @@ export function addRoutes(
     ...guestAgentHandlers(manager),
     ...migrationHandlers(manager),
     ...snapshotHandlers(manager),
+    ...guestConversionHandlers(manager),
     ...imageHandlers(manager, imports),
     ...importHandlers(manager, imports),
     ...consoleHandlers(manager, consoles),

@@ -57,7 +57,8 @@ export async function importSeveral(files: readonly string[], given: ImportConte
   if (!json) {
     for (const key of unused[0]?.filter((one) => unused.every((keys) => keys.includes(one))) ?? [])
       io.err(`warning: the mapping of ${JSON.stringify(key)} was not used.\n`);
-    io.err(`${records.length} of ${files.length} VMs ${isDryRun ? 'can be' : 'were'} imported.\n`);
+    const done = context.converts && !isDryRun ? 'imported and converted' : 'imported';
+    io.err(`${records.length} of ${files.length} VMs ${isDryRun ? 'can be' : 'were'} ${done}.\n`);
   }
   stop.signal.throwIfAborted();
   if (records.length < files.length) throw new AlreadyReported();

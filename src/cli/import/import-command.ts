@@ -81,6 +81,12 @@ function importCommand(vm: Command) {
     .addOption(
       new Option('--nic-model <model>', 'give all network cards this model').choices(nicModels),
     )
+    .addOption(
+      new Option(
+        '--convert',
+        'then give the guest virtio drivers and devices, as `vm convert` does',
+      ).conflicts(['diskBus', 'nicModel']),
+    )
     .option(
       '--allow-backing <dir>',
       'let disks take data from backing files in this folder (repeatable)',
@@ -133,6 +139,8 @@ async function importAll(
   const isDryRun = flags.dryRun === true;
   // Unpacking may take long, so a cluster that does not answer is noticed first.
   if (!isDryRun) await (await session.client()).answeringSocket();
+  const converts = flags.convert === true;
+  if (converts && !isDryRun) await session.call('GET /v1/guest-converter');
   const destination = isDryRun ? undefined : await destinationOf(session);
   const isRemote = !isDryRun && (await session.isRemote());
   const only = files.length === 1 ? files[0] : undefined;
@@ -157,6 +165,7 @@ async function importAll(
     addresses: flags.filterIp,
     tempDir: flags.tempDir ?? (session.io.env['TMPDIR'] || '/var/tmp'),
     isWarm: flags.warm === true,
+    converts,
     isDryRun,
   };
   try {

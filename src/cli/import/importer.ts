@@ -4,7 +4,9 @@ import type { Destination } from '../../import/cpu.ts';
 import { OfflineCheck } from '../../manager/definition/offline-check.ts';
 import { diskBytesFor } from '../../model/limits.ts';
 import { hasFeature } from '../../model/older-releases.ts';
+import type { GuestConversionResult } from '../../schema/vm/guest-conversion.ts';
 import { vmRequestProblem } from '../../schema/vm/vm-request-check.ts';
+import { conversionLines } from '../convert/convert-command.ts';
 import { warnIfOneHost } from '../create/failover-warning.ts';
 import { createPlanned, planCreation } from '../create/vm-create.ts';
 import type { ImportPlan, VmSource } from '../images/import.ts';
@@ -12,6 +14,7 @@ import type { ScratchFolder } from '../images/scratch-folder.ts';
 import { FileError, UsageError } from '../shell/failure.ts';
 import type { Interruption } from '../shell/process/signals.ts';
 import type { Session } from '../shell/session.ts';
+import { assertConvertiblePlan, convertImported } from './conversion.ts';
 import type { Datastores } from './datastores.ts';
 import { kindOf } from './inputs.ts';
 import { assertStatedSizes, type ForeignSource, readSource, type SourceOptions } from './source.ts';
@@ -30,6 +33,7 @@ export interface ImportContext {
   readonly addresses?: Readonly<Record<string, string[]>> | undefined;
   readonly tempDir: string;
   readonly isWarm: boolean;
+  readonly converts: boolean;
   readonly isDryRun: boolean;
 }
 
@@ -42,6 +46,7 @@ export interface Examined {
 export interface Imported {
   readonly record: Pick<ForeignSource, 'format' | 'omissions' | 'unusedMappings'> & {
     readonly vm: object;
+    readonly conversion?: GuestConversionResult;
   };
   readonly text: string;
 }
@@ -73,6 +78,7 @@ export async function examine(
   );
   assertStatedSizes(source, plan);
   await assertAcceptable(plan);
+  if (context.converts) assertConvertiblePlan(plan);
   return { source, wanted, plan };
 }
 
@@ -116,7 +122,7 @@ async function assertAcceptable({ body }: ImportPlan): Promise<void> {
 
 export async function complete(
   { source, wanted, plan }: Examined,
-  { session, isDryRun }: ImportContext,
+  { session, isDryRun, converts }: ImportContext,
 ): Promise<Imported> {
   const { format, omissions, unusedMappings } = source;
   if (isDryRun) {
@@ -131,16 +137,30 @@ export async function complete(
   for (const line of omissionLines(source)) session.tell(line);
   const vm = await createPlanned(session, plan);
   await warnIfOneHost(session, vm);
-  const lines = [`Imported VM ${vm.name} (id ${vm.id}). It is powered off.`, ...nextSteps(wanted)];
-  return { record: { format, vm, omissions, unusedMappings }, text: `${lines.join('\n')}\n` };
+  const conversion = converts ? await convertImported(session, vm) : undefined;
+  const converted = conversion && { conversion, vm: await (await session.client()).vm(vm.id) };
+  const lines = [
+    `Imported VM ${vm.name} (id ${vm.id}). It is powered off.`,
+    ...(conversion ? conversionLines(vm.name, conversion) : []),
+    ...nextSteps(wanted, conversion),
+  ];
+  return {
+    record: { format, vm, omissions, unusedMappings, ...converted },
+    text: `${lines.join('\n')}\n`,
+  };
 }
 
-function nextSteps({ name, template, disks, nics = [] }: VmSource): string[] {
+function nextSteps(
+  { name, template, disks, nics = [] }: VmSource,
+  conversion?: GuestConversionResult,
+): string[] {
   if (template === true)
     return [`It is a template. Create VMs from it with \`holdfast vm clone ${name} NAME\`.`];
   const faster = [
     ...disks.flatMap(({ bus }, index) =>
-      bus === 'sata' ? `  holdfast disk set ${name}/disk${index} --bus scsi` : [],
+      bus === 'sata' && !conversion?.virtioDisks
+        ? `  holdfast disk set ${name}/disk${index} --bus scsi`
+        : [],
     ),
     ...nics.flatMap(({ model, bridge, vlan, mtu }, index) => {
       const card = [
@@ -150,7 +170,7 @@ function nextSteps({ name, template, disks, nics = [] }: VmSource): string[] {
         mtu && `mtu=${mtu}`,
         'model=virtio',
       ];
-      return model === 'e1000e'
+      return model === 'e1000e' && !conversion?.virtioCards
         ? `  holdfast vm set ${name} --nic ${card.filter(Boolean).join(',')}`
         : [];
     }),

@@ -17,6 +17,7 @@ import { tagsArgument } from '../values/setting-options.ts';
 const parts: Parts = {
   create: async () => (await import('../create/vm-create.ts')).addCreate,
   import: async () => (await import('../import/import-command.ts')).addImport,
+  convert: async () => (await import('../convert/convert-command.ts')).addConvert,
   clone: async () => (await import('../clone/clone-command.ts')).addClone,
   'start stop': async () => (await import('../power/power-commands.ts')).addPowerCommands,
   'suspend resume': async () => (await import('../power/suspend-commands.ts')).addSuspendCommands,

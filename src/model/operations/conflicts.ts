@@ -209,6 +209,16 @@ const rules = {
     content: 'changes',
     finalStep: 'the VM is switching to the restored disks',
   },
+  guestConversion: {
+    title: 'conversion of the guest',
+    busy: 'its guest is being converted',
+    power: 'off',
+    duration: 'long',
+    content: 'changes',
+    copiesVm: true,
+    isSingle: true,
+    finalStep: 'the VM is switching to the converted disks',
+  },
   standbyUpdate: {
     title: 'update of a standby VM',
     busy: 'a backup is being applied to it',

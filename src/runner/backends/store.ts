@@ -104,7 +104,7 @@ async function openInPlace(
     const io = await objects.io(name);
     return { served: top, object, flush: () => io.flush(), close: async () => {} };
   }
-  const socket = context.socketPath(vm, 'follow');
+  const socket = context.socketPath(vm, `w${name}`);
   const layers = await serveLayers(context, { chain, readOnly: false, socket, exportName: name });
   return {
     served: { name, socket },

@@ -37,6 +37,7 @@ import { hasWork, type SnapshotState, snapshotWorkKey } from '../../model/vm/sna
 import type { Standby } from '../../model/vm/standby-mark.ts';
 import { objectDisks, type VmSnapshot } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
+import type { GuestConversionResult } from '../../schema/vm/guest-conversion.ts';
 import type { NextPoint, Snapshotter } from '../api.ts';
 import type { BackendOf } from '../backends/backend.ts';
 import { type RunnerContext, viewOf } from '../context.ts';
@@ -50,6 +51,7 @@ import { Turn } from '../operations/turn.ts';
 import type { Teardown } from '../teardown.ts';
 import { assertRevertible } from './disk-revert.ts';
 import { GuestChains } from './guest-chains.ts';
+import { converterOf, GuestConversion } from './guest-conversion.ts';
 import { mergesOf } from './merge.ts';
 import { VmObjects } from './objects.ts';
 import type { HoldVm, SnapshotParticipant, SnapshotVm } from './participant.ts';
@@ -164,6 +166,38 @@ export class Snapshots implements Snapshotter {
       const what = isBegun ? 'is not complete yet, and will be retried' : 'has failed';
       throw explained(error, `The revert of VM ${spec.name} to snapshot ${name} ${what}`);
     }
+  }
+
+  async assertCanConvert(): Promise<void> {
+    await converterOf(this.#context).assertReady();
+  }
+
+  async convertGuest(
+    vm: VmId,
+    control: Control,
+    onStep: (text: string) => void,
+  ): Promise<GuestConversionResult> {
+    const { operations, backendOf } = this.#parts;
+    const { name } = viewOf(this.#context, vm);
+    const conversion = new GuestConversion(this.#context, {
+      steps: this.#steps,
+      backendOf,
+      onStep,
+    });
+    const work = async (operation: Operation) => {
+      try {
+        return await this.#withObjects(operation, (held) => conversion.run(held));
+      } catch (error) {
+        // A cancellation must not end the undoing.
+        const undoing = new Turn('revert', new Control()).on(operation);
+        if (!operation.isOver())
+          await this.#withObjects(undoing, (held) => conversion.undo(held)).catch(() => undefined);
+        throw error;
+      }
+    };
+    return operations.run(vm, 'guestConversion', control, work).catch((error: unknown) => {
+      throw explained(error, `Cannot convert VM ${name}`);
+    });
   }
 
   async updateStandby(

@@ -28,6 +28,7 @@ import type { VirtualCeph } from './ceph/ceph.ts';
 import { VirtualProvider } from './ceph/provider.ts';
 import type { Copies } from './copies/copies.ts';
 import { virtualScratchFiles } from './copies/copy-before-write.ts';
+import { VirtualConverter } from './copies/guest-converter.ts';
 import { virtualRepositories } from './copies/repositories.ts';
 import { type DeviceSize, VirtualDevice, virtualCluster } from './disk/devices.ts';
 import { VirtualDisk } from './disk/disk.ts';
@@ -224,6 +225,7 @@ export class Machine {
   readonly #drift: number;
   readonly #random: SeededRandom;
   readonly streams: LocalStreams;
+  readonly converter = new VirtualConverter();
   #clock: MachineClock;
   /** A test may set it wrong at any time. */
   readonly wallClock = { aheadMs: 0 };
@@ -563,6 +565,7 @@ export class Machine {
         ...(this.load && { load: this.load }),
         ...this.hardware?.ports(process),
         hostFaults: () => this.config.faults(),
+        guestConverter: this.converter.port(this.streams, process),
         scratchFiles: virtualScratchFiles(this.disk),
         ...(this.history === null ? {} : { history: this.history.attach(process) }),
         restart: (reason) => {

@@ -68,6 +68,14 @@ it('operating/vmware.md', async () => {
   await page.rest();
 });
 
+it('operating/convert.md', async () => {
+  const datastore = testFolder();
+  new VmwareFolder(datastore, 'db', 4 * MiB);
+  const page = await manual('operating/convert.md', { paths: { '/mnt/datastore': datastore } });
+  acceptUploads(page);
+  await page.rest();
+});
+
 it('operating/other-tools.md', async () => {
   const { prepare, rest } = await manual('operating/other-tools.md');
   await prepare('vm create debian --memory 2G --disk 1G --nic bridge=br0 --ip dhcp --template');

@@ -16,26 +16,35 @@ const recipes = ['lib/x86_64-linux-gnu', 'lib64', 'lib'].map(
 const memoryMiB = 512;
 /** Bounds the overlay of each disk, which takes the replay of journals. */
 const maxOverlayBytes = 2 * 2 ** 30;
-const sandbox = 'on,obsolete=deny,elevateprivileges=deny,spawn=deny';
+export const qemuSandbox = 'on,obsolete=deny,elevateprivileges=deny,spawn=deny';
 
 const applianceOf = ({ cacheDir }: FileHelper): string => join(cacheDir, 'appliance');
 
-/** libguestfs would do this for each uid, and needs the host's packages and kernel for it, which the jail hides.
- * No data of a guest is involved. supermin does nothing unless a package has changed. */
 export async function buildAppliance(helper: FileHelper, signal: AbortSignal): Promise<void> {
-  const recipe = recipes.find((path) => existsSync(path));
-  if (recipe === undefined || !existsSync(guestfishPath)) {
+  if (!recipes.some((path) => existsSync(path)) || !existsSync(guestfishPath)) {
     const text = `To read files from a backup, ${helper.host} needs libguestfs`;
     const hint = 'Run `apt install guestfish libguestfs-xfs` there.';
     throw new HoldfastError('files-unreadable', text, { hint });
   }
+  await runSupermin(helper, signal, helperFailure);
+}
+
+/** libguestfs would do this for each uid, and needs the host's packages and kernel for it, which the jail hides.
+ * No data of a guest is involved. supermin does nothing unless a package has changed. */
+export async function runSupermin(
+  helper: FileHelper,
+  signal: AbortSignal,
+  failure: (said: string) => Error,
+): Promise<void> {
+  const recipe = recipes.find((path) => existsSync(path));
+  if (recipe === undefined) throw failure('its supermin.d is missing');
   const appliance = applianceOf(helper);
   await mkdir(helper.cacheDir, { recursive: true });
   const options = ['--build', '--if-newer', '--copy-kernel', '-f', 'ext2'];
   const places = ['--lock', join(helper.cacheDir, 'lock'), '-o', appliance, recipe];
   await promisify(execFile)('supermin', [...options, ...places], { signal }).catch(
     ({ stderr, message }: Error & { stderr?: string }) => {
-      throw helperFailure((stderr || message).replaceAll(/\s+/g, ' ').trim().slice(0, 500));
+      throw failure((stderr || message).replaceAll(/\s+/g, ' ').trim().slice(0, 500));
     },
   );
   await writeFile(join(appliance, 'README.fixed'), '');
@@ -43,18 +52,17 @@ export async function buildAppliance(helper: FileHelper, signal: AbortSignal): P
   for (const name of ['kernel', 'initrd', 'root']) await chmod(join(appliance, name), 0o644);
 }
 
-/** The process can write only in `home`. */
-export async function startGuestfish(
+/** The guard's options and the environment for a program that uses libguestfs. It can write only in `home`. */
+export async function applianceAccess(
   helper: FileHelper,
-  { home, sockets }: { readonly home: string; readonly sockets: readonly string[] },
-  onFailure: (error: HoldfastError) => void,
-): Promise<Guestfish> {
+  home: string,
+  shared: readonly string[],
+): Promise<{ jail: string[]; env: NodeJS.ProcessEnv }> {
   await mkdir(join(home, 'jail'), { recursive: true });
-  const shares = [applianceOf(helper), ...sockets].flatMap((path) => ['--share', path]);
+  const shares = [applianceOf(helper), ...shared].flatMap((path) => ['--share', path]);
   const kvm = helper.hasKvm ? ['--device', '/dev/kvm'] : [];
   const jail =
     helper.jailOptions === null ? [] : [...helper.jailOptions, ...shares, ...kvm, '--home', home];
-  const command = ['prlimit', `--fsize=${maxOverlayBytes}`, guestfishPath, '--no-progress-bars'];
   const env = {
     PATH: '/usr/bin:/bin',
     HOME: home,
@@ -65,11 +73,21 @@ export async function startGuestfish(
     LIBGUESTFS_MEMSIZE: String(memoryMiB),
     ...(!helper.hasKvm && { LIBGUESTFS_BACKEND_SETTINGS: 'force_tcg' }),
   };
+  return { jail, env };
+}
+
+export async function startGuestfish(
+  helper: FileHelper,
+  { home, sockets }: { readonly home: string; readonly sockets: readonly string[] },
+  onFailure: (error: HoldfastError) => void,
+): Promise<Guestfish> {
+  const { jail, env } = await applianceAccess(helper, home, sockets);
+  const command = ['prlimit', `--fsize=${maxOverlayBytes}`, guestfishPath, '--no-progress-bars'];
   return new Guestfish([helper.guardPath, '--tool', ...jail, '--', ...command], env, onFailure);
 }
 
 export async function boot(fish: Guestfish, sockets: readonly string[]): Promise<void> {
-  await fish.run('config', '-sandbox', sandbox);
+  await fish.run('config', '-sandbox', qemuSandbox);
   for (const socket of sockets) {
     await fish.run(
       'add',

@@ -10,15 +10,16 @@ import type { ConversionReply } from '../../../../src/schema/vm/conversion.ts';
 import { type ApiError, asApiError, call, path } from '../../api/client.ts';
 import { Button } from '../../components/button.tsx';
 import { Card, Facts } from '../../components/card.tsx';
-import { SelectField, TextField, useForm } from '../../components/fields.tsx';
+import { CheckField, SelectField, TextField, useForm } from '../../components/fields.tsx';
 import { ErrorState } from '../../components/states.tsx';
-import { toast } from '../../components/toast.tsx';
+import { toast, toastError } from '../../components/toast.tsx';
 import { usable } from '../../upload/image-field.tsx';
 import { importVm, type Uploaded } from '../../upload/import.ts';
 import { UploadProgress } from '../../upload/upload-progress.tsx';
 import { useFilterAddresses } from '../firewall/card/filter-addresses.tsx';
 import { ProjectField } from '../projects/project-field.tsx';
 import { busNames } from '../vms/hardware/disk-values.ts';
+import { beginConversion, conversionEffects } from '../vms/hardware/guest-conversion.tsx';
 import { firmwareText } from '../vms/hardware/machine-values.ts';
 import { defaultPlacement, PlacementFields } from '../vms/storage-fields.tsx';
 import {
@@ -45,6 +46,11 @@ function withFiles(known: readonly FileChoice[], files: readonly NeededFile[]) {
 
 const isOmitted = ({ needed, image, isLeftOut }: FileChoice) =>
   isLeftOut || (needed.optional && image === null);
+
+const nextStep = (isTemplate: boolean) =>
+  isTemplate
+    ? 'It is a template: clone it to get a VM.'
+    : 'Start it once the old VM cannot start again.';
 
 function Converted({ conversion: { format, vm } }: { conversion: ConversionReply }) {
   return (
@@ -139,8 +145,13 @@ export function ImportForm(props: {
 }) {
   const { definition, first } = props;
   const { route } = useLocation();
-  const [form, bind] = useForm({ name: first.vm.name, project: '', placement: defaultPlacement });
-  const { name, project, placement } = form;
+  const [form, bind] = useForm({
+    name: first.vm.name,
+    project: '',
+    placement: defaultPlacement,
+    converts: false,
+  });
+  const { name, project, placement, converts } = form;
   const [error, setError] = useState<ApiError | null>(null);
   const mapped = useMappings(definition, first, setError);
   const { diskBus, setDiskBus, cards, files, conversion, mappings } = mapped;
@@ -161,19 +172,15 @@ export function ImportForm(props: {
     setUpload(own);
     setError(null);
     try {
+      if (converts) await call('GET /v1/guest-converter');
       const chosen = (label: string) =>
         usable(files.find(({ needed }) => needed.label === label)?.image);
       const reply = await convert({ definition, name, ...JSON.parse(mappings) });
       const { body, images } = planImport(withAddresses(reply, addresses), chosen, placement);
       await importVm({ ...body, ...(project && { project }) }, images, setUploaded, own.signal);
-      toast(
-        `Imported VM ${name}`,
-        'good',
-        body.template === true
-          ? 'It is a template: clone it to get a VM.'
-          : 'Start it once the old VM cannot start again.',
-      );
-      if (!own.signal.aborted) route(path`/vms/${name}`);
+      toast(`Imported VM ${name}`, 'good', nextStep(body.template === true));
+      if (converts) await beginConversion(name, name).catch(toastError);
+      if (!own.signal.aborted) route(converts ? path`/vms/${name}/hardware` : path`/vms/${name}`);
     } catch (thrown) {
       if (own.signal.aborted) toast('The import was cancelled.', 'info');
       else setError(asApiError(thrown));
@@ -206,6 +213,11 @@ export function ImportForm(props: {
                 <PlacementFields {...bind('placement')} />
                 <ProjectField {...bind('project')} />
               </div>
+              <CheckField
+                label="Convert to virtio"
+                hint={conversionEffects}
+                {...bind('converts')}
+              />
             </div>
             <Converted conversion={conversion} />
           </div>

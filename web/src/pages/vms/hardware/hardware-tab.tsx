@@ -16,6 +16,7 @@ import { pendingText } from '../change-report.ts';
 import { EditDialog } from '../vm-dialogs.tsx';
 import { CloudInitCard } from './cloud-init.tsx';
 import { Disks } from './disks.tsx';
+import { ConvertButton } from './guest-conversion.tsx';
 import { firmwareText, formKeys } from './machine-values.ts';
 import { NetworkCards } from './network-cards.tsx';
 
@@ -41,17 +42,20 @@ function deviceFacts(spec: VmReply['spec'], type: 'number' | 'boolean'): [string
 
 function Machine({ vm }: { vm: VmReply }) {
   const { spec } = vm;
-  const edit = (
-    <DialogButton
-      icon={Pencil}
-      needs="PATCH /v1/vms/:vm"
-      dialog={<EditDialog vm={vm} showsMachine />}
-    >
-      Edit machine
-    </DialogButton>
+  const actions = (
+    <>
+      {spec.boot === 'disk' && !spec.standby && <ConvertButton vm={vm} />}
+      <DialogButton
+        icon={Pencil}
+        needs="PATCH /v1/vms/:vm"
+        dialog={<EditDialog vm={vm} showsMachine />}
+      >
+        Edit machine
+      </DialogButton>
+    </>
   );
   return (
-    <Card title="Machine" actions={edit}>
+    <Card title="Machine" actions={actions}>
       <div class="grid">
         <Facts
           items={[
@@ -90,7 +94,7 @@ export function HardwareTab({ vm }: { vm: VmReply }) {
   return (
     <>
       {pending !== '' && <Notice>Changes to {pending} wait for the next start or reboot.</Notice>}
-      <ActiveTasks vm={vm.id} shows={({ kind }) => /^(disk|cdrom)\./.test(kind)} />
+      <ActiveTasks vm={vm.id} shows={({ kind }) => /^(disk\.|cdrom\.|vm\.convert$)/.test(kind)} />
       <Disks vm={vm} />
       <NetworkCards vm={vm} />
       <CardSecurity vm={vm} />

@@ -1,0 +1,43 @@
+// What the conversion of a guest to virtio requires of a VM's definition, and what it changes there.
+
+import { HoldfastError } from '../errors.ts';
+import { assertNotReverting, coveredDisks } from '../snapshots/chain.ts';
+import { assertMaySnapshot } from '../snapshots/edits.ts';
+import { withDiskSettings } from './disk-settings.ts';
+import { hardDisks, isScratch, type VmSpec } from './vm.ts';
+
+export interface GuestDrivers {
+  /** The guest can boot from virtio-blk. */
+  readonly virtioDisks: boolean;
+  readonly virtioCards: boolean;
+}
+
+export function assertConvertible(spec: VmSpec): void {
+  assertNotReverting(spec);
+  assertMaySnapshot(spec, undefined);
+  const refusal = (why: string) =>
+    new HoldfastError('bad-request', `VM ${spec.name} cannot be converted: ${why}`, { hint: '' });
+  const { length } = coveredDisks(spec);
+  if (length === 0) throw refusal('it has no hard disk');
+  // The converter does not get scratch disks, and names the others by their position: /dev/vda, /dev/vdb.
+  const scratch = hardDisks(spec.disks).slice(0, length).find(isScratch);
+  if (scratch) throw refusal(`its scratch disk ${scratch.name} comes before another disk`);
+}
+
+/** `before-convert`, `before-convert-2` and so on. */
+export function conversionSnapshotName({ snapshots = [] }: VmSpec): string {
+  for (let number = 1; ; number += 1) {
+    const name = number === 1 ? 'before-convert' : `before-convert-${number}`;
+    if (!snapshots.some((one) => one.name === name)) return name;
+  }
+}
+
+/** Disks on virtio-scsi change too, because the guest's fstab now names virtio-blk devices. */
+export function withVirtio(spec: VmSpec, { virtioDisks, virtioCards }: GuestDrivers): VmSpec {
+  const changing = virtioDisks ? coveredDisks(spec) : [];
+  const disks = spec.disks.map((disk) =>
+    changing.includes(disk) ? withDiskSettings(disk, { ...disk, bus: 'virtio' }) : disk,
+  );
+  const nics = virtioCards && spec.nics?.map((nic) => ({ ...nic, model: 'virtio' as const }));
+  return { ...spec, disks, ...(nics && { nics }) };
+}
