@@ -245,9 +245,14 @@ static void change_root(uid_t uid)
 		make_place(target, jail.home, true);
 		bind_mount(own, target, MS_NODEV | MS_NOEXEC);
 	}
-	/* Only for /proc/self/exe, by which a relocated QEMU finds its files. Linux before 5.8 refuses the options. */
+	/* Only for /proc/self, by which a relocated QEMU finds its files. Linux before 5.8 refuses the options. */
 	make_place(target, "/proc", true);
 	(void)mount("proc", target, "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, "hidepid=invisible,subset=pid");
+	/* libguestfs names its own descriptors in this way. */
+	if (jail.is_for_tool) {
+		make_place(target, "/dev", true);
+		must(symlink("/proc/self/fd", NEW_ROOT "/dev/fd") == 0, "create", "/dev/fd");
+	}
 	must(chdir(NEW_ROOT) == 0, "enter", "the root directory");
 	/* pivot_root also drops the host's mounts, but is refused in a chroot and on an initramfs. */
 	if (syscall(SYS_pivot_root, ".", ".") == 0)

@@ -20,6 +20,7 @@ extern struct jail {
 	int64_t first_uid; /* 0: the guest is not jailed */
 	char *home;        /* the guest sees HOME/jail at HOME */
 	bool has_network, has_low_ports, has_uevents;
+	bool is_for_tool;
 	size_t grant_count;
 } jail;
 extern struct grant *grants;

@@ -62,6 +62,7 @@ void run_tool(char **values)
 	must(values[0] != NULL && values[1] != NULL, "find", "a command");
 	setrlimit(RLIMIT_CORE, &(struct rlimit){ 1, 1 });
 	become_ordinary();
+	jail.is_for_tool = true;
 	if (jail.first_uid != 0)
 		enter_jail();
 	die_with(daemon);

@@ -12,13 +12,14 @@ const tailLines = 60;
 
 export class V2vOutput {
   readonly notes: string[] = [];
-  /** The last lines, for the log. */
+  /** For the log: the last lines up to its error. What follows is the noise of its clean-up. */
   readonly tail: string[] = [];
   complaint: string | null = null;
   /** The guest has no `EFI/BOOT/BOOTX64.EFI`, and virt-v2v has no rule to make one. */
   lacksFallbackLoader = false;
   /** The folder in `EFI` that has GRUB, such as `debian`. */
   loaderFolder: string | null = null;
+  #hasFailed = false;
   readonly #buses = new Map<string, string>();
   readonly #onStep: (text: string) => void;
 
@@ -47,7 +48,8 @@ export class V2vOutput {
   }
 
   #readDebug(line: string): void {
-    if (this.tail.push(sentence(line)) > tailLines) this.tail.shift();
+    if (!this.#hasFailed && this.tail.push(sentence(line)) > tailLines) this.tail.shift();
+    this.#hasFailed ||= line.startsWith('virt-v2v-in-place: error:');
     const [, device, bus] = /^gcaps_(block|net)_bus = (\S+)$/.exec(line) ?? [];
     if (device && bus) this.#buses.set(device, bus);
     const loader = /detected bootloader \S+ at \/boot\/efi\/EFI\/(\w[\w.-]{0,40})\/[^/]+$/;

@@ -25,6 +25,8 @@ interface V2vRun {
 const memoryMiB = 1024;
 /** Bounds the overlay of the appliance's own disk. */
 const maxFileBytes = 2 ** 30;
+/** Links in /usr lead here. libosinfo needs the list of USB devices. */
+const linkTargets = ['/etc/alternatives', '/var/lib/usbutils/usb.ids'];
 
 /** The guard ends virt-v2v with the daemon, and these pass that on to its children. */
 const wrappers = {
@@ -59,7 +61,11 @@ export async function runV2v(run: V2vRun): Promise<boolean> {
   const inputs = join(folder, 'in');
   await writeInputs(inputs, disks);
   const sockets = disks.map(({ socket }) => socket);
-  const { jail, env } = await applianceAccess(helper, join(folder, 'home'), [inputs, ...sockets]);
+  const { jail, env } = await applianceAccess(helper, join(folder, 'home'), [
+    inputs,
+    ...linkTargets,
+    ...sockets,
+  ]);
   const command = [
     // The jail's uid follows from the pid, so the sockets can be handed over only after the start.
     ...['sh', '-c', 'read _ && exec "$@"', 'sh', 'prlimit', `--fsize=${maxFileBytes}`],

@@ -80,6 +80,7 @@ it('boots a guest that had neither virtio drivers nor a boot entry', async () =>
   const card = {
     'ethernet0.present': 'TRUE',
     'ethernet0.virtualDev': 'vmxnet3',
+    'ethernet0.pciSlotNumber': '192',
     'ethernet0.address': mac,
   };
   const source = vmx('db', { firmware: 'efi', ...card });
@@ -95,7 +96,7 @@ it('boots a guest that had neither virtio drivers nor a boot entry', async () =>
   const inGuest = async (command: string) => (await run(`vm agent db exec -- ${command}`)).out;
   await expect.poll(() => inGuest('cat /data/note'), patiently).toBe('from the second disk\n');
   expect(await inGuest('cat /etc/fstab')).toContain('/dev/vdb /data');
-  expect(await inGuest('ip link')).toContain(mac);
+  expect(await inGuest('ip link show ens192')).toContain(mac);
   const network = '/etc/systemd/network/80-dhcp.network';
   expect(await inGuest(`cat ${network}`)).toBe(readFileSync(`guest/debian/root${network}`, 'utf8'));
   await ask('vm stop db --force');
