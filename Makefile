@@ -105,6 +105,9 @@ test-debian: debian-image
 test-debian: TESTS = --project e2e --maxWorkers=1 $(if $(ARGS),,test/e2e/debian test/e2e/backup.test.ts)
 test-package: $(if $(filter npm% checkout%,$(ARGS)),,package-root)
 test-package: TESTS = --project 'package*' --maxWorkers=1
+test-ldap: packages-ldap
+test-ldap: TEST_NODE := scripts/own-network.sh $(TS_NODE)
+test-ldap: TESTS = --project ldap --maxWorkers=1
 test-s3: minio debian-image
 test-s3: TEST_NODE := scripts/own-network.sh $(TS_NODE)
 test-postgres: build/debian-postgres/debian.qcow2

@@ -20,6 +20,7 @@
 // qemu     Operations under a writing guest on the installed QEMU, for `make test-qemu`.
 // mixed    The random sequences of `make test-mixed`.
 // teams    The cluster address, with a browser, for `make test-teams`.
+// ldap     Logins against Samba and OpenLDAP, for `make test-ldap`.
 // terraform  The provider under OpenTofu and Terraform, for `make test-terraform`.
 // ansible  The inventory and the role under ansible-core, for `make test-ansible`.
 // lab      The lab and the built-in guest themselves, for `make test-lab`.
@@ -277,6 +278,14 @@ export default defineConfig({
           setupFiles,
           ...patient,
           testTimeout: 30 * MINUTE_MS,
+        },
+      },
+      {
+        test: {
+          name: 'ldap',
+          include: ['test/suites/ldap/*.run.ts'],
+          experimental: { viteModuleRunner: false, nodeLoader: false },
+          ...patient,
         },
       },
       { test: { name: 'damage', include: ['test/suites/damage/*.run.ts'], ...patient } },

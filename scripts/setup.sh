@@ -1,7 +1,7 @@
 #!/bin/sh
 # Installs the Debian packages that are missing; silent if none is.
 #
-# Usage: scripts/setup.sh demo|ceph|debian|test|qemu|kvm|files|convert|ansible|package|test-package|iso|test-installer|apt-repository|bench
+# Usage: scripts/setup.sh demo|ceph|debian|test|qemu|kvm|files|convert|ansible|ldap|package|test-package|iso|test-installer|apt-repository|bench
 #
 # Root installs directly, other users through sudo. If neither is possible, the script prints the command to run.
 set -eu
@@ -31,6 +31,10 @@ ls /boot/vmlinuz-* >/dev/null 2>&1 || files="$files linux-image-cloud-amd64"
 convert="$debian $files virt-v2v nbdkit ovmf"
 # To test the inventory and the role.
 ansible="$debian ansible-core"
+# To test the LDAP login: a domain controller and OpenLDAP. Their services are neither started nor enabled.
+ldap='samba samba-ad-provision samba-dsdb-modules samba-vfs-modules slapd openssl'
+# From Debian 13 on, the domain controller is a package of its own.
+grep -qs '^12' /etc/debian_version || ldap="$ldap samba-ad-dc"
 # To build the Debian package.
 package="$demo build-essential debhelper"
 # To test the package: its checker, and containers that boot systemd.
@@ -51,6 +55,7 @@ kvm) packages=$kvm ;;
 files) packages=$files ;;
 convert) packages=$convert ;;
 ansible) packages=$ansible ;;
+ldap) packages=$ldap ;;
 package) packages=$package ;;
 test-package) packages=$test_package ;;
 iso) packages=$iso ;;
@@ -58,7 +63,7 @@ test-installer) packages=$test_installer ;;
 apt-repository) packages=$apt_repository ;;
 bench) packages=$bench ;;
 *)
-    echo 'usage: scripts/setup.sh demo|ceph|debian|test|qemu|kvm|files|convert|ansible|package|test-package|iso|test-installer|apt-repository|bench' >&2
+    echo 'usage: scripts/setup.sh demo|ceph|debian|test|qemu|kvm|files|convert|ansible|ldap|package|test-package|iso|test-installer|apt-repository|bench' >&2
     exit 2
     ;;
 esac
@@ -100,16 +105,18 @@ trap 'rm -f "$log"; [ -z "$own_policy" ] || $as_root rm -f $policy' EXIT
 trap 'exit 1' HUP INT TERM
 case " $missing " in *' prometheus '*) new_prometheus=yes ;; *) new_prometheus= ;; esac
 case " $missing " in *' openssh-server '*) new_sshd=yes ;; *) new_sshd= ;; esac
-ceph_units() {
-    for unit in /lib/systemd/system/ceph*.target /lib/systemd/system/ceph-crash.service /lib/systemd/system/rbdmap.service; do
+server_units() {
+    for unit in /lib/systemd/system/ceph*.target /lib/systemd/system/ceph-crash.service /lib/systemd/system/rbdmap.service \
+        /lib/systemd/system/[sn]mbd.service /lib/systemd/system/samba-ad-dc.service /lib/systemd/system/winbind.service \
+        /etc/init.d/slapd /lib/systemd/system/slapd.service; do
         [ ! -e "$unit" ] || printf '%s ' "${unit##*/}"
     done
 }
-units_before=$(ceph_units)
+units_before=$(server_units)
 # Debian starts a service when it installs it, unless this script exits with 101.
 if [ ! -e $policy ]; then
     own_policy=yes
-    printf '#!/bin/sh\ncase "$*" in *prometheus* | *ceph* | *rbdmap* | *ssh*) exit 101 ;; esac\n' | $as_root tee $policy >/dev/null
+    printf '#!/bin/sh\ncase "$*" in *prometheus* | *ceph* | *rbdmap* | *ssh* | *samba* | *mbd* | *winbind* | *slapd*) exit 101 ;; esac\n' | $as_root tee $policy >/dev/null
     $as_root chmod 755 $policy
 fi
 if ! $apt install -y --no-install-recommends $missing >"$log" 2>&1; then
@@ -120,6 +127,6 @@ fi
 [ -z "$new_sshd" ] || $as_root /usr/sbin/update-rc.d ssh disable
 command -v systemctl >/dev/null || exit 0
 [ -z "$new_sshd" ] || $as_root systemctl --quiet disable ssh.socket
-for unit in $(ceph_units); do
+for unit in $(server_units); do
     case " $units_before" in *" $unit "*) ;; *) $as_root systemctl --quiet disable "$unit" ;; esac
 done

@@ -16,6 +16,7 @@ import { maxSockets, maxSocketsPerUser } from '../../src/api/server/vm/open-cons
 import { taskLimits } from '../../src/model/operations/task.ts';
 import { formatDuration, formatSize } from '../../src/model/quantities.ts';
 import { accessLimits } from '../../src/model/settings/access.ts';
+import { ldapLimits } from '../../src/model/settings/ldap.ts';
 import { signInLimits } from '../../src/model/settings/sign-in.ts';
 import { maxPendingHashes } from '../../src/platform/secrets.ts';
 import { code, table } from './markdown.ts';
@@ -27,12 +28,13 @@ const always = {
   'An event stream': `A client that falls ${formatSize(maxUnsentBytes)} behind is disconnected.`,
   'Ended tasks': `The last ${taskLimits.maxEnded} of each host, for ${formatDuration(taskLimits.keepMs)}`,
   '`Prefer: respond-async`': `Refused with status 429 while the host has ${taskLimits.maxAsync} tasks in progress`,
-  Users: `${accessLimits.maxUsers} local ones, and ${signInLimits.maxSsoUsers} with single sign-on`,
+  Users: `${accessLimits.maxUsers} local ones, and ${signInLimits.maxExternalUsers} with single sign-on or LDAP`,
   'Tokens and logins': `${accessLimits.maxTokens}, and ${accessLimits.maxTokensPerUser} for one user. A revoked one counts until it expires. The last ${accessLimits.maxTokensPerUser} are for local users.`,
 };
 
 const overHttps = {
   'Login attempts': `${accessLimits.loginsPerAddressPerMinute} a minute from one address, and ${accessLimits.loginsPerUserPerMinute} for one name`,
+  'LDAP logins': `As many attempts again, and ${ldapLimits.maxOpenLogins} at a time`,
   'Steps of single sign-on': `${signInLimits.ssoStepsPerAddressPerMinute} a minute from one address, and ${signInLimits.maxOpenSsoSteps} at a time`,
   'Password checks': `One at a time, and ${maxPendingHashes} pending`,
   'New tokens and login links': `${accessLimits.credentialsPerUserPerMinute} a minute for a user who is not an admin`,

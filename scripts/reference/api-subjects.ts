@@ -2,6 +2,7 @@
 
 import { accessRoutes } from '../../src/api/routes/access/access.ts';
 import { browserSessionRoutes } from '../../src/api/routes/access/browser-session.ts';
+import { ldapRoutes } from '../../src/api/routes/access/ldap.ts';
 import { projectRoutes } from '../../src/api/routes/access/projects.ts';
 import { signInRoutes } from '../../src/api/routes/access/sign-in.ts';
 import { addressRoutes } from '../../src/api/routes/cluster/address.ts';
@@ -220,9 +221,9 @@ export const apiSubjects: Readonly<Record<string, ApiSubject>> = {
   },
   'sign-in': {
     title: 'Signing in',
-    contents: 'Sessions of browsers, single sign-on and the second factor',
+    contents: 'Sessions of browsers, single sign-on, LDAP and the second factor',
     guide: 'single-sign-on.md',
-    routes: [browserSessionRoutes, signInRoutes],
+    routes: [browserSessionRoutes, signInRoutes, ldapRoutes],
   },
 };
 

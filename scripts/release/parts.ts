@@ -146,6 +146,11 @@ export function partsFrom(seed: number): readonly Part[] {
       'src/platform/sign-in/',
       ...api,
     ]),
+    suite('ldap', [
+      ...under('src', 'manager/access/', 'platform/ldap/', 'model/settings/', 'cli/access/'),
+      'web/src/pages/settings/',
+      ...api,
+    ]),
     suite('screenshots', ['web/', 'src/report/', ...api]),
     suite('migration', [
       ...guests,

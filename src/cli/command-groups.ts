@@ -35,6 +35,7 @@ const loaders = new Map<string, (word: string) => Promise<CommandGroup>>([
   ['project', async () => (await import('./projects/project-commands.ts')).projectCommands],
   ['user', async () => (await import('./access/user-commands.ts')).userCommands],
   ['token', async () => (await import('./access/token-commands.ts')).tokenCommands],
+  ['ldap', async () => (await import('./access/ldap-commands.ts')).ldapCommands],
   ['sso', async () => (await import('./access/sso-commands.ts')).ssoCommands],
   [
     'second-factor',

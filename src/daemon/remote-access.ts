@@ -7,6 +7,7 @@ import type { Host } from '../host/create-host.ts';
 import { createAccess } from '../manager/access/access.ts';
 import { parseAddress } from '../model/address.ts';
 import { formatRevocations, revocationsOf } from '../model/revocation.ts';
+import { createLdapDirectory } from '../platform/ldap/directory.ts';
 import type { Members } from '../platform/net/members.ts';
 import { isSignedBy } from '../platform/net/trust.ts';
 import { createSecrets } from '../platform/secrets.ts';
@@ -37,6 +38,7 @@ export function remoteOptions(
       settings: host.settings,
       totp,
       identityProvider: createIdentityProvider(host.clock),
+      ldapDirectory: createLdapDirectory(),
       secrets: createSecrets(),
       upgrade: host.manager.upgrade,
       level: () => host.levels().level,

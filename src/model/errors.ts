@@ -220,7 +220,8 @@ export const errorCatalogue = {
     hint: 'Set one up: log in to the web UI, or run `holdfast login URL` in a terminal.',
   },
   'provider-failed': {
-    meaning: 'The identity provider is unreachable, refused a sign-in, or sent an unusable answer.',
+    meaning:
+      'The identity provider or LDAP directory is unreachable, refused a sign-in, or sent an unusable answer.',
     hint: '',
   },
   forbidden: {

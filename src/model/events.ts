@@ -226,6 +226,10 @@ export const eventTypes = {
   'pool.removed': 'A device pool was removed.',
   'pool.deviceAdded': 'A PCI or USB device was added to a pool.',
   'pool.deviceRemoved': 'A PCI or USB device was removed from a pool.',
+  'ldap.failed': 'A host can use no server of the LDAP directory.',
+  'ldap.recovered': 'A host can use the LDAP directory again.',
+  'ldap.accessEnded':
+    'The logins and API tokens of a user ended because of a change in the LDAP directory.',
   'audit.change': 'A change was requested over HTTPS or the API socket. The event has the result.',
   'audit.download': 'A file or folder was requested from a backup.',
   'audit.console': "A VM's display was opened, or its serial console got input.",

@@ -120,6 +120,7 @@ export const features = {
   blockAcceptance: { level: 5, subject: 'Accepting unreadable blocks' },
   shutdownGrace: { level: 5, subject: 'A time to shut down for one VM' },
   guestConversion: { level: 5, subject: 'Converting a guest' },
+  ldap: { level: 5, subject: 'The LDAP login' },
   hostNetworks: { level: 5, subject: "Changing the hosts' networks" },
   guestName: { level: 5, subject: 'A network card with `guestName`' },
   privateNetwork: { level: 5, subject: 'A private network' },

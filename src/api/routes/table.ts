@@ -3,6 +3,7 @@
 
 import { accessRoutes } from './access/access.ts';
 import { browserSessionRoutes } from './access/browser-session.ts';
+import { ldapRoutes } from './access/ldap.ts';
 import { projectRoutes } from './access/projects.ts';
 import { signInRoutes } from './access/sign-in.ts';
 import { addressRoutes } from './cluster/address.ts';
@@ -97,6 +98,7 @@ export const remoteRoutes = {
   ...projectRoutes,
   ...browserSessionRoutes,
   ...signInRoutes,
+  ...ldapRoutes,
 };
 
 export type Routes = typeof generalRoutes & typeof remoteRoutes;

@@ -27,7 +27,7 @@ export function loginCommand(session: Session) {
   return new Command('login')
     .description('Log in to a cluster over HTTPS, so that later commands go there')
     .argument('<urls...>', 'one or more hosts of the cluster; commands use the first that answers')
-    .option('--user <user>', 'your user name (default: ask)')
+    .option('--user <user>', 'your user name, local or in the LDAP directory (default: ask)')
     .addOption(passwordFileOption())
     .addOption(codeOption())
     .addOption(

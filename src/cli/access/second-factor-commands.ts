@@ -1,4 +1,4 @@
-// `holdfast second-factor ...`: one-time codes for local users.
+// `holdfast second-factor ...`: one-time codes for local and LDAP users.
 
 import { Argument, Command } from '@commander-js/extra-typings';
 import { isInteractive } from '../shell/confirm.ts';
@@ -10,12 +10,12 @@ import { askCode, codeOption, enrol, recoveryText } from './sign-in.ts';
 import { changeText } from './texts.ts';
 
 const policyText = (required: boolean): string =>
-  `A second factor is ${required ? 'required' : 'optional'} for local users.`;
+  `A second factor is ${required ? 'required' : 'optional'} for local and LDAP users.`;
 const providerText = 'You use single sign-on, so your second factor is at the identity provider.';
 
 export function secondFactorCommands(session: Session): Command {
   const group = new Command('second-factor')
-    .description('Manage the one-time codes (TOTP) of local users')
+    .description('Manage the one-time codes (TOTP) of local and LDAP users')
     .examples('holdfast second-factor enrol', 'holdfast second-factor require on');
 
   group
@@ -49,7 +49,7 @@ export function secondFactorCommands(session: Session): Command {
 
   group
     .command('require')
-    .description('Set whether local users need a second factor')
+    .description('Set whether local and LDAP users need a second factor')
     .addArgument(new Argument('<state>', 'whether it is required').choices(['on', 'off'] as const))
     .note(
       'API tokens stay valid. Root on a host needs no second factor, not even with `holdfast ui`.',

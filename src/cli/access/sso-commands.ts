@@ -2,16 +2,15 @@
 
 import { Command, Option } from '@commander-js/extra-typings';
 import { ssoDefaults } from '../../model/settings/sign-in.ts';
-import { groupsText, readGroups, readScopes } from '../../model/settings/sign-in-lists.ts';
-import { printable } from '../../model/text/printable.ts';
+import { readScopes, roleGroupPairs } from '../../model/settings/sign-in-lists.ts';
 import type { SsoReply, SsoRequestBody } from '../../schema/access/sign-in.ts';
-import { isInteractive } from '../shell/confirm.ts';
 import { UsageError } from '../shell/failure.ts';
 import { readInput } from '../shell/input.ts';
 import type { Io } from '../shell/io.ts';
 import type { Session } from '../shell/session.ts';
 import { defined } from '../shell/settings.ts';
 import { pairs } from '../shell/tables.ts';
+import { groupsNote, roleGroupsOf } from './role-groups.ts';
 import { changeText } from './texts.ts';
 
 export function ssoCommands(session: Session): Command {
@@ -82,7 +81,7 @@ function setCommand(group: Command) {
     )
     .note(
       "Settings that you leave out stay as they are, and '' empties a list. Another issuer or client id ends all logins through the provider, and needs the client secret and the device client again.\n\n" +
-        `Separate groups by spaces or commas. An LDAP name such as CN=ops,DC=example is one group. Put any other name with a comma in double quotes: '"Sales, EMEA"'.`,
+        groupsNote,
     )
     .examples(
       'holdfast sso set --issuer https://id.example.com --client-id holdfast --client-secret-file secret --admins ops',
@@ -102,6 +101,7 @@ async function changeOf(session: Session, options: SetOptions): Promise<SsoReque
     clientId: deviceClientId,
     clientSecret: (await read('The secret file', deviceClientSecretFile)) ?? null,
   };
+  const { provider } = await session.call('GET /v1/sso');
   return defined({
     issuer: options.issuer,
     clientId: options.clientId,
@@ -113,33 +113,14 @@ async function changeOf(session: Session, options: SetOptions): Promise<SsoReque
     scopes: options.scopes?.flatMap(readScopes),
     nameClaim: options.nameClaim,
     groupsClaim: options.groupsClaim,
-    groups: defined({
-      admin: await groupsOf(session, options.admins),
-      operator: await groupsOf(session, options.operators),
-      viewer: await groupsOf(session, options.viewers),
-    }),
+    groups: roleGroupsOf(session.io, options, provider?.groups),
   });
-}
-
-/** A person must say what an unclear entry means. A program goes on, with a warning. */
-async function groupsOf(session: Session, entries?: string[]): Promise<string[] | undefined> {
-  if (entries === undefined) return undefined;
-  const { provider } = await session.call('GET /v1/sso');
-  const { names, unclear } = readGroups(entries, Object.values(provider?.groups ?? {}).flat());
-  for (const entry of unclear.map(printable)) {
-    const hint = `Give several groups as separate arguments, or one group as '"${entry}"'.`;
-    if (isInteractive(session.io))
-      throw new UsageError(`"${entry}" can be one group or several.`, hint);
-    session.io.err(`Warning: "${entry}" is taken as one group. ${hint}\n`);
-  }
-  return names;
 }
 
 function ssoText(io: Io, { provider, redirectUris }: SsoReply): string {
   const uris = ['Redirect URIs to register at the provider:', ...redirectUris].join('\n  ');
   if (provider === null)
     return `Single sign-on is off. Turn it on with \`holdfast sso set\`.\n\n${uris}`;
-  const listed = (groups: readonly string[]): string => groupsText(groups) || 'no group';
   const clientText = (client: { clientId: string; hasClientSecret: boolean }): string =>
     `${client.clientId}, ${client.hasClientSecret ? 'with' : 'without'} a secret`;
   const facts = pairs(io, [
@@ -150,9 +131,7 @@ function ssoText(io: Io, { provider, redirectUris }: SsoReply): string {
     ['Scopes', ['openid', ...provider.scopes].join(' ')],
     ['Name claim', provider.nameClaim],
     ['Groups claim', provider.groupsClaim],
-    ['Admins', listed(provider.groups.admin)],
-    ['Operators', listed(provider.groups.operator)],
-    ['Viewers', listed(provider.groups.viewer)],
+    ...roleGroupPairs(provider.groups),
   ]);
   return `${facts}\n${uris}`;
 }

@@ -3,7 +3,7 @@
 import { Argument, Command, Option } from '@commander-js/extra-typings';
 import { utcText } from '../../model/calendar/local-time.ts';
 import { clusterRoles } from '../../model/settings/access.ts';
-import { loginMethodText } from '../../model/settings/sign-in.ts';
+import { isExternal, loginMethodText } from '../../model/settings/sign-in.ts';
 import type { UserReply } from '../../schema/access/access.ts';
 import { UsageError } from '../shell/failure.ts';
 import type { Io } from '../shell/io.ts';
@@ -69,7 +69,9 @@ export function userCommands(session: Session): Command {
     .examples('holdfast user remove alice')
     .action(async (name) => {
       const user = await session.call('DELETE /v1/users/:user', { user: name });
-      const again = user.identity ? ', who can sign in again while the provider allows it' : '';
+      const again = isExternal(user)
+        ? `, who can sign in again while the ${user.identity ? 'provider' : 'directory'} allows it`
+        : '';
       session.print(user, () => changeText(session.io, `Removed user ${user.name}${again}.`, user));
     });
   return group;

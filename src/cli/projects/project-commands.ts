@@ -147,7 +147,7 @@ function addGrantCommands(group: Command, session: Session): void {
       .command(verb)
       .argument('<project>', 'name of the project')
       .option('--user <user>', 'name or id of a user')
-      .option('--group <group>', 'a group of the identity provider');
+      .option('--group <group>', 'a group of the identity provider or the LDAP directory');
   function granteeText({ user, group: name }: { user?: string; group?: string }): string {
     if ((user === undefined) === (name === undefined))
       throw new UsageError('Give either --user or --group.');

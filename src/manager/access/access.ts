@@ -5,6 +5,7 @@ import type { Precondition } from '../../model/settings/editor.ts';
 import type { SettingWrite } from '../../model/settings/settings.ts';
 import { createAudit } from './audit.ts';
 import { type AccessContext, assertWritable } from './context.ts';
+import { createLdap } from './ldap/ldap.ts';
 import { LoginLinks } from './login-links.ts';
 import { Logins } from './logins.ts';
 import { SecondFactors } from './second-factors.ts';
@@ -19,6 +20,7 @@ export function createAccess(context: AccessContext) {
   const users = new Users(context);
   const tokens = new Tokens(context, users);
   const factors = new SecondFactors(context, users);
+  const ldap = createLdap(context, users, tokens);
   /** The port on which the hosts serve HTTPS; null while remote access is off. */
   const port = (): number | null => settings.get('remoteAccess')?.port ?? null;
   return {
@@ -26,8 +28,9 @@ export function createAccess(context: AccessContext) {
     tokens,
     port,
     factors,
+    ldap,
     sso: new SingleSignOn(context, users, tokens),
-    logins: new Logins(context, users, tokens, factors),
+    logins: new Logins(context, users, tokens, factors, ldap.passwords),
     links: new LoginLinks(context, users, tokens),
     audit: createAudit(context),
     async setEnabled(

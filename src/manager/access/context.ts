@@ -6,6 +6,7 @@ import { action, advise } from '../../model/facts/action.ts';
 import type { HostId } from '../../model/ids.ts';
 import type { ClusterSettings } from '../../model/settings/settings.ts';
 import type { Clock } from '../../ports/clock.ts';
+import type { LdapDirectory } from '../../ports/ldap.ts';
 import type { Random } from '../../ports/random.ts';
 import type { Secrets } from '../../ports/secrets.ts';
 import type { IdentityProvider, Totp } from '../../ports/sign-in.ts';
@@ -17,6 +18,7 @@ export interface AccessContext {
   readonly secrets: Secrets;
   readonly totp: Totp;
   readonly identityProvider: IdentityProvider;
+  readonly ldapDirectory: LdapDirectory;
   readonly random: Pick<Random, 'id'>;
   readonly clock: Pick<Clock, 'now' | 'wallTime'>;
   readonly upgrade: Pick<Upgrade, 'require'>;

@@ -1,4 +1,4 @@
-// What a local user must show beside the password.
+// What a user must show beside the password.
 
 import type { ClusterSettings } from '../../model/settings/settings.ts';
 import type { SecondFactor } from '../../model/settings/sign-in.ts';

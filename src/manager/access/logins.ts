@@ -6,6 +6,7 @@ import { foldName } from '../../model/names.ts';
 import { accessLimits, clusterRoles } from '../../model/settings/access.ts';
 import type { LoginProof } from '../../schema/access/access.ts';
 import { type AccessContext, assertWritable } from './context.ts';
+import type { LdapPasswords } from './ldap/passwords.ts';
 import { RateLimit } from './rate-limit.ts';
 import type { SecondFactors } from './second-factors.ts';
 import type { IssuedToken, TokenInfo, Tokens } from './tokens.ts';
@@ -14,15 +15,29 @@ import { assertLocal, type User, type Users } from './users.ts';
 /** It has recovery codes if it has enrolled a second factor. */
 export type Login = IssuedToken & { readonly recoveryCodes?: readonly string[] };
 
+/** Somebody who has given the right password. */
+interface Checked {
+  readonly user: User;
+  readonly passwordId: string;
+}
+
 export class Logins {
   readonly #context: AccessContext;
   readonly #users: Users;
   readonly #tokens: Tokens;
   readonly #factors: SecondFactors;
+  readonly #ldap: LdapPasswords;
   readonly #bySource: RateLimit;
   readonly #byName: RateLimit;
 
-  constructor(context: AccessContext, users: Users, tokens: Tokens, factors: SecondFactors) {
+  constructor(
+    context: AccessContext,
+    users: Users,
+    tokens: Tokens,
+    factors: SecondFactors,
+    ldap: LdapPasswords,
+  ) {
+    this.#ldap = ldap;
     this.#factors = factors;
     this.#context = context;
     this.#users = users;
@@ -31,29 +46,29 @@ export class Logins {
     this.#byName = new RateLimit(context.clock, accessLimits.loginsPerUserPerMinute);
   }
 
-  /** Of several users with this name, the password decides; if it fits more than one, the lowest role does. */
+  /** The name of a local user never waits for the LDAP directory, and its password is never sent there. */
   async login(
     name: string,
     password: string,
     source: string,
     proof: LoginProof = {},
   ): Promise<Login> {
-    this.#admit(name, source);
-    const rank = ({ role }: User): number => clusterRoles.indexOf(role);
-    const candidates = this.#users.named(name).sort((a, b) => rank(a) - rank(b));
-    // An unknown name takes as long as a wrong password.
-    if (candidates.length === 0) await this.#context.secrets.checkPassword(password, null);
-    for (const user of candidates) {
-      const id = await this.#matchingPassword(user.id, password);
-      if (id === null) continue;
-      const { stamp, ...enrolled } = await this.#factors.pass(user.id, proof);
-      const fields = { name: `from ${source}`, role: null, password: id + stamp };
-      const issued = await this.#tokens.issue(user, fields, accessLimits.loginLifetimeMs);
-      return { ...issued, ...enrolled };
+    const hasLdap = this.#context.settings.get('ldap') !== null;
+    const checked = await (hasLdap && !this.#users.isLocalName(name)
+      ? this.#checkInDirectory(name, password, source)
+      : this.#checkLocally(name, password, source));
+    if (checked === null) {
+      throw new HoldfastError('unauthenticated', 'The user name or the password is wrong', {
+        hint: hasLdap
+          ? 'An account that is disabled, expired or locked out gets this answer too.'
+          : '',
+      });
     }
-    throw new HoldfastError('unauthenticated', 'The user name or the password is wrong', {
-      hint: '',
-    });
+    const { user, passwordId } = checked;
+    const { stamp, ...enrolled } = await this.#factors.pass(user.id, proof);
+    const fields = { name: `from ${source}`, role: null, password: passwordId + stamp };
+    const issued = await this.#tokens.issue(user, fields, accessLimits.loginLifetimeMs);
+    return { ...issued, ...enrolled };
   }
 
   /** A token alone is not enough to take an account over. */
@@ -62,6 +77,7 @@ export class Logins {
     change: { readonly currentPassword: string; readonly password: string },
     source: string,
   ): ReturnType<Users['setPassword']> {
+    assertLocal(this.#users.find(caller.userId), 'password');
     const current = await this.#ownPassword(caller, change.currentPassword, source);
     return this.#users.setPassword(caller.userId, change.password, current);
   }
@@ -82,11 +98,37 @@ export class Logins {
   }
 
   async #ownPassword(caller: TokenInfo, password: string, source: string): Promise<string> {
-    assertLocal(this.#users.find(caller.userId), 'password');
-    this.#admit(caller.user, source);
-    const id = await this.#matchingPassword(caller.userId, password);
-    if (id === null) throw new HoldfastError('forbidden', 'The current password is wrong');
-    return id;
+    const user = this.#users.find(caller.userId);
+    if (user.ldapId === undefined) {
+      assertLocal(user, 'password');
+      this.#admit(user.name, source);
+      const id = await this.#matchingPassword(user.id, password);
+      if (id !== null) return id;
+    } else {
+      const checked = await this.#checkInDirectory(user.name, password, source);
+      if (checked?.user.ldapId === user.ldapId) return checked.passwordId;
+    }
+    throw new HoldfastError('forbidden', 'The current password is wrong');
+  }
+
+  /** Of several users with this name, the password decides; if it fits more than one, the lowest role does. */
+  async #checkLocally(name: string, password: string, source: string): Promise<Checked | null> {
+    this.#admit(name, source);
+    const rank = ({ role }: User): number => clusterRoles.indexOf(role);
+    const candidates = this.#users.named(name).sort((a, b) => rank(a) - rank(b));
+    // An unknown name takes as long as a wrong password.
+    if (candidates.length === 0) await this.#context.secrets.checkPassword(password, null);
+    for (const user of candidates) {
+      const passwordId = await this.#matchingPassword(user.id, password);
+      if (passwordId !== null) return { user, passwordId };
+    }
+    return null;
+  }
+
+  async #checkInDirectory(name: string, password: string, source: string): Promise<Checked | null> {
+    const user = await this.#ldap.check(name, password, source);
+    const passwordId = user && this.#users.passwordIdOf(user.id);
+    return user === null || passwordId === null ? null : { user, passwordId };
   }
 
   #admit(name: string, source: string): void {

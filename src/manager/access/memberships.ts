@@ -3,6 +3,7 @@
 import type { StoredToken } from '../../model/settings/access.ts';
 import { type Membership, projectRoles } from '../../model/settings/projects.ts';
 import type { ClusterSettings } from '../../model/settings/settings.ts';
+import { groupMatcher } from '../../model/settings/sign-in.ts';
 import type { User } from './users.ts';
 
 /** Of several grants in a project, the highest counts. A token only ever narrows what its user may do. */
@@ -11,8 +12,9 @@ export function membershipsOf(
   user: User,
   token: Pick<StoredToken, 'role' | 'project'> = { role: null },
 ): Membership[] {
+  const isMember = groupMatcher(user);
   const grants = [...settings.all('projectGrant').values()].filter(({ kind, subject }) =>
-    kind === 'user' ? subject === user.id : kind === 'group' && user.groups.includes(subject),
+    kind === 'user' ? subject === user.id : kind === 'group' && isMember(subject),
   );
   const only = token.project;
   const isReadOnly = (only ?? token).role === 'viewer';

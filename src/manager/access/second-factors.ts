@@ -1,4 +1,4 @@
-// The second factors of local users. Enrolment is a part of a login, so no session exists that has passed only one factor.
+// The second factors of local and LDAP users. Enrolment is a part of a login, so no session exists that has passed only one factor.
 
 import { HoldfastError } from '../../model/errors.ts';
 import { changedMeanwhile } from '../../model/settings/editor.ts';
@@ -33,7 +33,7 @@ export class SecondFactors {
     return isFactorRequired(this.#context.settings);
   }
 
-  /** Turning it on ends the logins of the local users who have none. */
+  /** Turning it on ends the logins of the users who have none. */
   async setRequired(required: boolean): Promise<SettingWrite> {
     this.#assertAvailable();
     return this.#context.settings.change('secondFactorPolicy', (before) => {
@@ -46,6 +46,7 @@ export class SecondFactors {
     const factor = secondFactorOf(this.#context.settings, user);
     return {
       local: !this.#users.byId(user)?.identity,
+      ...(this.#users.byId(user)?.ldapId !== undefined && { ldap: true }),
       enrolled: factor !== null,
       required: this.isRequired(),
       recoveryCodesLeft: factor ? new CodeUses(this.#context, user, factor).recoveryCodesLeft() : 0,
@@ -79,7 +80,7 @@ export class SecondFactors {
   async reset(nameOrId: string): Promise<UserReply & SettingWrite> {
     this.#assertAvailable();
     const user = this.#users.find(nameOrId);
-    assertLocal(user, 'second factor');
+    if (user.identity) assertLocal(user, 'second factor');
     const none: SecondFactor = {
       id: newId(this.#context),
       secret: null,

@@ -6,6 +6,7 @@ import { accessLimits } from '../../model/settings/access.ts';
 import type { Precondition } from '../../model/settings/editor.ts';
 import type { SettingWrite } from '../../model/settings/settings.ts';
 import {
+  assertCaCertificate,
   isSameIssuer,
   type ProviderClient,
   type SsoSetting,
@@ -136,12 +137,7 @@ export class SingleSignOn {
       const text = 'The issuer must be an https:// URL without a login, a query or /.well-known/';
       throw new HoldfastError('bad-request', text);
     }
-    if (change.ca?.includes('PRIVATE KEY') || change.ca?.includes('BEGIN CERTIFICATE') === false) {
-      throw new HoldfastError(
-        'bad-request',
-        'The CA must be a certificate in PEM, without its key',
-      );
-    }
+    assertCaCertificate(change.ca);
     const isSameProvider = before !== null && isSameIssuer(issuer, before.issuer);
     const isSameClient = isSameProvider && clientId === before.clientId;
     const { deviceClient = isSameClient ? before.deviceClient : null } = change;

@@ -6,11 +6,17 @@ import {
   isSameIssuer,
   roleOfGroups,
   type SsoSetting,
-  signInLimits,
 } from '../../model/settings/sign-in.ts';
-import { printable } from '../../model/text/printable.ts';
 import type { Claims } from '../../ports/sign-in.ts';
-import { type AccessContext, newId } from './context.ts';
+import type { AccessContext } from './context.ts';
+import {
+  assertRoomForExternalUser,
+  hasAnyRole,
+  keptGroups,
+  lacksRole,
+  listed,
+  newExternalUser,
+} from './external-users.ts';
 import { membershipsOf } from './memberships.ts';
 import type { User, Users } from './users.ts';
 
@@ -29,9 +35,9 @@ export class SsoUsers {
     const identity: Identity = { issuer: sso.issuer, subject: claims.sub };
     const groups = this.#groupsIn(sso, claims);
     const known = this.#withIdentity(identity);
-    const role = roleOfGroups(sso, groups);
+    const role = roleOfGroups(sso.groups, { groups });
     const user: User = { ...(known[0] ?? this.#newUser(sso, claims)), identity, groups, role };
-    const isRefused = role === 'none' && membershipsOf(settings, user).length === 0;
+    const isRefused = !hasAnyRole(settings, user);
     // The provider has not said that the user has left a group, so the other logins keep theirs.
     if (isRefused && isWithheld(sso.groupsClaim, claims)) throw withheldGroups(sso, user);
     for (const { id } of known) await settings.set('userGroups', { groups }, id);
@@ -42,10 +48,7 @@ export class SsoUsers {
       }
       if (claims[sso.groupsClaim] === undefined)
         throw missingClaim(sso.groupsClaim, 'groups', claims);
-      const text = `No group of ${user.name} has a role in this cluster (groups: ${listed(groups)})`;
-      throw new HoldfastError('forbidden', text, {
-        hint: 'Ask an admin to give one of your groups a role.',
-      });
+      throw lacksRole(user.name, groups);
     }
     if (known.length === 0) await this.#create(user, identity);
     return user;
@@ -69,43 +72,22 @@ export class SsoUsers {
       .sort((a, b) => Number(isInUse(b)) - Number(isInUse(a)) || a.createdAt - b.createdAt);
   }
 
-  /** Of too many groups, those that have a role are kept. */
   #groupsIn(sso: SsoSetting, claims: Claims): string[] {
     if (isUnverified(sso.groupsClaim, claims)) return [];
-    const grants = [...this.#context.settings.all('projectGrant').values()];
-    const used = new Set([
-      ...Object.values(sso.groups).flat(),
-      ...grants.map(({ subject }) => subject),
-    ]);
-    return [...new Set([claims[sso.groupsClaim]].flat())]
-      .filter((group): group is string => typeof group === 'string' && group.length <= 256)
-      .sort((a, b) => Number(used.has(b)) - Number(used.has(a)))
-      .slice(0, signInLimits.maxGroupsPerUser);
+    const groups = [claims[sso.groupsClaim]].flat().filter((group) => typeof group === 'string');
+    return keptGroups(this.#context.settings, sso.groups, { groups });
   }
 
-  /** No local name has a colon. The name never changes, so that nobody can take another's in the audit log. */
   #newUser({ nameClaim }: SsoSetting, claims: Claims): Pick<User, 'id' | 'name' | 'createdAt'> {
     const claimed = claims[nameClaim];
     if (typeof claimed !== 'string' || claimed === '')
       throw missingClaim(nameClaim, 'name', claims);
-    const id = newId(this.#context);
-    const name = `sso:${claimed.replace(/[^\w.@+-]/g, '_').slice(0, 80)}`;
-    return {
-      id,
-      name: this.#users.named(name).length === 0 ? name : `${name}:${id.slice(0, 6)}`,
-      createdAt: Math.round(this.#context.clock.wallTime()),
-    };
+    return newExternalUser(this.#context, this.#users, 'sso:', claimed);
   }
 
   async #create({ id, name, groups, createdAt }: User, identity: Identity): Promise<void> {
     const { settings } = this.#context;
-    const { maxSsoUsers } = signInLimits;
-    if ([...settings.all('user').values()].filter((one) => one.identity).length >= maxSsoUsers) {
-      const text = `A cluster has at most ${maxSsoUsers} users with single sign-on`;
-      throw new HoldfastError('no-capacity', text, {
-        hint: 'Ask an admin to remove former users.',
-      });
-    }
+    assertRoomForExternalUser(settings);
     await settings.set('userGroups', { groups }, id);
     await settings.change('user', () => ({ name, createdAt, identity }), id);
   }
@@ -126,10 +108,6 @@ function withheldGroups({ groupsClaim }: SsoSetting, { name }: User): HoldfastEr
   return new HoldfastError('provider-failed', text, {
     hint: 'An admin can have the provider send only the groups that are assigned to the application.',
   });
-}
-
-function listed(texts: readonly string[]): string {
-  return printable(texts.join(', ')).slice(0, 300) || 'none';
 }
 
 function missingClaim(claim: string, use: 'name' | 'groups', claims: Claims): HoldfastError {

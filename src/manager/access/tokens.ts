@@ -9,8 +9,10 @@ import {
   type StoredToken,
 } from '../../model/settings/access.ts';
 import type { ClusterSettings, SettingWrite } from '../../model/settings/settings.ts';
+import { isExternal } from '../../model/settings/sign-in.ts';
 import type { ApiTokenReply, TokenRequestBody } from '../../schema/access/access.ts';
 import { type AccessContext, assertIntact, assertWritable, newId } from './context.ts';
+import { isConfirmed, ldapAccountOf } from './ldap/confirmation.ts';
 import { membershipsOf } from './memberships.ts';
 import { RateLimit } from './rate-limit.ts';
 import type { User, Users } from './users.ts';
@@ -52,13 +54,28 @@ export class Tokens {
     const [start, id = '', secret = '', ...rest] = token.split('.');
     // The time that this comparison takes reveals only the digest, which does not help to find the secret.
     const isGenuine = settings.get('apiToken', id)?.digest === secrets.digest(secret);
-    const info = start === prefix && rest.length === 0 && isGenuine ? this.valid(id) : null;
-    if (info !== null) return info;
-    throw new HoldfastError('unauthenticated', 'The token is invalid, expired or revoked');
+    const info = start === prefix && rest.length === 0 && isGenuine ? this.#unended(id) : null;
+    if (info === null)
+      throw new HoldfastError('unauthenticated', 'The token is invalid, expired or revoked');
+    if (!this.#isSuspended(info.userId)) return info;
+    const text = `The LDAP directory has not confirmed the account of ${info.user} for too long`;
+    throw new HoldfastError('unauthenticated', text, {
+      hint: 'The token works again when the directory does. Local users can still log in.',
+    });
   }
 
-  /** Null if the token is unknown or has ended. */
+  /** Null if the token is unknown, has ended or is suspended. */
   valid(id: string): TokenInfo | null {
+    const info = this.#unended(id);
+    return info === null || this.#isSuspended(info.userId) ? null : info;
+  }
+
+  #isSuspended(user: string): boolean {
+    const isOfLdap = this.#context.settings.get('user', user)?.ldapId !== undefined;
+    return isOfLdap && !isConfirmed(this.#context, user);
+  }
+
+  #unended(id: string): TokenInfo | null {
     const { settings, clock } = this.#context;
     const token = settings.get('apiToken', id);
     if (token === null || token.revoked || clock.wallTime() >= token.expiresAt) return null;
@@ -68,13 +85,14 @@ export class Tokens {
     const credential = this.#users.credentialOf(token.user);
     if (token.password !== null && token.password !== credential) return null;
     const user = this.#users.byId(token.user);
+    if (user?.ldapId !== undefined && ldapAccountOf(settings, user.id) === null) return null;
     return user === null ? null : infoOf(settings, id, token, user);
   }
 
   /** An admin sees the tokens of all users. */
   list(caller: Caller): TokenInfo[] {
     return [...this.#context.settings.all('apiToken').keys()]
-      .flatMap((id) => this.valid(id) ?? [])
+      .flatMap((id) => this.#unended(id) ?? [])
       .filter((token) => maySee(caller, token))
       .sort((a, b) => a.createdAt - b.createdAt);
   }
@@ -143,9 +161,21 @@ export class Tokens {
     return { ...info, ...(await settings.set('apiToken', { ...stored, revoked: true }, id)) };
   }
 
+  async revokeAllOf(user: string): Promise<void> {
+    const { settings } = this.#context;
+    for (const [id, token] of settings.all('apiToken')) {
+      if (token.user === user && !token.revoked)
+        await settings.set('apiToken', { ...token, revoked: true }, id);
+    }
+  }
+
   /** The user for whom the caller may have a new credential. */
   ownerFor(caller: Caller, named: string | undefined): User {
     const user = this.#permittedOwner(caller, named);
+    if (this.#isSuspended(user.id)) {
+      const text = `The LDAP directory has not confirmed the account of ${user.name} lately`;
+      throw new HoldfastError('conflict', text, { hint: 'The user must log in first.' });
+    }
     if (user.identity === undefined) return user;
     // The cluster does not learn when the provider disables an account, so nothing may outlast the login.
     const text = `${user.name} uses single sign-on, and so cannot have API tokens or login links`;
@@ -196,8 +226,8 @@ export class Tokens {
 
   #assertBelowLimits(user: User): void {
     const { maxTokensPerUser } = accessLimits;
-    // The provider's users must leave room for a local admin.
-    const maxTokens = accessLimits.maxTokens - (user.identity ? maxTokensPerUser : 0);
+    // The users of a provider or directory must leave room for a local admin.
+    const maxTokens = accessLimits.maxTokens - (isExternal(user) ? maxTokensPerUser : 0);
     const stored = [...this.#context.settings.all('apiToken').values()];
     const owners = [...stored.map((token) => token.user), ...this.#issuing.values()];
     const own = owners.filter((id) => id === user.id).length;

@@ -7,20 +7,23 @@ import { action, advise } from '../../model/facts/action.ts';
 import { foldName } from '../../model/names.ts';
 import { accessLimits, type ClusterRole, clusterRoles } from '../../model/settings/access.ts';
 import { assertRoom, changedMeanwhile } from '../../model/settings/editor.ts';
+import { ldapPrefix } from '../../model/settings/ldap.ts';
 import type { SettingWrite } from '../../model/settings/settings.ts';
-import { isSameIssuer, roleOfGroups } from '../../model/settings/sign-in.ts';
+import { isExternal, isSameIssuer, roleOfGroups } from '../../model/settings/sign-in.ts';
 import type { UserReply } from '../../schema/access/access.ts';
 import { type AccessContext, assertWritable, newId } from './context.ts';
 import { factorStamp, secondFactorOf } from './credentials.ts';
+import { ldapAccountOf } from './ldap/confirmation.ts';
 
 export type User = Omit<UserReply, 'duplicate' | 'secondFactor'>;
 
 type UserChange = UserReply & SettingWrite;
 
 /** `what` is something that only local users have. */
-export function assertLocal({ name, identity }: User, what: string): void {
-  if (identity === undefined) return;
-  throw new HoldfastError('conflict', `The ${what} of ${name} comes from the identity provider`);
+export function assertLocal(user: User, what: string): void {
+  if (!isExternal(user)) return;
+  const origin = user.identity ? 'identity provider' : 'LDAP directory';
+  throw new HoldfastError('conflict', `The ${what} of ${user.name} comes from the ${origin}`);
 }
 
 export class Users {
@@ -34,6 +37,13 @@ export class Users {
   byId(id: string): User | null {
     const { settings } = this.#context;
     const user = settings.get('user', id);
+    if (user?.ldapId !== undefined) {
+      const { name, createdAt, ldapId } = user;
+      const ldap = settings.get('ldap');
+      const member = { ldapId, groups: ldapAccountOf(settings, id)?.groups ?? [] };
+      const role = ldap ? roleOfGroups(ldap.groups, member) : 'none';
+      return { id, name, role, createdAt, ...member };
+    }
     if (user?.identity !== undefined) {
       const { name, createdAt, identity } = user;
       const sso = settings.get('singleSignOn');
@@ -43,7 +53,7 @@ export class Users {
       return {
         id,
         name,
-        role: sso ? roleOfGroups(sso, groups) : 'none',
+        role: sso ? roleOfGroups(sso.groups, { groups }) : 'none',
         groups,
         createdAt,
         identity,
@@ -59,8 +69,28 @@ export class Users {
   credentialOf(id: string): string | null {
     const { settings } = this.#context;
     if (settings.get('user', id)?.identity) return settings.get('singleSignOn')?.id ?? null;
-    const password = settings.get('userPassword', id);
-    return password && password.id + factorStamp(settings, id);
+    const password = this.passwordIdOf(id);
+    return password && password + factorStamp(settings, id);
+  }
+
+  /** Changes with the user's password, also with one in the LDAP directory. */
+  passwordIdOf(id: string): string | null {
+    const { settings } = this.#context;
+    const account = ldapAccountOf(settings, id);
+    if (account !== null) return account.setting + account.passwordStamp;
+    return settings.get('userPassword', id)?.id ?? null;
+  }
+
+  isLocalName(name: string): boolean {
+    return this.named(name.trim()).some((user) => !isExternal(user));
+  }
+
+  /** The user whom a failed login has probably meant. Only for the audit log. */
+  claimedBy(name: string): User | undefined {
+    const withoutDomain = name.replace(/^.*\\|@.*$/g, '');
+    return [name, ldapPrefix + name, ldapPrefix + withoutDomain].flatMap((one) =>
+      this.named(one),
+    )[0];
   }
 
   named(name: string): User[] {
@@ -106,7 +136,7 @@ export class Users {
       if (this.named(name).length > 0) {
         throw new HoldfastError('name-in-use', `User ${name} already exists`);
       }
-      const local = [...settings.all('user').values()].filter(({ identity }) => !identity);
+      const local = [...settings.all('user').values()].filter((user) => !isExternal(user));
       assertRoom(local.length, accessLimits.maxUsers, 'users');
       const id = newId(this.#context);
       const createdAt = Math.round(clock.wallTime());
@@ -152,6 +182,7 @@ export class Users {
       await set('userPassword', null, user.id);
       if (user.secondFactor) await set('secondFactor', null, user.id);
       if (user.identity) await settings.set('userGroups', null, user.id);
+      if (user.ldapId) await settings.set('ldapAccount', null, user.id);
       return { ...user, ...written };
     });
   }

@@ -10,6 +10,9 @@ export type Role = (typeof roles)[number];
 export const clusterRoles = ['none', ...roles] as const;
 export type ClusterRole = (typeof clusterRoles)[number];
 
+/** The groups that have each role in the cluster. */
+export type RoleGroups = Readonly<Record<Role, readonly string[]>>;
+
 export function includesRole(held: ClusterRole, needed: ClusterRole): boolean {
   return clusterRoles.indexOf(held) >= clusterRoles.indexOf(needed);
 }

@@ -17,6 +17,7 @@ import type { StandbyGaps, StandbyTag } from '../standby/standby.ts';
 import type { StorageDefinition } from '../storage/storage.ts';
 import type { ClusterRole, StoredToken } from './access.ts';
 import type { Fenced, Precondition } from './editor.ts';
+import type { LdapSetting, StoredLdapAccount } from './ldap.ts';
 import type { StoredGrant, StoredProject } from './projects.ts';
 import type { CodeUse, Identity, SecondFactor, SsoSetting } from './sign-in.ts';
 
@@ -109,11 +110,19 @@ export interface SettingValues {
     readonly name: string;
     readonly createdAt: number;
     readonly identity?: Identity;
+    /** The id of an account in the LDAP directory. Such a user has no `userRole`, so older releases let nobody in. */
+    readonly ldapId?: string;
   };
   readonly userRole: { readonly role: ClusterRole };
   readonly userPassword: { readonly id: string; readonly hash: string };
   /** It holds a secret. */
   readonly singleSignOn: SsoSetting;
+  /** It holds a secret. */
+  readonly ldap: LdapSetting;
+  /** By the user's id. */
+  readonly ldapAccount: StoredLdapAccount;
+  /** The ids of the users whose accounts the directory has confirmed at that time. */
+  readonly ldapReview: { readonly at: number; readonly users: readonly string[] };
   /** By the user's id. It holds a secret. */
   readonly secondFactor: SecondFactor;
   /** The id changes whenever `required` becomes true. */
@@ -155,9 +164,11 @@ type RecordedKind =
   | 'addressClaim'
   | 'backupJobRuns'
   | 'standbyGaps'
-  // Any writer's value will do: it comes from the CA, or from the identity provider.
+  // Any writer's value will do: it comes from the CA, the identity provider or the LDAP directory.
   | 'addressCertificate'
   | 'userGroups'
+  | 'ldapAccount'
+  | 'ldapReview'
   // An emergency must neither wait for other edits nor fail with another host. Each write replaces the whole value.
   | 'disarmed'
   | 'shutdown'

@@ -1,5 +1,7 @@
 // Lists of groups and scopes as people type and read them, in the CLI and the web UI. The API takes each name literally.
 
+import type { RoleGroups } from './access.ts';
+
 /** An LDAP distinguished name, such as `CN=Ops\, EMEA,DC=example`. */
 function isDistinguishedName(text: string): boolean {
   return text
@@ -16,6 +18,18 @@ export function groupEntry(name: string): string {
 /** Quotes tell the commas of a name from those of the list. */
 export function groupsText(names: readonly string[]): string {
   return names.map((name) => (name.includes(',') ? `"${name}"` : name)).join(', ');
+}
+
+export function roleGroupPairs(
+  { admin, operator, viewer }: RoleGroups,
+  none = 'no group',
+): [string, string][] {
+  const listed = (groups: readonly string[]): string => groupsText(groups) || none;
+  return [
+    ['Admins', listed(admin)],
+    ['Operators', listed(operator)],
+    ['Viewers', listed(viewer)],
+  ];
 }
 
 /**

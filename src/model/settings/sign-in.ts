@@ -1,6 +1,8 @@
 // What is stored about single sign-on and second factors. See docs/internals/protocols/sign-in.md.
 
-import { type ClusterRole, type Role, roles } from './access.ts';
+import { HoldfastError } from '../errors.ts';
+import { type ClusterRole, type RoleGroups, roles } from './access.ts';
+import { foldLdapGroup } from './ldap.ts';
 
 /** The cluster as a client of an OpenID Connect provider. */
 export type ProviderClient = {
@@ -18,8 +20,7 @@ export type ProviderClient = {
 export type SsoSetting = ProviderClient & {
   /** Changes with the issuer and the client id. Logins end with it. */
   readonly id: string;
-  /** The groups that have each role in the cluster. */
-  readonly groups: Readonly<Record<Role, readonly string[]>>;
+  readonly groups: RoleGroups;
   /** Replaces the client in the device flow. */
   readonly deviceClient?: Pick<ProviderClient, 'clientId' | 'clientSecret'> | null;
 };
@@ -48,13 +49,35 @@ export const ssoDefaults = {
 /** The page of the web UI to which the provider sends a browser back. */
 export const ssoCallbackPath = '/sso/callback';
 
-export function roleOfGroups(sso: SsoSetting, groups: readonly string[]): ClusterRole {
-  return roles.findLast((role) => sso.groups[role].some((one) => groups.includes(one))) ?? 'none';
+export function assertCaCertificate(ca: string | null | undefined): void {
+  if (ca?.includes('PRIVATE KEY') || ca?.includes('BEGIN CERTIFICATE') === false)
+    throw new HoldfastError('bad-request', 'The CA must be a certificate in PEM, without its key');
 }
 
-export function loginMethodText(user: { identity?: Identity; secondFactor: boolean }): string {
+/** A local user has neither. */
+type Origin = { readonly identity?: Identity; readonly ldapId?: string };
+type GroupMember = Origin & { readonly groups: readonly string[] };
+
+export function isExternal({ identity, ldapId }: Origin): boolean {
+  return identity !== undefined || ldapId !== undefined;
+}
+
+/** Tells whether the user is in a group. An LDAP directory has many spellings for a group, and a provider only one. */
+export function groupMatcher({ groups, ldapId }: GroupMember): (group: string) => boolean {
+  if (ldapId === undefined) return (group) => groups.includes(group);
+  const folded = new Set(groups.map(foldLdapGroup));
+  return (group) => folded.has(foldLdapGroup(group));
+}
+
+export function roleOfGroups(groups: RoleGroups, member: GroupMember): ClusterRole {
+  const isMember = groupMatcher(member);
+  return roles.findLast((role) => groups[role].some(isMember)) ?? 'none';
+}
+
+export function loginMethodText(user: Origin & { secondFactor: boolean }): string {
   if (user.identity !== undefined) return 'single sign-on';
-  return user.secondFactor ? 'password and code' : 'password';
+  const first = user.ldapId === undefined ? 'password' : 'LDAP';
+  return user.secondFactor ? `${first} and code` : first;
 }
 
 export type SecondFactor = {
@@ -85,7 +108,8 @@ export const signInLimits = {
   ssoStepsPerAddressPerMinute: 60,
   /** Steps that wait for the provider, on each host. */
   maxOpenSsoSteps: 32,
-  maxSsoUsers: 1000,
+  /** With single sign-on or LDAP. */
+  maxExternalUsers: 1000,
   maxGroupsPerUser: 100,
   maxClockSkewMs: 120_000,
 } as const;

@@ -44,11 +44,15 @@ const user = {
   id: text('Id of the user.'),
   name: text('Name of the user.'),
   role: field(ClusterRole, 'What the user may do in the whole cluster.'),
-  groups: texts('The groups that the identity provider has named.'),
+  groups: texts('The groups that the identity provider or the LDAP directory has named.'),
   createdAt: integer('When the user was created, in milliseconds since 1970.'),
   identity: optional(
     closed({ issuer: text('The identity provider.'), subject: text("The user's id there.") }),
     'Only for a user with single sign-on.',
+  ),
+  ldapId: optional(
+    Type.String(),
+    'Only for a user of the LDAP directory: the `objectGUID` or `entryUUID`.',
   ),
   secondFactor: boolean('The user has a second factor.'),
   duplicate: boolean('Another user, created in another partition, has the same name.'),

@@ -101,7 +101,7 @@ const Subject = Type.String({
 });
 const subject = {
   user: optional(Subject, 'Name or id of a user.'),
-  group: optional(Subject, 'Instead: a group of the identity provider.'),
+  group: optional(Subject, 'Instead: a group of the identity provider or the LDAP directory.'),
 };
 
 export const ProjectSchema = closed(project);

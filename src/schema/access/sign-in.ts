@@ -18,7 +18,7 @@ import {
 } from '../common.ts';
 import { IssuedTokenSchema, saved } from './access.ts';
 
-const line = (maxLength: number) =>
+export const line = (maxLength: number) =>
   Type.String({
     minLength: 1,
     maxLength,
@@ -28,6 +28,23 @@ const line = (maxLength: number) =>
 /** The audit log records it, so it must have no login or query. */
 const Issuer = Type.String({ maxLength: 512, pattern: '^[^@?]+$' });
 const Lines = Type.Array(line(256), { maxItems: 64 });
+
+export const roleGroups = field(
+  closed({
+    viewer: texts('Groups of viewers.'),
+    operator: texts('Groups of operators.'),
+    admin: texts('Groups of admins.'),
+  }),
+  'The groups that have each role in the cluster.',
+);
+export const roleGroupsChange = optional(
+  closed({
+    viewer: optional(Lines, 'Groups of viewers.'),
+    operator: optional(Lines, 'Groups of operators.'),
+    admin: optional(Lines, 'Groups of admins.'),
+  }),
+  'The groups that have each role in the cluster. Each text is one group, also with commas. The highest role of a user counts.',
+);
 
 const sso = {
   provider: objectOrNull('Null while single sign-on is off.', {
@@ -42,14 +59,7 @@ const sso = {
     scopes: texts('The scopes that are requested beside `openid`.'),
     nameClaim: text("The claim with a user's name."),
     groupsClaim: text("The claim with a user's groups."),
-    groups: field(
-      closed({
-        viewer: texts('Groups of viewers.'),
-        operator: texts('Groups of operators.'),
-        admin: texts('Groups of admins.'),
-      }),
-      'The groups that have each role in the cluster.',
-    ),
+    groups: roleGroups,
   }),
   redirectUris: texts('The redirect URIs to register at the provider.'),
 };
@@ -88,17 +98,13 @@ export const SsoRequestSchema = closed({
   ),
   nameClaim: optional(line(256), "The claim with a user's name.", ssoDefaults.nameClaim),
   groupsClaim: optional(line(256), "The claim with a user's groups.", ssoDefaults.groupsClaim),
-  groups: optional(
-    closed({
-      viewer: optional(Lines, 'Groups of viewers.'),
-      operator: optional(Lines, 'Groups of operators.'),
-      admin: optional(Lines, 'Groups of admins.'),
-    }),
-    'The groups that have each role in the cluster. Each text is one group, also with commas. The highest role of a user counts.',
-  ),
+  groups: roleGroupsChange,
 });
 
-export const LoginMethodsSchema = closed({ sso: boolean('Single sign-on is on.') });
+export const LoginMethodsSchema = closed({
+  sso: boolean('Single sign-on is on.'),
+  ldap: boolean('The LDAP login is on.'),
+});
 export const BrowserFlowSchema = closed({ url: text('Where the browser must go to sign in.') });
 export const DeviceFlowSchema = closed({
   deviceCode: text('The secret with which to ask for the result.'),
@@ -123,6 +129,7 @@ export const SecondFactorPolicyChangeSchema = closed({ ...policy, ...saved });
 export const OwnSecondFactorSchema = closed({
   ...policy,
   local: boolean('The user has a password, and not single sign-on.'),
+  ldap: optional(Type.Boolean(), 'The password is that of the LDAP directory.'),
   enrolled: boolean('The user has a second factor.'),
   recoveryCodesLeft: integer('Number of unused recovery codes.'),
 });

@@ -17,6 +17,7 @@ import { createIdentityProvider } from '../../../src/platform/sign-in/identity-p
 import { totp } from '../../../src/platform/sign-in/totp.ts';
 import { AddressSegment } from '../../support/address-segment.ts';
 import { examplesOf } from '../../support/manual-examples.ts';
+import { MemoryDirectory } from '../../support/sso/memory-directory.ts';
 import { startProvider } from '../../support/sso/provider.ts';
 import { hostCredentials, password } from '../cli/access/remote-host.ts';
 import { runCaptured } from '../cli/run-cli.ts';
@@ -42,6 +43,7 @@ async function withAccess(cluster = manualCluster()) {
     },
     totp,
     identityProvider: createIdentityProvider({ wallTime: Date.now }),
+    ldapDirectory: new MemoryDirectory(),
     random: createRandom(),
     secrets: createSecrets({ N: 16, r: 1, p: 1 }),
     clock: { now: () => cluster.now(), wallTime: () => virtual.wallTimeMs },
@@ -126,6 +128,14 @@ it('operating/single-sign-on.md', async () => {
     'https://id.example.com': settings.issuer,
     'client.secret': file('secret', settings.clientSecret),
     'company-ca.crt': file('ca', settings.ca),
+  }).rest();
+});
+
+it('operating/ldap.md', async () => {
+  const { examples, file } = await withAccess();
+  await examples('operating/ldap.md', {
+    'bind.password': file('password', password),
+    'company-ca.crt': file('ca', (await hostCredentials()).ca),
   }).rest();
 });
 

@@ -2,6 +2,7 @@
 // sign-in is that of alice, and the code of a time step is its number.
 
 import type { IdentityProvider, Totp } from '../../../src/ports/sign-in.ts';
+import { MemoryDirectory } from './memory-directory.ts';
 
 const alice = async () => ({ sub: '1', preferred_username: 'alice', groups: ['staff'] });
 
@@ -26,4 +27,4 @@ const totp: Totp = {
   stepOf: async (_secret, code) => (/^\d+$/.test(code) ? Number(code) : null),
 };
 
-export const offlineSignIn = { totp, identityProvider };
+export const offlineSignIn = { totp, identityProvider, ldapDirectory: new MemoryDirectory() };

@@ -8,7 +8,7 @@ import { PasswordField, TextField, useForm } from '../components/fields.tsx';
 import { Alert, Notice, Sentence } from '../components/states.tsx';
 import { beginEnrolment, CodeField, type Enrolment, EnrolmentFields } from './second-factor.tsx';
 
-function PasswordForm() {
+function PasswordForm({ hasLdap }: { hasLdap: boolean }) {
   const [form, bind] = useForm({ user: '', password: '', code: '' });
   const [step, setStep] = useState<'password' | 'code' | Enrolment>('password');
   const [isBusy, setBusy] = useState(false);
@@ -37,7 +37,13 @@ function PasswordForm() {
     <form class="stack" onSubmit={submit}>
       {step === 'password' && (
         <>
-          <TextField label="User" autocomplete="username" required {...bind('user')} />
+          <TextField
+            label="User"
+            hint={hasLdap ? 'Your Active Directory or LDAP account, or a local user.' : undefined}
+            autocomplete="username"
+            required
+            {...bind('user')}
+          />
           <PasswordField isCurrent label="Password" required {...bind('password')} />
         </>
       )}
@@ -56,10 +62,10 @@ function PasswordForm() {
 }
 
 export function LoginPage() {
-  const [hasSso, setHasSso] = useState(false);
+  const [methods, setMethods] = useState({ sso: false, ldap: false });
   useEffect(() => {
     document.title = 'Log in · Holdfast';
-    call('GET /v1/login-methods').then(({ sso }) => setHasSso(sso), showLoginProblem);
+    call('GET /v1/login-methods').then(setMethods, showLoginProblem);
   }, []);
   const problem = loginProblem.value;
   return (
@@ -70,8 +76,8 @@ export function LoginPage() {
         {problem && (
           <Alert title={problem.message}>{problem.hint && <Sentence text={problem.hint} />}</Alert>
         )}
-        <PasswordForm />
-        {hasSso && (
+        <PasswordForm hasLdap={methods.ldap} />
+        {methods.sso && (
           <Button onClick={() => goToProvider().catch(showLoginProblem)}>Use single sign-on</Button>
         )}
       </div>

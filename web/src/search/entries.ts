@@ -98,7 +98,7 @@ const parts: Readonly<Record<string, readonly Part[]>> = {
     ['Balancing', '/settings/balancing'],
     ['Encryption', '/settings/encryption'],
     ['Notifications', '/settings/notifications', 'email', 'e-mail', 'webhooks', 'alerts'],
-    ['Login', '/settings/login', 'single sign-on', 'SSO'],
+    ['Login', '/settings/login', 'single sign-on', 'SSO', 'LDAP', 'Active Directory'],
   ],
 };
 

@@ -24,7 +24,7 @@ const settingKeys = ['provider'];
 export const signInRoutes = {
   'GET /v1/login-methods': {
     role: 'anyone',
-    summary: 'Get whether single sign-on is on.',
+    summary: 'Get whether single sign-on and the LDAP login are on.',
     reply: LoginMethodsSchema,
   },
   'GET /v1/sso': {
@@ -81,12 +81,12 @@ export const signInRoutes = {
   },
   'GET /v1/second-factor': {
     role: 'admin',
-    summary: 'Get whether local users need a second factor.',
+    summary: 'Get whether local and LDAP users need a second factor.',
     reply: SecondFactorPolicySchema,
   },
   'PUT /v1/second-factor': {
     role: 'admin',
-    summary: 'Set whether local users need a second factor.',
+    summary: 'Set whether local and LDAP users need a second factor.',
     details: 'Requiring it ends the logins of those who have none. API tokens stay valid.',
     body: SecondFactorPolicySchema,
     reply: SecondFactorPolicyChangeSchema,

@@ -13,7 +13,7 @@ import { isLocal, sourceOf, tokenOf } from './callers.ts';
 
 /** Only these are copied from a body or query: any other key may hold a secret. */
 const recordedKeys =
-  'name user group project role enabled host address port vm disk on to force boot policy protected program path image profile required ejected vms disks issuer clientId dryRun fingerprint without disruptive pullPower'.split(
+  'name user group project role enabled host address port vm disk on to force boot policy protected program path image profile required ejected vms disks issuer clientId bindDn baseDn dryRun fingerprint without disruptive pullPower'.split(
     ' ',
   );
 const maxTextLength = 200;
@@ -50,7 +50,7 @@ export function addAuditHooks(
     if (kind === 'login' && token === null && ['ok', 'code-required'].includes(result)) return;
     const fields = validated.has(request) ? fieldsOf(request) : {};
     // The name in a failed login is recorded only if it is a user's: it may be a password in the wrong field.
-    const [claimed] = kind === 'login' ? access.users.named(String(fields['user'] ?? '')) : [];
+    const claimed = kind === 'login' ? access.users.claimedBy(String(fields['user'] ?? '')) : null;
     const entry: AuditRecord = {
       user: token?.user ?? claimed?.name ?? null,
       userId: token?.userId ?? null,

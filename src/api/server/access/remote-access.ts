@@ -1,7 +1,9 @@
 // Adds access control and the HTTPS port to the API of one host.
 
 import type { Manager } from '../../../manager/api.ts';
+import { asHoldfastError } from '../../../model/errors.ts';
 import { defaultHttpsPort } from '../../../model/settings/access.ts';
+import { ldapLimits } from '../../../model/settings/ldap.ts';
 import type { Log } from '../../../ports/log.ts';
 import { remoteRoutes } from '../../routes/table.ts';
 import type { App } from '../app.ts';
@@ -12,6 +14,7 @@ import { addAuditHooks } from './audit-hooks.ts';
 import { browserSessionHandlers, type SessionOptions } from './browser-session-handlers.ts';
 import { addGuard } from './guard.ts';
 import { HttpsListener, type HttpsOptions } from './https-listener.ts';
+import { ldapHandlers } from './ldap-handlers.ts';
 import { signInHandlers } from './sign-in-handlers.ts';
 import { hideSecretsFromViewers } from './viewer-replies.ts';
 
@@ -45,14 +48,24 @@ export function addRemoteAccess(
         ...options.hostUrls(access.port() ?? defaultHttpsPort),
       ].flatMap(({ url }) => url ?? []),
     ),
+    ...ldapHandlers(access.ldap, host),
     ...browserSessionHandlers(options, () => listener.sync()),
   });
+  function review(): void {
+    access.ldap.review.run().catch((error: unknown) => {
+      log.error(`cannot review the LDAP accounts: ${asHoldfastError(error).message}`);
+    });
+  }
+  let reviews: NodeJS.Timeout | undefined;
   return {
     start() {
       guard.start();
       listener.start();
+      reviews = setInterval(review, ldapLimits.reviewIntervalMs).unref();
+      review();
     },
     async close() {
+      clearInterval(reviews);
       await listener.close();
       guard.close();
     },

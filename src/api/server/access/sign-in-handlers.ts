@@ -12,7 +12,7 @@ import { setToken, sourceOf } from './callers.ts';
 
 /** `urls` are those at which the cluster serves the web UI. */
 export function signInHandlers(
-  { sso, factors, logins }: Access,
+  { sso, ldap, factors, logins }: Access,
   urls: () => readonly string[],
 ): Handlers<typeof signInRoutes> {
   const status = (): SsoReply => ({
@@ -20,7 +20,10 @@ export function signInHandlers(
     redirectUris: urls().map((url) => new URL(ssoCallbackPath, url).href),
   });
   return {
-    'GET /v1/login-methods': () => ({ sso: sso.describe() !== null }),
+    'GET /v1/login-methods': () => ({
+      sso: sso.describe() !== null,
+      ldap: ldap.setup.describe() !== null,
+    }),
     'GET /v1/sso': status,
     'PATCH /v1/sso': async (request) => ({
       ...(await sso.configure(request.body, conditionOf(request))),

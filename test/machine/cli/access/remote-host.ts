@@ -11,6 +11,7 @@ import { createAccess } from '../../../../src/manager/access/access.ts';
 import type { ClusterEvent } from '../../../../src/model/events.ts';
 import { hostId } from '../../../../src/model/ids.ts';
 import type { Role } from '../../../../src/model/settings/access.ts';
+import { createLdapDirectory } from '../../../../src/platform/ldap/directory.ts';
 import { createAuthority, createHostRequest, signHost } from '../../../../src/platform/net/pki.ts';
 import { createRandom } from '../../../../src/platform/random.ts';
 import { createSecrets } from '../../../../src/platform/secrets.ts';
@@ -53,6 +54,7 @@ export async function remoteHost({
     random: createRandom(),
     totp,
     identityProvider: createIdentityProvider({ wallTime: () => time.ms }),
+    ldapDirectory: createLdapDirectory(),
     secrets: createSecrets({ N: 16, r: 1, p: 1 }),
     clock: { now: () => time.ms, wallTime: () => time.ms },
     upgrade: { require() {} },

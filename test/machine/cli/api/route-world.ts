@@ -94,7 +94,7 @@ export const fixedHints: Hints = {
 };
 
 const settingKinds = [
-  ...(['singleSignOn', 'secondFactor', 'secondFactorPolicy', 'repairPriority'] as const),
+  ...(['ldap', 'singleSignOn', 'secondFactor', 'secondFactorPolicy', 'repairPriority'] as const),
   ...(['maintenance', 'disarmed', 'admission', 'balancing', 'shutdown', 'webhook'] as const),
   ...(['deviceDrain', 'encryptedDevices', 'firewallGroup', 'devicePool', 'poolMembers'] as const),
   ...(['storage', 'defaultStorage', 'remoteAccess', 'user', 'userRole', 'userPassword'] as const),

@@ -139,6 +139,14 @@ export const races: readonly Race[] = [
     provider: { nameClaim: 'a', groupsClaim: 'b' },
   }),
   either(['DELETE /v1/sso']),
+  both([
+    'PATCH /v1/ldap',
+    { servers: ['ldaps://dc.example'], bindDn: 'cn=a', bindPassword: 'b', baseDn: 'dc=c' },
+  ]),
+  both(['PATCH /v1/ldap', { userAttribute: 'a' }], ['PATCH /v1/ldap', { graceMs: 600_000 }], {
+    directory: { userAttribute: 'a', graceMs: 600_000 },
+  }),
+  either(['DELETE /v1/ldap']),
 
   merged(
     'PATCH /v1/cluster/migration',
@@ -224,6 +232,7 @@ export const otherRoutes: readonly RouteKey[] = [
   'POST /v1/email-notifications/:notification/test',
   'POST /v1/webhooks/:webhook/test',
   'POST /v1/standbys/plan',
+  'POST /v1/ldap/test',
   'POST /v1/sso/browser-flows',
   'POST /v1/sso/device-flows',
   'POST /v1/second-factor/secrets',

@@ -136,7 +136,7 @@ export function GrantDialog({ project }: { project: string }) {
   const { kind, name, role } = form;
   const users = useResource('GET /v1/users', {}).data ?? [];
   const note = kind === 'user' ? idleGrantText(users, name, role) : null;
-  const kinds = { user: 'User', group: 'Group of the identity provider' };
+  const kinds = { user: 'User', group: 'Group of the identity provider or LDAP' };
   const save = async () =>
     toastSaved(
       `${name} is ${role} in ${project}`,

@@ -1,12 +1,7 @@
-// How users log in: the identity provider, and whether local users need a second factor. Only an admin may read this.
+// How users log in: the LDAP directory, the identity provider, and whether passwords need a second factor. Only an admin may read this.
 
 import { isSameIssuer, ssoDefaults } from '../../../../src/model/settings/sign-in.ts';
-import {
-  groupEntry,
-  groupsText,
-  readGroups,
-  readScopes,
-} from '../../../../src/model/settings/sign-in-lists.ts';
+import { readScopes, roleGroupPairs } from '../../../../src/model/settings/sign-in-lists.ts';
 import type { SsoReply, SsoRequestBody } from '../../../../src/schema/access/sign-in.ts';
 import { call } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
@@ -18,13 +13,14 @@ import { DialogButton } from '../../components/dialog-button.tsx';
 import { PasswordField, TextAreaField, TextField, useForm } from '../../components/fields.tsx';
 import { confirmChange, toastSaved } from '../../components/saved.ts';
 import { Loaded, Notice } from '../../components/states.tsx';
+import { LdapLogin } from './ldap.tsx';
+import { groupLines, RoleGroupFields, roleGroupsIn } from './role-groups.tsx';
 
 type Provider = SsoReply['provider'];
 type Form = ReturnType<typeof formOf>;
 
 function formOf(provider: Provider) {
   const shown = provider ?? ssoDefaults;
-  const lines = (groups: readonly string[] = []): string => groups.map(groupEntry).join('\n');
   return {
     issuer: provider?.issuer ?? '',
     clientId: provider?.clientId ?? '',
@@ -35,19 +31,8 @@ function formOf(provider: Provider) {
     scopes: provider?.scopes.join(' ') ?? '',
     nameClaim: shown.nameClaim,
     groupsClaim: shown.groupsClaim,
-    admin: lines(provider?.groups.admin),
-    operator: lines(provider?.groups.operator),
-    viewer: lines(provider?.groups.viewer),
+    ...groupLines(provider?.groups),
   };
-}
-
-function groupsIn(text: string, provider: Provider): string[] {
-  const lines = text.split('\n').map((line) => line.trim());
-  const { names, unclear } = readGroups(lines, Object.values(provider?.groups ?? {}).flat());
-  if (unclear.length === 0) return names;
-  throw new Error(
-    `"${unclear[0]}" can be one group or several. Put each group on its own line, and a name with a comma in double quotes.`,
-  );
 }
 
 /** The cluster forgets the secrets when the issuer or the client id changes. */
@@ -75,11 +60,7 @@ function changeOf(form: Form, provider: Provider): SsoRequestBody {
     ...(!keepsDevice && { deviceClient: device.clientId === '' ? null : device }),
     ca: form.ca.trim() === '' ? null : form.ca,
     ...((provider !== null || scopes.length > 0) && { scopes }),
-    groups: {
-      admin: groupsIn(form.admin, provider),
-      operator: groupsIn(form.operator, provider),
-      viewer: groupsIn(form.viewer, provider),
-    },
+    groups: roleGroupsIn(form, provider?.groups),
   };
 }
 
@@ -100,9 +81,7 @@ function ProviderDialog({ provider }: { provider: Provider }) {
         hint={secretHint(isSameClient(form, provider) && provider?.hasClientSecret)}
         {...bind('clientSecret')}
       />
-      <TextAreaField label="Groups of admins" hint="One on each line." {...bind('admin')} />
-      <TextAreaField label="Groups of operators" {...bind('operator')} />
-      <TextAreaField label="Groups of viewers" {...bind('viewer')} />
+      <RoleGroupFields bind={bind} />
       <TextField
         label="Scopes"
         hint={`Beside openid, separated by spaces.${provider ? '' : ' Leave it empty for profile, and groups if the provider has it.'}`}
@@ -142,7 +121,6 @@ function askToTurnOff(): void {
 }
 
 function SingleSignOn({ provider, redirectUris }: SsoReply) {
-  const listed = (groups: readonly string[]): string => groupsText(groups) || 'No group';
   const actions = (
     <>
       {provider && <Button onClick={askToTurnOff}>Turn off</Button>}
@@ -154,9 +132,7 @@ function SingleSignOn({ provider, redirectUris }: SsoReply) {
       <Facts
         items={[
           ['Provider', provider?.issuer ?? 'None'],
-          provider !== null && ['Admins', listed(provider.groups.admin)],
-          provider !== null && ['Operators', listed(provider.groups.operator)],
-          provider !== null && ['Viewers', listed(provider.groups.viewer)],
+          ...(provider ? roleGroupPairs(provider.groups, 'No group') : []),
           ['Redirect URIs', redirectUris.map((uri) => <div key={uri}>{uri}</div>)],
         ]}
       />
@@ -171,25 +147,27 @@ function SecondFactorPolicy({ required }: { required: boolean }) {
       title: required ? 'Make the second factor optional?' : 'Require a second factor?',
       body: required
         ? 'Users who have one keep it.'
-        : 'Local users without one are logged out, you too, and set it up at their next login. API tokens stay valid.',
+        : 'Local and LDAP users without one are logged out, you too, and set it up at their next login. API tokens stay valid.',
       action,
       run: () => call('PUT /v1/second-factor', { body: { required: !required } }),
       done: `A second factor is ${required ? 'optional' : 'required'}`,
     });
   return (
     <Card title="Second factor" actions={<Button onClick={ask}>{action}</Button>}>
-      <p>It is {required ? 'required' : 'optional'} for local users.</p>
+      <p>It is {required ? 'required' : 'optional'} for local and LDAP users.</p>
     </Card>
   );
 }
 
 export function SignIn() {
   const isEnabled = session.value?.role === 'admin';
+  const ldap = useResource('GET /v1/ldap', { isEnabled });
   const sso = useResource('GET /v1/sso', { isEnabled });
   const policy = useResource('GET /v1/second-factor', { isEnabled });
   if (!isEnabled) return <Notice>Only an admin can see these settings.</Notice>;
   return (
     <>
+      <Loaded resource={ldap}>{(reply) => <LdapLogin {...reply} />}</Loaded>
       <Loaded resource={sso}>{(reply) => <SingleSignOn {...reply} />}</Loaded>
       <Loaded resource={policy}>{(reply) => <SecondFactorPolicy {...reply} />}</Loaded>
     </>

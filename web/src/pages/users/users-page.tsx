@@ -1,7 +1,7 @@
 // Users and their tokens. Others than admins see only their own tokens.
 
 import { KeyRound, Plus, Shield, ShieldOff, Trash2 } from 'lucide-preact';
-import { loginMethodText } from '../../../../src/model/settings/sign-in.ts';
+import { isExternal, loginMethodText } from '../../../../src/model/settings/sign-in.ts';
 import type { UserReply } from '../../../../src/schema/access/access.ts';
 import { call } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
@@ -18,8 +18,11 @@ import { OwnSecondFactor } from './own-second-factor.tsx';
 import { Tokens } from './tokens.tsx';
 import { CreateUserDialog, PasswordDialog, RoleDialog } from './user-dialogs.tsx';
 
-function askToRemove({ id, name, identity }: UserReply): void {
-  const again = identity ? ' The user can sign in again while the provider allows it.' : '';
+function askToRemove({ id, name, identity, ldapId }: UserReply): void {
+  const again =
+    identity || ldapId
+      ? ` The user can sign in again while the ${identity ? 'provider' : 'directory'} allows it.`
+      : '';
   const own = id === session.value?.userId ? ' This is you, so you will be logged out.' : '';
   confirmChange({
     title: `Remove user ${name}?`,
@@ -50,7 +53,7 @@ function UserActions({ user }: { user: UserReply }) {
           onClick={() => askToReset(user)}
         />
       )}
-      {user.identity === undefined && (
+      {!isExternal(user) && (
         <>
           <Button
             icon={Shield}
@@ -100,7 +103,7 @@ export function UsersPage() {
   ];
   const actions = (
     <>
-      {own?.local && (
+      {own?.local && !own.ldap && (
         <Button onClick={() => openDialog(<PasswordDialog />)}>Change my password</Button>
       )}
       <Button

@@ -1,0 +1,87 @@
+// Checks a password with the directory: a search for the account, and a bind as that account. Its limits are apart from
+// those of local users, so that retries against a failed directory keep no local admin out.
+
+import { HoldfastError } from '../../../model/errors.ts';
+import { foldName } from '../../../model/names.ts';
+import { accessLimits } from '../../../model/settings/access.ts';
+import { type LdapSetting, ldapLimits, ldapPrefix } from '../../../model/settings/ldap.ts';
+import type { LdapAccount, LdapSession } from '../../../ports/ldap.ts';
+import { type AccessContext, assertWritable } from '../context.ts';
+import { RateLimit } from '../rate-limit.ts';
+import type { User, Users } from '../users.ts';
+import type { LdapAccounts, Reading } from './accounts.ts';
+import type { LdapServers } from './servers.ts';
+
+const tooMany = () => new HoldfastError('rate-limited', 'There were too many login attempts');
+
+/** A user's name in the cluster, such as `ldap:alice`, leads to the same account after a rename. */
+export async function accountsCalled(
+  session: LdapSession,
+  users: Users,
+  typed: string,
+): Promise<LdapAccount[]> {
+  const id = users.named(typed)[0]?.ldapId;
+  const known = id === undefined ? null : await session.accountById(id);
+  if (known !== null) return [known];
+  const name = typed.slice(foldName(typed).startsWith(ldapPrefix) ? ldapPrefix.length : 0).trim();
+  return /^[^\p{Cc}\p{Cs}]+$/u.test(name) ? session.accountsNamed(name) : [];
+}
+
+export class LdapPasswords {
+  readonly #context: AccessContext;
+  readonly #users: Users;
+  readonly #servers: LdapServers;
+  readonly #accounts: LdapAccounts;
+  readonly #bySource: RateLimit;
+  /** By the account's id, which all spellings of its name share. */
+  readonly #byAccount: RateLimit;
+  #openLogins = 0;
+
+  constructor(context: AccessContext, users: Users, servers: LdapServers, accounts: LdapAccounts) {
+    this.#context = context;
+    this.#users = users;
+    this.#servers = servers;
+    this.#accounts = accounts;
+    this.#bySource = new RateLimit(context.clock, accessLimits.loginsPerAddressPerMinute);
+    this.#byAccount = new RateLimit(context.clock, accessLimits.loginsPerUserPerMinute);
+  }
+
+  /** Null for a wrong name or password, and for an account that the directory bars. */
+  async check(name: string, password: string, source: string): Promise<User | null> {
+    assertWritable(this.#context);
+    const ldap = this.#context.settings.get('ldap');
+    if (this.#openLogins >= ldapLimits.maxOpenLogins || !this.#bySource.take(source))
+      throw tooMany();
+    if (ldap === null || password === '') return null;
+    this.#openLogins += 1;
+    const reading = await this.#servers
+      .ask(ldap, (session) => this.#read(session, ldap, name, password))
+      .finally(() => (this.#openLogins -= 1));
+    if (reading === null || this.#context.settings.get('ldap')?.id !== ldap.id) return null;
+    return this.#accounts.admit(reading);
+  }
+
+  async #read(
+    session: LdapSession,
+    ldap: LdapSetting,
+    name: string,
+    password: string,
+  ): Promise<Reading | null> {
+    const [account, ...namesakes] = await accountsCalled(session, this.#users, name);
+    if (!this.#byAccount.take(account?.id ?? `name ${foldName(name)}`)) throw tooMany();
+    if (account === undefined || namesakes.length > 0) return null;
+    if (this.#accounts.barOf(account) !== null) return null;
+    const verdict = await account.checkPassword(password);
+    if (verdict === 'wrong') return null;
+    if (verdict === 'expired') {
+      throw new HoldfastError('unauthenticated', 'Your password has expired or must be changed', {
+        hint: 'Change it in the directory, and log in again.',
+      });
+    }
+    const groups = account.state === 'enabled' ? await account.groups() : null;
+    if (groups !== null) return { ldap, account, groups };
+    throw new HoldfastError('forbidden', 'The cluster cannot read all of your account', {
+      hint: 'An admin finds the cause with `holdfast ldap test USER`.',
+    });
+  }
+}

@@ -1,0 +1,45 @@
+// An LDAP directory in memory, for tests on virtual time. test/suites/ldap/ has the real servers.
+
+import { HoldfastError } from '../../../src/model/errors.ts';
+import type { LdapAccount, LdapDirectory } from '../../../src/ports/ldap.ts';
+
+export const ldapSettings = {
+  servers: ['ldaps://dc1.example.com'],
+  bindDn: 'holdfast@example.com',
+  bindPassword: 'the bind password',
+  baseDn: 'DC=example,DC=com',
+  groups: { admin: ['ops'] },
+};
+
+/** It has one account, alice, whose password is "secret". */
+export class MemoryDirectory implements LdapDirectory {
+  isDown = false;
+  groups = ['Domain Users', 'ops'];
+  /** The server of each session. */
+  readonly asked: string[] = [];
+  readonly alice: { -readonly [Key in keyof LdapAccount]: LdapAccount[Key] } = {
+    id: '1',
+    name: 'alice',
+    dn: 'CN=Alice,OU=Staff,DC=example,DC=com',
+    state: 'enabled',
+    expiresAt: null,
+    isLockedOut: false,
+    passwordStamp: '',
+    groups: async () => this.groups,
+    checkPassword: async (password) => (password === 'secret' ? 'right' : 'wrong'),
+  };
+
+  readonly withSession: LdapDirectory['withSession'] = async (_client, server, work) => {
+    this.asked.push(server);
+    if (this.isDown) throw new HoldfastError('provider-failed', `${server} is down`);
+    const { alice } = this;
+    return work({
+      isActiveDirectory: true,
+      accountsNamed: async (name) => (name === alice.name ? [alice] : []),
+      accountById: async (id) => (id === alice.id ? alice : null),
+      someAccounts: async () => [alice],
+      groupsNamed: async (name) =>
+        this.groups.includes(name) ? [`CN=${name},CN=Users,DC=example,DC=com`] : [],
+    });
+  };
+}

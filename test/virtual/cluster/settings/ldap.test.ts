@@ -1,0 +1,144 @@
+// Users of an LDAP directory through outages and partitions. test/suites/ldap/ has the real servers.
+
+import { expect, it } from 'vitest';
+import { createAccess } from '../../../../src/manager/access/access.ts';
+import { foldLdapGroup, ldapLimits } from '../../../../src/model/settings/ldap.ts';
+import { ldapSettings, MemoryDirectory } from '../../../support/sso/memory-directory.ts';
+import { offlineSignIn } from '../../../support/sso/offline.ts';
+import { QuietCluster } from '../maintenance/fixture.ts';
+
+const { defaultGraceMs } = ldapLimits;
+
+/** Alice has a login and an API token. */
+async function company() {
+  const cluster = await QuietCluster.started({ hosts: 2 });
+  const directory = new MemoryDirectory();
+  const time = { ms: cluster.machine('host-1').host!.clock.wallTime() };
+  const events: string[] = [];
+  let counter = 0;
+  const unique = (): string => String((counter += 1)).padStart(16, '0');
+  function accessAt(number: number) {
+    const { host, name } = cluster.machine(`host-${number}`);
+    return createAccess({
+      ...offlineSignIn,
+      ldapDirectory: directory,
+      self: name,
+      settings: host!.settings,
+      secrets: {
+        create: unique,
+        digest: String,
+        hashPassword: async (text) => text,
+        checkPassword: async (text, hash) => text === hash,
+      },
+      random: { id: unique },
+      clock: { now: () => time.ms, wallTime: () => time.ms },
+      upgrade: host!.manager.upgrade,
+      level: () => host!.levels().level,
+      addEvent: ({ type }) => events.push(type),
+    });
+  }
+  const [one, two] = [accessAt(1), accessAt(2)];
+  const configure = (change: object) => cluster.wait(one.ldap.setup.configure(change));
+  const logIn = (name = 'alice', password = 'secret') =>
+    cluster.wait(one.logins.login(name, password, 'here'));
+  await configure(ldapSettings);
+  const login = await logIn();
+  const token = await cluster.wait(one.tokens.create(login, { name: 'script' }));
+  /** The first host reviews, and the second is asked. */
+  async function rolesAfter(ms = 0): Promise<string[]> {
+    time.ms += ms;
+    await cluster.wait(one.ldap.review.run());
+    return [login, token].flatMap(({ id }) => two.tokens.valid(id)?.role ?? []);
+  }
+  return { cluster, directory, events, one, two, login, token, configure, logIn, rolesAfter };
+}
+
+const both = ['admin', 'admin'];
+
+it('suspends logins and tokens after the grace period, until the directory confirms them', async () => {
+  const { directory, events, two, token, rolesAfter } = await company();
+  expect(await rolesAfter(2 * defaultGraceMs)).toEqual(both);
+  directory.isDown = true;
+  expect(await rolesAfter(defaultGraceMs - 1000)).toEqual(both);
+  expect(await rolesAfter(2000)).toEqual([]);
+  expect(() => two.tokens.authenticate(token.token)).toThrow('has not confirmed');
+  expect(two.tokens.list(null)).toHaveLength(2);
+  directory.isDown = false;
+  directory.alice.state = 'unreadable';
+  expect(await rolesAfter()).toEqual([]);
+  directory.alice.state = 'enabled';
+  expect(await rolesAfter()).toEqual(both);
+  expect(events).toEqual(['ldap.failed', 'ldap.recovered']);
+});
+
+it('ends a disabled account for good, also on a host that was cut off', async () => {
+  const { cluster, directory, one, two, login, logIn, rolesAfter } = await company();
+  cluster.world.isolate('both', 'host-2');
+  const unseen = await cluster.wait(two.tokens.create(login, { name: 'unseen' }));
+  directory.alice.state = 'disabled';
+  expect(await rolesAfter()).toEqual(both);
+  expect(one.tokens.list(null)).toEqual([]);
+  expect(await rolesAfter(defaultGraceMs + 1000)).toEqual([]);
+  cluster.world.heal('both');
+  await cluster.until(() => two.tokens.list(null).length === 0, 30_000);
+  directory.alice.state = 'enabled';
+  await logIn();
+  expect(await rolesAfter()).toEqual([]);
+  expect(two.tokens.valid(unseen.id)).toBeNull();
+});
+
+it('keeps tokens through a slip in the roles, but not when the LDAP login was off', async () => {
+  const { cluster, directory, one, configure, logIn, rolesAfter } = await company();
+  await configure({ groups: { admin: ['typo'] } });
+  expect(await rolesAfter()).toEqual(['none', 'none']);
+  await configure({ groups: { admin: ['OPS'], viewer: ['staff'] } });
+  expect(await rolesAfter()).toEqual(both);
+  directory.groups = [...Array.from({ length: 200 }, (_, index) => `g${index}`), 'Staff'];
+  expect(await rolesAfter()).toEqual(['viewer', 'viewer']);
+  await cluster.wait(one.ldap.setup.turnOff());
+  expect(await rolesAfter()).toEqual([]);
+  await configure({ ...ldapSettings, groups: { admin: ['staff'] } });
+  await logIn();
+  expect(await rolesAfter()).toEqual([]);
+});
+
+it('sends the directory no local or empty password, and a new server no saved one', async () => {
+  const { cluster, directory, one, configure, logIn } = await company();
+  await cluster.wait(
+    one.users.create({ name: 'alice', role: 'viewer', password: 'a local password' }),
+  );
+  directory.asked.length = 0;
+  expect((await logIn('ALICE', 'a local password')).user).toBe('alice');
+  await expect(logIn()).rejects.toThrow('is wrong');
+  await expect(logIn('ldap:alice', '')).rejects.toThrow('is wrong');
+  for (const change of [
+    { servers: ['ldaps://other'] },
+    { ca: 'BEGIN CERTIFICATE' },
+    { bindDn: 'cn=other' },
+  ])
+    await expect(configure(change)).rejects.toThrow('needs the bind password again');
+  await configure({ servers: ['LDAPS://DC1.example.com:636/'], graceMs: 600_000 });
+  expect(directory.asked).toEqual([]);
+});
+
+it('stores nothing by which an older release would admit the user', async () => {
+  const { cluster, one, login } = await company();
+  const { settings } = cluster.machine('host-1').host!;
+  await expect(one.users.setRole(login.userId, 'admin')).rejects.toThrow('LDAP directory');
+  await expect(one.users.setPassword(login.userId, 'a local password')).rejects.toThrow(
+    'LDAP directory',
+  );
+  expect(settings.get('user', login.userId)).not.toHaveProperty('identity');
+  for (const kind of ['userRole', 'userPassword', 'userGroups'] as const)
+    expect(settings.all(kind).size).toBe(0);
+});
+
+it.each([
+  ['CN=Sales\\, EMEA,DC=a', 'cn=sales\\2C emea, dc = a', true],
+  ['CN=BÜRO,DC=a', 'cn=b\\c3\\bcro,dc=a', true],
+  ['cn=a\\,ou\\=b,dc=c', 'cn=a,ou=b,dc=c', false],
+  ['cn=a\\ ,dc=c', 'cn=a,dc=c', false],
+  ['\u212avm', 'kvm', false],
+])('compares the groups %s and %s', (one, other, isSame) => {
+  expect(foldLdapGroup(one) === foldLdapGroup(other)).toBe(isSame);
+});
