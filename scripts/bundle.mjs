@@ -28,7 +28,7 @@ const sources = filesIn(root, 'src', { recursive: true });
 /** Modules that run as a thread or process of their own, and are started by their path in dist/. A checkout has them
  * there already. */
 const separate = (target === undefined ? [] : sources)
-  .filter((file) => /(-worker|\/demo\/poller)\.ts$/.test(file))
+  .filter((file) => /(-worker|\/rehearsal\/worker|\/demo\/poller)\.ts$/.test(file))
   .map((file) => relative('src', file).slice(0, -'.ts'.length));
 
 /**
