@@ -62,6 +62,15 @@ const mayImport = {
   ],
   yaml: ['model', 'schema/network/host-network.ts'],
   import: ['model', 'schema', 'ports/nbd/client.ts', 'platform/http/'],
+  planning: [
+    'model',
+    'schema',
+    'ports/slices.ts',
+    'ha/capacity/',
+    'ha/placement/',
+    'storage/placement/',
+    'import/vm-name.ts',
+  ],
   daemon: [...core, 'schema', 'platform', 'backup', 'qemu', 'process-guest', 'api', 'yaml'],
   installer: [
     'model',
@@ -106,6 +115,7 @@ const mayImport = {
     'api/client/',
     'import',
     'installer',
+    'planning',
     'daemon',
     'manager/definition/offline-check.ts',
     'manager/firewall/rules.ts',

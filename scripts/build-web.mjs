@@ -46,7 +46,7 @@ async function routePolicies() {
   );
 }
 
-/** What Vite does not find: the packages of the simulator's worker, and the licences that noVNC only refers to. */
+/** What Vite does not find: the packages of the workers, and the licences that noVNC only refers to. */
 function furtherLicenses() {
   /** @param {string} name @param {string} path */
   const beside = (name, path) =>
@@ -58,6 +58,10 @@ function furtherLicenses() {
       'docs/LICENSE.MPL-2.0',
     ],
     'pako, in noVNC': ['@novnc/novnc', 'vendor/pako/LICENSE'],
+    'csv-parse': ['csv-parse', 'LICENSE'],
+    fflate: ['fflate', 'LICENSE'],
+    'read-excel-file': ['read-excel-file/universal', 'LICENSE'],
+    saxen: ['saxen', 'LICENSE'],
     typebox: ['typebox', 'license'],
     yaml: ['yaml', 'LICENSE'],
   };

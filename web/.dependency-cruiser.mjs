@@ -9,9 +9,10 @@ export default {
   forbidden: [
     {
       name: 'web-uses-the-api',
-      comment: 'The web UI knows a host only through its API. Only the simulator runs the core.',
+      comment:
+        'The web UI knows a host only through its API. Only the simulator and the planner run the core.',
       severity: 'error',
-      from: { ...page, pathNot: [page.pathNot, '^web/src/pages/simulator/'] },
+      from: { ...page, pathNot: [page.pathNot, '^web/src/pages/(simulator|planning)/'] },
       to: { path: '^src/', pathNot: ['^src/(model|schema|report|api/routes)/', networkFile] },
     },
     {

@@ -1,8 +1,6 @@
 // Converts the definition of a VM from libvirt, Proxmox, VMware or OVF into a request. It opens no file, so the CLI
 // and the API share it. See docs/operating/import.md.
 
-import { limits } from '../model/limits.ts';
-import { vmNameRule } from '../model/names.ts';
 import { firmwareSettingsOf } from '../model/vm/firmware.ts';
 import { cpusOf, maxDescriptionLength, maxTags, tagPattern } from '../model/vm/machine-settings.ts';
 import { maxNics, type NicModel, nicModels } from '../model/vm/nic.ts';
@@ -27,6 +25,7 @@ import { readOvf } from './ovf/envelope.ts';
 import { convertDevices } from './passed-devices.ts';
 import { readProxmox } from './proxmox/vm.ts';
 import { guestUuid } from './smbios-uuid.ts';
+import { importedName } from './vm-name.ts';
 import { isVmx } from './vmware/dictionary.ts';
 import { readVmx } from './vmware/vmx.ts';
 import { parseXmlDocuments } from './xml.ts';
@@ -182,17 +181,8 @@ function readDefinition(
 }
 
 function nameOf({ name }: ForeignVm, omissions: Omissions): string {
-  if (vmNameRule.allows(name)) return name;
-  const words = name
-    .normalize('NFKD')
-    .replace(/\p{M}/gu, '')
-    .replace(/[^\w.]+/g, '-');
-  const valid =
-    words
-      .replace(/^[._-]+/, '')
-      .slice(0, limits.maxNameLength)
-      .replace(/[._-]+$/, '') || 'imported';
-  omissions.add(`name ${JSON.stringify(name)}`, `replaced by ${valid}`);
+  const valid = importedName(name);
+  if (valid !== name) omissions.add(`name ${JSON.stringify(name)}`, `replaced by ${valid}`);
   return valid;
 }
 

@@ -94,6 +94,8 @@ export const limits = {
   maxMemoryBytes: 8 * 2 ** 40,
   /** Of a VM. More need an IOMMU for their interrupts, and SMBIOS 3, which `pc-q35-7.2` lacks. */
   maxCpus: 254,
+  /** What a cluster is designed for. */
+  maxHosts: 64,
   maxHostCpus: 512,
   maxDisks: 16,
   /** Path of a disk on storage that all hosts see. */

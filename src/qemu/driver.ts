@@ -8,6 +8,7 @@ import { resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { asHoldfastError, HoldfastError } from '../model/errors.ts';
 import {
+  defaultCapacityBytes,
   type Footprint,
   footprintOf,
   hasRoom,
@@ -136,7 +137,7 @@ class QemuDriver implements GuestDriver {
     if (this.#footprint([...this.#starting.values()]).hugeBytes === 0)
       this.#hugepageBytes = pools.forGuestsBytes;
     const ordinaryBytes = Math.max(0, totalmem() - pools.allBytes);
-    const { cpus = availableParallelism(), memoryBytes = Math.floor(ordinaryBytes * 0.9) } =
+    const { cpus = availableParallelism(), memoryBytes = defaultCapacityBytes(ordinaryBytes) } =
       capacity;
     // A configured size may be from before the pools were set aside.
     const limitBytes = pools.allBytes > 0 ? ordinaryBytes : memoryBytes;

@@ -35,7 +35,7 @@ import { optionKey, optionName, optionNames } from './option-keys.ts';
 import type { ScenarioCluster, ScenarioDevice, ScenarioHost } from './scenario.ts';
 import { present } from './values.ts';
 
-const maxHosts = 64;
+const { maxHosts } = limits;
 const maxHostMemoryBytes = 64 * 2 ** 40;
 const maxHostDiskBytes = 2 ** 50;
 

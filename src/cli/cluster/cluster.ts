@@ -17,6 +17,7 @@ const parts: Parts = {
   shutdown: async () => (await import('../maintenance/shutdown-commands.ts')).addClusterShutdown,
   'what-if': async () => (await import('../capacity/what-if.ts')).addWhatIf,
   rehearse: async () => (await import('../rehearsal/rehearse-command.ts')).addRehearse,
+  plan: async () => (await import('../planning/plan-command.ts')).addPlan,
   qualify: async () => (await import('../qualification/qualify-commands.ts')).addQualify,
   'remote-access': async () =>
     (await import('../access/remote-access-commands.ts')).addRemoteAccess,

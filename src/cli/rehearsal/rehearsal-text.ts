@@ -18,10 +18,32 @@ export function rehearsalText(
   notes: readonly string[],
 ): string {
   const [first] = cases;
-  const problems = new Set(cases.flatMap((it) => it.problems));
   const parts = [
     textLines(notes),
     first !== undefined && cases.length === 1 ? vmTable(io, first) : caseTable(io, cases),
+    ...troubles(cases),
+    verdict(io, cases),
+  ];
+  return parts.filter((part) => part !== '').join('\n');
+}
+
+/** For a cluster that does not exist yet. */
+export function plannedRehearsalText(
+  io: Io,
+  cases: readonly RehearsedCase[],
+  hasDetails: boolean,
+): string {
+  const parts = [
+    `${io.style('bold', 'Rehearsal:')}\n${caseTable(io, cases)}`,
+    ...(hasDetails ? cases.map((it) => vmTable(io, it)) : []),
+    ...troubles(cases),
+  ];
+  return parts.filter((part) => part !== '').join('\n');
+}
+
+function troubles(cases: readonly RehearsedCase[]): string[] {
+  const problems = new Set(cases.flatMap((it) => it.problems));
+  return [
     ...findingsOf(cases).map((finding) =>
       textLines([
         `${findingTitle(finding)}: ${finding.weakness.text}.`,
@@ -31,9 +53,7 @@ export function rehearsalText(
       ]),
     ),
     textLines([...problems].map((it) => `The result is unreliable. In the simulator: ${it}`)),
-    verdict(io, cases),
   ];
-  return parts.filter((part) => part !== '').join('\n');
 }
 
 function seconds(ms: number | null): string {

@@ -57,6 +57,10 @@ export function durationBetween(minMs: number, maxMs: number): (text: string) =>
   };
 }
 
+export function sizeIn(range: SizeRange): (text: string) => number {
+  return (text) => orThrow(readSize(text, range));
+}
+
 /** A rate is a size, which may end in `/s`. */
 export function rateIn(range: SizeRange): (text: string) => number {
   return (text) => orThrow(readSize(text.replace(/\/s$/, ''), range));

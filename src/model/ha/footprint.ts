@@ -68,6 +68,9 @@ const perCpuBytes = 8 * MiB;
 /** A page of 4 KiB has 8 bytes in the page tables of QEMU, and 8 in those of KVM. */
 const pageTableShare = 1 / 256;
 
+/** What a host with this much ordinary memory offers to VMs, unless its configuration says otherwise. */
+export const defaultCapacityBytes = (bytes: number): number => Math.floor(bytes * 0.9);
+
 export const freeHuge = (room: Room): number => room.freeHugeBytes ?? 0;
 
 /** A pool that has shrunk below its use does not concern the VMs that need none of it. */

@@ -38,6 +38,7 @@ export const pages: Readonly<Record<string, ComponentType>> = {
   '/vms/:vm/:tab?': lazy(async () => (await import('../pages/vms/vm-page.tsx')).VmPage),
   '/images': lazy(async () => (await import('../pages/images/images-page.tsx')).ImagesPage),
   '/import': lazy(async () => (await import('../pages/import/import-page.tsx')).ImportPage),
+  '/import/plan': lazy(async () => (await import('../pages/planning/plan-page.tsx')).PlanPage),
   '/': lazy(async () => (await import('../pages/overview/overview-page.tsx')).OverviewPage),
   '/hosts': hosts,
   '/devices': hosts,

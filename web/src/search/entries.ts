@@ -77,7 +77,10 @@ type Part = readonly [title: string, href: string, ...subjects: string[]];
 
 /** For an entry of the menu, the tabs and pages below it, and what else a user may look for there. */
 const parts: Readonly<Record<string, readonly Part[]>> = {
-  VMs: [['Import VM', '/import', 'VMware', 'Proxmox', 'libvirt', 'OVF']],
+  VMs: [
+    ['Import VM', '/import', 'VMware', 'Proxmox', 'libvirt', 'OVF'],
+    ['Plan a move from vSphere', '/import/plan', 'RVTools', 'sizing'],
+  ],
   Hosts: [
     ['Devices', '/devices', 'disks', 'drives', 'scrub'],
     ['Networks', '/networks', 'ports', 'bonds', 'bridges', 'VLANs', 'MTU'],

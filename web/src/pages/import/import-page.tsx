@@ -77,7 +77,15 @@ function Import() {
 export function ImportPage() {
   const reason = refusal('POST /v1/imports');
   return (
-    <Page title="Import a VM" parent={{ label: 'VMs', href: '/vms' }}>
+    <Page
+      title="Import a VM"
+      parent={{ label: 'VMs', href: '/vms' }}
+      actions={
+        <a class="button" href="/import/plan">
+          Plan a move from vSphere
+        </a>
+      }
+    >
       {reason === null ? (
         <Import />
       ) : (

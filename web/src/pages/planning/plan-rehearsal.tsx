@@ -1,0 +1,63 @@
+// Rehearses failures of a planned cluster, one case at a time, and plays any of them.
+
+import { useEffect, useState } from 'preact/hooks';
+import { isQuick, withoutCures, worstCase } from '../../../../src/planning/rehearsal.ts';
+import type { ClusterModel } from '../../../../src/schema/cluster/model.ts';
+import { chooseCases } from '../../../../src/simulator/rehearsal/cases.ts';
+import { Button } from '../../components/button.tsx';
+import { Card } from '../../components/card.tsx';
+import { SelectField } from '../../components/fields.tsx';
+import { Progress } from '../../components/progress.tsx';
+import { Alert } from '../../components/states.tsx';
+import type { PlayableCase } from '../simulator/recording.ts';
+import { rehearseOne } from '../simulator/rehearsal/pool.ts';
+import { CaseTable, Weaknesses } from '../simulator/rehearsal/results.tsx';
+import { Run } from '../simulator/run.tsx';
+
+export function PlanRehearsal({ model }: { model: ClusterModel }) {
+  const [chosen, choose] = useState(worstCase(model));
+  const [running, setRunning] = useState(isQuick(model) ? chosen : null);
+  const [done, setDone] = useState<Readonly<Record<string, PlayableCase>>>({});
+  const [error, setError] = useState<string | null>(null);
+  const [shownId, show] = useState('');
+  useEffect(() => {
+    if (running === null) return undefined;
+    const stopped = new AbortController();
+    const { signal } = stopped;
+    setError(null);
+    void rehearseOne(model, running, signal)
+      .then(
+        (one) => setDone((last) => ({ ...last, [running]: one })),
+        ({ message }: Error) => signal.aborted || setError(message),
+      )
+      .then(() => signal.aborted || setRunning(null));
+    return () => stopped.abort();
+  }, [model, running]);
+  const results = Object.values(done).map(({ result }) => withoutCures(result));
+  const shown = done[shownId];
+  const action = (
+    <Button onClick={() => setRunning(running ? null : chosen)}>
+      {running ? 'Stop' : 'Rehearse'}
+    </Button>
+  );
+  return (
+    <>
+      <Card title="Rehearsal" actions={action}>
+        <div class="stack">
+          <SelectField
+            label="Failure"
+            hint={!isQuick(model) && 'Rehearsing so large a cluster can take many minutes.'}
+            options={chooseCases(model).map(({ id, title }) => ({ value: id, label: title }))}
+            value={chosen}
+            onChange={choose}
+          />
+          {running && <Progress label="Rehearsal" fraction={null} text={`Rehearsing ${running}`} />}
+        </div>
+      </Card>
+      {error !== null && <Alert title="The rehearsal failed">{error}</Alert>}
+      {results.length > 0 && <CaseTable cases={results} onPlay={show} />}
+      <Weaknesses cases={results} />
+      {shown && <Run key={shownId} text={shown.text} />}
+    </>
+  );
+}
