@@ -237,7 +237,7 @@ function drawStep(draw: Draw, hosts: readonly ScenarioHost[], vms: readonly Scen
             snapshot: 's1',
             via,
           },
-          { kind: draw(fc.constantFrom('backup', 'suspend')), vm, via },
+          { kind: draw(fc.constantFrom('backup', 'suspend', 'convert')), vm, via },
           { kind: 'clone', vm, as: 'copy', via },
           { kind: 'moveDisk', vm, disk: draw(diskName), to: 'object', via },
           { kind: 'setVm', vm, memoryBytes: 2 ** 27, tag: draw(fc.constantFrom(null, 'a')), via },

@@ -45,6 +45,12 @@ export const copySteps = {
       return 'the clone has begun';
     },
   }),
+  convert: simulatorStep({
+    keys: { vm, via },
+    text: ({ vm, via }) => `a user converts the guest of ${vm}${at(via)}`,
+    request: ({ vm }, { guestConversions }) =>
+      guestConversions.start(vm, null).then(() => 'the conversion has begun'),
+  }),
   /** `powerOn` resumes it. */
   suspend: simulatorStep({
     keys: { vm, via },

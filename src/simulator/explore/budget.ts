@@ -356,6 +356,7 @@ function isDisturbance({ kind }: StepKind): boolean {
     'backup',
     'clone',
     'suspend',
+    'convert',
     'moveDisk',
     'setVm',
     'setLoad',

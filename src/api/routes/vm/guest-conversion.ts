@@ -8,7 +8,7 @@ import type { RouteTable } from '../route.ts';
 
 export const guestConversionRoutes = {
   'GET /v1/guest-converter': {
-    role: 'operator',
+    role: 'viewer',
     members: 'open',
     summary: 'Check that this host can convert guests.',
     details: 'If it cannot, the error says what it lacks. Ask this before a long import.',
