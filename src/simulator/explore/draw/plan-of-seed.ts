@@ -35,6 +35,7 @@ import { withPools } from './faults/pools.ts';
 import { drawSlowDevices } from './faults/slow-devices.ts';
 import { withUplinkFaults } from './faults/uplinks.ts';
 import { withFirewalls } from './firewall.ts';
+import { withGuestConversion } from './guest-conversions.ts';
 import { withNetworkChanges } from './host-networks.ts';
 import { withLongTimes } from './long-times.ts';
 import { withMaintenance } from './maintenance.ts';
@@ -59,12 +60,13 @@ export function planOf(seed: number): Plan {
   plan = withDamagedVotes(random.stream('damaged votes'), plan);
   plan = withDamagedReplica(random.stream('damaged replica'), plan);
   plan = withGuestSystems(random.stream('guest systems'), plan);
+  plan = withGuestConversion(random.stream('guest conversion'), plan);
   plan = withQualification(random.stream('qualification'), plan);
   return withWrongClocks(random.stream('clocks'), plan);
 }
 
 /** The plan without changes of the hosts' networks, the second path, faults of uplinks, encryption, firewalls, device pools,
- * damaged files, faults inside guests, qualifications and wrong clocks. */
+ * damaged files, faults inside guests, conversions, qualifications and wrong clocks. */
 export function operatedPlanOf(seed: number): Plan {
   const random = new SeededRandom(`plan ${seed}`);
   let plan = withAdministration(random.stream('administration'), roomyPlanOf(seed));
