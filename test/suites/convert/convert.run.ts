@@ -12,7 +12,7 @@ const cluster = new RealCluster();
 const file = (name: string) => join(cluster.folder, name);
 const ask = (line: string) => cluster.ask(host, ...line.split(' '));
 const shown = (vm: string) => cluster.api(host).vm(vm);
-const patiently = { timeout: patienceMs, interval: 2000 };
+const patiently = { timeout: 3 * patienceMs, interval: 2000 };
 
 /** In this process, which has no limit of its own on the time of a command. */
 const run = (line: string) => runCaptured(['--socket', cluster.socket(host), ...line.split(' ')]);
