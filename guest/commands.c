@@ -2,6 +2,7 @@
  * Commands with which tests of packet filters make a guest use its network. Each is a line on the serial console, or
  * `holdfast.command=WORD,WORD,...` on the kernel command line. Other lines are ignored.
  *
+ *   address CARD ADDRESS  gives the card a static address, with the netmask of its class
  *   frame CARD HEX        sends an Ethernet frame, whatever addresses it has
  *   repeat CARD HEX       sends it every 10 ms, from the moment that the card exists
  *   watch CARD            reports "heard TEXT" for each UDP datagram to a port from 9000 on, whomever it is meant for
@@ -117,6 +118,12 @@ static void command_run(char *line)
 	}
 	if (second == NULL)
 		return;
+	if (strcmp(verb, "address") == 0) {
+		while (if_nametoindex(first) == 0)
+			usleep(REPEAT_US);
+		struct card card = card_open(first);
+		card_configure(&card, (struct ip_config){ .address = inet_addr(second) });
+	}
 	if (strcmp(verb, "frame") == 0)
 		frame_send(first, second, false);
 	if (strcmp(verb, "repeat") == 0 && fork() == 0) {

@@ -16,6 +16,7 @@ const newVm = { name: 'web', memoryBytes: 2 ** 30, disks: [{ sizeBytes: 20 * 2 *
 const exampleInputs: Partial<Record<RouteKey, object>> = {
   'POST /v1/vms': newVm,
   'POST /v1/imports': newVm,
+  'POST /v1/import-trials': newVm,
   'POST /v1/backup-repositories': { name: 'nas', location: '/mnt/backup' },
   'PATCH /v1/backup-repositories/:repository': { maxBytesPerSecond: 20_971_520 },
   'PUT /v1/backup-repositories/:repository/key': { key: 'YW4gZXhhbXBsZSwgbm90IGEga2V5' },

@@ -35,6 +35,10 @@ const copies: Readonly<Record<Copy, readonly [title: string, madeBy: string]>> =
     'Test on private networks',
     '`backup test` of several VMs and `standby test --private-network`, as a temporary VM without `removalLock`',
   ],
+  importTest: [
+    'Trial of an import',
+    '[`vm import --try`](../operating/import-trials.md), as a temporary VM without `removalLock`. All its cards are on private networks, and its `tcp:` checks run too.',
+  ],
 };
 const kinds = Object.keys(copies) as Copy[];
 

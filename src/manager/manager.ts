@@ -42,6 +42,7 @@ import type { ClusterHistory } from './history/history.ts';
 import { DeviceDrains } from './host/device-drains.ts';
 import { ioWorkersOf } from './host/io-workers.ts';
 import { HostRemoval } from './host/removal.ts';
+import { ImportTrials } from './import-trial/import-trials.ts';
 import { createVmRequests } from './life-cycle/life-cycle.ts';
 import { createVmRecoverer } from './life-cycle/recover.ts';
 import type { PlannedDowntime } from './maintenance/planned-downtime.ts';
@@ -147,6 +148,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
   };
   new CopyWriter(background).start();
   const snapshots = createSnapshots(context);
+  const guestConversions = createGuestConversions(context);
   const drills = new Drills(context, capacity, parts.history);
   const scheduled = createScheduling(scheduling, forwarding);
 
@@ -158,8 +160,9 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     ...changeGuards(context),
     ...createPlanning(context),
     cloneVm: forwarding.routed('cloneVm', createCloning(context)),
+    importTrials: new ImportTrials(context, temporaryVms, guestConversions),
     snapshots,
-    guestConversions: createGuestConversions(context),
+    guestConversions,
     migrations: createMigrations(context),
     consoles,
     guestAgents,

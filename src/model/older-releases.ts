@@ -124,6 +124,7 @@ export const features = {
   hostNetworks: { level: 5, subject: "Changing the hosts' networks" },
   guestName: { level: 5, subject: 'A network card with `guestName`' },
   privateNetwork: { level: 5, subject: 'A private network' },
+  importTrial: { level: 5, subject: 'Trying an import' },
   qualification: { level: 5, subject: 'A qualification' },
   partialNetworkFaults: { level: 5, subject: "Reporting a host's firewall or MTU as a fault" },
 } as const;

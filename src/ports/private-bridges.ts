@@ -8,11 +8,21 @@ export interface PrivateLayout {
   readonly peers: readonly string[];
 }
 
+/** A port of a private bridge for Ethernet frames. It does not lead to the host's IP stack. */
+export interface BridgePort {
+  send(frame: Uint8Array): void;
+  /** The beginnings of frames that have come in since the last call. */
+  receive(): Uint8Array[];
+  /** The port must not be used afterwards. */
+  close(): void;
+}
+
 export interface PrivateBridges {
   /** The machine is brought into this state, and kept in it. Another private bridge goes when no guest is on it. */
   want(layout: PrivateLayout): void;
   /** Why the machine is not in that state; null if nothing has failed. */
   problem(): string | null;
+  attach(bridge: string): Promise<BridgePort>;
   /** Leaves the bridges as they are, for the guests and the next daemon. */
   stop(): void;
 }

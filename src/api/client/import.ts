@@ -3,6 +3,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { ErrorReply } from '../../schema/common.ts';
 import type { ImageReply, ImageUploadBody } from '../../schema/storage/images.ts';
+import type { TrialEnded, TrialNews, TrialRequestBody } from '../../schema/vm/import-trial.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
 import type { ImportBegun, ImportEnded } from '../../schema/vm/vm-change.ts';
 import type { VmRequestBody } from '../../schema/vm/vm-request.ts';
@@ -67,12 +68,38 @@ export function importImage(
   return runImport(socketPath, target, fill, signal);
 }
 
+/** Like `importVm`, for a trial. Resolves with whether the copy is gone. After the outcome, `signal` only ends the hold. */
+export function tryImport(
+  socketPath: string,
+  { body, onNews }: { readonly body: TrialRequestBody; readonly onNews: (news: TrialNews) => void },
+  fill: WriteDisks,
+  signal: AbortSignal,
+): Promise<{ readonly removed: boolean }> {
+  const target = {
+    request: requestOf('POST /v1/import-trials', { body }),
+    unfinished: 'copy',
+    what: `the trial of VM ${body.name}`,
+    check: 'The other hosts remove the copy after a minute.',
+    async lastOf(lines: AsyncGenerator<unknown>): Promise<unknown> {
+      for (;;) {
+        const line = (await lines.next()).value as TrialNews | TrialEnded;
+        if ('ended' in line) return line;
+        if ('removed' in line) return { created: line };
+        onNews(line);
+      }
+    },
+  };
+  return runImport(socketPath, target, fill, signal);
+}
+
 /** The request that begins an import, and the words for its errors. */
 interface Target {
   readonly request: ApiRequest;
   readonly unfinished: string;
   readonly what: string;
   readonly check: string;
+  /** Reads up to the end of a reply that has more than two lines, and returns it as an `ImportEnded`. */
+  lastOf?(lines: AsyncGenerator<unknown>): Promise<unknown>;
 }
 
 async function runImport<Created>(
@@ -88,7 +115,8 @@ async function runImport<Created>(
     if (response.statusCode !== 200) throw new ApiError(first as ErrorReply);
     const { id, disks } = first as ImportBegun;
     const over = new AbortController();
-    const last = lines.next().then(({ value }) => value as ImportEnded<Created>);
+    const ending = target.lastOf?.(lines) ?? lines.next().then(({ value }) => value);
+    const last = ending as Promise<ImportEnded<Created>>;
     const stop = (): void => over.abort();
     void last.then(stop, stop);
     signal.addEventListener('abort', stop, { once: true });

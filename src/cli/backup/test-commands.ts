@@ -7,9 +7,8 @@ import { replaceFile } from '../console/screenshot.ts';
 import type { Session } from '../shell/session.ts';
 import { textLines } from '../shell/tables.ts';
 import { inline } from '../shell/terminal.ts';
-import { holdOption, printOutcomes } from '../tasks/outcomes.ts';
+import { bootTimeoutOption, holdOption, printOutcomes } from '../tasks/outcomes.ts';
 import { resultOf } from '../tasks/wait-for-task.ts';
-import { durationUpTo } from '../values/quantity-arguments.ts';
 import { repositoryCommand, repositoryKeys } from './repository-options.ts';
 
 const isBackupId = (text: string): boolean => new RegExp(backupIdPattern).test(text);
@@ -23,11 +22,7 @@ export function addTestCommands(group: Command, session: Session): void {
       'the copies keep their addresses, and reach each other on temporary private networks (default with several backups, or with --hold)',
     )
     .addOption(holdOption())
-    .option(
-      '--timeout <duration>',
-      'how long the guest may take to answer (default: 10min)',
-      durationUpTo(86_400_000),
-    )
+    .addOption(bootTimeoutOption())
     .option('--storage <storage>', 'builtin or a storage, for its disks (default: where they were)')
     .option('--policy <name>', 'storage policy of its disks (default: what they had)')
     .option('--no-wait', 'return when the task has begun')

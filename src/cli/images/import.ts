@@ -118,7 +118,7 @@ async function planDisks(
     }
     const options = { ...unpacking(file, disk.sizeBytes), isRaw: format === 'raw' };
     const image = await inspectUnpacked(file, options, (path) =>
-      inspectDiskImage(path, format, backingFiles, source.backingFormats),
+      inspectDiskImage(path, format, backingFiles, source.backingFormats, source.isLive),
     );
     images.set(`disk${index}`, image);
     sized.push({ ...disk, sizeBytes: diskSize(image, disk.sizeBytes) });
@@ -155,22 +155,33 @@ function diskSize(
 export async function createWithImages(
   session: Session,
   client: ApiClient,
-  { body, images, scratch, writeOthers }: ImportPlan,
+  plan: ImportPlan,
   signal: AbortSignal,
 ): Promise<VmReply> {
+  try {
+    return await importVm(
+      await client.answeringSocket(),
+      plan.body,
+      planWriter(session, plan),
+      signal,
+    );
+  } finally {
+    await plan.scratch?.remove();
+  }
+}
+
+export function planWriter(
+  session: Session,
+  { body, images, writeOthers }: ImportPlan,
+): WriteDisks {
   const write = imageWriter(session, `VM ${body.name} was not created`);
-  const fill: WriteDisks = async (disks, stop) => {
+  return async (disks, stop) => {
     for (const disk of disks) {
       const image = images.get(disk.name);
       if (image !== undefined) await write(image, disk, `${body.name}/${disk.name}`, stop);
     }
     await writeOthers?.(disks, stop);
   };
-  try {
-    return await importVm(await client.answeringSocket(), body, fill, signal);
-  } finally {
-    await scratch?.remove();
-  }
 }
 
 /** Adds a disk with the content of an image. Returns its name, and the VM. */

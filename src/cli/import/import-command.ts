@@ -18,6 +18,8 @@ import { importOne, importSeveral } from './batch.ts';
 import { Datastores } from './datastores.ts';
 import { destinationOf, type ImportContext } from './importer.ts';
 import { inputsOf, kindOf } from './inputs.ts';
+import { addTrialOptions, assertTrialFlags, type TrialFlags } from './trial/options.ts';
+import { tryImports } from './trial/trials.ts';
 
 const syntax = `
 Sources:
@@ -107,11 +109,12 @@ function importCommand(vm: Command) {
     .option('--dry-run', 'check the disks and print the VM file, without creating anything');
 }
 
-type ImportOptions = ReturnType<ReturnType<typeof importCommand>['opts']>;
+type ImportOptions = ReturnType<ReturnType<typeof importCommand>['opts']> & TrialFlags;
 
 export function addImport(vm: Command, session: Session): void {
   const command = importCommand(vm);
   addSettingOptions(command, 'create', ['cpuModel', 'cpuFlags', 'project']);
+  addTrialOptions(command);
   command
     .addHelpText('after', syntax)
     .examples(
@@ -121,6 +124,8 @@ export function addImport(vm: Command, session: Session): void {
       'holdfast vm import 100.conf --map-network vmbr0=br0 --map-disk rbd=ceph:fast',
       '# From ESXi, while the VM runs on a snapshot',
       'holdfast vm import ssh://root@esxi/vmfs/volumes/ds1/db/db.vmx --map-network br0 --warm',
+      '# Only see whether it would boot, and answer at its address',
+      'holdfast vm import db.vmx --map-network br0 --try --check tcp:192.0.2.10:22',
       '# From an export of VMware or VirtualBox',
       'holdfast vm import appliance.ova --map-network br0 --dry-run',
     )
@@ -135,6 +140,7 @@ async function importAll(
   const { policy, allowDegraded, allowBacking: backingFolders = [] } = flags;
   const files = await inputsOf(names);
   assertFitting(files, flags);
+  await assertTrialFlags(flags);
   const [networks, disks] = [mappingOf(flags.mapNetwork), mappingOf(flags.mapDisk)];
   const isDryRun = flags.dryRun === true;
   // Unpacking may take long, so a cluster that does not answer is noticed first.
@@ -146,7 +152,9 @@ async function importAll(
   const only = files.length === 1 ? files[0] : undefined;
   const stop = interruption(
     'The import',
-    only === undefined ? 'The VMs that were complete are kept.' : 'No VM was created.',
+    only === undefined && !flags.try
+      ? 'The VMs that were complete are kept.'
+      : 'No VM was created.',
   );
   const context: ImportContext = {
     session,
@@ -169,6 +177,7 @@ async function importAll(
     isDryRun,
   };
   try {
+    if (flags.try) return await tryImports(files, flags, context);
     await (only === undefined ? importSeveral(files, context) : importOne(only, context));
   } finally {
     context.datastores.close();

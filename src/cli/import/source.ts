@@ -1,7 +1,7 @@
 // Turns the file that `vm import` is given into a VM whose images are files on this machine, and examines them all.
 
-import { existsSync } from 'node:fs';
-import { stat } from 'node:fs/promises';
+import { createReadStream, existsSync } from 'node:fs';
+import { stat, writeFile } from 'node:fs/promises';
 import { dirname, relative, resolve } from 'node:path';
 import type { WriteDisks } from '../../api/client/import.ts';
 import {
@@ -16,7 +16,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import { diskBytesFor } from '../../model/limits.ts';
 import { roundSize } from '../../model/quantities.ts';
 import { tpmName } from '../../model/vm/firmware.ts';
-import { assertNotInUse, virtualSize } from '../../platform/images/inspect.ts';
+import { assertNotInUse, isInUse, virtualSize } from '../../platform/images/inspect.ts';
 import { imageFormats } from '../../platform/images/qemu-img.ts';
 import type { NeededFile } from '../../schema/vm/conversion.ts';
 import { fileLabel } from '../../yaml/problems.ts';
@@ -32,6 +32,7 @@ import { OvfPackage, type PackageContext, plainName } from './ovf-package.ts';
 import { assertMayBeDefinition } from './wrong-file.ts';
 
 const definitionKind = { what: 'the definition of a VM', maxBytes: maxDefinitionBytes };
+const maxStateBytes = 64 * 2 ** 20;
 const unverifiedSignature = {
   item: 'signature of the package',
   reason: 'it is not verified',
@@ -49,6 +50,8 @@ export interface SourceOptions extends ConversionOptions {
   readonly storage?: string | undefined;
   /** The disks to adopt are not on this machine. */
   readonly isRemote: boolean;
+  /** The copy is only tried, so the old VM may be running. */
+  readonly isTrial?: boolean;
 }
 
 export interface ForeignSource
@@ -56,6 +59,8 @@ export interface ForeignSource
   readonly vm: VmSource;
   /** The disks that `qemu-img` does not copy: their sizes by name, and what writes them. */
   readonly ownCopy?: { readonly sizes: ReadonlyMap<string, number>; readonly write: WriteDisks };
+  /** For a trial: the labels of the disks that a guest is writing to, or that are read only up to a snapshot. */
+  readonly running?: { readonly read: 'live' | 'snapshot'; readonly disks: readonly string[] };
   /** A VM file cannot name its disks. */
   readonly needsImport?: boolean;
   /** For each temporary file, its name once the user has unpacked the package. */
@@ -90,10 +95,13 @@ export async function readSource(
     else if (needed.gzip) unpacked.set(path, lasting);
     return path;
   };
+  const live: string[] = [];
   for (const needed of conversion.files) {
     const path = await take(needed, needed.path ?? '');
-    if (!needed.inPackage) await assertReadable(needed, path);
-    paths.set(needed.disk, path);
+    const isLive = !needed.inPackage && (await checkUse(needed, path, options));
+    const isDisk = needed.disk.startsWith('disk');
+    if (isLive && isDisk) live.push(needed.label);
+    paths.set(needed.disk, isLive && !isDisk ? await copyOfState(needed, path, context) : path);
   }
   const disks: DiskSource[] = [];
   for (const [index, disk] of conversion.vm.disks.entries()) {
@@ -102,10 +110,11 @@ export async function readSource(
     if (disk.path !== undefined && !options.isRemote) await assertNotInUse(disk.path);
     const isNew = (disk.path ?? disk.image) === undefined;
     const folders = options.backingFolders;
-    const from =
+    const image =
       needed && path !== undefined
         ? await imageOf(path, { needed, folders, mapper, take: (name) => take(needed, name) })
         : undefined;
+    const from = image && live.includes(needed?.label ?? '') ? { ...image, isLive: true } : image;
     const sizeBytes = needed && from && (await largerCapacity(needed, from));
     disks.push({
       ...disk,
@@ -126,6 +135,7 @@ export async function readSource(
     format: conversion.format,
     files: conversion.files,
     unpacked,
+    ...(live.length > 0 && { running: { read: 'live', disks: live } }),
     vm: { ...conversion.vm, disks, ...defined({ cdrom, cdrom2, efivars, tpmState }) },
     omissions: [...conversion.omissions, ...notes],
     unusedMappings: conversion.unusedMappings.filter((key) => !usedByChains.includes(key)),
@@ -215,14 +225,32 @@ export function assertMapped({ files, networks }: Conversion): void {
   if (lines.length > 0) throw new FileError(lines, '');
 }
 
-async function assertReadable({ label, disk }: NeededFile, path: string): Promise<void> {
+/** Refuses a file that is missing. Resolves with whether a guest has it open, which only a trial accepts. */
+async function checkUse(
+  { label, disk }: NeededFile,
+  path: string,
+  { isTrial }: SourceOptions,
+): Promise<boolean> {
   if (await isAbsent(path)) {
     const hint = `Say where it is with \`--map-disk ${label}=FILE\`, or leave it out with \`--map-disk ${label}=none\`.`;
     throw new UsageError(`${label} is missing: there is no file ${path}.`, hint);
   }
   // Other VMs may have the same ISO image in their drives.
-  if (!disk.startsWith('cdrom') && !(await stat(path).catch(() => null))?.isDirectory())
-    await assertNotInUse(path);
+  if (disk.startsWith('cdrom') || (await stat(path).catch(() => null))?.isDirectory()) return false;
+  if (isTrial === true) return isInUse(path);
+  await assertNotInUse(path);
+  return false;
+}
+
+/** UEFI variables and TPM state are small, so they are taken from a running VM in one go. */
+async function copyOfState(
+  { disk }: NeededFile,
+  path: string,
+  { scratch }: PackageContext,
+): Promise<string> {
+  const copy = resolve(await scratch.path(), `live-${disk}`);
+  await writeFile(copy, createReadStream(path, { end: maxStateBytes - 1 }), { mode: 0o600 });
+  return copy;
 }
 
 /** An image whose format nobody has stated may name no other file. */

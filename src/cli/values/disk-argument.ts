@@ -18,6 +18,8 @@ export type DiskSource = Omit<VmRequestBody['disks'][number], 'from'> & {
     readonly format?: ImageFormat;
     readonly backingFiles?: readonly string[];
     readonly backingFormats?: readonly ImageFormat[];
+    /** A guest is writing to the file. */
+    readonly isLive?: boolean;
   };
 };
 

@@ -48,6 +48,12 @@ const table = {
   bridgedTest: { drops: ['identity', 'forwards', ...ties], ...temporary },
   /** Its cards are on private networks of the test's own, where its identity cannot meet that of its source. */
   networkTest: { drops: ['forwards', ...ties], ...temporary },
+  /** Like `networkTest`, but the members of a project can make one, so it counts towards their quota. */
+  importTest: {
+    drops: ['forwards', ...ties.filter((tie) => tie !== 'project')],
+    sets: temporary.sets,
+    skips: temporary.skips.filter((check) => check !== 'project'),
+  },
 } as const;
 
 export type Origin = keyof typeof table;

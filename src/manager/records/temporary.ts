@@ -29,6 +29,6 @@ export function assertNotTemporary(storage: Storage, nameOrId: string): void {
   if (mark === undefined) return;
   const text = `VM ${view.name} cannot be changed: it is temporary, and is removed when task ${mark.task} ends`;
   throw new HoldfastError('conflict', text, {
-    hint: '`holdfast backup restore` creates a VM that stays.',
+    hint: 'A restore, or an import without --try, creates a VM that stays.',
   });
 }

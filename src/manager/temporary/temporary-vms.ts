@@ -10,7 +10,8 @@ import type { VmId } from '../../model/ids.ts';
 import { isOnTestNetwork } from '../../model/network/private-networks.ts';
 import { formatDuration } from '../../model/quantities.ts';
 import { isCommandCheck } from '../../model/vm/service-checks.ts';
-import type { Outcomes } from '../../schema/standby/promotion.ts';
+import type { VmSpec } from '../../model/vm/vm.ts';
+import type { Outcome } from '../../schema/standby/promotion.ts';
 import type { Consoles } from '../console/consoles.ts';
 import { chunkBytes } from '../console/rpc.ts';
 import type { VmCopy } from '../definition/copy.ts';
@@ -28,6 +29,7 @@ import type { ManagerContext } from '../shared-context.ts';
 import type { TaskControl } from '../tasks/registry.ts';
 import { Sweeper } from './sweeper.ts';
 
+export const defaultBootTimeoutMs = 600_000;
 const pingMs = 1000;
 /** For this long, a task tries to remove its VMs itself. */
 const removalMs = 20_000;
@@ -37,6 +39,26 @@ interface GuestAccess {
   readonly consoles: Consoles;
   readonly guestAgents: GuestAgents;
 }
+
+/** What shows that a guest has booted. */
+export interface BootSign {
+  /** Completes "waiting for". */
+  readonly what: string;
+  isShown(vm: VmId, hasAgent: boolean): boolean | Promise<boolean>;
+  overdue(timeoutMs: number, spec: VmSpec): HoldfastError;
+}
+
+const agentAnswers: BootSign = {
+  what: 'its guest agent',
+  isShown: (_vm, hasAgent) => hasAgent,
+  overdue(timeoutMs, spec) {
+    const without = isOnTestNetwork(spec) ? 'DHCP or a gateway' : 'a network';
+    const text = `The guest agent has not answered within ${formatDuration(timeoutMs)}`;
+    return new HoldfastError('timeout', text, {
+      hint: `The guest must start qemu-guest-agent without ${without}. A slow one needs a longer --timeout.`,
+    });
+  },
+};
 
 export function asTemporary(copy: VmCopy, owner: TemporaryMark): VmCopy {
   const { origin } = copy;
@@ -86,31 +108,23 @@ export class TemporaryVms {
     task: TaskControl,
     timeoutMs: number,
     onStarted = () => {},
+    sign = agentAnswers,
   ): Promise<number> {
     const { power, views, clock, tasks } = this.#context;
     task.control.assertWanted();
-    task.progress(`Booting ${views.find(vm).name}, and waiting for its guest agent`);
+    task.progress(`Booting ${views.find(vm).name}, and waiting for ${sign.what}`);
     const { epoch } = await power.start(vm);
     onStarted();
     const startedAtMs = clock.now();
-    while (!(await this.#answers(vm))) {
+    while (!(await sign.isShown(vm, await this.answers(vm)))) {
       task.control.assertWanted();
       const { lock, spec } = views.find(vm);
-      const without = isOnTestNetwork(spec) ? 'DHCP or a gateway' : 'a network';
       if (lock.holder === null && lock.epoch >= epoch) {
         throw new HoldfastError('not-running', 'The guest has stopped before its agent answered', {
           hint: '',
         });
       }
-      if (clock.now() - startedAtMs >= timeoutMs) {
-        throw new HoldfastError(
-          'timeout',
-          `The guest agent has not answered within ${formatDuration(timeoutMs)}`,
-          {
-            hint: `The guest must start qemu-guest-agent without ${without}. A slow one needs a longer --timeout.`,
-          },
-        );
-      }
+      if (clock.now() - startedAtMs >= timeoutMs) throw sign.overdue(timeoutMs, spec);
       await tasks.pause();
     }
     await this.#untilServing(vm, task, startedAtMs + timeoutMs);
@@ -147,7 +161,11 @@ export class TemporaryVms {
   }
 
   /** Leaves the task's VMs running for people to look at. They learn the outcomes now, and may cancel the rest. */
-  async hold(task: TaskControl, { vms }: Outcomes, holdMs = 0): Promise<void> {
+  async hold(
+    task: TaskControl,
+    { vms }: { readonly vms: readonly Pick<Outcome, 'name' | 'error'>[] },
+    holdMs = 0,
+  ): Promise<void> {
     const { clock, tasks } = this.#context;
     if (holdMs === 0) return;
     const failures = vms.flatMap(({ name, error }) => (error ? `${name}: ${error.message}` : []));
@@ -197,7 +215,7 @@ export class TemporaryVms {
   }
 
   /** The guest of a boot image has heartbeats in place of an agent. */
-  async #answers(vm: VmId): Promise<boolean> {
+  async answers(vm: VmId): Promise<boolean> {
     const { spec, ready } = this.#context.views.again(vm);
     if (spec.boot !== 'disk' && ready) return true;
     return this.#guests.guestAgents.ping(vm, pingMs).then(

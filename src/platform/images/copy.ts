@@ -12,7 +12,14 @@ export async function copyImage(
   signal: AbortSignal,
 ): Promise<string | null> {
   // A new disk reads as zeros, so holes are skipped. `writeback` makes qemu-img flush at the end.
-  const options = ['-n', '--target-is-zero', '-W', '-t', 'writeback'];
+  const options = [
+    '-n',
+    '--target-is-zero',
+    '-W',
+    '-t',
+    'writeback',
+    ...(image.isLive ? ['-U'] : []),
+  ];
   const args = [...options, ...(await sourceArguments(image)), nbdImage(socket, name)];
   const { status, stderr } = await convert(args, onProgress, signal);
   return status === 0 ? null : stderr || 'qemu-img was killed';

@@ -30,6 +30,8 @@ export interface Image {
   readonly isCut?: boolean;
   /** The image that has the data which this one lacks. */
   readonly backing?: Image;
+  /** A guest is writing to it, so it is read without a lock. */
+  readonly isLive?: boolean;
 }
 
 interface Info {
@@ -64,6 +66,7 @@ export async function inspectDiskImage(
   format?: ImageFormat,
   backingFiles: readonly string[] = [],
   backingFormats: readonly ImageFormat[] = [],
+  isLive = false,
 ): Promise<Image> {
   const path = resolve(file);
   const head = await readHead(path);
@@ -73,17 +76,18 @@ export async function inspectDiskImage(
     const footer = await readVhdFooter(path);
     if (footer || format || signature || /\.vhd$/i.test(path)) return inspectVhd(path, footer);
   }
-  const info = await readInfo(path, format);
+  const info = await readInfo(path, format, isLive);
   const found = imageFormats.find((one) => one === info.format);
   if (found === undefined) {
     const text = `${path} has the format ${info.format}, which cannot be imported.`;
     throw new LocalFileError(text, 'Convert it first: `qemu-img convert -O qcow2 FILE NEW.qcow2`.');
   }
-  const image = { path, format: found, sizeBytes: info['virtual-size'] };
+  const image = { path, format: found, sizeBytes: info['virtual-size'], ...(isLive && { isLive }) };
   if (format === undefined) await assertRecognised(image, head);
   const [next, ...further] = backingFiles;
   assertSelfContained(path, info, next !== undefined);
-  if (found !== 'raw') await assertComplete(image, info);
+  // Tables that change during the check would look damaged.
+  if (found !== 'raw' && !isLive) await assertComplete(image, info);
   if (next === undefined) return image;
   const backing = backingIn(info);
   if (backing === null)
@@ -122,7 +126,7 @@ interface Backing {
 /** Returns the backing file that an image names, without opening that. */
 export async function backingOf(path: string, format: ImageFormat): Promise<Backing | null> {
   await readHead(path);
-  return backingIn(await readInfo(path, format));
+  return backingIn(await readInfo(path, format, true));
 }
 
 /** The size that an image's header states, without a check of its content. */
@@ -138,8 +142,12 @@ function backingIn(info: Info): Backing | null {
   return { name, format: imageFormats.find((one) => one === stated) };
 }
 
-/** Throws if a QEMU program has the file open for writing. Reading a raw file asks for no lock, so `blkdebug` adds one. */
 export async function assertNotInUse(path: string): Promise<void> {
+  if (await isInUse(path)) throw inUse(path);
+}
+
+/** Whether a QEMU program has the file open for writing. Reading a raw file asks for no lock, so `blkdebug` adds one. */
+export async function isInUse(path: string): Promise<boolean> {
   await readHead(path);
   const image = await fileNode(path);
   const file = { driver: 'blkdebug', 'unshare-child-perms': ['write'], image };
@@ -147,12 +155,13 @@ export async function assertNotInUse(path: string): Promise<void> {
     ['info', `json:${JSON.stringify({ driver: 'raw', file })}`],
     () => {},
   );
-  assertUnlocked(path, stderr);
+  return isLocked(stderr);
 }
 
-function assertUnlocked(path: string, stderr: string): void {
-  if (!/Failed to get .*lock/.test(stderr)) return;
-  throw new UsageError(`${path} is in use by another program.`, 'Shut down the VM that uses it.');
+const isLocked = (stderr: string): boolean => /Failed to get .*lock/.test(stderr);
+
+function inUse(path: string): UsageError {
+  return new UsageError(`${path} is in use by another program.`, 'Shut down the VM that uses it.');
 }
 
 async function fileNode(filename: string): Promise<object> {
@@ -214,7 +223,7 @@ function assertNoArchive(path: string, head: Buffer): void {
   if (problem !== null) throw new LocalFileError(`${problem.text}.`, problem.hint);
 }
 
-async function readInfo(path: string, format?: ImageFormat): Promise<Info> {
+async function readInfo(path: string, format?: ImageFormat, isLive = false): Promise<Info> {
   const { dataFile, extents } = await namedFiles(path, format);
   const isFar = (name: string): boolean =>
     /^[^/]*:/.test(name) || dirname(resolve(dirname(path), name)) !== dirname(path);
@@ -222,10 +231,11 @@ async function readInfo(path: string, format?: ImageFormat): Promise<Info> {
   if (other !== undefined) throw takesData(path, 'data file', other);
   let text = '';
   const driver = format === 'vhd' ? 'vpc' : format;
-  const args = ['info', '--output=json', ...(driver === undefined ? [] : ['-f', driver]), path];
+  const options = [...(driver === undefined ? [] : ['-f', driver]), ...(isLive ? ['-U'] : [])];
+  const args = ['info', '--output=json', ...options, path];
   const { status, stderr } = await qemuImg(args, (line) => (text += line));
   if (status === 0) return JSON.parse(text) as Info;
-  assertUnlocked(path, stderr);
+  if (isLocked(stderr)) throw inUse(path);
   const why = stderr.replace(`Could not open '${path}': `, '');
   throw new UsageError(`${path} is damaged or incomplete: ${why}.`, copyAgain);
 }

@@ -2,7 +2,7 @@
 
 import { isPrivateBridge, privateMtu } from '../../model/network/private-networks.ts';
 import type { HostCapabilities } from '../../model/vm/capabilities.ts';
-import type { PrivateBridges, PrivateLayout } from '../../ports/private-bridges.ts';
+import type { BridgePort, PrivateBridges, PrivateLayout } from '../../ports/private-bridges.ts';
 
 export class VirtualPrivateBridges implements PrivateBridges {
   /** What a daemon has last asked for. */
@@ -19,6 +19,11 @@ export class VirtualPrivateBridges implements PrivateBridges {
     this.layout = layout;
     if (this.failure === null)
       this.#offer(layout.networks.flatMap(({ bridge, vni }) => (vni === null ? [] : bridge)));
+  }
+
+  /** Simulated guests send no frames. */
+  async attach(): Promise<BridgePort> {
+    return { send() {}, receive: () => [], close() {} };
   }
 
   problem(): string | null {

@@ -21,7 +21,7 @@ async function discardingExport(name: string) {
 
 /** The imports of VMs and images run as always, except that the uploaded data is discarded. */
 export function acceptUploads({ cluster, manager }: Pick<Served, 'cluster' | 'manager'>): void {
-  const redirected = async (work: VmImport): Promise<VmImport> => ({
+  const redirected = async <Work extends VmImport>(work: Work): Promise<Work> => ({
     ...work,
     disks: await Promise.all(work.disks.map(({ name }) => discardingExport(name))),
     finish() {
@@ -32,6 +32,12 @@ export function acceptUploads({ cluster, manager }: Pick<Served, 'cluster' | 'ma
   // This call lasts as long as the upload, so it must not advance virtual time until it ends.
   const { tasks } = cluster.machines[0].manager;
   manager.tasks.during = tasks.during.bind(tasks);
+  const { importTrials } = cluster.machines[0].manager;
+  const start = importTrials.start.bind(importTrials);
+  manager.importTrials.start = (...args) => {
+    const { id, begun } = start(...args);
+    return { id, begun: cluster.wait(begun).then(redirected) };
+  };
   const { importVm, images } = manager;
   const { begin } = images;
   manager.importVm = async (...args) => redirected(await importVm(...args));

@@ -3,6 +3,11 @@
 import { type ApiRequest, requestOf } from '../../../src/api/routes/call.ts';
 import { imageDisk } from '../../../src/model/images/image.ts';
 import { mapInPool } from '../../../src/model/primitives/pool.ts';
+import type {
+  TrialEnded,
+  TrialNews,
+  TrialRequestBody,
+} from '../../../src/schema/vm/import-trial.ts';
 import type { ImportBegun, ImportEnded } from '../../../src/schema/vm/vm-change.ts';
 import type { VmRequestBody } from '../../../src/schema/vm/vm-request.ts';
 import { ApiError, call, send } from '../api/client.ts';
@@ -52,6 +57,16 @@ export function importVm(
   return runImport(requestOf('POST /v1/imports', { body }), images, ...rest);
 }
 
+/** Like `importVm`, for a trial. Resolves when that is over. */
+export function tryImport(
+  body: TrialRequestBody,
+  onNews: (news: TrialNews) => void,
+  images: ReadonlyMap<string, Image>,
+  ...rest: Following
+): Promise<void> {
+  return runImport(requestOf('POST /v1/import-trials', { body }), images, ...rest, onNews);
+}
+
 export function importImage(
   wanted: { name: string; policy?: string | undefined },
   image: Image,
@@ -68,11 +83,24 @@ export function importImage(
 
 type Following = [onProgress: (uploaded: Uploaded) => void, cancelled: AbortSignal];
 
+async function untilEnd(
+  lines: AsyncIterable<unknown>,
+  onNews?: (news: TrialNews) => void,
+): Promise<void> {
+  for await (const line of lines as AsyncIterable<ImportEnded | TrialNews | TrialEnded>) {
+    if ('ended' in line) throw new ApiError(500, line.ended);
+    if ('created' in line || 'removed' in line) return;
+    onNews?.(line);
+  }
+  throw new Error(`The connection to the host ended during the ${onNews ? 'trial' : 'upload'}.`);
+}
+
 async function runImport(
   begin: ApiRequest,
   images: ReadonlyMap<string, Image>,
   onProgress: (uploaded: Uploaded) => void,
   cancelled: AbortSignal,
+  onNews?: (news: TrialNews) => void,
 ): Promise<void> {
   const ended = new AbortController();
   const signal = AbortSignal.any([cancelled, ended.signal]);
@@ -81,12 +109,7 @@ async function runImport(
   try {
     const lines = jsonLines(await send(begin, { signal }));
     const { id } = (await lines.next()).value as ImportBegun;
-    const outcome = lines.next().then(({ value }) => {
-      const last = value as ImportEnded | undefined;
-      if (last === undefined)
-        throw new Error('The connection to the host ended during the upload.');
-      if ('ended' in last) throw new ApiError(500, last.ended);
-    });
+    const outcome = untilEnd(lines, onNews);
     const sizer = new PartSizer();
     let shownAt = -Infinity;
     const upload = async ({ disk, offset, bytes, fraction }: Part & Uploaded): Promise<void> => {

@@ -4,6 +4,7 @@
 import { Type } from 'typebox';
 import { closed, field } from '../../../schema/common.ts';
 import { binaryType, maxPartBytes } from '../../../schema/protocol.ts';
+import { TrialRequestSchema } from '../../../schema/vm/import-trial.ts';
 import { ImportBegunSchema } from '../../../schema/vm/vm-change.ts';
 import { DiskRequestSchema, VmRequestSchema } from '../../../schema/vm/vm-request.ts';
 import type { RouteTable } from '../route.ts';
@@ -25,6 +26,18 @@ export const importRoutes = {
     audit: 'creation',
     auditAs: 'import a VM',
   },
+  'POST /v1/import-trials': {
+    role: 'operator',
+    members: 'checked',
+    summary: 'Try an import: boot a temporary copy of the VM, cut off from its networks.',
+    details:
+      'It begins like `POST /v1/imports`. After `finish` come lines `{progress: TEXT}`, and one `{tried: OUTCOME, png: SCREENSHOT}` with the screenshot in base64, or null. The guest has passed if `tried.error` is null: all of `checks` have passed, or without any, its agent or a usual port has answered. The last line is `{removed: BOOLEAN}`, or `{ended: ERROR}` if there was no outcome. Cancelling the import or closing the connection removes the copy at any stage.',
+    body: TrialRequestSchema,
+    reply: ImportBegunSchema,
+    stream: 'lines',
+    supports: ['task'],
+    auditAs: 'try an import',
+  },
   'POST /v1/vms/:vm/disk-imports': {
     role: 'operator',
     members: 'checked',
@@ -39,13 +52,13 @@ export const importRoutes = {
   'POST /v1/imports/:vm/finish': {
     role: 'operator',
     members: 'checked',
-    checks: { standby: 'skip' },
+    checks: { standby: 'skip', temporary: 'skip' },
     summary: 'Complete an import. `:vm` is its id.',
   },
   'DELETE /v1/imports/:vm': {
     role: 'operator',
     members: 'checked',
-    checks: { standby: 'skip' },
+    checks: { standby: 'skip', temporary: 'skip' },
     summary: 'Cancel an import and remove its VM.',
     auditAs: 'cancel an import',
   },
@@ -62,7 +75,7 @@ export const importRoutes = {
   'PUT /v1/imports/:vm/disks/:disk': {
     role: 'operator',
     members: 'checked',
-    checks: { standby: 'skip' },
+    checks: { standby: 'skip', temporary: 'skip' },
     needs: remoteWrites,
     summary: 'Write bytes to a disk of an import.',
     details: `The body is 1 byte to 8 MiB of raw disk content, as \`${binaryType}\`. With curl, add \`--data-binary @FILE\` and that type. Parts may come in any order. What is not written reads as zeros.`,

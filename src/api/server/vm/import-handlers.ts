@@ -10,6 +10,7 @@ import { assertUpgrade, splice, switchProtocol } from '../console-upgrade.ts';
 import { namingTask } from '../conventions/task-replies.ts';
 import { withIdempotency } from '../conventions/vm-conditions.ts';
 import type { Handlers } from '../handlers.ts';
+import { serveTrial } from './import-trial.ts';
 import { OpenImports } from './open-imports.ts';
 import { writePart } from './upload.ts';
 import { toRequest } from './vm-handlers.ts';
@@ -25,6 +26,7 @@ export function importHandlers(
       reply.hijack();
       await imports.follow(work, reply.raw);
     },
+    'POST /v1/import-trials': ({ body }, reply) => serveTrial(manager, imports, body, reply),
     'POST /v1/vms/:vm/disk-imports': async ({ params, body, user }, reply) => {
       const work = await manager.importDisk(params.vm, body, user);
       reply.hijack();

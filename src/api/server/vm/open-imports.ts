@@ -4,11 +4,13 @@ import type { ServerResponse } from 'node:http';
 import type { Manager } from '../../../manager/api.ts';
 import { importCancelled, type VmImport } from '../../../manager/vm/import.ts';
 import { errorData, HoldfastError } from '../../../model/errors.ts';
+import type { TrialEnded } from '../../../schema/vm/import-trial.ts';
 import type { ImportBegun, ImportEnded } from '../../../schema/vm/vm-change.ts';
 
 const keepAliveMs = 5000;
 
 type Import = Omit<VmImport, 'writtenBytes'>;
+type LastLine = ImportEnded<object> | TrialEnded;
 
 export class OpenImports {
   readonly #manager: Manager;
@@ -24,12 +26,21 @@ export class OpenImports {
     throw new HoldfastError('unknown-vm', `This host is not importing a VM with the id ${id}`);
   }
 
-  async follow(
+  follow(
     work: Import,
     response: ServerResponse,
     show = (id: string): object => this.#manager.vm(id),
   ): Promise<void> {
-    const send = (line: ImportBegun | ImportEnded<object>): void =>
+    return this.followUntil(work, response, () => ({ created: show(work.vm) }));
+  }
+
+  /** `lastLine` is sent if the work succeeds. */
+  async followUntil(
+    work: Import,
+    response: ServerResponse,
+    lastLine: () => LastLine,
+  ): Promise<void> {
+    const send = (line: ImportBegun | LastLine): void =>
       void response.write(`${JSON.stringify(line)}\n`);
     this.#open.set(work.vm, work);
     response.once('close', () => work.abort(importCancelled()));
@@ -39,7 +50,7 @@ export class OpenImports {
     const keepAlive = setInterval(() => response.write('\n'), keepAliveMs);
     try {
       await work.done;
-      send({ created: show(work.vm) });
+      send(lastLine());
     } catch (error) {
       send({ ended: errorData(error, 'internal') });
     } finally {

@@ -72,6 +72,12 @@ export class DiskTransfer {
     }
   }
 
+  /** For a trial: copies the disks as they were at the newest snapshot, and waits for no shutdown. */
+  async runToSnapshot(): Promise<void> {
+    await this.#copyNewLayers(this.#transfer.planned, true);
+    await this.#assertUnchanged(await this.#look());
+  }
+
   /** A script waits for this line too. */
   #announce(): void {
     const { io, json } = this.#transfer.session;

@@ -7,7 +7,7 @@ import { Dictionary, decodeText, isVmx } from '../../../import/vmware/dictionary
 import type { VmFolders } from '../../../import/vmware/vm-folders.ts';
 import { type Layer, readChain } from '../../../import/vmware/vmdk-chain.ts';
 import { isSuspended } from '../../../import/vmware/vmx.ts';
-import { assertNotInUse } from '../../../platform/images/inspect.ts';
+import { assertNotInUse, isInUse } from '../../../platform/images/inspect.ts';
 import type { NeededFile } from '../../../schema/vm/conversion.ts';
 import { type SourceOptions, withoutAbsent } from '../source.ts';
 
@@ -113,7 +113,9 @@ export class OldVm {
     if (found !== null) return found;
     for (const { path } of tops.flatMap(({ extents }) => extents.slice(0, 1))) {
       if ((await this.store.read(path, 0, 1).catch(busy)) === 'busy') return `${path} is locked`;
-      if (this.store.origin === '') await assertNotInUse(path);
+      if (this.store.origin !== '') continue;
+      if (this.#options.isTrial !== true) await assertNotInUse(path);
+      else if (await isInUse(path)) return `${path} is locked`;
     }
     return null;
   }

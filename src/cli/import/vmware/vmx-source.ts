@@ -25,7 +25,8 @@ export async function readVmxSource(
   const folders = await VmFolders.of(store, vmx, options.backingFolders, options.disks);
   const old = new OldVm(vmx, folders, options);
   const planned = await old.state();
-  await assertCopyable(store, planned, isWarm);
+  const endsAtSnapshot = options.isTrial === true && planned.signOfLife !== null;
+  await (endsAtSnapshot ? assertFrozen(store, planned) : assertCopyable(store, planned, isWarm));
   const { format, vm, files, omissions, unusedMappings } = planned.conversion;
   const paths = new Map(files.map((file) => [file.disk, old.pathOf(file)]));
   const sizes = new Map(planned.disks.map(({ name, sizeBytes }) => [name, sizeBytes]));
@@ -40,15 +41,20 @@ export async function readVmxSource(
     files,
     vm: { ...vm, disks, ...defined({ cdrom: paths.get('cdrom'), cdrom2: paths.get('cdrom2') }) },
     unpacked: new Map(),
-    omissions: [...omissions, ...snapshotNotes(planned)],
+    omissions: [...omissions, ...(endsAtSnapshot ? [] : snapshotNotes(planned))],
+    ...(endsAtSnapshot && {
+      running: { read: 'snapshot', disks: planned.disks.map(({ label }) => label) },
+    }),
     unusedMappings: unusedMappings.filter(
       (key) => options.disks?.[key] === undefined || folders.mapper.unused.includes(key),
     ),
     needsImport: store.origin !== '' || planned.disks.some(({ layers }) => layers.length > 1),
     ownCopy: {
       sizes,
-      write: (sockets, signal) =>
-        new DiskTransfer({ session, old, planned, isWarm, sockets, signal }).run(),
+      write(sockets, signal) {
+        const transfer = new DiskTransfer({ session, old, planned, isWarm, sockets, signal });
+        return endsAtSnapshot ? transfer.runToSnapshot() : transfer.run();
+      },
     },
   };
 }
@@ -85,6 +91,27 @@ async function assertCopyable(store: Datastore, state: OldState, isWarm: boolean
     `VM ${name} runs without a snapshot, so nothing can be copied yet`,
     `Take a snapshot in VMware, without memory, and run the command again. That does not help on VMFS 6. ${withoutVmfs6}`,
   );
+}
+
+/** A disk without a snapshot would be empty in the copy. */
+async function assertFrozen(store: Datastore, { conversion, disks }: OldState): Promise<void> {
+  const { name } = conversion.vm;
+  const elsewhere = 'move the VM to an NFS datastore, or try a clone of it that is powered off.';
+  const bare = disks.find(({ layers }) => layers.length === 1);
+  if (bare !== undefined) {
+    throw new SourceError(
+      `VM ${name} runs, and its disk ${bare.label} has no snapshot to read`,
+      `Take a snapshot in VMware, without memory. Leave an independent disk out with \`--map-disk ${bare.label}=none\`. On VMFS 6, ${elsewhere}`,
+    );
+  }
+  const frozen = disks.flatMap(({ layers }) => layers.slice(0, -1));
+  await examineLayers(store, frozen).catch((error: unknown) => {
+    if (!(error instanceof FileBusy)) throw error;
+    throw new SourceError(
+      `VM ${name} cannot be copied while it runs: ${error.finding}`,
+      `VMFS 6 also locks the files below a snapshot. There, ${elsewhere}`,
+    );
+  });
 }
 
 async function examineLayers(store: Datastore, layers: readonly Layer[]): Promise<void> {

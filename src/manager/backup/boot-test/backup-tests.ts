@@ -28,12 +28,14 @@ import {
 } from '../../repositories/requests.ts';
 import type { ManagerContext } from '../../shared-context.ts';
 import type { TaskControl } from '../../tasks/registry.ts';
-import { asTemporary, type TemporaryVms } from '../../temporary/temporary-vms.ts';
+import {
+  asTemporary,
+  defaultBootTimeoutMs,
+  type TemporaryVms,
+} from '../../temporary/temporary-vms.ts';
 import { newestFor } from '../repository/selection.ts';
 import { type RestoreOrder, restoreVm } from '../restore/restore-job.ts';
 import { planRestore } from '../restore/restore-plan.ts';
-
-const defaultTimeoutMs = 600_000;
 
 type TestOrder = RestoreOrder & Member & { readonly checks: readonly string[] };
 
@@ -60,14 +62,14 @@ export class BackupTests {
     return tasks.begin(spec, async (task) => {
       if (problem !== null) task.warn(`${problem}. The test takes ${id}.`);
       for (const note of order.copy.notes) task.warn(`${note}.`);
-      const timeoutMs = request.timeoutMs ?? defaultTimeoutMs;
+      const timeoutMs = request.timeoutMs ?? defaultBootTimeoutMs;
       return this.#reporting(order, () => this.#test(order, task, timeoutMs));
     });
   }
 
   async startGroup(request: GroupTestRequest, user: string | null): Promise<Task<Outcomes>> {
     const context = this.#context;
-    const { timeoutMs = defaultTimeoutMs, holdMs } = request;
+    const { timeoutMs = defaultBootTimeoutMs, holdMs } = request;
     context.upgrade.require('privateNetwork');
     await context.storage.caughtUp();
     const { orders, problems } = await this.#orders(request);

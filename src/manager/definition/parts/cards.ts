@@ -68,7 +68,7 @@ function withChangedCards(
   { context, vm, origin }: Step,
 ): VmSpec {
   const { nics: current = [], ...rest } = spec;
-  const isTest = origin === 'networkTest';
+  const isTest = origin === 'networkTest' || origin === 'importTest';
   const setting = {
     ...cardSetting(context, spec, ip, isTest),
     isLenient: !needs(origin, 'cardFilter'),

@@ -10,6 +10,7 @@ import { BridgeWatch } from '../bridge-watch.ts';
 import { nft } from '../filter/nft.ts';
 import { TableWatch } from '../filter/table-watch.ts';
 import { type Link, listLinks } from '../links.ts';
+import { openBridgePort } from './bridge-port.ts';
 import { EndFinder } from './ends.ts';
 import {
   bringUp,
@@ -44,6 +45,7 @@ export async function openPrivateBridges(options: Options): Promise<PrivateBridg
 }
 
 class LinuxPrivateBridges implements PrivateBridges {
+  readonly attach = openBridgePort;
   readonly #options: Options;
   readonly #watch: BridgeWatch;
   readonly #ends = new EndFinder();

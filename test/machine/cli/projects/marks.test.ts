@@ -27,6 +27,7 @@ const plainEverywhere = ':disk :snapshot :host :device ?limit ?cursor';
 const plain: Readonly<Record<string, string>> = {
   'POST /v1/vms': definition,
   'POST /v1/imports': definition,
+  'POST /v1/import-trials': definition,
   'POST /v1/plans': `imports firewallGroups.name ${rule('firewallGroups.rules')} ${definition.replace(/\S+/g, 'vms.$&')}`,
   'PATCH /v1/vms/:vm': change,
   'POST /v1/vms/:vm/check': `${change.replace(/\S+/g, 'change.$&')} ${definition.replace(/\S+/g, 'replacement.$&')}

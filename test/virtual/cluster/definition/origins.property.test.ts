@@ -168,5 +168,6 @@ it('adds a card to a VM whose boot order is left from before it got a boot image
 
 it('draws every setting, and knows every kind of copy', () => {
   expect(settingSamples.flatMap(Object.keys)).toEqual(expect.arrayContaining([...settingKeys]));
-  expect(kindsOfCopy).toHaveLength(10);
+  // The trial of an import has no source in the cluster: see ../vm/import-trial.test.ts.
+  expect(kindsOfCopy).toHaveLength(11);
 });

@@ -31,6 +31,7 @@ import {
   Omissions,
 } from './import-cards.tsx';
 import { bridgedCards, type NeededFile, planImport, withAddresses } from './import-plan.ts';
+import { TrialCard, useTrial } from './import-trial.tsx';
 
 const formatNames = { libvirt: 'libvirt', proxmox: 'Proxmox VE', ovf: 'OVF', vmx: 'VMware' };
 const buses = { '': 'Nearest to the old one', ...busNames };
@@ -138,6 +139,36 @@ function MappingCards(props: ReturnType<typeof useMappings> & { children: Compon
   );
 }
 
+const useSettings = (first: ConversionReply) =>
+  useForm({
+    name: first.vm.name,
+    project: '',
+    placement: defaultPlacement,
+    converts: false,
+  });
+
+function VmCard(
+  props: ReturnType<typeof useMappings> & { bind: ReturnType<typeof useSettings>[1] },
+) {
+  const { bind, diskBus, setDiskBus, conversion } = props;
+  return (
+    <Card title="VM">
+      <div class="grid">
+        <div class="stack">
+          <TextField label="Name" required {...bind('name')} />
+          <div class="grid fields">
+            <SelectField label="Disk bus" options={buses} value={diskBus} onChange={setDiskBus} />
+            <PlacementFields {...bind('placement')} />
+            <ProjectField {...bind('project')} />
+          </div>
+          <CheckField label="Convert to virtio" hint={conversionEffects} {...bind('converts')} />
+        </div>
+        <Converted conversion={conversion} />
+      </div>
+    </Card>
+  );
+}
+
 export function ImportForm(props: {
   definition: string;
   first: ConversionReply;
@@ -145,16 +176,13 @@ export function ImportForm(props: {
 }) {
   const { definition, first } = props;
   const { route } = useLocation();
-  const [form, bind] = useForm({
-    name: first.vm.name,
-    project: '',
-    placement: defaultPlacement,
-    converts: false,
-  });
+  const [form, bind] = useSettings(first);
   const { name, project, placement, converts } = form;
   const [error, setError] = useState<ApiError | null>(null);
   const mapped = useMappings(definition, first, setError);
-  const { diskBus, setDiskBus, cards, files, conversion, mappings } = mapped;
+  const { cards, files, conversion, mappings } = mapped;
+  const trial = useTrial();
+  const [isTrying, setTrying] = useState(false);
   const { addresses, fields } = useFilterAddresses(bridgedCards(conversion), project);
   const [upload, setUpload] = useState<AbortController | null>(null);
   const [uploaded, setUploaded] = useState<Uploaded | null>(null);
@@ -167,9 +195,10 @@ export function ImportForm(props: {
     ? `Choose the network of ${unmapped.label}.`
     : lacking && `Choose the file of ${lacking.needed.label}, or leave it out.`;
 
-  async function submit(): Promise<void> {
+  async function submit(isTrial: boolean): Promise<void> {
     const own = new AbortController();
     setUpload(own);
+    setTrying(isTrial);
     setError(null);
     try {
       if (converts) await call('GET /v1/guest-converter');
@@ -177,12 +206,15 @@ export function ImportForm(props: {
         usable(files.find(({ needed }) => needed.label === label)?.image);
       const reply = await convert({ definition, name, ...JSON.parse(mappings) });
       const { body, images } = planImport(withAddresses(reply, addresses), chosen, placement);
-      await importVm({ ...body, ...(project && { project }) }, images, setUploaded, own.signal);
+      const vm = { ...body, ...(project && { project }) };
+      if (isTrial)
+        return await trial.run({ ...vm, convert: converts }, images, setUploaded, own.signal);
+      await importVm(vm, images, setUploaded, own.signal);
       toast(`Imported VM ${name}`, 'good', nextStep(body.template === true));
       if (converts) await beginConversion(name, name).catch(toastError);
       if (!own.signal.aborted) route(converts ? path`/vms/${name}/hardware` : path`/vms/${name}`);
     } catch (thrown) {
-      if (own.signal.aborted) toast('The import was cancelled.', 'info');
+      if (own.signal.aborted) toast(`The ${isTrial ? 'trial' : 'import'} was cancelled.`, 'info');
       else setError(asApiError(thrown));
     } finally {
       setUpload(null);
@@ -195,36 +227,15 @@ export function ImportForm(props: {
       class="stack"
       onSubmit={(event) => {
         event.preventDefault();
-        if (upload === null && obstacle === undefined) void submit();
+        if (upload === null && obstacle === undefined) void submit(false);
       }}
     >
       <fieldset class="stack vm-group" disabled={upload !== null}>
-        <Card title="VM">
-          <div class="grid">
-            <div class="stack">
-              <TextField label="Name" required {...bind('name')} />
-              <div class="grid fields">
-                <SelectField
-                  label="Disk bus"
-                  options={buses}
-                  value={diskBus}
-                  onChange={setDiskBus}
-                />
-                <PlacementFields {...bind('placement')} />
-                <ProjectField {...bind('project')} />
-              </div>
-              <CheckField
-                label="Convert to virtio"
-                hint={conversionEffects}
-                {...bind('converts')}
-              />
-            </div>
-            <Converted conversion={conversion} />
-          </div>
-        </Card>
+        <VmCard {...mapped} bind={bind} />
         <MappingCards {...mapped}>{fields}</MappingCards>
       </fieldset>
       <Omissions omissions={conversion.omissions} />
+      <TrialCard {...trial} isBusy={upload !== null} />
       {error && <ErrorState error={error} />}
       {uploaded && <UploadProgress uploaded={uploaded} />}
       <div class="row">
@@ -232,12 +243,24 @@ export function ImportForm(props: {
           type="submit"
           variant="primary"
           needs="POST /v1/imports"
-          isBusy={upload !== null}
-          disabledReason={obstacle}
+          isBusy={upload !== null && !isTrying}
+          disabledReason={upload && isTrying ? 'A trial is running.' : obstacle}
         >
           Import
         </Button>
-        {upload && <Button onClick={() => upload.abort()}>Cancel</Button>}
+        {upload ? (
+          <Button onClick={() => upload.abort()}>
+            {trial.isHeld ? 'Remove the copy' : 'Cancel'}
+          </Button>
+        ) : (
+          <Button
+            needs="POST /v1/import-trials"
+            disabledReason={obstacle}
+            onClick={() => void submit(true)}
+          >
+            Try
+          </Button>
+        )}
         <span class="muted">{obstacle ?? 'The new VM stays powered off.'}</span>
       </div>
     </form>

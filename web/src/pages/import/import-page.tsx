@@ -62,7 +62,8 @@ function Import() {
             />
             <p>
               Shut the old VM down before you copy its disks, and turn off its autostart. Both VMs
-              will have the same MAC addresses.
+              will have the same MAC addresses. To try the import first, a copy of its disks is
+              enough.
             </p>
           </div>
           <CommandLineOnly />

@@ -1,0 +1,51 @@
+// Turns the request of an import into that of its trial's copy, as the origin `importTest` says.
+
+import { hostSourcesOf } from '../../model/images/image.ts';
+import { testBridge } from '../../model/network/private-networks.ts';
+import { isCommandCheck } from '../../model/vm/service-checks.ts';
+import type { NicRequestBody } from '../../schema/vm/devices.ts';
+import type { Draft } from '../definition/create.ts';
+import { type Aspect, keeps, origins } from '../definition/origins.ts';
+import { withoutGroups } from '../definition/parts/rules.ts';
+import { testNotes } from '../pools/supply.ts';
+import { refused } from '../refused.ts';
+import type { VmRequest } from '../requests.ts';
+
+const origin = 'importTest';
+
+/** `network` is the random id of the test's networks. `notes` are sentences without a full stop. */
+export function isolated(
+  original: VmRequest,
+  name: string,
+  network: string,
+): Draft & { readonly notes: readonly string[] } {
+  if (original.disks.some(({ path, image }) => (path ?? image) !== undefined)) {
+    const hint = 'Give the size of the disk instead, and write a copy of its content.';
+    throw refused('disks', 'a trial adopts no disk, because its guest would write to it', hint);
+  }
+  if (hostSourcesOf(original).size > 0)
+    throw refused('from', 'the client writes all disks of a trial');
+  const notes = testNotes(original);
+  const { uuid, nics = [], bootOrder = [], checks = [], ...rest } = withoutGroups(original, []);
+  const kept = Object.entries(rest).filter(([key]) => keeps(origin, key as Aspect));
+  const drives = bootOrder.filter((device) => !/^(net|nic\d+)$/.test(device));
+  // Only a card on a test's network tells the hosts that a VM merely borrows its identity.
+  if (uuid && nics.length === 0) notes.push('The copy has another UUID, because it has no card');
+  const request: VmRequest = {
+    ...(Object.fromEntries(kept) as typeof rest),
+    ...origins[origin].sets,
+    ...(uuid && nics.length > 0 && { uuid }),
+    ...(drives.length > 0 && { bootOrder: drives }),
+    name,
+    removalLock: false,
+    nics: nics.map((card, index) => isolatedCard(card, network, `${name}/${index}`)),
+    checks: checks.filter(isCommandCheck),
+  };
+  return { origin, request, notes };
+}
+
+/** A card with user networking has had a network to itself, for which `own` stands. */
+function isolatedCard(card: NicRequestBody, network: string, own: string): NicRequestBody {
+  const { bridge, privateNetwork, vlan = 0, user: _, forwards: _f, restrict: _r, ...rest } = card;
+  return { ...rest, bridge: testBridge(network, `${bridge ?? privateNetwork ?? own}:${vlan}`) };
+}

@@ -1,0 +1,97 @@
+// Checks the ports of a guest on a test's private networks, into which no host has a route. The guest's host attaches a
+// `Neighbour` to each card's bridge, for as long as it is asked.
+
+import { HoldfastError } from '../../model/errors.ts';
+import type { VmId } from '../../model/ids.ts';
+import { isTestBridge } from '../../model/network/private-networks.ts';
+import { getOrInsert } from '../../model/primitives/multimap.ts';
+import { isBridged } from '../../model/vm/nic.ts';
+import { AnyNetwork } from '../../peer/any-network.ts';
+import type { BridgePort } from '../../ports/private-bridges.ts';
+import type { CardFindings } from '../../schema/vm/import-trial.ts';
+import type { VmView } from '../../storage/api/storage.ts';
+import type { VmContext } from '../vm/context.ts';
+import { hostOf } from '../vm/views.ts';
+import type { TrialMessages } from './messages.ts';
+import { Neighbour, type Wanted } from './neighbour.ts';
+
+const readMs = 100;
+/** Guests' firewalls limit the rate of new connections. */
+const roundMs = 2000;
+const idleMs = 20_000;
+const requestTimeoutMs = 10_000;
+
+interface Watch {
+  readonly cards: { readonly neighbour: Neighbour; readonly port: BridgePort }[];
+  nextRoundMs: number;
+}
+
+export class PortChecks {
+  readonly #context: VmContext;
+  readonly #network: AnyNetwork<TrialMessages>;
+  readonly #watches = new Map<VmId, Promise<Watch>>();
+
+  constructor(context: VmContext) {
+    this.#context = context;
+    this.#network = new AnyNetwork(context.peers);
+    this.#network.serve('importTrial.checkPorts', (wanted) => this.#checkHere(wanted.vm, wanted));
+    context.onStop(() => {
+      for (const [vm, opening] of this.#watches)
+        opening.then((watch) => this.#close(vm, watch)).catch(() => undefined);
+    });
+  }
+
+  async check(vm: VmId, wanted: Wanted): Promise<readonly CardFindings[]> {
+    const { views, self } = this.#context;
+    const host = hostOf(views, views.find(vm));
+    if (host === null) throw new HoldfastError('unreachable', 'no reachable host runs it');
+    if (host === self) return this.#checkHere(vm, wanted);
+    return this.#network.ask(host, 'importTrial.checkPorts', { ...wanted, vm }, requestTimeoutMs);
+  }
+
+  async #checkHere(vm: VmId, wanted: Wanted): Promise<readonly CardFindings[]> {
+    const { clock, views } = this.#context;
+    const view = views.find(vm);
+    const watch = await getOrInsert(this.#watches, vm, () => this.#open(view));
+    if (clock.now() >= watch.nextRoundMs) {
+      watch.nextRoundMs = clock.now() + roundMs;
+      for (const { neighbour, port } of watch.cards)
+        for (const frame of neighbour.round(wanted)) port.send(frame);
+    }
+    return watch.cards.map(({ neighbour }) => neighbour.findings);
+  }
+
+  async #open({ vm, spec }: VmView): Promise<Watch> {
+    const { privateBridges, random, timers } = this.#context;
+    const watch: Watch = { cards: [], nextRoundMs: 0 };
+    // The cards share it, because a guest may answer through another card than it was asked on.
+    const id = random.id();
+    try {
+      for (const nic of spec.nics ?? []) {
+        if (!isBridged(nic) || !isTestBridge(nic.bridge) || privateBridges === undefined) continue;
+        const port = await privateBridges.attach(nic.bridge);
+        watch.cards.push({ neighbour: new Neighbour(nic, id), port });
+      }
+    } catch (error) {
+      this.#close(vm, watch);
+      throw error;
+    }
+    timers.after(readMs, () => this.#read(vm, watch));
+    return watch;
+  }
+
+  #read(vm: VmId, watch: Watch): void {
+    const { clock, timers, runner } = this.#context;
+    if (runner.guest(vm) === null || clock.now() > watch.nextRoundMs + idleMs)
+      return this.#close(vm, watch);
+    const frames = watch.cards.flatMap(({ port }) => port.receive());
+    for (const { neighbour, port } of watch.cards)
+      for (const answer of frames.map((one) => neighbour.hear(one))) if (answer) port.send(answer);
+    timers.after(readMs, () => this.#read(vm, watch));
+  }
+
+  #close(vm: VmId, { cards }: Watch): void {
+    this.#watches.delete(vm);
+    for (const { port } of cards.splice(0)) port.close();
+  }
+}
