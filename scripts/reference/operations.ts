@@ -11,7 +11,7 @@ import { forwardingSection } from './forwarding.ts';
 import { page, table } from './markdown.ts';
 
 const kinds = Object.keys(operationRules) as OperationKind[];
-const requested = kinds.filter((kind) => kind !== 'merge' && kind !== 'recovery');
+const requested = kinds.filter((kind) => !['merge', 'liveRestore', 'recovery'].includes(kind));
 const verbs: Readonly<Record<Outcome, string>> = {
   overlap: 'goes ahead',
   wait: 'waits',
@@ -21,6 +21,7 @@ const verbs: Readonly<Record<Outcome, string>> = {
 
 /** The usual outcome, and the exceptions. */
 function othersText(active: OperationKind): string {
+  if (active === 'liveRestore') return '[see below](#during-a-live-restore)';
   const { power } = operationRules[active];
   const usual = operationOutcome('snapshot', 'user', active);
   const exceptions = requested
@@ -56,9 +57,32 @@ export function operationsPage(): string {
       ],
       kinds.map(conflictRow),
     ),
-    'A merge, backup or clone that was ended in this way begins again by itself. An automatic migration waits where that of a user is refused.',
+    'A merge, backup, clone or copy of a live restore that was ended in this way begins again by itself. An automatic migration waits where that of a user is refused.',
     'The migration of a guest that is [cut off from its network](../operating/networking.md#a-vm-that-is-busy) also ends a backup or clone, and goes before all that wait.',
     'Where a device change is refused, `vm set` still records more vCPUs, more memory, cards, USB devices and limits, and the guest gets them afterwards. cloud-init settings can change during every operation.',
+    '## During a live restore',
+    'Until a [live restore](../operating/live-restore.md) has copied everything, whether the VM runs or not:',
+    table(
+      ['request', 'outcome'],
+      [
+        ...requested
+          .map((kind) => operationRules[kind])
+          .map(({ title, toleratesGaps }) => [
+            title,
+            toleratesGaps ? 'goes ahead if both hosts can read the repository' : verbs.refuse,
+          ]),
+        ['`disk export`, `disk serve`', verbs.refuse],
+        ['a start, reboot or failover', 'goes ahead on a host that can read the repository'],
+        ['maintenance, balancing', 'as a migration'],
+        [
+          '`cluster update`, a restart of the daemon',
+          'goes ahead, and the next daemon continues the copy',
+        ],
+        ['a stop, `cluster shutdown`', 'goes ahead, and the copy continues while the VM is off'],
+        ['`vm set`, `disk set-policy`, `vm remove`, a prune of the backup', verbs.overlap],
+        ['`backup repository remove`', verbs.refuse],
+      ],
+    ),
     '## With a PCI or USB device',
     'For a running VM with a [device of its host](../operating/passthrough.md#with-other-features), also an optional one:',
     table(

@@ -11,14 +11,18 @@ import type {
   VerifyResult,
 } from '../model/backup/backup.ts';
 import type { Handover } from '../model/backup/handover.ts';
+import type { RestoreProgress } from '../model/backup/live-restore.ts';
 import type { Losses } from '../model/backup/losses.ts';
 import type { RepositoryProbe } from '../model/backup/named-repository.ts';
 import type { ErrorData } from '../model/errors.ts';
 import type {
   BackupSource,
   CopyStep,
+  NbdDisk,
   OnProgress,
+  Pin,
   TargetDisk,
+  UnfilledDisk,
 } from '../ports/backup-repositories.ts';
 
 /** How this host runs libguestfs. */
@@ -32,7 +36,7 @@ export interface FileHelper {
 }
 
 export interface Hold {
-  /** 24 random hex digits. */
+  /** 24 hex digits, which are random unless it is a pin. */
   readonly reader: string;
   readonly backups: readonly string[];
 }
@@ -59,6 +63,8 @@ export interface Calls {
   prune: { args: readonly string[]; result: PruneResult };
   hold: { args: Hold; result: undefined };
   release: { args: Hold; result: undefined };
+  fill: { args: Pin & { readonly targets: readonly UnfilledDisk[] }; result: RestoreProgress };
+  serve: { args: { readonly backup: string; readonly disks: readonly NbdDisk[] }; result: never };
   restore: {
     args: {
       readonly backup: string;
@@ -77,7 +83,15 @@ export type Request = {
   };
 }[keyof Calls];
 
-export type Progress = Parameters<OnProgress>[0];
+/** What the calls of a live restore report. */
+export interface LiveProgress {
+  readonly filled?: RestoreProgress;
+  /** For how long the guest has waited for reads so far. */
+  readonly waitedMs?: number;
+  readonly damage?: string | undefined;
+}
+
+export type Progress = Parameters<OnProgress>[0] & LiveProgress;
 
 /** Progress is also the sign of life. */
 export type Reply =

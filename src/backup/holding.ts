@@ -1,10 +1,23 @@
 // A reader's hold on backups: a lease in the repository, which keeps a prune from freeing their data. It is renewed while
 // the reader works, and ends an hour after its last renewal (docs/internals/protocols/backup-repository.md).
 
-import { randomBytes } from 'node:crypto';
+import { createHash, randomBytes } from 'node:crypto';
+import type { Pin } from '../ports/backup-repositories.ts';
 import type { Hold } from './calls.ts';
 
 const renewAfterMs = { success: 300_000, failure: 60_000 };
+
+/** Begins the reader of a pin. */
+const pinMark = 'ffffffff';
+
+export function holdOfPin({ backup, vm }: Pin): Hold {
+  const reader = pinMark + createHash('sha256').update(vm).digest('hex').slice(0, 16);
+  return { reader, backups: [backup] };
+}
+
+/** Whether this file in `incoming/` belongs to a pin. */
+export const isOfPin = (file: string): boolean =>
+  file.split(/[./]/).some((part) => part.length === 24 && part.startsWith(pinMark));
 
 export interface Holds {
   /** Places or renews it. */

@@ -4,16 +4,12 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import type { RepositoryAddress } from '../model/backup/backup.ts';
+import type { RepositoryAccess, RepositoryAddress } from '../model/backup/backup.ts';
 import { asHoldfastError, errorFrom, HoldfastError, isShortage } from '../model/errors.ts';
-import type {
-  BackupRepositories,
-  OnProgress,
-  RepositoryJob,
-} from '../ports/backup-repositories.ts';
-import type { Calls, FileHelper, Reply } from './calls.ts';
+import type { BackupRepositories, RepositoryJob } from '../ports/backup-repositories.ts';
+import type { Calls, FileHelper, Progress, Reply } from './calls.ts';
 import { FileSessions } from './file-sessions.ts';
-import { holding } from './holding.ts';
+import { holding, holdOfPin } from './holding.ts';
 
 const defaultTimes = {
   /** For a worker to take up a call. That depends on this host's load, and not on the share. */
@@ -29,7 +25,7 @@ const defaultTimes = {
   filesIdleMs: 300_000,
 };
 
-/** It includes workers that were killed but cannot exit. */
+/** It includes workers that were killed but cannot exit, but not the one that serves each guest of a live restore. */
 const maxWorkers = 32;
 
 /** A worker drops thousands of buffers a second. A small young generation frees them soon, and an old one with room
@@ -76,6 +72,7 @@ class Workers {
   readonly #times: typeof defaultTimes;
   #idle: { readonly child: ChildProcess; readonly timer: NodeJS.Timeout } | null = null;
   #count = 0;
+  readonly #calls = new Map<ChildProcess, keyof Calls>();
 
   constructor(times: typeof defaultTimes) {
     this.#times = times;
@@ -85,7 +82,7 @@ class Workers {
     name: Name,
     at: RepositoryAddress,
     args: Calls[Name]['args'],
-    onProgress?: OnProgress,
+    onProgress?: (progress: Progress) => void,
     confirm = async (): Promise<void> => {},
   ): RepositoryJob<Calls[Name]['result']> {
     const { startMs, shortStallMs, longStallMs, cancelMs } = this.#times;
@@ -93,12 +90,14 @@ class Workers {
     const stallMs = movesData ? longStallMs : shortStallMs;
     let cancel = (): void => {};
     const done = new Promise<Calls[Name]['result']>((resolve, reject) => {
-      const child = this.#take();
+      const child = this.#take(name);
+      this.#calls.set(child, name);
       let cancelTimer: NodeJS.Timeout | undefined;
       let refusal: HoldfastError | undefined;
       const end = (): void => {
         stopWaiting();
         clearTimeout(cancelTimer);
+        this.#calls.delete(child);
         cancel = () => {};
         child.off('message', onReply).off('close', onClose).off('error', onError);
       };
@@ -122,7 +121,7 @@ class Workers {
         stopWaiting = afterSilence(
           stallMs,
           () => kill(stalled(at, stallMs, movesData)),
-          name !== 'browse',
+          name !== 'browse' && name !== 'serve',
         );
         if ('hasBegun' in reply) return;
         if ('progress' in reply) return onProgress?.(reply.progress);
@@ -143,12 +142,19 @@ class Workers {
     return { done, cancel: () => cancel() };
   }
 
-  #take(): ChildProcess {
+  /** Has each fill rest for as long as a guest has just waited. */
+  pauseFills(pauseMs: number): void {
+    for (const [child, name] of this.#calls)
+      if (name === 'fill' && child.connected) child.send({ pauseMs });
+  }
+
+  #take(name: keyof Calls): ChildProcess {
     const idle = this.#idle;
     this.#idle = null;
     clearTimeout(idle?.timer);
     if (idle?.child.connected === true) return idle.child;
-    if (this.#count >= maxWorkers) {
+    const serving = [name, ...this.#calls.values()].filter((one) => one === 'serve').length;
+    if (this.#count - serving >= maxWorkers) {
       const text = `This host has ${maxWorkers} operations on backup repositories in progress or hung`;
       throw new HoldfastError('rate-limited', text);
     }
@@ -236,5 +242,17 @@ export function createBackupRepositories(
       ),
     restore: (at, backup, targets, onProgress, options) =>
       workers.run('restore', at, { backup, targets, ...options }, onProgress),
+    pin: (at, pin, isPinned) => workers.run(isPinned ? 'hold' : 'release', at, holdOfPin(pin)).done,
+    fill: (at, pin, targets, onFlushed) =>
+      workers.run('fill', at, { ...pin, targets }, ({ filled }) => filled && onFlushed(filled)),
+    // A repository's limit is for copies, and not for what a guest waits for.
+    serve({ maxBytesPerSecond: _, ...at }: RepositoryAccess, backup, disks, onDamage) {
+      let knownMs = 0;
+      return workers.run('serve', at, { backup, disks }, ({ waitedMs = 0, damage }) => {
+        if (waitedMs > knownMs) workers.pauseFills(waitedMs - knownMs);
+        knownMs = waitedMs;
+        if (damage !== undefined) onDamage(damage);
+      });
+    },
   };
 }

@@ -14,6 +14,7 @@ import { createManager } from '../manager/manager.ts';
 import { Policies } from '../manager/policy/policies.ts';
 import { limitedStorage } from '../manager/quotas/limited-storage.ts';
 import { ProjectLimits } from '../manager/quotas/limits.ts';
+import { resolvingNames } from '../manager/repositories/resolving.ts';
 import { createManagerContext } from '../manager/shared-context.ts';
 import { loadLevels } from '../manager/upgrade/level-setting.ts';
 import { Upgrade } from '../manager/upgrade/upgrade.ts';
@@ -283,6 +284,7 @@ function runnerOf(
     guests: ports.guests,
     serveImage: (wanted) => serveImage({ ...wanted, streams: ports.streams, log }),
     nbd: createLocalNbd(ports.streams, log.child('nbd')),
+    repositories: ports.repositories && resolvingNames(ports.repositories, base.settings),
     scratchFiles: ports.scratchFiles,
     guestConverter: ports.guestConverter,
     peer: networks.storage,

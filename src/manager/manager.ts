@@ -12,6 +12,7 @@ import { NamedRepositories } from './backup/named/named-repositories.ts';
 import { RepositoryTasks } from './backup/repository/admin.ts';
 import { restoreAll } from './backup/restore/all-vms.ts';
 import { createRestoreInPlace } from './backup/restore/in-place.ts';
+import { createLiveRestoreControl } from './backup/restore/live.ts';
 import { NewVmRestores } from './backup/restore/new-vm.ts';
 import type { ScheduleBackend } from './backup/schedules/context.ts';
 import { ownBackupAges } from './backup/schedules/duty.ts';
@@ -184,6 +185,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     restores: {
       asNewVm: newVms.restore.bind(newVms),
       inPlace: createRestoreInPlace(context),
+      live: createLiveRestoreControl(context),
       all: restoreAll.bind(null, context, newVms, scheduled.backupJobs),
     },
     backupCopies,

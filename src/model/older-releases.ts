@@ -116,6 +116,7 @@ export const features = {
 
   // Release 0.6.0
   sealedFiles: { level: 5, subject: 'Requiring the checksums of small files' },
+  liveRestore: { level: 5, subject: 'A live restore' },
   replicaFormat: { level: 5, subject: 'Format 2 of replicas' },
   blockAcceptance: { level: 5, subject: 'Accepting unreadable blocks' },
   shutdownGrace: { level: 5, subject: 'A time to shut down for one VM' },

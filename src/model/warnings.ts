@@ -38,6 +38,8 @@ export const warningCodes = [
   'device-draining',
   'device-unencrypted',
   'disk-unreadable',
+  'restore-stalled',
+  'restore-damaged',
   'repair-lacks-space',
   'conversion-waiting',
   'storage-unavailable',

@@ -21,6 +21,7 @@ import type {
   FileListRequest,
 } from '../model/backup/files.ts';
 import type { Handover } from '../model/backup/handover.ts';
+import type { Gap, RestoreProgress } from '../model/backup/live-restore.ts';
 import type { Losses } from '../model/backup/losses.ts';
 import type { RepositoryProbe } from '../model/backup/named-repository.ts';
 import type { VmSpec } from '../model/vm/vm.ts';
@@ -35,6 +36,16 @@ export interface TargetDisk extends NbdDisk {
   /** The backup that the export equals. If that is null or gone, the export is read to find the differences. Absent: it
    * reads as zeros. */
   readonly base?: string | null;
+}
+
+export interface UnfilledDisk extends NbdDisk {
+  readonly gaps: readonly Gap[];
+}
+
+/** The hold of a VM's live restore on its backup. Any host can renew or release it, and it outlasts an outage of weeks. */
+export interface Pin {
+  readonly backup: string;
+  readonly vm: string;
 }
 
 export interface SourceDisk extends NbdDisk {
@@ -139,4 +150,21 @@ export interface BackupRepositories {
     onProgress: OnProgress,
     options?: { readonly salvage: boolean },
   ): RepositoryJob<Losses | null>;
+  pin(at: RepositoryAddress, pin: Pin, isPinned: boolean): Promise<void>;
+  /** Renews the pin, and writes the backup into the gaps. It reports the gaps that are left of each disk that it has begun.
+   * Those in the result are damaged. It slows down while `serve` keeps a guest of this host waiting. */
+  fill(
+    at: RepositoryAddress,
+    pin: Pin,
+    targets: readonly UnfilledDisk[],
+    onFlushed: (left: RestoreProgress) => void,
+  ): RepositoryJob<RestoreProgress>;
+  /** Serves disks of the backup at these sockets, until it is cancelled or the repository fails. A read gets an error only
+   * for damage. */
+  serve(
+    at: RepositoryAddress,
+    backup: string,
+    disks: readonly NbdDisk[],
+    onDamage: (damage: string) => void,
+  ): RepositoryJob<never>;
 }

@@ -26,6 +26,7 @@ interface Parts {
   readonly diskMoves: DiskMoves;
   readonly sweeps: readonly Sweepable[];
   readonly snapshots: Pick<Snapshots, 'chains'>;
+  readonly liveRestores: { watch(): void };
   readonly captures: { adopt(entry: LocalVm): void };
   readonly suspensions: Pick<Suspensions, 'settleAdopted'>;
   readonly guestEvents: GuestEvents;
@@ -45,6 +46,7 @@ export class Adopter {
     for (const guest of await this.#context.guests.recover()) this.#adopt(guest);
     this.#parts.vms.notify();
     for (const work of this.#parts.sweeps) startSweep(this.#context, this.#parts.vms, work);
+    this.#parts.liveRestores.watch();
   }
 
   #adopt(guest: Guest): void {

@@ -1,6 +1,7 @@
 // The runner as the layers above see it. The runner starts and stops the VMs of one host. It knows nothing of HA: HA
 // calls it and subscribes to its events.
 
+import type { RestoreProgress } from '../model/backup/live-restore.ts';
 import type { Replacement } from '../model/backup/replacement.ts';
 import type { CaptureSource, SnapshotCaptureRequest, VmCapture } from '../model/capture/capture.ts';
 import type { DrainReason } from '../model/ha/drain.ts';
@@ -20,6 +21,7 @@ import type { MoveDestination } from '../model/storage/disk-move.ts';
 import type { SizeChange } from '../model/storage/disk-resize.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
 import type { ServiceStatus } from '../model/vm/service-checks.ts';
+import type { RestoreSource } from '../model/vm/snapshot.ts';
 import type { RecoveryPoint, Standby } from '../model/vm/standby-mark.ts';
 import type {
   Boot,
@@ -326,6 +328,7 @@ export interface Runner extends VmRunner, GuestControl, DrillControl {
   readonly diskChanges: DiskChanger;
   readonly suspensions: Suspender;
   readonly snapshots: Snapshotter;
+  readonly liveRestores: LiveRestorer;
   /** Writes the content of a chain to an empty disk of the VM. Rejects when `until` settles. */
   flatten(chain: ReadChain, vm: VmId, to: ServedDisk, until: Promise<unknown>): Promise<void>;
   /** Of the present state of a VM that runs on this host, or is off. */
@@ -365,4 +368,12 @@ export interface Runner extends VmRunner, GuestControl, DrillControl {
   readonly hasLeft: boolean;
   /** Detaches from the guests, because the daemon is stopping. They keep running under their guards. */
   detach(): Promise<void>;
+}
+
+export interface LiveRestorer {
+  /** For a VM that this host is creating, and whose disks are empty and closed. */
+  begin(vm: VmId, epoch: Epoch, source: RestoreSource): Promise<void>;
+  progressOf(vm: VmId): RestoreProgress;
+  /** Lets prunes have the backup. It tries for an hour, and never rejects. */
+  unpin(vm: VmId, source: Pick<RestoreSource, 'at' | 'backup'>): Promise<void>;
 }

@@ -22,7 +22,10 @@ function withProbed(
   return networkFaults.length === 0 ? own : { ...own, networkFaults };
 }
 
-export function createOffer(context: RunnerContext): () => Offer | undefined {
+export function createOffer(
+  context: RunnerContext,
+  repositories?: { readonly unreachable: Offer['unreachableRepositories'] },
+): () => Offer | undefined {
   const { self, kind, guests, cephPools, networkProbes, emit } = context;
   let known: HostCapabilities | undefined;
   let unheard = networkProbes?.faults;
@@ -34,7 +37,10 @@ export function createOffer(context: RunnerContext): () => Offer | undefined {
     const states = cephPools.states();
     const hasPartial = context.hasLevel('partialNetworkFaults');
     const hasSameFaults = unheard === networkProbes?.faults && hasPartial === hadPartial;
-    if (now === known && states === offer?.storages && hasSameFaults) return offer;
+    const unreachable = repositories?.unreachable;
+    const hasSameAccess =
+      states === offer?.storages && unreachable === offer?.unreachableRepositories;
+    if (now === known && hasSameAccess && hasSameFaults) return offer;
     hadPartial = hasPartial;
     const isFallback = now.fallbackReason !== undefined && known?.fallbackReason === undefined;
     known = now;
@@ -43,6 +49,7 @@ export function createOffer(context: RunnerContext): () => Offer | undefined {
       ...withProbed(now, unheard, hasPartial),
       features: knownNeeds,
       ...(states === undefined ? {} : { storages: states }),
+      ...(unreachable && { unreachableRepositories: unreachable }),
     };
     if (isFallback) {
       const effect = 'Its guests are slow, and HA uses it last';

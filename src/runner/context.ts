@@ -7,6 +7,7 @@ import type { HostId, VmId } from '../model/ids.ts';
 import type { Timings } from '../model/limits.ts';
 import type { Feature } from '../model/older-releases.ts';
 import type { Peer } from '../peer/peer.ts';
+import type { BackupRepositories } from '../ports/backup-repositories.ts';
 import type { ScratchFiles } from '../ports/capture/scratch-files.ts';
 import type { Clock } from '../ports/clock.ts';
 import { type ImageExport } from '../ports/disk-provider.ts';
@@ -54,6 +55,8 @@ export interface RunnerContext {
   readonly serveImage: (options: ImageExport) => Promise<{ close(): Promise<void> }>;
   readonly nbd: LocalNbd;
   readonly guestConverter?: GuestConverter | undefined;
+  /** An address may be the name of a repository. */
+  readonly repositories?: BackupRepositories | undefined;
   readonly scratchFiles: ScratchFiles | undefined;
   /** Connects to the other hosts over the storage network. */
   readonly peer: Peer;
@@ -71,4 +74,9 @@ export function viewOf({ storage }: RunnerContext, vm: VmId): VmView {
   const view = storage.vm(vm);
   if (view === null) throw new HoldfastError('unknown-vm', `VM ${vm} is not known on this host`);
   return view;
+}
+
+export function repositoriesOf({ self, repositories }: RunnerContext): BackupRepositories {
+  if (repositories !== undefined) return repositories;
+  throw new HoldfastError('bad-request', `${self} cannot use backup repositories`);
 }

@@ -8,6 +8,7 @@ import type { OperationRule } from '../model/operations/conflicts.ts';
 import { asksForDevices } from '../model/passthrough/counts.ts';
 import { settingsOf } from '../model/passthrough/requests.ts';
 import { Mutex } from '../model/primitives/mutex.ts';
+import { liveRestoreOf } from '../model/vm/snapshot.ts';
 import { type GuestState, type VmSpec } from '../model/vm/vm.ts';
 import type { Timer } from '../ports/clock.ts';
 import type { DiskActivity, Guest } from '../ports/guests.ts';
@@ -363,7 +364,8 @@ export class LocalVms {
       const { vm, guest, migratingTo, hang } = entry();
       if (migratingTo !== null || hang.isDumpExpected || guest?.stalls.silences('work'))
         return true;
-      return this.#context.storage.vm(vm)?.accessible.accessible !== true;
+      const view = this.#context.storage.vm(vm);
+      return view?.accessible.accessible !== true || liveRestoreOf(view.spec) !== null;
     };
     const activity = () => this.#activity(entry());
     const changed = () => this.changed(entry());

@@ -16,6 +16,7 @@
 //   disk-resize/         grows a disk
 //   disk-changes/        adds and removes disks, and renews scratch disks
 //   snapshots/           creates snapshots, reverts to them, and merges their layers
+//   live-restore/        serves a backup to a guest, and fills its disks meanwhile
 //   capture/             shows a VM at one instant, for backups and clones
 //   saved-memory/        saves a guest's memory, and resumes from it
 //   prepare-restart      passes a longer lease to the guards before the daemon is restarted
@@ -40,6 +41,8 @@ import { createGuestControl } from './guest-control.ts';
 import { GuestDisks } from './guest-disks.ts';
 import { GuestEvents } from './guest-events.ts';
 import { killOnOrder } from './kills.ts';
+import { LiveRestores } from './live-restore/live-restores.ts';
+import { RepositoryProbes } from './live-restore/repository-probes.ts';
 import { isSuperseded, LocalVms } from './local-vms.ts';
 import { IncomingMigrations } from './migration/incoming.ts';
 import { OutgoingMigrations } from './migration/outgoing.ts';
@@ -64,9 +67,11 @@ import { closeRelays, Teardown } from './teardown.ts';
 function createSharedParts(context: RunnerContext) {
   const poweredOn = powerEvent();
   const poweredOff = powerEvent();
-  const offer = createOffer(context);
+  const repositoryProbes = new RepositoryProbes(context);
+  const offer = createOffer(context, repositoryProbes);
   const vms = new LocalVms(context);
-  const operations = new Operations(context, vms);
+  repositoryProbes.onChange = () => vms.notify();
+  const operations = new Operations(context, vms, offer);
   const writers = new ImageWriters(context);
   const teardown = new Teardown(context, vms, writers);
   const recorder = new PowerOffRecorder(context, vms, teardown, poweredOff.emit);
@@ -77,7 +82,12 @@ function createSharedParts(context: RunnerContext) {
   garbage.onSwept = (entry) => disks.followRecord(entry);
   const diskSets = new DiskSets(context, garbage, backendOf);
   const guestEvents = new GuestEvents(context, { vms, teardown, fencing, recorder, disks });
-  const admission = new Admission(context, { vms, offer, hasLeft: () => fencing.hasLeft });
+  const admission = new Admission(context, {
+    vms,
+    offer,
+    repositoryProbes,
+    hasLeft: () => fencing.hasLeft,
+  });
   return {
     vms,
     operations,
@@ -91,6 +101,7 @@ function createSharedParts(context: RunnerContext) {
     guestEvents,
     recorder,
     admission,
+    repositoryProbes,
     offer,
     poweredOn,
     poweredOff,
@@ -118,7 +129,9 @@ function createParts(context: RunnerContext) {
   const diskResizes = new DiskResizes(context, operations, backendOf, diskSets);
   const captures = new Captures(context, { ...shared, snapshots });
   const suspensions = new Suspensions(context, shared);
+  const liveRestores = new LiveRestores(context, { ...shared, snapshots });
   const adopter = new Adopter(context, {
+    liveRestores,
     ...shared,
     captures,
     suspensions,
@@ -130,7 +143,15 @@ function createParts(context: RunnerContext) {
   const control = createGuestControl(context, { ...shared, starter, powerOff });
   const outgoing = new OutgoingMigrations(context, shared);
   const incoming = new IncomingMigrations(context, { ...shared, prestartedGuests });
-  const features = { prestartedGuests, diskMoves, diskResizes, suspensions, snapshots, captures };
+  const features = {
+    prestartedGuests,
+    diskMoves,
+    diskResizes,
+    suspensions,
+    snapshots,
+    captures,
+    liveRestores,
+  };
   return { ...shared, features, starter, adopter, powerOff, control, outgoing, incoming };
 }
 
@@ -232,6 +253,7 @@ export function createRunner(context: RunnerContext): Runner {
         incoming.refuse(why, Number.POSITIVE_INFINITY),
       ]);
       vms.close();
+      parts.features.liveRestores.stop();
       await Promise.all([starter.drain(), parts.features.prestartedGuests.discardAll()]);
       const detached = [...vms.all()].map((entry) => entry.guest?.detach());
       const open = [...vms.all()].flatMap((entry) => entry.disks ?? []);

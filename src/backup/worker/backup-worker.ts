@@ -1,18 +1,21 @@
 // The backup worker: a child process of the daemon that does all I/O, hashing, compression and encryption of one call.
 
 import { setPriority } from 'node:os';
-import { setImmediate } from 'node:timers/promises';
+import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
 import { errorData, HoldfastError } from '../../model/errors.ts';
 import type { Progress, Reply, Request } from '../calls.ts';
 import { carryOut } from './carry-out.ts';
 import type { Job } from './job.ts';
 
 const reportEveryMs = 100;
+/** After each report. So a fill keeps a fifth of its time, however long guests wait. */
+const maxPauseMs = 400;
 const cleanUpMs = 5000;
 /** Guests and the daemon come first. */
 const niceness = 5;
 
 let running: AbortController | null = null;
+let pauseMs = 0;
 let onConfirmed = (): void => {};
 
 function send(reply: Reply): void {
@@ -24,8 +27,8 @@ function newJob(signal: AbortSignal): Job {
   let reportedAtMs = performance.now();
   return {
     signal,
-    progress(doneBytes, totalBytes) {
-      progress = { doneBytes, totalBytes };
+    progress(doneBytes, totalBytes, live) {
+      progress = { doneBytes, totalBytes, ...live };
     },
     confirm: () =>
       new Promise((resolve, reject) => {
@@ -36,9 +39,11 @@ function newJob(signal: AbortSignal): Job {
       }),
     async step() {
       if (performance.now() - reportedAtMs >= reportEveryMs) {
-        reportedAtMs = performance.now();
+        const owedMs = Math.min(pauseMs, maxPauseMs);
+        pauseMs = 0;
+        reportedAtMs = performance.now() + owedMs;
         send({ progress });
-        await setImmediate();
+        await (owedMs > 0 ? sleep(owedMs) : setImmediate());
       }
       signal.throwIfAborted();
     },
@@ -62,9 +67,10 @@ async function answer(request: Request): Promise<void> {
   if (!process.connected) die();
 }
 
-process.on('message', (message: Request | 'cancel' | 'confirmed') => {
+process.on('message', (message: Request | 'cancel' | 'confirmed' | { pauseMs: number }) => {
   if (message === 'cancel') cancel();
   else if (message === 'confirmed') onConfirmed();
+  else if ('pauseMs' in message) pauseMs += message.pauseMs;
   else void answer(message);
 });
 process.on('disconnect', () => {

@@ -1,12 +1,14 @@
 // Carries out one call on a repository, and turns whatever goes wrong into an error of the catalogue.
 
 import type { Request } from '../calls.ts';
+import { holdOfPin } from '../holding.ts';
 import { readScreenshot, writeScreenshot } from './boot-test/screenshot.ts';
 import { copyBackup } from './copy/copy.ts';
 import { explained } from './diagnosis/errors.ts';
 import { probe } from './diagnosis/probe.ts';
 import { holdsIn, reading } from './holds.ts';
 import type { Job } from './job.ts';
+import { Fill } from './live/fill.ts';
 import { listBackups, packsOf, StoredBackup } from './manifest.ts';
 import { Repository } from './repository.ts';
 import { restore } from './restore.ts';
@@ -40,7 +42,7 @@ export async function carryOut(request: Request, job: Job): Promise<unknown> {
 
 async function dispatch(
   repository: Repository,
-  { name, args }: Request,
+  { name, at, args }: Request,
   job: Job,
 ): Promise<unknown> {
   switch (name) {
@@ -86,6 +88,19 @@ async function dispatch(
     case 'hold':
     case 'release':
       return holdsIn(repository, job)[name](args);
+    case 'fill':
+      // The user was told if the repository is read-only.
+      await holdsIn(repository, job)
+        .hold(holdOfPin(args))
+        .catch(() => undefined);
+      return reading(repository, args.backup, job, (backup) =>
+        new Fill(backup, job).run(args.targets),
+      );
+    case 'serve': {
+      const { GuestReads } = await import('./live/serve.ts');
+      const backup = await StoredBackup.open(repository, args.backup);
+      return new GuestReads(at, backup, job).serve(args.disks);
+    }
     case 'restore':
       return reading(repository, args.backup, job, (backup) => restore(backup, args, job));
   }

@@ -113,7 +113,10 @@ export class DiskBackup {
     this.#hasParent = parent !== undefined && this.#maps[0]?.disk.sizeBytes === disk.sizeBytes;
   }
 
-  async write(backup: string, index: number): Promise<{ frames: number; usedBitmap: boolean }> {
+  async write(
+    backup: string,
+    index: number,
+  ): Promise<{ map: MapWriter['summary']; usedBitmap: boolean }> {
     const { repository, draft, connect, job, totals } = this.#context;
     const disk = this.#disk;
     const map = new MapWriter(repository, draft, backup, index);
@@ -134,7 +137,7 @@ export class DiskBackup {
       await this.#window.drain();
       await map.finish();
       totals.mapBytes += map.sizeBytes;
-      return { frames: map.frames, usedBitmap };
+      return { map: map.summary, usedBitmap };
     } finally {
       data?.close();
       bitmap?.close();

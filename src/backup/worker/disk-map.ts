@@ -4,7 +4,7 @@
 import { chunkBytes } from '../../model/backup/backup.ts';
 import { maxOverheadBytes } from './codec.ts';
 import { Damage } from './files.ts';
-import type { StoredBackup, StoredDisk } from './manifest.ts';
+import type { Landmark, StoredBackup, StoredDisk } from './manifest.ts';
 import type { Repository } from './repository.ts';
 import type { Place } from './store/read-ahead.ts';
 import type { Draft, Output, Source } from './store/store.ts';
@@ -15,7 +15,7 @@ export const segmentBytes = chunksPerSegment * chunkBytes;
 const [blobAt, maskAt, patchAt, entryBytes] = [32, 52, 54, 74];
 const maxFrameBytes = 4 + chunksPerSegment * entryBytes;
 const readBytes = 2 ** 20;
-const cachedSegments = 4;
+const maxLandmarks = 512;
 const nothing: { start: number; data: Buffer } = { start: 0, data: Buffer.alloc(0) };
 const maxBlobBytes = chunkBytes + maxOverheadBytes;
 
@@ -49,11 +49,21 @@ export class MapWriter {
   readonly #place: string;
   readonly #output: Output;
   readonly #frame = Buffer.alloc(maxFrameBytes);
+  #landmarks: Landmark[] = [];
+  #framesPerLandmark = 8;
 
   constructor(repository: Repository, draft: Draft, backup: string, disk: number) {
     this.#repository = repository;
     this.#place = `${backup}/map-${disk}`;
     this.#output = draft.createFile(`map-${disk}`);
+  }
+
+  /** For the manifest. */
+  get summary(): Pick<StoredDisk, 'frames' | 'landmarks'> {
+    return {
+      frames: this.frames,
+      ...(this.#landmarks.length > 0 && { landmarks: this.#landmarks }),
+    };
   }
 
   /** In ascending order. */
@@ -74,12 +84,21 @@ export class MapWriter {
     const length = Buffer.alloc(4);
     length.writeUInt32BE(sealed.length);
     await this.#output.append(Buffer.concat([length, sealed]));
+    this.#mark([this.frames, this.sizeBytes, index]);
     this.frames += 1;
     this.sizeBytes += 4 + sealed.length;
   }
 
   finish(): Promise<void> {
     return this.#output.finish();
+  }
+
+  #mark(landmark: Landmark): void {
+    const isKept = ([frame]: Landmark): boolean =>
+      frame > 0 && frame % this.#framesPerLandmark === 0;
+    if (!isKept(landmark) || this.#landmarks.push(landmark) <= maxLandmarks) return;
+    this.#framesPerLandmark *= 2;
+    this.#landmarks = this.#landmarks.filter(isKept);
   }
 }
 
@@ -88,8 +107,12 @@ export class MapReader {
   readonly disk: StoredDisk;
   readonly #repository: Repository;
   readonly #place: string;
-  /** The frames that were found so far: the segment of each, and where it ends in the file. */
-  readonly #frames: { readonly index: number; readonly end: number }[] = [];
+  readonly #cachedSegments: number;
+  /** By their numbers, as far as they are known: the segments of the frames that were read, and where frames start in the file. */
+  readonly #indexes = new Map<number, number>();
+  readonly #starts = new Map([[0, 0]]);
+  /** The result of the last search. */
+  #found = 0;
   #recent: readonly Segment[] = [];
   #buffered: { readonly source: Source; readonly start: number; readonly data: Buffer } | undefined;
   #next = 0;
@@ -100,8 +123,10 @@ export class MapReader {
     return index < 0 ? null : new MapReader(backup, index);
   }
 
-  constructor({ repository, id, manifest }: StoredBackup, disk: number) {
+  constructor({ repository, id, manifest }: StoredBackup, disk: number, cachedSegments = 4) {
     this.disk = manifest.disks[disk] as StoredDisk;
+    this.#cachedSegments = cachedSegments;
+    for (const [frame, start] of this.disk.landmarks ?? []) this.#starts.set(frame, start);
     this.#repository = repository;
     this.#place = `${id}/map-${disk}`;
   }
@@ -121,25 +146,33 @@ export class MapReader {
 
   /** The first segment from `index` on that has data; Infinity if none has. */
   async nextWithData(index: number): Promise<number> {
-    await this.#readUpTo(index);
-    const before = this.#frames.findLastIndex((frame) => frame.index < index);
-    return this.#frames[before + 1]?.index ?? Number.POSITIVE_INFINITY;
+    return this.#indexes.get(await this.#firstFrom(index)) ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** The next segment that can be found if the frames around this one are damaged; Infinity if none can. */
+  landmarkAfter(index: number): number {
+    return (
+      this.disk.landmarks?.find(([, , segment]) => segment > index)?.[2] ?? Number.POSITIVE_INFINITY
+    );
   }
 
   async entriesOf(index: number): Promise<Entries> {
-    const frames = this.#frames;
-    await this.#readUpTo(index);
+    const number = await this.#firstFrom(index);
+    if (this.#indexes.get(number) !== index) return [];
     const recent = this.#recent.find((segment) => segment.index === index);
-    if (recent !== undefined) return recent.entries;
-    const number = frames.findLastIndex((frame) => frame.index <= index);
-    return frames[number]?.index === index ? (await this.#readFrame(number)).entries : [];
+    return (recent ?? (await this.#readFrame(number))).entries;
   }
 
-  async #readUpTo(index: number): Promise<void> {
-    const frames = this.#frames;
-    while (frames.length < this.disk.frames && (frames.at(-1)?.index ?? -1) < index) {
-      await this.#readFrame(frames.length);
+  /** The number of the first frame whose segment is at least `index`; the number of frames if there is none. */
+  async #firstFrom(index: number): Promise<number> {
+    const [landmark = 0] = this.disk.landmarks?.findLast(([, , segment]) => segment <= index) ?? [];
+    const isOnward = (this.#indexes.get(this.#found - 1) ?? index) < index;
+    let number = Math.max(landmark, isOnward ? this.#found : 0);
+    for (; number < this.disk.frames; number += 1) {
+      if ((this.#indexes.get(number) ?? (await this.#readFrame(number)).index) >= index) break;
     }
+    this.#found = number;
+    return number;
   }
 
   #readFrame(number: number): Promise<Segment> {
@@ -148,22 +181,34 @@ export class MapReader {
   }
 
   async #frameIn(source: Source, file: string, number: number): Promise<Segment> {
-    const previous = this.#frames[number - 1] ?? { index: -1, end: 0 };
-    const length = (await this.#read(source, file, previous.end, 4)).readUInt32BE();
+    const start = this.#starts.get(number) as number;
+    // A frame that is read again is read alone.
+    const bytes = this.#indexes.has(number)
+      ? (this.#starts.get(number + 1) as number) - start
+      : readBytes;
+    const length = (await this.#read(source, file, start, 4, bytes)).readUInt32BE();
     if (length > maxFrameBytes + maxOverheadBytes) throw new Damage(file, 'is corrupt');
-    const sealed = await this.#read(source, file, previous.end + 4, length);
+    const sealed = await this.#read(source, file, start + 4, length);
     const frame = this.#repository.codec.unseal(`${this.#place}/${number}`, sealed, maxFrameBytes);
     const segment = frame === null ? null : parseFrame(frame, this.disk.sizeBytes);
-    if (segment === null || segment.index <= previous.index) throw new Damage(file, 'is corrupt');
-    this.#frames[number] = { index: segment.index, end: previous.end + 4 + length };
-    this.#recent = [segment, ...this.#recent.slice(0, cachedSegments - 1)];
+    if (segment === null || segment.index <= (this.#indexes.get(number - 1) ?? -1))
+      throw new Damage(file, 'is corrupt');
+    this.#indexes.set(number, segment.index);
+    this.#starts.set(number + 1, start + 4 + length);
+    this.#recent = [segment, ...this.#recent.slice(0, this.#cachedSegments - 1)];
     return segment;
   }
 
-  async #read(source: Source, file: string, position: number, length: number): Promise<Buffer> {
+  async #read(
+    source: Source,
+    file: string,
+    position: number,
+    length: number,
+    aheadBytes = readBytes,
+  ): Promise<Buffer> {
     let { start, data } = this.#buffered?.source === source ? this.#buffered : nothing;
     if (position < start || position + length > start + data.length) {
-      [start, data] = [position, await source.read(file, position, readBytes)];
+      [start, data] = [position, await source.read(file, position, aheadBytes)];
       if (data.length < length) throw new Damage(file, 'is truncated');
       this.#buffered = { source, start, data };
     }

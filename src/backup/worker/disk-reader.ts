@@ -8,18 +8,28 @@ import type { StoredBackup } from './manifest.ts';
 
 const cachedChunks = 256;
 
+/** What several readers of one disk have in common. */
+interface Shared {
+  readonly map: Pick<MapReader, 'disk' | 'entriesOf'>;
+  readonly cache: Map<number, Buffer>;
+  readonly maxChunksAhead: number;
+}
+
 export class DiskReader {
   readonly sizeBytes: number;
-  readonly #map: MapReader;
+  readonly #map: Shared['map'];
+  readonly #maxChunksAhead: number;
   readonly #chunks: ChunkReader;
   /** The least recently used is the first. */
-  readonly #cache = new Map<number, Buffer>();
+  readonly #cache: Shared['cache'];
   /** The chunks of the current sequential read: its first, its next, and the first that is not expected yet. */
   #run = { first: 0, next: 0, expected: 0 };
   readonly #reads = new Mutex();
 
-  constructor(backup: StoredBackup, disk: number) {
-    this.#map = new MapReader(backup, disk);
+  constructor(backup: StoredBackup, disk: number, shared?: Shared) {
+    this.#cache = shared?.cache ?? new Map();
+    this.#maxChunksAhead = shared?.maxChunksAhead ?? chunksPerSegment;
+    this.#map = shared?.map ?? new MapReader(backup, disk);
     this.#chunks = new ChunkReader(backup.repository);
     this.sizeBytes = this.#map.disk.sizeBytes;
   }
@@ -55,7 +65,8 @@ export class DiskReader {
     run.next = chunk + 1;
     if (chunk === run.expected) {
       // The read-ahead doubles.
-      run.expected = Math.min(Math.max(end, 2 * chunk - run.first), base + chunksPerSegment);
+      const ahead = Math.min(chunk - run.first, this.#maxChunksAhead);
+      run.expected = Math.min(Math.max(end, chunk + ahead), base + chunksPerSegment);
       this.#chunks.expect(entries.slice(chunk - base, run.expected - base));
     }
     const entry = entries[chunk - base];

@@ -17,11 +17,16 @@ import { backupName, forEachAtOnce, type PacksOf, packName } from './store/store
 const maxBytes = { manifest: 4 * 2 ** 20, packs: 2 ** 27 };
 const maxDisks = 256;
 
+/** A frame of a map: its number, where it starts in the file, and its segment. */
+export type Landmark = readonly [frame: number, start: number, segment: number];
+
 export interface StoredDisk {
   readonly name: string;
   readonly sizeBytes: number;
   /** The number of frames in its map. */
   readonly frames: number;
+  /** In ascending order. A reader begins at one, instead of reading all frames before it. Absent before release 0.6.0. */
+  readonly landmarks?: readonly Landmark[];
 }
 
 export interface Manifest extends Omit<Backup, 'damaged' | 'disks'> {
@@ -41,11 +46,18 @@ const isCount = (value: unknown): boolean => Number.isSafeInteger(value) && (val
 const isText = (value: unknown): boolean =>
   typeof value === 'string' && /^[^\p{C}]{1,128}$/u.test(value);
 
+const areLandmarks = ({ landmarks = [], frames }: StoredDisk): boolean =>
+  Array.isArray(landmarks) &&
+  landmarks.every(
+    (one) => Array.isArray(one) && one.length === 3 && one.every(isCount) && one[0] < frames,
+  );
+
 function isManifest(one: Manifest): boolean {
   const isDisk = (disk: StoredDisk | null): boolean =>
     disk !== null &&
     isText(disk.name) &&
     [disk.sizeBytes, disk.frames].every(isCount) &&
+    areLandmarks(disk) &&
     disk.sizeBytes <= limits.maxDiskBytes;
   return (
     [one.vm, one.vmName, one.cluster].every(isText) &&

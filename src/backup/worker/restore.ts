@@ -37,7 +37,7 @@ export async function restore(
         base === undefined
           ? (salvage?.segmentsOf(map.disk) ?? map.segments())
           : differences(repository, map, base, client);
-      await copy(map, changes, chunks, salvage, client, (offset) => {
+      await copySegments(map, changes, chunks, salvage, client, (offset) => {
         job.progress(doneBytes + offset, totalBytes);
         return job.step();
       });
@@ -59,11 +59,12 @@ export async function restore(
   return salvage.losses;
 }
 
-async function copy(
+/** `reached`: all before this offset has been written. At the end all is flushed. */
+export async function copySegments(
   map: MapReader,
   changes: AsyncIterable<SegmentChange>,
   chunks: ChunkReader,
-  salvage: Salvage | null,
+  salvage: Pick<Salvage, 'lose'> | null,
   client: NbdClient,
   reached: (offset: number) => Promise<void>,
 ): Promise<void> {

@@ -85,7 +85,7 @@ async function writeFiles(
   let incremental = false;
   for (const [index, disk] of disks.entries()) {
     const result = await new DiskBackup(context, disk).write(header.id, index);
-    stored.push({ name: disk.name, sizeBytes: disk.sizeBytes, frames: result.frames });
+    stored.push({ name: disk.name, sizeBytes: disk.sizeBytes, ...result.map });
     incremental ||= result.usedBitmap;
   }
   const list = sealJson(repository, header.id, 'packs', await packs.finish());

@@ -9,6 +9,7 @@ import { addJobCommands } from './job-commands.ts';
 import { addNamedRepositoryCommands } from './named/named-commands.ts';
 import { addRepositoryCommands } from './repository-commands.ts';
 import { addExportCommand } from './restore/export-command.ts';
+import { addLiveCommands } from './restore/live-commands.ts';
 import { addRestoreCommand } from './restore/restore-command.ts';
 import { addScheduleCommands } from './schedule-commands.ts';
 import { addTestCommands } from './test-commands.ts';
@@ -20,6 +21,7 @@ export function backupCommands(session: Session): Command {
   addCreateCommand(group, session);
   addRepositoryCommands(group, session);
   addRestoreCommand(group, session);
+  addLiveCommands(group, session);
   addExportCommand(group, session);
   addTestCommands(group, session);
   addCopyCommand(group, session);

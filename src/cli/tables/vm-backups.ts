@@ -1,7 +1,10 @@
 // The ages of a VM's backups, for `vm list` and `vm show`.
 
 import { clusterTime } from '../../api/client/cluster-time.ts';
+import { roundSize } from '../../model/quantities.ts';
+import { restoredPercent } from '../../model/text/live-restore-text.ts';
 import { backupFailureText, backupWord } from '../../model/vm/vm-words.ts';
+import type { LiveRestoreReply } from '../../schema/vm/live-restore.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
 import type { Io } from '../shell/io.ts';
 import type { Pair } from '../shell/tables.ts';
@@ -39,4 +42,12 @@ export function backupRows(io: Io, vm: VmReply): Pair[] {
     ['Tested backup', lastTestedAt === null ? 'never' : dated(lastTestedAt)],
     ['Failed test', failedTest && io.style('red', failedTest)],
   ];
+}
+
+export function liveRestoreText(restore: LiveRestoreReply): string {
+  const { totalBytes, problem, damage } = restore;
+  const faults = [problem && `stalled: ${problem}`, damage && `damaged: ${damage}`];
+  return [`${restoredPercent(restore)}% of ${roundSize(totalBytes)}`, ...faults]
+    .filter(Boolean)
+    .join('; ');
 }

@@ -16,13 +16,14 @@ import {
 import type { VmDetailReply, VmReply } from '../../schema/vm/vm.ts';
 import type { Io } from '../shell/io.ts';
 import { columns, type Pair, pairs, tableOf, withNotes } from '../shell/tables.ts';
+import { inline } from '../shell/terminal.ts';
 import { counted, timeText } from '../shell/texts.ts';
 import { snapshotNames } from '../snapshots/snapshot-text.ts';
 import { phaseText } from './migration.ts';
 import { replicas } from './object.ts';
 import { failures } from './policy.ts';
 import { passedLines } from './pools.ts';
-import { backupCell, backupRows } from './vm-backups.ts';
+import { backupCell, backupRows, liveRestoreText } from './vm-backups.ts';
 import { deviceRows, pendingLines } from './vm-devices.ts';
 import { serviceCell, serviceRows } from './vm-service.ts';
 import { wordText } from './vm-word.ts';
@@ -119,6 +120,7 @@ export function vmText(io: Io, vm: VmDetailReply, { memoryUse, details }: VmText
     ['QEMU', vm.qemuVersion],
     ...deviceRows(vm),
     ['Passed devices', passedLines(io, vm)],
+    ['Live restore', vm.liveRestore && inline(liveRestoreText(vm.liveRestore))],
     ['Snapshots', snapshotNames(spec)],
     ['Pending', pendingLines(vm).map((line) => io.style('yellow', line))],
     ['Priority', spec.priority],

@@ -44,6 +44,26 @@ export async function resultOrCancel<Result>(
   return resultOf(session, begun).finally(stop.release);
 }
 
+/** One line on standard error, which is redrawn at a terminal. With JSON output there is none. */
+export function progressLine({ io, json }: Session): { show(text: string): void; end(): void } {
+  let shown = { line: '', atMs: Number.NEGATIVE_INFINITY };
+  return {
+    show(text) {
+      if (json) return;
+      const line = inline(text).trimEnd();
+      // A line that wraps cannot be redrawn.
+      const width = (process.stderr.columns || 80) - 1;
+      if (io.errIsTerminal) return io.err(`${lineStart}${line.slice(0, width)}${eraseToEnd}`);
+      if (line === shown.line || performance.now() - shown.atMs < linePauseMs) return;
+      shown = { line, atMs: performance.now() };
+      io.err(`${line}\n`);
+    },
+    end() {
+      if (!json && io.errIsTerminal) io.err(lineStart + eraseToEnd);
+    },
+  };
+}
+
 interface Following {
   /** How long the task's host may be unreachable. */
   readonly outageMs?: number | undefined;
@@ -59,19 +79,9 @@ export async function waitForTask<Result>(
   timeoutMs = Number.POSITIVE_INFINITY,
   { outageMs, onPoll, quietAfter }: Following = {},
 ): Promise<TaskReply<Result>> {
-  const { io, json } = session;
+  const line = progressLine(session);
   const deadlineMs = performance.now() + timeoutMs;
   let task = first;
-  let shown = { line: '', atMs: Number.NEGATIVE_INFINITY };
-  function show(): void {
-    const line = inline(`${task.title} ... ${progressText(task)}`).trimEnd();
-    // A line that wraps cannot be redrawn.
-    const width = (process.stderr.columns || 80) - 1;
-    if (io.errIsTerminal) return io.err(`${lineStart}${line.slice(0, width)}${eraseToEnd}`);
-    if (line === shown.line || performance.now() - shown.atMs < linePauseMs) return;
-    shown = { line, atMs: performance.now() };
-    io.err(`${line}\n`);
-  }
   try {
     for await (task of statesOf(await session.client(), first, outageMs)) {
       if (hasTaskEnded(task)) break;
@@ -79,11 +89,11 @@ export async function waitForTask<Result>(
         throw new HoldfastError('timeout', `Task ${task.id} is still ${task.state}`, { hint: '' });
       }
       await onPoll?.(task);
-      if (!json && !quietAfter?.aborted) show();
+      if (!quietAfter?.aborted) line.show(`${task.title} ... ${progressText(task)}`);
     }
     return task;
   } finally {
-    if (!json && io.errIsTerminal) io.err(lineStart + eraseToEnd);
-    if (!json && task.warning !== undefined) warnOnce(session, task.warning);
+    line.end();
+    if (!session.json && task.warning !== undefined) warnOnce(session, task.warning);
   }
 }

@@ -2,7 +2,7 @@
 // would, and nothing is taken over that a request cannot say, such as snapshots and schedules.
 
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
-import type { VmId } from '../../model/ids.ts';
+import type { Epoch, VmId } from '../../model/ids.ts';
 import { Control } from '../../model/operations/control.ts';
 import { builtInStorage } from '../../model/storage/storage.ts';
 import { isBridged } from '../../model/vm/nic.ts';
@@ -30,6 +30,8 @@ export interface VmCopy extends Draft {
   readonly layout: DeviceLayout;
   /** What the copy has not got, as sentences without a full stop. */
   readonly notes: readonly string[];
+  /** The last step under the lock of its creation, when its disks are filled and closed. */
+  readonly beforeReady?: (epoch: Epoch) => Promise<void>;
 }
 
 /** A copy can be made with a host down, and needs only the space of its data. */
@@ -64,8 +66,17 @@ export async function createCopy(
   fill: Fill,
 ): Promise<VmId> {
   const request = { ...copy.request, ...copyPlacement, offersDegraded: false };
+  const { beforeReady } = copy;
   const work = await context.imports.begin((filled) =>
-    createVm(context, { ...copy, request }, { fill: filled }),
+    createVm(
+      context,
+      { ...copy, request },
+      {
+        fill: beforeReady
+          ? (vm, epoch) => filled(vm, epoch).then(() => beforeReady(epoch))
+          : filled,
+      },
+    ),
   );
   async function filling(): Promise<void> {
     control.onCancel(({ code, message }) => {

@@ -1,6 +1,7 @@
 // Exports a disk of a powered-off VM together with its layers. The disk's own object has only the content of the oldest
 // snapshot, and a write to it would change all snapshots.
 
+import { assertRestored } from '../../model/backup/live-restore.ts';
 import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import { assertNotReverting, chainOf } from '../../model/snapshots/chain.ts';
 import type { ChainExport, LayerFormat } from '../../ports/hypervisor/disk-layers.ts';
@@ -23,6 +24,7 @@ export function withChains(flat: ExportDisks, context: Context): ExportDisks {
     const spec = storage.vm(vm)?.spec;
     if (only === undefined || spec === undefined) return flat(vm, options);
     assertNotReverting(spec);
+    assertRestored(spec);
     const names = chainOf(spec, only.disk);
     if (names.length === 1) return flat(vm, options);
     const format = layerFormat();

@@ -31,6 +31,8 @@ const criticalCodes: readonly WarningCode[] = [
   'no-master',
   'network-down',
   'disk-unreadable',
+  'restore-stalled',
+  'restore-damaged',
   'vm-inaccessible',
   'vm-error',
   'vm-waiting',

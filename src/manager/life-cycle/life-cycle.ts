@@ -7,6 +7,7 @@ import type { VmId } from '../../model/ids.ts';
 import { hostSourcesOf } from '../../model/images/image.ts';
 import { isDisarmed } from '../../model/settings/settings.ts';
 import { assertRemovable } from '../../model/vm/settings/removal-lock.ts';
+import { liveRestoreOf } from '../../model/vm/snapshot.ts';
 import { type Boot, runnerService, type VmSpec } from '../../model/vm/vm.ts';
 import { collect, inSlices } from '../../ports/slices.ts';
 import type { VmView } from '../../storage/api/storage.ts';
@@ -179,6 +180,8 @@ export async function removeVm(
     assertUnlocked(spec, isLost);
     specCheck(view.vm, condition)(spec);
   });
+  const restore = liveRestoreOf(view.spec);
+  if (restore !== null) void runner.liveRestores.unpin(view.vm, restore);
   emit('vm.removed', `VM ${view.name} was removed`, {
     vm: view.vm,
     name: view.name,

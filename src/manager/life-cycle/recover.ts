@@ -4,6 +4,7 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import { Control } from '../../model/operations/control.ts';
+import { roundSize } from '../../model/quantities.ts';
 import { isFirmwareState } from '../../model/vm/firmware.ts';
 import { objectDisks, pathDisks, rbdDisks } from '../../model/vm/vm.ts';
 import type { ServedDisk } from '../../ports/guests.ts';
@@ -72,6 +73,7 @@ export function createVmRecoverer(context: ManagerContext) {
       throw new HoldfastError('bad-request', text);
     }
     const source = { vm, spec: views.find(vm).spec, disks: survey.disks };
+    const { liveRestore } = views.again(vm);
     const copy = planCopy(context, 'recovery', source, wanted);
     const request = { ...copy.request, allowDegraded: true };
     let isOver = false;
@@ -87,6 +89,10 @@ export function createVmRecoverer(context: ManagerContext) {
       isOver = true;
     });
     const notes = [...copy.notes, ...deviceNotes(request, context.settings)];
+    if (liveRestore !== undefined)
+      notes.push(
+        `Up to ${roundSize(liveRestore.missingBytes)} read as zeros, because they had not been restored from backup ${liveRestore.backup} yet`,
+      );
     return { vm: views.again(made), disks, ...(notes.length > 0 && { notes }) };
   }
 

@@ -27,6 +27,7 @@ import { backupAges } from '../records/backup-status.ts';
 import { withGroupNames } from './group-names.ts';
 import { guestFaults } from './guest-faults.ts';
 import type { VmInfo } from './info.ts';
+import { liveRestoreInfo } from './live-restore.ts';
 
 /** Where a VM runs. */
 export interface Place {
@@ -128,6 +129,7 @@ export function createVmViews(context: HostContext, diskServices: DiskServices):
       ...(at?.guest.qemuVersion && { qemuVersion: at.guest.qemuVersion }),
       pending: at === null && suspended === null ? [] : pendingOf(view),
       backups: agesOf(view.vm),
+      ...liveRestoreInfo(context, view, at?.host ?? null),
       ...(suspended === null ? {} : { suspended }),
       ...(migration === undefined ? {} : { migration }),
     };

@@ -30,6 +30,7 @@ import { encryptionWarnings } from './encryption.ts';
 import { firewallWarnings } from './firewall.ts';
 import { hostFaultWarnings } from './host-faults.ts';
 import { hostWarnings } from './hosts.ts';
+import { liveRestoreWarnings } from './live-restores.ts';
 import { lostWriteWarnings } from './lost-writes.ts';
 import { downtimeWarnings } from './maintenance.ts';
 import { networkWarnings, staysOf } from './networks.ts';
@@ -71,6 +72,7 @@ export function* clusterWarnings(
     ...networkWarnings(hosts, vms, ha.migrations),
     ...clockWarnings(hosts),
     ...unreadableWarnings(damaged.map((one) => ({ ...one, mayAccept: mayAccept(context, one) }))),
+    ...liveRestoreWarnings(vms),
     ...repairWarnings(status.repair),
     ...(yield* step(() => conversionWarnings(context))),
     ...(yield* step(() => processorWarnings(hosts, vms))),

@@ -40,6 +40,7 @@ const commands = {
   'POST /v1/images': ['image add', 'image add :from'],
   'DELETE /v1/images/:image': ['image remove :image'],
   'GET /v1/backups': ['backup list'],
+  'POST /v1/vms/:vm/live-restore/accept': ['backup live accept :vm'],
   'GET /v1/backup-schedules': ['backup schedule list', 'backup schedule list :vm'],
   'POST /v1/vms/:vm/backup-schedules/:schedule/run': ['backup schedule run :vm :schedule'],
   'POST /v1/vms/:vm/backup-schedules/:schedule/resume': ['backup schedule resume :vm :schedule'],

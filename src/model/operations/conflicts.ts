@@ -26,6 +26,8 @@ export interface OperationRule {
   readonly yields?: true;
   /** Although it yields, it takes turns with the repair of a stopped VM. */
   readonly pausesRepair?: boolean;
+  /** It may run while the VM is being restored live. All others are refused until that has ended. */
+  readonly toleratesGaps?: true;
   /** It has no task in which it could wait. */
   readonly neverWaits?: true;
   /** A second one would have nothing left to do. */
@@ -44,6 +46,7 @@ const rules = {
     copiesVm: true,
     copiesMemory: true,
     isSingle: true,
+    toleratesGaps: true,
     finalStep: 'the lock has been offered to the target',
   },
   backup: {
@@ -219,6 +222,16 @@ const rules = {
     isSingle: true,
     finalStep: 'the VM is switching to the converted disks',
   },
+  liveRestore: {
+    title: 'copy of a live restore',
+    busy: 'its disks are being filled from a backup',
+    power: 'any',
+    duration: 'long',
+    content: 'keeps',
+    yields: true,
+    pausesRepair: true,
+    toleratesGaps: true,
+  },
   standbyUpdate: {
     title: 'update of a standby VM',
     busy: 'a backup is being applied to it',
@@ -240,6 +253,7 @@ const rules = {
   recovery: {
     title: 'clean-up after a failure',
     busy: 'an interrupted operation is being cleaned up',
+    toleratesGaps: true,
     power: 'any',
     duration: 'short',
     content: 'keeps',

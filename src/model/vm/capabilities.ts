@@ -59,6 +59,8 @@ export type Requirements = Partial<GuestCpu> & {
   readonly needs?: readonly string[];
   /** Its RBD images, all of which the host must be able to use. */
   readonly images?: ImagesByStorage;
+  /** The backup repository of its live restore. */
+  readonly repository?: string;
 };
 
 /** What a host announces to the others. */
@@ -67,7 +69,16 @@ export type Offer = HostCapabilities & {
   readonly features: readonly string[];
   /** What its probes of the storages have found. Absent: there are none. */
   readonly storages?: StorageStates;
+  /** Why it cannot read these repositories of live restores. */
+  readonly unreachableRepositories?: Readonly<Record<string, string>>;
 };
+
+export function repositoryProblem(
+  unreachable: Offer['unreachableRepositories'],
+  repository: string | undefined,
+): string | null {
+  return Object.entries(unreachable ?? {}).find(([name]) => name === repository)?.[1] ?? null;
+}
 
 /** The protection states of older releases have no `networks`, and do not say which VLANs a VM uses. */
 export function requiredNetworks(requires: Requirements | undefined): readonly GuestNetwork[] {
@@ -106,6 +117,8 @@ export function unmetRequirement(
   for (const [bridge, mtu] of Object.entries(requires.bridgeMtus ?? {})) {
     if (mtu > (offer?.bridgeMtus?.[bridge] ?? 1500)) return `MTU of ${mtu} on bridge ${bridge}`;
   }
+  if (requires.repository && repositoryProblem(offer?.unreachableRepositories, requires.repository))
+    return `access to the backup repository ${requires.repository}`;
   const found = imageProblem(requires.images, offer?.storages);
   return found === null
     ? null

@@ -41,6 +41,25 @@ export interface Snapshot<Settings> {
   readonly stopped?: string;
   /** The backup whose content it has, if it was taken of a standby VM. */
   readonly recovery?: RecoveryPoint;
+  /** Its content is still being copied from this backup. From feature level 5 on. */
+  readonly restore?: RestoreSource;
+}
+
+/** See src/model/backup/live-restore.ts. */
+export interface RestoreSource {
+  /** The repository, by path or name. */
+  readonly at: { readonly path: string; readonly keyFile?: string };
+  readonly backup: string;
+  /** The sizes of the hard disks and ISO images that are filled from it. */
+  readonly disks: Readonly<Record<string, number>>;
+  /** A user has given up this much of them. */
+  readonly acceptedBytes?: number;
+}
+
+export function liveRestoreOf(
+  spec: { readonly snapshots?: readonly Snapshot<unknown>[] } | undefined,
+): RestoreSource | null {
+  return spec?.snapshots?.[0]?.restore ?? null;
 }
 
 /** The hard disks that a revert to the snapshot removes. */

@@ -30,7 +30,7 @@ import {
   type StoredSettings,
   startKeys,
 } from './settings/values.ts';
-import type { Snapshot, SnapshotMedia, SnapshotPart } from './snapshot.ts';
+import { liveRestoreOf, type Snapshot, type SnapshotMedia, type SnapshotPart } from './snapshot.ts';
 import type { StandbyMark } from './standby-mark.ts';
 
 /** `disk`: the firmware boots from the first disk. Anything else is the name of a boot image that the hosts'
@@ -248,7 +248,9 @@ export function requirementsOf(
     hardware,
     disks = [],
     ...settings
-  }: Pick<VmSpec, 'nics' | 'hardware'> & FirmwareSettings & Partial<Pick<VmSpec, 'disks'>>,
+  }: Pick<VmSpec, 'nics' | 'hardware'> &
+    FirmwareSettings &
+    Partial<Pick<VmSpec, 'disks' | 'snapshots'>>,
   needs: readonly string[] = [],
 ): Requirements | undefined {
   const bridged = nics.filter(isBridged);
@@ -260,6 +262,7 @@ export function requirementsOf(
     .sort(([, a], [, b]) => a - b);
   const images = imagesOf(disks);
   const firmware = uefiBuildOf({ ...settings, disks });
+  const repository = liveRestoreOf(settings)?.at.path;
   const requires: Requirements = {
     ...(firmware === undefined ? {} : { firmware }),
     ...(settings.tpm === true ? { tpm: true } : {}),
@@ -272,6 +275,7 @@ export function requirementsOf(
       : { machineType: hardware.machineType, ...guestCpuOf(hardware) }),
     ...(needs.length === 0 ? {} : { needs }),
     ...(images === undefined ? {} : { images }),
+    ...(repository === undefined ? {} : { repository }),
   };
   return Object.keys(requires).length === 0 ? undefined : requires;
 }

@@ -14,6 +14,7 @@ import {
   requestOutcome,
 } from '../../model/operations/conflicts.ts';
 import { Control, VmMoved } from '../../model/operations/control.ts';
+import type { Offer } from '../../model/vm/capabilities.ts';
 import { shutdownGraceOf } from '../../model/vm/shutdown-grace.ts';
 import { pause, settlesWithin } from '../../ports/clock.ts';
 import type { LockStatus } from '../../storage/api/storage.ts';
@@ -21,7 +22,7 @@ import type { VmOperations } from '../api.ts';
 import type { RunnerContext } from '../context.ts';
 import type { LocalVm, LocalVms } from '../local-vms.ts';
 import { holdOfGuest, type Operation, whileLocked } from './held.ts';
-import { blockerOf, unfinishedResize } from './readiness.ts';
+import { assertNoGaps, blockerOf, repositoryOutage, unfinishedResize } from './readiness.ts';
 import { Turn } from './turn.ts';
 
 const pollMs = 100;
@@ -49,6 +50,7 @@ const byRank = (a: Waiter, b: Waiter): number => b.rank - a.rank;
 export class Operations implements VmOperations {
   readonly #context: RunnerContext;
   readonly #vms: LocalVms;
+  readonly #offer: () => Offer | undefined;
   readonly #active = new Map<VmId, Turn>();
   /** The VMs that are kept free for a request, until their lock has a later epoch. */
   readonly #reservations = new Set<{ readonly vm: VmId; readonly why: string; epoch: number }>();
@@ -57,7 +59,8 @@ export class Operations implements VmOperations {
   /** By rank, then by arrival. */
   #waiters: Waiter[] = [];
 
-  constructor(context: RunnerContext, vms: LocalVms) {
+  constructor(context: RunnerContext, vms: LocalVms, offer: () => Offer | undefined) {
+    this.#offer = offer;
     this.#context = context;
     this.#vms = vms;
     context.storage.onYield(async (vm) => {
@@ -235,6 +238,7 @@ export class Operations implements VmOperations {
     const { vm, turn } = waiter;
     turn.assertWanted();
     if (this.#vms.isClosed) throw new HoldfastError('stopped', 'the daemon is stopping');
+    assertNoGaps(this.#context, vm, turn.rule);
     waiter.wasHere ||= this.#vms.has(vm) || this.#vms.isIncoming(vm);
     const active = this.#active.get(vm);
     if (active !== undefined) {
@@ -276,7 +280,9 @@ export class Operations implements VmOperations {
     if (entry !== undefined && turn.rule.power === 'off' && !entry.life.is('stopping')) {
       throw new HoldfastError('lock-held', `it is running on ${self}`);
     }
-    const blocker = blockerOf(this.#context, vm, entry, turn.kind);
+    const blocker =
+      blockerOf(this.#context, vm, entry, turn.kind) ??
+      repositoryOutage(this.#context, vm, turn.rule, this.#offer);
     waiter.hinderedSinceMs = blocker && (waiter.hinderedSinceMs ?? clock.now());
     if (blocker === null) return null;
     // A user who has just asked is told of a fault at once.
@@ -302,6 +308,7 @@ export class Operations implements VmOperations {
       }
       return whileLocked(this.#context, this.#vms, vm, turn.rule, async (hold) => {
         // Only under the lock is the record known to be current.
+        assertNoGaps(this.#context, vm, turn.rule);
         const resize = unfinishedResize(this.#context, vm, turn.kind);
         if (resize !== null) throw new HoldfastError('conflict', resize, { hint: tryAgain });
         turn.assertWanted();

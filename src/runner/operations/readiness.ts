@@ -1,13 +1,20 @@
 // Whether a VM that no operation is working on is in a state to begin one.
 
+import { assertRestored } from '../../model/backup/live-restore.ts';
 import type { VmId } from '../../model/ids.ts';
-import { type OperationKind, operationRules } from '../../model/operations/conflicts.ts';
+import {
+  type OperationKind,
+  type OperationRule,
+  operationRules,
+} from '../../model/operations/conflicts.ts';
 import { chainOf } from '../../model/snapshots/chain.ts';
 import {
   diskResizeKey,
   type PendingResize,
   readPendingResize,
 } from '../../model/storage/disk-resize.ts';
+import { type Offer, repositoryProblem } from '../../model/vm/capabilities.ts';
+import { liveRestoreOf } from '../../model/vm/snapshot.ts';
 import { imagesOf, runnerService } from '../../model/vm/vm.ts';
 import { knownValue } from '../../storage/api/metadata.ts';
 import type { RunnerContext, RunnerStorage } from '../context.ts';
@@ -59,6 +66,23 @@ export function stallOf(
     .objects(vm)
     .find(({ name, accessible }) => !accessible.accessible && used.includes(name));
   return away === undefined ? null : `its ${away.name} is not accessible`;
+}
+
+export function assertNoGaps({ storage }: RunnerContext, vm: VmId, rule: OperationRule): void {
+  const spec = storage.vm(vm)?.spec;
+  if (spec !== undefined && !rule.toleratesGaps) assertRestored(spec, 'it');
+}
+
+/** At the end of a migration QEMU stops the guest until all its reads are answered. */
+export function repositoryOutage(
+  { storage }: RunnerContext,
+  vm: VmId,
+  { copiesMemory }: OperationRule,
+  offer: () => Offer | undefined,
+): Blocker | null {
+  const path = copiesMemory && liveRestoreOf(storage.vm(vm)?.spec)?.at.path;
+  if (!path || repositoryProblem(offer()?.unreachableRepositories, path) === null) return null;
+  return { reason: `it is waiting for the backup repository ${path}`, isPassing: false };
 }
 
 export function pendingResize(storage: RunnerStorage, vm: VmId): PendingResize | null {

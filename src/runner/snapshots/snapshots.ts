@@ -11,6 +11,7 @@ import {
   wasCancelled,
   wasUnsafe,
 } from '../../model/older-messages.ts';
+import type { OperationKind } from '../../model/operations/conflicts.ts';
 import { Control, hasVmMoved } from '../../model/operations/control.ts';
 import { Deferred } from '../../model/primitives/deferred.ts';
 import {
@@ -97,6 +98,16 @@ export class Snapshots implements Snapshotter {
 
   readonly hold: HoldVm = (vm, kind, control, work) =>
     this.#parts.operations.run(vm, kind, control, (it) => this.#withObjects(it, work));
+
+  /** See `Operations.runIfIdle`. */
+  holdIfIdle(
+    vm: VmId,
+    kind: OperationKind,
+    work: (held: SnapshotVm) => Promise<void>,
+    report?: Report,
+  ): Promise<boolean> {
+    return this.#parts.operations.runIfIdle(vm, kind, (it) => this.#withObjects(it, work), report);
+  }
 
   sweeps(): Sweepable[] {
     const { kind, guests } = this.#context;
@@ -341,6 +352,12 @@ export class Snapshots implements Snapshotter {
     return this.#withObjects(operation, (it) => this.#revertNow(it));
   }
 
+  /** For a VM that this host is creating, and which is removed if this fails. */
+  createFirst(held: HeldVm, snapshot: VmSnapshot): Promise<void> {
+    const operation = new Turn('snapshot', new Control()).on(withoutGuest(this.#context, held));
+    return this.#withObjects(operation, (it) => this.#steps.create(it, snapshot));
+  }
+
   async #withObjects<Result>(
     operation: Operation,
     work: (held: SnapshotVm) => Promise<Result>,
@@ -373,7 +390,7 @@ export class Snapshots implements Snapshotter {
       for (const one of this.#followers) if (one.vm === vm) one.report(...progress);
     };
     const ifIdle = (kind: 'recovery' | 'merge', work: (held: SnapshotVm) => Promise<void>) =>
-      this.#parts.operations.runIfIdle(vm, kind, (it) => this.#withObjects(it, work), report);
+      this.holdIfIdle(vm, kind, work, report);
     // Other operations wait for this step, so it must not give way to them as the merge does.
     if (entry !== undefined && this.#unsettled(vm, 'creating').length > 0) {
       await ifIdle('recovery', (held) => this.#steps.abandonCreations(held));

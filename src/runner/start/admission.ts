@@ -26,6 +26,7 @@ import { savedMemoryOf } from '../../model/snapshots/saved-memory.ts';
 import { problemText } from '../../model/storage-problem.ts';
 import { type Offer, unmetRequirement } from '../../model/vm/capabilities.ts';
 import { unusableText } from '../../model/vm/path-disk.ts';
+import { liveRestoreOf, type RestoreSource } from '../../model/vm/snapshot.ts';
 import { imagesOf, pathDisks, requirementsOf, type VmSpec } from '../../model/vm/vm.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { StartCheck } from '../api.ts';
@@ -35,6 +36,7 @@ import { isSuperseded, type LocalVm, type LocalVms } from '../local-vms.ts';
 interface Parts {
   readonly vms: LocalVms;
   readonly offer: () => Offer | undefined;
+  readonly repositoryProbes: { known(source: RestoreSource): Promise<void> };
   /** Whether this host was removed from the cluster. */
   readonly hasLeft: () => boolean;
 }
@@ -97,6 +99,8 @@ export class Admission {
     const { self, guests } = this.#context;
     const images = imagesOf(spec.disks);
     if (this.#context.cephPools.problemOf(images) !== null) await this.assertCephPools(name, spec);
+    const restore = liveRestoreOf(spec);
+    if (restore !== null) await this.#parts.repositoryProbes.known(restore);
     const unmet = unmetRequirement(requirementsOf(spec, needs), this.#parts.offer());
     if (unmet !== null) {
       throw new HoldfastError('path-unusable', aboutVm(name, `${self} has no ${unmet}`));

@@ -207,6 +207,11 @@ export const RestoreRequestSchema = closed({
   addresses: CopyAddresses,
   allowDegraded: optional(Flag, 'Create the VM even if too few hosts are up.', '`false`'),
   salvage: optional(Flag, 'Write zeros for what is damaged, instead of failing.', '`false`'),
+  live: optional(
+    Flag,
+    'Start the VM at once, and fill its disks meanwhile. The task ends with the start, and `liveRestore` of the VM shows the rest.',
+    '`false`',
+  ),
 });
 
 export type BackupReply = Infer<typeof BackupSchema>;

@@ -17,7 +17,8 @@ import {
 } from '../common.ts';
 import { BackupParamsSchema, RestoreRequestSchema, repositoryKeys } from './backups.ts';
 
-const { storage, policy, bridge, pools, allowDegraded, salvage } = RestoreRequestSchema.properties;
+const { storage, policy, bridge, pools, allowDegraded, salvage, live } =
+  RestoreRequestSchema.properties;
 
 export const ReplaceRequestSchema = closed({
   ...repositoryKeys,
@@ -51,6 +52,7 @@ export const RestoreAllRequestSchema = closed({
   pools,
   allowDegraded,
   salvage,
+  live,
   identity: optional(
     Type.Enum(['keep', 'new'], { description: 'keep or new' }),
     'Whether the VMs keep their MAC addresses and UUIDs, and so take the place of their originals.',

@@ -55,6 +55,11 @@ export const RestoreResultSchema = closed({
   ...vmIdAndName,
   backup: text('Id of the backup.'),
   notes: texts('How it differs from the VM that was backed up, as sentences without a full stop.'),
+  host: optional(Type.String(), 'Where a live restore has started the VM.'),
+  startError: optional(
+    Type.String(),
+    'Why a live restore could not start the VM. Its disks are filled all the same.',
+  ),
   lost: optional(
     closed({
       bytes: integer('How much in all.'),

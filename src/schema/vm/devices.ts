@@ -245,6 +245,10 @@ export const CapabilitiesReply = closed({
     Type.Record(Type.String(), Type.Integer()),
     'MTU by bridge; 1500 if not listed.',
   ),
+  unreachableRepositories: optional(
+    Type.Record(Type.String(), Type.String()),
+    'Why it cannot read these repositories of live restores.',
+  ),
   networkFaults: optional(
     Type.Array(
       closed({

@@ -29,6 +29,15 @@ export const SnapshotSchema = closed({
     closed(recoveryPoint),
     'The backup that it equals, if it was taken of a standby VM.',
   ),
+  restore: optional(
+    closed({
+      at: field(Type.Unknown(), 'The repository.'),
+      backup: text('Id of the backup.'),
+      disks: field(Type.Record(Type.String(), Type.Integer()), 'The sizes of the disks.'),
+      acceptedBytes: optional(Type.Integer(), 'How much a user has given up.'),
+    }),
+    'The backup from which a live restore is filling it.',
+  ),
   hasMemory: optional(Type.Literal(true), "It has the guest's memory."),
 });
 

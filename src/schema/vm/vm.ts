@@ -24,6 +24,7 @@ import { StoragePolicySchema } from '../storage/policy.ts';
 import { BackupAgesSchema } from './backup-ages.ts';
 import { CloudInit, HardwareReply, NicReply } from './devices.ts';
 import { firmwareReply } from './firmware.ts';
+import { LiveRestoreSchema } from './live-restore.ts';
 import { diskSettings } from './machine.ts';
 import { MigrationSchema } from './migration.ts';
 import { PassedDeviceSchema } from './passed-device.ts';
@@ -253,6 +254,10 @@ export const VmInfoSchema = closed({
     'Present if its next start continues from saved memory. `power` is `off` meanwhile.',
   ),
   backups: optional(BackupAgesSchema, 'Its last good and last tested backup.'),
+  liveRestore: optional(
+    LiveRestoreSchema,
+    'Present while its disks are being filled from a backup.',
+  ),
   migration: optional(MigrationSchema, 'Its queued or running migration.'),
 });
 

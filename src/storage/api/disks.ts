@@ -27,7 +27,7 @@ export interface OpenDisks {
    * the daemon gets them as soon as they can be opened; a newly started guest does without them. */
   readonly missing: readonly { readonly name: string; readonly reason: string }[];
   /** Opens one more of the VM's disks that its guest has not had so far, if that is possible now. Returns the socket of
-   * a disk that is already open. */
+   * a disk that is already open. Either way the export then has the gaps of a live restore as the record has them. */
   openLate(name: string): Promise<{ readonly socket: string } | { readonly reason: string }>;
   /** Opens the target of a move, whose disk is not in the store. `onWritesLost` replaces that of the other disks. */
   openSpare(target: SpareDisk, onWritesLost: () => void): Promise<OpenDisks['disks'][number]>;

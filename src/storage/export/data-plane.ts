@@ -10,6 +10,7 @@ import { openDisk } from '../disk/disk.ts';
 import type { DiskRequest, OpenDisk } from '../disk/open-disk.ts';
 import type { LeaseHolder } from '../lock/holder.ts';
 import { RepairBudget } from '../mirror/copy/repair-budget.ts';
+import { DiskGaps, type GapSource } from './disk-gaps.ts';
 import { createLeaseGates } from './lease-gates.ts';
 import {
   type DetachedClients,
@@ -33,7 +34,7 @@ export interface ExportOptions {
 export interface ParkedExport<Server = NbdServer> {
   readonly server: Server;
   /** Passes the requests that have waited, and all later ones, to the disk. */
-  attach(disk: OpenDisk): void;
+  attach(disk: OpenDisk, source?: GapSource): void;
   /** For a layer, which reads as an empty one until then. */
   holdReads(): Promise<void>;
 }
@@ -50,7 +51,7 @@ export interface DataPlane<Server = NbdServer> {
   /** Opens a disk behind the gate of this VM's lease. Rejects as `openDisk` does. */
   open(vm: VmId, options: DiskRequest): Promise<OpenDisk>;
   /** Exports a disk that `open` has returned. */
-  serve(disk: OpenDisk, options: ExportOptions): Promise<Server>;
+  serve(disk: OpenDisk, options: ExportOptions, source?: GapSource): Promise<Server>;
   /** Exports a disk that is not open yet; see `ParkedDevice`. */
   park(shape: ParkedShape, options: ExportOptions): Promise<ParkedExport<Server>>;
 }
@@ -71,15 +72,20 @@ export function exportsHere({
   const deviceOf = (disk: OpenDisk, { isFlash }: ExportOptions) =>
     isFlash ? new SelfFlushingDevice(disk, clock) : disk;
   return {
-    serve: (disk, options) => serveNbd({ ...options, ...common, device: deviceOf(disk, options) }),
+    serve(disk, options, source) {
+      const gaps = new DiskGaps(clock, streams);
+      const device = gaps.over(deviceOf(disk, options), source);
+      return serveNbd({ ...options, ...common, device, gaps });
+    },
     async park({ sizeBytes, canUnmap, layerOfBytes }, options) {
       const blank = options.isFlash ? new Uint8Array(0) : null;
       const preview = layerOfBytes === undefined ? blank : emptyLayerImage(layerOfBytes);
       const device = new ParkedDevice(sizeBytes, canUnmap, preview);
-      const server = await serveNbd({ ...options, ...common, device });
+      const gaps = new DiskGaps(clock, streams);
+      const server = await serveNbd({ ...options, ...common, device, gaps });
       return {
         server,
-        attach: (disk) => device.attach(deviceOf(disk, options)),
+        attach: (disk, source) => device.attach(gaps.over(deviceOf(disk, options), source)),
         holdReads: async () => device.endPreview(),
       };
     },

@@ -1,6 +1,7 @@
 // Opens one disk of a VM under the VM's lock and exports it over NBD. Also decides whether the VM can run without a
 // disk that fails to open.
 
+import { gapsInRecord, sourceSocketName } from '../../model/backup/live-restore.ts';
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import type { EventType } from '../../model/events.ts';
 import type { ObjectId, VmId } from '../../model/ids.ts';
@@ -24,6 +25,7 @@ import type { Heartbeats } from '../lock/heartbeat.ts';
 import type { LeaseHolder } from '../lock/holder.ts';
 import type { DeviceBackoff } from '../placement/device-backoff.ts';
 import type { DataPlane, ExportOptions, ParkedExport } from './data-plane.ts';
+import type { GapSource } from './disk-gaps.ts';
 import { DormantDisks } from './dormant-disks.ts';
 import type { HostPresence } from './host-presence.ts';
 import type { NbdServer } from './nbd/server.ts';
@@ -64,6 +66,8 @@ export interface DiskExport {
   readonly name: string;
   readonly disk: OpenDisk;
   readonly server: NbdServer;
+  /** It was opened during a live restore. */
+  readonly hadGaps: boolean;
 }
 
 export class DiskOpener {
@@ -169,6 +173,13 @@ export class DiskOpener {
     return this.options.directory.namespace(record.vm) ?? record;
   }
 
+  /** Undefined if the disk has no gaps. Only the holder of the VM's lock may rely on it. */
+  gapsOf(record: NamespaceRecord, name: string): GapSource | undefined {
+    const gaps = gapsInRecord(this.current(record), name);
+    if (gaps.length === 0) return undefined;
+    return { gaps, socket: this.options.socketPath(record.vm, sourceSocketName(name)) };
+  }
+
   /** Reads the current record, because the user may have made the disk optional since it was opened. */
   isOptional(record: NamespaceRecord, object: ObjectId): boolean {
     const { optional } = this.current(record);
@@ -183,18 +194,21 @@ export class DiskOpener {
     const { dataPlane, socketPath } = this.options;
     const name = diskName(record, object);
     const disk = await this.open(record, object, request);
+    const gaps = this.gapsOf(record, name);
+    const hadGaps = gaps !== undefined;
     const parked = request.parked?.get(name);
     if (parked !== undefined) {
-      if (request.isCancelled?.() !== true) parked.attach(disk);
-      return { name, disk, server: parked.server };
+      if (request.isCancelled?.() !== true) parked.attach(disk, gaps);
+      return { name, disk, server: parked.server, hadGaps };
     }
     try {
       const path = request.only?.socket ?? socketPath(record.vm, name);
       const server = await dataPlane.serve(
         disk,
         exportOf(name, path, request.only?.readOnly ?? false),
+        gaps,
       );
-      return { name, disk, server };
+      return { name, disk, server, hadGaps };
     } catch (error) {
       await disk.close();
       throw error;

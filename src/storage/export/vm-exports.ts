@@ -103,6 +103,7 @@ export class VmExports {
     const { opening } = this;
     const record = this.opener.current(this.record);
     const existing = this.exports.find((one) => one.name === name);
+    if (existing?.hadGaps) await this.updateGaps(existing);
     if (existing !== undefined) return { socket: existing.server.path };
     const object = record.disks.find((one) => diskName(record, one) === name);
     if (object === undefined) return { reason: 'the VM has no such disk' };
@@ -214,8 +215,15 @@ export class VmExports {
     if (isCancelled) {
       await one.server.close();
       await one.disk.close();
-    } else this.exports.push(one);
+    } else {
+      this.exports.push(one);
+      if (one.hadGaps) await this.updateGaps(one);
+    }
     return !isCancelled;
+  }
+
+  private updateGaps({ name, server }: DiskExport): Promise<void> {
+    return server.setGaps(this.opener.gapsOf(this.record, name));
   }
 
   /** Keeps trying to open a disk that the guest waits for, until it is open or the guest has exited. */

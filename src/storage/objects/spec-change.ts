@@ -2,6 +2,7 @@
 // them disagree: the new specification, the protection state that HA restarts the VM by, and a note of what the running
 // guest was started with.
 
+import { restoreProgressKey } from '../../model/backup/live-restore.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import { haService, protectionKey, protectionOf, restartFacts } from '../../model/ha/protection.ts';
 import type { Epoch } from '../../model/ids.ts';
@@ -17,7 +18,7 @@ import {
 import { standbyKey, standbyService } from '../../model/standby/standby.ts';
 import { withPresentSecurity } from '../../model/vm/card-state.ts';
 import { attachmentOf, type DiskAttachment, withAttachment } from '../../model/vm/disk-settings.ts';
-import { hasWork, snapshotWorkKey } from '../../model/vm/snapshot.ts';
+import { hasWork, liveRestoreOf, snapshotWorkKey } from '../../model/vm/snapshot.ts';
 import { templateMustBeOff } from '../../model/vm/template.ts';
 import {
   runnerService,
@@ -75,13 +76,20 @@ export function changedSpec(
 
 /** Like `changedSpec`, for the holder of the VM's lock. That includes its creator, while it fills the disks. */
 export function changedByHolder(record: NamespaceRecord, edit: SpecEditor): NamespaceRecord {
-  if (record.lifecycle !== 'creating') return changedSpec(record, edit);
-  return { ...changedSpec({ ...record, lifecycle: 'ready' }, edit), lifecycle: 'creating' };
+  return evenIfCreating(record, (ready) => changedSpec(ready, edit));
 }
 
-/** Like `changedSpec`, for an edit of the disks. That takes effect at once, and so do the addresses that it assigns. */
+function evenIfCreating(
+  record: NamespaceRecord,
+  change: (record: NamespaceRecord) => NamespaceRecord,
+): NamespaceRecord {
+  if (record.lifecycle !== 'creating') return change(record);
+  return { ...change({ ...record, lifecycle: 'ready' }), lifecycle: 'creating' };
+}
+
+/** Like `changedByHolder`, for an edit of the disks. That takes effect at once, and so do the addresses that it assigns. */
 export function changedDisks(record: NamespaceRecord, edit: SpecEditor): NamespaceRecord {
-  const next = edited(record, edit);
+  const next = evenIfCreating(record, (ready) => edited(ready, edit));
   const noted = startedWith(next);
   const { hardware } = edit(activeSpec(record, specOf(record) as VmSpec));
   if (noted === null || hardware === undefined) return next;
@@ -101,7 +109,11 @@ function edited(record: NamespaceRecord, change: SpecEditor): NamespaceRecord {
   const spec: VmSpec = { ...withSavedSecurity(wanted), version: (before.version ?? 0) + 1 };
   const files = { ...record.files, 'vm.json': JSON.stringify(spec) };
   const noted = withNeeds(withAttachments(withStartedWith(record, before), before, spec), spec);
-  const next = withSnapshotWork({ ...noted, name: spec.name, files }, spec);
+  const isRestored = liveRestoreOf(before) !== null && liveRestoreOf(spec) === null;
+  const next = withSnapshotWork(
+    { ...(isRestored ? withoutRestoreProgress(noted) : noted), name: spec.name, files },
+    spec,
+  );
   return bootable(record, withProtection(withStandbyKey(next, spec), before, spec));
 }
 
@@ -127,6 +139,11 @@ function withSnapshotWork(record: NamespaceRecord, { snapshots = [] }: VmSpec): 
   const isPending = snapshots.some(hasWork);
   if (isPending === (record.metadata[runnerService]?.[snapshotWorkKey] === true)) return record;
   return withValue(record, runnerService, snapshotWorkKey, isPending);
+}
+
+function withoutRestoreProgress(record: NamespaceRecord): NamespaceRecord {
+  const { [restoreProgressKey]: _, ...entries } = record.metadata[runnerService] ?? {};
+  return { ...record, metadata: { ...record.metadata, [runnerService]: entries } };
 }
 
 function assertOff(record: NamespaceRecord, what?: string): void {

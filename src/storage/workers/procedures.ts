@@ -18,6 +18,7 @@ import type { DeviceFigures } from '../devices/measured-disk.ts';
 import type { FailureKind } from '../disk/failing-replicas.ts';
 import type { DiskEvent, DiskResync, FillProgress, OpenDisk } from '../disk/open-disk.ts';
 import type { ExportOptions, ParkedShape } from '../export/data-plane.ts';
+import type { GapSource } from '../export/disk-gaps.ts';
 import type { DetachedClients } from '../export/nbd/server.ts';
 import type { RepairDemand } from '../mirror/copy/repair-budget.ts';
 
@@ -200,12 +201,13 @@ export interface DiskProcedures {
   /** The lock is lost: blocked requests are dropped. */
   leaseLost(disk: Handle): void;
   forgetFailure(component: ComponentId): void;
-  serve(server: Handle, disk: Handle, options: ExportOptions): Promise<void>;
+  serve(server: Handle, disk: Handle, options: ExportOptions, gaps?: GapSource): Promise<void>;
   park(server: Handle, shape: ParkedShape, options: ExportOptions): Promise<void>;
   holdReads(server: Handle): Promise<void>;
-  attach(server: Handle, disk: Handle): void;
+  attach(server: Handle, disk: Handle, gaps?: GapSource): void;
   dropClients(server: Handle): void;
   setScanned(server: Handle, isScanned: boolean): void;
+  setGaps(server: Handle, gaps: GapSource | undefined): Promise<void>;
   closeExport(server: Handle): Promise<void>;
 }
 

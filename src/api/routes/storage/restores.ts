@@ -9,6 +9,11 @@ import {
   RestoreAllResultSchema,
 } from '../../../schema/backup/restore.ts';
 import { RestoreResultSchema } from '../../../schema/backup/results.ts';
+import {
+  AcceptLiveRestoreSchema,
+  CancelLiveRestoreSchema,
+} from '../../../schema/vm/live-restore.ts';
+import { VmInfoSchema } from '../../../schema/vm/vm.ts';
 import type { RouteTable } from '../route.ts';
 
 export const restoreRoutes = {
@@ -23,7 +28,7 @@ export const restoreRoutes = {
   'POST /v1/backups/:backup/restore': {
     role: 'admin',
     members: 'checked',
-    summary: 'Create a VM from a backup, powered off.',
+    summary: 'Create a VM from a backup, powered off unless the restore is live.',
     details:
       'The reply is the task that does it. Its result is `{vm, name, backup, notes}`; the notes say how the VM differs from the one that was backed up. After a salvage, `lost` has `{bytes, ranges}`. If it fails, there is no VM.',
     params: BackupParamsSchema,
@@ -40,6 +45,21 @@ export const restoreRoutes = {
     body: ReplaceRequestSchema,
     taskResult: RestoreResultSchema,
     auditAs: 'replace the disks of a VM from a backup',
+  },
+  'POST /v1/vms/:vm/live-restore/cancel': {
+    role: 'operator',
+    members: 'checked',
+    summary: 'Cancel the live restore of a VM, which stops and removes the VM.',
+    details: 'Without `discardWrites` it is refused, and the error says what would be lost.',
+    body: CancelLiveRestoreSchema,
+  },
+  'POST /v1/vms/:vm/live-restore/accept': {
+    role: 'operator',
+    members: 'checked',
+    summary: 'End the damaged or stalled live restore of a VM, with zeros for what is missing.',
+    details: 'The restore ends within seconds of the reply.',
+    body: AcceptLiveRestoreSchema,
+    reply: VmInfoSchema,
   },
   'POST /v1/backups/restore-all': {
     role: 'admin',

@@ -31,6 +31,10 @@ export function restoreHandlers(manager: Manager): Handlers<typeof restoreRoutes
       const wanted = { ...body, isByMember: scopes.has(request) };
       return manager.restores.inPlace(params.vm, wanted, vmRequestProblem, user);
     },
+    'POST /v1/vms/:vm/live-restore/cancel': ({ params, body }) =>
+      manager.restores.live.cancel(params.vm, body.discardWrites === true),
+    'POST /v1/vms/:vm/live-restore/accept': ({ params, body }) =>
+      manager.restores.live.accept(params.vm, body.lostBytes ?? 0),
     'POST /v1/backups/restore-all': ({ body, user }) => manager.restores.all(body, checks, user),
   };
 }

@@ -5,19 +5,13 @@ import { join } from 'node:path';
 import { HoldfastError } from '../../../model/errors.ts';
 import { efivarsName, tpmName } from '../../../model/vm/firmware.ts';
 import { cdromNames } from '../../../model/vm/vm.ts';
-import { createStreams } from '../../../platform/net/streams.ts';
-import type { Log } from '../../../ports/log.ts';
-import {
-  type NbdServer,
-  type NbdServerOptions,
-  serveNbd,
-} from '../../../storage/export/nbd/server.ts';
+import type { NbdServer } from '../../../storage/export/nbd/server.ts';
 import { DiskReader } from '../disk-reader.ts';
 import { Damage } from '../files.ts';
 import type { StoredBackup } from '../manifest.ts';
+import { serveReads } from '../read-export.ts';
 
 const otherMedia: readonly string[] = [efivarsName, tpmName, ...cdromNames];
-const log: Log = { debug() {}, info() {}, warn() {}, error() {}, child: () => log };
 
 export class Exports {
   readonly disks: string[] = [];
@@ -37,14 +31,10 @@ export class Exports {
 
   /** `folder` must be private: the sockets are open to all, because the jail's uid is not known yet. */
   async serve(backup: StoredBackup, folder: string): Promise<void> {
-    const streams = createStreams();
     for (const [index, { name }] of backup.manifest.disks.entries()) {
       if (otherMedia.includes(name)) continue;
       const path = join(folder, `${index}.sock`);
-      const device = this.#deviceOf(new DiskReader(backup, index));
-      this.#servers.push(
-        await serveNbd({ streams, path, exportName: name, device, readOnly: true, log }),
-      );
+      this.#servers.push(await this.#export(new DiskReader(backup, index), path, name));
       this.disks.push(name);
       await chmod(path, 0o666);
     }
@@ -72,26 +62,16 @@ export class Exports {
     await Promise.all(this.#servers.map((server) => server.close()));
   }
 
-  #deviceOf(reader: DiskReader): NbdServerOptions['device'] {
-    const refusal = new HoldfastError('disk-error', 'The backup refuses this request');
-    return {
-      sizeBytes: reader.sizeBytes,
-      canUnmap: false,
-      read: (offset, length, done) => {
-        const bytes = Buffer.alloc(length);
-        const answer = (error: Error | null): void => {
-          this.#hasAnswered = true;
-          this.#failure ??= error;
-          if (error !== null && !(error instanceof Damage)) this.#onOutage(error);
-          done(error && refusal, bytes);
-        };
-        reader.readInto(offset, bytes).then(() => answer(null), answer);
-      },
-      emptyBytes: (_offset, _length, done) => done(0),
-      write: (_offset, _bytes, _fua, done) => done(refusal),
-      zero: (_offset, _length, _options, done) => done(refusal),
-      settled: (then) => then(),
-      flush: (done) => done(null),
-    };
+  #export(reader: DiskReader, socketPath: string, exportName: string): Promise<NbdServer> {
+    const { sizeBytes } = reader;
+    return serveReads({ socketPath, exportName, sizeBytes }, (offset, bytes, done) => {
+      const answer = (error: Error | null): void => {
+        this.#hasAnswered = true;
+        this.#failure ??= error;
+        if (error !== null && !(error instanceof Damage)) this.#onOutage(error);
+        done(error === null);
+      };
+      reader.readInto(offset, bytes).then(() => answer(null), answer);
+    });
   }
 }

@@ -6,9 +6,9 @@ import type { LockedBackup, PruneResult } from '../../../model/backup/backup.ts'
 import { HoldfastError } from '../../../model/errors.ts';
 import type { Job } from '../job.ts';
 import {
-  abandonedAfterMs,
   backupName,
   forEachAtOnce,
+  lifetimeOf,
   type PacksOf,
   packName,
   type Store,
@@ -78,9 +78,11 @@ export class BucketPrune {
 
   async #dropAbandonedClaims(): Promise<void> {
     const files = await this.#objects('incoming/', backupName);
-    const limitMs = this.#bucket.client.nowMs() - abandonedAfterMs;
+    const nowMs = this.#bucket.client.nowMs();
     const alive = new Set(
-      files.filter(({ current }) => current && current.writtenAtMs > limitMs).map(ownerOf),
+      files
+        .filter(({ file, current }) => current && current.writtenAtMs > nowMs - lifetimeOf(file))
+        .map(ownerOf),
     );
     const abandoned = files.filter((file) => !alive.has(ownerOf(file)));
     await forEachAtOnce(abandoned, this.#job, (file) => removeIncoming(this.#bucket, file));

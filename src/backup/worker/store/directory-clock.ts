@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import { lstatSync, lutimesSync, unlinkSync } from 'node:fs';
 import { attempt, mark } from '../files.ts';
-import { abandonedAfterMs } from './store.ts';
+import { abandonedAfterMs, lifetimeOf } from './store.ts';
 
 const setTime = (path: string, atMs: number): void => lutimesSync(path, atMs / 1000, atMs / 1000);
 
@@ -32,7 +32,7 @@ export function touchFolder(folder: string): void {
   attempt(() => setTime(folder, nowMs));
 }
 
-/** Those of `names` in the folder that have shown no sign of life for an hour. */
+/** Those of `names` in the folder that have shown no sign of life for too long. */
 export function abandonedIn(folder: string, names: readonly string[]): string[] {
   const nowMs = names.length === 0 ? null : timeOfShare(folder);
   if (nowMs === null) return [];
@@ -40,9 +40,9 @@ export function abandonedIn(folder: string, names: readonly string[]): string[] 
     const path = `${folder}/${name}`;
     const atMs = lstatSync(path, { throwIfNoEntry: false })?.mtimeMs;
     // The share's clock may have jumped, and a writer of release 0.4.0 dates its folder by its host's.
-    if (atMs === undefined || Math.abs(Date.now() - atMs) < abandonedAfterMs) return false;
+    if (atMs === undefined || Math.abs(Date.now() - atMs) < lifetimeOf(name)) return false;
     // A date in the future tells no age, so the hour begins now.
     if (atMs - nowMs >= abandonedAfterMs) attempt(() => setTime(path, nowMs));
-    return nowMs - atMs >= abandonedAfterMs;
+    return nowMs - atMs >= lifetimeOf(name);
   });
 }

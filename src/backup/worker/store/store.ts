@@ -8,6 +8,7 @@ import {
 } from '../../../model/backup/backup.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import { mapInPool } from '../../../model/primitives/pool.ts';
+import { isOfPin } from '../../holding.ts';
 import type { Job } from '../job.ts';
 
 export const configFile = 'repository.json';
@@ -17,6 +18,11 @@ export const handoverName = /^[\w-]{1,64}\.[1-9]\d{0,8}$/;
 export const packName = /^[0-9a-f]{24}$/;
 /** Writers and readers show that they are alive much more often. A wrong guess only makes their work fail. */
 export const abandonedAfterMs = 3_600_000;
+const pinLifetimeMs = 30 * 24 * 3_600_000;
+
+/** For how long a file in `incoming/` counts as a sign of life. */
+export const lifetimeOf = (file: string): number =>
+  isOfPin(file) ? pinLifetimeMs : abandonedAfterMs;
 
 /** The packs that a backup lists; null if the list is damaged. */
 export type PacksOf = (id: string, directory?: 'removed') => Promise<string[] | null>;

@@ -2,6 +2,8 @@
 
 import { type Command, InvalidArgumentError, Option } from '@commander-js/extra-typings';
 import { ApiError } from '../../../api/client/client.ts';
+import { HoldfastError } from '../../../model/errors.ts';
+import { action, advise } from '../../../model/facts/action.ts';
 import { parsePools } from '../../../model/standby/mappings.ts';
 import { restorableText } from '../../../model/text/restore-words.ts';
 import type { ReplaceRequestBody, RestoreAllRequestBody } from '../../../schema/backup/restore.ts';
@@ -19,6 +21,7 @@ import { filterIpArgument } from '../../values/device-arguments.ts';
 import { poolOption } from '../../values/mapping-options.ts';
 import { backupId } from '../repository-commands.ts';
 import { repositoryCommand, repositoryKeys } from '../repository-options.ts';
+import { untilRestored } from './live-commands.ts';
 import { lossReport, outcomeTable } from './restore-text.ts';
 
 export function addRestoreCommand(group: Command, session: Session): void {
@@ -60,6 +63,7 @@ export function addRestoreCommand(group: Command, session: Session): void {
             body: { ...body, name, addresses: filterIp },
           })
         : await beginReplacement(session, replace, { ...body, backup }, yes === true);
+    if (plain.live) return followLive(session, await resultOf(session, begun), wait);
     if (!wait) return session.print(begun, () => `Restoring ${backup}: task ${begun.id}.\n`);
     const { vm: id, ...vm } = await resultOf(session, begun);
     const where = replace === undefined ? 'as' : 'over the disks of';
@@ -67,6 +71,28 @@ export function addRestoreCommand(group: Command, session: Session): void {
     session.print({ id, ...vm }, () => text + lossReport(vm.lost));
     for (const one of vm.notes) session.tell(`note: ${inline(one)}.`);
   });
+}
+
+async function followLive(
+  session: Session,
+  result: RestoreTaskResult,
+  wait: boolean,
+): Promise<void> {
+  const { vm: id, startError, ...vm } = result;
+  for (const one of vm.notes) session.tell(`note: ${inline(one)}.`);
+  if (startError !== undefined) {
+    const hint = advise`Remove the cause, and run ${action('POST /v1/vms/:vm/start', { vm: vm.name })}.`;
+    throw new HoldfastError(
+      'conflict',
+      `VM ${vm.name} is being restored, but has not started: ${startError}`,
+      { hint },
+    );
+  }
+  const started = `Started VM ${vm.name} (id ${id}) on ${vm.host}. Its disks are being filled.`;
+  if (!wait) return session.print({ id, ...vm }, () => `${started}\n`);
+  session.tell(`${started} Ctrl-C ends only the wait.`);
+  await untilRestored(session, id);
+  session.print({ id, ...vm }, () => `Restored backup ${vm.backup} as VM ${vm.name}.\n`);
 }
 
 function restoreCommand(group: Command) {
@@ -92,6 +118,12 @@ function restoreCommand(group: Command) {
     .addOption(poolOption().conflicts('replace'))
     .addOption(identity.choices(['keep', 'new'] as const))
     .option('--allow-degraded', 'create it even if too few hosts are up for its policy')
+    .addOption(
+      new Option('--live', 'start the VM at once, and fill its disks meanwhile').conflicts([
+        'replace',
+        'salvage',
+      ]),
+    )
     .option('--salvage', 'restore around damage, and list the lost ranges')
     .addOption(
       replace.conflicts(['as', 'project', 'bridge', 'identity', 'allowDegraded', 'filterIp']),
@@ -103,13 +135,14 @@ function restoreCommand(group: Command) {
     .option('--vm <vm...>', 'with --all: only these VMs')
     .option('--before <time>', 'with --all: only backups from before this time (UTC)', instant)
     .option('--dry-run', 'with --all: only show what would be restored')
-    .option('--no-wait', 'return when the task has begun')
+    .option('--no-wait', 'return when the task has begun; with --live, when the VMs have started')
     .note(
-      'A restored VM is powered off. A restore that fails creates and replaces nothing. Ctrl-C ends only the wait; `holdfast task cancel` ends the task.',
+      'Without --live, a restored VM is powered off. A restore that fails creates and replaces nothing. Ctrl-C ends only the wait; `holdfast task cancel` ends the task, and `holdfast backup live cancel` a live restore.',
     )
     .examples(
       'holdfast backup restore 20270131-020000-5f3a9c1e --from /mnt/backup --as web2',
       'holdfast backup restore 20270131-020000-5f3a9c1e --from /mnt/backup --replace web',
+      'holdfast backup restore 20270131-020000-5f3a9c1e --from /mnt/backup --live',
       'holdfast backup restore --all --from /mnt/backup --dry-run',
     );
 }
@@ -170,11 +203,16 @@ async function restoreAll(
   wait: boolean,
 ): Promise<void> {
   const begun = await session.call('POST /v1/backups/restore-all', { body });
-  if (!wait) return session.print(begun, () => `Restoring the VMs: task ${begun.id}.\n`);
+  if (!wait && !body.live)
+    return session.print(begun, () => `Restoring the VMs: task ${begun.id}.\n`);
   const result = await resultOf(session, begun);
   session.print(result, () => outcomeTable(session.io, result));
   const failed = result.vms.filter(({ outcome }) => outcome === 'failed').length;
-  if (failed === 0) return;
+  if (failed === 0) {
+    const filling = body.live && wait && !body.dryRun ? result.vms : [];
+    for (const { vm } of filling) if (vm !== null) await untilRestored(session, vm);
+    return;
+  }
   throw new ApiError({
     code: 'conflict',
     message: `${counted(failed, 'VM')} could not be restored`,

@@ -1,12 +1,14 @@
 // Adds, changes, lists and removes named repositories. Settings are saved only once they have opened the repository.
 
 import type { RepositoryAccess } from '../../../model/backup/backup.ts';
+import { assertRestored } from '../../../model/backup/live-restore.ts';
 import { isRepositoryName, type NamedRepository } from '../../../model/backup/named-repository.ts';
 import { HoldfastError, reworded } from '../../../model/errors.ts';
 import { action, advise } from '../../../model/facts/action.ts';
 import { sameJson } from '../../../model/json.ts';
 import { changedMeanwhile } from '../../../model/settings/editor.ts';
 import type { SetSetting } from '../../../model/settings/settings.ts';
+import { liveRestoreOf } from '../../../model/vm/snapshot.ts';
 import type {
   RepositoryChangeBody,
   RepositoryCheckReply,
@@ -166,6 +168,8 @@ export class NamedRepositories {
         const text = `Repository ${name} is used by backup job ${job.name}`;
         throw new HoldfastError('conflict', text, { hint });
       }
+      for (const { spec } of storage.vms())
+        if (liveRestoreOf(spec)?.at.path === name) assertRestored(spec);
       assertNotFollowed(this.#context, name);
       const write = await set('backupRepository', null, name);
       emit('backup.repositoryRemoved', `Removed repository ${name}`, undefined, {

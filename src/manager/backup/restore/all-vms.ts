@@ -28,6 +28,7 @@ import { type Survey, survey, unreadNotes } from './inheritance.ts';
 import type { BackupChecks, NewVmRestores } from './new-vm.ts';
 import { type Choice, newestBackups } from './newest-backups.ts';
 import { withoutJobs } from './saved-schedules.ts';
+import { inStartOrder } from './start-order.ts';
 
 const twinWarning =
   'Start the restored VMs only if their former cluster is off. Once they are backed up to this repository, even by a job, they count as the successors of the VMs there. To practise a restore, give --identity new.';
@@ -59,9 +60,10 @@ export async function restoreAll(
   const handovers = await repositoriesOf(context).handovers(at);
   await storage.caughtUp();
   const contents = { ...list, handovers, now: clock.wallTime(), present: originsHere(context) };
-  const choices = newestBackups(contents, request);
+  const newest = newestBackups(contents, request);
   const title = `${request.dryRun ? 'Plan to restore' : 'Restore'} the VMs in ${request.repository}`;
   return tasks.begin({ kind: 'backup.restoreAll', title, user }, async (task) => {
+    const choices = request.live ? await inStartOrder(repositoriesOf(context), at, newest) : newest;
     if (list.unreadable.length > 0) {
       task.warn(
         'Some backups cannot be read, so a VM may be missing or older. `holdfast backup list` shows them.',
@@ -119,7 +121,7 @@ async function outcomeOf(run: Run, choice: Choice): Promise<VmOutcome> {
 async function restoreIfMissing(
   { context, restores, request, checks, user, task, surveyed, savedJobs }: Run,
   { name, backup, refusal, notes: ofChoice }: Choice,
-): Promise<Pick<VmOutcome, 'outcome' | 'vm' | 'notes'>> {
+): Promise<Pick<VmOutcome, 'outcome' | 'vm' | 'notes'> & Partial<VmOutcome>> {
   const { storage, tasks } = context;
   const wanted = { ...request, name, identity: request.identity ?? 'keep' };
   const order = await restores.order(backup.id, wanted, checks, surveyed);
@@ -146,16 +148,27 @@ async function restoreIfMissing(
     return {
       outcome: 'restorable',
       vm: null,
-      notes: [...notes, ...copy.notes, ...(await restores.check(copy))],
+      notes: [...notes, ...copy.notes, ...(await restores.check(copy, request.live))],
     };
   }
   const schedules = order.schedules && withoutJobs(order.schedules, savedJobs);
   const begun = await restores.begin({ ...order, ...(schedules && { schedules }) }, user);
   // It may have ended, or be past its final step.
   task.control.onCancel(() => void tasks.cancel(begun.id).catch(() => undefined));
-  const { vm, lost, notes: differences } = (await tasks.resultOf(begun)) as RestoreTaskResult;
+  const {
+    vm,
+    lost,
+    startError,
+    notes: differences,
+  } = (await tasks.resultOf(begun)) as RestoreTaskResult;
   const losses = lost
     ? [`${lossText(lost)}; \`holdfast task show ${begun.id} --output json\` lists the ranges`]
     : [];
-  return { outcome: 'restored', vm, notes: [...losses, ...notes, ...differences] };
+  const made = { vm, notes: [...losses, ...notes, ...differences] };
+  if (startError === undefined) return { ...made, outcome: 'restored' };
+  return {
+    ...made,
+    outcome: 'failed',
+    error: `It is being restored, but has not started: ${startError}`,
+  };
 }

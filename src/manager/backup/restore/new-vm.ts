@@ -16,6 +16,7 @@ import { checkDraft } from '../../definition/create.ts';
 import type { Remote } from '../../forward/forwarding.ts';
 import { assertMappingFits, assertPoolMapping } from '../../pools/supply.ts';
 import { withoutBootImage, withoutCardPrivileges } from '../../projects/privileges.ts';
+import { refused } from '../../refused.ts';
 import { addressOf, repositoriesOf } from '../../repositories/requests.ts';
 import type { ManagerContext } from '../../shared-context.ts';
 import { warnIfDegraded } from '../../tasks/degraded-warning.ts';
@@ -29,6 +30,7 @@ import {
   twinNotes,
   unreadNotes,
 } from './inheritance.ts';
+import { assertMayRestoreLive, createLiveVm } from './live.ts';
 import { reportRestored } from './report.ts';
 import { type RestoreOrder, restoreVm, withFreeIdentity } from './restore-job.ts';
 import { planRestore } from './restore-plan.ts';
@@ -48,6 +50,7 @@ interface RestoreRequest extends RestoreRequestBody {
 interface Order extends RestoreOrder {
   /** Release 0.3.0 neither sends nor restores them. */
   readonly schedules?: SavedSchedules;
+  readonly isLive?: boolean;
 }
 
 export class NewVmRestores {
@@ -80,6 +83,10 @@ export class NewVmRestores {
     const { storage } = context;
     if (request.project && !this.#context.settings.get('project', request.project))
       throw unknownProject(request.project);
+    const isLive = request.live === true;
+    if (isLive) context.upgrade.require('liveRestore');
+    if (isLive && request.salvage)
+      throw refused('salvage', 'a live restore never writes zeros unasked');
     const at = addressOf(request);
     const detail = await repositoriesOf(this.#context).read(at, id);
     // Backups move with their VM.
@@ -112,7 +119,9 @@ export class NewVmRestores {
       ...barNotes(inheritance, kept.request.name),
       ...(surveyed ? [] : twinNotes(context, inheritance, backup)),
     ];
-    const renewed = request.identity === undefined ? plan({ ...request, identity: 'new' }) : null;
+    // A second guest with the same static addresses must not start unasked.
+    const renewed =
+      request.identity === undefined && !isLive ? plan({ ...request, identity: 'new' }) : null;
     return {
       at,
       backup,
@@ -124,6 +133,7 @@ export class NewVmRestores {
       },
       renewed: renewed && { ...renewed, notes: [...leftOut, ...renewed.notes] },
       salvage: request.salvage === true,
+      isLive,
       schedules: savedSchedulesOf(detail, checks.isSchedule),
     };
   }
@@ -158,7 +168,7 @@ export class NewVmRestores {
   }
 
   /** Rejects as the creation would. Rules that this cluster cannot meet prevent no restore: they give a note. */
-  async check(copy: VmCopy): Promise<string[]> {
+  async check(copy: VmCopy, isLive = false): Promise<string[]> {
     const { storage } = this.#context;
     const { request } = copy;
     const { name } = request;
@@ -172,6 +182,7 @@ export class NewVmRestores {
       if (asHoldfastError(cause).details?.kind !== 'missing-bridge') throw cause;
       throw withHint(cause, 'Create the bridge on the hosts, or give another with --bridge.');
     });
+    if (isLive) assertMayRestoreLive(spec);
     storage.trialPlacement()(spec, { ...request, ...copyPlacement });
     try {
       await assertFitsOtherRules(this.#context, { ...spec, vm: name as VmId });
@@ -186,7 +197,7 @@ export class NewVmRestores {
   async #beginHere(order: Order, user: string | null): Promise<Task<RestoreTaskResult>> {
     const { storage, tasks } = this.#context;
     await storage.caughtUp();
-    const notes = await withFreeIdentity(order, (copy) => this.check(copy));
+    const notes = await withFreeIdentity(order, (copy) => this.check(copy, order.isLive));
     const { name } = order.copy.request;
     const title = `Restore backup ${order.backup.id} as VM ${name}`;
     const spec = {
@@ -209,18 +220,23 @@ export class NewVmRestores {
     const { at, backup, copy, schedules } = order;
     const { name } = copy.request;
     const losses: Losses[] = [];
-    const vm = await restoreVm(context, repositoriesOf(context), order, task.control, (lost) =>
-      losses.push(lost),
-    );
+    const notes = [...copy.notes];
+    const vm = order.isLive
+      ? await createLiveVm(context, order, task.control, notes)
+      : await restoreVm(context, repositoriesOf(context), order, task.control, (lost) =>
+          losses.push(lost),
+        );
     task.setVm({ vm, name });
     warnIfDegraded(context.storage, vm, task);
     const paused = schedules ? await restoreSchedules(context, { vm, name }, schedules) : [];
-    const blocked = blockedCards(context, vm);
-    return reportRestored(
-      context,
-      at,
-      { vm, name, backup: backup.id, notes: [...copy.notes, ...blocked, ...paused] },
-      losses,
+    notes.push(...blockedCards(context, vm), ...paused);
+    const result = { vm, name, backup: backup.id, notes };
+    if (!order.isLive) return reportRestored(context, at, result, losses);
+    const text = `VM ${name} is being restored live from backup ${backup.id} in ${at.path}`;
+    context.emit('backup.restoring', text, { vm, name }, { backup: backup.id });
+    return context.power.start(vm).then(
+      ({ host }) => ({ ...result, ...(host && { host }) }),
+      (error: unknown) => ({ ...result, startError: asHoldfastError(error).message }),
     );
   }
 }

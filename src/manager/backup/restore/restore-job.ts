@@ -82,6 +82,7 @@ export function restoreVm(
         ? []
         : { ...disk, socketPath, exportName: disk.name, ...more };
     });
+    if (disks.length === 0) return;
     const job = repositories.restore(at, id, targets, onProgress, { salvage });
     refreshAfterDamage(context, at, job.done);
     work.done.catch(() => job.cancel());

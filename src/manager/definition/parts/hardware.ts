@@ -179,7 +179,7 @@ function assertSomeHostCanRun(spec: VmSpec, hosts: Hosts): void {
   // A private bridge may come only with the VM.
   const isPrivate = (nic: Nic): boolean => isBridged(nic) && isPrivateBridge(nic.bridge);
   const nics = spec.nics?.filter((nic) => !isPrivate(nic)) ?? [];
-  const all = requirementsOf({ ...spec, disks: objectDisks(spec.disks) });
+  const all = requirementsOf({ ...spec, disks: objectDisks(spec.disks), snapshots: [] });
   const { bridges: own = [], bridgeMtus = {} } = requirementsOf({ ...spec, nics }) ?? {};
   const requires = all && { ...all, bridges: own, bridgeMtus };
   if (hosts.some(({ offer }) => unmetRequirement(requires, offer) === null)) return;

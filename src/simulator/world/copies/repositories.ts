@@ -62,5 +62,8 @@ export function virtualRepositories(
     prune: notModelled,
     holding: notModelled,
     restore: notModelled,
+    pin: notModelled,
+    fill: notModelled,
+    serve: notModelled,
   };
 }

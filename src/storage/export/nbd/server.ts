@@ -8,6 +8,7 @@ import type { Log } from '../../../ports/log.ts';
 import type { NbdExport } from '../../../ports/nbd/wire.ts';
 import type { DetachedSockets, Listener, Stream, Streams } from '../../../ports/streams.ts';
 import type { BlockDevice } from '../../block/block-device.ts';
+import type { DiskGaps, GapSource } from '../disk-gaps.ts';
 import { Connection, type SharedCounters } from './connection.ts';
 import type { ParserState } from './protocol.ts';
 
@@ -28,6 +29,8 @@ export interface NbdServerOptions {
   readonly exportName: string;
   readonly device: BlockDevice;
   readonly readOnly?: boolean;
+  /** Those of the device. They are closed with the server. */
+  readonly gaps?: DiskGaps;
   readonly log: Log;
   /** Continues the server that has detached these. */
   readonly clients?: DetachedClients;
@@ -47,6 +50,8 @@ export interface NbdServer {
   /** While this is set, the scan of QEMU's mirror job finds holes unallocated, and the job leaves them out. See
    * docs/internals/protocols/disk-move.md, "Empty space". */
   setScanned(isScanned: boolean): void;
+  /** See `DiskGaps.set`. */
+  setGaps(source: GapSource | undefined): Promise<void>;
   /**
    * Disconnects all clients and stops listening. From the call on nothing more reaches the device. What the device has
    * begun completes, and its results are dropped. Clients must repeat unanswered requests; QEMU does so when the export
@@ -95,6 +100,7 @@ export async function serveNbd(options: NbdServerOptions): Promise<MovableNbdSer
           all.map(({ stream }) => stream),
         ) ?? null;
       if (sockets === null) return null;
+      options.gaps?.close();
       const parsers = all.map((one) => one.detach());
       return { sockets, parsers, shared: { ...shared, inFlightBytes: 0 } };
     },
@@ -110,11 +116,13 @@ export async function serveNbd(options: NbdServerOptions): Promise<MovableNbdSer
     setScanned(isScanned) {
       shared.isScanned = isScanned;
     },
+    setGaps: async (source) => options.gaps?.set(source),
     disconnect() {
       for (const connection of [...connections]) connection.destroy();
     },
     close() {
       clients.isClosed = true;
+      options.gaps?.close();
       closing ??= (async () => {
         for (const connection of connections) connection.destroy();
         await listener.close();

@@ -6,6 +6,7 @@ import { allComponents } from '../../../model/record.ts';
 import { pause, settlesWithin } from '../../../ports/clock.ts';
 import type { DiskRequest } from '../../disk/open-disk.ts';
 import type { ExportOptions } from '../../export/data-plane.ts';
+import type { GapSource } from '../../export/disk-gaps.ts';
 import { type ExportStatus, maxHoldMs } from '../procedures.ts';
 import type { Opening, RemoteDisk } from './remote-disk.ts';
 import type { Seat } from './seat.ts';
@@ -20,6 +21,7 @@ export interface RemoteExport {
   readonly seat: Seat;
   readonly options: ExportOptions;
   status: ExportStatus;
+  gaps?: GapSource | undefined;
   /** Null while it is parked, and once it is closed. */
   disk: RemoteDisk | null;
 }
@@ -62,7 +64,7 @@ export async function moveDisk(move: DiskMove): Promise<number | null> {
     reopen(move),
     parked.then(() => exported.seat.resume({ worker: to, handle })),
   ]);
-  if (opening !== null) to.calls.notify('attach', handle, opening.handle);
+  if (opening !== null) to.calls.notify('attach', handle, opening.handle, exported.gaps);
   disk.seat.resume(opening ?? from);
   return opening && clock.now() - heldAtMs;
 }

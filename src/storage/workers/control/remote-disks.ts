@@ -13,6 +13,7 @@ import type {
   ParkedExport,
   ParkedShape,
 } from '../../export/data-plane.ts';
+import type { GapSource } from '../../export/disk-gaps.ts';
 import type { NbdServer } from '../../export/nbd/server.ts';
 import type { LeaseHolder } from '../../lock/holder.ts';
 import { LeaseCell, leaseCellBytes } from '../lease-cell.ts';
@@ -93,13 +94,13 @@ export class RemoteDisks implements DataPlane {
     });
   }
 
-  async serve(disk: OpenDisk, options: ExportOptions): Promise<NbdServer> {
+  async serve(disk: OpenDisk, options: ExportOptions, gaps?: GapSource): Promise<NbdServer> {
     const remote = disk as RemoteDisk;
     const { worker, handle: diskHandle } = remote.seat.at;
     const handle = this.#options.pool.newHandle();
-    await worker.calls.call('serve', handle, diskHandle, options);
+    await worker.calls.call('serve', handle, diskHandle, options, gaps);
     const seat = new Seat({ worker, handle });
-    return this.#server({ seat, options, status: unused, disk: remote });
+    return this.#server({ seat, options, status: unused, disk: remote, gaps });
   }
 
   async park(shape: ParkedShape, options: ExportOptions): Promise<ParkedExport> {
@@ -110,9 +111,10 @@ export class RemoteDisks implements DataPlane {
     return {
       server: this.#server(exported),
       holdReads: () => seat.call('holdReads'),
-      attach(disk) {
+      attach(disk, gaps) {
+        exported.gaps = gaps;
         exported.disk = disk as RemoteDisk;
-        seat.at.worker.calls.notify('attach', handle, exported.disk.seat.at.handle);
+        seat.at.worker.calls.notify('attach', handle, exported.disk.seat.at.handle, gaps);
       },
     };
   }
@@ -261,6 +263,10 @@ export class RemoteDisks implements DataPlane {
       },
       disconnect: () => void seat.call('dropClients'),
       setScanned: (isScanned) => void seat.call('setScanned', isScanned),
+      setGaps(gaps) {
+        known.gaps = gaps;
+        return seat.call('setGaps', gaps);
+      },
       close: () => {
         this.#exports.delete(handle);
         known.disk = null;

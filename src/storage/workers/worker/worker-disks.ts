@@ -118,8 +118,11 @@ export class WorkerDisks {
       leaseRegained: (handle) => this.#gates.get(handle)?.resume(),
       leaseLost: (handle) => this.#gates.get(handle)?.dropBlocked(),
       forgetFailure: (component) => this.#failing.apply(component, null),
-      serve: async (handle, disk, options) => {
-        this.#servers.set(handle, await exportsHere(this.#ports).serve(this.#disk(disk), options));
+      serve: async (handle, disk, options, gaps) => {
+        this.#servers.set(
+          handle,
+          await exportsHere(this.#ports).serve(this.#disk(disk), options, gaps),
+        );
       },
       park: async (handle, shape, options) => {
         const parked = await exportsHere(this.#ports).park(shape, options);
@@ -129,9 +132,10 @@ export class WorkerDisks {
       holdReads: async (server) => this.#parked.get(server)?.holdReads(),
       dropClients: (handle) => this.#servers.get(handle)?.disconnect(),
       setScanned: (handle, isScanned) => this.#servers.get(handle)?.setScanned(isScanned),
-      attach: (server, handle) => {
+      setGaps: async (handle, gaps) => this.#servers.get(handle)?.setGaps(gaps),
+      attach: (server, handle, gaps) => {
         const disk = this.#disks.get(handle);
-        if (disk !== undefined) this.#parked.get(server)?.attach(disk);
+        if (disk !== undefined) this.#parked.get(server)?.attach(disk, gaps);
       },
       closeExport: async (handle) => {
         await this.#servers.get(handle)?.close();

@@ -1,0 +1,137 @@
+// `holdfast backup live`: the live restores that are under way.
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Command } from '@commander-js/extra-typings';
+import { HoldfastError } from '../../../model/errors.ts';
+import { action, advise } from '../../../model/facts/action.ts';
+import { roundSize } from '../../../model/quantities.ts';
+import {
+  acceptLossText,
+  cancelLossText,
+  restoredPercent,
+} from '../../../model/text/live-restore-text.ts';
+import type { VmReply } from '../../../schema/vm/vm.ts';
+import { wholeNumber } from '../../shell/arguments.ts';
+import { assertConfirmed, isInteractive } from '../../shell/confirm.ts';
+import type { Session } from '../../shell/session.ts';
+import { columns } from '../../shell/tables.ts';
+import { inline } from '../../shell/terminal.ts';
+import { liveRestoreText } from '../../tables/vm-backups.ts';
+import { progressLine } from '../../tasks/wait-for-task.ts';
+
+const pollMs = 500;
+
+export function addLiveCommands(backup: Command, session: Session): void {
+  const group = backup
+    .command('live')
+    .description('Follow or end the restores that `backup restore --live` has begun')
+    .examples('holdfast backup live list');
+  group
+    .command('list')
+    .alias('ls')
+    .description('List the live restores, with their progress')
+    .examples('holdfast backup live list')
+    .action(() => list(session));
+  group
+    .command('wait')
+    .description('Wait until a VM no longer needs its backup')
+    .argument('<vm>', 'name or id of the VM')
+    .examples('holdfast backup live wait db')
+    .action(async (vm) => printRestored(session, await untilRestored(session, vm)));
+  group
+    .command('cancel')
+    .description(
+      'Give up a live restore: stop the VM, and remove it with all that its guest has written',
+    )
+    .argument('<vm>', 'name or id of the VM')
+    .option(
+      '--discard-writes',
+      'accept that loss (default: ask at a terminal, and otherwise refuse)',
+    )
+    .examples('holdfast backup live cancel db')
+    .action(async (vm, options) => {
+      const { id, name, liveRestore } = await session.call('GET /v1/vms/:vm', { vm });
+      const discardWrites =
+        options.discardWrites ??
+        (await accepts(session, liveRestore && cancelLossText(name, liveRestore)));
+      await session.call('POST /v1/vms/:vm/live-restore/cancel', {
+        vm: id,
+        body: { discardWrites },
+      });
+      session.print({ id, name }, () => `Cancelled the restore, and removed VM ${name}.\n`);
+    });
+  group
+    .command('accept')
+    .description(
+      'End a damaged or stalled live restore, with zeros in the place of what is missing',
+    )
+    .argument('<vm>', 'name or id of the VM')
+    .option(
+      '--lost-bytes <bytes>',
+      'the most that may be lost (default: ask at a terminal, and otherwise refuse)',
+      wholeNumber(0, Number.MAX_SAFE_INTEGER),
+    )
+    .examples('holdfast backup live accept db')
+    .action(async (vm, options) => {
+      const { id, name, liveRestore: restore } = await session.call('GET /v1/vms/:vm', { vm });
+      const loss =
+        restore && restore.state !== 'copying' ? acceptLossText(name, restore) : undefined;
+      const lostBytes =
+        options.lostBytes ?? ((await accepts(session, loss)) ? restore?.missingBytes : 0);
+      await session.call('POST /v1/vms/:vm/live-restore/accept', { vm: id, body: { lostBytes } });
+      printRestored(session, await untilRestored(session, id));
+    });
+}
+
+/** False if there is nobody to ask. The host then refuses, and says what would be lost. */
+async function accepts({ io }: Session, loss: string | undefined): Promise<boolean> {
+  if (loss === undefined || !isInteractive(io)) return false;
+  await assertConfirmed(io, `${inline(loss)}. Go ahead?`, 'The loss', 'The restore goes on.');
+  return true;
+}
+
+async function list(session: Session): Promise<void> {
+  const vms = await (await session.client()).vms();
+  const restores = vms.flatMap(({ id, name, host, liveRestore }) =>
+    liveRestore ? { vm: id, name, host, ...liveRestore } : [],
+  );
+  const rows = restores.map((it) => [
+    ...[it.name, it.host ?? '-', it.backup, it.state],
+    ...[`${restoredPercent(it)}%`, roundSize(it.missingBytes)],
+  ]);
+  const remarks = restores.flatMap(({ name, problem, damage }) =>
+    [problem, damage].flatMap((text) => (text === null ? [] : `${inline(`${name}: ${text}`)}.\n`)),
+  );
+  const header = ['VM', 'HOST', 'BACKUP', 'STATE', 'RESTORED', 'MISSING'];
+  session.print(restores, () =>
+    rows.length === 0
+      ? 'No live restore is under way.\n'
+      : columns(session.io, header, rows) + remarks.join(''),
+  );
+}
+
+function printRestored(session: Session, { id, name }: VmReply): void {
+  session.print({ id, name }, () => `VM ${name} no longer needs a backup.\n`);
+}
+
+/** Shows the progress. Rejects when only damage is left, unless a user has accepted that. */
+export async function untilRestored(session: Session, nameOrId: string): Promise<VmReply> {
+  const line = progressLine(session);
+  try {
+    for (let vm = nameOrId; ; await sleep(pollMs)) {
+      const found = await session.call('GET /v1/vms/:vm', { vm });
+      const { name, spec, liveRestore: restore } = found;
+      if (restore === undefined) return found;
+      vm = found.id;
+      const accepted = spec.snapshots?.[0]?.restore?.acceptedBytes ?? 0;
+      if (restore.state === 'damaged' && accepted < restore.missingBytes) {
+        const text = `VM ${name} is restored except for ${roundSize(restore.missingBytes)}, for which it gets I/O errors. The backup is damaged in ${restore.damage}`;
+        const hint = advise`Put an intact copy of that file into the repository, or take zeros instead: ${action('POST /v1/vms/:vm/live-restore/accept', { vm: name })}.`;
+        throw new HoldfastError('backup-damaged', text, { hint });
+      }
+      line.show(`Restore VM ${name} ... ${liveRestoreText(restore)}`);
+    }
+  } finally {
+    line.end();
+  }
+}

@@ -1,0 +1,109 @@
+// Creates the VM of a live restore, and ends one at a user's request. The runner does the restore itself.
+
+import { withAcceptedBytes } from '../../../model/backup/live-restore.ts';
+import { asHoldfastError, HoldfastError, isError } from '../../../model/errors.ts';
+import type { Epoch, VmId } from '../../../model/ids.ts';
+import type { Control } from '../../../model/operations/control.ts';
+import { acceptLossText, cancelLossText } from '../../../model/text/live-restore-text.ts';
+import { efivarsName, tpmName } from '../../../model/vm/firmware.ts';
+import { assertRemovable } from '../../../model/vm/settings/removal-lock.ts';
+import { objectDisks, rbdDisks, type VmSpec } from '../../../model/vm/vm.ts';
+import type { LiveRestoreReply } from '../../../schema/vm/live-restore.ts';
+import { removeVm } from '../../life-cycle/life-cycle.ts';
+import { repositoriesOf } from '../../repositories/requests.ts';
+import type { ManagerContext } from '../../shared-context.ts';
+import type { VmInfo } from '../../vm/info.ts';
+import { type RestoreOrder, restoreVm } from './restore-job.ts';
+
+export function assertMayRestoreLive({ name, template, disks }: VmSpec): void {
+  const refusal = (why: string, hint: string): HoldfastError =>
+    new HoldfastError('bad-request', `VM ${name} cannot be restored live: ${why}`, { hint });
+  if (template === true) throw refusal('it is a template', 'Leave out --live.');
+  const [image] = rbdDisks(disks);
+  if (image === undefined) return;
+  const hint = 'Give `--storage builtin` and move its disks afterwards, or leave out --live.';
+  throw refusal(`its ${image.name} would be on the Ceph storage ${image.storage}`, hint);
+}
+
+/** Only the state of the firmware and of the TPM is copied before the VM is ready. */
+export async function createLiveVm(
+  context: ManagerContext,
+  order: RestoreOrder,
+  control: Control,
+  notes: string[],
+): Promise<VmId> {
+  const { storage, runner, views } = context;
+  const { at, backup } = order;
+  const repositories = repositoriesOf(context);
+  const small = backup.disks.filter(({ name }) => name === efivarsName || name === tpmName);
+  const later = backup.disks.filter((disk) => !small.includes(disk)).map(({ name }) => name);
+  const vm = storage.newVmId();
+  const source = { at, backup: backup.id };
+  async function beforeReady(epoch: Epoch): Promise<void> {
+    const { spec } = views.find(vm);
+    assertMayRestoreLive(spec);
+    const disks = objectDisks(spec.disks).filter(
+      ({ name, scratch }) => later.includes(name) && !scratch,
+    );
+    const sizes = Object.fromEntries(disks.map(({ name, sizeBytes }) => [name, sizeBytes]));
+    await runner.liveRestores.begin(vm, epoch, { ...source, disks: sizes });
+  }
+  await repositories.pin(at, { backup: backup.id, vm }, true).catch((error: unknown) => {
+    const { message } = asHoldfastError(error);
+    notes.push(
+      `Do not prune its backup before the restore has ended, because it could not be pinned: ${message}`,
+    );
+  });
+  try {
+    await repositories.read(at, backup.id); // a prune may have come before the pin
+    const copy = { ...order.copy, id: vm, beforeReady };
+    return await restoreVm(
+      context,
+      repositories,
+      { ...order, copy, backup: { ...backup, disks: small } },
+      control,
+    );
+  } catch (error) {
+    // Otherwise the creation may have succeeded after all.
+    if (storage.vm(vm) === null) void runner.liveRestores.unpin(vm, source);
+    throw error;
+  }
+}
+
+export function createLiveRestoreControl(context: ManagerContext) {
+  const { storage, views, power, forwarding } = context;
+
+  function restoring(nameOrId: string): VmInfo & { readonly liveRestore: LiveRestoreReply } {
+    const { liveRestore, ...info } = views.again(views.find(nameOrId).vm);
+    if (liveRestore !== undefined) return { ...info, liveRestore };
+    throw new HoldfastError('conflict', `VM ${info.name} is not being restored`, { hint: '' });
+  }
+
+  return {
+    cancel: forwarding.routed('cancelLiveRestore', async (nameOrId, discardWrites: boolean) => {
+      const { id, name, spec, liveRestore } = restoring(nameOrId);
+      assertRemovable(spec);
+      if (!discardWrites) {
+        const hint = 'To accept that, add --discard-writes.';
+        throw new HoldfastError('conflict', cancelLossText(name, liveRestore), { hint });
+      }
+      await power.stop(id, true).catch((error: unknown) => {
+        if (!isError(error, 'not-running')) throw error;
+      });
+      await removeVm(context, id);
+    }),
+    accept: forwarding.routed('acceptLiveRestore', async (nameOrId, lostBytes: number) => {
+      const { id, name, liveRestore } = restoring(nameOrId);
+      if (liveRestore.state === 'copying') {
+        const text = `The restore of VM ${name} is still copying, so nothing has to be given up yet`;
+        throw new HoldfastError('conflict', text, { hint: '' });
+      }
+      if (lostBytes < liveRestore.missingBytes) {
+        const hint = `To accept that, add \`--lost-bytes ${liveRestore.missingBytes}\`.`;
+        throw new HoldfastError('conflict', acceptLossText(name, liveRestore), { hint });
+      }
+      await storage.changeSpec(id, (spec) => withAcceptedBytes(spec, liveRestore.missingBytes));
+      return views.again(id);
+    }),
+  };
+}

@@ -1,0 +1,28 @@
+// The order in which the VMs of a cluster are restored live: by priority, and each after those that it starts after.
+
+import type { RepositoryAddress } from '../../../model/backup/backup.ts';
+import { restartPriorities } from '../../../model/vm/vm.ts';
+import type { BackupRepositories } from '../../../ports/backup-repositories.ts';
+import type { Choice } from './newest-backups.ts';
+
+export async function inStartOrder(
+  repositories: BackupRepositories,
+  at: RepositoryAddress,
+  choices: readonly Choice[],
+): Promise<Choice[]> {
+  const all: { choice: Choice; rank: number; after: readonly unknown[] }[] = [];
+  for (const choice of choices) {
+    // What is wrong with a backup is reported by its restore.
+    const detail = await repositories.read(at, choice.backup.id).catch(() => null);
+    const { priority, after } = (detail?.definition ?? {}) as Record<string, unknown>;
+    const rank = (restartPriorities as readonly unknown[]).indexOf(priority);
+    all.push({ choice, rank, after: Array.isArray(after) ? after : [] });
+  }
+  const waiting = new Set(all.sort((a, b) => a.rank - b.rank));
+  function withEarlier(one: (typeof all)[number]): Choice[] {
+    if (!waiting.delete(one)) return [];
+    const earlier = all.filter(({ choice }) => one.after.includes(choice.name));
+    return [...earlier.flatMap(withEarlier), one.choice];
+  }
+  return all.flatMap(withEarlier);
+}

@@ -1,0 +1,135 @@
+// One attempt of the holder of a VM's lock to fill the gaps of its live restore, and to end the restore.
+
+import {
+  gapsOf,
+  missingBytesOf,
+  type RestoreProgress,
+  readRestoreProgress,
+  restoreProgressKey,
+  withRestoreEnded,
+} from '../../model/backup/live-restore.ts';
+import { asHoldfastError, type HoldfastError } from '../../model/errors.ts';
+import type { VmId } from '../../model/ids.ts';
+import { sameJson } from '../../model/json.ts';
+import { liveRestoreOf, type RestoreSource } from '../../model/vm/snapshot.ts';
+import { runnerService } from '../../model/vm/vm.ts';
+import type { UnfilledDisk } from '../../ports/backup-repositories.ts';
+import { settlesWithin } from '../../ports/clock.ts';
+import { knownValue } from '../../storage/api/metadata.ts';
+import { type RunnerContext, type RunnerStorage, repositoriesOf } from '../context.ts';
+import type { SnapshotVm } from '../snapshots/participant.ts';
+
+const pollMs = 100;
+
+export function progressOf(storage: Pick<RunnerStorage, 'getMetadata'>, vm: VmId): RestoreProgress {
+  return readRestoreProgress(knownValue(storage, runnerService, restoreProgressKey, vm));
+}
+
+/** Nothing is missing, or no more than a user has given up. */
+export function mayEnd(storage: RunnerStorage, vm: VmId): boolean {
+  const source = liveRestoreOf(storage.vm(vm)?.spec);
+  if (source === null) return false;
+  return missingBytesOf(source, progressOf(storage, vm)) <= (source.acceptedBytes ?? 0);
+}
+
+export class GapFill {
+  readonly #context: RunnerContext;
+  readonly #held: SnapshotVm;
+  readonly #source: RestoreSource;
+
+  constructor(context: RunnerContext, held: SnapshotVm, source: RestoreSource) {
+    this.#context = context;
+    this.#held = held;
+    this.#source = source;
+  }
+
+  /** Resolves with the bytes that were given up if the restore has ended; null if only damage is left. */
+  async run(): Promise<number | null> {
+    const { storage } = this.#context;
+    const { vm, objects } = this.#held;
+    try {
+      if (!mayEnd(storage, vm)) await this.#copy();
+    } catch (error) {
+      objects.assertWanted();
+      if (!mayEnd(storage, vm)) {
+        await this.#record({ ...this.#progress, failure: asHoldfastError(error).message });
+        throw error;
+      }
+    }
+    if (!mayEnd(storage, vm)) return null;
+    const lostBytes = missingBytesOf(this.#source, this.#progress);
+    await objects.complete(withRestoreEnded);
+    return lostBytes;
+  }
+
+  get #progress(): RestoreProgress {
+    return progressOf(this.#context.storage, this.#held.vm);
+  }
+
+  /** An optional disk that is away does not hold up the others. */
+  async #copy(): Promise<void> {
+    const { objects } = this.#held;
+    const targets: UnfilledDisk[] = [];
+    let away: HoldfastError | null = null;
+    for (const [name, sizeBytes] of Object.entries(this.#source.disks)) {
+      const gaps = gapsOf(this.#source, this.#progress, name);
+      const loss = gaps.length === 0 ? null : objects.lossOf([name]);
+      away ??= loss;
+      if (gaps.length === 0 || loss !== null) continue;
+      const { socket: socketPath } = await objects.open(name);
+      targets.push({ name, sizeBytes, gaps, socketPath, exportName: name });
+    }
+    const filled = targets.length === 0 ? null : await this.#fill(targets);
+    if (filled !== null) await this.#advance({ ...filled, isOnlyDamage: away === null });
+    if (away !== null) throw away;
+  }
+
+  /** It settles only when nothing writes to the disks any more. */
+  async #fill(targets: readonly UnfilledDisk[]): Promise<RestoreProgress> {
+    const { storage, clock } = this.#context;
+    const { vm, objects } = this.#held;
+    const { at, backup } = this.#source;
+    const latest: { filled?: RestoreProgress; shortage?: HoldfastError } = {};
+    const written = await Promise.all(targets.map(({ name }) => objects.growable(name)));
+    // The space that is left is for the guest.
+    const demand = { objects: written.map(({ object }) => object) };
+    const release = storage.space.reserve(demand, (error) => (latest.shortage = error));
+    try {
+      const job = repositoriesOf(this.#context).fill(at, { backup, vm }, targets, (filled) => {
+        latest.filled = filled;
+      });
+      try {
+        while (!(await settlesWithin(clock, pollMs, job.done))) {
+          objects.assertWanted();
+          if (latest.shortage) throw latest.shortage;
+          if (mayEnd(storage, vm)) job.cancel();
+          if (latest.filled) await this.#advance(latest.filled);
+        }
+        return await job.done;
+      } finally {
+        job.cancel();
+        await job.done.catch(() => undefined);
+      }
+    } finally {
+      release();
+    }
+  }
+
+  async #advance(filled: RestoreProgress): Promise<void> {
+    const { failure: _, ...known } = this.#progress;
+    const next = { ...known, ...filled, gaps: { ...known.gaps, ...filled.gaps } };
+    if (!(await this.#record(next))) return;
+    // That gives the exports their new gaps.
+    for (const disk of Object.keys(filled.gaps)) await this.#held.objects.open(disk);
+  }
+
+  /** False: the record has it already. */
+  async #record(next: RestoreProgress): Promise<boolean> {
+    const { vm, epoch: heldAtEpoch } = this.#held;
+    if (sameJson(next, this.#progress)) return false;
+    await this.#context.storage.setMetadata(vm, runnerService, restoreProgressKey, next, {
+      heldAtEpoch,
+    });
+    return true;
+  }
+}

@@ -1,0 +1,212 @@
+// This host's part in live restores. Every host watches the records, and the holder of a VM's lock continues from its record
+// alone. See docs/internals/protocols/live-restore.md.
+
+import { type RestoreProgress, restoreProgressKey } from '../../model/backup/live-restore.ts';
+import { asHoldfastError } from '../../model/errors.ts';
+import type { Epoch, VmId } from '../../model/ids.ts';
+import { roundSize } from '../../model/quantities.ts';
+import { newSnapshot } from '../../model/snapshots/edits.ts';
+import { repositoryProblem } from '../../model/vm/capabilities.ts';
+import { liveRestoreOf, type RestoreSource } from '../../model/vm/snapshot.ts';
+import { restartPriorities, runnerService } from '../../model/vm/vm.ts';
+import { pause } from '../../ports/clock.ts';
+import { knownValues } from '../../storage/api/metadata.ts';
+import type { VmView } from '../../storage/api/storage.ts';
+import type { LiveRestorer } from '../api.ts';
+import { type RunnerContext, repositoriesOf, viewOf } from '../context.ts';
+import type { LocalVms } from '../local-vms.ts';
+import type { SnapshotVm } from '../snapshots/participant.ts';
+import type { Snapshots } from '../snapshots/snapshots.ts';
+import { GapFill, mayEnd, progressOf } from './gap-fill.ts';
+import type { RepositoryProbes } from './repository-probes.ts';
+import { SourceExports } from './source-exports.ts';
+
+const tickMs = 500;
+const maxFills = 2;
+/** Before a fill. A VM that is off may be about to start, and a damaged repository may have been repaired. */
+const delayMs = { running: tickMs, off: 5000, failed: 5000, damaged: 60_000 };
+const unpinAttempts = 60;
+const unpinRetryMs = 60_000;
+
+interface Parts {
+  readonly vms: LocalVms;
+  readonly repositoryProbes: RepositoryProbes;
+  readonly snapshots: Pick<Snapshots, 'createFirst' | 'holdIfIdle'>;
+}
+
+interface Restore {
+  readonly source: RestoreSource;
+  triedAtMs: number;
+  outcome?: 'failed' | 'damaged' | undefined;
+  isDamageKnown: boolean;
+}
+
+export class LiveRestores implements LiveRestorer {
+  readonly #context: RunnerContext;
+  readonly #parts: Parts;
+  readonly #exports: SourceExports;
+  readonly #restores = new Map<VmId, Restore>();
+  readonly #filling = new Set<VmId>();
+  #isTicking = false;
+
+  constructor(context: RunnerContext, parts: Parts) {
+    this.#context = context;
+    this.#parts = parts;
+    this.#exports = new SourceExports(context, (vm, damage) => this.#reportDamage(vm, damage));
+  }
+
+  async begin(vm: VmId, epoch: Epoch, restore: RestoreSource): Promise<void> {
+    const { storage, clock } = this.#context;
+    const { vms, snapshots } = this.#parts;
+    await storage.setMetadata(vm, runnerService, restoreProgressKey, { gaps: {} });
+    const { name, spec, revision: id } = viewOf(this.#context, vm);
+    const request = { name: 'live-restore', description: `Backup ${restore.backup}` };
+    const snapshot = newSnapshot(spec, request, {
+      id,
+      createdAtMs: clock.wallTime(),
+      guest: 'off',
+    });
+    const isOver = (): boolean => vms.isClosed || storage.vm(vm)?.lock.epoch !== epoch;
+    await snapshots.createFirst({ vm, name, epoch, isOver }, { ...snapshot, restore });
+  }
+
+  progressOf(vm: VmId): RestoreProgress {
+    return progressOf(this.#context.storage, vm);
+  }
+
+  async unpin(vm: VmId, { at, backup }: Pick<RestoreSource, 'at' | 'backup'>): Promise<void> {
+    const { clock, log } = this.#context;
+    for (let attempt = 0; attempt < unpinAttempts && !this.#parts.vms.isClosed; attempt += 1) {
+      try {
+        return await repositoriesOf(this.#context).pin(at, { backup, vm }, false);
+      } catch (error) {
+        const text = `backup ${backup} is still pinned: ${asHoldfastError(error).message}`;
+        log[attempt === 0 ? 'warn' : 'debug'](text, { vm });
+        await pause(clock, unpinRetryMs);
+      }
+    }
+  }
+
+  /** Call it once the guests of an earlier daemon are adopted. */
+  watch(): void {
+    const { kind, storage } = this.#context;
+    if (kind === 'witness') return;
+    storage.watchMetadata(runnerService, (vms) => this.#notice(vms));
+    this.#parts.vms.onChange(() => this.#serve());
+    this.#notice();
+  }
+
+  /** Call it when the table of VMs is closed. */
+  stop(): void {
+    this.#serve();
+  }
+
+  #notice(changed?: readonly VmId[]): void {
+    const { storage, clock } = this.#context;
+    for (const { vm } of knownValues(storage, runnerService, restoreProgressKey, changed)) {
+      const source = liveRestoreOf(storage.vm(vm)?.spec);
+      if (source === null || this.#restores.has(vm)) continue;
+      this.#restores.set(vm, { source, triedAtMs: clock.now(), isDamageKnown: false });
+      void this.#parts.repositoryProbes.known(source);
+    }
+    if (this.#restores.size > 0 && !this.#isTicking) void this.#tick();
+  }
+
+  async #tick(): Promise<void> {
+    const { storage, clock } = this.#context;
+    const { vms, repositoryProbes } = this.#parts;
+    for (this.#isTicking = true; this.#restores.size > 0; ) {
+      this.#serve();
+      await pause(clock, tickMs);
+      if (vms.isClosed) return;
+      for (const vm of this.#restores.keys())
+        if (liveRestoreOf(storage.vm(vm)?.spec) === null) this.#forget(vm);
+      repositoryProbes.follow([...this.#restores.values()].map(({ source }) => source));
+      const views = [...this.#restores.keys()].map((vm) => viewOf(this.#context, vm));
+      const rank = ({ vm, spec }: VmView): number =>
+        restartPriorities.indexOf(spec.priority) + (vms.has(vm) ? 0 : restartPriorities.length);
+      for (const view of views.sort((a, b) => rank(a) - rank(b))) {
+        const restore = this.#restores.get(view.vm) as Restore;
+        if (this.#isDue(view, restore)) void this.#attempt(view.vm, restore);
+        const { damage } = progressOf(storage, view.vm);
+        if (damage && view.lock.holder === this.#context.self) this.#reportDamage(view.vm, damage);
+      }
+    }
+    this.#serve();
+    this.#isTicking = false;
+  }
+
+  #serve(): void {
+    const { vms } = this.#parts;
+    const here = [...this.#restores].filter(
+      ([vm]) => !vms.isClosed && (vms.has(vm) || vms.isIncoming(vm)),
+    );
+    this.#exports.follow(new Map(here.map(([vm, { source }]) => [vm, source])));
+  }
+
+  #forget(vm: VmId): void {
+    const disks = this.#parts.vms.get(vm)?.disks;
+    // That takes the last gaps from the exports.
+    for (const { name } of disks?.disks ?? []) disks?.openLate(name).catch(() => undefined);
+    this.#restores.delete(vm);
+  }
+
+  #isDue({ vm, lock, lifecycle }: VmView, { source, triedAtMs, outcome }: Restore): boolean {
+    const { storage, clock } = this.#context;
+    const { vms, repositoryProbes } = this.#parts;
+    const isElsewhere = !vms.has(vm) && lock.holder !== null && lock.use === undefined;
+    if (isElsewhere || lifecycle !== 'ready' || this.#filling.has(vm)) return false;
+    const waitedMs = clock.now() - triedAtMs;
+    if (waitedMs < delayMs[vms.has(vm) ? 'running' : 'off']) return false;
+    if (mayEnd(storage, vm)) return true;
+    if (repositoryProblem(repositoryProbes.unreachable, source.at.path) !== null) return false;
+    return this.#filling.size < maxFills && (outcome === undefined || waitedMs >= delayMs[outcome]);
+  }
+
+  async #attempt(vm: VmId, restore: Restore): Promise<void> {
+    const { clock, log } = this.#context;
+    const { source } = restore;
+    this.#filling.add(vm);
+    try {
+      await this.#parts.repositoryProbes.known(source);
+      const hasRun = await this.#parts.snapshots.holdIfIdle(vm, 'liveRestore', (held) =>
+        this.#fill(held),
+      );
+      restore.outcome = hasRun ? 'damaged' : undefined;
+    } catch (error) {
+      const text = `the restore of ${source.backup} will go on later: ${asHoldfastError(error).message}`;
+      log[restore.outcome === 'failed' ? 'debug' : 'warn'](text, { vm });
+      restore.outcome = 'failed';
+    }
+    restore.triedAtMs = clock.now();
+    this.#filling.delete(vm);
+  }
+
+  async #fill(held: SnapshotVm): Promise<void> {
+    // Only under the lock is the record known to be current.
+    const source = liveRestoreOf(held.objects.spec);
+    if (source === null) return;
+    const lostBytes = await new GapFill(this.#context, held, source).run();
+    const { damage } = progressOf(this.#context.storage, held.vm);
+    if (damage !== undefined) this.#reportDamage(held.vm, damage);
+    if (lostBytes === null) return;
+    const { at, backup } = source;
+    const loss =
+      lostBytes === 0 ? '' : `; up to ${roundSize(lostBytes)} are lost, and read as zeros`;
+    const text = `VM ${held.name} was restored from backup ${backup} in ${at.path}${loss}`;
+    this.#context.emit('backup.restored', text, held, {
+      backup,
+      ...(lostBytes > 0 && { lostBytes }),
+    });
+    void this.unpin(held.vm, source);
+  }
+
+  #reportDamage(vm: VmId, damage: string): void {
+    const [restore, view] = [this.#restores.get(vm), this.#context.storage.vm(vm)];
+    if (restore === undefined || view === null || restore.isDamageKnown) return;
+    restore.isDamageKnown = true;
+    const { backup } = restore.source;
+    const text = `Backup ${backup} is damaged, and VM ${view.name} gets I/O errors for ${damage}`;
+    this.#context.emit('backup.damaged', text, view, { backup });
+  }
+}

@@ -1,0 +1,30 @@
+// Schemas of a live restore that is under way.
+
+import { Type } from 'typebox';
+import { closed, Flag, field, type Infer, integer, optional, text, textOrNull } from '../common.ts';
+
+export const LiveRestoreSchema = closed({
+  backup: text('Id of the backup.'),
+  repository: text('Name or path of its repository.'),
+  state: field(
+    Type.Enum(['copying', 'stalled', 'damaged']),
+    '`stalled`: nothing can be copied at present. `damaged`: all that is missing is damaged in the backup.',
+  ),
+  totalBytes: integer('The size of the disks that are being restored.'),
+  missingBytes: integer('How much of them is still read from the backup, empty space included.'),
+  problem: textOrNull('Why it is stalled.'),
+  damage: textOrNull('The first damage that was found: its disk, offset, chunk and file.'),
+});
+export type LiveRestoreReply = Infer<typeof LiveRestoreSchema>;
+
+export const CancelLiveRestoreSchema = closed({
+  discardWrites: optional(Flag, 'Accept the loss of all that the guest has written.', '`false`'),
+});
+
+export const AcceptLiveRestoreSchema = closed({
+  lostBytes: optional(
+    Type.Integer({ minimum: 0, description: 'a number of bytes' }),
+    'The most that may be lost. It must cover the `missingBytes` of the restore.',
+    '0',
+  ),
+});
