@@ -45,7 +45,7 @@ test('a guest runs from its backup through a migration, a dead host, an outage, 
   bytes[bytes.indexOf(damaged)] ^= 1;
   writeFileSync(pack, bytes);
 
-  await holdfast('backup repository set share --limit 1MiB');
+  await holdfast('backup repository set share --bandwidth 1MiB');
   await holdfast(`backup restore ${backup} --from share --live --no-wait`);
   const first = await counted();
   expect(first.counterAtBoot).toBeGreaterThanOrEqual(saved.counter);
