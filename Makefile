@@ -110,7 +110,7 @@ test-ldap: TEST_NODE := scripts/own-network.sh $(TS_NODE)
 test-ldap: TESTS = --project ldap --maxWorkers=1
 test-s3: minio debian-image
 test-s3: TEST_NODE := scripts/own-network.sh $(TS_NODE)
-test-postgres: build/debian-postgres/debian.qcow2
+test-postgres: build/debian-postgres/debian.qcow2 minio
 test-postgres: TESTS = --project postgres --disableConsoleIntercept --maxWorkers=1
 test-ansible: packages-ansible debian-image $(if $(filter inventory%,$(ARGS)),,ansible-root)
 test-ansible: TESTS = --project ansible --maxWorkers=1
@@ -182,7 +182,7 @@ $(BENCHMARKS:%=bench-%): bench-%: build
 	@$(RUN) $(NODE_FLAGS) bench/$*.ts $(ARGS)
 
 bench-api bench-failover bench-neighbour bench-snapshots bench-stalls bench-standby bench-web: packages-test
-bench-failover bench-neighbour bench-resize bench-snapshots bench-sparse bench-stalls bench-standby: guest
+bench-failover bench-live-restore bench-neighbour bench-resize bench-snapshots bench-sparse bench-stalls bench-standby: guest
 bench-storage: packages-bench $(if $(filter guest,$(ARGS)),guest)
 ifneq ($(filter --s3,$(ARGS)),)
 bench-backup: packages-bench minio

@@ -43,8 +43,10 @@ function newJob(signal: AbortSignal): Job {
         pauseMs = 0;
         reportedAtMs = performance.now() + owedMs;
         send({ progress });
-        await (owedMs > 0 ? sleep(owedMs) : setImmediate());
+        await setImmediate();
       }
+      const restMs = reportedAtMs - performance.now();
+      if (restMs > 0) await sleep(restMs);
       signal.throwIfAborted();
     },
   };

@@ -6,6 +6,7 @@ import { Damage, Unreadable } from './files.ts';
 import { applyPatch } from './patches.ts';
 import type { Repository } from './repository.ts';
 import { type Place, ReadAhead } from './store/read-ahead.ts';
+import type { Store } from './store/store.ts';
 
 const fileOf = ({ pack }: Place): string => `packs/${pack}`;
 const corrupt = (file: string, id: string): Damage => new Damage(file, 'is corrupt', id);
@@ -14,9 +15,9 @@ export class ChunkReader {
   readonly #repository: Repository;
   readonly #blobs: ReadAhead;
 
-  constructor(repository: Repository) {
+  constructor(repository: Repository, packs: Pick<Store, 'isRemote' | 'read'> = repository.store) {
     this.#repository = repository;
-    this.#blobs = new ReadAhead(repository.store);
+    this.#blobs = new ReadAhead(packs);
   }
 
   /** Announces the next reads, in their order. */

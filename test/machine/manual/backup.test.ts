@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { it } from 'vitest';
+import { expect, it } from 'vitest';
 import { examplesOf } from '../../support/manual-examples.ts';
 import { testFolder } from '../cli/run-cli.ts';
 import { runnerOf } from './manual.ts';
@@ -89,6 +89,22 @@ it('operating/backup-restore.md', async () => {
   const rebuilt = await repositories.serve({ seed: 2 });
   await rebuilt.prepare('backup repository add nas /mnt/backup');
   await next('backup restore --all', { on: runnerOf(rebuilt) });
+});
+
+it('operating/live-restore.md', async () => {
+  const { runner, json, prepare, run } = await withNas();
+  const { id } = await json('backup create web --to nas');
+  await prepare('vm stop web', 'vm remove web');
+  const paths = { '20260101-000006-5f3a9c1e': id };
+  const { next } = examplesOf('operating/live-restore.md', runner, { paths });
+  await next('backup restore');
+  await expect
+    .poll(async () => (await run('vm show web')).out, { timeout: 60_000 })
+    .toContain('25% of');
+  await next('backup live list');
+  expect((await run('backup live cancel web')).err).toContain('All that its guest has written');
+  await prepare('backup live cancel web --discard-writes');
+  expect(await json('backup live list')).toEqual([]);
 });
 
 it('operating/backup-files.md', async () => {

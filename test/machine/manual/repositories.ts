@@ -4,6 +4,8 @@ import { expect } from 'vitest';
 import { noRepository } from '../../../src/backup/worker/store/store.ts';
 import type { Backup, RepositoryAccess } from '../../../src/model/backup/backup.ts';
 import type { FileEntry } from '../../../src/model/backup/files.ts';
+import { HoldfastError } from '../../../src/model/errors.ts';
+import { Deferred } from '../../../src/model/primitives/deferred.ts';
 import type { BackupRepositories } from '../../../src/ports/backup-repositories.ts';
 import { type Cluster, type ClusterOptions, GiB, MiB } from '../../support/cluster.ts';
 import {
@@ -22,6 +24,11 @@ const files: Readonly<Record<string, FileEntry[]>> = {
     { name: 'sites-enabled', kind: 'folder', modifiedAt },
   ],
 };
+
+function endless() {
+  const { promise: done, reject } = new Deferred<never>();
+  return { done, cancel: () => reject(new HoldfastError('stopped', 'It was cancelled')) };
+}
 
 class SizedRepository extends MemoryRepository {
   override add(...args: Parameters<MemoryRepository['add']>): Backup {
@@ -85,6 +92,12 @@ export class Repositories {
         done: Promise.resolve({ backups, readBytes: 3 * GiB, damaged: [], problems: [] }),
         cancel() {},
       }),
+      pin: async () => {},
+      serve: endless,
+      fill(_at, _pin, [{ name, sizeBytes }], onFlushed) {
+        onFlushed({ gaps: { [name]: [[sizeBytes / 4, sizeBytes]] } });
+        return endless();
+      },
       writeScreenshot: async () => null,
       listFiles: async (_at, _backup, { path }) => ({
         folder: path,

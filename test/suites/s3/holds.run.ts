@@ -1,6 +1,8 @@
 // A prune ends no reader of a backup in a bucket.
 
+import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
+import { holdOfPin } from '../../../src/backup/holding.ts';
 import { call, digest } from '../../machine/backup/fixture.ts';
 import { filesIn, idsIn, twoStates, withMinio } from './fixture.ts';
 import { proxied } from './proxy.ts';
@@ -61,4 +63,17 @@ test('credentials that may only read are enough for a restore', async () => {
   const { id } = await early.backUp(at);
   const readOnly = await proxied(at, ({ method }) => (method === 'GET' ? undefined : 403));
   expect(await site.restored(id, 'disk0', readOnly)).toBe(digest(early.content));
+});
+
+test('a pin keeps a pruned backup for a fill that comes 29 days later, and ends after 30', async () => {
+  const { at, site, early } = await prepare();
+  const pin = { backup: (await early.backUp(at)).id, vm: 'a' };
+  const heldAfter = async (days) =>
+    (await call(await proxied(at, () => undefined, days * 86_400_000), 'prune', [pin.backup])).held;
+  await call(at, 'hold', holdOfPin(pin));
+  expect(await heldAfter(29)).toEqual([pin.backup]);
+  const target = await site.disk(Buffer.alloc(0), early.content.length);
+  await call(at, 'fill', { ...pin, targets: [{ ...target, gaps: [[0, target.sizeBytes]] }] });
+  expect(digest(readFileSync(target.file))).toBe(digest(early.content));
+  expect(await heldAfter(31)).toBeUndefined();
 });

@@ -11,7 +11,7 @@ import { Bucket } from '../../../src/backup/worker/s3/bucket.ts';
 import { S3Client } from '../../../src/backup/worker/s3/client.ts';
 import type { RepositoryAccess, S3Settings } from '../../../src/model/backup/backup.ts';
 
-const program = join(import.meta.dirname, '../../../build/minio/bin/minio');
+export const minioProgram = join(import.meta.dirname, '../../../build/minio/bin/minio');
 
 export interface TestBucket {
   readonly at: RepositoryAccess & { readonly s3: S3Settings };
@@ -27,6 +27,23 @@ export function clientOf(settings: S3Settings, bucket: string): S3Client {
     progress() {},
   };
   return new S3Client(settings, bucket, job, async () => {});
+}
+
+export function minioEnvironment({ accessKeyId, secretAccessKey, region }, folder: string) {
+  const marks = Object.entries(process.env).filter(([name]) =>
+    name.startsWith('HOLDFAST_TEST_RUN'),
+  );
+  return {
+    ...Object.fromEntries(marks),
+    HOME: folder,
+    MINIO_ROOT_USER: accessKeyId,
+    MINIO_ROOT_PASSWORD: secretAccessKey,
+    MINIO_SITE_REGION: region,
+    MINIO_DOMAIN: 's3.test',
+    MINIO_UPDATE: 'off',
+    MINIO_CALLHOME_ENABLE: 'off',
+    MINIO_BROWSER: 'off',
+  };
 }
 
 export class Minio {
@@ -57,22 +74,8 @@ export class Minio {
       secretAccessKey,
     };
     this.#folder = folder;
-    const marks = Object.entries(process.env).filter(([name]) =>
-      name.startsWith('HOLDFAST_TEST_RUN'),
-    );
-    const env = {
-      ...Object.fromEntries(marks),
-      HOME: folder,
-      MINIO_ROOT_USER: accessKeyId,
-      MINIO_ROOT_PASSWORD: secretAccessKey,
-      MINIO_SITE_REGION: this.settings.region,
-      MINIO_DOMAIN: 's3.test',
-      MINIO_UPDATE: 'off',
-      MINIO_CALLHOME_ENABLE: 'off',
-      MINIO_BROWSER: 'off',
-    };
-    this.#child = spawn(program, ['server', '--address', address, join(folder, 'data')], {
-      env,
+    this.#child = spawn(minioProgram, ['server', '--address', address, join(folder, 'data')], {
+      env: minioEnvironment(this.settings, folder),
       stdio: 'ignore',
     });
     this.#exited = once(this.#child, 'exit');

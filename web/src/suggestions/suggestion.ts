@@ -131,7 +131,12 @@ const forcedStop = offer('Power off :vm', 'VM :vm is turned off at once.', { war
 /** An action leads to the first page that has its route, and whose arguments it gives. Each page's name comes first. */
 const pages: Readonly<Record<string, readonly [string, ...ActionRoute[]]>> = {
   '/vms': ['VMs', 'GET /v1/vms'],
-  '/vms/:vm': ['VM :vm', 'GET /v1/vms/:vm', 'GET /v1/vms/:vm/why'],
+  '/vms/:vm': [
+    'VM :vm',
+    'GET /v1/vms/:vm',
+    'GET /v1/vms/:vm/why',
+    'POST /v1/vms/:vm/live-restore/accept',
+  ],
   '/vms/:vm/console': ['the console of :vm', 'GET /v1/vms/:vm/logs'],
   '/vms/:vm/hardware': [
     'the hardware of :vm',

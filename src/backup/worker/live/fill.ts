@@ -12,6 +12,7 @@ import type { Job } from '../job.ts';
 import { StoredBackup } from '../manifest.ts';
 import { connectDisk } from '../nbd-disk.ts';
 import { copySegments } from '../restore.ts';
+import { PacedReads } from './paced-reads.ts';
 
 const flushEveryMs = 2000;
 /** For each disk, because the VM's record lists them. */
@@ -84,7 +85,12 @@ export class Fill {
       flushAtMs = performance.now() + flushEveryMs;
     };
     try {
-      const chunks = new ChunkReader(this.#backup.repository);
+      const { repository } = this.#backup;
+      const { store } = repository;
+      const chunks = new ChunkReader(
+        repository,
+        store.isRemote ? new PacedReads(store, this.#job) : store,
+      );
       await copySegments(map, this.#segmentsIn(map, gaps), chunks, this, client, (offset) => {
         if (performance.now() >= flushAtMs) {
           flushing = checkpoint(offset);

@@ -51,6 +51,7 @@ export class GuestReads {
         // The VM's run directory is cleared when a guest ends.
         if (!servers.every(({ path }) => existsSync(path)))
           throw new HoldfastError('stopped', 'The sockets of the backup were removed');
+        this.#count(0);
         this.#job.progress(0, 0, { waitedMs: this.#waitedMs, damage: this.#damage });
         if (this.#waitedMs > waitedMs || tick % idleTicks === 0) await this.#job.step();
       }
@@ -83,7 +84,7 @@ export class GuestReads {
     });
   }
 
-  #count(change: 1 | -1): void {
+  #count(change: 1 | 0 | -1): void {
     const nowMs = performance.now();
     if (this.#inFlight > 0) this.#waitedMs += nowMs - this.#countedAtMs;
     this.#countedAtMs = nowMs;

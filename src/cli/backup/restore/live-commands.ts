@@ -28,7 +28,6 @@ export function addLiveCommands(backup: Command, session: Session): void {
     .examples('holdfast backup live list');
   group
     .command('list')
-    .alias('ls')
     .description('List the live restores, with their progress')
     .examples('holdfast backup live list')
     .action(() => list(session));

@@ -3,6 +3,7 @@
 import { useEffect } from 'preact/hooks';
 import { shownVm } from '../../api/session.ts';
 import { badge } from '../../components/badge.tsx';
+import { LiveRestoreCard } from './live-restore.tsx';
 import './vms.css';
 import { Lock } from 'lucide-preact';
 import { ErrorBoundary, lazy, useRoute } from 'preact-iso';
@@ -79,6 +80,7 @@ export function VmPage() {
       }
       actions={vm && <VmActions key={vm.id} vm={vm} />}
     >
+      {vm?.liveRestore && <LiveRestoreCard vm={vm} restore={vm.liveRestore} />}
       <Tabs
         label="VM"
         tabs={Object.entries(tabs).map(([key, label]) => ({

@@ -78,16 +78,18 @@ function clustersOf(backups: readonly BackupReply[]): Record<string, string> {
 
 export function RestoreAllDialog({ at, backups }: Props) {
   const clusters = clustersOf(backups);
-  const [{ isRehearsal, placement, pools, ...form }, bind] = useForm({
+  const [{ isRehearsal, live, placement, pools, ...form }, bind] = useForm({
     cluster: Object.keys(clusters)[0] ?? '',
     bridge: '',
     pools: '',
     placement: defaultPlacement,
     isRehearsal: false,
+    live: false,
   });
   const body = {
     ...repositoryKeys(at),
     ...given({ ...form, ...placement }),
+    ...(live && { live }),
     ...(isRehearsal && { identity: 'new' as const }),
   };
   return (
@@ -111,9 +113,14 @@ export function RestoreAllDialog({ at, backups }: Props) {
         label="Rehearsal: give them new MAC addresses and UUIDs"
         {...bind('isRehearsal')}
       />
+      <CheckField
+        label="Start at once"
+        hint="In the order of their priority. Their disks are filled while they run."
+        {...bind('live')}
+      />
       <p class="muted">
-        Each VM comes from its newest intact backup, powered off. Their backup jobs come back
-        paused, except in a rehearsal. The next step lists them.
+        Each VM comes from its newest intact backup{live ? '' : ', powered off'}. Their backup jobs
+        come back paused, except in a rehearsal. The next step lists them.
       </p>
     </Dialog>
   );

@@ -29,8 +29,11 @@ const targets = { new: 'A new VM', replace: 'The disks of an existing VM' };
 const identities = { '': 'Keep, unless another VM has them', keep: 'Keep', new: 'New' };
 const maxShownRanges = 10;
 
-function report({ name, notes, lost }: RestoreTaskResult): void {
-  const hint = `${['It is powered off', ...notes].join('. ')}.`;
+function report({ name, notes, lost, host, startError }: RestoreTaskResult): void {
+  const state = startError ?? (host ? 'Its page shows how far its disks are' : 'It is powered off');
+  const hint = `${[state, ...notes].join('. ')}.`;
+  if (startError) return toast(`VM ${name} is being restored, but has not started`, 'danger', hint);
+  if (host) return toast(`Started VM ${name} on ${host}`, 'good', hint);
   if (lost === undefined) return toast(`Restored the backup as VM ${name}`, 'good', hint);
   const ranges = lossLines({ ...lost, ranges: lost.ranges.slice(0, maxShownRanges) });
   toast(`Salvaged VM ${name}: ${lossText(lost)}`, 'danger', `${ranges.join('; ')}. ${hint}`);
@@ -60,6 +63,7 @@ export function RestoreDialog({ backup, name, at }: Props) {
     target: 'new' as keyof typeof targets,
     vm: backup.vmName,
     salvage: false,
+    live: false,
     name,
     identity: '' as keyof typeof identities,
     bridge: '',
@@ -67,7 +71,8 @@ export function RestoreDialog({ backup, name, at }: Props) {
     project: '',
     placement: defaultPlacement,
   });
-  const { target, vm, salvage, placement, pools, ...ofNewVm } = form;
+  const { target, vm, salvage, live, placement, pools, ...ofNewVm } = form;
+  const isLive = live && target === 'new';
   const { data: saved } = useResource('GET /v1/backups/:backup/cards', {
     backup: backup.id,
     query: repositoryKeys(at),
@@ -84,6 +89,7 @@ export function RestoreDialog({ backup, name, at }: Props) {
       ...common,
       ...given(ofNewVm),
       addresses,
+      ...(isLive && { live, salvage: false }),
       ...(pools && { pools: parsePools(pools) }),
     };
     const task = await call('POST /v1/backups/:backup/restore', { backup: backup.id, body });
@@ -125,11 +131,20 @@ export function RestoreDialog({ backup, name, at }: Props) {
         {target === 'new' && <TextField label="Bridge" placeholder="Default" {...bind('bridge')} />}
       </div>
       <p class="muted">By default, disks and network cards are where they were.</p>
-      <CheckField
-        label="Salvage"
-        hint="Damaged parts become zeros, and are listed."
-        {...bind('salvage')}
-      />
+      {target === 'new' && (
+        <CheckField
+          label="Start at once"
+          hint="Its disks are filled while it runs."
+          {...bind('live')}
+        />
+      )}
+      {!isLive && (
+        <CheckField
+          label="Salvage"
+          hint="Damaged parts become zeros, and are listed."
+          {...bind('salvage')}
+        />
+      )}
     </Dialog>
   );
 }

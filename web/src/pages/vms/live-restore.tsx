@@ -1,0 +1,94 @@
+// The progress of a VM's live restore, with the two ways to end it early.
+
+import { useLocation } from 'preact-iso';
+import { roundSize } from '../../../../src/model/quantities.ts';
+import {
+  acceptLossText,
+  cancelLossText,
+  restoredPercent,
+} from '../../../../src/model/text/live-restore-text.ts';
+import type { LiveRestoreReply } from '../../../../src/schema/vm/live-restore.ts';
+import type { VmReply } from '../../../../src/schema/vm/vm.ts';
+import { call } from '../../api/client.ts';
+import { Button } from '../../components/button.tsx';
+import { Card } from '../../components/card.tsx';
+import { confirm } from '../../components/dialog.tsx';
+import { Progress } from '../../components/progress.tsx';
+import { Notice } from '../../components/states.tsx';
+import { toast } from '../../components/toast.tsx';
+
+interface Props {
+  readonly vm: VmReply;
+  readonly restore: LiveRestoreReply;
+}
+
+function askToAccept({ vm, restore }: Props): void {
+  confirm({
+    title: `Give up what ${vm.name} is missing?`,
+    body: `${acceptLossText(vm.name, restore)}.`,
+    action: 'Accept the loss',
+    async run() {
+      const body = { lostBytes: restore.missingBytes };
+      await call('POST /v1/vms/:vm/live-restore/accept', { vm: vm.id, body });
+      toast(`The restore of ${vm.name} is ending`, 'good', "Check its guest's file systems.");
+    },
+  });
+}
+
+function askToCancel({ vm, restore }: Props, onRemoved: () => void): void {
+  confirm({
+    title: `Cancel the restore of ${vm.name}?`,
+    body: `${cancelLossText(vm.name, restore)}.`,
+    action: 'Remove the VM',
+    async run() {
+      await call('POST /v1/vms/:vm/live-restore/cancel', {
+        vm: vm.id,
+        body: { discardWrites: true },
+      });
+      toast(`Removed VM ${vm.name}`, 'good');
+      onRemoved();
+    },
+  });
+}
+
+export function LiveRestoreCard(props: Props) {
+  const { route } = useLocation();
+  const { backup, repository, state, missingBytes, problem, damage } = props.restore;
+  const percent = restoredPercent(props.restore);
+  const actions = (
+    <>
+      {state !== 'copying' && (
+        <Button needs="POST /v1/vms/:vm/live-restore/accept" onClick={() => askToAccept(props)}>
+          Accept the loss
+        </Button>
+      )}
+      <Button
+        needs="POST /v1/vms/:vm/live-restore/cancel"
+        onClick={() => askToCancel(props, () => route('/vms'))}
+      >
+        Cancel restore
+      </Button>
+    </>
+  );
+  return (
+    <Card title="Live restore" actions={actions}>
+      <div class="stack">
+        <Progress label="Restored" fraction={percent / 100} text={`${percent}%`} />
+        <p class="muted">
+          {roundSize(missingBytes)} still come from backup {backup} in {repository}. What the guest
+          writes is kept.
+        </p>
+        {problem !== null && (
+          <Notice tone="danger" title="The restore is stalled">
+            {problem}.
+          </Notice>
+        )}
+        {damage !== null && (
+          <Notice tone="danger" title="The backup is damaged">
+            The guest gets I/O errors for {damage}.
+          </Notice>
+        )}
+      </div>
+    </Card>
+  );
+}
