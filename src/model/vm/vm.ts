@@ -262,7 +262,9 @@ export function requirementsOf(
     .sort(([, a], [, b]) => a - b);
   const images = imagesOf(disks);
   const firmware = uefiBuildOf({ ...settings, disks });
-  const repository = liveRestoreOf(settings)?.at.path;
+  const restore = liveRestoreOf(settings);
+  // Only the holder of the lock ends a restore that was given up, so a VM that waits for HA has to start first.
+  const repository = restore?.acceptedBytes === undefined ? restore?.at.path : undefined;
   const requires: Requirements = {
     ...(firmware === undefined ? {} : { firmware }),
     ...(settings.tpm === true ? { tpm: true } : {}),
