@@ -1,5 +1,6 @@
 // The state of a VM's live restore, from its record and from what the hosts announce.
 
+import type { HaHostView } from '../../ha/api.ts';
 import { missingBytesOf } from '../../model/backup/live-restore.ts';
 import { sum } from '../../model/primitives/totals.ts';
 import { repositoryProblem } from '../../model/vm/capabilities.ts';
@@ -10,14 +11,15 @@ import type { HostContext } from '../context/host.ts';
 
 /** `host` runs the VM. Null: any host may copy. */
 export function liveRestoreInfo(
-  { runner, ha }: HostContext,
+  { runner }: HostContext,
   { vm, spec }: VmView,
   host: string | null,
+  online: () => readonly HaHostView[],
 ): { liveRestore?: LiveRestoreReply } {
   const source = liveRestoreOf(spec);
   if (source === null) return {};
   const progress = runner.liveRestores.progressOf(vm);
-  const able = ha.hosts().filter((one) => one.offer && one.host === (host ?? one.host));
+  const able = online().filter((one) => one.offer && one.host === (host ?? one.host));
   const outages = able.map(({ offer }) =>
     repositoryProblem(offer?.unreachableRepositories, source.at.path),
   );

@@ -129,7 +129,9 @@ export function createVmViews(context: HostContext, diskServices: DiskServices):
       ...(at?.guest.qemuVersion && { qemuVersion: at.guest.qemuVersion }),
       pending: at === null && suspended === null ? [] : pendingOf(view),
       backups: agesOf(view.vm),
-      ...liveRestoreInfo(context, view, at?.host ?? null),
+      ...liveRestoreInfo(context, view, at?.host ?? null, () =>
+        context.ha.hosts().filter(isOnline),
+      ),
       ...(suspended === null ? {} : { suspended }),
       ...(migration === undefined ? {} : { migration }),
     };
