@@ -34,7 +34,9 @@ function countedDisks({ disks }: VmSpec): VmSpec['disks'] {
 export function usageOf(vm: { spec: VmSpec; activeSpec?: VmSpec | undefined }): Usage {
   const spec = afterRevert(vm.spec);
   const { activeSpec = spec } = vm;
-  const kept = (spec.snapshots ?? []).flatMap((snapshot) => [
+  // That of a live restore is not the user's, and a VM that fits must also be restorable.
+  const snapshots = (spec.snapshots ?? []).filter(({ restore }) => restore === undefined);
+  const kept = snapshots.flatMap((snapshot) => [
     snapshot.hasMemory ? snapshot.settings.memoryBytes : 0,
     ...spec.disks.map((disk) =>
       'snapshot' in disk ? 0 : (sizeAt(spec, snapshot, disk.name) ?? 0),
