@@ -4,7 +4,6 @@
 import { HoldfastError } from '../model/errors.ts';
 import type { Epoch, VmId } from '../model/ids.ts';
 import { roughDuration } from '../model/text/rough-duration.ts';
-import { liveRestoreOf } from '../model/vm/snapshot.ts';
 import type { RunnerContext } from './context.ts';
 import type { LocalVm, LocalVms } from './local-vms.ts';
 import type { Kill, Teardown } from './teardown.ts';
@@ -51,7 +50,5 @@ async function verdictOn({ storage }: RunnerContext, entry: LocalVm): Promise<Ki
   if (!(await hang.isStillHung())) return null;
   if (storage.vm(vm)?.spec.whenHung === 'leave' && !hang.isDownAfterPanic) return null;
   if (guest === null || guest.stalls.current.length > 0) return null;
-  // Its watchdog may have expired over a read that waits for the backup.
-  if (liveRestoreOf(storage.vm(vm)?.spec) && entry.disks?.activity().inFlight !== 0) return null;
   return { cause: 'hung', evidence: `its guest is hung: ${hang.evidence}` };
 }

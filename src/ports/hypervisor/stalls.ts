@@ -13,6 +13,7 @@ export const stallKinds = {
   switchover: { silences: 'all', maxMs: 10 * minuteMs, text: 'a migration has stopped it' },
   save: { silences: 'all', maxMs: 24 * 60 * minuteMs, text: 'its memory is being saved' },
   throttle: { silences: 'work', maxMs: 24 * 60 * minuteMs, text: 'a migration throttles it' },
+  restore: { silences: 'work', maxMs: 30 * 24 * 60 * minuteMs, text: 'it waits for its backup' },
   monitor: { silences: 'work', maxMs: 10 * minuteMs, text: 'its QEMU is busy with a command' },
   freeze: { silences: 'work', maxMs: 15 * minuteMs, text: 'it was asked to freeze' },
   command: { silences: 'agent', maxMs: 5 * minuteMs, text: 'its agent is busy with a command' },

@@ -39,6 +39,8 @@ interface Restore {
   triedAtMs: number;
   outcome?: 'failed' | 'damaged' | undefined;
   isDamageKnown: boolean;
+  /** The count of the guest's disk requests at the last tick. */
+  requests?: number | undefined;
 }
 
 export class LiveRestores implements LiveRestorer {
@@ -127,6 +129,7 @@ export class LiveRestores implements LiveRestorer {
         restartPriorities.indexOf(spec.priority) + (vms.has(vm) ? 0 : restartPriorities.length);
       for (const view of views.sort((a, b) => rank(a) - rank(b))) {
         const restore = this.#restores.get(view.vm) as Restore;
+        this.#excuseGuest(view.vm, restore);
         if (this.#isDue(view, restore)) void this.#attempt(view.vm, restore);
         const { damage } = progressOf(storage, view.vm);
         if (damage && view.lock.holder === this.#context.self) this.#reportDamage(view.vm, damage);
@@ -144,8 +147,20 @@ export class LiveRestores implements LiveRestorer {
     this.#exports.follow(new Map(here.map(([vm, { source }]) => [vm, source])));
   }
 
+  /** A guest whose read waits for the backup is not hung, even if its watchdog expires. A probe takes long to find a share
+   * that hangs, so requests that stand still count too. */
+  #excuseGuest(vm: VmId, restore: Restore): void {
+    const { vms, repositoryProbes } = this.#parts;
+    const { guest, disks } = vms.get(vm) ?? {};
+    const { requests, inFlight = 0 } = disks?.activity() ?? {};
+    const isOut = repositoryProblem(repositoryProbes.unreachable, restore.source.at.path) !== null;
+    guest?.stalls.set('restore', isOut || (inFlight > 0 && requests === restore.requests));
+    restore.requests = requests;
+  }
+
   #forget(vm: VmId): void {
-    const disks = this.#parts.vms.get(vm)?.disks;
+    const { guest, disks } = this.#parts.vms.get(vm) ?? {};
+    guest?.stalls.set('restore', false);
     // That takes the last gaps from the exports.
     for (const { name } of disks?.disks ?? []) disks?.openLate(name).catch(() => undefined);
     this.#restores.delete(vm);
