@@ -1,6 +1,7 @@
 // Opens a VM's disks for its guest, hot-plugs those that it lacks, and kills the guest if one of them loses acknowledged writes.
 
 import type { HoldfastError } from '../model/errors.ts';
+import { operationRules } from '../model/operations/conflicts.ts';
 import { chainOf, deviceDisks, isSnapshotPart } from '../model/snapshots/chain.ts';
 import { dormantObjects } from '../model/snapshots/dependence.ts';
 import { diskMovesKey, movedAt, readMoveState } from '../model/storage/disk-move.ts';
@@ -80,8 +81,13 @@ export class GuestDisks {
       entry.disks !== disks ||
       this.#latest.get(entry) !== call;
     // An operation works with the machine as it was. And QEMU drains all disks for a hot-plug, so it would
-    // stall until Ceph is back.
-    const mustWait = () => isOver() || entry.operation !== null || this.#waitsForCeph(entry);
+    // stall until Ceph or the backup is back. The copy of a live restore takes hours, and does not touch the machine.
+    const isBusy = () => entry.operation !== null && entry.operation !== operationRules.liveRestore;
+    const mustWait = () =>
+      isOver() ||
+      isBusy() ||
+      this.#waitsForCeph(entry) ||
+      guest.stalls.current.some(({ kind }) => kind === 'restore');
     const dormant = dormantObjects({ disks: this.#recorded(entry) });
     const isDeleted = (disk: string) =>
       dormant.includes(disk) && !this.#recorded(entry).some((it) => it.name === disk);

@@ -101,7 +101,9 @@ export class GapFill {
       try {
         while (!(await settlesWithin(clock, pollMs, job.done))) {
           objects.assertWanted();
-          if (latest.shortage) throw latest.shortage;
+          // A write to a disk that is away would wait, and the next attempt leaves that disk out.
+          const obstacle = latest.shortage ?? objects.lossOf(targets.map(({ name }) => name));
+          if (obstacle !== null) throw obstacle;
           if (mayEnd(storage, vm)) job.cancel();
           if (latest.filled) await this.#advance(latest.filled);
         }
