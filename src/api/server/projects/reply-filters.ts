@@ -3,6 +3,7 @@
 
 import type { VmInfo } from '../../../manager/vm/info.ts';
 import { backupWarnings, jobWarnings } from '../../../manager/warnings/backups.ts';
+import { liveRestoreWarnings } from '../../../manager/warnings/live-restores.ts';
 import { unreadableWarnings } from '../../../manager/warnings/unreadable.ts';
 import { vmWarnings } from '../../../manager/warnings/vms.ts';
 import { totalOf } from '../../../model/monitoring/availability.ts';
@@ -163,7 +164,11 @@ function plainHosts(
     );
   const isOwnFault = ({ bridge, vlan }: NetworkFault): boolean =>
     vlan ? allowsVlan(scope.allowed('networks'), bridge, vlan) : own([bridge]).length > 0;
-  const offered = ({ storages: _, ...all }: NonNullable<HostReply['capabilities']>) => ({
+  const offered = ({
+    storages: _,
+    unreachableRepositories,
+    ...all
+  }: NonNullable<HostReply['capabilities']>) => ({
     ...all,
     bridges: own(all.bridges),
     vlanBridges: own(all.vlanBridges),
@@ -245,6 +250,7 @@ async function ownStatus(whole: ClusterReply, scope: Scope): Promise<ClusterRepl
           ),
         ),
       )),
+      ...liveRestoreWarnings(vms),
       ...backupWarnings(schedules),
       ...jobWarnings(jobs, true),
     ],
