@@ -126,6 +126,7 @@ async function restoreIfMissing(
   const wanted = { ...request, name, identity: request.identity ?? 'keep' };
   const order = await restores.order(backup.id, wanted, checks, surveyed);
   const { copy } = order;
+  const isLive = request.live === true && copy.request.template !== true;
   // If this cluster lacks a job of its own, a user has removed that.
   if (wanted.identity === 'keep' && backup.clusterId !== context.clusterId)
     collectJobs(savedJobs, (await repositoriesOf(context).read(order.at, backup.id)).definition);
@@ -148,11 +149,11 @@ async function restoreIfMissing(
     return {
       outcome: 'restorable',
       vm: null,
-      notes: [...notes, ...copy.notes, ...(await restores.check(copy, request.live))],
+      notes: [...notes, ...copy.notes, ...(await restores.check(copy, isLive))],
     };
   }
   const schedules = order.schedules && withoutJobs(order.schedules, savedJobs);
-  const begun = await restores.begin({ ...order, ...(schedules && { schedules }) }, user);
+  const begun = await restores.begin({ ...order, isLive, ...(schedules && { schedules }) }, user);
   // It may have ended, or be past its final step.
   task.control.onCancel(() => void tasks.cancel(begun.id).catch(() => undefined));
   const {

@@ -14,8 +14,12 @@ export async function inStartOrder(
   for (const choice of choices) {
     // What is wrong with a backup is reported by its restore.
     const detail = await repositories.read(at, choice.backup.id).catch(() => null);
-    const { priority, after } = (detail?.definition ?? {}) as Record<string, unknown>;
-    const rank = (restartPriorities as readonly unknown[]).indexOf(priority);
+    const { priority, after, template } = (detail?.definition ?? {}) as Record<string, unknown>;
+    // A template is restored in the ordinary way, for which no guest should wait.
+    const rank =
+      template === true
+        ? restartPriorities.length
+        : (restartPriorities as readonly unknown[]).indexOf(priority);
     all.push({ choice, rank, after: Array.isArray(after) ? after : [] });
   }
   const waiting = new Set(all.sort((a, b) => a.rank - b.rank));
