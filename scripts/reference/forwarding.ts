@@ -39,6 +39,8 @@ const commands = {
   createBackup: '`backup create`',
   replaceDisks: '`backup restore --replace`',
   beginRestore: '`backup restore`',
+  cancelLiveRestore: '`backup live cancel`',
+  acceptLiveRestore: '`backup live accept`',
   setSchedule: '`backup schedule set`',
   runSchedule: '`backup schedule run`',
   pauseSchedule: '`backup schedule pause` and `resume`',
