@@ -1,8 +1,9 @@
-// Steps in which a user saves the state of a VM: snapshots, backups, clones and suspension.
+// Steps in which a user saves the state of a VM: snapshots, backups and their restores, clones and suspension.
 
 import { vmName } from '../fields.ts';
+import { timeText } from '../values.ts';
 import { at, simulatorStep, step } from './definition.ts';
-import { key, via, vm } from './keys.ts';
+import { flag, forMs, host, key, via, vm } from './keys.ts';
 
 const snapshot = key(vmName);
 
@@ -28,13 +29,33 @@ export const copySteps = {
       snapshots.remove(vm, snapshot, null).then(() => 'the removal has begun'),
   }),
   backup: simulatorStep({
-    keys: { vm, via },
+    keys: { vm, keep: flag, via },
     text: ({ vm, via }) => `a user backs up ${vm}${at(via)}`,
-    async request({ vm }, manager, stage) {
-      const repository = stage.expectBackup(manager, vm);
+    async request({ vm, keep }, manager, stage) {
+      const repository = keep ? stage.kept.path : stage.expectBackup(manager, vm);
       await manager.createBackup(manager.vm(vm).id, { repository }, null);
       return 'the backup has begun';
     },
+  }),
+  /** From its newest kept backup. The VM must have been removed. */
+  restoreLive: simulatorStep({
+    keys: { vm, via },
+    text: ({ vm, via }) => `a user restores ${vm} live${at(via)}`,
+    async request({ vm }, { restores }, { kept }) {
+      const checks = { vmProblem: () => null, isSchedule: () => true };
+      await restores.asNewVm(
+        kept.newestOf(vm),
+        { repository: kept.path, live: true },
+        checks,
+        null,
+      );
+      return 'the restore has begun';
+    },
+  }),
+  cutRepository: simulatorStep({
+    keys: { host, forMs },
+    text: ({ host, forMs }) => `${host} cannot read the kept backups for ${timeText(forMs)}`,
+    apply: ({ host, forMs }, { kept }) => kept.cut(host, forMs),
   }),
   clone: simulatorStep({
     keys: { vm, as: key(vmName), via },

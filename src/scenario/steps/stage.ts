@@ -46,6 +46,12 @@ export interface SimulatedStage extends Stage {
   expectBackup(manager: Manager, vm: string): string;
   /** Likewise for one run of a job, which backs up each of the scenario's VMs. */
   expectJob(manager: Manager): string;
+  /** The repository whose backups can be restored. */
+  readonly kept: {
+    readonly path: string;
+    newestOf(vm: string): string;
+    cut(host: string, forMs: number): void;
+  };
   expectClone(manager: Manager, vm: string, clone: string): void;
 }
 

@@ -354,6 +354,8 @@ function isDisturbance({ kind }: StepKind): boolean {
     'revertSnapshot',
     'removeSnapshot',
     'backup',
+    'restoreLive',
+    'cutRepository',
     'clone',
     'suspend',
     'convert',

@@ -15,6 +15,7 @@ export function simulatedStage(world: World, vms: readonly ScenarioVm[]): Simula
   };
   return {
     network: world,
+    kept: world.kept,
     ceph: () => world.ceph.rados,
     host: (name) => world.machine(name),
     freezeDaemon(host, forMs, thread) {

@@ -29,6 +29,7 @@ import { VirtualProvider } from './ceph/provider.ts';
 import type { Copies } from './copies/copies.ts';
 import { virtualScratchFiles } from './copies/copy-before-write.ts';
 import { VirtualConverter } from './copies/guest-converter.ts';
+import type { KeptBackups } from './copies/kept-backups.ts';
 import { virtualRepositories } from './copies/repositories.ts';
 import { type DeviceSize, VirtualDevice, virtualCluster } from './disk/devices.ts';
 import { VirtualDisk } from './disk/disk.ts';
@@ -105,6 +106,7 @@ export interface Surroundings {
   readonly haNetwork: VirtualNetwork;
   readonly ceph: VirtualCeph;
   readonly copies: Copies;
+  readonly kept: KeptBackups;
   machine(name: string): Machine;
   usedBlocks(disk: number): number[];
   streamBetween(from: HostId, to: HostId): () => boolean;
@@ -552,7 +554,7 @@ export class Machine {
         workers: this.threads ?? undefined,
         guests: this.#hypervisor.driver(process),
         ceph: { connect: (access) => new VirtualProvider(world.ceph, name, process, access) },
-        repositories: this.repositories ?? virtualRepositories(world.copies, this.streams, process),
+        repositories: this.repositories ?? virtualRepositories(world, this, process),
         ...(this.webhookSender && { webhookSender: this.webhookSender }),
         ...(this.mailSender && { mailSender: this.mailSender }),
         ...(this.floatingAddress && {

@@ -14,8 +14,8 @@ export function overheardManager(
   removing: (vm: VmId, isUnderWay: () => boolean) => void,
 ): Manager {
   const overheard =
-    (remove: Manager['removeVm']): Manager['removeVm'] =>
-    (nameOrId, ...condition) => {
+    <Rest extends unknown[]>(remove: (nameOrId: string, ...rest: Rest) => Promise<void>) =>
+    (nameOrId: string, ...condition: Rest): Promise<void> => {
       const found = manager.vms().find(({ id, name }) => id === nameOrId || name === nameOrId);
       let isAnswered = false;
       const answered = () => {
@@ -27,8 +27,10 @@ export function overheardManager(
       removal.then(answered, answered);
       return removal;
     };
+  const { restores } = manager;
   return {
     ...manager,
+    restores: { ...restores, live: { ...restores.live, cancel: overheard(restores.live.cancel) } },
     removeVm: overheard(manager.removeVm),
     removeLostVm: overheard(manager.removeLostVm),
   };

@@ -17,6 +17,8 @@ import type { NetworkChoice } from '../../scenario/cluster.ts';
 import { VirtualCeph } from './ceph/ceph.ts';
 import type { PoolShape } from './ceph/rados.ts';
 import { Copies } from './copies/copies.ts';
+import { KeptBackups } from './copies/kept-backups.ts';
+import { followRestore } from './copies/restore-truth.ts';
 import type { DiskWatcher } from './disk/disk.ts';
 import { diskRenewals } from './disk/disk-renewals.ts';
 import { SharedDisk } from './disk/shared-disk.ts';
@@ -69,6 +71,7 @@ export class World implements Surroundings {
   readonly haNetwork: VirtualNetwork;
   readonly ceph: VirtualCeph;
   readonly copies: Copies = new Copies(this);
+  readonly kept: KeptBackups;
   members: readonly Member[];
   readonly machines: readonly Machine[];
   /** The true time of time 0; null until then. */
@@ -90,6 +93,7 @@ export class World implements Surroundings {
     poisonFreeBuffers();
     this.options = options;
     this.time = new VirtualTime(options.settle);
+    this.kept = new KeptBackups(this.time);
     this.random = new SeededRandom(options.seed);
     const { loss } = options;
     const stream = (name: string) => this.random.stream(name);
@@ -192,6 +196,8 @@ export class World implements Surroundings {
       const sizeBytes = after !== undefined && 'sizeBytes' in after ? after.sizeBytes : blockBytes;
       this.#truth(key).renew(numberOf(name), { epoch: record.lock.epoch, sizeBytes });
     }
+    if (known !== undefined)
+      followRestore(known.record, record, this.kept, (vm) => this.#truth(vm));
     this.#truths.get(record.vm)?.noteInstant(false);
   }
 

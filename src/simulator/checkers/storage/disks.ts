@@ -3,6 +3,7 @@
 
 import type { ComponentId, Epoch, HostId, ObjectId, VmId } from '../../../model/ids.ts';
 import { type Component, compareFences, type DiskRecord } from '../../../model/record.ts';
+import { liveRestoreOf } from '../../../model/vm/snapshot.ts';
 import { specOf } from '../../../model/vm/vm.ts';
 import type { Point } from '../../../ports/probe.ts';
 import { blockBytes, type Stamp } from '../../world/guest/disk-truth.ts';
@@ -87,6 +88,8 @@ export class Disks {
     const namespace = this.#ledger.namespace(record.vm);
     if (namespace?.disks.includes(record.id) === false) return;
     if (namespace && specOf(namespace).snapshots?.some(({ state }) => state === 'removing')) return;
+    // And a live restore, below the layers.
+    if (namespace && liveRestoreOf(specOf(namespace))?.disks[record.name] !== undefined) return;
     this.#report(
       'no-stale-write',
       `${record.vm} ${record.name} block ${stamp.block}: write ${stamp.serial} of epoch ${stamp.epoch} reached the in-sync replica on ${host} after a guest of epoch ${readEpoch} had read`,

@@ -37,6 +37,7 @@ import { withUplinkFaults } from './faults/uplinks.ts';
 import { withFirewalls } from './firewall.ts';
 import { withGuestConversion } from './guest-conversions.ts';
 import { withNetworkChanges } from './host-networks.ts';
+import { withLiveRestore } from './live-restores.ts';
 import { withLongTimes } from './long-times.ts';
 import { withMaintenance } from './maintenance.ts';
 import { withMixedOperations } from './mixed.ts';
@@ -62,11 +63,12 @@ export function planOf(seed: number): Plan {
   plan = withGuestSystems(random.stream('guest systems'), plan);
   plan = withGuestConversion(random.stream('guest conversion'), plan);
   plan = withQualification(random.stream('qualification'), plan);
-  return withWrongClocks(random.stream('clocks'), plan);
+  plan = withWrongClocks(random.stream('clocks'), plan);
+  return withLiveRestore(random.stream('live restore'), plan);
 }
 
 /** The plan without changes of the hosts' networks, the second path, faults of uplinks, encryption, firewalls, device pools,
- * damaged files, faults inside guests, conversions, qualifications and wrong clocks. */
+ * damaged files, faults inside guests, conversions, qualifications, wrong clocks and live restores. */
 export function operatedPlanOf(seed: number): Plan {
   const random = new SeededRandom(`plan ${seed}`);
   let plan = withAdministration(random.stream('administration'), roomyPlanOf(seed));

@@ -7,6 +7,7 @@ import type { VmId } from '../../../model/ids.ts';
 import { isQuorum, type NamespaceRecord, type ObjectRecord } from '../../../model/record.ts';
 import { layersOf } from '../../../model/snapshots/chain.ts';
 import { diskMovesKey, readMoveState } from '../../../model/storage/disk-move.ts';
+import { liveRestoreOf } from '../../../model/vm/snapshot.ts';
 import { hardDisks, objectDisks, runnerService, specOf } from '../../../model/vm/vm.ts';
 import { initialVoting } from '../../../storage/objects/remove.ts';
 import type { Ledger } from '../../checkers/ledger.ts';
@@ -137,6 +138,7 @@ export function snapshotProblems(world: World, ledger: Ledger): string[] {
       .filter(({ state }) => state === 'running')
       .map(({ layers }) => Object.values(layers.names).flat().sort().join());
     return [
+      ...(liveRestoreOf({ snapshots }) ? [`the live restore of ${record.name} does not end`] : []),
       ...unsettled.map(({ name, state }) => `snapshot ${name} of ${record.name} is left ${state}`),
       ...orphans.map(({ name }) => `${record.name} keeps ${name} without its snapshot`),
       ...had

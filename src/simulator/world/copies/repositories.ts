@@ -1,6 +1,7 @@
 // Simulated backup repositories. A backup reads its disks slowly, so that the guest overwrites some of them meanwhile. It is
-// checked and then forgotten: the format on disk is not modelled.
+// checked and then forgotten, unless it goes to `KeptBackups`. The format on disk is not modelled.
 
+import type { BackupDetail } from '../../../model/backup/backup.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import type { BackupRepositories } from '../../../ports/backup-repositories.ts';
 import { pause } from '../../../ports/clock.ts';
@@ -9,6 +10,8 @@ import type { Process } from '../process.ts';
 import type { LocalStreams } from '../streams.ts';
 import { deliveredTo } from './connection.ts';
 import type { Copies } from './copies.ts';
+import type { KeptBackups } from './kept-backups.ts';
+import { RestoreWorkers } from './restore-workers.ts';
 
 const blockMs = 60;
 
@@ -17,13 +20,15 @@ function notModelled(): never {
 }
 
 export function virtualRepositories(
-  copies: Copies,
-  streams: LocalStreams,
+  { copies, kept }: { readonly copies: Copies; readonly kept: KeptBackups },
+  { name: host, streams }: { readonly name: string; readonly streams: LocalStreams },
   daemon: Process,
 ): BackupRepositories {
+  const workers = new RestoreWorkers(kept, host, streams, daemon);
+  const repository = { id: 'simulated', encrypted: false };
   return {
-    open: async () => ({ id: 'simulated', encrypted: false }),
-    write({ path }, { header, disks }, _onProgress, confirm) {
+    open: async () => repository,
+    write({ path }, { header, definition, disks }, _onProgress, confirm) {
       let cancel = () => {};
       const cancelled = new Promise<never>((_, reject) => {
         cancel = () => reject(new HoldfastError('stopped', 'The backup was cancelled'));
@@ -31,11 +36,15 @@ export function virtualRepositories(
       const pace = () => Promise.race([cancelled, pause(daemon, blockMs)]);
       const write = async () => {
         const blocks: CopiedBlock[] = [];
-        for (const disk of disks) blocks.push(...(await copies.read(streams, disk, pace)));
+        const byDisk = new Map<string, Map<number, Uint8Array>>();
+        for (const disk of disks) {
+          const read = await copies.read(streams, disk, pace);
+          blocks.push(...read);
+          byDisk.set(disk.name, new Map(read.map(({ block, bytes }) => [block, bytes])));
+        }
         await confirm?.();
         await pace();
-        copies.checkBackup(path, header.vm, blocks);
-        return {
+        const backup = {
           ...header,
           disks: disks.map(({ name, sizeBytes }) => ({ name, sizeBytes })),
           readBytes: blocks.length * blockBytes,
@@ -43,12 +52,25 @@ export function virtualRepositories(
           incremental: false,
           damaged: false,
         };
+        if (path === kept.path) {
+          const detail = JSON.parse(JSON.stringify({ backup, definition })) as BackupDetail;
+          kept.backups.set(backup.id, { ...detail, blocks: byDisk, damaged: new Set() });
+        } else copies.checkBackup(path, header.vm, blocks);
+        return backup;
       };
       return { done: deliveredTo(daemon, Promise.race([cancelled, write()])), cancel };
     },
-    list: async () => notModelled(),
+    async list({ path }) {
+      if (path !== kept.path) notModelled();
+      const backups = [...kept.backups.values()].map(({ backup }) => backup);
+      return { repository, backups, unreadable: [] };
+    },
     news: async () => ({ added: [], removed: [] }),
-    read: async () => notModelled(),
+    async read({ path }, id) {
+      if (path !== kept.path) notModelled();
+      const { backup, definition } = await workers.open(id);
+      return { backup, definition };
+    },
     readScreenshot: notModelled,
     writeScreenshot: notModelled,
     handovers: async () => [],
@@ -60,10 +82,24 @@ export function virtualRepositories(
     download: notModelled,
     verify: notModelled,
     prune: notModelled,
-    holding: notModelled,
-    restore: notModelled,
-    pin: notModelled,
-    fill: notModelled,
-    serve: notModelled,
+    holding: (_at, _backups, work) => work(),
+    restore(_at, backup, targets) {
+      const whole = targets.map((disk) => ({ ...disk, gaps: [[0, disk.sizeBytes] as const] }));
+      const job = workers.fill(backup, whole, () => {});
+      const done = job.done.then(({ damage }) => {
+        if (damage !== undefined) throw new HoldfastError('backup-damaged', damage);
+        return null;
+      });
+      return { ...job, done };
+    },
+    async pin(_at, { backup, vm }, isPinned) {
+      await workers.open(backup);
+      kept.pins[isPinned ? 'add' : 'delete'](vm);
+    },
+    fill(_at, { backup, vm }, targets, onFlushed) {
+      if (!kept.isCut(host)) kept.pins.add(vm);
+      return workers.fill(backup, targets, onFlushed);
+    },
+    serve: (_at, backup, disks, onDamage) => workers.serve(backup, disks, onDamage),
   };
 }

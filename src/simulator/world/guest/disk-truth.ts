@@ -80,8 +80,8 @@ interface Renewal {
 }
 
 export class DiskTruth {
-  /** Number of the VM in the world; part of each stamp. */
-  readonly vm: number;
+  /** Number of the VM in the world; part of each stamp. A restored VM has that of its original. */
+  vm: number;
   #serial = 0;
   #boots = 0;
   #bootedAtEpoch = 0;
@@ -115,6 +115,36 @@ export class DiskTruth {
       for (const version of block.versions) version.isAcknowledged = version.isFlushed;
     }
     return this.#boot;
+  }
+
+  /** The disks begin with these blocks of a backup. */
+  restoredFrom(original: DiskTruth, blocks: readonly CopiedBlock[]): void {
+    this.vm = original.vm;
+    this.#serial = original.#serial;
+    for (const { disk, block, bytes } of blocks) {
+      // A torn block has several.
+      const serials = new Set<number>();
+      for (let at = 0; at < blockBytes; at += sectorBytes)
+        serials.add(stampAt(bytes, at)?.serial ?? 0);
+      this.#block(disk, block).versions = [...serials]
+        .sort((a, b) => a - b)
+        .map((serial, index) => ({
+          serial,
+          boot: 0,
+          isAcknowledged: index === 0,
+          isFlushed: index === 0,
+        }));
+    }
+  }
+
+  /** Zeros may take the place of the backup's block, but not of what a guest has written since. */
+  givenUp(disk: number, block: number): void {
+    const { versions } = this.#block(disk, block);
+    for (const version of versions.filter(({ boot }) => boot === 0)) {
+      version.isAcknowledged = false;
+      version.isFlushed = false;
+    }
+    versions.unshift({ serial: 0, boot: 0, isAcknowledged: true, isFlushed: true });
   }
 
   renew(disk: number, renewal: Renewal): void {

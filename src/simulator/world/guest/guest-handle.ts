@@ -27,6 +27,9 @@ import { Stalls } from '../../../ports/hypervisor/stalls.ts';
 import type { Process } from '../process.ts';
 import type { VirtualGuest } from './guest.ts';
 
+/** As in the QEMU driver. */
+const watchdogMemoryMs = 120_000;
+
 /** How a handle takes part in migrations. */
 interface Streams {
   readonly receiver?: IncomingMigration;
@@ -222,7 +225,10 @@ export class GuestHandle implements Guest {
 
   handle(onEvent: (event: GuestEvent) => void): void {
     if (!this.#daemon.isAlive) return;
-    this.#guest.attach(this.#daemon, onEvent);
+    this.#guest.attach(this.#daemon, (event) => {
+      if (event.type !== 'watchdog' || !this.stalls.mayHaveStarvedWatchdog(watchdogMemoryMs))
+        onEvent(event);
+    });
     this.#guest.os.takeOver(this.#daemon, this.stalls);
     this.#guest.passed.watch(this.#daemon);
   }

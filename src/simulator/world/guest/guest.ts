@@ -453,6 +453,10 @@ export class VirtualGuest implements DiskWriter {
     this.#tell({ type: 'watchdog' });
   }
 
+  reread(): void {
+    this.#program.reread();
+  }
+
   /** A daemon has adopted the guest, and receives its events from now on. */
   attach(receiver: Receiver, tell: (event: GuestEvent) => void): void {
     this.#daemon = { receiver, tell };

@@ -215,6 +215,11 @@ export class Program {
     this.#nextRound = time.after(0, check, this.#process);
   }
 
+  /** Its next round reads all disks whole. */
+  reread(): void {
+    this.#known = 0;
+  }
+
   clientOf(number: number): DiskClient | undefined {
     return this.#clients[this.#numbers.indexOf(number)];
   }

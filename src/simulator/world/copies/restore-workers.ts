@@ -1,0 +1,145 @@
+// The simulated backup workers of one daemon that restore kept backups, over NBD as the real ones do.
+
+import type { Gap, RestoreProgress } from '../../../model/backup/live-restore.ts';
+import { HoldfastError } from '../../../model/errors.ts';
+import { Deferred } from '../../../model/primitives/deferred.ts';
+import type { NbdDisk, RepositoryJob, UnfilledDisk } from '../../../ports/backup-repositories.ts';
+import { pause } from '../../../ports/clock.ts';
+import type { Log } from '../../../ports/log.ts';
+import type { BlockDevice } from '../../../storage/block/block-device.ts';
+import { serveNbd } from '../../../storage/export/nbd/server.ts';
+import { blockBytes } from '../guest/disk-truth.ts';
+import type { Process } from '../process.ts';
+import type { LocalStreams } from '../streams.ts';
+import { connectOnce, deliveredTo } from './connection.ts';
+import type { KeptBackup, KeptBackups } from './kept-backups.ts';
+
+const callMs = 20;
+const blocksPerFlush = 2;
+const log: Log = { debug() {}, info() {}, warn() {}, error() {}, child: () => log };
+
+type UnlessCancelled = <Result>(step: Promise<Result>) => Promise<Result>;
+
+const damageText = (disk: string, block: number): string =>
+  `${disk} at byte ${block * blockBytes}: its chunk is corrupt`;
+
+const gapsFrom = (gaps: readonly Gap[], offset: number): Gap[] =>
+  gaps.filter(([, end]) => end > offset).map(([start, end]) => [Math.max(start, offset), end]);
+
+export class RestoreWorkers {
+  readonly #kept: KeptBackups;
+  readonly #host: string;
+  readonly #streams: LocalStreams;
+  readonly #daemon: Process;
+
+  constructor(kept: KeptBackups, host: string, streams: LocalStreams, daemon: Process) {
+    this.#kept = kept;
+    this.#host = host;
+    this.#streams = streams;
+    this.#daemon = daemon;
+  }
+
+  async open(backup: string, afterMs = callMs): Promise<KeptBackup> {
+    await pause(this.#daemon, afterMs);
+    return this.#kept.open(this.#host, backup);
+  }
+
+  fill(
+    backup: string,
+    targets: readonly UnfilledDisk[],
+    onFlushed: (left: RestoreProgress) => void,
+  ): RepositoryJob<RestoreProgress> {
+    return this.#job(async (step) => {
+      const { blocks, damaged } = await step(this.open(backup));
+      let progress: RestoreProgress = { gaps: {} };
+      for (const { name, gaps, socketPath, exportName, sizeBytes } of targets) {
+        const client = await step(connectOnce(this.#streams, socketPath, exportName, this.#daemon));
+        const lost: Gap[] = [];
+        const flush = async (offset: number): Promise<void> => {
+          await step(client.flush());
+          const left = [...lost, ...gapsFrom(gaps, offset)];
+          progress = { ...progress, gaps: { ...progress.gaps, [name]: left } };
+          onFlushed(progress);
+        };
+        try {
+          const ascending = [...(blocks.get(name) ?? [])].sort(([a], [b]) => a - b);
+          for (const [index, [block, bytes]] of ascending.entries()) {
+            const offset = block * blockBytes;
+            if (!gaps.some(([start, end]) => start <= offset && offset < end)) continue;
+            await step(this.open(backup, this.#kept.blockMs));
+            if (damaged.has(`${name}/${block}`)) {
+              lost.push([offset, offset + blockBytes]);
+              progress = { damage: damageText(name, block), ...progress };
+            } else await step(client.write(offset, bytes.slice()));
+            this.#kept.copiedBlocks += 1;
+            if ((index + 1) % blocksPerFlush === 0) await flush(offset + blockBytes);
+          }
+          await flush(sizeBytes);
+        } finally {
+          client.close();
+        }
+      }
+      return progress;
+    });
+  }
+
+  serve(
+    backup: string,
+    disks: readonly NbdDisk[],
+    onDamage: (damage: string) => void,
+  ): RepositoryJob<never> {
+    return this.#job(async (step) => {
+      const content = await step(this.open(backup));
+      const failed = new Deferred<never>();
+      const streams = this.#streams.attach(this.#daemon);
+      const servers = await Promise.all(
+        disks.map(({ name, sizeBytes, socketPath: path, exportName }) => {
+          const device = readOnlyDevice(sizeBytes, (block, done) => {
+            this.open(backup, 1).then(() => {
+              if (!content.damaged.has(`${name}/${block}`))
+                return done(content.blocks.get(name)?.get(block) ?? new Uint8Array(blockBytes));
+              onDamage(damageText(name, block));
+              done(null);
+            }, failed.reject);
+          });
+          return serveNbd({ streams, path, exportName, readOnly: true, log, device });
+        }),
+      );
+      try {
+        return await step(failed.promise);
+      } finally {
+        for (const server of servers) await server.close();
+      }
+    });
+  }
+
+  #job<Result>(work: (step: UnlessCancelled) => Promise<Result>): RepositoryJob<Result> {
+    const cancelled = new Deferred<never>();
+    const done = work((step) => Promise.race([cancelled.promise, step]));
+    return {
+      done: deliveredTo(this.#daemon, done),
+      cancel: () => cancelled.reject(new HoldfastError('stopped', 'The restore was cancelled')),
+    };
+  }
+}
+
+/** Requests are whole blocks. Null is an I/O error. */
+function readOnlyDevice(
+  sizeBytes: number,
+  read: (block: number, done: (bytes: Uint8Array | null) => void) => void,
+): BlockDevice {
+  const refusal = new HoldfastError('disk-error', 'The backup refuses this request');
+  return {
+    sizeBytes,
+    canUnmap: false,
+    read: (offset, _length, done) =>
+      read(offset / blockBytes, (bytes) =>
+        bytes === null ? done(refusal, new Uint8Array(0)) : done(null, bytes.slice()),
+      ),
+    emptyBytes: (_offset, _length, done) => done(0),
+    write: (_offset, _bytes, _fua, done) => done(refusal),
+    zero: (_offset, _length, _options, done) => done(refusal),
+    settled: (then) => then(),
+    flush: (done) => done(null),
+  };
+}
