@@ -18,6 +18,8 @@ export class Copies {
   readonly backups = new Map<string, Instant>();
   /** By name, the VMs that are made from an earlier copy. Any other VM shows the step that has made it. */
   readonly vms = new Map<string, Instant | undefined>();
+  /** The VMs that the present step restores live, with the instants of their backups. */
+  readonly live: (readonly [name: string, Instant])[] = [];
   /** Exports of the present step, which are checked at its end. */
   readonly exports: Images[] = [];
   /** Whether the present step may have changed the repository. */

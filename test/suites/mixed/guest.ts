@@ -43,6 +43,7 @@ export class GuestWatch {
   reports = 0;
   /** A bit for the serial number of each disk of the last round. */
   disks = 0;
+  lowestRound = Number.POSITIVE_INFINITY;
   #round = 0;
   /** The console that has reported last comes first, so that its lines precede those of its successor. */
   #tails: Tail[];
@@ -84,6 +85,7 @@ export class GuestWatch {
     }
     period.maxRound = Math.max(period.maxRound, round + 2);
     this.#round = round;
+    this.lowestRound = Math.min(this.lowestRound, round);
     if (read !== undefined) period.boots += 1;
     else {
       this.reports += 1;

@@ -161,6 +161,35 @@ const table = {
       );
     },
   },
+  /** A second guest runs until the end of the step. */
+  liveRestore: {
+    weight: 5,
+    isPossible: ({ copies }) => copies.backups.size > 0,
+    partners: [
+      'liveRestore',
+      'restore',
+      'prune',
+      'backup',
+      'clone',
+      'migrate',
+      'maintenance',
+      'update',
+    ],
+    async run({ client, follow, copies, random, name, testbed }) {
+      const [backup, instant] = random.pick([...copies.backups]);
+      copies.live.push([name, instant]);
+      const body = { repository: testbed.repository, name, identity: 'new', live: true } as const;
+      await follow(client.call('POST /v1/backups/:backup/restore', { backup, body }));
+      // Faults aim at the time that this takes. One that has killed the VM's host ends it.
+      await testbed.until(`${name} is filled`, async () => {
+        if (testbed.hosts.some(({ daemon }) => daemon === null)) return null;
+        const { liveRestore } = await testbed.client.vm(name);
+        return liveRestore?.state === 'copying'
+          ? `it lacks ${liveRestore.missingBytes} bytes`
+          : null;
+      });
+    },
+  },
   replace: {
     weight: 12,
     isPossible: (state) =>

@@ -5,13 +5,20 @@ import { basename } from 'node:path';
 import type { LabHost } from '../../../src/lab/host.ts';
 import { readArguments } from '../../../src/lab/infra/processes.ts';
 import type { VmReply } from '../../../src/schema/vm/vm.ts';
+import type { Copies } from './copies.ts';
+import { endLiveRestores } from './live-restores.ts';
 import { clientOf, hardDisks, isoName, MiB, type Testbed, vmName } from './testbed.ts';
 
 /** Waits until all is well, and returns the VM. Only with `mayBeOff` does it get any help to run again. */
-export async function recover(testbed: Testbed, mayBeOff: boolean): Promise<VmReply> {
+export async function recover(
+  testbed: Testbed,
+  copies: Copies,
+  mayBeOff: boolean,
+): Promise<VmReply> {
   const { client, guest } = testbed;
   await testbed.until('the hosts are back', () => hostProblem(testbed));
   await testbed.until('all tasks have ended', () => taskProblem(testbed));
+  await endLiveRestores(testbed, copies);
   let vm = await client.vm(vmName);
   let reports = guest.reports;
   let isCalm = false;

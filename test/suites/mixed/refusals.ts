@@ -53,7 +53,7 @@ const refusals: readonly Refusal[] = [
   },
   { of: ['removeDisk'], beside: ['ignoresUnplug'], error: /^conflict.* has not released it/ },
   { of: ['update'], beside: ['update'], error: /another update/ },
-  { of: ['restore', 'prune'], beside: ['prune'], error: /^unknown-backup/ },
+  { of: ['restore', 'liveRestore', 'prune'], beside: ['prune'], error: /^unknown-backup/ },
 ];
 
 /** What the same table refuses while the VM asks for a USB device. */

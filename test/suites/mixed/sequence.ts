@@ -92,7 +92,7 @@ class Sequence {
     const testbed = this.#testbed;
     const copies = this.#copies;
     const used = testbed.hosts.map(usedBytes);
-    let vm = await recover(testbed, true);
+    let vm = await recover(testbed, copies, true);
     testbed.guest.endPeriod();
     const fixed = typeof steps === 'number' ? [] : steps;
     let left = typeof steps === 'number' ? steps : steps.flatMap((one) => one.operations).length;
@@ -119,7 +119,7 @@ class Sequence {
     const outcomes = await this.#act(step, before, random);
     for (const host of testbed.hosts) await testbed.revive(host);
     const stops = step.operations.some((name) => name === 'stop' || name === 'suspend');
-    const after = await recover(testbed, stops || before.power === 'off');
+    const after = await recover(testbed, this.#copies, stops || before.power === 'off');
     const period = testbed.guest.endPeriod();
     this.#checkKills(step, period);
     checkGuest(period, step, outcomes, hasUsb(step, before));
