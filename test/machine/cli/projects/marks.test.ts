@@ -11,7 +11,7 @@ const addresses = 'cloudInit.ip.*.address cloudInit.ip.*.gateway cloudInit.ip.*.
 const rule = (key: string) => `${key}.ports ${key}.addresses ${key}.comment`;
 const security = (key: string) => `${key}.addresses ${key}.floating ${key}.firewall.groups`;
 const cards = (key: string) =>
-  `${key}.label ${key}.mac ${key}.forwards.hostAddress ${security(key)}`;
+  `${key}.label ${key}.guestName ${key}.mac ${key}.forwards.hostAddress ${security(key)}`;
 const settings = `${cloudInit} ${addresses} cpuModel cpuFlags machineType uuid tags description checks
   affinity.hosts affinity.ranks.* pci usb`;
 const definition = `${settings} ${cards('nics')} disks.label disks.serial baseCpuFlags hosts objectHosts.*
