@@ -674,6 +674,30 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     seed: 2,
   },
   {
+    name: 'live restore forgets the gaps of a migrated or moved disk',
+    why: 'the guest reads zeros where nothing has been copied yet',
+    file: 'storage/export/data-plane.ts',
+    find: 'device.attach(gaps.over(deviceOf(disk, options), source))',
+    replace: 'device.attach(deviceOf(disk, options))',
+    foundBy: ['no-lost-write'],
+    failingTest: {
+      file: 'test/virtual/cluster/live-restore/operations.test.ts',
+      title: 'migrates',
+    },
+  },
+  {
+    name: 'live restore keeps its last gaps after the merge',
+    why: 'reads go to a backup that is older than the disk, or no longer served',
+    file: 'storage/export/disk-gaps.ts',
+    find: 'this.#source = source;\n    if (source === undefined) this.#connected?.close();',
+    replace: 'this.#source = source ?? this.#source;',
+    foundBy: ['no-lost-write'],
+    failingTest: {
+      file: 'test/virtual/cluster/live-restore/faults.test.ts',
+      title: 'writes when the rest',
+    },
+  },
+  {
     name: 'cards are matched by position',
     why: "deleting one card's entry unplugs another card",
     file: 'model/vm/device-labels/cards.ts',
