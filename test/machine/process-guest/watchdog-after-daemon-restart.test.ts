@@ -10,7 +10,7 @@ import { tempFolder, until } from '../qemu/support.ts';
 /** `program` stands in for QEMU; it may take 3 s to come up, and 1 s to end. */
 function host(program: Parameters<typeof driverOf>[0]) {
   const runDir = tempFolder();
-  const open = () => driverOf(program, { runDir, clock: quick });
+  const open = (timers = quick) => driverOf(program, { runDir, clock: timers });
   return {
     open,
     async restarted(guest: Guest): Promise<Guest> {
@@ -47,7 +47,7 @@ test('a guest that has switched itself off, and hangs at its end, is off', async
     kept.ends = true;
     say({ event: 'SHUTDOWN', data: { guest: true, reason: 'guest-shutdown' } });`;
   const { open, restarted } = host(monitor(hangs));
-  const first = await (await open()).start(launchOf(null, { boot: 'disk' }));
+  const first = await (await open(clock)).start(launchOf(null, { boot: 'disk' }));
   events(first);
   await sleep(300);
   await first.powerDown();

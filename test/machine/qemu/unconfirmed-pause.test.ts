@@ -24,13 +24,15 @@ test('a guest that has not confirmed its pause is not taken for paused', async (
   const program = join(runDir, 'stuck');
   writeFileSync(`${program}.c`, source);
   execFileSync('gcc', ['-O0', '-w', '-o', program, `${program}.c`]);
+  let timers = clock; // a busy machine may need all of the usual time for the start
   const driver = await driverOf([program, ...monitor('reply({ status: "running" });')], {
     runDir,
-    clock: quick,
+    clock: { ...clock, after: (...timer) => timers.after(...timer) },
   });
   const guest = await driver.start(
     launchOf(null, { boot: 'disk', deadlineMs: clock.now() + farMs }),
   );
+  timers = quick;
   const told: string[] = [];
   guest.handle(({ type }) => told.push(type));
   const pid = await until(() =>
