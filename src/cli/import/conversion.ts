@@ -9,11 +9,11 @@ import type { Session } from '../shell/session.ts';
 
 /** Refuses before anything is copied. */
 export function assertConvertiblePlan({ body: { name, disks } }: ImportPlan): void {
-  const index = disks.findIndex((disk) => 'path' in disk);
+  const index = disks.findIndex((disk) => 'path' in disk || 'image' in disk);
   if (index < 0) return;
   throw new UsageError(
-    `VM ${name}: --convert takes a snapshot, which disk${index} cannot have at a path.`,
-    'Leave out --adopt to copy the disks.',
+    `VM ${name}: --convert would change disk${index} of the old VM.`,
+    'Leave out --adopt and the mappings to `ceph:` to copy the disks.',
   );
 }
 

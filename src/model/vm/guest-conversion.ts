@@ -1,10 +1,11 @@
 // What the conversion of a guest to virtio requires of a VM's definition, and what it changes there.
 
 import { HoldfastError } from '../errors.ts';
+import { action, advise } from '../facts/action.ts';
 import { assertNotReverting, coveredDisks } from '../snapshots/chain.ts';
 import { assertMaySnapshot } from '../snapshots/edits.ts';
 import { withDiskSettings } from './disk-settings.ts';
-import { hardDisks, isScratch, type VmSpec } from './vm.ts';
+import { hardDisks, isScratch, rbdDisks, type VmSpec } from './vm.ts';
 
 export interface GuestDrivers {
   /** The guest can boot from virtio-blk. */
@@ -15,6 +16,16 @@ export interface GuestDrivers {
 export function assertConvertible(spec: VmSpec): void {
   assertNotReverting(spec);
   assertMaySnapshot(spec, undefined);
+  // The old VM may be running on it again, and is the user's way back.
+  const disk = rbdDisks(spec.disks).find(({ adopted }) => adopted)?.name;
+  if (disk !== undefined) {
+    const hint = advise`Give it a copy first: ${action('POST /v1/vms/:vm/disks/:disk/move', { vm: spec.name, disk })}.`;
+    throw new HoldfastError(
+      'bad-request',
+      `VM ${spec.name} cannot be converted: its ${disk} is an adopted image`,
+      { hint },
+    );
+  }
   const refusal = (why: string) =>
     new HoldfastError('bad-request', `VM ${spec.name} cannot be converted: ${why}`, { hint: '' });
   const { length } = coveredDisks(spec);

@@ -2,6 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { HoldfastError } from '../../../../src/model/errors.ts';
+import { assertConvertible } from '../../../../src/model/vm/guest-conversion.ts';
 import { VmwareFolder } from '../../../support/import/vmware-folder.ts';
 import { acceptUploads } from '../../manual/uploads.ts';
 import { testFolder } from '../run-cli.ts';
@@ -35,4 +36,12 @@ it('refuses before the copy what cannot work, and keeps the copy if its conversi
   expect(out).toContain('got no virtio drivers');
   expect(err).toContain('note: virtio-win is missing.');
   expect(manager.vm('db').spec.disks[0]).toMatchObject({ bus: 'sata' });
+});
+
+it('converts no Ceph image that the old VM still has', () => {
+  const disk = { name: 'disk0', storage: 'fast', image: 'vm-100-disk-0' };
+  expect(() => assertConvertible({ name: 'db', disks: [{ ...disk, adopted: true }] })).toThrow(
+    'adopted image',
+  );
+  expect(() => assertConvertible({ name: 'db', disks: [disk] })).not.toThrow();
 });
