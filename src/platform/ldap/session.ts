@@ -95,8 +95,15 @@ export class Session implements LdapSession {
     if (account !== undefined) return account;
     // A server on which the bind account cannot search by id would report every account as deleted.
     const others = await this.someAccounts();
+    // So would one that is being loaded.
+    if (others.length === 0)
+      throw serverFailure(
+        this.#connection.server,
+        'shows no accounts',
+        'Check the base DN, the user filter and the rights of the bind account.',
+      );
     const sample = others.find((other) => other.id !== '');
-    if (others.length === 0 || (sample !== undefined && (await find(sample.id)))) return null;
+    if (sample !== undefined && (await find(sample.id))) return null;
     const hint =
       'Let the bind account read and search entryUUID, or objectGUID in Active Directory.';
     throw serverFailure(this.#connection.server, 'hides the ids of its accounts', hint);

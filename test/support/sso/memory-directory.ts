@@ -29,15 +29,17 @@ export class MemoryDirectory implements LdapDirectory {
     checkPassword: async (password) => (password === 'secret' ? 'right' : 'wrong'),
   };
 
+  readonly accounts = [this.alice];
+
   readonly withSession: LdapDirectory['withSession'] = async (_client, server, work) => {
     this.asked.push(server);
     if (this.isDown) throw new HoldfastError('provider-failed', `${server} is down`);
-    const { alice } = this;
+    const { accounts } = this;
     return work({
       isActiveDirectory: true,
-      accountsNamed: async (name) => (name === alice.name ? [alice] : []),
-      accountById: async (id) => (id === alice.id ? alice : null),
-      someAccounts: async () => [alice],
+      accountsNamed: async (name) => accounts.filter((one) => one.name === name),
+      accountById: async (id) => accounts.find((one) => one.id === id) ?? null,
+      someAccounts: async () => accounts,
       groupsNamed: async (name) =>
         this.groups.includes(name) ? [`CN=${name},CN=Users,DC=example,DC=com`] : [],
     });

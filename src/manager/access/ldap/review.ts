@@ -7,7 +7,7 @@ import type { LdapSession } from '../../../ports/ldap.ts';
 import type { AccessContext } from '../context.ts';
 import type { Users } from '../users.ts';
 import type { LdapAccounts } from './accounts.ts';
-import { confirmationAgeMs, ldapAccountOf } from './confirmation.ts';
+import { confirmationAgeMs, isConfirmed, ldapAccountOf } from './confirmation.ts';
 import type { LdapServers } from './servers.ts';
 
 /** Each renewal is a write on every host, so not every review makes one. */
@@ -18,6 +18,8 @@ export class LdapReview {
   readonly #users: Users;
   readonly #servers: LdapServers;
   readonly #accounts: LdapAccounts;
+  /** The users at whom a review has failed, the latest last. They are asked about last, so that they hold up nobody. */
+  readonly #failing = new Set<string>();
   #running: Promise<void> | null = null;
 
   constructor(context: AccessContext, users: Users, servers: LdapServers, accounts: LdapAccounts) {
@@ -47,16 +49,36 @@ export class LdapReview {
       tokens.flatMap((one) => (one.revoked || one.expiresAt <= at ? [] : one.user)),
     );
     const users: string[] = [];
-    await this.#servers.ask(ldap, async (session) => {
-      for (const id of open) {
-        if (await this.#confirms(session, ldap, id)) users.push(id);
-        open.delete(id);
-      }
-    });
     const isDue = (id: string): boolean =>
       confirmationAgeMs(this.#context, id) > ldap.graceMs / renewalsPerGrace;
-    if (users.some(isDue) && settings.get('ldap') === ldap)
-      await settings.set('ldapReview', { at, users });
+    try {
+      await this.#servers.ask(ldap, async (session) => {
+        for (const id of this.#failing) if (open.delete(id)) open.add(id);
+        for (const id of open) {
+          this.#failing.delete(id);
+          this.#failing.add(id);
+          if (await this.#confirms(session, ldap, id)) users.push(id);
+          this.#failing.delete(id);
+          open.delete(id);
+        }
+      });
+    } finally {
+      if (users.some(isDue) && settings.get('ldap') === ldap) await this.#renew(users, open, at);
+    }
+  }
+
+  /** One setting confirms all users. It would take their last confirmation from those who were not reached, so it waits
+   * until their grace period has ended. */
+  async #renew(
+    users: readonly string[],
+    unreached: ReadonlySet<string>,
+    at: number,
+  ): Promise<void> {
+    const { settings } = this.#context;
+    const last = settings.get('ldapReview');
+    const isInGrace = (id: string): boolean =>
+      last?.users.includes(id) === true && isConfirmed(this.#context, id);
+    if (![...unreached].some(isInGrace)) await settings.set('ldapReview', { at, users });
   }
 
   async #confirms(session: LdapSession, ldap: LdapSetting, id: string): Promise<boolean> {

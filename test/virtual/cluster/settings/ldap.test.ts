@@ -2,6 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { createAccess } from '../../../../src/manager/access/access.ts';
+import { HoldfastError } from '../../../../src/model/errors.ts';
 import { foldLdapGroup, ldapLimits } from '../../../../src/model/settings/ldap.ts';
 import { ldapSettings, MemoryDirectory } from '../../../support/sso/memory-directory.ts';
 import { offlineSignIn } from '../../../support/sso/offline.ts';
@@ -141,4 +142,18 @@ it.each([
   ['\u212avm', 'kvm', false],
 ])('compares the groups %s and %s', (one, other, isSame) => {
   expect(foldLdapGroup(one) === foldLdapGroup(other)).toBe(isSame);
+});
+
+it('reviews the other users although the search for one keeps failing', async () => {
+  const { directory, one, logIn, rolesAfter } = await company();
+  const bob = { ...directory.alice, id: '2', name: 'bob' };
+  directory.accounts.push(bob);
+  const login = await logIn('bob');
+  directory.alice.groups = () => Promise.reject(new HoldfastError('provider-failed', 'too slow'));
+  await rolesAfter();
+  expect(await rolesAfter(defaultGraceMs + 1000)).toEqual([]);
+  expect(one.tokens.valid(login.id)).not.toBeNull();
+  bob.state = 'disabled';
+  await rolesAfter();
+  expect(one.tokens.valid(login.id)).toBeNull();
 });
