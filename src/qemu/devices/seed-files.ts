@@ -39,12 +39,12 @@ function subnet(config: IpConfig): object {
 
 /** Version 1 of the format, which all of cloud-init's renderers and Cloudbase-Init understand. */
 function networkConfig(nics: readonly Nic[], { ip = {} }: CloudInit): object {
-  const config = nics.flatMap(({ name, mac, mtu, guestName }, index) => {
+  const config = nics.flatMap(({ name, mac, mtu }, index) => {
     const wanted = ip[name] ?? (index === 0 ? 'dhcp' : undefined);
     if (wanted === undefined) return [];
     const card = {
       type: 'physical',
-      name: guestName ?? name.replace('nic', 'eth'),
+      name: name.replace('nic', 'eth'),
       mac_address: mac,
     };
     return [{ ...card, ...(mtu === undefined ? {} : { mtu }), subnets: [subnet(wanted)] }];
