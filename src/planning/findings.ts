@@ -204,6 +204,13 @@ const kinds = {
     title: 'The same name as another VM',
     advice: 'Import it with `--name`.',
   },
+  windows: {
+    verdict: 'attention',
+    title: 'A Windows guest',
+    advice:
+      'Uninstall VMware Tools first. It gets SATA and e1000e devices, and its static addresses must be set again.',
+    applies: ({ os }) => windows.test(os),
+  },
   renamed: {
     verdict: 'ready',
     title: 'A name that Holdfast does not allow',
@@ -214,13 +221,6 @@ const kinds = {
     title: 'A template',
     advice: 'Import its .vmtx file. It takes only storage in this plan.',
     applies: (vm) => vm.isTemplate,
-  },
-  windows: {
-    verdict: 'ready',
-    title: 'A Windows guest',
-    advice:
-      'Uninstall VMware Tools first. It gets SATA and e1000e devices, and Windows sees a new network card.',
-    applies: ({ os }) => windows.test(os),
   },
   snapshots: {
     verdict: 'ready',
