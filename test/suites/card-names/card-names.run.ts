@@ -41,7 +41,7 @@ const proxmox = (machine) => (folder, disk) =>
   written(
     join(folder, '100.conf'),
     `name: old\nostype: l26\nmachine: ${machine}\nmeta: creation-qemu=8.1.5,ctime=1\nscsihw: virtio-scsi-pci
-scsi0: ${disk},format=raw\nnet0: virtio=${macOf(0)},bridge=vmbr0\n`,
+boot: order=scsi0\nscsi0: ${disk},format=raw\nnet0: virtio=${macOf(0)},bridge=vmbr0\n`,
   );
 
 function libvirt(folder, disk) {
@@ -96,7 +96,7 @@ test.for([
 
     const last = names.length - 1;
     await holdfast(`vm set old --remove-nic nic${last}`);
-    await expect.poll(() => holdfast('events'), patiently).toContain(`Detached nic${last}`);
+    await expect.poll(show, patiently).toMatchObject({ pending: [] });
     await holdfast(`vm set old --add-nic bridge=br0,mac=${macOf(last)},guest-name=${names[last]}`);
     await holdfast('vm set old --add-nic bridge=br0');
     await holdfast('disk add old 64MiB');
