@@ -1,8 +1,8 @@
 // The program that prepares the guest of another hypervisor for KVM, by changing its disks in place.
 
+import type { GuestDrivers } from '../model/snapshots/guest-conversion.ts';
 import type { DiskBus } from '../model/vm/disk-settings.ts';
 import type { UefiBuild } from '../model/vm/firmware.ts';
-import type { GuestDrivers } from '../model/vm/guest-conversion.ts';
 import type { ServedObject } from './hypervisor/disk-layers.ts';
 
 export interface ConverterJob {

@@ -2,8 +2,8 @@
 // the guest's drivers and boot loader only in its debug output. The guest's own programs print there too, so all of it
 // is untrusted, and the last answer counts.
 
+import type { GuestDrivers } from '../../model/snapshots/guest-conversion.ts';
 import { printable } from '../../model/text/printable.ts';
-import type { GuestDrivers } from '../../model/vm/guest-conversion.ts';
 
 const maxLineLength = 8192;
 const maxSentenceLength = 600;

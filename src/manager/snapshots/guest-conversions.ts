@@ -2,7 +2,7 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
-import { assertConvertible } from '../../model/vm/guest-conversion.ts';
+import { assertConvertible } from '../../model/snapshots/guest-conversion.ts';
 import type { GuestConversionResult } from '../../schema/vm/guest-conversion.ts';
 import type { ManagerContext } from '../shared-context.ts';
 

@@ -5,12 +5,12 @@
 import { HoldfastError } from '../../model/errors.ts';
 import { chainOf, coveredDisks } from '../../model/snapshots/chain.ts';
 import { newSnapshot, withState } from '../../model/snapshots/edits.ts';
-import { efivarsName, uefiBuildOf } from '../../model/vm/firmware.ts';
 import {
   assertConvertible,
   conversionSnapshotName,
   withVirtio,
-} from '../../model/vm/guest-conversion.ts';
+} from '../../model/snapshots/guest-conversion.ts';
+import { efivarsName, uefiBuildOf } from '../../model/vm/firmware.ts';
 import { objectDisks } from '../../model/vm/vm.ts';
 import type {
   ConverterJob,

@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { HoldfastError } from '../../../../src/model/errors.ts';
-import { assertConvertible } from '../../../../src/model/vm/guest-conversion.ts';
+import { assertConvertible } from '../../../../src/model/snapshots/guest-conversion.ts';
 import { VmwareFolder } from '../../../support/import/vmware-folder.ts';
 import { acceptUploads } from '../../manual/uploads.ts';
 import { testFolder } from '../run-cli.ts';

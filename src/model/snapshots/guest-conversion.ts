@@ -2,10 +2,10 @@
 
 import { HoldfastError } from '../errors.ts';
 import { action, advise } from '../facts/action.ts';
-import { assertNotReverting, coveredDisks } from '../snapshots/chain.ts';
-import { assertMaySnapshot } from '../snapshots/edits.ts';
-import { withDiskSettings } from './disk-settings.ts';
-import { hardDisks, isScratch, rbdDisks, type VmSpec } from './vm.ts';
+import { withDiskSettings } from '../vm/disk-settings.ts';
+import { hardDisks, isScratch, rbdDisks, type VmSpec } from '../vm/vm.ts';
+import { assertNotReverting, coveredDisks } from './chain.ts';
+import { assertMaySnapshot } from './edits.ts';
 
 export interface GuestDrivers {
   /** The guest can boot from virtio-blk. */
