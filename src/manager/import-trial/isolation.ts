@@ -1,6 +1,7 @@
 // Turns the request of an import into that of its trial's copy, as the origin `importTest` says.
 
 import { hostSourcesOf } from '../../model/images/image.ts';
+import { withoutSecurity } from '../../model/network/card-security.ts';
 import { testBridge } from '../../model/network/private-networks.ts';
 import { isCommandCheck } from '../../model/vm/service-checks.ts';
 import type { NicRequestBody } from '../../schema/vm/devices.ts';
@@ -46,6 +47,10 @@ export function isolated(
 
 /** A card with user networking has had a network to itself, for which `own` stands. */
 function isolatedCard(card: NicRequestBody, network: string, own: string): NicRequestBody {
-  const { bridge, privateNetwork, vlan = 0, user: _, forwards: _f, restrict: _r, ...rest } = card;
-  return { ...rest, bridge: testBridge(network, `${bridge ?? privateNetwork ?? own}:${vlan}`) };
+  const { bridge, privateNetwork, vlan = 0, user, forwards: _f, restrict: _r, ...rest } = card;
+  // Nobody has checked the privileges that these settings need on a bridge.
+  return {
+    ...(user ? withoutSecurity(rest) : rest),
+    bridge: testBridge(network, `${bridge ?? privateNetwork ?? own}:${vlan}`),
+  };
 }
