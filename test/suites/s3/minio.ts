@@ -29,7 +29,10 @@ export function clientOf(settings: S3Settings, bucket: string): S3Client {
   return new S3Client(settings, bucket, job, async () => {});
 }
 
-export function minioEnvironment({ accessKeyId, secretAccessKey, region }, folder: string) {
+export function minioEnvironment(
+  { accessKeyId, secretAccessKey, region }: Omit<S3Settings, 'endpoint'>,
+  folder: string,
+) {
   const marks = Object.entries(process.env).filter(([name]) =>
     name.startsWith('HOLDFAST_TEST_RUN'),
   );
