@@ -5,7 +5,7 @@ import { closeSync, constants, existsSync, mkdirSync, openSync } from 'node:fs';
 import { join } from 'node:path';
 import koffi from 'koffi';
 import { afterEach, expect, test } from 'vitest';
-import { launchOf } from '../../support/guests.ts';
+import { clock, launchOf } from '../../support/guests.ts';
 import { driverOf, monitor, quick } from '../../support/stand-in.ts';
 import { patiently } from '../patience.ts';
 import { cleanUp, processesWith, tempFolder } from '../qemu/support.ts';
@@ -36,9 +36,14 @@ function hang(runDir: string): void {
   };
 }
 
+/** Quick only while the folder hangs: a busy machine may need all of the usual time for a start. */
+let timers = clock;
+const whileHanging = { ...clock, after: (...timer) => timers.after(...timer) };
+
 test('a start there fails, also when it is tried again, until it answers', async () => {
   const runDir = tempFolder();
-  const driver = await driverOf(monitor('reply({})'), { runDir, clock: quick });
+  const driver = await driverOf(monitor('reply({})'), { runDir, clock: whileHanging });
+  timers = quick;
   hang(runDir);
   for (let attempt = 0; attempt < 2; attempt += 1) {
     await expect(driver.start(launch)).rejects.toThrow(
@@ -46,6 +51,7 @@ test('a start there fails, also when it is tried again, until it answers', async
     );
   }
   expect(processesWith(`${runDir}/`)).toEqual([]);
+  timers = clock;
   letGo();
   await expect
     .poll(() => driver.start(launch).then(({ state }) => state, String), patiently)
@@ -54,8 +60,9 @@ test('a start there fails, also when it is tried again, until it answers', async
 
 test('a guest that is switched off there is off', async () => {
   const runDir = tempFolder();
-  const driver = await driverOf(monitor('reply({})'), { runDir, clock: quick });
+  const driver = await driverOf(monitor('reply({})'), { runDir, clock: whileHanging });
   const guest = await driver.start(launch);
+  timers = quick;
   hang(runDir);
   await guest.powerOff();
   await guest.kill();
