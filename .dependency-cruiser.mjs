@@ -61,7 +61,13 @@ const mayImport = {
     'platform/net/nbd-socket.ts',
   ],
   yaml: ['model', 'schema/network/host-network.ts'],
-  import: ['model', 'schema', 'ports/nbd/client.ts', 'platform/http/'],
+  import: [
+    'model',
+    'schema',
+    'ports/nbd/client.ts',
+    'platform/http/',
+    'platform/linux/seek-data.ts',
+  ],
   planning: [
     'model',
     'schema',

@@ -21,6 +21,8 @@ export interface Datastore {
   realPath(path: string): Promise<string>;
   /** Returns fewer bytes only at the end of the file. */
   read(path: string, offset: number, length: number): Promise<Buffer>;
+  /** The end of the hole at this offset, but at most the end of the file. Absent: holes have to be read. */
+  holeEnd?(path: string, offset: number): Promise<number>;
   close(): void;
 }
 

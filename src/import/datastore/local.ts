@@ -33,5 +33,17 @@ export const localDatastore: Datastore = {
       await file.close();
     }
   },
+  async holeEnd(path, offset) {
+    if (process.platform !== 'linux') return offset;
+    const { nextData } = await import('../../platform/linux/seek-data.ts');
+    const file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK).catch(nullIfAbsent);
+    if (file === null) return offset;
+    try {
+      const next = await new Promise<number>((resolve) => nextData(file.fd, offset, resolve));
+      return Math.min(next, (await file.stat()).size);
+    } finally {
+      await file.close();
+    }
+  },
   close() {},
 };

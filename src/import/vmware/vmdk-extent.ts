@@ -147,17 +147,7 @@ export async function examineExtent(
 export async function* runsOf(store: Datastore, extent: Extent): AsyncGenerator<Run[]> {
   const { path, sizeBytes } = extent;
   const format = await examineExtent(store, extent);
-  if (format === null) {
-    for (let at = 0; at < sizeBytes; at += maxRunBytes)
-      yield [
-        {
-          offset: extent.offset + at,
-          length: Math.min(maxRunBytes, sizeBytes - at),
-          fileOffset: extent.fileOffset + at,
-        },
-      ];
-    return;
-  }
+  if (format === null) return yield* flatRuns(store, extent);
   const { grainBytes, tableEntries, entryBytes } = format;
   const count = Math.ceil(sizeBytes / (grainBytes * tableEntries));
   // The directory and the tables do not overlap, so together they fit into the file. A server may not tell its size.
@@ -204,4 +194,14 @@ function append(runs: Run[], run: Run): void {
     run.fileOffset === (last.fileOffset === zeros ? zeros : last.fileOffset + last.length);
   if (continues) last.length += run.length;
   else runs.push(run);
+}
+
+async function* flatRuns(store: Datastore, extent: Extent): AsyncGenerator<Run[]> {
+  const { path, sizeBytes } = extent;
+  for (let at = 0, holeEnd = 0; at < sizeBytes; at += maxRunBytes) {
+    const [start, length] = [extent.fileOffset + at, Math.min(maxRunBytes, sizeBytes - at)];
+    if (holeEnd <= start) holeEnd = (await store.holeEnd?.(path, start)) ?? start;
+    const fileOffset = start + length <= holeEnd ? zeros : start;
+    yield [{ offset: extent.offset + at, length, fileOffset }];
+  }
 }
