@@ -21,7 +21,7 @@ export type Heard = { readonly mac: string } & (
     }
 );
 
-const etherTypes = { ip: 0x0800, arp: 0x0806 };
+const etherTypes = { ip: 0x0800, arp: 0x0806, rarp: 0x8035 };
 const protocols = { tcp: 6, udp: 17 };
 const flags = { syn: 0x02, reset: 0x04, ack: 0x10 };
 const dhcpServerPort = 67;
@@ -35,10 +35,11 @@ const macBytes = ({ mac }: Station): number[] =>
   mac.split(':').map((one) => Number.parseInt(one, 16));
 const addressBytes = ({ address }: Station): number[] => address.split('.').map(Number);
 
-/** A guest can send any bytes. Null if they are too few for a packet. */
+/** A guest can send any bytes. Null if they are too few for a packet, or are the RARP frame with which QEMU announces a card. */
 export function decodeFrame(frame: Uint8Array): Heard | null {
   if (frame.length < leastBytes) return null;
   const view = new DataView(frame.buffer, frame.byteOffset, frame.length);
+  if (view.getUint16(12) === etherTypes.rarp) return null;
   const macAt = (at: number): string =>
     [...frame.subarray(at, at + 6)].map((one) => one.toString(16).padStart(2, '0')).join(':');
   const addressAt = (at: number): string => frame.subarray(at, at + 4).join('.');

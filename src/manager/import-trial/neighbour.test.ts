@@ -51,3 +51,10 @@ it('keeps few of the addresses that a guest claims', () => {
   for (let last = 1; last < 200; last++) neighbour.hear(asking(`10.1.2.${last}`, '10.1.2.254'));
   expect(neighbour.findings.addresses).toHaveLength(16);
 });
+
+it("does not take QEMU's announcement of a card for a sign of its guest", () => {
+  const [neighbour, rarp] = [made(), asking('0.0.0.0', '0.0.0.0')];
+  rarp.set([0x80, 0x35], 12);
+  neighbour.hear(rarp);
+  expect(neighbour.findings.hasSent).toBe(false);
+});
