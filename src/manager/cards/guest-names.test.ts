@@ -34,3 +34,8 @@ it('tells the cards of a definition apart by their guest names', () => {
   const cards = named('ens192', 'ens224');
   expect(matchCards(cards, [card('ens224')])).toEqual([cards[1]]);
 });
+
+it('blames the new card for a name that is taken', () => {
+  const [, second] = named('ens192', 'ens224');
+  expect(() => changed([second], { addNics: [card('ens224')] })).toThrow('nic0: it cannot');
+});

@@ -69,7 +69,10 @@ export function changedNics(
   }
   const result = nicNames.flatMap((name) => cards.get(name) ?? []);
   assertDistinctLabels('nics', result);
-  assertGuestNames(result);
+  // The later card is blamed, so those of the request come last.
+  assertGuestNames(
+    result.toSorted((a, b) => Number(wanted.has(a.name)) - Number(wanted.has(b.name))),
+  );
   const isKept = (name: string) => current.some(({ mac }) => mac === cards.get(name)?.mac);
   assertDistinct(result, (name) => (isKept(name) ? new Map() : owners));
   return result;
