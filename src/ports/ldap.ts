@@ -14,6 +14,8 @@ export interface LdapAccount {
   readonly expiresAt: number | null;
   /** After wrong passwords. Anybody can cause that, so it ends no login. */
   readonly isLockedOut: boolean;
+  /** Absent if the directory tells that only at a login. */
+  readonly mustChangePassword?: boolean;
   readonly passwordStamp: string;
   /** The names and then the DNs of its groups, also of the nested ones. Null if there are too many to read. */
   groups(): Promise<string[] | null>;

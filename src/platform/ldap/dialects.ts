@@ -16,7 +16,10 @@ export interface Dialect {
   hasId(id: string): Filter;
   factsOf(
     entry: Entry,
-  ): Pick<LdapAccount, 'id' | 'state' | 'expiresAt' | 'isLockedOut' | 'passwordStamp'>;
+  ): Pick<
+    LdapAccount,
+    'id' | 'state' | 'expiresAt' | 'isLockedOut' | 'mustChangePassword' | 'passwordStamp'
+  >;
   /** Finds the groups of an account that do not list its DN, such as the primary group. */
   ownGroups(entry: Entry): Filter[];
 }
@@ -45,7 +48,7 @@ function swappedGuid(bytes: Buffer): Buffer {
   return swapped;
 }
 
-const accountFlags = { disabled: 0x2, lockedOut: 0x10 };
+const accountFlags = { disabled: 0x2, lockedOut: 0x10, passwordExpired: 0x80_0000 };
 const computedFlags = 'msDS-User-Account-Control-Computed';
 
 export const activeDirectory: Dialect = {
@@ -74,6 +77,8 @@ export const activeDirectory: Dialect = {
       // It counts 100 ns from 1601. "Never" is 0, or the largest number.
       expiresAt: Number(expiry) > 0 ? Date.UTC(1601, 0) + Number(expiry) / 10_000 : null,
       isLockedOut: (Number(textOf(entry, computedFlags)) & accountFlags.lockedOut) !== 0,
+      mustChangePassword:
+        (Number(textOf(entry, computedFlags)) & accountFlags.passwordExpired) !== 0,
       passwordStamp: textOf(entry, 'pwdLastSet'),
     };
   },

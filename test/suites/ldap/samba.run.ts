@@ -193,12 +193,13 @@ it.each<[string, (user: string, group: string) => Promise<void>, string]>([
 
 it('ends logins with the password, and says that one must be changed', async () => {
   const dn = await samba.user('dave');
-  const { credentialsOf, logIn } = await hostFor();
+  const { credentialsOf, logIn, cli } = await hostFor();
   const working = await credentialsOf('dave');
   await samba.replace(dn, 'unicodePwd', unicodePassword('Another password 4'));
   expect(await working()).toEqual(['api']);
   await samba.replace(dn, 'pwdLastSet', '0');
   await expect(logIn('dave', 'Another password 4')).rejects.toThrow('must be changed');
+  expect((await cli('ldap', 'test', 'dave')).out).toContain('must change its password');
   await expect(logIn('dave', 'a guess')).rejects.toThrow(refused);
 });
 

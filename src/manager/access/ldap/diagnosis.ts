@@ -101,6 +101,7 @@ export class LdapDiagnosis {
     if (bar !== null) return failed(`${subject} ${bar}`);
     if (account.state === 'unreadable')
       return failed(`${subject} cannot be read in full`, readHint(session));
+    if (account.mustChangePassword) return failed(`${subject} must change its password first`);
     const groups = await account.groups();
     if (groups === null)
       return failed(`${subject} has too many groups to read`, 'Narrow the base DN of groups.');
