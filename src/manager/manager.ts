@@ -113,6 +113,16 @@ function guestNetworking(context: ManagerContext) {
   return { firewall: new FirewallGroups(context), privateNetworks: new PrivateNetworks(context) };
 }
 
+function restores(context: ManagerContext, { backupJobs }: ReturnType<typeof createScheduling>) {
+  const newVms = new NewVmRestores(context);
+  return {
+    asNewVm: newVms.restore.bind(newVms),
+    inPlace: createRestoreInPlace(context),
+    live: createLiveRestoreControl(context),
+    all: restoreAll.bind(null, context, newVms, backupJobs),
+  };
+}
+
 function plannedDowntime(context: ManagerContext, capacity: Capacity, downtime: PlannedDowntime) {
   return {
     prepareRestart: (forMs: number) => context.runner.prepareRestart(forMs),
@@ -128,7 +138,6 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
   const { storage, ha, events, forwarding } = context;
   const capacity = createCapacity(context);
   const backups = createBackups(context);
-  const newVms = new NewVmRestores(context);
   const removal = new HostRemoval(context);
   const background = loggingAs(context, 'manager');
   const consoles = createConsoles(context);
@@ -182,12 +191,7 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
 
     // Backups
     createBackup: forwarding.routed('createBackup', backups.create),
-    restores: {
-      asNewVm: newVms.restore.bind(newVms),
-      inPlace: createRestoreInPlace(context),
-      live: createLiveRestoreControl(context),
-      all: restoreAll.bind(null, context, newVms, scheduled.backupJobs),
-    },
+    restores: restores(context, scheduled),
     backupCopies,
     namedRepositories: new NamedRepositories(context),
     ...scheduled,

@@ -2,8 +2,8 @@
 
 import type { IncomingMessage } from 'node:http';
 import type { ErrorReply } from '../../schema/common.ts';
+import type { TrialEnded, TrialNews, TrialRequestBody } from '../../schema/import/trial.ts';
 import type { ImageReply, ImageUploadBody } from '../../schema/storage/images.ts';
-import type { TrialEnded, TrialNews, TrialRequestBody } from '../../schema/vm/import-trial.ts';
 import type { VmReply } from '../../schema/vm/vm.ts';
 import type { ImportBegun, ImportEnded } from '../../schema/vm/vm-change.ts';
 import type { VmRequestBody } from '../../schema/vm/vm-request.ts';

@@ -1,7 +1,7 @@
 // `holdfast vm convert`: gives the guest of another hypervisor virtio drivers and devices.
 
 import type { Command } from '@commander-js/extra-typings';
-import { convertedDevicesText } from '../../model/text/guest-conversion-text.ts';
+import { convertedDevicesText } from '../../model/snapshots/guest-conversion-text.ts';
 import type { GuestConversionResult } from '../../schema/vm/guest-conversion.ts';
 import type { Session } from '../shell/session.ts';
 import { resultOrCancel } from '../tasks/wait-for-task.ts';

@@ -109,15 +109,12 @@ export class V2vConverter implements GuestConverter {
     const folder = await mkdtemp(join(parent, prefix));
     const output = new V2vOutput(onStep);
     const firstUid = jailSettings(config).firstUid ?? defaultFirstUid;
-    const hasSucceeded = await runV2v({
-      program,
-      helper,
-      firstUid,
-      folder,
-      disks,
-      output,
-      signal,
-    }).finally(() => rm(folder, { recursive: true, maxRetries: 3 }).catch(() => undefined));
+    let hasSucceeded: boolean;
+    try {
+      hasSucceeded = await runV2v({ program, helper, firstUid, folder, disks, output, signal });
+    } finally {
+      await rm(folder, { recursive: true, maxRetries: 3 }).catch(() => undefined);
+    }
     const { drivers, complaint } = output;
     if (hasSucceeded && drivers !== null) return { ...drivers, ...(await bootPart(output, uefi)) };
     for (const line of output.tail) log.warn(`virt-v2v: ${line}`);

@@ -5,10 +5,10 @@ import { asHoldfastError, errorData, errorFrom, HoldfastError } from '../../mode
 import type { VmId } from '../../model/ids.ts';
 import { Deferred } from '../../model/primitives/deferred.ts';
 import { roundSize } from '../../model/quantities.ts';
-import { convertedDevicesText } from '../../model/text/guest-conversion-text.ts';
+import { convertedDevicesText } from '../../model/snapshots/guest-conversion-text.ts';
 import { plainMac } from '../../model/vm/device-labels/cards.ts';
+import type { TrialOptions, TrialOutcome } from '../../schema/import/trial.ts';
 import type { GuestConversionResult } from '../../schema/vm/guest-conversion.ts';
-import type { TrialOptions, TrialOutcome } from '../../schema/vm/import-trial.ts';
 import { createVm } from '../definition/create.ts';
 import { refused } from '../refused.ts';
 import type { VmRequest } from '../requests.ts';

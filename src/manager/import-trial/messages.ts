@@ -2,7 +2,7 @@
 
 import type { VmId } from '../../model/ids.ts';
 import type { Message } from '../../peer/typed-peer.ts';
-import type { CardFindings } from '../../schema/vm/import-trial.ts';
+import type { CardFindings } from '../../schema/import/trial.ts';
 import type { Wanted } from './neighbour.ts';
 
 export interface TrialMessages {

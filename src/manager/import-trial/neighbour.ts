@@ -2,7 +2,7 @@
 // TCP handshakes with it. Frames go in and frames come out, so the host's own IP stack never meets the guest.
 
 import { mayBeGuestAddress } from '../../model/vm/service-checks.ts';
-import type { CardFindings } from '../../schema/vm/import-trial.ts';
+import type { CardFindings } from '../../schema/import/trial.ts';
 import { arpReply, decodeFrame, type Heard, tcpSegment } from './frames.ts';
 
 export type Wanted = {

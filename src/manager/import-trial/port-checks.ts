@@ -8,7 +8,7 @@ import { getOrInsert } from '../../model/primitives/multimap.ts';
 import { isBridged } from '../../model/vm/nic.ts';
 import { AnyNetwork } from '../../peer/any-network.ts';
 import type { BridgePort } from '../../ports/private-bridges.ts';
-import type { CardFindings } from '../../schema/vm/import-trial.ts';
+import type { CardFindings } from '../../schema/import/trial.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import type { VmContext } from '../vm/context.ts';
 import { hostOf } from '../vm/views.ts';

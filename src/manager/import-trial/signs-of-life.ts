@@ -4,7 +4,7 @@ import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { VmId } from '../../model/ids.ts';
 import { formatDuration } from '../../model/quantities.ts';
 import { type Check, parseCheck } from '../../model/vm/service-checks.ts';
-import type { CardFindings } from '../../schema/vm/import-trial.ts';
+import type { CardFindings } from '../../schema/import/trial.ts';
 import { refused } from '../refused.ts';
 import type { BootSign } from '../temporary/temporary-vms.ts';
 import type { VmContext } from '../vm/context.ts';

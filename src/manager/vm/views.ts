@@ -137,13 +137,6 @@ export function createVmViews(context: HostContext, diskServices: DiskServices):
     };
   }
 
-  function again(vm: VmId): VmInfo {
-    const view = storage.vm(vm);
-    if (view === null)
-      throw new HoldfastError('unknown-vm', 'The VM has just been removed', { hint: '' });
-    return info(view);
-  }
-
   /** A failed host exports nothing: only its lock is left, until its lease expires. */
   function servedBy(view: VmView, now = haSnapshot()): string | null {
     const holder = holderOf(view, now);
@@ -155,7 +148,7 @@ export function createVmViews(context: HostContext, diskServices: DiskServices):
     findOwner: (nameOrId) => find(context, nameOrId),
     running,
     info,
-    again,
+    again: (vm) => info(currentView(context, vm)),
     infos: () =>
       storage
         .vms()
@@ -165,6 +158,13 @@ export function createVmViews(context: HostContext, diskServices: DiskServices):
     powerWhenNotRunning: (view) => powerOf(context, view, null, haSnapshot()),
     servedBy,
   };
+}
+
+function currentView({ storage }: HostContext, vm: VmId): VmView {
+  const view = storage.vm(vm);
+  if (view === null)
+    throw new HoldfastError('unknown-vm', 'The VM has just been removed', { hint: '' });
+  return view;
 }
 
 function powerOf(

@@ -88,10 +88,9 @@ test('PostgreSQL serves before a tenth is restored, and keeps every commit', asy
 
   await minio.stop();
   const status = () => holdfast('--output json cluster status').catch(String);
-  await Promise.all([
-    sleep(MINUTE_MS),
-    expect.poll(status, patiently).toContain('restore-stalled'),
-  ]);
+  const outage = sleep(MINUTE_MS);
+  await expect.poll(status, patiently).toContain('restore-stalled');
+  await outage;
   minio.start();
   await expect.poll(vm, patiently).toMatchObject({ liveRestore: { state: 'copying' } });
   expect(await json(`backup prune --from s3 ${backup.id}`)).toMatchObject({

@@ -17,10 +17,7 @@ export function exampleSheets(): Record<string, string> {
 }
 
 /** Each sheet is CSV without quotes, of at most 26 columns. `tail` is XML that follows its rows. */
-export function workbookOf(
-  sheets: Record<string, string>,
-  { tail = '', level = 1 as 0 | 1 } = {},
-): Buffer {
+export function workbookOf(sheets: Record<string, string>, { tail = '', level = 1 } = {}): Buffer {
   const cell = (text: string, at: string) =>
     /^[\d.]+$/.test(text)
       ? `<c r="${at}"><v>${text}</v></c>`

@@ -3,11 +3,7 @@
 import { type ApiRequest, requestOf } from '../../../src/api/routes/call.ts';
 import { imageDisk } from '../../../src/model/images/image.ts';
 import { mapInPool } from '../../../src/model/primitives/pool.ts';
-import type {
-  TrialEnded,
-  TrialNews,
-  TrialRequestBody,
-} from '../../../src/schema/vm/import-trial.ts';
+import type { TrialEnded, TrialNews, TrialRequestBody } from '../../../src/schema/import/trial.ts';
 import type { ImportBegun, ImportEnded } from '../../../src/schema/vm/vm-change.ts';
 import type { VmRequestBody } from '../../../src/schema/vm/vm-request.ts';
 import { ApiError, call, send } from '../api/client.ts';

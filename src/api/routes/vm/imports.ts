@@ -3,8 +3,8 @@
 
 import { Type } from 'typebox';
 import { closed, field } from '../../../schema/common.ts';
+import { TrialRequestSchema } from '../../../schema/import/trial.ts';
 import { binaryType, maxPartBytes } from '../../../schema/protocol.ts';
-import { TrialRequestSchema } from '../../../schema/vm/import-trial.ts';
 import { ImportBegunSchema } from '../../../schema/vm/vm-change.ts';
 import { DiskRequestSchema, VmRequestSchema } from '../../../schema/vm/vm-request.ts';
 import type { RouteTable } from '../route.ts';

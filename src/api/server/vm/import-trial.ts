@@ -2,7 +2,7 @@
 
 import type { FastifyReply } from 'fastify';
 import type { Manager } from '../../../manager/api.ts';
-import type { TrialNews, TrialRequestBody } from '../../../schema/vm/import-trial.ts';
+import type { TrialNews, TrialRequestBody } from '../../../schema/import/trial.ts';
 import { visibleJson } from '../access/viewer-replies.ts';
 import { namingTask } from '../conventions/task-replies.ts';
 import type { OpenImports } from './open-imports.ts';

@@ -4,7 +4,7 @@ import type { ServerResponse } from 'node:http';
 import type { Manager } from '../../../manager/api.ts';
 import { importCancelled, type VmImport } from '../../../manager/vm/import.ts';
 import { errorData, HoldfastError } from '../../../model/errors.ts';
-import type { TrialEnded } from '../../../schema/vm/import-trial.ts';
+import type { TrialEnded } from '../../../schema/import/trial.ts';
 import type { ImportBegun, ImportEnded } from '../../../schema/vm/vm-change.ts';
 
 const keepAliveMs = 5000;

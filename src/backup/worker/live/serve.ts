@@ -25,7 +25,7 @@ export class GuestReads {
   readonly #at: RepositoryAccess;
   readonly #backup: StoredBackup;
   readonly #job: Job;
-  #failure: unknown = null;
+  #failure: { readonly error: unknown } | null = null;
   #damage: string | undefined;
   #inFlight = 0;
   #countedAtMs = 0;
@@ -47,7 +47,7 @@ export class GuestReads {
         const waitedMs = this.#waitedMs;
         await sleep(tickMs);
         this.#job.signal.throwIfAborted();
-        if (this.#failure !== null) throw this.#failure;
+        if (this.#failure !== null) throw this.#failure.error;
         // The VM's run directory is cleared when a guest ends.
         if (!servers.every(({ path }) => existsSync(path)))
           throw new HoldfastError('stopped', 'The sockets of the backup were removed');
@@ -79,7 +79,7 @@ export class GuestReads {
             if (damage !== null) this.#damage ??= damageText(disk.name, offset, damage);
             done(damage === null);
           },
-          (error: unknown) => (this.#failure ??= error),
+          (error: unknown) => (this.#failure ??= { error }),
         );
     });
   }

@@ -39,7 +39,7 @@ export function addTrialOptions(command: CommandUnknownOpts): void {
   command.addOption(new Option('--try', help).conflicts(['dryRun', 'adopt', 'warm']));
   for (const option of dependentOptions()) {
     option.description = `with --try: ${option.description}`;
-    command.addOption(option as Option);
+    command.addOption(option);
   }
 }
 

@@ -4,7 +4,7 @@ import { basename, join } from 'node:path';
 import { tryImport } from '../../../api/client/import.ts';
 import { Deferred } from '../../../model/primitives/deferred.ts';
 import { printable } from '../../../model/text/printable.ts';
-import type { TrialNews, TrialOptions, TrialOutcome } from '../../../schema/vm/import-trial.ts';
+import type { TrialNews, TrialOptions, TrialOutcome } from '../../../schema/import/trial.ts';
 import { replaceFile } from '../../console/screenshot.ts';
 import { planWriter } from '../../images/import.ts';
 import { ScratchFolder } from '../../images/scratch-folder.ts';
@@ -41,10 +41,12 @@ export async function tryOne(
   context: ImportContext,
 ): Promise<Trial> {
   const scratch = new ScratchFolder(context.tempDir, context);
+  let examined: Examined | undefined;
   try {
-    const examined = await examine(file, scratch, context);
-    return await run(examined, order, context).finally(() => examined.plan.scratch?.remove());
+    examined = await examine(file, scratch, context);
+    return await run(examined, order, context);
   } finally {
+    await examined?.plan.scratch?.remove();
     await scratch.remove();
   }
 }

@@ -14,7 +14,7 @@ const proxmox = (cards, more = '') =>
 const q35 = 'machine: q35\nmeta: creation-qemu=10.0.2,ctime=1';
 const at = (bus, slot, fn = 0) =>
   `<address type='pci' bus='${bus}' slot='${slot}' function='${fn}'/>`;
-const libvirt = (machine, cards, controllers = []) =>
+const libvirt = (machine, cards, controllers: string[] = []) =>
   `<domain><name>a</name><memory>524288</memory><os><type machine='${machine}'>hvm</type></os><devices>
   <disk type='file'><source file='/a.raw'/><target dev='vda' bus='virtio'/></disk>
   ${controllers.map((place, index) => `<controller type='pci' index='${index + 1}'>${place}</controller>`).join('')}

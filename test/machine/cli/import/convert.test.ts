@@ -24,7 +24,7 @@ it('refuses before the copy what cannot work, and keeps the copy if its conversi
     `name: db\nmemory: 128\nsata0: ${file('a.raw', 'x'.repeat(2 ** 20))}\n`,
   );
   expect((await run(`vm import ${adopted} --adopt --convert`)).err).toContain('Leave out --adopt');
-  expect(() => manager.vm('db')).toThrow();
+  expect(() => manager.vm('db')).toThrow('There is no VM db');
 
   converter.outcome = new HoldfastError('guest-failed', 'no bootloader detected', { hint: '' });
   const failed = await run(command);

@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import { importCancelled } from '../../../../src/manager/vm/import.ts';
 import { privateBridgesOf } from '../../../../src/model/network/private-networks.ts';
 import { Deferred } from '../../../../src/model/primitives/deferred.ts';
-import type { TrialOptions, TrialOutcome } from '../../../../src/schema/vm/import-trial.ts';
+import type { TrialOptions, TrialOutcome } from '../../../../src/schema/import/trial.ts';
 import { Cluster, MiB } from '../../../support/cluster.ts';
 import { inLongRun } from '../../../support/effort.ts';
 

@@ -1,7 +1,7 @@
 // The trial of an import: its options, its progress, and its outcome with the guest's screen.
 
 import { useState } from 'preact/hooks';
-import type { TrialNews } from '../../../../src/schema/vm/import-trial.ts';
+import type { TrialNews } from '../../../../src/schema/import/trial.ts';
 import type { VmRequestBody } from '../../../../src/schema/vm/vm-request.ts';
 import { path } from '../../api/client.ts';
 import { Badge } from '../../components/badge.tsx';

@@ -1,6 +1,6 @@
 // Converts an imported guest to virtio.
 
-import { convertedDevicesText } from '../../../../../src/model/text/guest-conversion-text.ts';
+import { convertedDevicesText } from '../../../../../src/model/snapshots/guest-conversion-text.ts';
 import type { VmReply } from '../../../../../src/schema/vm/vm.ts';
 import { call } from '../../../api/client.ts';
 import { resultOf } from '../../../api/task.ts';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { V2vOutput } from './v2v-output.ts';
+import { V2vOutput } from '../../../../src/daemon/convert/v2v-output.ts';
 
 it('knows no drivers until virt-v2v has named both, and takes its last answer', () => {
   const output = new V2vOutput(() => {});

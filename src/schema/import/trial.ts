@@ -3,7 +3,7 @@
 import { holdMs, TestRequestSchema } from '../backup/boot-test.ts';
 import { closed, type ErrorReply, Flag, type Infer, optional, VmNameOrId } from '../common.ts';
 import type { Outcome } from '../standby/promotion.ts';
-import { VmRequestSchema } from './vm-request.ts';
+import { VmRequestSchema } from '../vm/vm-request.ts';
 
 const TrialOptionsSchema = closed({
   timeoutMs: TestRequestSchema.properties.timeoutMs,

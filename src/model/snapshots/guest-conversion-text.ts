@@ -1,6 +1,6 @@
 // What the conversion of a guest has achieved, for the command line and the web UI.
 
-import type { GuestDrivers } from '../snapshots/guest-conversion.ts';
+import type { GuestDrivers } from './guest-conversion.ts';
 
 export function convertedDevicesText(
   result: GuestDrivers & { readonly bootEntry: boolean },
