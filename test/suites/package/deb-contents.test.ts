@@ -1,8 +1,10 @@
 // The Debian package as a file.
 
+import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import type { Ran } from '../../e2e/support/real-cluster.ts';
+import { exampleSheets, workbookOf } from '../../support/import/rvtools.ts';
 import { execute, here, packageFile } from './support/machine.ts';
 
 const tsNode = join(import.meta.dirname, '../../../scripts/node.sh');
@@ -17,6 +19,18 @@ it('owns no data or configuration of the host, which dpkg could delete', async (
   const paths = await here.sh(`dpkg-deb --fsys-tarfile "${packageFile}" | tar --list`);
   const others = paths.split('\n').filter((path) => !/^\.\/(lib|usr)\/|\/$/.test(path));
   expect(others).toEqual(['./etc/lldpd.d/holdfast.conf', './etc/needrestart/conf.d/holdfast.conf']);
+});
+
+it('has the libraries and the worker that plan and rehearse a cluster', async () => {
+  const folder = await here.sh('mktemp -d');
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  await here.sh(`dpkg-deb --extract "${packageFile}" ${folder}`);
+  writeFileSync(`${folder}/a.xlsx`, workbookOf(exampleSheets()));
+  const size = '--host-cpus 32 --host-memory 128G --host-storage 6T';
+  const plan = await here.sh(
+    `cd ${folder}/usr/lib/holdfast; "${process.execPath}" bin/holdfast cluster plan ${folder}/a.xlsx ${size}`,
+  );
+  expect(plan).toMatch(/^host:h4 .* ok$/m);
 });
 
 describe('a runtime that the builder names', () => {

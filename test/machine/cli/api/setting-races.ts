@@ -186,7 +186,8 @@ export const races: readonly Race[] = [
 ];
 
 /** The paths whose routes change a VM's record, an image, a repository or the CA. */
-export const otherSubjects = /^\/v1\/(vms|imports|images|image-imports|backups|cluster\/ca)(\/|$)/;
+export const otherSubjects =
+  /^\/v1\/(vms|imports|import-trials|images|image-imports|backups|cluster\/ca)(\/|$)/;
 
 export const otherRoutes: readonly RouteKey[] = [
   // They add an entry under a new random key, or end one for good, which no other change can undo.
