@@ -146,7 +146,7 @@ it('says in the web UI why a disk without a system cannot be converted', async (
   await press('Convert');
   await page.getByText('Opening the source').first().waitFor();
   expect(await violations(page)).toEqual([]);
-  const tasks = await cluster.api(host).call('GET /v1/tasks');
+  const { tasks } = await cluster.api(host).call('GET /v1/tasks');
   await ask(`task cancel ${tasks.find(({ state }) => state === 'running')?.id}`);
   await expect.poll(async () => (await shown('blank')).spec.snapshots, patiently).toBeUndefined();
   expect(converters()).toEqual([]);
