@@ -10,7 +10,7 @@ import { hasDefect } from '../../model/qemu/defects.ts';
 import { fileNodeName } from '../devices/layer-nodes.ts';
 import { stepTimeoutMs } from '../qmp/block-job.ts';
 import { ifRefused, type QmpClient } from '../qmp/qmp.ts';
-import { isInIoThread } from '../qmp/queries.ts';
+import { blockNodes, isInIoThread } from '../qmp/queries.ts';
 
 export const filterNodeOf = (target: string): string => `${target}-filter`;
 
@@ -24,12 +24,9 @@ export async function insertCompletionFilter(
   const name = filterNodeOf(target);
   const both = { cache: { direct: true }, discard: 'unmap' };
   const filter = { driver: 'blkreplay', 'node-name': name, image: fileNodeName(target), ...both };
-  try {
-    await qmp.execute('blockdev-add', filter, stepTimeoutMs);
-  } catch (error) {
-    // It is there already, or this build of QEMU lacks the driver.
-    return ifRefused(error);
-  }
+  // Refused if this build of QEMU lacks the driver, or if an earlier attempt has added the node, perhaps without using it.
+  await qmp.execute('blockdev-add', filter, stepTimeoutMs).catch(ifRefused);
+  if (!(await blockNodes(qmp)).has(name)) return;
   const options = [{ driver: 'raw', 'node-name': target, file: name, ...both }];
   await qmp.execute('blockdev-reopen', { options }, stepTimeoutMs);
 }

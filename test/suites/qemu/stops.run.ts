@@ -4,7 +4,10 @@
 import { existsSync, readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, test } from 'vitest';
+import { hasDefect } from '../../../src/model/qemu/defects.ts';
 import { newHardware } from '../../../src/model/vm/hardware.ts';
+import { filterNodeOf } from '../../../src/qemu/block-copy/completion-filter.ts';
+import { fileNodeName } from '../../../src/qemu/devices/layer-nodes.ts';
 import { runFiles } from '../../../src/qemu/run-files.ts';
 import { askQemu, qemuDriver } from '../../machine/qemu/hardware-support.ts';
 import { run, tempFolder, until } from '../../machine/qemu/support.ts';
@@ -80,7 +83,31 @@ test('a guest with a disk at a path writes on after each stop', async () => {
   expect(lines(seen).filter((line) => line.startsWith('error'))).toEqual([]);
 });
 
-test('so does one whose disk moves to files, which stay thin and are closed afterwards', async () => {
+test('a move goes on after an attempt that has only added the filter, and can be cancelled with the filter in use', async () => {
+  const { guest, ask, goesOn } = await writingTo(await served());
+  const { blockCopy } = guest;
+  const nodes = () => ask('query-named-block-nodes', { flat: true });
+  for (const side of ['source', 'target'] as const) {
+    await blockCopy.start('disk0', side, file());
+    await until(async () => (await blockCopy.progress()).isReady);
+    const image = (await nodes()).find(({ drv }) => drv === 'file')['node-name'];
+    const names = (await nodes()).map((node) => node['node-name']);
+    const filter = filterNodeOf(names.find((name) => fileNodeName(name) === image));
+    const { major, minor, micro } = (await ask('query-version')).qemu;
+    const isAffected = hasDefect(`${major}.${minor}.${micro}`, 'stop-interrupt');
+    if (isAffected) await ask('blockdev-add', { driver: 'blkreplay', 'node-name': filter, image });
+    await blockCopy.hold();
+    await blockCopy.settle(side);
+    await goesOn();
+    if (side === 'source') expect((await nodes()).map(({ drv }) => drv)).not.toContain('file');
+    else {
+      const children = (await ask('query-blockstats')).map(({ parent }) => parent?.['node-name']);
+      expect(children).toContain(isAffected ? filter : image);
+    }
+  }
+});
+
+test('a guest also writes on if its disk moves to files, which stay thin and are closed afterwards', async () => {
   const { guest, seen, ask, goesOn, survivesStops } = await writingTo(await served());
   const { blockCopy } = guest;
   async function move(id: string, target, side: 'source' | 'target') {
