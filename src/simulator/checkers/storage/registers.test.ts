@@ -14,9 +14,9 @@ import type { ChangeEnd } from '../../../ports/probe.ts';
 import { SeededRandom } from '../../world/random.ts';
 import { Registers } from './registers.ts';
 
-/** The record whose content is that text, with a revision as long; null for the empty text. */
+/** The record whose content is that text, with a revision as long; null for the empty text, and revision 0 for "0". */
 function holding(text: string): NamespaceRecord | null {
-  return text === '' ? null : namespace(text.length, { name: text });
+  return text === '' ? null : namespace(text === '0' ? 0 : text.length, { name: text });
 }
 
 class Story {
@@ -72,6 +72,15 @@ describe('linearizable-registers', () => {
     story.invokes(h2, 1).proposes(h2, 'abc');
     story.commits('abc', 5).commits('ab', 4).returns(h2, 1, 'changed', 'ab', 'abc');
     expect(story.said).toEqual([]);
+  });
+
+  it('lets a creation lose against a deletion, unless the deletion has read its record', () => {
+    const saidIfRead = (read: string) => {
+      const story = new Story().invokes(h1, 1).proposes(h1, '0').writes(h2, 1, read, 'a');
+      return story.returns(h1, 1, 'refused', 'a').said;
+    };
+    expect(saidIfRead('')).toEqual([]);
+    expect(saidIfRead('0').join()).toContain('revision 0 was written by nobody');
   });
 
   it('tells of two records of one revision', () => {

@@ -212,7 +212,8 @@ export class Registers {
 
   /** Nobody has reported the content of this revision, but at least one call must be able to have written it. */
   #checkGap(object: ObjectId, register: Register, revision: number): void {
-    if (register.chain.has(revision)) return;
+    // A chain may begin at 1, so a missing revision 0 is no gap.
+    if (revision === 0 || register.chain.has(revision)) return;
     const contents = register.contents.get(revision) ?? [];
     if (contents.some((one) => one.writer !== null || one.candidates.size > 0)) return;
     this.#say(object, `revision ${revision} is passed, and nobody can have written it`);
@@ -220,8 +221,7 @@ export class Registers {
 
   #saw(object: ObjectId, register: Register, revision: number): void {
     if (revision <= register.seen) return;
-    // A chain may begin at 1, so a missing revision 0 is no gap.
-    const next = Math.max(1, register.seen + 1);
+    const next = register.seen + 1;
     for (let gap = next; gap < revision; gap += 1) this.#checkGap(object, register, gap);
     const from = Math.max(0, register.seen - keptSteps);
     register.seen = revision;
