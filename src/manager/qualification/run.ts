@@ -124,6 +124,7 @@ export class Run {
     }
     state.phase = 'ended';
     state.durationMs = Math.round(this.context.clock.now() - beganMs);
+    this.assertWanted(); // `unlessEnded` only polls, and this step may be the last
   }
 
   wants(step: StepName): boolean {

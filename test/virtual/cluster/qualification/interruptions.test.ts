@@ -23,7 +23,7 @@ const delaysMs: Partial<Record<StepName, number>> = {
   load: 3000,
   drills: 15_000,
 };
-const cancellations = firstOf(1, [0.4, 0, 0.1, 0.25, 0.7, 1]).flatMap((share) =>
+const cancellations = firstOf(2, [0.4, 1, 0, 0.1, 0.25, 0.7]).flatMap((share) =>
   [...harmlessSteps, 'load' as const, 'drills' as const, 'power' as const].map(
     (step) => [step, share * (delaysMs[step] ?? 200)] as const,
   ),
