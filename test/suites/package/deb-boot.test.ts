@@ -21,7 +21,8 @@ const untilDaemonAnswers = () =>
     journalctl --boot --unit holdfast; exit 1`);
 
 /** An emulated daemon stalls at times, and then asks for another try. */
-const startGuest = () => machine.sh(Array(3).fill('holdfast vm start web').join(' || '));
+const patiently = (command: string) => machine.sh(Array(3).fill(command).join(' || '));
+const startGuest = () => patiently('holdfast vm start web');
 
 /** No more generous than Ubuntu 24.04's. Debian has none. */
 const swtpmProfile = `include <tunables/global>
@@ -111,6 +112,7 @@ describe('a host that boots with systemd', { timeout }, () => {
     await machine.shutDown();
     await machine.boot();
     await untilDaemonAnswers();
-    expect(await machine.json('vm list')).toMatchObject([{ name: 'web' }]);
+    await patiently('holdfast --output json vm list >/run/vms.json');
+    expect(JSON.parse(await machine.sh('cat /run/vms.json'))).toMatchObject([{ name: 'web' }]);
   });
 });
