@@ -218,10 +218,7 @@ export class MigrationQueue {
   }
 
   #beginQueued(isInformed: boolean): void {
-    // One that waits for its VM sends nothing, and must not hold up the others.
-    const running = this.#table
-      .active()
-      .filter((it) => isRunning(it) && it.migration.waitReason === undefined);
+    const running = this.#table.active().filter((it) => isRunning(it) && !this.#isWaiting(it));
     // A guest that is cut off does not wait for migrations that a bandwidth limit draws out.
     const count = (end: 'from' | 'to', { migration, isUrgent }: MigrationOrder): number =>
       running.filter(
@@ -248,6 +245,13 @@ export class MigrationQueue {
       const checked = this.#checkAgain(order);
       if (checked?.migration.to === migration.to) running.push(this.#begin(checked));
     }
+  }
+
+  /** Whether it waits for its VM, or for the voters that must decide its lock transfer. It sends nothing then, and must
+   * not hold up the others. */
+  #isWaiting({ migration: { vm, phase, waitReason } }: MigrationOrder): boolean {
+    const isPaused = this.#context.membership.vms.report(vm)?.row.state === 'paused';
+    return waitReason !== undefined || (phase === 'switching' && isPaused);
   }
 
   #isHaltedByDisarming(order: MigrationOrder): boolean {

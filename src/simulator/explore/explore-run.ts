@@ -187,7 +187,9 @@ function recover(
       ),
       ...rollouts.flatMap((it) => it.problems(isWhole)),
       ...urgent,
-      ...leftovers.problems(),
+      ...leftovers.problems((vm) =>
+        ledger.namespaces().some((it) => it.vm === vm && !isReachable(it)),
+      ),
       ...qualificationProblems(world, ledger, isWhole),
       ...(isWhole ? rules.splitGroups() : []),
       ...(isWhole ? uplinks.problems() : []),

@@ -83,6 +83,14 @@ describe('a run', () => {
     expect([...run.violations, ...run.livenessProblems]).toEqual([]);
   });
 
+  it('accepts a lock transfer whose voters never return', async () => {
+    const plan = planOf(197661557);
+    const { run, lines } = await story(plan);
+    expect(plan.abandoned).toEqual(expect.arrayContaining(['h1', 'h2']));
+    expect(lines.join('\n')).toMatch(/h7 reaches migration.sent[^]*vm2: running -> paused/);
+    expect([...run.violations, ...run.livenessProblems]).toEqual([]);
+  });
+
   it('with balancing has a move during its faults', async () => {
     const { run, lines } = await story(operatedPlanOf(88));
     expect(lines.join('\n')).toContain('Balancing moves VM');

@@ -3,6 +3,7 @@
 import { createHa } from '../../../ha/ha.ts';
 import type { HostParts } from '../../../host/options.ts';
 import { hasEnded } from '../../../model/ha/migration.ts';
+import type { VmId } from '../../../model/ids.ts';
 import type { VmRunner } from '../../../runner/api.ts';
 import { ask } from '../../run/steps.ts';
 import type { Machine } from '../../world/machine.ts';
@@ -66,24 +67,37 @@ export class MigrationLeftovers {
     },
   });
 
-  problems(): string[] {
+  /** `lacksVoters`: whether the hosts that are left cannot change the VM's record. */
+  problems(lacksVoters: (vm: VmId) => boolean): string[] {
     return [...this.#runners].flatMap(([machine, runner]) =>
-      machine.host === null ? [] : leftovers(machine, runner).map((it) => `${machine.name} ${it}`),
+      machine.host === null
+        ? []
+        : leftovers(machine, runner, lacksVoters).map((it) => `${machine.name} ${it}`),
     );
   }
 }
 
-function leftovers(machine: Machine, runner: VmRunner): string[] {
+function leftovers(
+  machine: Machine,
+  runner: VmRunner,
+  lacksVoters: (vm: VmId) => boolean,
+): string[] {
   const running = runner.running();
+  const active = runner.migrations.list().filter((one) => !hasEnded(one));
+  // Only the voters can decide a lock transfer, and its guest must stay paused until they do.
+  const isUndecided = (vm: VmId): boolean =>
+    lacksVoters(vm) &&
+    machine.guests.get(vm)?.state === 'paused' &&
+    active.some((one) => one.vm === vm && one.phase === 'switching');
   const isServedInVain = (path: string) => !running.some(({ vm }) => path.startsWith(`${vm}/`));
   return [
     ...[...machine.incoming.keys()].map(({ name }) => `has an incoming process of ${name}`),
     ...runner.incoming().map(({ name }) => `has memory reserved for ${name}`),
-    ...runner.migrations
-      .list()
-      .flatMap((one) => (hasEnded(one) ? [] : [`has a migration of ${one.name}: ${one.phase}`])),
-    ...running.flatMap(({ name, migratingTo: to }) =>
-      to === undefined ? [] : [`lists ${name} as migrating`],
+    ...active.flatMap((one) =>
+      isUndecided(one.vm) ? [] : [`has a migration of ${one.name}: ${one.phase}`],
+    ),
+    ...running.flatMap(({ vm, name, migratingTo: to }) =>
+      to === undefined || isUndecided(vm) ? [] : [`lists ${name} as migrating`],
     ),
     ...[...machine.guests.values()].flatMap(({ name, state, isSwitching }) =>
       isSwitching && state === 'running' ? [`keeps the processors of ${name} stopped`] : [],

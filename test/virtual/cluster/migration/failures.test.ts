@@ -1,6 +1,7 @@
 // Whoever waits for a migration gets its outcome, whichever host fails meanwhile.
 
 import { expect, it } from 'vitest';
+import { hostId } from '../../../../src/model/ids.ts';
 import { MiB, MigrationCluster, slowly } from './migration-cluster.ts';
 
 it('a new master continues the running and the queued migrations', async () => {
@@ -116,4 +117,38 @@ it('guesses no outcome for a source that stalls for less than long timings allow
   await cluster.run(12_000);
   const known = await cluster.wait(cluster.at(1).manager.migrations.get(migration.id));
   expect(known).toMatchObject({ endedAt: null, error: null });
+});
+
+it('migrates other VMs while two lock transfers wait for their voters', async () => {
+  const on = (...numbers: number[]) => ({
+    on: 2,
+    hosts: numbers.map((number) => hostId(`host-${number}`)),
+  });
+  const cluster = await MigrationCluster.with(
+    { a: on(2, 4, 5), b: on(2, 4, 5), c: on(1, 2, 3) },
+    { hosts: 5 },
+  );
+  cluster.world.observe({
+    reached: (machine, { at }) => {
+      if (at === 'migration.taking' && machine.name !== 'host-3') machine.cutPower();
+    },
+  });
+  const [a] = await cluster.migrate('a', 4);
+  const [b] = await cluster.migrate('b', 5);
+  await cluster.run(20_000);
+  await cluster.migrate('c', 3);
+  await cluster.run(10_000);
+  expect(await cluster.history()).toEqual([
+    'a host-2>host-4 user switching',
+    'b host-2>host-5 user switching',
+    'c host-2>host-3 user completed',
+  ]);
+  expect([cluster.running('a'), cluster.running('b')]).toEqual([[], []]);
+
+  for (const number of [4, 5]) cluster.at(number).virtual.powerOn();
+  for (const migration of [a, b]) {
+    expect(await cluster.outcome(migration)).toMatchObject({ phase: 'failed' });
+    await cluster.untilOn(migration.name, 2, 20_000);
+    expect(cluster.boots(migration.name)).toBe(1);
+  }
 });
