@@ -128,6 +128,8 @@ export const features = {
   importTrial: { level: 5, subject: 'Trying an import' },
   qualification: { level: 5, subject: 'A qualification' },
   partialNetworkFaults: { level: 5, subject: "Reporting a host's firewall or MTU as a fault" },
+
+  // Release 0.7.0
 } as const;
 
 export type Feature = keyof typeof features;
