@@ -4,7 +4,7 @@
 //
 // While the daemon lives, the table in memory is exact. After a crash it is exact only in regions that were not being
 // written. Blocks of other regions are *unsettled* until they are found to match, are overwritten, or are accepted as
-// they are (`adopt`) because no replica has a better one. docs/internals/protocols/disk.md says why that is safe.
+// they are (`adopt`) because no replica has a better one. docs/internals/protocols/checksums.md says why that is safe.
 
 import { inBlocks, limits } from '../../model/limits.ts';
 import { DiskError, type Done } from '../../ports/disk.ts';

@@ -1,4 +1,4 @@
-// Where the parts of a component lie in its two files. docs/internals/protocols/disk.md, "The files of a replica".
+// Where the parts of a component lie in its two files. docs/internals/protocols/checksums.md, "The files of a replica".
 
 import { inBlocks, limits } from '../../model/limits.ts';
 import { crc32 } from '../../model/primitives/crc32.ts';

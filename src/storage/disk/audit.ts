@@ -1,5 +1,5 @@
 // The audit of an open disk: has each in-sync replica check its files, converts those of format 1, and compares them.
-// docs/internals/protocols/disk.md, "The audit".
+// docs/internals/protocols/checksums.md, "The audit".
 
 import { asHoldfastError, type HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';

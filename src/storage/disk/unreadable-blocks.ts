@@ -1,6 +1,6 @@
 // The blocks of an open disk that no in-sync replica can read. The writer sees every read and write, so it keeps the list,
 // and saves it in the disk's record. The list is only a report: no request depends on it.
-// docs/internals/protocols/disk.md, "Unreadable blocks".
+// docs/internals/protocols/checksums.md, "Unreadable blocks".
 
 import { isError } from '../../model/errors.ts';
 import type { StoreId } from '../../model/ids.ts';

@@ -1,5 +1,5 @@
 // The versions of a stripe, as its writer counts them. Replicas store them with each flush, so the next writer can tell a
-// replica whose files have gone back from one that has everything. docs/internals/protocols/disk.md, "Versions".
+// replica whose files have gone back from one that has everything. docs/internals/protocols/checksums.md, "Versions".
 
 import type { Versions } from '../block/messages.ts';
 

@@ -2,7 +2,7 @@
 // format 1. The scrub walks the files of a device, so it cannot miss one that is gone, nor see that two replicas differ.
 //
 // An open disk audits itself. For any other, the replicas are only asked for their state. If that gives a reason, the disk
-// becomes *due*, and offline repair or `DormantMoves` opens it. docs/internals/protocols/disk.md, "The audit".
+// becomes *due*, and offline repair or `DormantMoves` opens it. docs/internals/protocols/checksums.md, "The audit".
 
 import { asHoldfastError } from '../../model/errors.ts';
 import type { EventType } from '../../model/events.ts';

@@ -56,7 +56,7 @@ export class Disks {
   }
 
   /** Whether a guest has written this stamp to this place. A flipped bit can produce a stamp of another place: a block
-   * that is corrupt on all replicas may be accepted as it is after a crash (docs/internals/protocols/disk.md, "Checksums"), and
+   * that is corrupt on all replicas may be accepted as it is after a crash (docs/internals/protocols/checksums.md, "Checksums"), and
    * is nobody's write. */
   #isAtHome(component: ComponentId, stamp: Stamp, offset: number): boolean {
     const record = this.#ledger.diskOf(component);

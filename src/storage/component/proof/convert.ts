@@ -1,6 +1,6 @@
 // Converts a component from format 1 to format 2. The data and the table stay where they are. The data file gets a log at
 // its end, and a new `.head` file takes the place of the old one, which decides.
-// docs/internals/protocols/disk.md, "Conversion".
+// docs/internals/protocols/checksums.md, "Conversion".
 
 import { DiskError, type LocalDisk } from '../../../ports/disk.ts';
 import { promised, syncFile, writeTo } from '../../../ports/disk-calls.ts';

@@ -1,5 +1,5 @@
 // Checks a component's files against each other, down to the summary, and changes nothing. The pages of the table and the
-// blocks are checked when they are read. docs/internals/protocols/disk.md, "The chain of checksums".
+// blocks are checked when they are read. docs/internals/protocols/checksums.md, "The chain of checksums".
 
 import type { HoldfastError } from '../../../model/errors.ts';
 import { limits } from '../../../model/limits.ts';

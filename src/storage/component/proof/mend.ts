@@ -1,6 +1,6 @@
 // Makes a damaged component of format 2 whole again, as far as it can prove its content. This is only for the last in-sync
 // replica: any other is rebuilt. Afterwards each block is as it was written, or bad.
-// docs/internals/protocols/disk.md, "The last replica".
+// docs/internals/protocols/checksums.md, "The last replica".
 
 import type { HoldfastError } from '../../../model/errors.ts';
 import { inBlocks, limits } from '../../../model/limits.ts';

@@ -1,7 +1,7 @@
 // The checksum table of format 2. A flush appends the changed entries to a log, before its single sync. Two things happen in
 // the background. *Vouching* stores the summary and the log's position in the `.head` file, so that a log which has become
 // shorter is noticed. A *checkpoint* applies a full segment to the table, and so frees it.
-// docs/internals/protocols/disk.md, "The chain of checksums".
+// docs/internals/protocols/checksums.md, "The chain of checksums".
 
 import { InFlight } from '../../../model/primitives/in-flight.ts';
 import { batched, Mutex } from '../../../model/primitives/mutex.ts';
