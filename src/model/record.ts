@@ -148,6 +148,30 @@ export interface Unreadable {
   readonly stores: readonly StoreId[];
 }
 
+/** A component, and which bytes of the disk it holds. */
+export interface PlacedComponent extends Component {
+  readonly stripe: number;
+  /** The number of stripes of its layout, and their chunk size. */
+  readonly stripes: number;
+  readonly stripeBytes: number;
+}
+
+/** A component that has left its layout, and is kept because it may have the last good copy of a block. It is never in
+ * sync, and gets no writes (docs/internals/protocols/retired-replicas.md). */
+export interface RetiredReplica extends PlacedComponent {
+  /** The in-sync replicas keep a write-intent mark for every write that this replica has missed. */
+  readonly isTracked?: true;
+  /** Its host needs the space, so it is released once the disk has been verified, even if that still lacks a replica. */
+  readonly isInTheWay?: true;
+}
+
+/** A component that has left the in-sync set after the disk's last client had gone, and so has missed no write. */
+export interface UpToDate {
+  readonly id: ComponentId;
+  /** Files with a lower version have gone back. */
+  readonly version: number;
+}
+
 export interface DiskRecord extends RecordBase {
   readonly kind: 'disk';
   /** `disk0`, `disk1`, ... */
@@ -158,6 +182,10 @@ export interface DiskRecord extends RecordBase {
    * opening makes it void. Nobody reads from it (docs/internals/protocols/policy.md). */
   readonly next?: Blueprint;
   readonly inSync: readonly ComponentId[];
+  /** The oldest first. From feature level 6. */
+  readonly retired?: readonly RetiredReplica[];
+  /** An opening for a client removes this list before its first I/O. From feature level 6. */
+  readonly upToDate?: readonly UpToDate[];
   /** The disk was larger than the free space when it was created, grown or rebuilt, and its later replicas may be too. */
   readonly overcommitted?: true;
   /** Its creator chose its hosts, so it is never rebalanced. From feature level 2. */
@@ -189,7 +217,23 @@ export function components(blueprint: Blueprint): Component[] {
   return all;
 }
 
-/** All components that take space, including those of the target layout. */
+export function placedComponents({ mirrors, stripeBytes }: Blueprint): PlacedComponent[] {
+  return mirrors.flatMap(({ stripes }) =>
+    stripes.map((one, stripe) => ({ ...one, stripe, stripes: stripes.length, stripeBytes })),
+  );
+}
+
+/** Whether both components hold the same bytes of their disk. */
+export function isSameStripe(a: PlacedComponent, b: PlacedComponent): boolean {
+  return a.stripe === b.stripe && a.stripes === b.stripes && a.stripeBytes === b.stripeBytes;
+}
+
+/** The components whose files must be kept: those of both layouts, and the retired ones. */
+export function namedComponents(record: DiskRecord): Component[] {
+  return [...allComponents(record), ...(record.retired ?? [])];
+}
+
+/** The components that may grow to their size: those of the layout and of the target layout. */
 export function allComponents({ blueprint, next }: DiskRecord): Component[] {
   return next === undefined
     ? components(blueprint)

@@ -5,10 +5,10 @@
 import type { ComponentId, ObjectId } from '../../model/ids.ts';
 import { objectId } from '../../model/ids.ts';
 import {
-  allComponents,
   compareFences,
   type DiskRecord,
   type Fence,
+  namedComponents,
   type ObjectRecord,
 } from '../../model/record.ts';
 
@@ -43,14 +43,14 @@ export function isOrphan(
   record: DiskRecord,
   previous: ObjectRecord | null,
 ): boolean {
-  const names = (one: DiskRecord) => allComponents(one).some(({ id }) => id === component);
+  const names = (one: DiskRecord) => namedComponents(one).some(({ id }) => id === component);
   if (names(record)) return false;
   if (previous?.kind === 'disk' && names(previous)) return true;
   const made = origin(component);
   if (made === null) return true;
   const order = compareFences(made.by, record.fence);
   if (order !== 0) return order < 0;
-  return allComponents(record).some(({ id }) => {
+  return namedComponents(record).some(({ id }) => {
     const named = origin(id);
     return named !== null && compareFences(named.by, made.by) === 0 && named.count > made.count;
   });

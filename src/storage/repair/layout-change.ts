@@ -6,11 +6,11 @@ import type { ComponentId, StoreId } from '../../model/ids.ts';
 import { componentId } from '../../model/ids.ts';
 import { replicaCount } from '../../model/policy.ts';
 import {
-  allComponents,
   type Blueprint,
   type Component,
   components,
   type DiskRecord,
+  namedComponents,
   type ObjectRecord,
 } from '../../model/record.ts';
 import { isOrphan, objectOf } from '../block/orphans.ts';
@@ -262,8 +262,8 @@ class LayoutChanger implements LayoutChange {
   abandonDropped(record: ObjectRecord, previous: ObjectRecord | null): void {
     if (record.kind !== 'disk' || previous?.kind !== 'disk') return;
     if (this.options.openDisk(record) === null) return;
-    const named = allComponents(record).map(({ id }) => id);
-    for (const one of allComponents(previous)) {
+    const named = namedComponents(record).map(({ id }) => id);
+    for (const one of namedComponents(previous)) {
       if (named.includes(one.id) || isOrphan(one.id, record, null)) continue;
       void this.remote.abandon(record, one);
     }
