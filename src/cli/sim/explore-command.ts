@@ -7,7 +7,6 @@ import { join } from 'node:path';
 import type { Command } from '@commander-js/extra-typings';
 import { inOwnTurn, settlePromises } from '../../platform/promises.ts';
 import { stepText } from '../../scenario/steps/steps.ts';
-import { planOf } from '../../simulator/explore/draw/plan-of-seed.ts';
 import { faultPointText } from '../../simulator/explore/fault-points/actions.ts';
 import { wholeNumber } from '../shell/arguments.ts';
 import { AlreadyReported, UsageError } from '../shell/failure.ts';
@@ -15,7 +14,14 @@ import { recordText } from '../shell/formats.ts';
 import type { Session } from '../shell/session.ts';
 import { eraseToEnd, lineStart } from '../shell/terminal.ts';
 import { explorePool, type PoolOptions, type PoolResult, type Progress } from './explore-pool.ts';
-import { type Finding, findingOf, runSeed } from './explore-seed.ts';
+import {
+  type Finding,
+  findingOf,
+  planFor,
+  replayCommand,
+  runSeed,
+  type Seed,
+} from './explore-seed.ts';
 
 const maxSeed = 2 ** 53 - 1;
 /** More runs hardly make a finding any smaller. */
@@ -29,6 +35,10 @@ export function addExplore(sim: Command, session: Session): void {
     .option('--seeds <number>', 'Number of seeds to run', wholeNumber(1, maxSeed), 1000)
     .option('--from <seed>', 'First seed', wholeNumber(0, maxSeed), 1)
     .option('--seed <seed>', 'Replay only this seed and print its trace', wholeNumber(0, maxSeed))
+    .option(
+      '--beyond-policy',
+      'Inject more faults than the storage policy tolerates, in the middle of repairs',
+    )
     .option('--minutes <number>', 'Stop after this many minutes', wholeNumber(1, 60 * 24 * 365))
     .option(
       '--jobs <number>',
@@ -50,8 +60,9 @@ export function addExplore(sim: Command, session: Session): void {
     )
     .action(async (options) => {
       const json = session.json || options.json === true;
-      if (options.seed !== undefined) {
-        if (!(await replay(session, options.seed, json))) throw new AlreadyReported();
+      const { seed, beyondPolicy = false } = options;
+      if (seed !== undefined) {
+        if (!(await replay(session, { seed, beyondPolicy }, json))) throw new AlreadyReported();
         return;
       }
       const { from, seeds } = options;
@@ -60,6 +71,7 @@ export function addExplore(sim: Command, session: Session): void {
       const result = await run(session, {
         from,
         seeds,
+        beyondPolicy,
         json,
         jobs: Math.min(options.jobs ?? availableParallelism(), seeds),
         minutes: options.minutes ?? Number.POSITIVE_INFINITY,
@@ -71,8 +83,9 @@ export function addExplore(sim: Command, session: Session): void {
     });
 }
 
-async function replay({ io, format }: Session, seed: number, json: boolean): Promise<boolean> {
-  const plan = planOf(seed);
+async function replay({ io, format }: Session, asked: Seed, json: boolean): Promise<boolean> {
+  const { seed } = asked;
+  const plan = planFor(asked);
   const say = (line: string) => io.out(`${line}\n`);
   if (!json) {
     const { cluster, vms } = plan.scenario;
@@ -107,7 +120,10 @@ async function replay({ io, format }: Session, seed: number, json: boolean): Pro
 }
 
 interface RunOptions
-  extends Pick<PoolOptions, 'from' | 'seeds' | 'jobs' | 'stopAfter' | 'skipsRecovery'> {
+  extends Pick<
+    PoolOptions,
+    'from' | 'seeds' | 'beyondPolicy' | 'jobs' | 'stopAfter' | 'skipsRecovery'
+  > {
   readonly minutes: number;
   /** Folder for the shrunk findings; null if they are not to be shrunk. */
   readonly out: string | null;
@@ -163,10 +179,11 @@ function report(
   files: ReadonlyMap<number, string>,
   seconds: number,
 ): void {
-  const { seeds, simulatedMs, events, faults, findings, shrunk } = result;
+  const { seeds, simulatedMs, events, faults, midCopy, findings, shrunk } = result;
+  const { beyondPolicy } = options;
   const found = findings.map((finding) => ({
     ...finding,
-    replay: `holdfast sim explore --seed ${finding.seed}`,
+    replay: replayCommand({ seed: finding.seed, beyondPolicy }),
     file: files.get(finding.seed) ?? null,
     shrunkFaults: shrunk.get(finding.seed)?.faults ?? null,
     fileReplays: shrunk.get(finding.seed)?.replays ?? null,
@@ -174,7 +191,7 @@ function report(
   if (options.json) {
     const sum = { ok: found.length === 0, from: options.from, seeds, events, faults };
     const time = { simulatedHours: simulatedMs / 3_600_000, wallMs: Math.round(seconds * 1000) };
-    io.out(recordText(format, { ...sum, ...time, found }));
+    io.out(recordText(format, { ...sum, ...time, ...(beyondPolicy && { midCopy }), found }));
     return;
   }
   for (const one of found) {
@@ -185,6 +202,8 @@ function report(
       one.fileReplays === true ? '' : ' (the file alone does not reproduce it; see its header)';
     io.out(`  shrunk to ${one.shrunkFaults} faults: ${one.file}${needs}\n`);
   }
+  const hits = Object.entries(midCopy).map(([kind, count]) => `${kind} ${count}`);
+  if (beyondPolicy) io.out(`faults in the middle of a copy: ${hits.join(', ')}\n`);
   const verdict = found.length === 0 ? io.style('green', 'nothing found') : `${found.length} found`;
   io.out(`${verdict}: ${progressText(result, options.seeds, seconds)}\n`);
 }

@@ -4,6 +4,11 @@
 import { setFlagsFromString } from 'node:v8';
 import { Worker } from 'node:worker_threads';
 import { simulationFlags } from '../../platform/simulation-flags.ts';
+import {
+  type CopyHits,
+  copyKinds,
+  noCopyHits,
+} from '../../simulator/explore/fault-points/copies.ts';
 import type { Finding, ShrunkFinding } from './explore-seed.ts';
 import type { WorkerMessage, WorkerReply, WorkerTask } from './explore-worker.ts';
 
@@ -11,6 +16,7 @@ export interface PoolOptions {
   /** The first seed, and how many to run. */
   readonly from: number;
   readonly seeds: number;
+  readonly beyondPolicy: boolean;
   readonly jobs: number;
   /** When to stop, by `performance.now()`. */
   readonly untilMs: number;
@@ -29,6 +35,7 @@ export interface Progress {
   readonly simulatedMs: number;
   readonly events: number;
   readonly faults: number;
+  readonly midCopy: CopyHits;
   readonly found: number;
 }
 
@@ -38,11 +45,11 @@ export interface PoolResult extends Progress {
 }
 
 export async function explorePool(options: PoolOptions): Promise<PoolResult> {
-  const { from, skipsRecovery } = options;
+  const { from, beyondPolicy, skipsRecovery } = options;
   let begun = 0;
   const findings: Finding[] = [];
   const shrunk = new Map<number, ShrunkFinding>();
-  const sum = { seeds: 0, simulatedMs: 0, events: 0, faults: 0, found: 0 };
+  const sum = { seeds: 0, simulatedMs: 0, events: 0, faults: 0, midCopy: noCopyHits(), found: 0 };
   const toShrink: Finding[] = [];
   let hasFailed = false;
 
@@ -54,10 +61,10 @@ export async function explorePool(options: PoolOptions): Promise<PoolResult> {
 
   function nextTask(): WorkerTask | null {
     if (!isOver() && begun < options.seeds)
-      return { task: 'explore', seed: from + begun++, skipsRecovery };
+      return { task: 'explore', seed: from + begun++, beyondPolicy, skipsRecovery };
     const finding = toShrink.shift();
     if (finding === undefined || options.shrinkRuns === 0 || options.closed.aborted) return null;
-    return { task: 'shrink', seed: finding.seed, maxRuns: options.shrinkRuns };
+    return { task: 'shrink', seed: finding.seed, beyondPolicy, maxRuns: options.shrinkRuns };
   }
 
   function take(reply: WorkerReply): void {
@@ -69,6 +76,7 @@ export async function explorePool(options: PoolOptions): Promise<PoolResult> {
     sum.simulatedMs += reply.simulatedMs;
     sum.events += reply.events;
     sum.faults += reply.faults;
+    for (const kind of copyKinds) sum.midCopy[kind] += reply.midCopy[kind];
     if (reply.found !== null && findings.length < options.stopAfter) {
       findings.push(reply.found);
       sum.found += 1;

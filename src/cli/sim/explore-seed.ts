@@ -5,6 +5,8 @@ import { readScenario } from '../../scenario/read.ts';
 import type { Scenario } from '../../scenario/scenario.ts';
 import { writeScenario } from '../../scenario/write.ts';
 import { asScenario } from '../../simulator/explore/as-scenario.ts';
+import { planBeyondPolicy } from '../../simulator/explore/draw/beyond-policy.ts';
+import { planOf } from '../../simulator/explore/draw/plan-of-seed.ts';
 import { type Exploration, explore } from '../../simulator/explore/explore-run.ts';
 import { faultPointText } from '../../simulator/explore/fault-points/actions.ts';
 import type { Plan } from '../../simulator/explore/plan.ts';
@@ -18,6 +20,19 @@ export interface Finding {
   /** When it was found, in milliseconds from time 0; null if at the end of the run. */
   readonly atMs: number | null;
   readonly text: string;
+}
+
+export interface Seed {
+  readonly seed: number;
+  readonly beyondPolicy: boolean;
+}
+
+export function planFor({ seed, beyondPolicy }: Seed): Plan {
+  return beyondPolicy ? planBeyondPolicy(seed) : planOf(seed);
+}
+
+export function replayCommand({ seed, beyondPolicy }: Seed): string {
+  return `holdfast sim explore${beyondPolicy ? ' --beyond-policy' : ''} --seed ${seed}`;
 }
 
 export function runSeed(
@@ -75,7 +90,8 @@ export function shrinkFound(plan: Plan, settle: () => void, maxRuns: number): Sh
 }
 
 function commentOf(plan: Plan, small: Plan, replays: boolean): string[] {
-  const original = `To replay the full run: holdfast sim explore --seed ${plan.scenario.seed}`;
+  const seed = { seed: plan.scenario.seed, beyondPolicy: plan.faultBound === 'beyond' };
+  const original = `To replay the full run: ${replayCommand(seed)}`;
   if (replays) return [original];
   const { intervalMs, blocks } = small.workload;
   const late = small.turnMs > 0 ? [`Daemon timers fired up to ${small.turnMs} ms late.`] : [];

@@ -3,18 +3,20 @@
 
 import { parentPort } from 'node:worker_threads';
 import { inOwnTurn, settlePromises } from '../../platform/promises.ts';
-import { planOf } from '../../simulator/explore/draw/plan-of-seed.ts';
+import type { CopyHits } from '../../simulator/explore/fault-points/copies.ts';
 import {
   type Finding,
   findingOf,
+  planFor,
   runSeed,
+  type Seed,
   type ShrunkFinding,
   shrinkFound,
 } from './explore-seed.ts';
 
 export type WorkerTask =
-  | { readonly task: 'explore'; readonly seed: number; readonly skipsRecovery: boolean }
-  | { readonly task: 'shrink'; readonly seed: number; readonly maxRuns: number };
+  | (Seed & { readonly task: 'explore'; readonly skipsRecovery: boolean })
+  | (Seed & { readonly task: 'shrink'; readonly maxRuns: number });
 
 /** Messages from a thread; the first one says that it is ready. */
 export type WorkerMessage = { readonly task: 'ready' } | WorkerReply;
@@ -26,6 +28,7 @@ export type WorkerReply =
       readonly simulatedMs: number;
       readonly events: number;
       readonly faults: number;
+      readonly midCopy: CopyHits;
       readonly found: Finding | null;
     }
   | ({ readonly task: 'shrink'; readonly seed: number } & ShrunkFinding);
@@ -48,15 +51,24 @@ parentPort?.on('message', (message: WorkerTask) => {
   });
 });
 
-async function explored(asked: { seed: number; skipsRecovery: boolean }): Promise<WorkerReply> {
+async function explored(asked: Seed & { skipsRecovery: boolean }): Promise<WorkerReply> {
   const { seed, skipsRecovery } = asked;
-  const run = await inOwnTurn(() => runSeed(planOf(seed), settle, null, skipsRecovery));
-  const { simulatedMs, events, done } = run;
-  return { task: 'explore', seed, simulatedMs, events, faults: done.length, found: findingOf(run) };
+  const run = await inOwnTurn(() => runSeed(planFor(asked), settle, null, skipsRecovery));
+  const { simulatedMs, events, done, midCopy } = run;
+  return {
+    task: 'explore',
+    seed,
+    simulatedMs,
+    events,
+    faults: done.length,
+    midCopy,
+    found: findingOf(run),
+  };
 }
 
-async function shrunk({ seed, maxRuns }: { seed: number; maxRuns: number }): Promise<WorkerReply> {
-  const result = await inOwnTurn(() => shrinkFound(planOf(seed), settle, maxRuns));
+async function shrunk(asked: Seed & { maxRuns: number }): Promise<WorkerReply> {
+  const { seed, maxRuns } = asked;
+  const result = await inOwnTurn(() => shrinkFound(planFor(asked), settle, maxRuns));
   return { task: 'shrink', seed, ...result };
 }
 

@@ -109,7 +109,8 @@ export const deviceSteps = {
     apply: (on, stage) => stage.device(on).damageVotes(on, on.of),
   }),
   damageReplica: simulatorStep({
-    keys: { host, file: word(...replicaFiles), how: word(...voteDamages) },
+    keys: { host, file: word(...replicaFiles), how: word(...voteDamages), device },
+    problem: unknownDevice,
     text: ({ host, file, how }) =>
       `the daemon of ${host} dies, and a replica is damaged: ${file}, ${how}`,
     affects: itsHost,

@@ -28,6 +28,7 @@ import { Removals } from './removals.ts';
 import { Services } from './services.ts';
 import { Disks } from './storage/disks.ts';
 import { Images } from './storage/images.ts';
+import { LastCopies } from './storage/last-copies.ts';
 import { Registers } from './storage/registers.ts';
 import { Replicas } from './storage/replicas.ts';
 import { Votes } from './storage/votes.ts';
@@ -90,6 +91,10 @@ export class Invariants implements Observer {
       (vm, epoch) => this.#guests.aliveAt(vm, epoch),
     );
     world.observe(this);
+  }
+
+  watchLastCopies(world: World): void {
+    world.observe(new LastCopies(world, this.ledger, (name, text) => this.#violated(name, text)));
   }
 
   results(): { readonly name: InvariantName; readonly violations: number }[] {

@@ -55,6 +55,8 @@ export const invariantNames = [
   'flushed-is-durable',
   /** Replicas differ only where one of them has a write-intent mark, unless a device's files were damaged. */
   'marks-cover-differences',
+  /** No daemon deletes or overwrites the last copy of a block's current content, whatever has failed. */
+  'last-copy-kept',
   /** Daemons fail only in ways that they know of. An error that nobody catches ends a daemon, and leaves all of its VMs
    * alone; one that is caught far from its cause leaves something half done. */
   'no-unexpected-error',

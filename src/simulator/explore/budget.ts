@@ -26,8 +26,9 @@ import { type Machine, type Observer } from '../world/machine.ts';
 import type { World } from '../world/world.ts';
 
 /** `policy`: no more hosts lose power at a time than each object tolerates; `data`: only the loss of disks is bounded;
- * `none`: nothing is bounded, and data may be lost. */
-export type FaultBound = 'policy' | 'data' | 'none';
+ * `none`: nothing is bounded, and data may be lost; `beyond`: likewise, but the plan has only faults under which all
+ * invariants hold. */
+export type FaultBound = 'policy' | 'data' | 'none' | 'beyond';
 
 interface Known {
   readonly ballot: Ballot;
@@ -92,7 +93,7 @@ export class Budget implements Observer {
 
   /** Returns what to do instead: the step itself, a milder one, or nothing (null). */
   admit(step: StepKind): StepKind | null {
-    if (this.#faultBound === 'none') return step;
+    if (this.#faultBound === 'none' || this.#faultBound === 'beyond') return step;
     const admitted = this.#admitted(step);
     const now = this.#world.nowMs();
     if (admitted === null) return null;

@@ -31,8 +31,10 @@ import { NetworkAudit } from './ending/network-audit.ts';
 import { OperationAudit } from './ending/operation-audit.ts';
 import { qualificationProblems } from './ending/qualification.ts';
 import { SnapshotAudit } from './ending/snapshot-audit.ts';
+import { SurvivorAudit } from './ending/survivor-audit.ts';
 import { UpdateAudit } from './ending/update-audit.ts';
 import { keepsUplinksCut, UplinkAudit } from './ending/uplink-audit.ts';
+import type { CopyHits } from './fault-points/copies.ts';
 import { type Done, Faults } from './faults.ts';
 import type { Plan } from './plan.ts';
 
@@ -52,6 +54,7 @@ export interface Exploration {
   readonly events: number;
   /** The faults that really happened. */
   readonly done: readonly Done[];
+  readonly midCopy: CopyHits;
 }
 
 /** See `NetworkProfile`. */
@@ -60,6 +63,8 @@ const redialMs = 400;
 const recoverWithinMs = 120_000;
 /** The longest time for which HA waits before it starts a guest again that has ended soon after each of its starts. */
 const longestPauseMs = 300_000;
+/** Beyond the policy, where plans have a short `repairDelay`. */
+const repairWithinMs = 20_000;
 const lookEachMs = 1000;
 
 /** Runs the plan; must be called outside of all promises. */
@@ -75,14 +80,15 @@ export function explore(plan: Plan, options: ExploreOptions): Exploration {
   const networks = new NetworkAudit(world);
   const memory = new MemoryAudit();
   world.observe(memory);
-  const faults = new Faults(world, plan);
+  const faults = new Faults(world, plan, invariants.ledger);
+  if (plan.faultBound === 'beyond') invariants.watchLastCopies(world);
   const violations = () => relevant(plan, invariants.violations);
   const isBroken = () => violations().length > 0;
   let livenessProblems = play(setUp(world, scenario));
   if (livenessProblems.length === 0 && !isBroken()) {
     tellStory(world, plan, faults, isBroken);
     if (options.skipsRecovery !== true)
-      livenessProblems = recover(
+      livenessProblems = (plan.faultBound === 'beyond' ? salvage : recover)(
         { world, plan, invariants, leftovers, operations, update, networks, isBroken },
         faults.lostDisks,
       );
@@ -97,6 +103,7 @@ export function explore(plan: Plan, options: ExploreOptions): Exploration {
     simulatedMs: world.time.now(),
     events: world.time.events,
     done: faults.done,
+    midCopy: faults.midCopy,
   };
 }
 
@@ -229,6 +236,16 @@ function recover(
       endMs = Math.min(latestMs, world.nowMs() + recoverWithinMs);
   }
   return problems();
+}
+
+/** Heals all hosts, gives repair its time, and returns what has survived but cannot be had. */
+function salvage({ world, plan, invariants: { ledger }, isBroken }: Run): string[] {
+  if (isBroken()) return [];
+  world.tell('the faults stop');
+  healAll(world, plan, []);
+  advance(world, world.nowMs() + repairWithinMs, isBroken);
+  if (isBroken()) return [];
+  return ledger.disks().flatMap((disk) => play(new SurvivorAudit(world, ledger, disk).problems()));
 }
 
 /** Whether some master pauses before it starts a VM again, although nothing is missing. */

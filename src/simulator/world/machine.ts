@@ -32,7 +32,7 @@ import { VirtualConverter } from './copies/guest-converter.ts';
 import type { KeptBackups } from './copies/kept-backups.ts';
 import { virtualRepositories } from './copies/repositories.ts';
 import { type DeviceSize, VirtualDevice, virtualCluster } from './disk/devices.ts';
-import { VirtualDisk } from './disk/disk.ts';
+import { type Erasure, VirtualDisk } from './disk/disk.ts';
 import type { VirtualHistoryFiles } from './disk/history-files.ts';
 import type { SharedDisk } from './disk/shared-disk.ts';
 import { StoredConfig } from './disk/stored-config.ts';
@@ -93,6 +93,7 @@ export interface Observer {
   trialEnded?(machine: Machine, isCutOff: boolean): void;
   /** The daemon has thrown an error of its own code, and ends if nobody caught that; else it has logged it. */
   daemonFailed?(machine: Machine, error: unknown): void;
+  erasing?(machine: Machine, erasure: Erasure): void;
   wrote?(machine: Machine, file: string, offset: number, bytes: Uint8Array): void;
 }
 

@@ -114,7 +114,10 @@ export class World implements Surroundings {
       if (options.ceph !== undefined) {
         machine.capabilities = { ...machine.capabilities, hasRbdDriver: true };
       }
-      const watcher: DiskWatcher = { wrote: (...write) => this.notify('wrote', machine, ...write) };
+      const watcher: DiskWatcher = {
+        wrote: (...write) => this.notify('wrote', machine, ...write),
+        erasing: (erasure) => this.notify('erasing', machine, erasure),
+      };
       for (const disk of machine.disks) disk.watcher = watcher;
       return machine;
     });
@@ -171,10 +174,10 @@ export class World implements Surroundings {
   vm({ vm, name, disks }: DisksOfVm): WorldVm & { readonly truth: DiskTruth } {
     // The content of a disk at a path outlives its VM.
     const key = disks.some((disk) => 'path' in disk) ? name : vm;
-    return { ...this.#vmNamed(name), truth: this.#truth(key) };
+    return { ...this.#vmNamed(name), truth: this.truthOf(key) };
   }
 
-  #truth(key: string): DiskTruth {
+  truthOf(key: string): DiskTruth {
     return getOrInsert(this.#truths, key, () => new DiskTruth(this.#truths.size + 1));
   }
 
@@ -190,14 +193,14 @@ export class World implements Surroundings {
     const known = this.#records.get(record.vm);
     if (known !== undefined && compareBallots(ballot, known.ballot) <= 0) return;
     this.#records.set(record.vm, { ballot, record });
-    if (known !== undefined) followSnapshots(known.record, record, () => this.#truth(record.vm));
+    if (known !== undefined) followSnapshots(known.record, record, () => this.truthOf(record.vm));
     for (const { name, after } of known === undefined ? [] : diskRenewals(known.record, record)) {
       const key = specOf(record).disks?.some(isPathDisk) === true ? record.name : record.vm;
       const sizeBytes = after !== undefined && 'sizeBytes' in after ? after.sizeBytes : blockBytes;
-      this.#truth(key).renew(numberOf(name), { epoch: record.lock.epoch, sizeBytes });
+      this.truthOf(key).renew(numberOf(name), { epoch: record.lock.epoch, sizeBytes });
     }
     if (known !== undefined)
-      followRestore(known.record, record, this.kept, (vm) => this.#truth(vm));
+      followRestore(known.record, record, this.kept, (vm) => this.truthOf(vm));
     this.#truths.get(record.vm)?.noteInstant(false);
   }
 

@@ -81,3 +81,12 @@ export function lasting(forMs: number, begin: StepKind, end: StepKind): Act[] {
     [forMs, end],
   ];
 }
+
+export function shuffled<T>(random: SeededRandom, items: readonly T[]): T[] {
+  const list = [...items];
+  for (let last = list.length - 1; last > 0; last -= 1) {
+    const other = random.below(last + 1);
+    [list[last], list[other]] = [list[other] as T, list[last] as T];
+  }
+  return list;
+}

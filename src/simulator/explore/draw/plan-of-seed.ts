@@ -19,7 +19,7 @@ import { type Plan } from '../plan.ts';
 import { withAdministration } from './administration.ts';
 import { withCapacityLimits } from './capacity.ts';
 import { withCeph } from './ceph.ts';
-import { type Scope } from './choices.ts';
+import { type Scope, shuffled } from './choices.ts';
 import { withDiskChanges } from './disk-changes.ts';
 import { withDrains } from './drains.ts';
 import { withEncryption } from './encryption.ts';
@@ -300,13 +300,4 @@ function drawAbandoned(random: SeededRandom, hosts: readonly ScenarioHost[]): st
   if (random.chance(0.8)) return [];
   const names = shuffled(random, hosts).map((host) => host.name);
   return names.slice(0, 1 + random.below(Math.floor((hosts.length - 1) / 2)));
-}
-
-function shuffled<T>(random: SeededRandom, items: readonly T[]): T[] {
-  const list = [...items];
-  for (let last = list.length - 1; last > 0; last -= 1) {
-    const other = random.below(last + 1);
-    [list[last], list[other]] = [list[other] as T, list[last] as T];
-  }
-  return list;
 }

@@ -4,12 +4,14 @@
 
 import { type Point } from '../../../ports/probe.ts';
 import type { NetworkChoice, StepKind } from '../../../scenario/scenario.ts';
+import type { OnDevice, ReplicaDamage } from '../../../scenario/steps/stage.ts';
+import type { CopyPoint } from './copies.ts';
 import { type Migrating, type MigrationAction, migrationActionSteps } from './migration.ts';
 import type { FaultPointSteps } from './steps.ts';
 
 /** `overtaken`: the host stalls, and the daemons of all others are restarted meanwhile.
  * `isolateThenFreeze`: the host can no longer change a record, and freezes a moment later. `reconnectToCeph`: all other
- * hosts reach Ceph again, so that the writes which they have sent arrive. */
+ * hosts reach Ceph again, so that the writes which they have sent arrive. `killHost`: it loses its power and the drive. */
 export type FaultPointAction =
   | 'crash'
   | 'stopDaemon'
@@ -23,20 +25,30 @@ export type FaultPointAction =
   | 'freezeOsd'
   | 'isolateThenFreeze'
   | 'reconnectToCeph'
+  | 'failDrive'
+  | 'killHost'
+  | 'rot'
+  | 'damageFile'
   | MigrationAction;
 
-export interface FaultPoint {
-  readonly point: Point['at'];
+export interface FaultPoint extends Fault {
+  readonly point: Point['at'] | CopyPoint;
   /** Which occurrence of the point fires, counted over all hosts from time `fromMs`; the first is 1. */
   readonly occurrence: number;
   readonly fromMs: number;
-  readonly action: FaultPointAction;
-  /** At a point of a migration: the end that is hit; absent: the host that reaches the point. */
+  /** At a point of a migration or a copy: the end that is hit; absent: the host that reaches the point, or that copies. */
   readonly victim?: 'source' | 'target';
+}
+
+export interface Fault {
+  readonly action: FaultPointAction;
   /** The network of an isolation. */
   readonly network: NetworkChoice;
   /** Time until the power, the daemon, or the network is back. */
   readonly lastsMs: number;
+  /** How many blocks rot. */
+  readonly blocks?: number;
+  readonly damage?: ReplicaDamage;
 }
 
 const restartMs = 40;
@@ -45,13 +57,27 @@ const guestIsUpMs = 500;
 /** What a fault point does to its victim. `others`: the other hosts that are not stalled. `migrating`: null at the
  * points of other protocols. */
 export function stepsOf(
-  faultPoint: FaultPoint,
-  host: string,
+  fault: Fault,
+  on: OnDevice,
   others: readonly string[],
   migrating: Migrating | null,
 ): FaultPointSteps {
-  const { action, network, lastsMs } = faultPoint;
+  const { action, network, lastsMs, blocks = 1, damage = { file: 'head', how: 'flipped' } } = fault;
+  const { host } = on;
   switch (action) {
+    case 'failDrive':
+      return { begin: [{ kind: 'failDisk', ...on }], end: [{ kind: 'repairDisk', ...on }] };
+    case 'killHost':
+      return {
+        begin: [
+          { kind: 'failDisk', ...on },
+          { kind: 'crash', host },
+        ],
+      };
+    case 'rot':
+      return { begin: [{ kind: 'corruptDisk', ...on, blocks }] };
+    case 'damageFile':
+      return { begin: [{ kind: 'damageReplica', ...on, ...damage }] };
     case 'crash':
       return { begin: [{ kind: 'crash', host }], end: [{ kind: 'boot', host }] };
     case 'blackout': {
@@ -97,7 +123,7 @@ export function stepsOf(
       };
     default:
       if (migrating === null) throw new Error(`${action} needs a point of a migration`);
-      return migrationActionSteps(action, faultPoint, migrating);
+      return migrationActionSteps(action, fault, migrating);
   }
 }
 

@@ -92,7 +92,7 @@ export class AttachedDisk implements LocalDisk {
     let file = this.#device.files.get(name);
     if (file === undefined) {
       if (!options.create) throw new DiskError('missing', `no file ${name}`);
-      file = emptyFile();
+      file = emptyFile(name);
       this.#device.files.set(name, file);
     }
     return new AttachedFile(this.#device, this.#run, this.#receiver, name, file);
@@ -127,6 +127,7 @@ export class AttachedDisk implements LocalDisk {
     const replaced = this.#device.files.get(to);
     if (replaced !== undefined) this.#device.removed(replaced);
     this.#device.files.delete(from);
+    file.name = to;
     this.#device.files.set(to, file);
   }
 

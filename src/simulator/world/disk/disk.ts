@@ -26,7 +26,20 @@ interface Rot {
 /** What a loss of power does to the changes that were not synced: chance decides, or all are kept, or all are lost. */
 type Fate = SeededRandom | 'keep' | 'lose';
 
+/** A range of a file that is about to lose its content. */
+export interface Erasure {
+  readonly how: 'overwrites' | 'discards' | 'cuts off' | 'deletes';
+  readonly file: string;
+  readonly content: Pages;
+  readonly offset: number;
+  readonly length: number;
+  /** What takes its place, if not zeros. */
+  readonly bytes?: Uint8Array | undefined;
+}
+
 export interface DiskWatcher {
+  /** Called for the daemon's changes only, and not for faults. */
+  erasing?(erasure: Erasure): void;
   /** The daemon has written bytes to a file; they are not necessarily durable. */
   wrote(file: string, offset: number, bytes: Uint8Array): void;
 }
@@ -121,7 +134,7 @@ export class VirtualDisk implements Device {
 
   /** Adds a file as if it had always been there. */
   put(name: string, bytes: Uint8Array): void {
-    const file = emptyFile();
+    const file = emptyFile(name);
     file.content.write(0, bytes);
     file.durable.share(file.content, file.content.indices());
     this.files.set(name, file);
@@ -209,7 +222,7 @@ export class VirtualDisk implements Device {
     if (image === null) return false;
     this.replace();
     for (const [name, pages] of image) {
-      const file = { ...emptyFile(), content: pages.copy(), durable: pages.copy() };
+      const file = { ...emptyFile(name), content: pages.copy(), durable: pages.copy() };
       this.files.set(name, file);
       this.#usedBytes += file.content.heldBytes;
     }
@@ -336,12 +349,12 @@ export class VirtualDisk implements Device {
 
   /** Puts this in the place of a file, durably; null deletes it. A daemon that has the file open keeps the old one. */
   substitute(name: string, content: Pages | null): void {
-    this.removed(this.#existing(name));
+    this.#usedBytes -= this.#existing(name).content.heldBytes;
     this.files.delete(name);
     this.damagedFiles.add(name);
     this.wasDamaged = true;
     if (content === null) return;
-    this.files.set(name, { ...emptyFile(), content: content.copy(), durable: content.copy() });
+    this.files.set(name, { ...emptyFile(name), content: content.copy(), durable: content.copy() });
     this.#usedBytes += content.heldBytes;
   }
 
@@ -426,6 +439,7 @@ export class VirtualDisk implements Device {
     this.writtenBytes += admitted;
     const before = file.content.heldBytes;
     const taken = admitted === bytes.length ? bytes : bytes.subarray(0, admitted);
+    this.#erasing('overwrites', file, offset, admitted, taken);
     file.content.write(offset, taken, file.dirty);
     this.#usedBytes += file.content.heldBytes - before;
     this.watcher?.wrote(name, offset, taken);
@@ -434,6 +448,7 @@ export class VirtualDisk implements Device {
 
   discarded(file: StoredFile, offset: number, length: number): void {
     const before = file.content.heldBytes;
+    this.#erasing('discards', file, offset, length);
     file.content.discard(offset, length, file.dirty);
     this.#usedBytes += file.content.heldBytes - before;
   }
@@ -443,12 +458,26 @@ export class VirtualDisk implements Device {
     if (file.content.sizeBytes === 0) this.#firstSizes.set(file, sizeBytes);
     if (sizeBytes > file.content.sizeBytes && this.isFull) return false;
     const before = file.content.heldBytes;
+    this.#erasing('cuts off', file, sizeBytes, Infinity);
     file.content.resize(sizeBytes, file.dirty);
     this.#usedBytes += file.content.heldBytes - before;
     return true;
   }
 
+  #erasing(
+    how: Erasure['how'],
+    stored: StoredFile,
+    offset: number,
+    length: number,
+    bytes?: Uint8Array,
+  ): void {
+    const { name: file, content } = stored;
+    if (this.files.get(file) === stored)
+      this.watcher?.erasing?.({ how, file, content, offset, length, bytes });
+  }
+
   removed(file: StoredFile): void {
+    this.#erasing('deletes', file, 0, Infinity);
     this.#usedBytes -= file.content.heldBytes;
   }
 

@@ -47,6 +47,11 @@ export class Pages {
     if (beyond < target.length) target.fill(0, beyond);
   }
 
+  /** The page itself, which the caller must not change. */
+  page(index: number): Uint8Array {
+    return this.#pages.get(index) ?? zeros;
+  }
+
   /** Like `read`, into a new buffer. */
   bytesAt(offset: number, length: number): Uint8Array {
     const bytes = new Uint8Array(length);

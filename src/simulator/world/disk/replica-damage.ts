@@ -1,6 +1,7 @@
 // Damages one file of a replica, as a file system check, a bad copy or a drive's firmware would.
 
 import type { ReplicaDamage } from '../../../scenario/steps/stage.ts';
+import { logAreaFor } from '../../../storage/component/layout.ts';
 import type { SeededRandom } from '../random.ts';
 import { Pages, pageBytes } from './pages.ts';
 import type { StoredFile } from './stored-file.ts';
@@ -42,14 +43,20 @@ export function damageReplica(
   const heads = [...disk.files.keys()].filter((name) => name.endsWith('.head'));
   if (heads.length === 0) return null;
   const stem = random.pick(heads).slice(0, -'head'.length);
-  const done = (file === 'both' ? ['head', 'data'] : [file]).filter((suffix) => {
-    const name = stem + suffix;
-    const pages = usedPages(disk.files.get(name)?.content ?? new Pages());
-    const others = all.flatMap(({ files }) => [...files]);
-    const like = others.find(([other]) => other !== name && other.endsWith(`.${suffix}`))?.[1];
-    const page = pages.length === 0 ? 0 : random.pick(pages);
-    return damageFile(disk, name, how, { page, older: image?.get(name), like: like?.content });
-  });
+  const done = (file === 'both' ? ['head', 'data'] : [file === 'log' ? 'data' : file]).filter(
+    (suffix) => {
+      const name = stem + suffix;
+      const content = disk.files.get(name)?.content ?? new Pages();
+      const fromBytes =
+        file === 'log' ? content.sizeBytes - 2 * logAreaFor(content.sizeBytes).segmentBytes : 0;
+      const pages = usedPages(content).filter((page) => page * pageBytes >= fromBytes);
+      if (file === 'log' && pages.length === 0) return false;
+      const others = all.flatMap(({ files }) => [...files]);
+      const like = others.find(([other]) => other !== name && other.endsWith(`.${suffix}`))?.[1];
+      const page = pages.length === 0 ? 0 : random.pick(pages);
+      return damageFile(disk, name, how, { page, older: image?.get(name), like: like?.content });
+    },
+  );
   return done.length === 0 ? null : `damaged: ${done.map((suffix) => stem + suffix).join(', ')}`;
 }
 

@@ -18,6 +18,7 @@ export type Change =
 export type ChangeState = 'flying' | 'written' | 'doomed';
 
 export interface StoredFile {
+  name: string;
   /** What survives a loss of power for certain. */
   durable: Pages;
   /** What reads return. */
@@ -27,8 +28,8 @@ export interface StoredFile {
   dirty: Set<number>;
 }
 
-export function emptyFile(): StoredFile {
-  return { durable: new Pages(), content: new Pages(), changes: [], dirty: new Set() };
+export function emptyFile(name: string): StoredFile {
+  return { name, durable: new Pages(), content: new Pages(), changes: [], dirty: new Set() };
 }
 
 export function apply(image: Pages, change: Change, dirty: Set<number>): void {

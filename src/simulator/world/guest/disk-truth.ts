@@ -5,6 +5,7 @@
 // Each sector carries the serial number of its write, which tells whose data a read returned.
 
 import { getOrInsert } from '../../../model/primitives/multimap.ts';
+import { isAllZero } from '../../../storage/block/zero-runs.ts';
 import { allocateFromSlab } from '../slab.ts';
 
 export const blockBytes = 4096;
@@ -263,6 +264,24 @@ export class DiskTruth {
   beginRead(boot: number): () => boolean {
     const wasCurrent = boot === this.#boot;
     return () => !wasCurrent || boot === this.#boot;
+  }
+
+  /** The number of the block whose current content these bytes are: each sector is intact, and of the block's last flushed
+   * write or a later one. Null also if no write to the block was flushed. */
+  currentBlockIn(bytes: Uint8Array): number | null {
+    const first = stampAt(bytes, 0);
+    if (first === null) return null;
+    const { disk, block } = first;
+    const versions = this.#blocks.get(`${disk}/${block}`)?.versions ?? [];
+    const from = versions.findLastIndex((version) => version.isFlushed);
+    if ((versions[from]?.serial ?? 0) === 0) return null;
+    for (let at = 0; at < blockBytes; at += sectorBytes) {
+      const stamp = stampAt(bytes, at);
+      if (stamp === null || !isAllZero(bytes, at + stampBytes, sectorBytes - stampBytes)) return null;
+      if (stamp.serial === first.serial && stamp.epoch !== first.epoch) return null;
+      if (this.#problem(stamp, disk, block, versions, from, stamp.serial) !== null) return null;
+    }
+    return block;
   }
 
   /** What is wrong with what a read of one block returned, or null. */

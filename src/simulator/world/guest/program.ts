@@ -28,6 +28,10 @@ export interface Workload {
   readonly blocks: number;
   /** After it has read all disks, the guest uses only the first: nothing is asked of the others for long. */
   readonly usesFirstOnly?: boolean;
+  /** The first boot writes each block once, without pauses. After that only so many are written, and the others stay cold. */
+  readonly hotBlocks?: number;
+  /** The guest goes on after a read has failed. */
+  readonly ignoresReadErrors?: boolean;
   /** How long QEMU does not answer after it was started, as on a loaded host; absent: it answers at once. */
   readonly comesUpMs?: number;
 }
@@ -337,6 +341,7 @@ export class Program {
     const isJudged = this.#with.truth.beginRead(this.#boot);
     this.#clients[disk]?.read(block * blockBytes, blockBytes, (data, error) => {
       if (this.#isOver) return;
+      if (error !== 0 && this.#with.workload.ignoresReadErrors === true) return then();
       // Like most file systems, it does not touch a disk any more that has failed.
       if (error !== 0) {
         this.#giveUp();
@@ -357,7 +362,13 @@ export class Program {
     for (const then of this.#afterRound.splice(0)) then();
     if (this.#onStopped !== null) return this.#onStopped();
     const { time, workload } = this.#with;
-    this.#nextRound = time.after(workload.intervalMs, () => this.#work(), this.#process);
+    const pauseMs = this.#isFilling ? 0 : workload.intervalMs;
+    this.#nextRound = time.after(pauseMs, () => this.#work(), this.#process);
+  }
+
+  get #isFilling(): boolean {
+    const { hotBlocks, blocks } = this.#with.workload;
+    return hotBlocks !== undefined && this.#boot === 1 && this.#round <= blocks;
   }
 
   #giveUp(): void {
@@ -387,7 +398,9 @@ export class Program {
       return this.#release(...leaving);
     if (workload.blocks === 0 || this.#clients.length === 0) return this.#idle();
     const disk = workload.usesFirstOnly === true ? 0 : this.#round % this.#clients.length;
-    const index = random.below(workload.blocks);
+    const index = this.#isFilling
+      ? this.#round - 1
+      : random.below(workload.hotBlocks ?? workload.blocks);
     const block = this.#blockAt(disk, index);
     if (this.beforeWrite === null) this.#write(disk, block);
     else this.beforeWrite(this.#numberOf(disk), block, () => this.#write(disk, block));

@@ -26,7 +26,7 @@ export async function openTestFile(
   { name, create, lies }: { name: string; create: boolean; lies: () => boolean },
 ): Promise<TestFile | null> {
   await flush(disk, clock);
-  if (create && !disk.files.has(name)) disk.files.set(name, emptyFile());
+  if (create && !disk.files.has(name)) disk.files.set(name, emptyFile(name));
   const { incarnation } = disk;
   const file = disk.files.get(name);
   if (file === undefined) return null;

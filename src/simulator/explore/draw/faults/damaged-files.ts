@@ -1,7 +1,7 @@
 // Draws damage to one file of a host, in some seeds: one that holds or proves its votes, or one of a replica.
 
 import type { Step } from '../../../../scenario/scenario.ts';
-import { replicaFiles, voteDamages, voteFiles } from '../../../../scenario/steps/stage.ts';
+import { voteDamages, voteFiles } from '../../../../scenario/steps/stage.ts';
 import type { SeededRandom } from '../../../world/random.ts';
 import { extended, type Plan } from '../../plan.ts';
 
@@ -33,7 +33,7 @@ export function withDamagedReplica(random: SeededRandom, plan: Plan): Plan {
   if (steps.some(({ kind }) => kind === 'imageDisk') || !random.chance(0.3)) return plan;
   const host = random.pick(cluster.hosts).name;
   const atMs = 300 + random.below(Math.max(1, (steps[0]?.atMs ?? 5000) - 300));
-  const [file, how] = [random.pick(replicaFiles), random.pick(voteDamages)];
+  const [file, how] = [random.pick(['head', 'data', 'both'] as const), random.pick(voteDamages)];
   return extended(plan, [
     { atMs: random.below(atMs), kind: 'imageDisk', host },
     { atMs, kind: 'damageReplica', host, file, how },

@@ -1,0 +1,101 @@
+// Checks that no daemon deletes or overwrites the last copy of a block's current content. A copy is whatever a working
+// drive really holds, whether or not a record names its file, a checksum confirms it, or its host is up.
+
+import type { DiskRecord } from '../../../model/record.ts';
+import { specOf } from '../../../model/vm/vm.ts';
+import type { Erasure, VirtualDisk } from '../../world/disk/disk.ts';
+import type { Pages } from '../../world/disk/pages.ts';
+import { blockBytes, type DiskTruth } from '../../world/guest/disk-truth.ts';
+import type { Machine, Observer } from '../../world/machine.ts';
+import type { World } from '../../world/world.ts';
+import type { Ledger } from '../ledger.ts';
+import type { Report } from '../violation.ts';
+import { Replicas } from './replicas.ts';
+
+export interface BlockCopy {
+  /** Its number on the guest's disk. */
+  readonly block: number;
+  readonly machine: Machine;
+  readonly drive: VirtualDisk;
+  readonly file: string;
+  readonly isDurable: boolean;
+}
+
+type Drives = Pick<World, 'machines' | 'truthOf'>;
+
+export class LastCopies implements Observer {
+  readonly #world: Drives;
+  readonly #ledger: Ledger;
+  readonly #report: Report;
+
+  constructor(world: Drives, ledger: Ledger, report: Report) {
+    this.#world = world;
+    this.#ledger = ledger;
+    this.#report = report;
+  }
+
+  erasing(machine: Machine, erasure: Erasure): void {
+    const { file, how } = erasure;
+    const record = this.#wantedDiskOf(file);
+    if (record === null) return;
+    const erased = erasedBlocks(this.#world.truthOf(record.vm), erasure);
+    if (erased.length === 0) return;
+    const all = currentCopies(this.#world, record);
+    const lost = erased.filter((block) => {
+      const copies = all.filter((copy) => copy.block === block);
+      const own = copies.find((copy) => copy.file === file);
+      // A copy in a page cache does not replace a durable one.
+      return own && !copies.some((copy) => copy !== own && (copy.isDurable || !own.isDurable));
+    });
+    if (lost.length === 0) return;
+    const disk = `${this.#ledger.namespace(record.vm)?.name} ${record.name}`;
+    const text = `${machine.name} ${how} the last copy of block ${lost.join(', ')} in ${file}`;
+    this.#report('last-copy-kept', `${disk}: ${text}`);
+  }
+
+  /** Null also for a disk that is being removed, and for one with snapshots, whose blocks move between objects. */
+  #wantedDiskOf(file: string): DiskRecord | null {
+    const component = Replicas.componentOf(file);
+    const record = component && this.#ledger.diskOf(component);
+    const vm = record && this.#ledger.namespace(record.vm);
+    if (!record || !vm || vm.lifecycle !== 'ready' || !vm.disks.includes(record.id)) return null;
+    return (specOf(vm).snapshots ?? []).length === 0 ? record : null;
+  }
+}
+
+/** All copies of the disk's current blocks on drives that work. */
+export function currentCopies(world: Drives, { id, vm }: DiskRecord): BlockCopy[] {
+  const truth = world.truthOf(vm);
+  const copies: BlockCopy[] = [];
+  for (const machine of world.machines) {
+    for (const drive of machine.disks.filter(({ isFailed }) => !isFailed)) {
+      for (const [file, { content, durable }] of drive.files) {
+        if (Replicas.componentOf(file)?.startsWith(`${id}.`) !== true || !drive.has(file)) continue;
+        for (const page of content.indices()) {
+          const block = truth.currentBlockIn(content.page(page));
+          if (block === null) continue;
+          const isDurable = truth.currentBlockIn(durable.page(page)) === block;
+          copies.push({ block, machine, drive, file, isDurable });
+        }
+      }
+    }
+  }
+  return copies;
+}
+
+/** The blocks whose current content the file has before the change, and not after it. */
+function erasedBlocks(truth: DiskTruth, { content, offset, length, bytes }: Erasure): number[] {
+  return pagesWithin(content, offset, length).flatMap((page) => {
+    const block = truth.currentBlockIn(content.page(page));
+    if (block === null || bytes === undefined) return block ?? [];
+    const at = page * blockBytes - offset;
+    const after = content.page(page).slice();
+    after.set(bytes.subarray(Math.max(0, at), at + blockBytes), Math.max(0, -at));
+    return truth.currentBlockIn(after) === block ? [] : block;
+  });
+}
+
+function pagesWithin(content: Pages, offset: number, length: number): number[] {
+  const [first, end] = [Math.floor(offset / blockBytes), (offset + length) / blockBytes];
+  return [...content.indices()].filter((page) => page >= first && page < end);
+}

@@ -1,0 +1,94 @@
+// After faults beyond the policy, a user must be able to get every block whose current content is still on a working drive:
+// by reading it, else with `disk accept`, else with `vm recover`.
+
+import type { Manager } from '../../../manager/api.ts';
+import type { DiskRecord } from '../../../model/record.ts';
+import type { Ledger } from '../../checkers/ledger.ts';
+import { type BlockCopy, currentCopies } from '../../checkers/storage/last-copies.ts';
+import { advanceUntil, type Script } from '../../run/script.ts';
+import { connectOnce } from '../../world/copies/connection.ts';
+import { blockBytes } from '../../world/guest/disk-truth.ts';
+import type { Machine } from '../../world/machine.ts';
+import type { World } from '../../world/world.ts';
+
+const answerWithinMs = 30_000;
+
+export class SurvivorAudit {
+  readonly #world: World;
+  readonly #ledger: Ledger;
+  readonly #disk: DiskRecord;
+  readonly #name: string;
+  /** The blocks that the user has got. */
+  readonly #had = new Set<number>();
+  readonly #refusals = new Set<string>();
+
+  constructor(world: World, ledger: Ledger, disk: DiskRecord) {
+    this.#world = world;
+    this.#ledger = ledger;
+    this.#disk = disk;
+    this.#name = ledger.namespace(disk.vm)?.name ?? disk.vm;
+  }
+
+  *problems(): Script<string[]> {
+    const { id, vm, name: disk } = this.#disk;
+    yield* this.#ask('vm stop', (manager) => manager.stopVm(vm, { force: true }));
+    yield* this.#read(vm);
+    // Recovery comes first, because it changes nothing.
+    const name = `${this.#name}-${disk}-recovered`;
+    const recover = (manager: Manager) => manager.recoverVm(vm, { name, acceptDataLoss: true });
+    if (yield* this.#ask('vm recover', recover)) yield* this.#read(name);
+    for (const host of new Set(this.#missing().map(({ machine }) => machine.name))) {
+      if (!(yield* this.#ask('disk accept', (it) => it.acceptBlocks(vm, disk, host)))) continue;
+      const isDone = (): boolean => this.#ledger.disk(id)?.acceptFrom === undefined;
+      yield* advanceUntil(this.#world.time, isDone, answerWithinMs, 500);
+      yield* this.#read(vm);
+    }
+    const missing = this.#missing();
+    if (missing.length === 0) return [];
+    const blocks = [...new Set(missing.map(({ block }) => block))].join(', ');
+    const places = [...new Set(missing.map(({ file, machine }) => `${file} on ${machine.name}`))];
+    const text = `no command gives block ${blocks} from ${places.join(', ')}`;
+    return [`${this.#name} ${disk}: ${text}`, ...this.#refusals];
+  }
+
+  #missing(): BlockCopy[] {
+    return currentCopies(this.#world, this.#disk).filter(({ block }) => !this.#had.has(block));
+  }
+
+  *#read(vm: string): Script<void> {
+    const truth = this.#world.truthOf(this.#disk.vm);
+    const disk = this.#disk.name;
+    const socket = `for users/${vm}/${disk}`;
+    let close = async (): Promise<void> => {};
+    yield* this.#ask('disk serve', async (manager, { streams }) => {
+      const service = await manager.serveDisk(vm, { disk, socket, readOnly: true, onEnded() {} });
+      close = () => service.close();
+      const client = await connectOnce(streams, socket, '');
+      const read = async (block: number): Promise<void> => {
+        const bytes = await client.read(block * blockBytes, blockBytes);
+        if (truth.currentBlockIn(bytes) === block) this.#had.add(block);
+      };
+      await Promise.allSettled([...new Set(this.#missing().map(({ block }) => block))].map(read));
+    });
+    yield* this.#ask('the end of disk serve', close);
+  }
+
+  /** Returns whether the command has succeeded. None is given once the user has all blocks. */
+  *#ask(
+    command: string,
+    call: (manager: Manager, at: Machine) => Promise<unknown>,
+  ): Script<boolean> {
+    const machine = this.#world.answering();
+    if (!machine?.host || this.#missing().length === 0) return false;
+    let outcome: string | undefined;
+    call(machine.host.manager, machine).then(
+      () => (outcome = 'done'),
+      (error: unknown) => (outcome = String(error)),
+    );
+    yield* advanceUntil(this.#world.time, () => outcome !== undefined, answerWithinMs, 100);
+    const text = `${command}: ${outcome ?? 'no answer'}`;
+    this.#world.tell(text);
+    if (outcome !== 'done') this.#refusals.add(text);
+    return outcome === 'done';
+  }
+}
