@@ -15,6 +15,14 @@ export const pageSpanBytes = entriesPerPage * blockBytes;
 /** The entry of a block that is known to be bad, whatever it holds. No block's checksum takes this value. */
 export const knownBad = 0xa5000001;
 
+/** What is left of one bad block. */
+export interface Remains {
+  /** What a replica holds there. */
+  readonly bytes?: Uint8Array;
+  /** The entry that the block's right content has. */
+  readonly entry?: number;
+}
+
 /** What a value at this position adds to a digest. Zero adds nothing, and no two values add the same. */
 function term(position: number, value: number): number {
   // The finaliser of MurmurHash3, after a multiplication by an odd number. Each step can be undone.

@@ -183,8 +183,10 @@ export interface WriteComponent extends MayBeRepair, Partial<Stamp> {
   readonly token: string;
   readonly offset: number;
   readonly fua: boolean;
-  /** In place of a payload: mark this many bytes (whole blocks) as bad, because no replica has their content. */
+  /** Mark this many bytes (whole blocks) as bad, because no replica has their content. For a single block, the payload and
+   * `entry` may be its `Remains`; releases up to 0.6.0 ignore both. */
   readonly badBytes?: number;
+  readonly entry?: number;
 }
 
 /** From the scrub to the component's writer: this block fails its checksum or cannot be read. */

@@ -4,6 +4,7 @@ import { limits } from '../../model/limits.ts';
 import { InFlight } from '../../model/primitives/in-flight.ts';
 import type { DiskFile, LocalDisk } from '../../ports/disk.ts';
 import { EntryMaker } from '../block/entries.ts';
+import { BadBlockList } from './bad-block-list.ts';
 import { BlockChecksums } from './block-checksums.ts';
 import { BlockReads, type ReadTimeout } from './block-reads.ts';
 import { CheckedBlocks } from './checked-blocks.ts';
@@ -38,6 +39,7 @@ export interface Assembly {
   /** The same table, if the component has format 2. */
   readonly logged: LoggedTable | null;
   readonly sums: BlockChecksums;
+  readonly badList: BadBlockList;
   readonly syncs: ComponentSyncs;
   readonly blocks: CheckedBlocks;
   /** Writes and syncs. */
@@ -91,11 +93,12 @@ async function assembleFrom(files: ComponentFiles, options: AssemblyOptions): Pr
     );
   if (logged !== null) intent.vouch = () => logged.vouch();
   const table = logged ?? new PlainTable(data, reads, sizeBytes);
-  const sums = new BlockChecksums(table, sizeBytes, maker, intent, options.cache);
+  const badList = new BadBlockList(header);
+  const sums = new BlockChecksums(table, sizeBytes, maker, intent, options.cache, badList.blocks);
   sums.unsettle(intent.unsynced());
   const inFlight = new InFlight();
   const failed = options.onFailedSync;
   const syncs = new ComponentSyncs({ disk, header, data, intent, sums, inFlight, failed });
   const blocks = new CheckedBlocks(meta, data, reads, sums, syncs);
-  return { header, data, intent, reads, table, logged, sums, syncs, blocks, inFlight };
+  return { header, data, intent, reads, table, logged, sums, badList, syncs, blocks, inFlight };
 }

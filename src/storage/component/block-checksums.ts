@@ -28,6 +28,8 @@ export class BlockChecksums {
   private readonly dataBytes: number;
   private readonly maker: EntryMaker;
   private readonly cache: PageCache;
+  /** See `BadBlockList`. */
+  private readonly listed: ReadonlySet<number>;
   private readonly pages = new Map<number, Page>();
   private readonly dirty = new Set<Page>();
   private unsynced = new Set<Page>();
@@ -50,7 +52,9 @@ export class BlockChecksums {
     maker: EntryMaker,
     intent: Pick<WriteIntent, 'set'>,
     cache: PageCache,
+    listed: ReadonlySet<number>,
   ) {
+    this.listed = listed;
     this.cache = cache;
     this.table = table;
     this.intent = intent;
@@ -113,6 +117,7 @@ export class BlockChecksums {
       if (this.isUnsettled) this.settle(block);
       return 'good';
     }
+    if (this.isUnsettled && this.listed.has(block)) this.settle(block);
     const isUnsettled = entry !== knownBad && this.isUnsettled && this.isUnsettledBlock(block);
     return isUnsettled ? 'unsettled' : 'bad';
   }
@@ -146,9 +151,10 @@ export class BlockChecksums {
     for (let block = firstBlock; block <= lastBlock; block += 1) this.change(block, 0);
   }
 
-  /** Marks blocks as bad, whatever they hold. Only overwriting heals them. */
-  putBad(firstBlock: number, lastBlock: number): void {
-    for (let block = firstBlock; block <= lastBlock; block += 1) this.change(block, knownBad);
+  /** Marks blocks as bad, whatever they hold. Only overwriting heals them. A listed block may get the `entry` that it
+   * should have instead. */
+  putBad(firstBlock: number, lastBlock: number, entry = knownBad): void {
+    for (let block = firstBlock; block <= lastBlock; block += 1) this.change(block, entry);
   }
 
   /** Whether all blocks of this block's region have the entry of zeros, as they do before the first write. */
@@ -164,7 +170,8 @@ export class BlockChecksums {
   knownBad(firstBlock: number, lastBlock: number): number[] {
     const found: number[] = [];
     for (let block = firstBlock; block <= lastBlock; block += 1)
-      if (this.get(block) === knownBad) found.push(block);
+      if (this.get(block) === knownBad || (this.listed.size > 0 && this.listed.has(block)))
+        found.push(block);
     return found;
   }
 
@@ -206,7 +213,9 @@ export class BlockChecksums {
     if (!this.isUnsettled) return entries.slice();
     const blocks = this.dataBytes / blockBytes - first;
     return entries.map((one, at) =>
-      at < blocks && this.isUnsettledBlock(first + at) ? knownBad : one,
+      at < blocks && this.isUnsettledBlock(first + at) && !this.listed.has(first + at)
+        ? knownBad
+        : one,
     );
   }
 
@@ -327,7 +336,8 @@ export class BlockChecksums {
     for (const page of this.pages.values()) this.cache.delete(page);
   }
 
-  private get(block: number): number {
+  /** The block's entry, which must be loaded. */
+  get(block: number): number {
     return this.loadedPage(block).entries[block % entriesPerPage] as number;
   }
 

@@ -129,11 +129,11 @@ export class CheckedBlocks {
   }
 
   /** Marks blocks as bad, whatever they hold. The mark is durable when `done` is called without an error, so that
-   * nothing that a crash leaves there passes as valid data. */
-  markBad(firstBlock: number, lastBlock: number, done: Done): void {
+   * nothing that a crash leaves there passes as valid data. `entry`: see `putBad`. */
+  markBad(firstBlock: number, lastBlock: number, done: Done, entry?: number): void {
     this.sums.load(firstBlock, lastBlock, (loadError) => {
       if (loadError !== null) return done(loadError);
-      this.sums.putBad(firstBlock, lastBlock);
+      this.sums.putBad(firstBlock, lastBlock, entry);
       this.syncs.syncAll(done, done);
     });
   }

@@ -11,7 +11,7 @@ import type { Timer } from '../../ports/clock.ts';
 import type { DiskError, LocalDisk } from '../../ports/disk.ts';
 import { promised } from '../../ports/disk-calls.ts';
 import { type Done, type ReadDone, type ZeroOptions } from '../block/block-device.ts';
-import { entriesPerPage, pageSpanBytes } from '../block/entries.ts';
+import { entriesPerPage, pageSpanBytes, type Remains } from '../block/entries.ts';
 import type { ComponentState, Stamp } from '../block/messages.ts';
 import type { RegionSet } from '../block/region-set.ts';
 import { type Assembly, assemble } from './assemble.ts';
@@ -194,9 +194,9 @@ class Component implements OpenComponent {
     if (finish !== null) this.writePath.write({ offset, length, bytes, unmap: false, fua }, finish);
   }
 
-  writeBad(token: string, offset: number, length: number, done: Done): void {
+  writeBad(token: string, offset: number, length: number, done: Done, remains: Remains = {}): void {
     const finish = this.beginWrite(token, offset, length, done);
-    if (finish !== null) this.writePath.writeBad(offset, length, finish);
+    if (finish !== null) this.writePath.writeBad(offset, length, remains, finish);
   }
 
   zero(token: string, offset: number, length: number, options: ZeroOptions, done: Done): void {

@@ -25,6 +25,8 @@ export interface ComponentMeta {
   readonly proof?: Proof;
   /** The data file has lost blocks, and not all of them are marked as bad yet. */
   readonly isMending?: true;
+  /** See `BadBlockList`. */
+  readonly badBlocks?: readonly number[];
 }
 
 /** The checksum log has two segments. They follow the table that the data file had at `afterSizeBytes`. */

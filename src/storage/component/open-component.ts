@@ -3,6 +3,7 @@
 import type { HoldfastError } from '../../model/errors.ts';
 import type { Fence } from '../../model/record.ts';
 import type { Done, ReadDone, ZeroOptions } from '../block/block-device.ts';
+import type { Remains } from '../block/entries.ts';
 import type { ComponentState, FenceResponse, Stamp } from '../block/messages.ts';
 import type { RegionSet } from '../block/region-set.ts';
 import type { Reservation } from './growth/reservation.ts';
@@ -47,8 +48,9 @@ export interface OpenComponent {
   ): void;
   /** No two requests of a writer may touch the same block at once, unless both read. */
   write(token: string, offset: number, bytes: Uint8Array, fua: boolean, done: Done): void;
-  /** Marks whole blocks as bad, because no replica knows what they should hold. Reads then fail with `bad-block`. */
-  writeBad(token: string, offset: number, length: number, done: Done): void;
+  /** Marks whole blocks as bad, because no replica knows what they should hold. Reads then fail with `bad-block`.
+   * `remains` are for a single block. */
+  writeBad(token: string, offset: number, length: number, done: Done, remains?: Remains): void;
   zero(token: string, offset: number, length: number, options: ZeroOptions, done: Done): void;
   /** The next flush or FUA write stores these. Format 1 ignores them. */
   noteVersions(token: string, stamp: Partial<Stamp>): void;

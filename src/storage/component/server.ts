@@ -160,7 +160,7 @@ export class ComponentServer {
     bytes: Uint8Array,
     reply: TypedReply<number | null>,
   ): void {
-    const { token, offset, fua, badBytes } = request;
+    const { token, offset, fua, badBytes, entry } = request;
     this.inTurn(request, 'write', bytes.length, reply, (component, ended, disk) => {
       const done: Done = (error) => {
         ended(error === null);
@@ -169,8 +169,12 @@ export class ComponentServer {
         reply.ok(this.options.scheduler.windowBytes(disk));
       };
       if (fua) component.noteVersions(token, request);
-      if (badBytes === undefined) component.write(token, offset, bytes, fua, done);
-      else component.writeBad(token, offset, badBytes, done);
+      if (badBytes === undefined) return component.write(token, offset, bytes, fua, done);
+      const remains = {
+        ...(bytes.length === badBytes && { bytes }),
+        ...(entry !== undefined && { entry }),
+      };
+      component.writeBad(token, offset, badBytes, done, remains);
     });
   }
 

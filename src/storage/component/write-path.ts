@@ -6,6 +6,8 @@ import type { HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
 import { releaseBuffer } from '../../ports/buffers.ts';
 import type { DiskError, DiskFile, Done } from '../../ports/disk.ts';
+import type { Remains } from '../block/entries.ts';
+import type { BadBlockList } from './bad-block-list.ts';
 import type { BlockChecksums } from './block-checksums.ts';
 import type { BlockReads } from './block-reads.ts';
 import type { CheckedBlocks, Content } from './checked-blocks.ts';
@@ -35,6 +37,7 @@ export interface WritePathParts {
   readonly intent: WriteIntent;
   readonly reads: BlockReads;
   readonly sums: BlockChecksums;
+  readonly badList: BadBlockList;
   readonly syncs: ComponentSyncs;
   readonly blocks: CheckedBlocks;
   readonly logged: LoggedTable | null;
@@ -88,13 +91,27 @@ export class WritePath {
     this.parts.intent.set(request.offset, request.length, next);
   }
 
-  /** Marks whole blocks as bad. */
-  writeBad(offset: number, length: number, done: WriteDone): void {
+  /** Marks whole blocks as bad. The mark is durable before `bytes` are written, so they never pass for a torn write. */
+  writeBad(offset: number, length: number, { bytes, entry }: Remains, done: WriteDone): void {
+    const { intent, blocks, badList, data, reads, syncs, logged } = this.parts;
+    const first = offset / blockBytes;
     const last = Math.floor((offset + length - 1) / blockBytes);
-    this.parts.intent.set(offset, length, (error) => {
-      if (error !== null) done(error);
-      else this.parts.blocks.markBad(offset / blockBytes, last, done);
-    });
+    const marked = (error: DiskError | null): void => {
+      if (error !== null || bytes === undefined) return done(error);
+      data.write(offset, [bytes], (failure) => {
+        if (failure !== null) return done(failure);
+        reads.written(offset, blockBytes);
+        syncs.wrote(length);
+        done(null);
+      });
+    };
+    const mark = (isListed: boolean): void =>
+      intent.set(offset, length, (error) => {
+        if (error !== null) done(error);
+        else blocks.markBad(first, last, marked, isListed ? entry : undefined);
+      });
+    if (entry === undefined || logged === null) mark(false);
+    else badList.add(first).then(mark, done);
   }
 
   /**
@@ -111,6 +128,7 @@ export class WritePath {
     const firstWhole = firstWholeBlock(request);
     const lastWhole = lastWholeBlock(request);
     const bad = sums.knownBad(firstWhole, lastWhole);
+    const keepBad = bad.length === 0 ? null : this.keeperOf(bad);
     const isFirst = request.bytes !== null && sums.isRegionBlank(firstBlock(request));
     const isAlone = isFirst && length <= maxAloneBytes;
     if (isFirst) intent.holes.wroteFirst(Math.floor(offset / limits.regionBytes), length, data);
@@ -120,7 +138,7 @@ export class WritePath {
       releaseBuffer(held);
     }
     blocks.putWhole(firstWhole, lastWhole, request);
-    for (const block of bad) sums.putBad(block, block);
+    keepBad?.();
     // Nothing relies on the checksums while the region is active, so format 1 leaves them to the next flush. The log takes
     // them if it can, with the version that tells a replica which has lost the write from one which has it.
     const isLogged = request.fua && logged !== null && bad.length === 0;
@@ -143,6 +161,15 @@ export class WritePath {
     else data.write(offset, zeros(length), written);
   }
 
+  /** Returns a function that gives these bad blocks the entries back that they have now. */
+  private keeperOf(bad: readonly number[]): () => void {
+    const { sums } = this.parts;
+    const entries = bad.map((block) => sums.get(block));
+    return () => {
+      for (const [at, block] of bad.entries()) sums.putBad(block, block, entries[at]);
+    };
+  }
+
   /** Returns the function to call when the data of a FUA write has landed. */
   private thenSync(isLogged: boolean, done: WriteDone): Done {
     const { syncs } = this.parts;
@@ -162,15 +189,19 @@ export class WritePath {
   /** Clears the bad marks of overwritten blocks. The marks stay until the new data is durable, or a crash could make
    * the old content pass as good. The new checksums must then be durable before the write is acknowledged. */
   private heal(request: WriteRequest, bad: readonly number[], done: WriteDone): void {
-    const { sums, syncs, blocks } = this.parts;
-    const synced = (error: DiskError | null) => done(error, syncFailed);
+    const { sums, syncs, blocks, badList } = this.parts;
+    const synced = (error: DiskError | null): void => {
+      if (error !== null) done(error, syncFailed);
+      else badList.remove(bad).then(() => done(null), done);
+    };
     syncs.syncData((syncError) => {
       if (syncError !== null) return synced(syncError);
       sums.load(firstWholeBlock(request), lastWholeBlock(request), (loadError) => {
         if (loadError !== null) return done(loadError);
+        const keepBad = this.keeperOf(bad);
         for (const block of bad) blocks.putWhole(block, block, request);
         const refused = (error: DiskError) => {
-          for (const block of bad) sums.putBad(block, block);
+          keepBad();
           done(error);
         };
         syncs.syncAll(refused, synced);

@@ -98,7 +98,7 @@ export class DualWriteIo implements DiskIo {
   }
 
   /** Copies a range of whole blocks to the layout that is being filled. Those that cannot be read are marked as bad
-   * there, and given to `done`. */
+   * there with what is left of them, and given to `done`. */
   copy({ offset, length }: Range, done: (unread: readonly Range[]) => void): void {
     this.locked(offset, length, true, (release) => {
       const landed = (unread: readonly Range[]) => {
@@ -126,8 +126,11 @@ export class DualWriteIo implements DiskIo {
     this.from.read(offset, length, (error, bytes) => {
       if (this.isSingle) return done(unread);
       if (error === null) return this.copyBytes(offset, bytes, next);
-      unread.push({ offset, length });
-      this.to.writeBad(offset, length, next);
+      void this.from.remains(offset, length).then((remains) => {
+        if (remains === null || this.isSingle) return this.copyBlocks(offset, end, unread, done);
+        unread.push({ offset, length });
+        this.to.writeBad(offset, length, remains, next);
+      });
     });
   }
 

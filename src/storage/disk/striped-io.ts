@@ -5,8 +5,9 @@ import type { HoldfastError } from '../../model/errors.ts';
 import { InFlight } from '../../model/primitives/in-flight.ts';
 import { releaseBuffer, takeBuffer } from '../../ports/buffers.ts';
 import { type ReadDone, type ZeroOptions } from '../block/block-device.ts';
+import type { Remains } from '../block/entries.ts';
 import type { EmptyScope, Mirror } from '../mirror/mirror.ts';
-import { diskOffset, segments, stripeRanges } from './stripe-map.ts';
+import { diskOffset, type Segment, segments, stripeRanges } from './stripe-map.ts';
 
 /** `isRefused`: see `Written`. */
 type Done = (isRefused?: boolean) => void;
@@ -109,12 +110,18 @@ export class StripedIo implements DiskIo {
     );
   }
 
-  /** Marks these blocks as bad, because nobody knows what they should hold. */
-  writeBad(offset: number, length: number, done: Done): void {
+  /** See `Mirror.remains`. */
+  remains(offset: number, length: number): Promise<Remains | null> {
+    const block = segments(this.mirrors.length, this.stripeBytes, offset, length)[0] as Segment;
+    return this.mirror(block.stripe).remains(block);
+  }
+
+  /** Marks this block as bad, because nobody knows what it should hold. */
+  writeBad(offset: number, length: number, remains: Remains, done: Done): void {
     this.each(
       segments(this.mirrors.length, this.stripeBytes, offset, length),
       ({ stripe, offset: at, length: bytes }, landed) =>
-        this.mirror(stripe).writeBad(at, bytes, landed),
+        this.mirror(stripe).writeBad(at, bytes, remains, landed),
       done,
     );
   }

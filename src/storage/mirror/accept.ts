@@ -1,19 +1,46 @@
-// Takes blocks that no replica can prove as one replica has them, because an operator has said so.
+// Makes unreadable blocks readable again: with bytes that have the expected checksum, or as one replica has them, because an
+// operator has said so.
 
 import { limits } from '../../model/limits.ts';
 import type { Range } from '../block/piece-map.ts';
+import { BadBlockQuery, hasEntry } from './bad-blocks.ts';
 import type { Stripe } from './copy/stripe.ts';
 import type { BadBlock } from './read-repair.ts';
 import type { Replica } from './replica.ts';
 import { toAll } from './to-all.ts';
 
+function unreadable(stripe: Stripe, range: Range): Promise<readonly BadBlock[]> {
+  return new Promise((resolve) =>
+    stripe.read(range, { also: [], first: null }, (_bytes, bad) => resolve(bad)),
+  );
+}
+
+/** `candidates` are whole blocks from anywhere. Each replaces an unreadable block if it has the checksum that the in-sync
+ * replicas expect. Resolves to the number of bytes that were healed. */
+export async function healRange(
+  stripe: Stripe,
+  start: number,
+  candidates: Uint8Array,
+): Promise<number> {
+  const range = { offset: start, length: candidates.length };
+  const release = await new Promise<() => void>((resolve) => stripe.lock(range, resolve));
+  const blocks = await unreadable(stripe, range);
+  const query = new BadBlockQuery(stripe.replicas);
+  const heal = async (block: Range): Promise<number> => {
+    const { offset, length } = block;
+    const bytes = new Uint8Array(candidates.subarray(offset - start, offset - start + length));
+    const entry = await query.expected(block);
+    if (entry === undefined || !hasEntry(bytes, entry)) return 0;
+    return (await stripe.heal(offset, { bytes, entry })) ? length : 0;
+  };
+  const healed = await Promise.all(blocks.map(heal));
+  release();
+  return healed.reduce((sum, bytes) => sum + bytes, 0);
+}
+
 /** Leaves the readable blocks of the range as they are, and those that the replica's drive cannot read. */
 export async function acceptRange(stripe: Stripe, source: Replica, range: Range): Promise<void> {
   const release = await new Promise<() => void>((resolve) => stripe.lock(range, resolve));
-  const unreadable = (): Promise<readonly BadBlock[]> =>
-    new Promise((resolve) =>
-      stripe.read(range, { also: [], first: null }, (_bytes, bad) => resolve(bad)),
-    );
   const accept = ({ offset, length }: Range, landed: () => void): void =>
     source.read(offset, length, 'unchecked', (error, bytes) => {
       if (error !== null || source.state !== 'inSync' || !stripe.gate.isOpen()) return landed();
@@ -27,9 +54,9 @@ export async function acceptRange(stripe: Stripe, source: Replica, range: Range)
         landed();
       });
     });
-  const blocks = await unreadable();
+  const blocks = await unreadable(stripe, range);
   await new Promise<void>((resolve) => toAll(blocks, accept, resolve));
   // The read takes them off the list.
-  if (blocks.length > 0) await unreadable();
+  if (blocks.length > 0) await unreadable(stripe, range);
   release();
 }

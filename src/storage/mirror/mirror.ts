@@ -6,10 +6,12 @@ import type { HoldfastError } from '../../model/errors.ts';
 import { limits } from '../../model/limits.ts';
 import type { Clock } from '../../ports/clock.ts';
 import { type ReadDone, type ZeroOptions } from '../block/block-device.ts';
+import type { Remains } from '../block/entries.ts';
 import { HoleSkipper } from '../block/hole-skipper.ts';
 import { type Range, regionRange } from '../block/piece-map.ts';
 import type { RegionSet } from '../block/region-set.ts';
-import { acceptRange } from './accept.ts';
+import { acceptRange, healRange } from './accept.ts';
+import { BadBlockQuery, healBlock } from './bad-blocks.ts';
 import { ClosedRegions } from './closed-regions.ts';
 import { Reconciliation, type ReconciliationOptions } from './copy/reconciliation.ts';
 import { type ResyncOptions, resync } from './copy/replica-resync.ts';
@@ -109,6 +111,7 @@ export class Mirror {
       canUnmap: this.canUnmap,
       sizeBytes: () => this.sizeBytes,
       read: ({ offset, length }, sources, done) => this.readLocked(offset, length, sources, done),
+      heal: (offset, proven) => this.healLocked(offset, proven),
       lock: ({ offset, length }, locked) => this.lockBlocks(offset, length, true, locked),
       emptyOnBoth: (replica, { offset, length }, done) =>
         this.emptyOn(this.withSource(null, [replica]), offset, length, done),
@@ -232,12 +235,12 @@ export class Mirror {
     step(offset);
   }
 
-  /** Marks these blocks as bad on every replica, because nobody knows what they should hold. */
-  writeBad(offset: number, length: number, done: () => void): void {
+  /** Marks this block as bad on every replica, because nobody knows what it should hold. */
+  writeBad(offset: number, length: number, remains: Remains, done: () => void): void {
     this.change(
       offset,
       length,
-      (replica, landed) => replica.writeBad(offset, length, landed),
+      (replica, landed) => replica.writeBad(offset, length, landed, remains),
       done,
       true,
     );
@@ -285,6 +288,18 @@ export class Mirror {
   accept(source: Replica, range: Range): Promise<void> {
     this.versions.advance();
     return acceptRange(this.stripe, source, range);
+  }
+
+  /** See `healRange`. */
+  heal(offset: number, bytes: Uint8Array): Promise<number> {
+    return healRange(this.stripe, offset, bytes);
+  }
+
+  /** What is left of a bad block, which the caller keeps writes out of. Null: a replica has not answered. */
+  async remains(block: Range): Promise<Remains | null> {
+    const query = new BadBlockQuery(this.replicas);
+    const remains = await query.remains(block);
+    return query.isIncomplete ? null : remains;
   }
 
   /** See `findDivergence`. */
@@ -359,6 +374,14 @@ export class Mirror {
         });
       });
     });
+  }
+
+  private async healLocked(offset: number, proven: Required<Remains>): Promise<boolean> {
+    const inSync = this.replicas.filter(({ state }) => state === 'inSync');
+    const hosts = inSync.map(({ component }) => component.host);
+    const isHealed = await healBlock(this.repairContext, offset, proven);
+    if (isHealed) this.repairContext.report(offset, hosts, null);
+    return isHealed;
   }
 
   private targets(): Replica[] {

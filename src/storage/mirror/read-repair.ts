@@ -1,12 +1,14 @@
 // Read repair. After a read has hit a bad block, it is repeated block by block. Each block comes from whichever replica
 // has it intact, and is rewritten where it is bad. A block that matches its checksum is preferred. Next comes one that
-// a crash may have torn, which a disk without checksums would serve too. If there is neither, the read fails.
+// a crash may have torn, which a disk without checksums would serve too. Last come bytes that match
+// another replica's checksum. Otherwise the read fails.
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import { type ReadDone } from '../block/block-device.ts';
 import type { MayBeRepair } from '../block/messages.ts';
+import { BadBlockQuery, healBlock } from './bad-blocks.ts';
 import type { Replica } from './replica.ts';
 import { isBlockError } from './replica-errors.ts';
 import { toAll } from './to-all.ts';
@@ -95,6 +97,11 @@ export function readAndRepair(
   step(range.offset - (range.offset % blockBytes));
 }
 
+interface Failure {
+  readonly replica: Replica;
+  readonly error: HoldfastError;
+}
+
 function readBlock(
   mirror: ReadRepairContext,
   block: Range,
@@ -103,7 +110,7 @@ function readBlock(
 ): void {
   const { offset, length } = block;
   const again = () => readBlock(mirror, block, sources, done);
-  const failures: { readonly replica: Replica; readonly error: HoldfastError }[] = [];
+  const failures: Failure[] = [];
 
   function found(bytes: Uint8Array): void {
     // The lease may have ended meanwhile, and another writer may have written.
@@ -114,17 +121,11 @@ function readBlock(
       offset,
       bytes,
       () => {
-        const hosts = badHosts();
+        const hosts = badHosts(failures);
         if (hosts.length > 0) mirror.report(offset, hosts, null);
         done(null, bytes);
       },
     );
-  }
-
-  function badHosts(): HostId[] {
-    return failures
-      .filter(({ error }) => error.code === 'bad-block')
-      .map(({ replica }) => replica.component.host);
   }
 
   function ask(replicas: readonly Replica[], index: number): void {
@@ -163,11 +164,7 @@ function readBlock(
         if (error === null && replica.state === state) found(bytes);
         else again();
       });
-    } else {
-      const error = failures[0]?.error ?? new HoldfastError('internal', 'no replica was read');
-      mirror.report(offset, badHosts(), error);
-      done(error, new Uint8Array(0));
-    }
+    } else lastResort(mirror, block, failures, again, done);
   }
 
   mirror.gate.pass(() => {
@@ -186,6 +183,39 @@ function readBlock(
       state === 'inSync' || state === 'joining' || (state === 'failing' && !replica.isLeaving);
     return isInSyncSet && !failures.some((one) => one.replica === replica);
   }
+}
+
+/** Every replica has the block bad. But one may have lost only its checksum, and another only its bytes. */
+function lastResort(
+  mirror: ReadRepairContext,
+  block: Range,
+  failures: readonly Failure[],
+  again: () => void,
+  done: ReadDone,
+): void {
+  const end = (error: HoldfastError | null, bytes: Uint8Array): void => {
+    mirror.report(block.offset, badHosts(failures), error);
+    done(error, bytes);
+  };
+  const fail = (): void =>
+    end(
+      failures[0]?.error ?? new HoldfastError('internal', 'no replica was read'),
+      new Uint8Array(0),
+    );
+  if (failures.length < 2) return fail();
+  const holders = failures.map(({ replica }) => replica);
+  void new BadBlockQuery(mirror.replicas).crossCheck(block, holders).then(async (proven) => {
+    if (!mirror.gate.isOpen() || holders.some(({ isReady }) => !isReady)) again();
+    else if (proven !== null && (await healBlock(mirror, block.offset, proven)))
+      end(null, proven.bytes);
+    else fail();
+  });
+}
+
+function badHosts(failures: readonly Failure[]): HostId[] {
+  return failures
+    .filter(({ error }) => error.code === 'bad-block')
+    .map(({ replica }) => replica.component.host);
 }
 
 function canBeAsked(replica: Replica, sources: ReadSources): boolean {

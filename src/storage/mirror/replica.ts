@@ -13,6 +13,7 @@ import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import { type Clock, type Timer } from '../../ports/clock.ts';
 import { type ReadDone, type ZeroOptions } from '../block/block-device.ts';
+import type { Remains } from '../block/entries.ts';
 import {
   type ComponentMessages,
   encodeRegions,
@@ -326,9 +327,15 @@ export class Replica {
   }
 
   /** Marks whole blocks as bad, because nobody knows what they should hold. Whoever reads them gets an error. */
-  writeBad(offset: number, length: number, done: () => void): void {
-    const fields = { offset, fua: false, badBytes: length };
-    this.queue.submit('component.write', fields, noPayload, false, 0, done);
+  writeBad(
+    offset: number,
+    length: number,
+    done: () => void,
+    { bytes = noPayload, ...expected }: Remains = {},
+    refused: Operation['refused'] = null,
+  ): void {
+    const fields = { offset, fua: false, badBytes: length, ...expected };
+    this.queue.submit('component.write', fields, bytes, false, 0, done, refused);
   }
 
   /** Equals a write of zeros in every way, except that no bytes are sent. */

@@ -88,7 +88,15 @@ class ComponentReader {
     this.#marked = new RegionSet(bitmap.isDamaged ? allRegions(sizeBytes) : bitmap.bits);
     this.#data = data;
     this.#reads = reads;
-    this.#sums = new BlockChecksums(table, sizeBytes, maker, readOnlyIntent, new PageCache());
+    const listed = new Set(meta.badBlocks);
+    this.#sums = new BlockChecksums(
+      table,
+      sizeBytes,
+      maker,
+      readOnlyIntent,
+      new PageCache(),
+      listed,
+    );
   }
 
   async facts(): Promise<ComponentFacts> {

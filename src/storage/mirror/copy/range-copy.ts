@@ -9,9 +9,13 @@ import type { BadBlock } from '../read-repair.ts';
 import type { Replica } from '../replica.ts';
 import { isBehind } from '../replica-states.ts';
 import { flushAll, toAll } from '../to-all.ts';
+import { copyBadBlocks } from './bad-block-copy.ts';
 import type { Stripe } from './stripe.ts';
 
-/** A resync gives the flags of its requests. A reconciliation is durable when it calls back, and guests may be waiting for it. */
+const retryMs = 200;
+
+/** A resync has one target, and gives the flags of its requests.
+ * A reconciliation is durable when it calls back, and guests may be waiting for it. */
 export type CopyKind = MayBeRepair | 'reconciliation';
 
 interface Content {
@@ -48,17 +52,20 @@ export function copyRanges(
     // If the source fails, one of these replicas may become the in-sync one before it has the bytes. Its device may
     // then have refused some of them, so the others have to get what it holds.
     const written = behind();
-    const over = () =>
-      written.some(isSource) ? again() : done(contents.flatMap(({ bad }) => bad));
+    const bad = contents.flatMap((content) => content.bad);
+    const over = (unread: readonly Range[] | null = bad): void => {
+      if (unread === null) stripe.clock.after(retryMs, again);
+      else if (written.some(isSource)) again();
+      else done(unread);
+    };
     const write = (replica: Replica, landed: () => void) =>
-      toAll(contents, (one, next) => writeTo(replica, one, stripe.canUnmap, flags, next), landed);
+      toAll(contents, (one, next) => writeTo(replica, one, stripe.canUnmap, kind, next), landed);
     toAll(written, write, () => {
       for (const { bytes } of contents) releaseBuffer(bytes);
-      if (isRepair) return over();
-      flushAll(
-        written.filter(({ state }) => state !== 'absent'),
-        over,
-      );
+      const present = written.filter(({ state }) => state !== 'absent');
+      if (!isRepair) flushAll(present, over);
+      else if (bad.length === 0 || present[0] === undefined) over();
+      else void copyBadBlocks(stripe, bad, present[0]).then(over);
     });
   });
 }
@@ -67,15 +74,16 @@ function isSource({ state }: Replica): boolean {
   return state === 'inSync';
 }
 
-/** A block that is bad in the source becomes bad in the target too, because what the target holds there may be old. Runs
- * of zeros are zeroed instead of written: where the source holds nothing, the target needs no space either. */
+/** Runs of zeros are zeroed instead of written: where the source holds nothing, the target needs no space either. A
+ * reconciliation has found its bad blocks bad on the targets too, so it marks them, and each replica keeps its bytes. */
 function writeTo(
   replica: Replica,
   { offset, bytes, bad }: Content,
   unmap: boolean,
-  flags: MayBeRepair,
+  kind: CopyKind,
   done: () => void,
 ): void {
+  const flags = kind === 'reconciliation' ? {} : kind;
   const requests: ((landed: () => void) => void)[] = [];
   const copyUpTo = (from: number, to: number) => {
     const part = bytes.subarray(from - offset, to - offset);
@@ -87,7 +95,8 @@ function writeTo(
   let from = offset;
   for (const block of bad) {
     copyUpTo(from, block.offset);
-    requests.push((landed) => replica.writeBad(block.offset, block.length, landed));
+    if (kind === 'reconciliation')
+      requests.push((landed) => replica.writeBad(block.offset, block.length, landed));
     from = block.offset + block.length;
   }
   copyUpTo(from, offset + bytes.length);

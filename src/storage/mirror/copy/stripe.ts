@@ -1,6 +1,7 @@
 // The parts of a mirror that its background copies work with.
 
 import type { Clock } from '../../../ports/clock.ts';
+import type { Remains } from '../../block/entries.ts';
 import type { Range } from '../../block/piece-map.ts';
 import type { ClosedRegions } from '../closed-regions.ts';
 import type { DirtyRegions } from '../dirty-regions.ts';
@@ -22,6 +23,8 @@ export interface Stripe {
     sources: ReadSources,
     done: (bytes: Uint8Array, bad: readonly BadBlock[]) => void,
   ) => void;
+  /** See `healBlock`. */
+  readonly heal: (offset: number, proven: Required<Remains>) => Promise<boolean>;
   /** Keeps requests out of the range until it is released. */
   readonly lock: (range: Range, locked: (release: () => void) => void) => void;
   /** Calls back with the number of bytes at the start of the range that are empty on the source and on this replica. */

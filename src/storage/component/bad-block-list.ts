@@ -1,0 +1,33 @@
+// The bad blocks that a component lists in its header. Such a block keeps the checksum that it should have, so a copy that
+// turns up later can be verified. Being listed, it never passes for a write that a crash has torn.
+// docs/internals/protocols/checksums.md, "Bad blocks".
+
+import { batched } from '../../model/primitives/mutex.ts';
+import type { ComponentHeader } from './header.ts';
+
+/** So many fit into the header beside the most former sizes. */
+const maxListed = 32;
+
+export class BadBlockList {
+  readonly blocks: Set<number>;
+  readonly #save: () => Promise<void>;
+
+  constructor(header: ComponentHeader) {
+    this.blocks = new Set(header.meta.badBlocks);
+    this.#save = batched(() => header.change({ badBlocks: [...this.blocks] }));
+  }
+
+  /** Resolves to true when the block is listed durably, and to false if the list is full. */
+  async add(block: number): Promise<boolean> {
+    if (this.blocks.size >= maxListed && !this.blocks.has(block)) return false;
+    this.blocks.add(block);
+    await this.#save();
+    return true;
+  }
+
+  async remove(blocks: readonly number[]): Promise<void> {
+    const before = this.blocks.size;
+    for (const block of blocks) this.blocks.delete(block);
+    if (this.blocks.size < before) await this.#save();
+  }
+}

@@ -1,0 +1,121 @@
+// Blocks that no in-sync replica can read: what is left of them, and how bytes from elsewhere heal them. The caller keeps
+// requests out of the blocks. docs/internals/protocols/checksums.md, "Bad blocks".
+
+import { limits } from '../../model/limits.ts';
+import { crc32 } from '../../model/primitives/crc32.ts';
+import { EntryMaker, entriesPerPage, knownBad, type Remains } from '../block/entries.ts';
+import type { Range } from '../block/piece-map.ts';
+import { isAllZero } from '../block/zero-runs.ts';
+import type { Replica } from './replica.ts';
+import { isBlockError } from './replica-errors.ts';
+import { toAll } from './to-all.ts';
+
+const { blockBytes } = limits;
+const maker = new EntryMaker({ crc32 });
+
+export function hasEntry(bytes: Uint8Array, entry: number | undefined): boolean {
+  if (entry === undefined) return false;
+  const whole = new Uint8Array(blockBytes);
+  whole.set(bytes);
+  return maker.of(whole)[0] === entry;
+}
+
+/** Asks replicas about bad blocks. It keeps their checksums, so it must not outlive the lock on the blocks. */
+export class BadBlockQuery {
+  /** A replica has not answered, so more may be left of a block than was found. */
+  isIncomplete = false;
+  readonly #inSync: readonly Replica[];
+  readonly #tables = new Map<number, Promise<(Uint32Array | null)[]>>();
+
+  constructor(replicas: readonly Replica[]) {
+    this.#inSync = replicas.filter(({ state }) => state === 'inSync');
+  }
+
+  /** The checksum that the block should have, if the in-sync replicas that know one agree. */
+  async expected(block: Range): Promise<number | undefined> {
+    const known = new Set(await this.#entries(block));
+    known.delete(knownBad);
+    return known.size === 1 && !this.isIncomplete ? [...known][0] : undefined;
+  }
+
+  /** The bytes of one of `holders` that has lost the block's checksum, if another replica's checksum proves them. */
+  async crossCheck(block: Range, holders: readonly Replica[]): Promise<Required<Remains> | null> {
+    const entry = await this.expected(block);
+    if (entry === undefined) return null;
+    const entries = await this.#entries(block);
+    for (const holder of holders) {
+      if (entries[this.#inSync.indexOf(holder)] === entry) continue;
+      const bytes = await this.bytesOn(holder, block);
+      if (bytes !== undefined && hasEntry(bytes, entry)) return { bytes, entry };
+    }
+    return null;
+  }
+
+  /** Zeros are the last choice, because they may only stand for missing bytes. */
+  async remains(block: Range): Promise<Remains> {
+    const entry = await this.expected(block);
+    let bytes: Uint8Array | undefined;
+    for (const replica of this.#inSync)
+      if (bytes === undefined || isAllZero(bytes, 0, bytes.length))
+        bytes = (await this.bytesOn(replica, block)) ?? bytes;
+    return { ...(bytes && { bytes }), ...(entry !== undefined && { entry }) };
+  }
+
+  /** The bytes, whatever their checksum says. Undefined: they cannot be read. */
+  bytesOn(replica: Replica, { offset, length }: Range): Promise<Uint8Array | undefined> {
+    this.isIncomplete ||= !replica.isReady;
+    return new Promise((resolve) => {
+      if (!replica.isReady) return resolve(undefined);
+      replica.read(offset, length, 'unchecked', (error, bytes) => {
+        this.isIncomplete ||= error !== null && !isBlockError(error);
+        resolve(error === null ? new Uint8Array(bytes) : undefined);
+      });
+    });
+  }
+
+  /** In the order of the in-sync replicas. */
+  async #entries({ offset }: Range): Promise<number[]> {
+    const block = offset / blockBytes;
+    const page = Math.floor(block / entriesPerPage);
+    const ask = async (replica: Replica): Promise<Uint32Array | null> => {
+      // In format 1 the checksum itself may be what is damaged.
+      if (!replica.isProven) return null;
+      const table = await replica.upkeep.entries(page);
+      this.isIncomplete ||= table === null;
+      return table;
+    };
+    const tables = this.#tables.get(page) ?? Promise.all(this.#inSync.map(ask));
+    this.#tables.set(page, tables);
+    return (await tables).map((table) => table?.[block % entriesPerPage] ?? knownBad);
+  }
+}
+
+interface Healed {
+  readonly replicas: readonly Replica[];
+  /** Marks the range as being written until the returned function is called. */
+  readonly mark: (offset: number, length: number) => () => void;
+}
+
+/** Writes bytes that have the expected checksum to every replica. The block is marked as bad first: after a crash or an
+ * error, the bad bytes would otherwise pass for a torn write. Resolves to false if the last replica's device refuses. */
+export async function healBlock(
+  { replicas, mark }: Healed,
+  offset: number,
+  { bytes, entry }: Required<Remains>,
+): Promise<boolean> {
+  const finished = mark(offset, bytes.length);
+  let isHealed = true;
+  const heal = (replica: Replica, landed: () => void): void => {
+    const refused = (): void => {
+      isHealed = false;
+      landed();
+    };
+    const write = (): void =>
+      replica.state === 'absent' ? landed() : replica.write(offset, bytes, true, landed, refused);
+    if (replica.isCatchingUp) write();
+    else replica.writeBad(offset, bytes.length, write, { entry }, refused);
+  };
+  await new Promise<void>((resolve) => toAll(replicas, heal, resolve));
+  finished();
+  return isHealed;
+}
