@@ -26,6 +26,8 @@ export interface Link {
   readonly group?: number;
   /** The local address of a VXLAN. */
   readonly tunnelEnd?: string;
+  /** The upper end of a VXLAN's range of UDP source ports. */
+  readonly lastSourcePort?: number;
 }
 
 export interface Bridge extends Link {
@@ -57,6 +59,7 @@ interface IpLink {
       readonly link?: string;
       readonly local?: string;
       readonly local6?: string;
+      readonly port_range?: { readonly high: number };
       readonly nf_call_iptables?: number;
       readonly nf_call_ip6tables?: number;
     };
@@ -83,6 +86,7 @@ function linkOf(link: IpLink): Link | Bridge {
     lower: kind === 'veth' ? null : (link.link ?? data?.link ?? null),
     ...(Number(link.group) > 0 && { group: Number(link.group) }),
     ...(tunnelEnd !== undefined && { tunnelEnd }),
+    ...(data?.port_range && { lastSourcePort: data.port_range.high }),
     ...(kind === 'bridge' && {
       filtersVlans: data?.vlan_filtering === 1,
       defaultVlan: data?.vlan_default_pvid ?? 0,

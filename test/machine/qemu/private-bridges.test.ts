@@ -5,7 +5,7 @@ import { execFile, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import koffi from 'koffi';
 import { expect, onTestFinished, test } from 'vitest';
-import { tunnelPort, vniOf } from '../../../src/model/network/private-networks.ts';
+import { privateMtu, tunnelPort, vniOf } from '../../../src/model/network/private-networks.ts';
 import { privatePortGroup } from '../../../src/qemu/network/private/isolation.ts';
 import { openPrivateBridges } from '../../../src/qemu/network/private/private-bridges.ts';
 import { patience } from '../../support/guest-conformance.ts';
@@ -37,6 +37,15 @@ const answer = ', 1 received';
 const reaches = (from: Machine, options: string) =>
   expect.poll(() => from.ping(options), { timeout: patience }).toContain(answer);
 
+const tunnelLink = () => JSON.parse(host.run(`ip -json -details link show dev ${tunnel}`))[0];
+
+/** Compares the settings, because only newer kernels send from the upper end of the range, and only for few flows. */
+function expectAcceptedSourcePorts(): void {
+  const { low, high } = tunnelLink().linkinfo.info_data.port_range;
+  expect(host.run('nft list ruleset')).toContain(`udp sport ${low}-${high} `);
+  expect(high).toBeLessThan(1024);
+}
+
 /** A namespace whose `eth0` is cabled to the host's `port`. It ends with its input. */
 async function cabled(port: string, address: string): Promise<Machine> {
   const holder = spawn('unshare', ['--net', 'sh', '-c', 'echo; exec cat']);
@@ -61,13 +70,18 @@ test.runIf(process.getuid?.() === 0)(
         `link add vx up type vxlan id ${vniOf(bridge)} remote 192.0.2.1 dstport ${tunnelPort} srcport ${ports}`,
         'addr add 10.0.0.2/24 dev vx',
       );
-    peerTunnel('512 1024');
+    peerTunnel('512 1023');
+    // What release 0.6.0 has left: a tunnel with a source port that no host accepts.
+    host.ip(
+      `link add ${tunnel} mtu ${privateMtu} type vxlan id ${vniOf(bridge)} local 192.0.2.1 dstport ${tunnelPort} srcport 512 1024`,
+    );
     const bridges = await openPrivateBridges({ owner: 'h1', clock, log });
     onTestFinished(() => bridges.stop());
     const want = (peers: string[], own = '192.0.2.1') => bridges.want({ networks, own, peers });
     const floods = (to: string) => host.run('bridge fdb show').includes(`${tunnel} dst ${to} `);
     want(['192.0.2.2']);
     await until(() => floods('192.0.2.2'));
+    expectAcceptedSourcePorts();
     const guest = await cabled('hfguest', '10.0.0.1/24');
     host.ip(`link set hfguest group ${privatePortGroup} master ${bridge}`);
 
@@ -87,7 +101,7 @@ test.runIf(process.getuid?.() === 0)(
     peerTunnel('32768 61000');
     expect(await peer.ping('10.0.0.1')).not.toContain(answer);
     peer.ip('link delete vx');
-    peerTunnel('512 1024');
+    peerTunnel('512 1023');
     await reaches(peer, '10.0.0.1');
 
     // A guest on an ordinary bridge, and what its host forwards of it.

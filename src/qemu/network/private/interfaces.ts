@@ -23,11 +23,17 @@ async function deafen(name: string): Promise<void> {
   await runTool('ip', ['address', 'flush', 'dev', name]);
 }
 
+/** Newer kernels also send from the upper end of `srcport`, so that must be a port which the peers accept. */
 export async function createTunnel(name: string, group: number, vni: number, own: string) {
   await ip(
     ...['add', 'name', name, 'group', group, 'mtu', privateMtu, 'type', 'vxlan', 'id', vni],
-    ...['local', own, 'dstport', tunnelPort, 'srcport', sourcePorts.least, sourcePorts.most + 1],
+    ...['local', own, 'dstport', tunnelPort, 'srcport', sourcePorts.least, sourcePorts.most],
   );
+}
+
+/** Whether a tunnel must be created anew. Linux cannot change its source ports, which release 0.6.0 let end at 1024. */
+export function isOutdated({ tunnelEnd, lastSourcePort = 0 }: Link, ends: Ends | null): boolean {
+  return tunnelEnd !== ends?.own || lastSourcePort > sourcePorts.most;
 }
 
 /** It is up from the start, or the host would report it as faulty for a moment. Snooping would lose multicast on a network

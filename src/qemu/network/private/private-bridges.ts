@@ -17,6 +17,7 @@ import {
   createBridge,
   createTunnel,
   deleteLink,
+  isOutdated,
   isReady,
   setPeers,
   tunnelOf,
@@ -170,7 +171,7 @@ class LinuxPrivateBridges implements PrivateBridges {
   async #build(bridge: string, vni: number, ends: Ends | null, links: Map<string, Link>) {
     const name = tunnelOf(bridge);
     let tunnel = links.get(name);
-    if (tunnel !== undefined && tunnel.tunnelEnd !== ends?.own) {
+    if (tunnel !== undefined && isOutdated(tunnel, ends)) {
       await deleteLink(name);
       tunnel = undefined;
     }
@@ -179,7 +180,10 @@ class LinuxPrivateBridges implements PrivateBridges {
     // Attaching the tunnel is the last step, so it also shows that no daemon has died halfway.
     if (isReady(links.get(bridge), null) && (ends === null || isReady(tunnel, bridge))) return;
     await bringUp(bridge, null);
-    if (ends !== null) await bringUp(name, bridge);
+    if (ends === null) return;
+    await bringUp(name, bridge);
+    // The guests of an existing bridge must not wait until all other networks are built.
+    if (links.has(bridge)) await setPeers([name], ends);
   }
 }
 
