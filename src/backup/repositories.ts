@@ -2,6 +2,7 @@
 // never returns. One that shows no sign of life is killed, which the repository survives at any point.
 
 import { type ChildProcess, fork } from 'node:child_process';
+import type { Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import type { RepositoryAccess, RepositoryAddress } from '../model/backup/backup.ts';
@@ -24,6 +25,11 @@ const defaultTimes = {
   /** For which a backup stays open after a request for its files. */
   filesIdleMs: 300_000,
 };
+
+interface Options extends Partial<typeof defaultTimes> {
+  /** Gets what a worker writes to standard error, such as the cause of its crash. */
+  readonly onStderr?: (text: string) => void;
+}
 
 /** It includes workers that were killed but cannot exit, but not the one that serves each guest of a live restore. */
 const maxWorkers = 32;
@@ -70,12 +76,14 @@ function afterSilence(ms: number, callback: () => void, keepsAlive = true): () =
 
 class Workers {
   readonly #times: typeof defaultTimes;
+  readonly #onStderr: (text: string) => void;
   #idle: { readonly child: ChildProcess; readonly timer: NodeJS.Timeout } | null = null;
   #count = 0;
   readonly #calls = new Map<ChildProcess, keyof Calls>();
 
-  constructor(times: typeof defaultTimes) {
+  constructor(times: typeof defaultTimes, onStderr: (text: string) => void) {
     this.#times = times;
+    this.#onStderr = onStderr;
   }
 
   run<Name extends keyof Calls>(
@@ -164,9 +172,12 @@ class Workers {
     const child = fork(path, {
       execArgv: [...heapFlags, '--no-warnings'],
       env: { ...process.env, ...mallocSettings },
-      // The cause of a crash goes into the daemon's log.
-      stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
+      // Passing on the daemon's own standard error would make the daemon's writes to its log blocking.
+      stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
     });
+    const stderr = child.stderr as Socket | null;
+    stderr?.setEncoding('utf8').on('data', this.#onStderr);
+    stderr?.on('error', () => undefined).unref();
     if (child.pid !== undefined) this.#count += 1;
     child.on('exit', () => (this.#count -= 1)).on('error', () => undefined);
     // While a call is pending, its timer keeps this process alive.
@@ -186,11 +197,11 @@ class Workers {
 }
 
 export function createBackupRepositories(
-  times: Partial<typeof defaultTimes> = {},
+  { onStderr = () => {}, ...times }: Options = {},
   fileHelper?: () => Promise<FileHelper>,
   overlayFolder?: () => Promise<string>,
 ): BackupRepositories {
-  const workers = new Workers({ ...defaultTimes, ...times });
+  const workers = new Workers({ ...defaultTimes, ...times }, onStderr);
   const files = new FileSessions(
     async (at, args, onReady) => {
       if (fileHelper === undefined)

@@ -216,7 +216,11 @@ function contentPorts(
   const runsQemu = config.kind === 'full' && config.hypervisor.driver === 'qemu';
   return {
     ...ports,
-    repositories: createBackupRepositories({}, helper, overlayFolder),
+    repositories: createBackupRepositories(
+      { onStderr: (text) => log.warn(`backup worker: ${text.trim()}`) },
+      helper,
+      overlayFolder,
+    ),
     ...(runsQemu && { guestConverter: new V2vConverter({ config, helper, overlayFolder, log }) }),
   };
 }

@@ -67,7 +67,7 @@ export function addExportCommand(group: Command, session: Session): void {
 
 async function exportDisk(session: Session, request: Export) {
   const { at, file, format, salvage } = request;
-  const repositories = createBackupRepositories();
+  const repositories = createBackupRepositories({ onStderr: (text) => session.io.err(text) });
   const backup = new RegExp(backupIdPattern).test(request.backup)
     ? (await repositories.read(at, request.backup)).backup
     : newestOf(session, (await repositories.list(at)).backups, request);
