@@ -1,6 +1,7 @@
 // Reads the descriptors of a VMDK and its parents. Each snapshot adds a layer, and a layer consists of extent files.
 // No separate extent file is opened here, so this works while the VM runs.
 
+import { vmdkEncryptionProblem } from '../../model/vm/image-signature.ts';
 import { type Datastore, readExactly, SourceError, truncated } from '../datastore/datastore.ts';
 import { decodeText } from './dictionary.ts';
 import type { VmFolders } from './vm-folders.ts';
@@ -37,8 +38,8 @@ export async function readChain(folders: VmFolders, top: string): Promise<Layer[
     const value = (key: string): string | undefined =>
       new RegExp(`^[ \\t]*${key}[ \\t]*=[ \\t]*"?([^"\\r\\n]+)`, 'im').exec(text)?.[1];
     const idOf = (key: string): number => Number.parseInt(value(key) ?? 'ffffffff', 16);
-    if (value('encryption\\.\\w+') !== undefined)
-      throw new SourceError(`${path} is encrypted`, 'Decrypt it in VMware first.');
+    const encryption = vmdkEncryptionProblem(path, text);
+    if (encryption !== null) throw new SourceError(encryption.text, encryption.hint);
     if (wantedId !== null && wantedId !== idOf('CID')) {
       throw new SourceError(
         `${path} has changed since the snapshot ${layers[0]?.path} was taken`,

@@ -64,6 +64,19 @@ export function archiveProblem(path: string, head: Uint8Array): FormatProblem | 
   return { text: `${path} is an archive (${name}), not an image`, hint };
 }
 
+/** vSphere writes `encryptionKeys` and an I/O filter; Workstation and Fusion write `encryption.keySafe`. */
+const vmdkEncryption =
+  /^[ \t]*(encryption(Keys|\.\w+)[ \t]*=[ \t]*"?[^"\s]|ddb\.iofilters[ \t]*=.*vmwarevmcrypt)/im;
+
+/** Returns null unless the descriptor is that of an encrypted VMDK. Nothing in the extents shows that they are ciphertext. */
+export function vmdkEncryptionProblem(path: string, descriptor: string): FormatProblem | null {
+  if (!vmdkEncryption.test(descriptor)) return null;
+  return {
+    text: `${path} is encrypted`,
+    hint: 'Decrypt it in VMware first. In vSphere, shut the VM down and give the disk a storage policy without encryption.',
+  };
+}
+
 /** Returns why the file cannot be a disk at a path, or null. `format` is what the user gave. `head` is the start of the
  * file; if it is null, because the file cannot be read here, the name decides. */
 export function formatProblem(

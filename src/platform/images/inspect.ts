@@ -10,10 +10,11 @@ import {
   hasMagic,
   imageOf,
   isIso,
+  vmdkEncryptionProblem,
   volumeOffset,
 } from '../../model/vm/image-signature.ts';
 import { withFile } from '../disk/open-file.ts';
-import { namedFiles } from './named-files.ts';
+import { namedFiles, vmdkDescriptorOf } from './named-files.ts';
 import { compressedEnd } from './qcow2-end.ts';
 import { formatOfName, type ImageFormat, imageFormats, qemuImg } from './qemu-img.ts';
 import { readVhdFooter, type VhdFooter } from './vhd.ts';
@@ -71,6 +72,7 @@ export async function inspectDiskImage(
   const path = resolve(file);
   const head = await readHead(path);
   if (format === undefined) assertNoArchive(path, head);
+  await assertNoEncryptedVmdk(path, format);
   const signature = imageOf(head);
   if (format === 'vhd' || (format === undefined && (signature ?? 'VHD') === 'VHD')) {
     const footer = await readVhdFooter(path);
@@ -221,6 +223,12 @@ function assertNoArchive(path: string, head: Buffer): void {
   assertNoWebPage(path, head);
   const problem = archiveProblem(path, head);
   if (problem !== null) throw new LocalFileError(`${problem.text}.`, problem.hint);
+}
+
+/** `qemu-img` knows nothing of VMware's encryption, and would copy the ciphertext. */
+async function assertNoEncryptedVmdk(path: string, format?: ImageFormat): Promise<void> {
+  const problem = vmdkEncryptionProblem(path, await vmdkDescriptorOf(path, format));
+  if (problem !== null) throw new UsageError(`${problem.text}.`, problem.hint);
 }
 
 async function readInfo(path: string, format?: ImageFormat, isLive = false): Promise<Info> {

@@ -1,7 +1,8 @@
 // Finds the files that an image names for its own data, without `qemu-img`, which opens them to report them. Such a name
 // may be any path of this machine, or the address of a server.
 
-import { open } from 'node:fs/promises';
+import { open, stat } from 'node:fs/promises';
+import { basename } from 'node:path';
 import { withFile } from '../disk/open-file.ts';
 import type { ImageFormat } from './qemu-img.ts';
 
@@ -27,9 +28,29 @@ export async function namedFiles(path: string, format?: ImageFormat): Promise<Na
     if (head.readBigUInt64LE(12) !== 0n) return { extents: [] };
     return { extents: extentsOf(await read(path, head.readUInt32LE(28) * 512)) };
   }
-  const isDescriptor = format === 'vmdk' || head.subarray(0, probeBytes).includes('version=');
-  return { extents: isDescriptor && magic !== 'COWD' ? extentsOf(head) : [] };
+  return { extents: isDescriptor(head, format) && magic !== 'COWD' ? extentsOf(head) : [] };
 }
+
+/** The text that describes a VMDK: the file itself, a part of it, or for an extent the descriptor beside it. Empty if there
+ * is none. */
+export async function vmdkDescriptorOf(path: string, format?: ImageFormat): Promise<string> {
+  const beside = path.replace(/-(flat|delta|sesparse|[sf]\d{3,})(?=\.vmdk$)/i, '');
+  if (beside !== path && (await stat(beside).catch(() => null))?.isFile() === true) {
+    const descriptor = await read(beside, 0).catch(() => Buffer.alloc(0));
+    if (extentsOf(descriptor).includes(basename(path))) return textOf(descriptor);
+  }
+  if (format !== undefined && format !== 'vmdk') return '';
+  const head = await read(path, 0);
+  if (head.toString('latin1', 0, 4) === 'KDMV')
+    return textOf(await read(path, head.readUInt32LE(28) * 512));
+  return isDescriptor(head, format) ? textOf(head) : '';
+}
+
+function isDescriptor(head: Buffer, format: ImageFormat | undefined): boolean {
+  return format === 'vmdk' || head.subarray(0, probeBytes).includes('version=');
+}
+
+const textOf = (descriptor: Buffer): string => descriptor.toString('utf8').split('\0', 1)[0] ?? '';
 
 /** https://www.qemu.org/docs/master/interop/qcow2.html */
 function dataFileOf(head: Buffer): Pick<NamedFiles, 'dataFile'> {
@@ -46,8 +67,7 @@ function dataFileOf(head: Buffer): Pick<NamedFiles, 'dataFile'> {
 
 /** An extent is `RW SECTORS TYPE "NAME"`. */
 function extentsOf(descriptor: Buffer): string[] {
-  const [text = ''] = descriptor.toString('utf8').split('\0', 1);
-  return [...text.matchAll(/RW\s+[+-]?\d+\s*\S{1,10}\s*"([^\n\r"]*)/g)].map(
+  return [...textOf(descriptor).matchAll(/RW\s+[+-]?\d+\s*\S{1,10}\s*"([^\n\r"]*)/g)].map(
     ([, name = '']) => name,
   );
 }
