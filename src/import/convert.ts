@@ -123,7 +123,7 @@ export function convertDefinition(text: string, options: ConversionOptions = {})
     ...passed.settings,
     ...firmwareSettingsOf({ firmware: uefi ? 'uefi' : 'bios', secureBoot, tpm }),
     boot: 'disk',
-    ...bootOrderOf(foreign.bootOrder, names),
+    ...bootOrderOf(foreign.bootOrder, names, omissions),
     disks: drives.disks,
     nics: cards.map(({ nic, attachment }, index) =>
       nicOf({ ...nic, guestName: guestNames[index] }, attachment, options.nicModel, omissions),
@@ -227,6 +227,7 @@ function machineOf(vm: ForeignVm, omissions: Omissions) {
 function bootOrderOf(
   entries: readonly BootEntry[],
   names: ReadonlyMap<string, BootDevice>,
+  omissions: Omissions,
 ): Pick<ConvertedVm, 'bootOrder'> {
   const present = new Set<string>(names.values());
   const first = { disk: 'disk0', cdrom: 'cdrom', net: 'nic0' };
@@ -234,7 +235,15 @@ function bootOrderOf(
     if (typeof entry !== 'string') return names.get(entry.label) ?? [];
     return present.has(first[entry]) ? entry : [];
   });
-  return order.length === 0 ? {} : { bootOrder: [...new Set(order)] };
+  if (order.length === 0) return {};
+  const bootOrder = [...new Set(order)];
+  if (present.has(first.disk) && !bootOrder.some((device) => device.startsWith('disk'))) {
+    omissions.addEssential(
+      'booting from a disk',
+      `the boot order has only ${bootOrder.join(', ')}; change it with \`vm set --boot-order\``,
+    );
+  }
+  return { bootOrder };
 }
 
 function nicOf(

@@ -65,7 +65,10 @@ function vmware(system: XmlNode, hardware: XmlNode, omissions: Omissions): Vendo
     .filter(([, value]) => value.toLowerCase() !== 'false')
     .map(([key]) => key);
   omissions.addNames('VMware settings', others);
-  const order = system.all('BootOrderSection');
+  const order = system.all('BootOrderSection').flatMap((one) => {
+    const label = one.value('@instanceId');
+    return label === undefined ? bootKind(one.attribute('type')) : { label };
+  });
   return {
     uefi,
     uuid,
@@ -73,10 +76,8 @@ function vmware(system: XmlNode, hardware: XmlNode, omissions: Omissions): Vendo
     secureBoot: uefi && secureBoot,
     tpm: false,
     adapters: [],
-    bootOrder: order.flatMap((one) => {
-      const label = one.value('@instanceId');
-      return label === undefined ? bootKind(one.attribute('type')) : { label };
-    }),
+    // VMware's firmware goes on with its default order after the list.
+    bootOrder: order.length === 0 ? [] : [...order, 'disk', 'cdrom'],
   };
 }
 

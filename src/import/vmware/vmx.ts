@@ -20,10 +20,6 @@ const buses = ['ide', 'scsi', 'sata', 'nvme'];
 const linux =
   /linux|rhel|redhat|centos|debian|ubuntu|sles|suse|fedora|photon|coreos|asianux|mandr|flatcar/;
 const withoutAhci = /^win(31|95|98|me|nt|2000|xp|net)/;
-const bootKinds = new Map<string, BootEntry>([
-  ['hdd', 'disk'],
-  ['cdrom', 'cdrom'],
-]);
 /** Keys of devices, which are reported as a whole, and VMware's own bookkeeping. */
 const silentKey = new RegExp(
   '^(ide|scsi|sata|nvme|ethernet|pci|usb|ehci|sound|serial|parallel|floppy|sharedfolder|nvdimm|vtpm|svga|vmci|hpet|' +
@@ -170,12 +166,14 @@ function readNic(keys: Dictionary, label: string, omissions: Omissions): Foreign
   };
 }
 
+/** Both lists only say what comes first: VMware's firmware goes on with its default order after them. */
 function bootOrderOf(keys: Dictionary): BootEntry[] {
-  const list = (key: string): string[] | undefined => keys.word(key)?.split(/[\s,]+/);
-  const disks = list('bios.hddOrder')?.map((label) => ({ label }));
-  return (list('bios.bootOrder') ?? ['hdd', 'cdrom']).flatMap((name): BootEntry[] =>
-    name === 'hdd' && disks !== undefined ? disks : [bootKinds.get(name) ?? { label: name }],
-  );
+  const list = (key: string): string[] => keys.word(key)?.split(/[\s,]+/) ?? [];
+  const disks = list('bios.hddOrder').map((label) => ({ label }));
+  return [...new Set([...list('bios.bootOrder'), 'hdd', 'cdrom'])].flatMap((name): BootEntry[] => {
+    if (name === 'hdd') return [...disks, 'disk'];
+    return [name === 'cdrom' ? name : { label: name }];
+  });
 }
 
 function reportOthers(keys: Dictionary, omissions: Omissions): void {

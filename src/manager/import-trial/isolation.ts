@@ -30,6 +30,8 @@ export function isolated(
   const { uuid, nics = [], bootOrder = [], checks = [], ...rest } = withoutGroups(original, []);
   const kept = Object.entries(rest).filter(([key]) => keeps(origin, key as Aspect));
   const drives = bootOrder.filter((device) => !/^(net|nic\d+)$/.test(device));
+  if (bootOrder.length > 0 && drives.length === 0)
+    notes.push('The copy tries its disks, but the imported VM will boot only from the network');
   // Only a card on a test's network tells the hosts that a VM merely borrows its identity.
   if (uuid && nics.length === 0) notes.push('The copy has another UUID, because it has no card');
   const request: VmRequest = {

@@ -167,7 +167,7 @@ it('reads the default size of an OVF from VMware, through the API too', async ()
     cpus: 4,
     topology: { sockets: 2, cores: 2, threads: 1 },
     boot: 'disk',
-    bootOrder: ['disk0'],
+    bootOrder: ['disk0', 'disk'],
     disks: [{ bus: 'sata' }, { bus: 'sata', sizeBytes: 2 ** 30 }],
     nics: [{ bridge: 'br0', mac: '00:50:56:aa:bb:cc', model: 'e1000e' }],
   });

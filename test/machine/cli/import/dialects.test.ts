@@ -121,7 +121,7 @@ it.each([
   const { vm, files } = convertDefinition(
     vmware.replace('<rasd:Parent>3</rasd:Parent>', address).replace('<Item>', `${second}$&`),
   );
-  expect([files[0]?.disk, vm.bootOrder]).toEqual(['disk1', ['disk1']]);
+  expect([files[0]?.disk, vm.bootOrder]).toEqual(['disk1', ['disk1', 'disk']]);
 });
 
 it('names what is dropped, and nothing that is kept', () => {
