@@ -6,4 +6,4 @@
 import { isLongRun } from '../support/effort.ts';
 import { testUpgradeFrom } from './support/upgrade-steps.ts';
 
-testUpgradeFrom({ commit: 'a2c23b60', version: '0.5.0', level: 4 }, { isSample: !isLongRun });
+testUpgradeFrom({ commit: 'd83886bd', version: '0.6.0', level: 5 }, { isSample: !isLongRun });

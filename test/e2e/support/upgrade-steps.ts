@@ -134,7 +134,7 @@ export function testUpgradeFrom(
       expect(cluster.said('host-1', vm)).not.toMatch(/^holdfast: error/m);
     });
 
-    it('converts the disks while they are written to', async () => {
+    it('has the disks in the newest format, converting them while they are written to', async () => {
       const api = cluster.api('host-2');
       const conversion = async () => (await api.call('GET /v1/cluster/upgrade')).conversion;
       await until('the disks are converted', async () => (await conversion())?.disksLeft === 0);
