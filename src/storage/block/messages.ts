@@ -112,6 +112,16 @@ export interface FenceComponent {
   readonly withActive?: true;
   /** No undamaged replica is in sync, so damaged files are to be mended. */
   readonly isLast?: true;
+  /** The component is about to be resynchronised, so damaged files are to be mended. Releases up to 0.6.0 ignore this. */
+  readonly mendAs?: 'thin' | 'thick';
+  /** With `isLast`: files that cannot be mended are to be taken as they are. Releases up to 0.6.0 ignore this. */
+  readonly accepted?: AcceptedFiles;
+}
+
+/** What the record says of a component whose header may be lost. */
+export interface AcceptedFiles {
+  readonly sizeBytes: number;
+  readonly isGrown: boolean;
 }
 
 /** Makes room in the component's files for this size. Its present size releases the room, and so does a newer fence. */

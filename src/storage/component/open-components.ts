@@ -2,12 +2,12 @@
 // because only memory knows which checksums are exact in recently written regions. A component is never reopened while
 // requests of its previous instance are in flight.
 
-import { HoldfastError } from '../../model/errors.ts';
+import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import type { ComponentId, HostId, ObjectId } from '../../model/ids.ts';
 import { compareFences, type Fence } from '../../model/record.ts';
 import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
-import { type ComponentState, isDamage } from '../block/messages.ts';
+import { type ComponentState, type FenceComponent, isDamage } from '../block/messages.ts';
 import type { Device, DevicePool } from '../devices/pool.ts';
 import { PageCache } from './checksum-cache.ts';
 import { openComponent } from './component.ts';
@@ -17,6 +17,10 @@ import { isProven } from './meta.ts';
 import type { FenceResult, OpenComponent } from './open-component.ts';
 import { assertRoom, convertFiles } from './proof/convert.ts';
 import { mend } from './proof/mend.ts';
+import { isDamagedOrMissing, takeAsIs } from './proof/take-as-is.ts';
+
+/** What the writer wants done about damaged files. */
+type Remedy = Pick<FenceComponent, 'isLast' | 'mendAs' | 'accepted'>;
 
 interface OpenComponentsOptions {
   readonly self: HostId;
@@ -80,24 +84,24 @@ export class OpenComponents {
     return this.ready.get(id);
   }
 
-  /** A component that is smaller than `growth` says grows first. `isLast`: see `FenceComponent`. */
+  /** A component that is smaller than `growth` says grows first. */
   async openAndFence(
     id: ComponentId,
     fence: Fence,
     growth?: Growth,
     onProgress?: () => void,
-    isLast = false,
+    remedy: Remedy = {},
   ): Promise<FenceResult> {
     const { fencing } = this;
     fencing.set(id, (fencing.get(id) ?? 0) + 1);
     try {
       this.closeIfSpent(id);
-      const component = await this.open(id).catch((error: unknown) => {
-        if (!isLast || !isDamage(error)) throw error;
-        return this.openMended(id, fence);
-      });
+      if (remedy.mendAs !== undefined) this.closeIfDamaged(id, fence);
+      const component = await this.open(id).catch((error: unknown) =>
+        this.openMended(id, fence, remedy, error),
+      );
       // The last replica is better off with what it has in memory.
-      if (component.damage !== null && !isLast) throw component.damage;
+      if (component.damage !== null && remedy.isLast !== true) throw component.damage;
       const isNewWriter = compareFences(fence, component.meta.fence) > 0;
       const result = await component.fence(fence);
       const { reservation, meta } = component;
@@ -257,10 +261,28 @@ export class OpenComponents {
     throw new HoldfastError('unreachable', `component ${id} was closed while it grew`);
   }
 
-  private async openMended(id: ComponentId, fence: Fence): Promise<OpenComponent> {
+  /** `error`: why the component cannot be opened as it is. */
+  private async openMended(
+    id: ComponentId,
+    fence: Fence,
+    { isLast, mendAs, accepted }: Remedy,
+    error: unknown,
+  ): Promise<OpenComponent> {
+    const role = isLast === true ? 'last' : mendAs;
+    if (role === undefined || !(accepted ? isDamagedOrMissing(error) : isDamage(error)))
+      throw error;
+    const { disk } = this.options.pool.holding(id);
     let damage: string | undefined;
     const component = await this.open(id, async () => {
-      damage = (await mend(this.options.pool.holding(id).disk, id, fence))?.message;
+      try {
+        damage = (await mend(disk, id, fence, role))?.message;
+      } catch (failure) {
+        // A replica that stays damaged is replaced at once, and one with an error of its device only after the repair delay.
+        if (role !== 'last') throw error;
+        const mayTake = accepted !== undefined && isDamagedOrMissing(failure);
+        if (!mayTake || !(await takeAsIs(disk, id, fence, accepted))) throw failure;
+        damage = asHoldfastError(failure).message;
+      }
     });
     if (damage !== undefined) component.formerDamage = damage;
     return component;
@@ -328,6 +350,14 @@ export class OpenComponents {
     if (component?.isSpent !== true) return;
     this.unrecordedLosses.add(id);
     this.failedSyncs.add(id);
+    this.forget(id);
+    void this.close(id, component);
+  }
+
+  /** For an older writer it stays open, because it may be the last replica of a newer one. */
+  private closeIfDamaged(id: ComponentId, fence: Fence): void {
+    const component = this.ready.get(id);
+    if (!component?.damage || compareFences(fence, component.meta.fence) < 0) return;
     this.forget(id);
     void this.close(id, component);
   }

@@ -265,7 +265,7 @@ export class ComponentServer {
       const mayAwaitSync = () => open.get(id)?.isOnlyReading !== true;
       const ended = scheduler.began(device.disk, reply.working, mayAwaitSync);
       const { response, regions, active } = await open
-        .openAndFence(id, fence, growth, () => reply.working(), request.isLast)
+        .openAndFence(id, fence, growth, () => reply.working(), request)
         .finally(() => ended(false));
       open.writers.set(id, from);
       log.debug(`${from} opened and fenced component ${id}`, { mayHaveLost: response.mayHaveLost });

@@ -4,6 +4,7 @@
 import { asHoldfastError, type HoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
+import type { DiskRecord } from '../../model/record.ts';
 import { isDamage } from '../block/messages.ts';
 import type { Mirror } from '../mirror/mirror.ts';
 import type { Replica } from '../mirror/replica.ts';
@@ -46,6 +47,19 @@ export class DiskAudit {
 
   end(): void {
     this.#end();
+  }
+
+  /** An operator may have accepted a disk that could not be opened at all. */
+  beforeOpening({ acceptFrom, unreadable, sizeBytes }: DiskRecord): void {
+    if ((unreadable?.bytes ?? 0) < sizeBytes) return;
+    for (const replica of this.#state.replicas)
+      replica.isAccepted = replica.component.host === acceptFrom;
+  }
+
+  /** All in-sync replicas of a stripe are damaged. No later request would report that, or end a decision to accept them. */
+  async onUnopenable({ acceptFrom }: DiskRecord): Promise<void> {
+    await this.#state.unreadable.addAll();
+    if (acceptFrom !== undefined) await this.#endAcceptance(acceptFrom).catch(() => undefined);
   }
 
   async #audit(mayConvert: boolean): Promise<void> {
@@ -94,8 +108,12 @@ export class DiskAudit {
       const source = mirror.replicas.find((one) => one.component.host === host && isServing(one));
       if (source !== undefined) await mirror.accept(source, piece);
     }
+    await this.#endAcceptance(host);
+  }
+
+  async #endAcceptance(host: HostId): Promise<void> {
     await this.#changes.commit((current) => {
-      assertFence(current, state.fence);
+      assertFence(current, this.#state.fence);
       const { acceptFrom, ...rest } = current;
       return acceptFrom === host ? rest : current;
     });

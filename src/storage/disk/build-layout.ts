@@ -98,11 +98,14 @@ export class LayoutBuilder {
     });
   }
 
-  /** Reads all of the replica, which lists the blocks that are lost. */
+  /** Reads all of the last replica, which lists the blocks that are lost. Any other is read by its resync. */
   private onMended(mirror: Mirror, replica: Replica, damage: string): void {
+    if (replica.state === 'absent') return this.state.noteDamage(replica, { message: damage });
     const { name, onEvent, clock } = this.state.options;
     const { host, sizeBytes } = replica.component;
-    const outcome = 'No other replica is in sync, so the blocks that can be proven are used';
+    const outcome = replica.isAccepted
+      ? 'Its blocks are accepted as they are'
+      : 'No other replica is in sync, so the blocks that can be proven are used';
     onEvent('replicaDamaged', `${name} on ${host}: ${damage}. ${outcome}`);
     // The disk may still be being opened.
     clock.after(1000, () => mirror.settle(new RegionSet(allRegions(sizeBytes)), replica));

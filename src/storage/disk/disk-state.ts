@@ -90,11 +90,13 @@ export class DiskState {
     this.options.failingReplicas.note(replica.component.id, 'writeRejected');
   }
 
-  /** Reports the damage once, and lets repair rebuild the replica without delay. */
-  noteDamage(replica: Replica, { message }: HoldfastError): void {
+  /** Reports the damage once, and lets repair rebuild the replica as soon as an attempt to mend it has failed. */
+  noteDamage(replica: Replica, { message }: Pick<HoldfastError, 'message'>): void {
     const { failingReplicas, onEvent, name } = this.options;
     const { id, host } = replica.component;
     if (!failingReplicas.isDamaged(id)) onEvent('replicaDamaged', `${name} on ${host}: ${message}`);
+    replica.isSuspect = true;
+    if (replica.state !== 'absent') failingReplicas.forget(id);
     failingReplicas.note(id, 'damaged');
   }
 

@@ -105,11 +105,11 @@ class Disk implements OpenDisk {
     );
     state.io = state.layout.io;
     state.noteSurplus(replicaCount(record.policy));
+    this.audits.beforeOpening(record);
     const results = await Promise.all(
       state.mirrors.map((mirror) => openReplicas(mirror, state.options, state.isProven)),
     ).catch(async (error: unknown) => {
-      // No later request would report that nothing of the disk can be read.
-      if (isDamage(error)) await state.unreadable.addAll();
+      if (isDamage(error)) await this.audits.onUnopenable(record);
       throw error;
     });
     await this.inSync.dropFromRecord(results.flatMap(({ unusable }) => unusable));

@@ -134,6 +134,7 @@ export class Resyncer {
         resyncs.delete(id);
         return;
       }
+      replica.isSuspect ||= options.failingReplicas.isDamaged(id);
       options.failingReplicas.noteOpened(id);
       if (replica.isNewerThanSet) return this.spare(replica);
       if (replica.hostReportsFailedSync) this.state.noteWriteRejected(replica);
@@ -187,6 +188,8 @@ export class Resyncer {
       isCurrent() && (replica.state === 'syncing' || replica.state === 'joining');
     this.inSync.join(replica, isWanted, () => {
       replica.refusedAtMs = null;
+      replica.isSuspect = false;
+      replica.hasGoneBack = false;
       this.state.additions.delete(replica);
       mirror.onJoined();
       // It may have blocks that the others have lost.

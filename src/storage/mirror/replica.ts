@@ -17,6 +17,7 @@ import type { Remains } from '../block/entries.ts';
 import {
   type ComponentMessages,
   encodeRegions,
+  type FenceComponent,
   type FenceResponse,
   isDamage,
   type MayBeRepair,
@@ -81,6 +82,12 @@ export class Replica {
   openedConfirmed = 0;
   isDamaged = false;
   wasMended = false;
+  /** Its files have been damaged since it last joined, so a resync reads all of it. */
+  isSuspect = false;
+  /** Its files have gone back since it last joined, so it may lack writes that no mark names. */
+  hasGoneBack = false;
+  /** The disk is being opened, and an operator has accepted all of it as this replica has it. */
+  isAccepted = false;
   /** This writer has sent it versions. */
   private isStamped = false;
   private current: ReplicaState;
@@ -183,6 +190,7 @@ export class Replica {
   /** Returns the error for a component whose files are whole, but older than they have been. */
   wentBack(): HoldfastError {
     const error = staleFiles(this.component);
+    this.hasGoneBack = true;
     this.options.onDamage(this, error);
     return error;
   }
@@ -234,13 +242,13 @@ export class Replica {
     const thick = this.options.isThick === true ? ({ thick: true } as const) : {};
     const growth = grown === true ? { growth: { sizeBytes, ...thick } } : {};
     const { epoch, open } = fence;
-    const last = this.options.isLast(this) ? ({ isLast: true } as const) : {};
+    const remedy = this.remedy();
     const body = {
       component: id,
       fence: { epoch, open },
       withActive: true,
       ...growth,
-      ...last,
+      ...remedy,
     } as const;
     this.peer.request(
       this.component.host,
@@ -250,7 +258,7 @@ export class Replica {
       timings.componentTimeoutMs,
       (failure, response, payload) => {
         if (this.ended) return;
-        const isOld = failure === null && response.version === undefined && !('isLast' in last);
+        const isOld = failure === null && response.version === undefined && remedy.isLast !== true;
         const error = isOld && this.options.mustBeProven() ? staleFiles(this.component) : failure;
         this.isDamaged = isDamage(error);
         if (isDamage(error)) this.options.onDamage(this, error);
@@ -269,6 +277,18 @@ export class Replica {
     );
   }
 
+  /** What the component is to do if its files are damaged. One that is in sync beside a whole one is evicted first. */
+  private remedy(): Pick<FenceComponent, 'isLast' | 'mendAs' | 'accepted'> {
+    const { isLast, isThick } = this.options;
+    if (this.state === 'absent') return { mendAs: isThick === true ? 'thick' : 'thin' };
+    if (!isLast(this)) return {};
+    const { sizeBytes, grown } = this.component;
+    return {
+      isLast: true,
+      ...(this.isAccepted && { accepted: { sizeBytes, isGrown: grown === true } }),
+    };
+  }
+
   private noteOpened({ version, confirmed = 0, mended }: FenceResponse): void {
     this.isProven = version !== undefined;
     this.openedVersion = version ?? 0;
@@ -276,6 +296,7 @@ export class Replica {
     this.options.versions().catchUp({ version: this.openedVersion, confirmed });
     this.wasMended ||= mended !== undefined;
     if (mended !== undefined) this.options.onMended(this, mended);
+    this.isAccepted = false;
   }
 
   /** For a flush or FUA write. Only a replica that has all completed writes may claim their version. */

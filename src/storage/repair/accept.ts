@@ -17,10 +17,6 @@ export async function acceptBlocks(
     assertSupported(current);
     if (current.unreadable === undefined)
       throw new HoldfastError('conflict', `${name} has no unreadable block`, { hint: '' });
-    if (current.unreadable.bytes >= current.sizeBytes)
-      throw new HoldfastError('conflict', `No replica of ${name} has any readable block`, {
-        hint: 'Restore a backup.',
-      });
     const inSync = components(current.blueprint).filter(({ id }) => current.inSync.includes(id));
     const hosts = [...new Set(inSync.map((one) => one.host))];
     if (hosts.includes(host)) return { ...current, acceptFrom: host };

@@ -1,6 +1,6 @@
-// Makes a damaged component of format 2 whole again, as far as it can prove its content. This is only for the last in-sync
-// replica: any other is rebuilt. Afterwards each block is as it was written, or bad.
-// docs/internals/protocols/checksums.md, "The last replica".
+// Makes a damaged component of format 2 whole again, as far as it can prove its content. Afterwards each block is as it
+// was written, or bad, or marked for the resync that follows. No block's bytes change.
+// docs/internals/protocols/checksums.md, "Mending".
 
 import type { HoldfastError } from '../../../model/errors.ts';
 import { inBlocks, limits } from '../../../model/limits.ts';
@@ -20,7 +20,9 @@ import { type ComponentFiles, loadIntent, withFiles } from '../files.ts';
 import { replaceHead } from '../head-file.ts';
 import { contentBytes, dataFileBytes, tablePages } from '../layout.ts';
 import { isProven, nextSlot, type ProvenMeta, proofOf } from '../meta.ts';
+import { LoggedChanges } from '../table/logged-changes.ts';
 import { PlainTable } from '../table/plain-table.ts';
+import { enterDigests } from '../table/replay.ts';
 import { StoredPages } from '../table/stored-pages.ts';
 import { Summary } from '../table/summary.ts';
 import { type ExaminedLog, examine } from './examine.ts';
@@ -29,9 +31,17 @@ const { blockBytes, regionBytes } = limits;
 /** So many pages are tried to find out whether the data file has anything to do with the header. */
 const maxSamples = 64;
 
+/** `last`: the last in-sync replica. Otherwise it is about to be resynchronised, and its disk is thin or thick. */
+type Role = 'last' | 'thin' | 'thick';
+
 /** Resolves to the damage that was mended; null if there was none. Rejects with it, and changes nothing that counts, if
  * nothing can be proven: the files may still be of use to a person. The component must be closed. */
-export function mend(disk: LocalDisk, id: string, fence: Fence): Promise<HoldfastError | null> {
+export function mend(
+  disk: LocalDisk,
+  id: string,
+  fence: Fence,
+  role: Role,
+): Promise<HoldfastError | null> {
   return withFiles(disk, id, async (files) => {
     const { meta } = files;
     const { bitmap, log, damage } = await examine(disk, files);
@@ -39,26 +49,38 @@ export function mend(disk: LocalDisk, id: string, fence: Fence): Promise<Holdfas
     const isAllowed = compareFences(fence, meta.fence) >= 0;
     if (!isAllowed || !isProven(meta) || log === null || log.reader.isForeign) throw damage;
     const mending = new Mending(disk, { ...files, meta });
+    // Only a new replica gets the space back that the disk was promised.
+    if (role === 'thick' && mending.isCut) throw damage;
     const source = log.isHeadOlder ? mending.withoutHeader(log) : log;
     // A header from before a growth would cut the disk.
     const pages = tablePages(meta.sizeBytes);
     if (source.changes.some((one) => one.pages().some((index) => index >= pages))) throw damage;
-    // Without the end of the log, the summary may be ahead of the header. A page that it proves is right all the same.
-    const proven = source.newer === null ? await mending.provenPages(source) : 'all';
-    const summary = source.newer === null ? source.summary : await mending.provenSummary(source);
-    if (summary === null || proven === 'none') throw damage;
     const marks = bitmap.isDamaged ? { ...bitmap, bits: allRegions(meta.sizeBytes) } : bitmap;
+    // Without the end of the log, the summary may be ahead of the header. A page that it proves is right all the same.
+    const file =
+      source.newer === null
+        ? await mending.judgeFile(source, new RegionSet(marks.bits))
+        : 'current';
+    const summary = source.newer === null ? source.summary : await mending.provenSummary(source);
+    if (summary === null || file === 'unknown') throw damage;
     const intent = await loadIntent(files, marks);
-    // A file that has gone back also lacks what was written after the summary. Missing data would pass for a torn write.
+    // A file that has gone back also lacks what was written after the summary. Missing data would pass for a torn write,
+    // unless a resync copies the active regions.
     const { isMending, ...kept } = meta;
-    const hasLost = isMending === true || proven === 'some' || mending.isCut;
+    const hasLost = isMending === true || (role === 'last' && (file === 'older' || mending.isCut));
     const sequence = hasLost ? await mending.recordLoss() : files.sequence;
     await mending.store(source, summary, hasLost ? intent.unsynced() : null);
     // Only a real mark lets a block that fails its checksum pass for a torn write.
     if (bitmap.isDamaged) intent.assumeSynced(intent.marked().without(new RegionSet(bitmap.bits)));
     const generation = Math.max(log.reader.newestGeneration, meta.proof.start.generation) + 2;
     const proof = proofOf(summary.root, generation, source);
-    const next = { ...kept, fence, proof, ...(hasLost && { incarnation: '' }) };
+    // Without its mark, an unflushed write is a bad block, which its older content may heal.
+    const next = {
+      ...kept,
+      fence,
+      proof,
+      ...((hasLost || bitmap.isDamaged) && { incarnation: '' }),
+    };
     await replaceHead(disk, { meta: next, sequence }, intent, summary);
     return damage;
   });
@@ -68,6 +90,8 @@ class Mending {
   readonly #files: ComponentFiles & { readonly meta: ProvenMeta };
   readonly #reads: BlockReads;
   readonly #pages: StoredPages;
+  /** By index: pages that a record beyond a break in the log has proven. */
+  readonly #provenLater = new Map<number, Uint32Array>();
 
   constructor(disk: LocalDisk, files: ComponentFiles & { readonly meta: ProvenMeta }) {
     const { data, meta } = files;
@@ -103,13 +127,18 @@ class Mending {
     return { ...log, ...replayed, root, version, confirmed };
   }
 
-  /** The summary that the header has, or else the one that the table adds up to, if the root proves it. */
+  /** The summary that the header has, or else the one that the table adds up to, if the root proves it. If both are damaged,
+   * the data decides where they disagree. */
   async provenSummary(log: ExaminedLog): Promise<Summary | null> {
     const { summary, changes, root } = log;
     if (summary.root === root) return summary;
     const computed = new Summary();
-    for (const index of await this.#usedPages(log))
+    const used = await this.#usedPages(log);
+    for (const index of used)
       computed.set(index, digestOf(await this.#pages.unchecked(index, changes)));
+    for (const index of used)
+      if (computed.root !== root && computed.get(index) !== summary.get(index))
+        computed.set(index, digestOf(await this.#pages.computed(index)));
     return computed.root === root ? computed : null;
   }
 
@@ -120,13 +149,13 @@ class Mending {
     if (data.sizeBytes < fileBytes) await data.resize(fileBytes);
     await syncFile(data);
     const regionsPerPage = pageSpanBytes / regionBytes;
-    const logged = log.changes.flatMap((one) => one.pages());
+    const logged = [...log.changes.flatMap((one) => one.pages()), ...this.#provenLater.keys()];
     for (const index of new Set([...logged, ...(lost?.pages(regionsPerPage) ?? [])])) {
-      const entries = await this.#proven(log, summary, index);
+      const page = this.#provenLater.get(index) ?? (await this.#proven(log, summary, index)).page;
       for (const region of lost?.within(index * regionsPerPage, (index + 1) * regionsPerPage) ?? [])
-        this.#markBad(entries.page, index, region * regionBytes, (region + 1) * regionBytes);
-      summary.set(index, digestOf(entries.page));
-      await this.#pages.write(index, entries.page);
+        this.#markBad(page, index, region * regionBytes, (region + 1) * regionBytes);
+      summary.set(index, digestOf(page));
+      await this.#pages.write(index, page);
     }
     await syncFile(data);
   }
@@ -136,16 +165,49 @@ class Mending {
     entries.fill(knownBad, place(from), place(Math.min(to, inBlocks(this.#files.meta.sizeBytes))));
   }
 
-  /** Which pages match the summary, as stored or as computed from their blocks. */
-  async provenPages(log: ExaminedLog): Promise<'all' | 'some' | 'none'> {
-    let isOurs = log.reader.newestGeneration >= 0;
-    let lost = 0;
-    for (const index of await this.#usedPages(log)) {
-      if ((await this.#proven(log, log.summary, index)).isLost) lost += 1;
-      else isOurs ||= log.summary.get(index) !== 0;
-      if (lost >= (isOurs ? 1 : maxSamples)) break;
+  /** The log ends before the position that the header vouches for. Finds out whether only records are lost (`current`), or
+   * the whole file has gone back (`older`), or has nothing to do with the header (`unknown`). */
+  async judgeFile(log: ExaminedLog, marked: RegionSet): Promise<'current' | 'older' | 'unknown'> {
+    const { reader, summary } = log;
+    const { proof } = this.#files.meta;
+    const records = reader.recordsBeyond(proof);
+    const [laterChanges, laterSummary] = [new LoggedChanges(), new Summary()];
+    for (const { sections } of records) {
+      laterChanges.add(sections);
+      enterDigests(laterSummary, sections);
     }
-    return lost === 0 ? 'all' : isOurs ? 'some' : 'none';
+    const later = { ...log, changes: [...log.changes, laterChanges] };
+    const laterPages = new Set(laterChanges.pages());
+    const breaksOff = reader.breaksOff(log.end, proof.end);
+    let isOurs = reader.newestGeneration >= 0 || records.length > 0;
+    let isOlder = false;
+    let lost = 0;
+    for (const index of await this.#usedPages(later)) {
+      const newest = laterPages.has(index) ? await this.#proven(later, laterSummary, index) : null;
+      if (newest?.isLost === false) this.#provenLater.set(index, newest.page);
+      else if (!(await this.#proven(log, summary, index)).isLost)
+        isOurs ||= summary.get(index) !== 0;
+      else {
+        lost += 1;
+        isOlder ||=
+          records.length === 0 && !(breaksOff && (await this.#isAheadOfLog(log, index, marked)));
+      }
+      if (isOlder && lost >= (isOurs ? 1 : maxSamples)) break;
+    }
+    return lost > 0 && !isOurs ? 'unknown' : isOlder ? 'older' : 'current';
+  }
+
+  /** Whether the page has a block in a marked region that the log does not know of. An older file agrees with its log. */
+  async #isAheadOfLog(
+    { changes }: ExaminedLog,
+    index: number,
+    marked: RegionSet,
+  ): Promise<boolean> {
+    const logged = await this.#pages.unchecked(index, changes);
+    const regionOf = (at: number): number =>
+      Math.floor((index * pageSpanBytes + at * blockBytes) / regionBytes);
+    const computed = await this.#pages.computed(index);
+    return computed.some((entry, at) => entry !== logged[at] && marked.has(regionOf(at)));
   }
 
   /** The pages that the summary, the log or the table has. */

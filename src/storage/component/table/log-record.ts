@@ -112,6 +112,17 @@ export function encodeRecord(
 const narrow = ['owner', 'previous', 'generation', 'headSequence', 'root'] as const;
 const wide = ['version', 'confirmed', 'marksSequence'] as const;
 
+/** Whether this record was begun at this byte of a segment, whatever has become of it. */
+export function hasRecordStart(
+  segment: Uint32Array,
+  offset: number,
+  { owner, previous, generation }: Pick<RecordFields, 'owner' | 'previous' | 'generation'>,
+): boolean {
+  const word = (index: number): number | undefined => segment[offset / 4 + index];
+  const isLinked = word(at.magic) === magic && word(at.previous) === previous;
+  return isLinked || (word(at.owner) === owner && word(at.generation) === generation);
+}
+
 /** The record at this byte of a segment, if a whole one is there. */
 export function decodeRecord(
   segment: Uint32Array,

@@ -8,7 +8,15 @@ import { bytesOf } from '../../block/entries.ts';
 import { type BlockReads, UnreadableError } from '../block-reads.ts';
 import { contentBytes, ownerOf } from '../layout.ts';
 import type { LogPosition, Proof, ProvenMeta } from '../meta.ts';
-import { decodeRecord, digestIn, type LogRecord, pageOf, wordsOf } from './log-record.ts';
+import {
+  decodeRecord,
+  digestIn,
+  hasRecordStart,
+  type LogRecord,
+  pageOf,
+  recordHeaderWords,
+  wordsOf,
+} from './log-record.ts';
 import { LoggedChanges } from './logged-changes.ts';
 import type { Summary } from './summary.ts';
 
@@ -123,6 +131,32 @@ export class LogReader {
       newer?.push(record);
       end = { generation: place.generation, offset: place.offset + record.bytes, link: record.crc };
     }
+  }
+
+  /** The whole records beyond the position that the header vouches for, if the log does not reach that. */
+  recordsBeyond({ start, end, version }: Proof): LogRecord[] {
+    const limit = { generation: start.generation + 2, offset: 0, link: 0 };
+    const records: LogRecord[] = [];
+    for (let place = this.#nextWhole(end, limit); place !== undefined; ) {
+      const record = this.#recordAt(place) as LogRecord;
+      // An earlier crash may have left a stale record.
+      if (record.version > version) records.push(record);
+      place = this.#nextWhole({ ...place, offset: place.offset + record.bytes }, limit);
+    }
+    return records;
+  }
+
+  /** Whether a log that ends before `vouched` breaks off in a record or at a blank sector. That of an older file ends cleanly. */
+  breaksOff(end: LogPosition, vouched: LogPosition): boolean {
+    const { generation, offset, link } =
+      end.generation < vouched.generation ? nextSegment(end) : end;
+    const segment = this.#segments[generation % 2] as Uint32Array;
+    if (hasRecordStart(segment, offset, { owner: this.#owner, previous: link, generation }))
+      return true;
+    const isBlank = (from: number): boolean =>
+      segment.subarray(from / 4, (from + limits.blockBytes) / 4).every((word) => word === 0);
+    const next = inBlocks(offset + 4 * recordHeaderWords);
+    return isBlank(next - limits.blockBytes) && (vouched.offset <= next || !isBlank(next));
   }
 
   #recordAt({ generation, offset }: LogPosition): LogRecord | null {

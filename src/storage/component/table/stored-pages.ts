@@ -11,6 +11,7 @@ import {
   entriesPerPage,
   knownBad,
   pageSpanBytes,
+  updated,
 } from '../../block/entries.ts';
 import { type BlockReads, UnreadableError } from '../block-reads.ts';
 import { tableOffset } from '../layout.ts';
@@ -18,6 +19,8 @@ import type { LoggedChanges } from './logged-changes.ts';
 import type { PageRead } from './table.ts';
 
 const { blockBytes } = limits;
+/** Each doubles the number of pages that are tried, and so the chance that a wrong one has the digest. */
+const maxDisputed = 8;
 
 export interface StoredPagesParts {
   readonly data: DiskFile;
@@ -55,8 +58,9 @@ export class StoredPages {
       reads.read(offset, bytes, (failure) => {
         if (failure !== null && !(failure instanceof UnreadableError))
           return done(failure, 0, false);
+        const stored = entries.slice();
         entries.fill(0).set(this.#parts.maker.of(bytes).subarray(0, blocks));
-        const isLost = failure !== null || digestOf(entries) !== digest;
+        const isLost = failure !== null || !mixToDigest(entries, stored, digest);
         // A drive that admits its error has not passed anything wrong, so nothing speaks against the data.
         if (isLost && error !== null) return done(error, 0, false);
         if (isLost) entries.fill(knownBad, 0, blocks);
@@ -79,10 +83,46 @@ export class StoredPages {
     return entries;
   }
 
+  /** The page that the data has now. Blocks that cannot be read are bad in it. */
+  async computed(index: number): Promise<Uint32Array> {
+    const { reads, maker, sizeBytes } = this.#parts;
+    const entries = new Uint32Array(entriesPerPage);
+    const start = index * pageSpanBytes;
+    const compute = async (first: number, count: number): Promise<void> => {
+      const bytes = new Uint8Array(count * blockBytes);
+      try {
+        await promised((done) => reads.read(start + first * blockBytes, bytes, done));
+        entries.set(maker.of(bytes).subarray(0, count), first);
+      } catch (error) {
+        if (!(error instanceof UnreadableError)) throw error;
+        if (count === 1) entries[first] = knownBad;
+        else for (let at = 0; at < count; at += 1) await compute(at, 1);
+      }
+    };
+    await compute(0, Math.min(pageSpanBytes, inBlocks(sizeBytes) - start) / blockBytes);
+    return entries;
+  }
+
   async write(index: number, entries: Uint32Array): Promise<void> {
     const { data, reads, sizeBytes } = this.#parts;
     const offset = tableOffset(sizeBytes, index);
     await writeTo(data, offset, bytesOf(entries));
     reads.written(offset, blockBytes);
   }
+}
+
+/** Where the computed and the stored page disagree, either may be right: a block may have rotted, or be newer than the digest.
+ * Returns whether some choice has this digest, and then leaves that choice in `computed`. */
+function mixToDigest(computed: Uint32Array, stored: Uint32Array, wanted: number): boolean {
+  const disputed = [...computed.keys()].filter((at) => computed[at] !== stored[at]);
+  const search = (from: number, digest: number): boolean => {
+    const at = disputed[from];
+    if (at === undefined || disputed.length > maxDisputed) return digest === wanted;
+    if (search(from + 1, digest)) return true;
+    const entry = stored[at] as number;
+    if (!search(from + 1, updated(digest, at, computed[at] as number, entry))) return false;
+    computed[at] = entry;
+    return true;
+  };
+  return search(0, digestOf(computed));
 }

@@ -1,9 +1,11 @@
 // Brings one replica up to date while requests continue: it gets every new write, and what it has missed is copied under
 // range locks. docs/internals/protocols/disk.md, "Resync of a returning replica".
 
+import { limits } from '../../../model/limits.ts';
+import { releaseBuffer } from '../../../ports/buffers.ts';
 import type { ProgressMeter } from '../../api/progress.ts';
-import { PieceMap, type Range } from '../../block/piece-map.ts';
-import type { RegionSet } from '../../block/region-set.ts';
+import { PieceMap, type Range, regionRange } from '../../block/piece-map.ts';
+import { allRegions, RegionSet } from '../../block/region-set.ts';
 import type { Replica } from '../replica.ts';
 import { mayBeInSet } from '../replica-states.ts';
 import { copyRanges } from './range-copy.ts';
@@ -75,19 +77,40 @@ function copyMissed(
     isWanted() && clock.now() - keptAtMs >= keepEveryMs ? keep(then) : then();
   const inSyncReplicas = () => replicas.filter(({ state }) => mayBeInSet(state)).length;
   const job = { isWanted, isRestoring, inSyncReplicas };
+  // Checksums that equal the source's say nothing of the blocks in a file that was damaged, so each region is read.
+  const { isSuspect } = target;
+  const visited = isSuspect
+    ? { regions: new RegionSet(allRegions(sizeBytes)), pieces: new PieceMap() }
+    : { regions, pieces };
+  const lock = (
+    ranges: readonly Range[],
+    locked: (wanted: readonly Range[], release: () => void) => void,
+  ): void => {
+    const span = spanOf(ranges);
+    if (!isSuspect) return stripe.lock(span, (release) => locked(ranges, release));
+    const region = Math.floor(span.offset / limits.regionBytes);
+    const whole = regionRange(region, sizeBytes);
+    stripe.lock(whole, (release) => {
+      if (!target.isReady) return locked(ranges, release);
+      target.read(whole.offset, whole.length, budget.flagsOf(job), (error, bytes) => {
+        if (error !== null) return locked(ranges, release);
+        releaseBuffer(bytes);
+        locked(regions.has(region) ? pieces.ranges(region, sizeBytes) : [], release);
+      });
+    });
+  };
   const passes: ResyncPasses = new ResyncPasses({
     ...job,
     clock,
     budget,
-    meter: onPlanned(pieces.bytesOf(regions, sizeBytes)),
+    meter: onPlanned(visited.pieces.bytesOf(visited.regions, sizeBytes)),
     sizeBytes,
-    regions,
-    pieces,
+    ...visited,
     emptyBytes: (offset, length, found) =>
       keepIfDue(() => stripe.emptyOnBoth(target, { offset, length }, found)),
     copy: (ranges, copied) =>
-      stripe.lock(spanOf(ranges), (release) =>
-        copyRanges(stripe, ranges, isWanted() ? [target] : [], budget.flagsOf(job), (unread) => {
+      lock(ranges, (wanted, release) =>
+        copyRanges(stripe, wanted, isWanted() ? [target] : [], budget.flagsOf(job), (unread) => {
           release();
           keepIfDue(() => copied(unread));
         }),

@@ -24,12 +24,15 @@ export async function copyUnmarked(
   const { isWanted } = job;
   let isOver = false;
   let wrongBytes = 0;
+  let areMarksWrong = target.hasGoneBack;
+  let hasSpared = false;
   const turn = budget.addJob({ ...job, isWanted: () => !isOver && isWanted() });
   const copy = (blocks: readonly DifferingBlock[]): Promise<void> => {
-    // A block that the source has lost, and that no write has touched, is still right on the target. One that is
-    // unsettled there is marked.
-    const known = blocks.filter(({ entries }) => entries[0] !== knownBad);
-    for (const { length, entries } of known) if (entries[1] !== knownBad) wrongBytes += length;
+    // A block that the source has lost, and that no write has touched, is still right on the target, if
+    // that has kept its writes. One that is unsettled there is marked.
+    const known = blocks.filter(({ entries }) => areMarksWrong || entries[0] !== knownBad);
+    hasSpared ||= known.length < blocks.length;
+    for (const { length, entries } of known) if (!entries.includes(knownBad)) wrongBytes += length;
     return new Promise((resolve) =>
       copyRanges(stripe, joined(known), [target], budget.flagsOf(job), () => resolve()),
     );
@@ -37,10 +40,13 @@ export async function copyUnmarked(
   for (; isWanted(); await pause(stripe.clock, retryMs)) {
     const source = stripe.replicas.find(({ state, isReady }) => state === 'inSync' && isReady);
     if (source === undefined) continue;
-    isOver =
+    const isCompared =
       !source.isProven ||
       !target.isProven ||
       (await compare(stripe, [source, target], { turn, isWanted, maxBlocks, onDifferences: copy }));
+    const mustRepeat = hasSpared && wrongBytes > 0 && !areMarksWrong;
+    areMarksWrong ||= wrongBytes > 0;
+    isOver = isCompared && !mustRepeat;
     if (isOver) return wrongBytes;
   }
   return null;
