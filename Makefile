@@ -16,7 +16,8 @@ SUITES := $(sort unit e2e debian long $(notdir $(wildcard test/suites/*)))
 BENCHMARKS := $(basename $(notdir $(wildcard bench/*.ts)))
 
 .PHONY: build help setup demo package iso apt-repository check test bench lint format golden examples reference screenshots clean
-.PHONY: explore fuzz soak planted-bugs release-check test-affected crash-test packages node24 minio tofu terraform guest debian-image package-root
+.PHONY: explore fuzz soak planted-bugs release-check rotation test-affected crash-test packages node24 minio tofu terraform guest debian-image package-root
+.PHONY: test-rest test-long test-qemu list-tests quick-files ansible-root kvm-root
 .DELETE_ON_ERROR:
 
 build: dist/.built dist/web/index.html dist/qemu/guard dist/process-guest/process-guest ## compile the program into dist/
@@ -41,11 +42,20 @@ iso: packages-iso package ## build the installer for USB and PXE into build/inst
 apt-repository: packages-apt-repository $(if $(DEB),,package) ## add the package to a signed apt repository; KEY=GPG-KEY, DIR=build/apt, DEB=FILE
 	@packaging/apt-repository.sh "$(KEY)" "$(or $(DIR),build/apt)" "$(or $(DEB),build/package/holdfast.deb)"
 
-check: node_modules/.stamp ## the everyday tests: static checks and most tests on virtual time
-	@$(RUN) scripts/test.ts check
+check: node_modules/.stamp ## the part of `make test` that needs no root: static checks and tests on virtual time
+	@$(RUN) scripts/test.ts check $(ARGS)
 
-test: $(if $(SUITE),test-$(SUITE),node_modules/.stamp) ## also the tests on real daemons and guests; SUITE=mixed, or `make test-mixed`, runs that suite instead
-	@$(if $(SUITE),:,$(RUN) scripts/test.ts test)
+test: $(if $(SUITE),test-$(SUITE),node_modules/.stamp) ## static checks, the core, the scenarios and a real failover; SUITE=mixed, or `make test-mixed`, runs that suite instead
+	@$(if $(SUITE),:,$(RUN) scripts/test.ts test $(ARGS))
+
+test-rest: node_modules/.stamp ## the tests that .ci/run adds to `make test`
+	@$(RUN) scripts/test.ts rest $(ARGS)
+
+list-tests: node_modules/.stamp ## list the files of `make test`; TIER=rest, TIER=long
+	@$(RUN) scripts/list-tests.ts $(or $(TIER),test)
+
+quick-files: node_modules/.stamp ## select the cheap test files for `make test`, by the times of the last .ci/run
+	@$(RUN) scripts/quick-files.ts
 
 bench: bench-$(or $(SUITE),NAME) ## run a benchmark: SUITE=storage, or `make bench-storage`; its options go in ARGS
 
@@ -70,8 +80,11 @@ screenshots: test-screenshots ## picture and check every page of the web UI, in 
 clean: ## remove dist/ and build/
 	rm -rf dist build coverage
 
-release-check: node_modules/.stamp ## run every suite and search that has not passed on this commit; ARGS="s3 ceph", ARGS=--table
+release-check: node_modules/.stamp ## the gate of a release: what guards data and upgrades; ARGS="s3 ceph", ARGS=--table
 	@$(RUN) scripts/release-check.ts $(ARGS)
+
+rotation: node_modules/.stamp ## the other suites and searches, the oldest pass first; MINUTES=120, ARGS="kvm lab", ARGS=--table
+	@$(RUN) scripts/rotation.ts $(if $(MINUTES),--minutes=$(MINUTES)) $(ARGS)
 
 test-affected: node_modules/.stamp ## run the longer suites that a change touches; BASE=COMMIT, ARGS=--list
 	@$(RUN) scripts/test-affected.ts $(ARGS) $(BASE)
@@ -90,53 +103,13 @@ soak: packages-test build guest ## random faults on real daemons, for hours; HOU
 planted-bugs: packages-test build guest ## check that the tests find each planted bug; ARGS="voter margin" selects by name
 	@$(SANDBOX) $(TS_NODE) scripts/planted-bugs.ts $(ARGS)
 
-# Suites. One runs the project of its name in vitest.config.ts, unless it sets TESTS. ARGS goes to Vitest.
+# Suites. scripts/tiers/table.ts says what each needs and runs. ARGS goes to Vitest.
 
-TEST_NODE := $(NODE)
-TESTS = --project $* --disableConsoleIntercept
-$(patsubst %,test-%,$(filter-out installer kvm long qemu terraform,$(SUITES))): test-%: packages-test build guest
-	@$(SANDBOX) $(TEST_NODE) $(VITEST) $(TESTS) $(ARGS)
+# Order-only, because the pattern also matches source files whose names begin with `test-`.
+test-%: | node_modules/.stamp
+	@$(RUN) scripts/run-suite.ts $* $(ARGS)
 
-test-unit test-ceph: TEST_NODE := $(TS_NODE)
-test-unit: TESTS = --project virtual --project 'machine*'
-test-e2e: TESTS = --project e2e --exclude='test/e2e/debian*' --exclude=test/e2e/backup.test.ts --exclude=test/e2e/older-node.test.ts
-test-e2e: export SEEDS := 1
-test-debian: debian-image
-test-debian: TESTS = --project e2e --maxWorkers=1 $(if $(ARGS),,test/e2e/debian test/e2e/backup.test.ts)
-test-package: $(if $(filter npm% checkout%,$(ARGS)),,package-root)
-test-package: TESTS = --project 'package*' --maxWorkers=1
-test-ldap: packages-ldap
-test-ldap: TEST_NODE := scripts/own-network.sh $(TS_NODE)
-test-ldap: TESTS = --project ldap --maxWorkers=1
-test-s3: minio debian-image
-test-s3: TEST_NODE := scripts/own-network.sh $(TS_NODE)
-test-postgres: build/debian-postgres/debian.qcow2 minio
-test-postgres: TESTS = --project postgres --disableConsoleIntercept --maxWorkers=1
-test-ansible: packages-ansible debian-image $(if $(filter inventory%,$(ARGS)),,ansible-root)
-test-ansible: TESTS = --project ansible --maxWorkers=1
-.PHONY: ansible-root
-ansible-root: package packages-test-package
-	@test/suites/package/support/debian-root.sh bookworm
 crash-test: test-crash
-
-test-files: packages-files build/file-disks/built
-build/file-disks/built: test/suites/files/disks.sh | packages-files
-	@$< $(@D)
-
-test-card-names: build/card-names/bookworm/disk.raw build/card-names/trixie/disk.raw
-build/card-names/%/disk.raw: test/suites/card-names/guest.sh | packages-debian
-	@$< $* $(@D)
-
-test-convert: packages-convert build/vmware-guest/system.vmdk
-build/vmware-guest/system.vmdk: test/suites/convert/guest.sh | packages-convert debian-image
-	@$< $(@D)
-
-test-kvm: packages-kvm package
-	@test/suites/kvm/debian-root.sh
-	@REPORTER=verbose $(SANDBOX) $(NODE) $(VITEST) --project kvm --bail 1 $(ARGS)
-
-test-installer: packages-test-installer iso
-	@REPORTER=verbose $(SANDBOX) scripts/own-network.sh $(NODE) $(VITEST) --project installer --maxWorkers=1 --bail 1 $(ARGS)
 
 # Each QEMU is tested in a Debian root that has it. QEMUS=10.0.2 runs only one; `make test-installed-qemu` needs no root.
 QEMUS := 7.2 10.0.2 10.0
@@ -144,43 +117,42 @@ root-of-qemu = $(if $(filter 7.2,$1),bookworm,$(if $(filter 10.0.2,$1),bookworm-
 test-qemu: $(QEMUS:%=test-qemu-%)
 test-qemu-%:
 	@QEMU_VERSION=$* scripts/debian-root.sh $(call root-of-qemu,$*) make --no-print-directory test-installed-qemu ARGS="$(ARGS)"
-test-installed-qemu: packages-qemu build guest
-	@SEEDS=1 $(SANDBOX) $(TS_NODE) $(VITEST) --project qemu --project 'machine*' --disableConsoleIntercept $(or $(ARGS),test/suites/qemu test/machine/qemu)
+test-installed-qemu: node_modules/.stamp
+	@$(RUN) scripts/run-suite.ts qemu $(ARGS)
 
-# What a new user does, on a Debian that has only git, make and Node.
-test-fresh-bookworm test-fresh-trixie: test-fresh-%:
-	@scripts/debian-root.sh --fresh $* make --no-print-directory demo test package
+# What a new user does, on a Debian that has only git, make and Node. ALSO names further targets.
+test-fresh-bookworm test-fresh-trixie test-fresh-trixie-node24: test-fresh-%:
+	@scripts/debian-root.sh --fresh $* make --no-print-directory demo test $(ALSO) package
 
 # PROGRAMS=tofu or PROGRAMS=terraform runs only one.
 PROGRAMS := tofu terraform
-test-terraform: packages-test build guest $(PROGRAMS)
-	@for program in $(PROGRAMS); do echo "with $$program"; TERRAFORM=$$program \
-		$(SANDBOX) scripts/own-network.sh $(TS_NODE) $(VITEST) --project terraform $(ARGS) || exit; done
+test-terraform: node_modules/.stamp $(PROGRAMS)
+	@for program in $(PROGRAMS); do echo "with $$program"; \
+		TERRAFORM=$$program $(RUN) scripts/run-suite.ts terraform $(ARGS) || exit; done
 
+# What CI leaves out: whole files, and the seeds and variants that it only samples.
+LONG_FILES := $$($(RUN) scripts/list-tests.ts long)
 test-long: test-long-virtual test-long-machine
 test-long-virtual: node_modules/.stamp
-	@SEEDS=$(or $(SEEDS),200) $(SANDBOX) $(TS_NODE) $(VITEST) --project virtual $(ARGS)
-# What `make test` leaves out of the tests on the machine: whole files, and the variants that it only samples.
+	@SEEDS=$(or $(SEEDS),200) $(SANDBOX) $(TS_NODE) $(VITEST) --project virtual $(or $(ARGS),$(LONG_FILES))
+test-long-machine fuzz planted-bugs: export SLOWDOWN ?= 5
 test-long-machine: packages-test build guest
-	@SEEDS=20 $(TS_NODE) $(VITEST) --project machine routes.property.test
+	@SEEDS=20 SEED=$(or $(SEED),$(FROM),1) $(TS_NODE) $(VITEST) --project machine routes.property.test
 	@SEEDS=$(or $(SEEDS),500) $(TS_NODE) $(VITEST) --project machine plans.property.test
-	@SEEDS=1 $(SANDBOX) $(TS_NODE) $(VITEST) --project 'machine*' --project e2e \
-		$$(grep -rlE --include='*.test.ts' 'support/effort.ts|^// @coveredBy ' src/api test/machine test/e2e)
+	@SEEDS=1 $(SANDBOX) $(TS_NODE) $(VITEST) --project 'machine*' --project e2e $(LONG_FILES)
 
-# `make test` on the Node that the package ships, and a comparison of the simulator's traces on both.
+# The tests of CI on the Node that the package ships, and a comparison of the simulator's traces on both.
 test-node24: node24 build
 	@test -x build/node24/bin/node || { echo 'This needs Node 24, or micromamba.' >&2; exit 1; }
 	@$(SANDBOX) $(NODE) $(VITEST) --project e2e test/e2e/older-node.test.ts
-	@PATH="$(CURDIR)/build/node24/bin:$$PATH" $(MAKE) --no-print-directory test
-
-test-%:
-	$(error SUITE must be one of: $(SUITES))
+	@PATH="$(CURDIR)/build/node24/bin:$$PATH" $(MAKE) --no-print-directory --keep-going -j1 test test-rest
 
 # Benchmarks
 
 $(BENCHMARKS:%=bench-%): bench-%: build
 	@$(RUN) $(NODE_FLAGS) bench/$*.ts $(ARGS)
 
+bench-%: export SLOWDOWN ?= 5
 bench-api bench-failover bench-neighbour bench-snapshots bench-stalls bench-standby bench-web: packages-test
 bench-failover bench-live-restore bench-neighbour bench-resize bench-snapshots bench-sparse bench-stalls bench-standby: guest
 bench-live-restore: $(if $(filter debian,$(ARGS)),debian-image)
@@ -204,6 +176,21 @@ package-root: package
 	@scripts/setup.sh test-package
 	@test/suites/package/support/debian-root.sh bookworm
 	@test/suites/package/support/debian-root.sh trixie
+
+ansible-root: package packages-test-package
+	@test/suites/package/support/debian-root.sh bookworm
+
+kvm-root: packages-kvm package
+	@test/suites/kvm/debian-root.sh
+
+build/file-disks/built: test/suites/files/disks.sh | packages-files
+	@$< $(@D)
+
+build/card-names/%/disk.raw: test/suites/card-names/guest.sh | packages-debian
+	@$< $* $(@D)
+
+build/vmware-guest/system.vmdk: test/suites/convert/guest.sh | packages-convert debian-image
+	@$< $(@D)
 
 packages:
 	@scripts/setup.sh demo

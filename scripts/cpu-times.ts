@@ -3,6 +3,16 @@
 import { relative } from 'node:path';
 import type { Reporter, TestModule } from 'vitest/node';
 
+const listedRow = /^ *([\d.]+) s +[\d.]+ s {2}(.*)\n/gm;
+const heading = '       CPU   elapsed';
+
+/** Reads the list back from a log. */
+export const cpuSecondsIn = (log: string): [file: string, seconds: number][] =>
+  [...log.matchAll(listedRow)].map(([, seconds, file = '']) => [file, Number(seconds)]);
+
+export const withoutCpuTimes = (log: string): string =>
+  log.replace(listedRow, '').replace(`${heading}\n`, '');
+
 export class CpuTimes implements Reporter {
   onTestRunEnd(modules: readonly TestModule[]): void {
     const rows = modules.flatMap((module) => {
@@ -19,6 +29,6 @@ export class CpuTimes implements Reporter {
     const lines = [...rows.sort((a, b) => a.cpuSeconds - b.cpuSeconds), total].map(
       ({ cpuSeconds, seconds, name }) => `${column(cpuSeconds)}${column(seconds)}  ${name}`,
     );
-    console.log(['       CPU   elapsed', ...lines].join('\n'));
+    console.log([heading, ...lines].join('\n'));
   }
 }

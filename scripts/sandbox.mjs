@@ -10,18 +10,11 @@
 // It is JavaScript, because it runs before the command chooses its Node and loader.
 
 import { spawn, spawnSync } from 'node:child_process';
-import {
-  chmodSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmdirSync,
-  rmSync,
-} from 'node:fs';
+import { chmodSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { constants } from 'node:os';
 import { basename, join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { makeCgroup, removeCgroup } from './cgroup.mjs';
 
 /** Not below the caller's TMPDIR, because the path must be short: Unix sockets lie deep below it. */
 const folder = mkdtempSync('/tmp/hf');
@@ -55,33 +48,8 @@ function read(path) {
   }
 }
 
-/** A cgroup below this process's own, in which test/support/cpu-time.ts counts CPU time. Null if none can be made. */
-function makeCgroup() {
-  const mount = /^\S+ (\S+) cgroup2 /m.exec(read('/proc/self/mounts'))?.[1];
-  const own = /^0::(.*)$/m.exec(read('/proc/self/cgroup'))?.[1];
-  if (mount === undefined || own === undefined) return null;
-  const path = join(mount, own, basename(folder));
-  try {
-    mkdirSync(path);
-    return path;
-  } catch {
-    return null;
-  }
-}
-
-/** @param {string} path */
-function removeCgroup(path) {
-  for (const entry of readdirSync(path, { withFileTypes: true })) {
-    if (entry.isDirectory()) removeCgroup(join(path, entry.name));
-  }
-  try {
-    rmdirSync(path);
-  } catch {
-    // It holds a process that could not be killed, which is reported.
-  }
-}
-
-const cgroup = makeCgroup();
+/** test/support/cpu-time.ts counts CPU time in it. */
+const cgroup = makeCgroup(basename(folder));
 
 /** The live processes. `id` stays unique when a pid is reused. */
 function listProcesses() {

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Installs the Debian packages that are missing; silent if none is.
 #
-# Usage: scripts/setup.sh demo|ceph|debian|test|qemu|kvm|files|convert|ansible|ldap|package|test-package|iso|test-installer|apt-repository|bench
+# Usage: scripts/setup.sh demo|quick|ceph|debian|test|qemu|kvm|files|convert|ansible|ldap|package|test-package|iso|test-installer|apt-repository|bench
 #
 # Root installs directly, other users through sudo. If neither is possible, the script prints the command to run.
 set -eu
@@ -9,15 +9,17 @@ set -eu
 # To run: QEMU and its image tools; a C compiler with the static C library for the guest and the guard; `ip` for tap
 # devices; nftables for address filters and firewalls; xorriso for cloud-init seeds; zstd for backups.
 demo='qemu-system-x86 qemu-utils gcc libc6-dev iproute2 nftables xorriso libzstd1 xz-utils zstd'
+# For `make test`: independent NBD clients, certificates for the manual's examples, and the sandbox's mounts.
+quick="$demo libnbd-bin fio openssl mount"
 # To run Ceph in the lab, and guests on it. Its services are neither started nor enabled.
 ceph="$demo ceph-mon ceph-mgr ceph-osd ceph-common qemu-block-extra"
 # To build the Debian image (file systems, partition table, boot loader) and to log in to its guests.
 debian="$demo mmdebstrap debian-archive-keyring e2fsprogs dosfstools mtools fdisk syslinux syslinux-common openssh-client swtpm"
 # To index and sign an apt repository.
 apt_repository='apt-utils gnupg'
-# To test: independent NBD clients and servers, fincore for the page cache, ping for the lab, and Btrfs.
+# For all other tests: an independent NBD server, fincore for the page cache, ping for the lab, and Btrfs.
 # Prometheus checks the alert rules; its service is neither started nor enabled. Chromium drives the web UI.
-test="$debian $ceph mount ovmf libnbd-bin nbdkit fio util-linux-extra iputils-ping btrfs-progs xfsprogs e2fsprogs prometheus chromium openssl"
+test="$quick $debian $ceph ovmf nbdkit util-linux-extra iputils-ping btrfs-progs xfsprogs e2fsprogs prometheus chromium"
 # Imports are tested with lzop and an sshd of their own; its service is neither started nor enabled.
 test="$test lzop openssh-server $apt_repository"
 # To test the QEMU driver.
@@ -47,6 +49,7 @@ bench="$ceph nbdkit fio iperf3 etcd-server restic"
 
 case ${1:-} in
 demo) packages=$demo ;;
+quick) packages=$quick ;;
 ceph) packages=$ceph ;;
 debian) packages=$debian ;;
 test) packages=$test ;;
@@ -63,7 +66,7 @@ test-installer) packages=$test_installer ;;
 apt-repository) packages=$apt_repository ;;
 bench) packages=$bench ;;
 *)
-    echo 'usage: scripts/setup.sh demo|ceph|debian|test|qemu|kvm|files|convert|ansible|ldap|package|test-package|iso|test-installer|apt-repository|bench' >&2
+    echo 'usage: scripts/setup.sh demo|quick|ceph|debian|test|qemu|kvm|files|convert|ansible|ldap|package|test-package|iso|test-installer|apt-repository|bench' >&2
     exit 2
     ;;
 esac

@@ -1,4 +1,4 @@
-// `make test-affected`: runs the longer suites that a change touches, by the map in release/parts.ts.
+// `make test-affected`: runs the longer suites that a change touches, by the paths in tiers/table.ts.
 //
 // Usage: test-affected.ts [--list] [BASE]
 //
@@ -7,8 +7,8 @@
 import { mkdirSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { namesText } from '../src/model/text/names-text.ts';
-import { affectedBy, partsFrom } from './release/parts.ts';
-import { git, isInterrupted, runPart, seedOf } from './release/run-part.ts';
+import { affectedBy, allParts } from './tiers/parts.ts';
+import { git, isInterrupted, runPart, seedOf } from './tiers/run-part.ts';
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -32,11 +32,11 @@ function changedFiles(): string[] {
 }
 
 const files = changedFiles();
-const affected = affectedBy(files, partsFrom(seedOf(git('rev-parse', 'HEAD'))));
+const affected = affectedBy(files, allParts(seedOf(git('rev-parse', 'HEAD'))));
 console.log(
-  `Files that differ from ${base}: ${files.length}. Beside \`make test\`, they need ${affected.size} of the longer suites.`,
+  `Files that differ from ${base}: ${files.length}. Beside CI, they need ${affected.size} of the longer suites.`,
 );
-for (const [{ name }, own] of affected) console.log(`  ${name.padEnd(17)}${namesText(own, 2)}`);
+for (const [{ name }, own] of affected) console.log(`  ${name.padEnd(22)}${namesText(own, 2)}`);
 
 const folder = 'build/test-affected';
 mkdirSync(folder, { recursive: true });

@@ -1,4 +1,4 @@
-# `make test` on Debian 12 and 13, for each push and pull request.
+# `make test` and the rest of CI on Debian 12 and 13, for each push and pull request.
 name: test
 on: [push, pull_request]
 permissions:

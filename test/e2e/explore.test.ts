@@ -6,7 +6,7 @@ import { isLongRun } from '../support/effort.ts';
 import { explore, searchFor } from '../virtual/simulator/planted-bug-search.ts';
 import { plantedBugs } from '../virtual/simulator/planted-bugs.ts';
 
-/** Generous, because `make test` runs this file at a low priority. */
+/** Generous, because CI runs this file at a low priority. */
 const timeout = 30 * 60_000;
 const count = isLongRun ? 5 : 2;
 

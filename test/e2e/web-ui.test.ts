@@ -1,4 +1,4 @@
-// Chromium drives three real hosts through the web UI. `make test` runs a sample of the steps. The logic of the other
+// Chromium drives three real hosts through the web UI. CI runs a sample of the steps. The logic of the other
 // steps' forms has quick tests in test/virtual/web/.
 
 import { randomBytes } from 'node:crypto';

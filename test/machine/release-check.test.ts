@@ -1,16 +1,17 @@
-// `make release-check` and `make test-affected`, in a repository whose Makefile only pretends to test.
+// `.ci/run`, the gate, the rotation and `make test-affected`, in a repository whose Makefile only pretends to test.
 
 import { execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { affectedBy, partsFrom } from '../../scripts/release/parts.ts';
-import { judge } from '../../scripts/release/results.ts';
+import { affectedBy, allParts, partsOf } from '../../scripts/tiers/parts.ts';
+import { judge } from '../../scripts/tiers/results.ts';
+import { suites } from '../../scripts/tiers/table.ts';
 import { tempFolder, until } from './qemu/support.ts';
 
-const parts = partsFrom(1);
-const names = parts.map(({ name }) => name);
+const parts = allParts(1);
+const names = partsOf('gate', 1).map(({ name }) => name);
 const tracked = execFileSync('git', ['ls-files', '-co', '--exclude-standard'], {
   encoding: 'utf8',
 }).split('\n');
@@ -18,23 +19,37 @@ const tracked = execFileSync('git', ['ls-files', '-co', '--exclude-standard'], {
 describe('the map', () => {
   it('has each suite, and each file of a suite that it splits', () => {
     const commands = parts.map(({ make }) => make.join(' '));
-    const suites = readdirSync('test/suites').map((name) => `test-${name}`);
+    const targets = readdirSync('test/suites').map((name) => `test-${name}`);
     const ofKvm = readdirSync('test/suites/kvm').filter((name) => name.endsWith('.run.ts'));
-    const wanted = [...suites, ...ofKvm.map((name) => `kvm/${name.replace(/\.ts$/, '')}`)];
+    const wanted = [...targets, ...ofKvm.map((name) => `kvm/${name.replace(/\.ts$/, '')}`)];
     expect(wanted.filter((one) => !commands.some((command) => command.includes(one)))).toEqual([]);
   });
 
   it('names only paths that exist', () => {
-    const paths = parts.flatMap((part) => part.paths);
+    const paths = parts
+      .flatMap((part) => part.paths)
+      .filter((path) => !path.startsWith('test/suites/'));
     expect(paths.filter((path) => !tracked.some((file) => file.startsWith(path)))).toEqual([]);
   });
 
   it('names only targets that exist', () => {
-    const targets = parts.map(({ make }) => make[0]);
+    const needed = suites.flatMap(({ needs = [] }) => (Array.isArray(needs) ? needs : needs([])));
+    const targets = [...parts.map(({ make }) => make[0]), ...needed];
     const { status, stderr } = spawnSync('make', ['--question', '--keep-going', ...targets], {
       encoding: 'utf8',
     });
     expect({ status, stderr }).toEqual({ status: 1, stderr: '' });
+  });
+
+  it('has a project for each part without a recipe of its own', () => {
+    const makefile = readFileSync('Makefile', 'utf8');
+    const hasProject = (target: string) =>
+      suites.some((one) => `test-${one.name}` === target && (one.limitMinutes ?? one.projects));
+    const hasRecipe = (target: string) =>
+      new RegExp(`^([\\w-]+ )*${target.replace(/-[\d.]+$/, '-%')}[ :]`, 'm').test(makefile);
+    expect(parts.filter(({ make: [target] }) => !hasProject(target) && !hasRecipe(target))).toEqual(
+      [],
+    );
   });
 
   it('has no target that replaces the reporter of the closing line', () => {
@@ -129,9 +144,9 @@ it('continues after an interruption, and passes only when all parts have passed 
     'test-upgrade',
     'test-ceph',
     'test-s3',
-    'test-terraform',
+    'test-package',
   ]);
-  expect(continued.ran).not.toContain('test');
+  expect(continued.ran).not.toContain('test-migration');
   expect(rowOf(continued.stdout, 'ceph')).toEqual(
     expect.arrayContaining(['could not run', 'never |']),
   );
@@ -143,6 +158,8 @@ it('continues after an interruption, and passes only when all parts have passed 
   expect(stdout).toContain(`0 of ${names.length} parts have passed on ${second}`);
   const last = run('release-check');
   expect([last.status, last.ran[0], last.ran.length]).toEqual([0, 'test-ceph', names.length]);
+  for (const gate of [continued, last])
+    expect(rowOf(gate.stdout, 'crash')?.[1]).toBe('test-crash ROUNDS=10 SEED=1');
 });
 
 it('counts no result of a checkout that differs from its commit', () => {
@@ -166,4 +183,53 @@ it('runs the suites that the committed and the uncommitted files touch', () => {
     ran: ['test-terraform', 'test-monitoring'],
     stdout: expect.stringContaining('not passed: monitoring'),
   });
+});
+
+describe('the rotation', () => {
+  const record = 'test/last-passes.txt';
+  const lines = (minutes: number) =>
+    partsOf('rotation', 1).map(({ name }) => `${name} 2001-01-01T00:00:00Z abc ${minutes}`);
+
+  it('runs the oldest parts that fit, with new seeds, and records only passes', () => {
+    const { cwd, write, run, first } = repository();
+    const others = lines(500).filter((line) => !/^(lab|crash|drill) /.test(line));
+    const own = ['crash 2003-01-01T00:00:00Z abc 1', 'drill 2002-01-01T00:00:00Z abc 1', 'lab 20'];
+    write(record, [...others, ...own].join('\n'));
+    write('build/test-crash.sh', 'echo "0 passed, 1 failed"; exit 1');
+    const one = run('rotation', '--minutes=60');
+    expect(one).toMatchObject({ status: 1, ran: ['test-lab', 'test-drill', 'test-crash'] });
+    expect(one.stdout).toMatch(/no time for: .*kvm \(500 min\)/);
+    const recorded = readFileSync(join(cwd, record), 'utf8');
+    expect(recorded).toMatch(new RegExp(`^lab +\\S+Z ${first} \\d+$`, 'm'));
+    expect(recorded).toMatch(/^crash +2003\S+ abc 1$/m);
+
+    write('build/test-crash.sh', 'echo "1 passed, 0 failed"');
+    const two = run('rotation', '--minutes=60');
+    expect([two.status, two.ran[0]]).toEqual([0, 'test-crash']);
+    const [before, after] = [one, two].map(({ stdout }) => /SEED=\d+/.exec(stdout)?.[0]);
+    expect(after).not.toBe(before);
+  });
+
+  it('records nothing without a valid time, or for a changed checkout', () => {
+    const { cwd, write, run } = repository();
+    expect(run('rotation', '--minutes=soon')).toMatchObject({ status: 2, ran: [] });
+    write(record, '');
+    write('build/test-lab.sh', 'touch edited; echo "1 passed, 0 failed"');
+    expect(run('rotation', 'lab')).toMatchObject({ status: 2, ran: ['test-lab'] });
+    expect(readFileSync(join(cwd, record), 'utf8')).toBe('');
+  });
+});
+
+it.each([
+  ['echo "total: 3 passed, 0 failed, 1 skipped"', 0, 'total: 7 passed, 0 failed'],
+  ['echo "total: 3 passed, 2 failed"; exit 1', 1, 'total: 7 passed, 2 failed'],
+  ['echo "total: 3 passed, 0 failed"; exit 1', 1, 'total: 7 passed, 1 failed'],
+  ['true', 1, 'total: 4 passed, 1 failed'],
+])('CI adds the rest to a `make test` that does: %s', (script, status, lastLine) => {
+  const { cwd, write } = repository();
+  write('.ci/run', readFileSync('.ci/run', 'utf8'));
+  write('build/test.sh', script);
+  write('build/test-rest.sh', 'echo "total: 4 passed, 0 failed"');
+  const ci = spawnSync('sh', ['.ci/run'], { cwd, encoding: 'utf8' });
+  expect([ci.status, ci.stdout.split('\n').at(-2)]).toEqual([status, lastLine]);
 });

@@ -3,21 +3,14 @@
 // Daemons are killed and guests outlive them, so only a cgroup sees all of that time. scripts/sandbox.mjs provides one
 // if it may. Without it, the time of a process counts only if the worker has waited for it.
 
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { afterAll } from 'vitest';
+import { usedCpuSeconds } from '../../scripts/cgroup.mjs';
 
-const ticksPerSecond = 100;
 const parent = process.env['HOLDFAST_TEST_CGROUP'];
 const cgroup = `${parent}/${process.pid}`;
 
-function usedSeconds(): number {
-  if (parent !== undefined) {
-    return Number(/usage_usec (\d+)/.exec(readFileSync(`${cgroup}/cpu.stat`, 'utf8'))?.[1]) / 1e6;
-  }
-  const stat = readFileSync('/proc/self/stat', 'utf8');
-  const ticks = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  return ticks.slice(11, 15).reduce((sum, one) => sum + Number(one), 0) / ticksPerSecond;
-}
+const usedSeconds = (): number => usedCpuSeconds(parent === undefined ? null : cgroup);
 
 let startUpSeconds = 0;
 if (parent !== undefined && !existsSync(cgroup)) {

@@ -14,7 +14,7 @@ export function firstOf<Case>(count: number, cases: readonly Case[]): readonly C
 }
 
 /** Declares tests only in a long run. `coveredBy` is the file with a quicker test of the same behaviour, which may be the
- * caller's own; test/test-groups.test.ts checks that `make test` runs it. */
+ * caller's own; test/test-groups.test.ts checks that CI runs it. */
 export function inLongRun(_coveredBy: string, declare: () => void): void {
   if (isLongRun) declare();
 }

@@ -16,6 +16,7 @@ import { describe, expect, test } from 'vitest';
 import { vmId } from '../../src/model/ids.ts';
 import type { Guest, GuestDriver, GuestLaunch } from '../../src/ports/guests.ts';
 import type { GuestDriverOptions } from '../../src/qemu/driver.ts';
+import { patienceMs } from '../machine/patience.ts';
 import {
   isLocked,
   processesWith,
@@ -44,7 +45,7 @@ import {
 import { isListening } from './listening.ts';
 
 /** A guest takes seconds to boot under emulation, and many of them on a machine that does other work. */
-export const patience = 600_000;
+export const patience = patienceMs;
 
 export type OpenDriver = (
   runDir: string,

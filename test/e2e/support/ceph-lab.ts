@@ -92,7 +92,7 @@ export function cephLab(
       onDaemonExit: () => undefined,
     });
     helpers = helpersOf(cluster);
-  }, patienceMs);
+  }, 4 * patienceMs);
   afterAll(async () => {
     stop.abort();
     await helpers?.port.close();

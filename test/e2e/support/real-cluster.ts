@@ -20,6 +20,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { parse, stringify } from 'yaml';
 import { type ApiClient, createClient } from '../../../src/api/client/client.ts';
+import { patienceMs } from '../../machine/patience.ts';
 
 const program = fileURLToPath(new URL('../../../bin/holdfast', import.meta.url));
 
@@ -28,8 +29,7 @@ const reaper = `cat; for process in /proc/[0-9]*; do
   [ "$process" = "/proc/$$" ] || ! grep -qsF "$0/" "$process/cmdline" || kill -9 "\${process#/proc/}"
 done; rm -rf "$0"`;
 
-/** Only ends a hang, and does so before the test's own limit, with a better message. */
-export const patienceMs = 8 * 60_000;
+export { patienceMs };
 
 /** An `edit` for `start`, where QEMU is not the subject. */
 export const withProcessGuests = (config: string): string =>

@@ -3,6 +3,7 @@
 
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
+import { patienceMs } from '../patience.ts';
 
 const numRuns = Number(process.env['FUZZ_RUNS'] || 250);
 const seed = Number(process.env['FUZZ_SEED'] || 1);
@@ -105,7 +106,7 @@ export async function isAccepted(target: Target, input: Buffer): Promise<boolean
 
 export function fuzz(name: string, target: Target): void {
   it(`${name}: mutated input is accepted or refused within the budget`, {
-    timeout: 600_000 + 20 * numRuns,
+    timeout: patienceMs + 20 * numRuns,
   }, async () => {
     // Files are mostly padding, so changes aim near the bytes that are not zero.
     const samples = target

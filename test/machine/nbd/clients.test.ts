@@ -7,17 +7,15 @@ import { createHash } from 'node:crypto';
 import { accessSync, constants, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
-import { afterEach, beforeAll, beforeEach, expect, test, vi } from 'vitest';
+import { afterEach, beforeAll, beforeEach, expect, test } from 'vitest';
 import { createStreams } from '../../../src/platform/net/streams.ts';
 import type { Streams } from '../../../src/ports/streams.ts';
 import { type NbdServer, serveNbd } from '../../../src/storage/export/nbd/server.ts';
+import { patienceMs } from '../patience.ts';
 import { MemoryLog } from './fixture.ts';
 import { MemoryDevice } from './memory-device.ts';
 
 const MiB = 1024 * 1024;
-/** Ends what hangs; how long anything takes is not tested. */
-const clientTimeoutMs = 300_000;
-vi.setConfig({ testTimeout: 2 * clientTimeoutMs });
 const children = new Set<ChildProcess>();
 const servers = new Set<NbdServer>();
 let directory = '';
@@ -70,7 +68,7 @@ function attempt(name: string, ...args: string[]): Promise<Outcome> {
   return new Promise((resolve, reject) => {
     const child = spawn(name, args, {
       cwd: directory,
-      timeout: clientTimeoutMs,
+      timeout: patienceMs,
       killSignal: 'SIGKILL',
       stdio: ['ignore', 'pipe', 'pipe'],
     });
@@ -370,7 +368,7 @@ test('QEMU goes on when the server is closed and served again in the middle of i
     ...['bench', '-w', '-c', '2000', '-d', '16', '--pattern=90', '--image-opts'],
     `driver=raw,file.driver=nbd,file.export=disk0,file.reconnect-delay=100,file.server.type=unix,file.server.path=${first.path}`,
   );
-  await expect.poll(() => again.length, { timeout: clientTimeoutMs, interval: 5 }).toBe(1);
+  await expect.poll(() => again.length, { timeout: patienceMs, interval: 5 }).toBe(1);
   await again[0];
   disk.release();
   const { code, stderr } = await outcome;
@@ -384,7 +382,7 @@ test('a client is hung up on when the server closes, and leaves nothing behind',
   disk.holding = true;
   const { server, uri, path } = await serve(disk);
   const outcome = attempt('nbdcopy', uri, 'out.img');
-  await expect.poll(() => disk.held.length, { timeout: clientTimeoutMs, interval: 5 }).not.toBe(0);
+  await expect.poll(() => disk.held.length, { timeout: patienceMs, interval: 5 }).not.toBe(0);
   await server.close();
   expect((await outcome).code).not.toBe(0);
   expect(server.connections).toBe(0);

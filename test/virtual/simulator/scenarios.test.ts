@@ -59,7 +59,7 @@ async function simulate(text: string) {
   return { scenario, run, trace, transitions: transitions.toString() };
 }
 
-test('each scenario that is left to the long run exists, and `make test` runs its cover', () => {
+test('each scenario that is left to the long run exists, and CI runs its cover', () => {
   const names = scenarioFiles().map(([name]) => name);
   for (const [name, cover] of Object.entries(coveredBy)) {
     expect(names).toContain(name);

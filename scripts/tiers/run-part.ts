@@ -22,11 +22,12 @@ export const isInterrupted = (): boolean => interruption.signal.aborted;
 
 /** These would narrow a part down, or change its effort. */
 const settings =
-  /^(MAKEFLAGS|MAKELEVEL|MFLAGS|ARGS|SUITE|SEEDS?|FROM|RUNS|ROUNDS|OPERATIONS|HOURS|HOSTS|STEPS|ADDRESS_SEEDS|DEBIAN_RELEASE|PAGES|PROGRAMS|QEMUS|UPDATE_GOLDEN)$/;
+  /^(MAKEFLAGS|MAKELEVEL|MFLAGS|ARGS|SUITE|SEEDS?|FROM|RUNS|ROUNDS|CUTS|ALSO|OPERATIONS|HOURS|HOSTS|STEPS|ADDRESS_SEEDS|DEBIAN_RELEASE|PAGES|PROGRAMS|QEMUS|UPDATE_GOLDEN)$/;
 
 /** Writes the part's output to `log`. */
 export async function runPart(part: Part, log: string): Promise<Omit<Run, 'commit'>> {
-  console.log(`${part.name}: make ${part.make.join(' ')} >${log}`);
+  const words = part.make.map((word) => (word.includes(' ') ? `'${word}'` : word));
+  console.log(`${part.name}: make ${words.join(' ')} >${log}`);
   const beganMs = performance.now();
   const output = openSync(log, 'w');
   const inherited = Object.entries(process.env).filter(([name]) => !settings.test(name));

@@ -1,0 +1,411 @@
+// The table of tests: what each of the four tiers runs (docs/internals/testing.md). The Vitest projects, the targets
+// `make test-NAME`, the gate and the rotation all follow from it. A new suite needs a row; a new test file does not.
+
+import type { Entry, Suite } from './suite.ts';
+
+/** The files of `make test`, beside those in quick-files.txt. They may use only the packages `quick` of scripts/setup.sh. */
+export const firstTier = [
+  /^(src|web)\//,
+  /^test\/[^/]*$/,
+  /^test\/virtual\/(storage|web|cluster\/lease)\//,
+  /^test\/virtual\/simulator\/scenarios\./,
+  /^test\/machine\/(manual|nbd|fuzz)\//,
+  /^test\/e2e\/cluster\./,
+  /^test\/e2e\/demo\./,
+];
+
+const debianFiles = ['test/e2e/debian', 'test/e2e/backup.test.ts'];
+const endToEndOfSuites = [...debianFiles, 'test/e2e/older-node.test.ts'];
+/** Beginnings of the test files that a suite below runs. CI runs all others, unless they are marked (see files.ts). */
+export const filesOfSuites = ['test/suites/', ...endToEndOfSuites];
+
+const under = (folder: string, ...names: string[]): string[] =>
+  names.map((name) => `${folder}/${name}`);
+
+const store = ['src/storage/', 'src/platform/disk/', 'src/model/storage/'];
+const network = ['src/peer/', 'src/platform/net/'];
+const core = [
+  ...store,
+  ...under('src', 'ha/', 'host/', 'manager/', 'model/', 'peer/', 'ports/', 'runner/'),
+  ...under('src', 'scenario/', 'simulator/'),
+];
+const guests = ['src/qemu/', 'src/runner/', 'native/'];
+const daemon = ['src/daemon/', 'src/platform/', 'src/host/'];
+const backups = [
+  'src/backup/',
+  ...under('src/manager', 'backup/', 'definition/', 'records/', 'repositories/'),
+  'src/model/backup/',
+  'src/runner/capture/',
+  'src/runner/snapshots/freeze.ts',
+  'src/qemu/capture/',
+];
+const hostNetworks = ['src/daemon/network/', 'src/manager/network/', 'src/model/network/'];
+const api = ['src/api/', 'src/schema/'];
+const lab = ['src/lab/', 'src/process-guest/', 'native/process-guest/', 'guest/'];
+const formats = under('src/model', 'feature-level.ts', 'older-', 'version.ts', 'record.ts');
+const packaging = [
+  'packaging/',
+  'bin/',
+  'package',
+  'scripts/bundle.mjs',
+  'src/daemon/',
+  'src/cli/setup/',
+];
+const installer = [
+  ...under('packaging', 'installer/', 'debian/'),
+  ...under('src', 'installer/', 'cli/installer/', 'cli/setup/'),
+  ...under('src/daemon', 'join/', 'network/kept-layout.ts', 'network/networkd-files.ts'),
+];
+const setUp = [
+  'Makefile',
+  ...under('scripts', 'setup.sh', 'debian-root.sh', 'node', 'typescript/'),
+  'guest/',
+  'native/',
+];
+
+export const usualNeeds = ['packages-test', 'build', 'guest'];
+const also = (...targets: string[]): string[] => [...usualNeeds, ...targets];
+const unlessSelected = (pattern: RegExp, target: string, args: readonly string[]): string[] =>
+  args.some((arg) => pattern.test(arg)) ? [] : [target];
+
+const oneWorker = '--maxWorkers=1';
+const seeded = 'SEED={seed}';
+const exploreFrom = 'ARGS=--from {seed} --out build/explored';
+
+/** One file of a suite, so that an interruption loses less. */
+function fileOf(
+  suite: string,
+  file: string,
+  minutes: number,
+  paths: readonly string[] = [],
+): Entry {
+  const name = suite === file ? suite : `${suite}-${file}`;
+  return { name, variables: [`ARGS=${suite}/${file}.run`], minutes, paths };
+}
+
+const variant = (name: string, minutes: number): Entry => ({
+  name,
+  target: `test-${name}`,
+  minutes,
+});
+
+function search(target: string, minutes: number, ...variables: string[]): Entry {
+  return { target, minutes, variables, hasNoTotal: true };
+}
+
+/** A row with neither `limitMinutes` nor `projects` has its recipe in the Makefile. The gate runs in this order. */
+export const suites: readonly Suite[] = [
+  { name: 'unit', projects: ['virtual', 'machine*'], options: [], loadsTypeScript: true },
+  {
+    name: 'e2e',
+    projects: ['e2e'],
+    options: endToEndOfSuites.map((path) => `--exclude=${path}*`),
+    env: { SEEDS: '1' },
+  },
+  {
+    name: 'fresh',
+    paths: [...setUp, 'packaging/'],
+    gate: [variant('fresh-trixie-node24', 20)],
+    rotation: [
+      { ...variant('fresh-trixie', 35), variables: ['ALSO=test-rest'] },
+      variant('fresh-bookworm', 20),
+    ],
+  },
+  {
+    name: 'qemu',
+    needs: ['packages-qemu', 'build', 'guest'],
+    limitMinutes: { test: 30, hook: 10 },
+    hasSetUp: true,
+    projects: ['qemu', 'machine*'],
+    files: ['test/suites/qemu', 'test/machine/qemu'],
+    env: { SEEDS: '1' },
+    loadsTypeScript: true,
+    paths: [...guests, 'src/model/qemu/', 'src/storage/export/', 'test/machine/qemu/'],
+    gate: [variant('qemu-10.0.2', 16)],
+    rotation: [variant('qemu-7.2', 19), variant('qemu-10.0', 37)],
+  },
+  {
+    name: 'upgrade',
+    limitMinutes: { test: 5, hook: 2 },
+    paths: [
+      ...formats,
+      ...store,
+      ...network,
+      'src/host/settings/',
+      'src/manager/upgrade/',
+      'test/e2e/support/',
+    ],
+    gate: [{ minutes: 7 }],
+  },
+  {
+    name: 'migration',
+    limitMinutes: { hook: 2 },
+    maxConcurrency: 3,
+    paths: [...guests, ...network, 'src/ha/migration/', 'src/storage/lock/', 'src/manager/update/'],
+    gate: [{ minutes: 11 }],
+  },
+  {
+    name: 'ceph',
+    limitMinutes: { test: 5, hook: 2 },
+    loadsTypeScript: true,
+    paths: [
+      'src/platform/ceph/',
+      ...under('src/manager', 'ceph/', 'definition/', 'export/'),
+      'src/lab/ceph/',
+      ...guests,
+    ],
+    gate: [{ minutes: 4 }],
+  },
+  { name: 'backup', limitMinutes: { test: 10 }, paths: backups, gate: [{ minutes: 4 }] },
+  {
+    name: 's3',
+    needs: also('minio', 'debian-image'),
+    limitMinutes: { test: 15, hook: 2 },
+    hasSetUp: true,
+    loadsTypeScript: true,
+    hasOwnNetwork: true,
+    paths: [...backups, 'src/platform/http/', 'src/manager/standby/'],
+    gate: [{ minutes: 17 }],
+  },
+  {
+    name: 'package',
+    needs: (args) => also(...unlessSelected(/^(npm|checkout)/, 'package-root', args)),
+    projects: ['package*'],
+    options: [oneWorker],
+    paths: [...packaging, ...formats, ...hostNetworks, 'src/manager/update/', 'src/planning/'],
+    gate: [{ name: 'deb-last-release', variables: ['ARGS=deb-last-release'], minutes: 15 }],
+    rotation: [{ minutes: 91 }],
+  },
+  {
+    name: 'damage',
+    limitMinutes: { test: 10, hook: 10 },
+    paths: [...store, ...daemon, 'src/qemu/run-files.ts', 'src/qemu/guest/'],
+    gate: [{ variables: ['CUTS=10', seeded], minutes: 20 }],
+    rotation: [{ variables: ['CUTS=100', seeded], minutes: 37 }],
+  },
+  {
+    name: 'crash',
+    limitMinutes: {},
+    paths: [...store, ...daemon],
+    gate: [{ variables: ['ROUNDS=10', seeded], minutes: 3 }],
+    rotation: [{ variables: ['ROUNDS=100', seeded], minutes: 29 }],
+  },
+  {
+    name: 'mixed',
+    limitMinutes: {},
+    paths: [...guests, ...backups, 'src/manager/', 'src/model/operations/'],
+    gate: [{ variables: ['OPERATIONS=25', seeded], minutes: 8 }],
+    rotation: [{ variables: ['OPERATIONS=100', seeded], minutes: 32 }],
+  },
+  {
+    name: 'explore',
+    paths: core,
+    gate: [search('explore', 11, 'SEEDS=100', exploreFrom)],
+    rotation: [search('explore', 110, 'SEEDS=1000', exploreFrom)],
+  },
+  {
+    name: 'terraform',
+    limitMinutes: { test: 15, hook: 10 },
+    hasSetUp: true,
+    options: [],
+    loadsTypeScript: true,
+    hasOwnNetwork: true,
+    paths: [
+      'src/terraform/',
+      ...under('src/manager', 'apply/', 'definition/'),
+      'examples/terraform/',
+      ...api,
+    ],
+    rotation: [{ minutes: 28 }],
+  },
+  {
+    name: 'ansible',
+    needs: (args) =>
+      also(
+        'packages-ansible',
+        'debian-image',
+        ...unlessSelected(/^inventory/, 'ansible-root', args),
+      ),
+    limitMinutes: { test: 15, hook: 10 },
+    options: [oneWorker],
+    paths: ['examples/ansible/', 'src/cli/inventory/', ...packaging],
+    rotation: [{ minutes: 25 }],
+  },
+  {
+    name: 'files',
+    needs: also('packages-files', 'build/file-disks/built'),
+    limitMinutes: { test: 10, hook: 5 },
+    paths: ['src/backup/worker/browse/', 'src/cli/backup/', 'web/src/pages/backups/'],
+    rotation: [{ minutes: 15 }],
+  },
+  {
+    name: 'convert',
+    needs: also('packages-convert', 'build/vmware-guest/system.vmdk'),
+    limitMinutes: { test: 60, hook: 10 },
+    paths: [
+      ...under('src', 'daemon/convert/', 'backup/worker/browse/appliance.ts'),
+      ...under('src', 'qemu/firmware/', 'runner/snapshots/guest-conversion.ts'),
+    ],
+    rotation: [{ minutes: 45 }],
+  },
+  {
+    name: 'checks',
+    limitMinutes: { test: 10, hook: 2 },
+    paths: ['src/qemu/checks/', 'src/runner/service/'],
+    rotation: [{ minutes: 2 }],
+  },
+  {
+    name: 'drill',
+    limitMinutes: { test: 10, hook: 2 },
+    paths: [
+      ...under('src/manager', 'drill/', 'qualification/'),
+      ...under('src', 'simulator/rehearsal/', 'ha/failover/'),
+    ],
+    rotation: [{ minutes: 6 }],
+  },
+  { name: 'lab', limitMinutes: { test: 5, hook: 2 }, paths: lab, rotation: [{ minutes: 4 }] },
+  {
+    name: 'monitoring',
+    limitMinutes: { test: 5, hook: 5 },
+    paths: [
+      'monitoring/',
+      ...under('src', 'api/server/monitoring/', 'manager/monitoring/', 'model/warnings.ts'),
+    ],
+    rotation: [{ minutes: 2 }],
+  },
+  {
+    name: 'teams',
+    limitMinutes: { test: 10, hook: 2 },
+    paths: [
+      ...under('src/manager', 'access/', 'address/', 'projects/', 'quotas/'),
+      'src/platform/sign-in/',
+      ...api,
+    ],
+    rotation: [{ minutes: 5 }],
+  },
+  {
+    name: 'ldap',
+    needs: also('packages-ldap'),
+    limitMinutes: { test: 10, hook: 10 },
+    bypassesVite: true,
+    options: [oneWorker],
+    loadsTypeScript: true,
+    hasOwnNetwork: true,
+    paths: [
+      ...under('src', 'manager/access/', 'platform/ldap/', 'model/settings/', 'cli/access/'),
+      'web/src/pages/settings/',
+      ...api,
+    ],
+    rotation: [{ minutes: 10 }],
+  },
+  {
+    name: 'screenshots',
+    limitMinutes: { hook: 2 },
+    paths: ['web/', 'src/report/', ...api],
+    rotation: [{ minutes: 6 }],
+  },
+  {
+    name: 'long-machine',
+    paths: [
+      ...daemon,
+      ...guests,
+      ...store,
+      ...lab,
+      'src/cli/',
+      ...api,
+      'web/',
+      ...under('test', 'e2e/', 'machine/', 'support/'),
+    ],
+    rotation: [{ variables: ['SEEDS=100', 'FROM={seed}'], minutes: 70 }],
+  },
+  {
+    name: 'long-virtual',
+    paths: [...core, 'scenarios/', 'test/virtual/', 'test/support/'],
+    rotation: [{ variables: ['SEEDS=20', 'FROM={seed}'], minutes: 100 }],
+  },
+  {
+    name: 'debian',
+    needs: also('debian-image'),
+    projects: ['e2e'],
+    options: [oneWorker],
+    files: debianFiles,
+    paths: [...guests, ...backups, 'src/import/', 'guest/debian/', ...debianFiles],
+    rotation: [{ minutes: 68 }],
+  },
+  {
+    name: 'node-24',
+    paths: [...daemon, 'src/api/', 'package', 'test/e2e/older-node'],
+    rotation: [{ target: 'test-node24', minutes: 30 }],
+  },
+  {
+    name: 'fuzz',
+    paths: [
+      ...network,
+      ...backups,
+      ...under('src', 'storage/export/', 'qemu/agent/', 'import/', 'platform/images/', 'yaml/'),
+      'test/machine/fuzz/',
+    ],
+    rotation: [{ target: 'fuzz', variables: ['RUNS=30000', seeded], minutes: 15 }],
+  },
+  {
+    name: 'planted-bugs',
+    paths: [...core, ...backups, 'test/virtual/simulator/planted-', 'scripts/planted-bugs.ts'],
+    rotation: [search('planted-bugs', 60)],
+  },
+  {
+    name: 'soak',
+    paths: [...daemon, ...lab, 'src/ha/', 'scripts/soak.ts'],
+    rotation: [search('soak', 10, 'HOURS=0.1', seeded)],
+  },
+  {
+    name: 'card-names',
+    needs: also(...under('build/card-names', 'bookworm/disk.raw', 'trixie/disk.raw')),
+    limitMinutes: { test: 30, hook: 2 },
+    paths: ['src/qemu/devices/', 'src/qemu/hotplug/', 'src/import/'],
+    rotation: [{ minutes: 25 }],
+  },
+  {
+    name: 'postgres',
+    needs: also('build/debian-postgres/debian.qcow2', 'minio'),
+    limitMinutes: { test: 60, hook: 2 },
+    options: ['--disableConsoleIntercept', oneWorker],
+    paths: [...store, 'src/manager/maintenance/', 'guest/debian/'],
+    rotation: [{ minutes: 55 }],
+  },
+  {
+    name: 'kvm',
+    needs: ['kvm-root'],
+    limitMinutes: { test: 20, hook: 2 },
+    options: ['--bail=1'],
+    env: { REPORTER: 'verbose' },
+    rotation: [
+      fileOf('kvm', 'kvm', 33, [...guests, 'packaging/']),
+      fileOf('kvm', 'vlan', 18, ['src/qemu/network/', 'src/runner/network/', 'src/ha/networks/']),
+      fileOf('kvm', 'network', 44, hostNetworks),
+      fileOf('kvm', 'firewall', 14, [
+        'src/qemu/network/',
+        ...under('src/model', 'network/', 'vm/card-state.ts', 'vm/port-rules.ts'),
+      ]),
+      fileOf('kvm', 'encryption', 16, ['src/platform/encryption/', 'docs/operating/encryption.md']),
+      fileOf('kvm', 'passthrough', 18, [
+        ...under('src', 'qemu/passthrough/', 'model/passthrough/', 'manager/pools/'),
+        'native/',
+      ]),
+      fileOf('kvm', 'qualify', 85, [
+        ...under('src', 'manager/qualification/', 'model/qualification/'),
+        ...under('src/daemon', 'qualification/', 'doctor/'),
+        'guest/exercise.c',
+      ]),
+    ],
+  },
+  {
+    name: 'installer',
+    needs: ['packages-test-installer', 'iso'],
+    limitMinutes: { test: 90, hook: 5 },
+    options: [oneWorker, '--bail=1'],
+    env: { REPORTER: 'verbose' },
+    hasOwnNetwork: true,
+    paths: installer,
+    rotation: [fileOf('installer', 'unattended', 83), fileOf('installer', 'console', 14)],
+  },
+];
