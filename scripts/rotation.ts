@@ -30,7 +30,7 @@ const queue = (names.length > 0 ? named(names, all) : all).sort((a, b) =>
 if (values.table) {
   const rows = queue.map((part) => [
     part.name,
-    timeOf(part) || 'never',
+    timeOf(part) || 'none recorded',
     passes.get(part.name)?.commit ?? '',
     String(minutesOf(part)),
   ]);

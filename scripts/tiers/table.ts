@@ -204,6 +204,11 @@ export const suites: readonly Suite[] = [
     rotation: [search('explore', 110, 'SEEDS=1000', exploreFrom)],
   },
   {
+    name: 'beyond-policy',
+    paths: [...store, 'src/simulator/'],
+    rotation: [search('explore', 10, 'SEEDS=500', `${exploreFrom} --beyond-policy`)],
+  },
+  {
     name: 'terraform',
     limitMinutes: { test: 15, hook: 10 },
     hasSetUp: true,
