@@ -115,11 +115,11 @@ export interface FenceComponent {
   /** The component is about to be resynchronised, so damaged files are to be mended. Releases up to 0.6.0 ignore this. */
   readonly mendAs?: 'thin' | 'thick';
   /** With `isLast`: files that cannot be mended are to be taken as they are. Releases up to 0.6.0 ignore this. */
-  readonly accepted?: AcceptedFiles;
+  readonly accepted?: ComponentShape;
 }
 
 /** What the record says of a component whose header may be lost. */
-export interface AcceptedFiles {
+export interface ComponentShape {
   readonly sizeBytes: number;
   readonly isGrown: boolean;
 }

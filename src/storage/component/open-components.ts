@@ -9,6 +9,7 @@ import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import { type ComponentState, type FenceComponent, isDamage } from '../block/messages.ts';
 import type { Device, DevicePool } from '../devices/pool.ts';
+import { isDamagedOrMissing } from './bare-data.ts';
 import { PageCache } from './checksum-cache.ts';
 import { openComponent } from './component.ts';
 import { commitGrowth } from './files.ts';
@@ -17,7 +18,7 @@ import { isProven } from './meta.ts';
 import type { FenceResult, OpenComponent } from './open-component.ts';
 import { assertRoom, convertFiles } from './proof/convert.ts';
 import { mend } from './proof/mend.ts';
-import { isDamagedOrMissing, takeAsIs } from './proof/take-as-is.ts';
+import { takeAsIs } from './proof/take-as-is.ts';
 
 /** What the writer wants done about damaged files. */
 type Remedy = Pick<FenceComponent, 'isLast' | 'mendAs' | 'accepted'>;

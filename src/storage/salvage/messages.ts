@@ -3,7 +3,7 @@
 import type { ComponentId } from '../../model/ids.ts';
 import type { Fence } from '../../model/record.ts';
 import type { Message } from '../../peer/typed-peer.ts';
-import type { Versions } from '../block/messages.ts';
+import type { ComponentShape, Versions } from '../block/messages.ts';
 
 /** The longest payload of a response. */
 export const maxPieceBytes = 4 * 1024 * 1024;
@@ -12,6 +12,8 @@ export interface SalvageMessages {
   'salvage.inspect': Message<{ readonly component: ComponentId }, ComponentFacts>;
   /** The payload of the response is the data. */
   'salvage.read': Message<SalvageRead, SalvagedPiece>;
+  /** The payload is all of the range, and only what the drive does not have is `bad`. Releases up to 0.6.0 answer `bad-request`. */
+  'salvage.unchecked': Message<UncheckedRead, Pick<SalvagedPiece, 'bad'>>;
 }
 
 export interface ComponentFacts {
@@ -34,6 +36,12 @@ export interface SalvageRead {
   readonly end: number;
   /** All writes were flushed, so a block that its checksum does not confirm is bad. From feature level 3 on. */
   readonly isFlushed?: true;
+}
+
+export interface UncheckedRead extends ComponentShape {
+  readonly component: ComponentId;
+  readonly offset: number;
+  readonly end: number;
 }
 
 export interface SalvagedPiece {

@@ -10,6 +10,7 @@ import { componentError } from '../component/errors.ts';
 import type { DevicePool } from '../devices/pool.ts';
 import { type Examinations, withReader } from './component-reader.ts';
 import type { SalvageMessages } from './messages.ts';
+import { serveUncheckedReads } from './unchecked-reads.ts';
 
 export function serveSalvage(untyped: Peer, pool: DevicePool): void {
   const peer = typedPeer<SalvageMessages>(untyped);
@@ -37,4 +38,5 @@ export function serveSalvage(untyped: Peer, pool: DevicePool): void {
       (error: unknown) => reply.fail(asHoldfastError(error)),
     );
   });
+  serveUncheckedReads(peer, pool);
 }

@@ -80,3 +80,16 @@ it('stops waiting if no host can open the disk, and keeps the decision', async (
   expect((await run('object show web/disk0')).out).toMatch(/Accepting from +host-2/);
   expect((await run('cluster status')).out).not.toContain('disk accept');
 });
+
+it('takes a disk that cannot be opened because its head file is lost', async () => {
+  const { cluster, manager, run, bad } = await damaged();
+  const machine = cluster.machine('host-2');
+  machine.crash();
+  machine.disk.substitute(bad[0].file.replace('.data', '.head'), null);
+  await machine.boot();
+  await cluster.until(() => manager.object('web/disk0').unreadableBytes > 8192, 60_000, 500);
+  expect((await run('cluster status')).out).toMatch(/disk\s+accept/);
+  expect((await run('disk accept web/disk0 --from host-2')).out).toContain(
+    'No block is unreadable',
+  );
+});

@@ -20,6 +20,7 @@ import {
 import { LoggedChanges } from './logged-changes.ts';
 import type { Summary } from './summary.ts';
 
+type LogPlace = Pick<ProvenMeta, 'sizeBytes' | 'log'>;
 type Segments = readonly [Uint32Array, Uint32Array];
 
 export interface ReplayedLog {
@@ -35,14 +36,14 @@ export interface ReplayedLog {
 }
 
 /** In the view that `inUsualLayout` gives. */
-export function segmentOffset({ sizeBytes, log }: ProvenMeta, generation: number): number {
+export function segmentOffset({ sizeBytes, log }: LogPlace, generation: number): number {
   return contentBytes(sizeBytes) + (generation % 2) * log.segmentBytes;
 }
 
 /** A block that a working device cannot read counts as zeros. */
 export async function readSegments(
   reads: Pick<BlockReads, 'read'>,
-  meta: ProvenMeta,
+  meta: LogPlace,
 ): Promise<Segments> {
   const words = new Uint32Array(meta.log.segmentBytes / 2);
   const read = (offset: number, bytes: Uint8Array): Promise<void> =>

@@ -1,0 +1,53 @@
+// Serves the bytes that a component's data file holds, whatever its checksums and its `.head` file say. The reader verifies
+// them against another replica's checksums, or has an operator's consent.
+
+import { HoldfastError } from '../../model/errors.ts';
+import { limits } from '../../model/limits.ts';
+import type { TypedPeer } from '../../peer/typed-peer.ts';
+import type { LocalDisk } from '../../ports/disk.ts';
+import { promised } from '../../ports/disk-calls.ts';
+import { withBareData } from '../component/bare-data.ts';
+import { UnreadableError } from '../component/block-reads.ts';
+import { damaged } from '../component/damage.ts';
+import { componentError } from '../component/errors.ts';
+import { dataPath } from '../component/layout.ts';
+import type { DevicePool } from '../devices/pool.ts';
+import { maxPieceBytes, type SalvageMessages, type UncheckedRead } from './messages.ts';
+
+const { blockBytes } = limits;
+
+export function serveUncheckedReads(peer: TypedPeer<SalvageMessages>, pool: DevicePool): void {
+  peer.on('salvage.unchecked', (_from, request, _payload, reply) => {
+    const { component } = request;
+    readUnchecked(pool.holding(component).disk, request).then(
+      ({ bytes, bad }) => reply.ok({ bad }, bytes),
+      (error: unknown) =>
+        reply.fail(componentError(error, `component ${component} on ${peer.self}`)),
+    );
+  });
+}
+
+export async function readUnchecked(
+  disk: LocalDisk,
+  { component, offset, end, ...shape }: UncheckedRead,
+): Promise<{ readonly bytes: Uint8Array; readonly bad: readonly number[] }> {
+  if (end - offset > maxPieceBytes) throw new HoldfastError('bad-request', 'the range is too long');
+  const found = await withBareData(disk, component, shape, async ({ layout, data, reads }) => {
+    const bytes = new Uint8Array(end - offset);
+    const bad: number[] = [];
+    const block = new Uint8Array(blockBytes);
+    const isRead = (at: number): Promise<boolean> =>
+      promised((done) => reads.read(at, block, done)).then(
+        () => true,
+        (error: unknown) => (error instanceof UnreadableError ? false : Promise.reject(error)),
+      );
+    for (let at = offset; at < end; at += blockBytes) {
+      const isThere = at < Math.min(layout.sizeBytes, data.sizeBytes) && (await isRead(at));
+      if (isThere) bytes.set(block.subarray(0, end - at), at - offset);
+      else bad.push(at);
+    }
+    return { bytes, bad };
+  });
+  if (found === null) throw damaged(dataPath(component), 'its blocks cannot be located');
+  return found;
+}
