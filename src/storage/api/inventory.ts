@@ -146,7 +146,7 @@ export interface DamagedDisk extends UnreadableDisk {
   readonly vm: VmId;
   /** The devices that have, or recently had, a replica of it. */
   readonly stores: readonly StoreId[];
-  /** False: it is out of reach, or is lost as a whole, as a disk is whose replicas cannot be opened. */
+  /** False: its voters or its in-sync replicas are out of reach. */
   readonly canBeOpened: boolean;
 }
 

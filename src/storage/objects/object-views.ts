@@ -70,8 +70,7 @@ export class ObjectViews {
       const { bytes, stores } = record.unreadable;
       const vm = directory.namespace(record.vm);
       const disk = vm === null ? record.id : `${vm.name}/${record.name}`;
-      const canBeOpened =
-        bytes < record.sizeBytes && objectAccessibility(record, isReachable).accessible;
+      const canBeOpened = objectAccessibility(record, isReachable).accessible;
       disks.push({ vm: record.vm, disk, bytes, stores, canBeOpened });
     }
     return disks.sort((a, b) => (a.disk < b.disk ? -1 : 1));
