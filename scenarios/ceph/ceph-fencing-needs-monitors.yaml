@@ -12,7 +12,7 @@ steps:
   - { at: 7s, crash: h2 }
   - { at: 18s, startMonitors: ceph }
 expect:
-  - { at: 7s, vm: web, state: running, on: [h2] }
+  - { at: 7s, vm: web, state: writing, on: [h2] }
   - { at: 17s, vm: web, state: waiting, for: storage }
-  - { at: 26s, vm: web, state: running, on: [h1, h3] }
+  - { at: 26s, vm: web, state: writing, on: [h1, h3] }
   - { counter: migrations, min: 1, max: 1 }

@@ -10,5 +10,5 @@ steps:
   - { at: 2s, freezeHost: h2, for: 12s }
 expect:
   - { vm: "*", restartedWithin: 8s }
-  - { at: 20s, vm: "*", state: running, on: [h1, h3] }
+  - { at: 20s, vm: "*", state: writing, on: [h1, h3] }
   - { counter: restartAttempts, min: 2, max: 2 }

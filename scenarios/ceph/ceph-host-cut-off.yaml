@@ -10,6 +10,6 @@ steps:
   - { at: 1s, cutFromCeph: h2 }
   - { at: 41s, reconnectToCeph: h2 }
 expect:
-  - { at: 40s, vm: web, state: running, on: [h1, h3] }
-  - { at: 44s, vm: builtin, state: running, on: [h2] }
+  - { at: 40s, vm: web, state: writing, on: [h1, h3] }
+  - { at: 44s, vm: builtin, state: writing, on: [h2] }
   - { counter: restartAttempts, min: 1, max: 1 }

@@ -11,4 +11,4 @@ steps:
   - { at: 8s, powerOn: web, via: h1 }
   - { at: 8.2s, reconnectToCeph: h2 }
 expect:
-  - { at: 11s, vm: web, state: running, on: [h1, h3] }
+  - { at: 11s, vm: web, state: writing, on: [h1, h3] }

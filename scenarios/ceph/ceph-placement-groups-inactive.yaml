@@ -14,6 +14,6 @@ steps:
 expect:
   - { at: 17s, vm: web, state: waiting, for: storage }
   - { vm: builtin, restartedWithin: 8s }
-  - { at: 26s, vm: "*", state: running, on: [h1, h3] }
+  - { at: 26s, vm: "*", state: writing, on: [h1, h3] }
   - { counter: restartAttempts, min: 2, max: 2 }
   - { counter: restartAttemptsFailed, max: 0 }

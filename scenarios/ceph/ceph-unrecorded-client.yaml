@@ -15,4 +15,4 @@ steps:
   - { at: 4.2s, freezeHost: h2, for: 11s }
   - { at: 11s, powerOn: web, via: h1 }
 expect:
-  - { at: 18s, vm: web, state: running, on: [h1, h3] }
+  - { at: 18s, vm: web, state: writing, on: [h1, h3] }

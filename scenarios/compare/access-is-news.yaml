@@ -27,7 +27,7 @@ steps:
   - { at: 40s, boot: h5 }
 expect:
   - { at: 39s, vm: db, state: waiting, for: storage }
-  - { at: 50s, vm: db, state: running, on: [h2, h3, h5, h6] }
+  - { at: 50s, vm: db, state: writing, on: [h2, h3, h5, h6] }
   - { at: 60s, protected: db }
   - { vm: db, restartedWithin: 31s }
   - { counter: restartAttemptsFailed, max: 0 }

@@ -12,7 +12,7 @@ steps:
   - { at: 25s, powerOff: web-1, via: h2 }
   - { at: 40s, heal: all }
 expect:
-  - { at: 24s, vm: "web-*", state: running, on: [h3, h4, h5] }
-  - { at: 70s, vm: "web-*", state: running, on: [h3, h4, h5] }
+  - { at: 24s, vm: "web-*", state: writing, on: [h3, h4, h5] }
+  - { at: 70s, vm: "web-*", state: writing, on: [h3, h4, h5] }
   - { at: 70s, protected: "*" }
   - { counter: restartAttemptsFailed, max: 0 }

@@ -13,7 +13,7 @@ steps:
   - { at: 10s, crash: h1 }
   - { at: 10s, crash: h2 }
 expect:
-  - { at: 30s, vm: "web-*", state: running, on: [h3, h4] }
+  - { at: 30s, vm: "web-*", state: writing, on: [h3, h4] }
   - { at: 30s, protected: "*" }
   - { vm: "web-*", restartedWithin: 8s }
   - { counter: restartAttemptsFailed, max: 0 }

@@ -23,7 +23,7 @@ steps:
   - { at: 10s, block: storage, from: h6, to: h2 }
   - { at: 20s, crash: h4 }
 expect:
-  - { at: 40s, vm: web, state: running, on: [h1, h3] }
+  - { at: 40s, vm: web, state: writing, on: [h1, h3] }
   - { at: 40s, protected: "*" }
   - { vm: web, restartedWithin: 8s }
   - { counter: restartAttemptsFailed, max: 0 }

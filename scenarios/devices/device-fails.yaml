@@ -27,8 +27,8 @@ steps:
   - { at: 80s, plugDisk: h3, device: nvme1 }
   - { at: 100s, repairDisk: h2, device: nvme1 }
 expect:
-  - { at: 30s, vm: "*", state: running, on: [h1] }
-  - { at: 140s, vm: "*", state: running, on: [h1] }
+  - { at: 30s, vm: "*", state: writing, on: [h1] }
+  - { at: 140s, vm: "*", state: writing, on: [h1] }
   - { at: 140s, protected: "*" }
   - { from: 0s, to: 150s, vm: "*", never: paused }
   - { counter: restartAttempts, max: 0 }

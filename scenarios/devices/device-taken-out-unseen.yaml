@@ -58,6 +58,6 @@ steps:
   - { at: 60.835s, startDaemon: h2 }
   - { at: 60.835s, startDaemon: h1 }
 expect:
-  - { at: 74s, vm: "*", state: running, on: [h1] }
+  - { at: 74s, vm: "*", state: writing, on: [h1] }
   - { at: 74s, protected: "*" }
   - { counter: restartAttempts, max: 0 }

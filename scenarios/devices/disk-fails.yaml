@@ -11,8 +11,8 @@ vms:
 steps:
   - { at: 10s, failDisk: h2 }
 expect:
-  - { at: 50s, vm: local, state: running, on: [h2] }
-  - { at: 50s, vm: remote, state: running, on: [h3] }
+  - { at: 50s, vm: local, state: writing, on: [h2] }
+  - { at: 50s, vm: remote, state: writing, on: [h3] }
   - { at: 50s, protected: "*" }
   - { from: 0s, to: 60s, vm: "*", never: paused }
   - { counter: restartAttempts, max: 0 }

@@ -15,5 +15,5 @@ steps:
   - { at: 40s, freeDisk: h2 }
 expect:
   - { from: 1s, to: 60s, vm: web, never: paused }
-  - { at: 30s, vm: other, state: running, on: [h1, h3, h4] }
-  - { at: 55s, vm: other, state: running }
+  - { at: 30s, vm: other, state: writing, on: [h1, h3, h4] }
+  - { at: 55s, vm: other, state: writing }

@@ -12,6 +12,6 @@ steps:
   - { at: 60s, crash: h1 }
 expect:
   - { from: 0s, to: 60s, vm: web, never: paused }
-  - { at: 59s, vm: web, state: running, on: [h1] }
-  - { at: 90s, vm: web, state: running, on: [h2, h3] }
+  - { at: 59s, vm: web, state: writing, on: [h1] }
+  - { at: 90s, vm: web, state: writing, on: [h2, h3] }
   - { vm: web, restartedWithin: 8s }

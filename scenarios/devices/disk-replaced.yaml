@@ -13,8 +13,8 @@ steps:
   - { at: 10s, failDisk: h2 }
   - { at: 30s, repairDisk: h2 }
 expect:
-  - { at: 29s, vm: "*", state: running, on: [h2] }
-  - { at: 60s, vm: "*", state: running, on: [h2] }
+  - { at: 29s, vm: "*", state: writing, on: [h2] }
+  - { at: 60s, vm: "*", state: writing, on: [h2] }
   - { from: 0s, to: 90s, vm: "*", never: paused }
   - { at: 80s, protected: "*" }
   - { counter: restartAttempts, max: 0 }

@@ -27,6 +27,6 @@ steps:
   - { at: 37s, boot: h2 }
   - { at: 70s, boot: h3 }
 expect:
-  - { at: 30s, vm: web, state: running }
-  - { at: 45s, vm: web, state: running }
-  - { at: 95s, vm: web, state: running }
+  - { at: 30s, vm: web, state: writing }
+  - { at: 45s, vm: web, state: writing }
+  - { at: 95s, vm: web, state: writing }

@@ -29,6 +29,6 @@ steps:
   - { at: 26s, setPolicy: web-1, policy: { failuresToTolerate: 1, stripes: 1 } }
 expect:
   - { from: 0s, to: 60s, vm: "web-*", never: paused }
-  - { at: 60s, vm: "web-*", state: running, on: [h1] }
+  - { at: 60s, vm: "web-*", state: writing, on: [h1] }
   - { at: 60s, vm: "job-*", state: "off" }
   - { counter: restartAttempts, max: 0 }

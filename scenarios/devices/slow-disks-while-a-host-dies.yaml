@@ -12,7 +12,7 @@ steps:
   - { at: 10s, slowDisk: h3, by: 300ms }
   - { at: 20s, crash: h1 }
 expect:
-  - { at: 50s, vm: "db-*", state: running, on: [h2, h3] }
+  - { at: 50s, vm: "db-*", state: writing, on: [h2, h3] }
   - { vm: "db-*", restartedWithin: 20s }
   - { at: 50s, protected: "db-*" }
   - { counter: restartAttemptsFailed, max: 0 }

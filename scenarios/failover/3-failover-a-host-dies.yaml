@@ -8,7 +8,7 @@ cluster: { hosts: 3, networks: shared }
 vms: [{ name: v, count: 4, on: h1 }]
 steps: [{ at: 20s, crash: h1 }]
 expect:
-  - { at: 40s, vm: "v-*", state: running, on: [h2, h3] }
+  - { at: 40s, vm: "v-*", state: writing, on: [h2, h3] }
   - { at: 40s, protected: "v-*" }
   - { at: 40s, masters: [[h2, h3]] }
   - { vm: "v-*", restartedWithin: 8s }

@@ -20,11 +20,11 @@ steps:
   - { at: 60s, boot: h4 }
 expect:
   - { at: 19s, vm: "*", state: waiting, for: storage }
-  - { at: 39s, vm: first, state: running, on: [h1, h2] }
+  - { at: 39s, vm: first, state: writing, on: [h1, h2] }
   - { at: 39s, vm: second, state: waiting, for: storage }
-  - { at: 59s, vm: second, state: running, on: [h1, h2, h3] }
+  - { at: 59s, vm: second, state: writing, on: [h1, h2, h3] }
   - { at: 59s, vm: third, state: waiting, for: storage }
-  - { at: 79s, vm: third, state: running, on: [h1, h2, h3, h4] }
+  - { at: 79s, vm: third, state: writing, on: [h1, h2, h3, h4] }
   - { at: 80s, protected: "*" }
   - { counter: restartAttempts, min: 3, max: 3 }
   - { counter: restartAttemptsFailed, max: 0 }

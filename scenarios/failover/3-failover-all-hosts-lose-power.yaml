@@ -18,10 +18,10 @@ steps:
   - { at: 50s, boot: h1 }
 expect:
   - { at: 19s, vm: "*", state: "off" }
-  - { at: 49s, vm: far, state: running, on: [h3, h4] }
+  - { at: 49s, vm: far, state: writing, on: [h3, h4] }
   - { at: 49s, vm: near, state: waiting, for: storage }
   - { at: 49s, masters: [[h3, h4]] }
-  - { at: 80s, vm: near, state: running, on: [h1, h3, h4] }
+  - { at: 80s, vm: near, state: writing, on: [h1, h3, h4] }
   - { at: 80s, protected: "*" }
   - { at: 80s, masters: [[h1, h3, h4]] }
   - { counter: restartAttemptsFailed, max: 0 }

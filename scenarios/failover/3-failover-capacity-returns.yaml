@@ -18,8 +18,8 @@ steps:
   - { at: 40s, boot: h2 }
 expect:
   - { at: 39s, vm: big, state: waiting, for: capacity }
-  - { at: 39s, vm: small, state: running, on: [h1, h3] }
-  - { at: 60s, vm: big, state: running, on: [h2] }
+  - { at: 39s, vm: small, state: writing, on: [h1, h3] }
+  - { at: 60s, vm: big, state: writing, on: [h2] }
   - { at: 60s, protected: "*" }
   - { vm: small, restartedWithin: 8s }
   - { counter: restartAttempts, min: 2, max: 2 }

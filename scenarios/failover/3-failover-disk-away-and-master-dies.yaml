@@ -22,5 +22,5 @@ expect:
   - { at: 29s, vm: app, state: waiting, for: dependency }
   - { at: 60s, vm: db, state: waiting, for: storage }
   - { at: 60s, vm: app, state: waiting, for: dependency }
-  - { at: 110s, vm: "*", state: running }
+  - { at: 110s, vm: "*", state: writing }
   - { counter: restartAttemptsFailed, max: 0 }

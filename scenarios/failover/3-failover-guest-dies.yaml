@@ -7,7 +7,7 @@ cluster: { hosts: 3 }
 vms: [{ name: web, count: 2, on: h2 }]
 steps: [{ at: 10s, killGuest: web-1 }]
 expect:
-  - { at: 20s, vm: "web-*", state: running, on: [h2] }
+  - { at: 20s, vm: "web-*", state: writing, on: [h2] }
   - { at: 20s, protected: "web-*" }
   - { from: 0s, to: 40s, vm: web-2, never: paused }
   - { vm: web-1, restartedWithin: 3s }

@@ -23,7 +23,7 @@ steps:
 expect:
   - { at: 44s, vm: web, state: waiting, for: storage }
   - { from: 10s, to: 45s, vm: web, never: running }
-  - { at: 60s, vm: web, state: running, on: [h1] }
+  - { at: 60s, vm: web, state: writing, on: [h1] }
   - { at: 60s, protected: web }
   - { counter: restartAttempts, min: 2, max: 2 }
   - { counter: restartAttemptsFailed, min: 1, max: 1 }

@@ -12,7 +12,7 @@ steps:
   - { at: 10s, crash: h2 }
 expect:
   - { at: 30s, masters: [[h3, h4, h5]] }
-  - { at: 30s, vm: "web-*", state: running, on: [h3, h4, h5] }
+  - { at: 30s, vm: "web-*", state: writing, on: [h3, h4, h5] }
   - { at: 30s, protected: "web-*" }
   - { vm: "web-*", restartedWithin: 8s }
   - { counter: restartAttemptsFailed, max: 0 }

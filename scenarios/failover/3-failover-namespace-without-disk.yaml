@@ -17,7 +17,7 @@ steps:
 expect:
   - { at: 39s, vm: db, state: waiting, for: storage }
   - { from: 10s, to: 40s, vm: db, never: running }
-  - { at: 60s, vm: db, state: running, on: [h1, h2, h3, h5, h6] }
+  - { at: 60s, vm: db, state: writing, on: [h1, h2, h3, h5, h6] }
   - { at: 60s, protected: db }
   - { counter: restartAttempts, min: 1, max: 1 }
   - { counter: restartAttemptsFailed, max: 0 }

@@ -13,8 +13,8 @@ steps:
   - { at: 10s, crash: h4 }
   - { at: 40s, boot: h3 }
 expect:
-  - { at: 39s, vm: plain, state: running, on: [h1, h2] }
+  - { at: 39s, vm: plain, state: writing, on: [h1, h2] }
   - { at: 39s, vm: web, state: waiting, for: storage }
-  - { at: 60s, vm: web, state: running, on: [h1, h2, h3] }
+  - { at: 60s, vm: web, state: writing, on: [h1, h2, h3] }
   - { vm: plain, restartedWithin: 8s }
   - { counter: restartAttemptsFailed, max: 0 }

@@ -18,4 +18,4 @@ steps:
 expect:
   - { vm: web, restartedWithin: 2s }
   - { from: 0s, to: 24s, vm: db, never: paused }
-  - { at: 24s, vm: "*", state: running }
+  - { at: 24s, vm: "*", state: writing }

@@ -14,8 +14,8 @@ steps:
 expect:
   - { at: 20s, vm: patient, state: paused, on: [h2] }
   - { at: 29s, vm: hasty, state: waiting, for: storage }
-  - { at: 50s, vm: patient, state: running, on: [h2] }
-  - { at: 50s, vm: hasty, state: running }
+  - { at: 50s, vm: patient, state: writing, on: [h2] }
+  - { at: 50s, vm: hasty, state: writing }
   - { at: 50s, protected: "*" }
   - { counter: restartAttempts, min: 1, max: 1 }
   - { counter: restartAttemptsFailed, max: 0 }

@@ -10,5 +10,5 @@ vms:
 steps:
   - { at: 2s, crash: PVE_3 }
 expect:
-  - { at: 11s, vm: "DB_*", state: running, on: [pve1.example.com, pve2.example.com] }
-  - { at: 11s, vm: web.example.com, state: running, on: [pve1.example.com, pve2.example.com] }
+  - { at: 11s, vm: "DB_*", state: writing, on: [pve1.example.com, pve2.example.com] }
+  - { at: 11s, vm: web.example.com, state: writing, on: [pve1.example.com, pve2.example.com] }

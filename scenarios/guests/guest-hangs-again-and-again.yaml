@@ -13,9 +13,9 @@ steps:
   - { at: 600s, hangGuest: web }
   - { at: 900s, hangGuest: web }
 expect:
-  - { at: 240s, vm: web, state: running, on: [h2] }
-  - { at: 800s, vm: web, state: running, on: [h2] }
+  - { at: 240s, vm: web, state: writing, on: [h2] }
+  - { at: 800s, vm: web, state: writing, on: [h2] }
   - { from: 890s, to: 3600s, vm: web, never: "off" }
   - { from: 890s, to: 3600s, vm: web, never: waiting }
-  - { at: 3999s, vm: web, state: running, on: [h2] }
+  - { at: 3999s, vm: web, state: writing, on: [h2] }
   - { counter: restartAttempts, min: 4, max: 4 }

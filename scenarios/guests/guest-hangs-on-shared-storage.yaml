@@ -11,7 +11,7 @@ vms:
 steps:
   - { at: 10s, hangGuest: plain }
 expect:
-  - { at: 70s, vm: plain, state: running, on: [h2] }
+  - { at: 70s, vm: plain, state: writing, on: [h2] }
   - { from: 0s, to: 80s, vm: other, never: "off" }
   - { vm: plain, restartedWithin: 60s }
   - { counter: restartAttempts, min: 1, max: 1 }

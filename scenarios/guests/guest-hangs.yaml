@@ -20,10 +20,10 @@ steps:
   - { at: 80s, hangGuest: near }
 expect:
   - { at: 50s, vm: web, state: running, on: [h2] }
-  - { at: 79s, vm: web, state: running, on: [h2] }
-  - { at: 140s, vm: web, state: running, on: [h1, h3] }
-  - { at: 79s, vm: near, state: running, on: [h1] }
-  - { at: 140s, vm: near, state: running, on: [h2, h3] }
+  - { at: 79s, vm: web, state: writing, on: [h2] }
+  - { at: 140s, vm: web, state: writing, on: [h1, h3] }
+  - { at: 79s, vm: near, state: writing, on: [h1] }
+  - { at: 140s, vm: near, state: writing, on: [h2, h3] }
   - { at: 140s, protected: web }
   - { from: 0s, to: 180s, vm: left, never: "off" }
   - { from: 0s, to: 180s, vm: plain, never: "off" }

@@ -23,9 +23,9 @@ steps:
   - { at: 45s, freeDisk: h2 }
 expect:
   - { from: 20s, to: 80s, vm: shared, never: paused }
-  - { at: 35s, vm: moves, state: running, on: [h1, h3, h4] }
+  - { at: 35s, vm: moves, state: writing, on: [h1, h3, h4] }
   - { at: 35s, vm: stays, state: waiting }
-  - { at: 70s, vm: stays, state: running, on: [h2] }
+  - { at: 70s, vm: stays, state: writing, on: [h2] }
   - { vm: moves, restartedWithin: 12s }
   - { at: 70s, protected: "*" }
   - { counter: restartAttempts, min: 1, max: 1 }

@@ -16,5 +16,5 @@ expect:
   - { from: 0s, to: 110s, vm: web, never: "off" }
   - { from: 0s, to: 110s, vm: web, never: paused }
   - { from: 0s, to: 110s, vm: web, never: waiting }
-  - { at: 110s, vm: web, state: running, on: [h2] }
+  - { at: 110s, vm: web, state: writing, on: [h2] }
   - { counter: restartAttempts, max: 0 }

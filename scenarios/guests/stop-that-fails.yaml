@@ -11,6 +11,6 @@ steps:
 expect:
   - { at: 2s, refused: powerOff, reason: does not exit }
   - { at: 8s, refused: powerOn }
-  - { at: 12s, vm: web, state: running, on: [h2] }
+  - { at: 12s, vm: web, state: writing, on: [h2] }
   - { at: 40s, vm: web, state: "off" }
   - { counter: restartAttempts, max: 0 }

@@ -18,8 +18,8 @@ steps:
 expect:
   - { from: 0s, to: 20s, vm: "*", never: paused }
   - { from: 0s, to: 60s, vm: calm, never: paused }
-  - { at: 39s, vm: "web-*", state: running, on: [h1, h3, h4] }
-  - { at: 55s, vm: "web-*", state: running, on: [h1, h3, h4] }
+  - { at: 39s, vm: "web-*", state: writing, on: [h1, h3, h4] }
+  - { at: 55s, vm: "web-*", state: writing, on: [h1, h3, h4] }
   - { at: 55s, protected: "*" }
   - { vm: "web-*", restartedWithin: 8s }
   - { counter: pauses, min: 2, max: 2 }

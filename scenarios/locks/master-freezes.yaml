@@ -14,11 +14,11 @@ steps:
   - { at: 18s, crash: h3 }
 expect:
   - { at: 17s, masters: [[h2, h3, h4]] }
-  - { at: 29s, vm: own, state: running, on: [h2, h4] }
-  - { at: 29s, vm: web, state: running, on: [h2, h4] }
+  - { at: 29s, vm: own, state: writing, on: [h2, h4] }
+  - { at: 29s, vm: web, state: writing, on: [h2, h4] }
   - { at: 29s, masters: [[h2, h4]] }
   - { at: 45s, masters: [[h1, h2, h4]] }
-  - { at: 60s, vm: "*", state: running, on: [h2, h4] }
+  - { at: 60s, vm: "*", state: writing, on: [h2, h4] }
   - { at: 60s, protected: "*" }
   - { vm: web, restartedWithin: 8s }
   - { vm: own, restartedWithin: 10s } # a frozen host still accepts connections, so the master waits for it

@@ -25,6 +25,6 @@ steps:
   - { at: 60s, boot: h7 }
   - { at: 60s, startDaemon: h5 }
 expect:
-  - { at: 25s, vm: web, state: running, on: [h3] }
+  - { at: 25s, vm: web, state: writing, on: [h3] }
   - { at: 55s, vm: web, state: paused }
-  - { at: 80s, vm: web, state: running, on: [h3] }
+  - { at: 80s, vm: web, state: writing, on: [h3] }

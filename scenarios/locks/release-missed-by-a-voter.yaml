@@ -14,4 +14,4 @@ steps:
   - { at: 13s, heal: storage }
   - { at: 25s, powerOn: web, via: h4 }
 expect:
-  - { at: 35s, vm: web, state: running }
+  - { at: 35s, vm: web, state: writing }

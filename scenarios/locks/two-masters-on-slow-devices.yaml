@@ -14,5 +14,5 @@ steps:
   - { at: 14s, crash: h3 }
 expect:
   - { at: 9s, masters: [[h1], [h2, h3]] }
-  - { at: 35s, vm: "web-*", state: running, on: [h1, h2] }
+  - { at: 35s, vm: "web-*", state: writing, on: [h1, h2] }
   - { vm: "web-*", restartedWithin: 12s }

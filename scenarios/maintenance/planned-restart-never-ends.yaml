@@ -17,6 +17,6 @@ steps:
 expect:
   - { from: 0s, to: 18s, vm: web, never: paused }
   - { at: 18s, vm: web, state: running, on: [h1] }
-  - { at: 28s, vm: web, state: running, on: [h2, h3] }
+  - { at: 28s, vm: web, state: writing, on: [h2, h3] }
   - { counter: pauses, min: 1, max: 1 }
   - { counter: restartAttemptsFailed, max: 0 }

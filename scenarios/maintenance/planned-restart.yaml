@@ -14,7 +14,7 @@ steps:
   - { at: 35s, crash: h1 }
 expect:
   - { at: 14s, masters: [[h2, h3]] }
-  - { at: 34s, vm: web, state: running, on: [h1] }
-  - { at: 41s, vm: web, state: running, on: [h2, h3] }
+  - { at: 34s, vm: web, state: writing, on: [h1] }
+  - { at: 41s, vm: web, state: writing, on: [h2, h3] }
   - { counter: pauses, max: 0 }
   - { counter: restartAttempts, max: 1 }

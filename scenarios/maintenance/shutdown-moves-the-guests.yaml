@@ -12,11 +12,11 @@ steps:
   - { at: 200s, powerOn: cold, via: h2 }
   - { at: 220s, boot: h1 }
 expect:
-  - { at: 60s, vm: "v-*", state: running, on: [h2, h3] }
+  - { at: 60s, vm: "v-*", state: writing, on: [h2, h3] }
   - { from: 0s, to: 250s, vm: "v-*", never: "off" }
   - { from: 0s, to: 250s, vm: "v-*", never: "waiting" }
   - { at: 195s, vm: "cold", state: "off" }
   - { at: 195s, vm: "tied", state: waiting, for: capacity }
-  - { at: 215s, vm: "cold", state: running, on: [h2, h3] }
-  - { at: 250s, vm: "tied", state: running, on: [h1] }
+  - { at: 215s, vm: "cold", state: writing, on: [h2, h3] }
+  - { at: 250s, vm: "tied", state: writing, on: [h1] }
   - { counter: restartAttempts, min: 1, max: 1 }

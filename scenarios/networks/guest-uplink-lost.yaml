@@ -16,9 +16,9 @@ steps:
   - { at: 30s, cutUplink: h3, vlan: 20 }
   - { at: 60s, repairUplink: h2 }
 expect:
-  - { at: 20s, vm: web, state: running, on: [h1, h3] }
-  - { at: 47s, vm: tagged, state: running, on: [h1] }
-  - { at: 70s, vm: fixed, state: running, on: [h2] }
-  - { at: 70s, vm: inner, state: running, on: [h2] }
-  - { at: 70s, vm: plain, state: running, on: [h3] }
+  - { at: 20s, vm: web, state: writing, on: [h1, h3] }
+  - { at: 47s, vm: tagged, state: writing, on: [h1] }
+  - { at: 70s, vm: fixed, state: writing, on: [h2] }
+  - { at: 70s, vm: inner, state: writing, on: [h2] }
+  - { at: 70s, vm: plain, state: writing, on: [h3] }
   - { counter: restartAttempts, max: 0 }

@@ -12,10 +12,10 @@ steps:
   - { at: 10s, block: ha, from: h1, to: h2 }
   - { at: 40s, heal: all }
 expect:
-  - { at: 39s, vm: web, state: running, on: [h2] }
-  - { at: 39s, vm: other, state: running, on: [h3] }
+  - { at: 39s, vm: web, state: writing, on: [h2] }
+  - { at: 39s, vm: other, state: writing, on: [h3] }
   - { at: 55s, masters: [[h1, h2, h3]] }
-  - { at: 55s, vm: web, state: running, on: [h2] }
+  - { at: 55s, vm: web, state: writing, on: [h2] }
   - { at: 55s, protected: "*" }
   - { counter: restartAttempts, max: 0 }
   - { counter: pauses, max: 0 }

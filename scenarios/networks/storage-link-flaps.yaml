@@ -19,6 +19,6 @@ steps:
   - { at: 39s, heal: all }
 expect:
   - { at: 22s, vm: web, state: paused, on: [h1] }
-  - { at: 33s, vm: web, state: running, on: [h2, h3] }
-  - { at: 45s, vm: web, state: running, on: [h2, h3] }
+  - { at: 33s, vm: web, state: writing, on: [h2, h3] }
+  - { at: 45s, vm: web, state: writing, on: [h2, h3] }
   - { counter: pauses, max: 4 }

@@ -20,10 +20,10 @@ expect:
   - { at: 39s, vm: d, state: paused, on: [h4] }
   - { from: 0s, to: 80s, vm: "*", never: waiting }
   - { from: 0s, to: 80s, vm: "*", never: "off" }
-  - { at: 50s, vm: a, state: running, on: [h1] }
-  - { at: 50s, vm: b, state: running, on: [h2] }
-  - { at: 50s, vm: c, state: running, on: [h3] }
-  - { at: 50s, vm: d, state: running, on: [h4] }
+  - { at: 50s, vm: a, state: writing, on: [h1] }
+  - { at: 50s, vm: b, state: writing, on: [h2] }
+  - { at: 50s, vm: c, state: writing, on: [h3] }
+  - { at: 50s, vm: d, state: writing, on: [h4] }
   - { at: 50s, protected: "*" }
   - { counter: pauses, min: 4, max: 4 }
   - { counter: resumes, min: 4, max: 4 }

@@ -11,6 +11,6 @@ vms:
 steps:
   - { at: 2s, dropLargeFrames: h3, network: storage }
 expect:
-  - { at: 40s, vm: web, state: running, on: [h1, h2] }
-  - { at: 40s, vm: db, state: running, on: [h2] }
+  - { at: 40s, vm: web, state: writing, on: [h1, h2] }
+  - { at: 40s, vm: db, state: writing, on: [h2] }
   - { from: 0s, to: 40s, vm: db, never: paused }

@@ -11,6 +11,6 @@ steps:
   - { at: 30s, heal: all }
 expect:
   - { from: 15s, to: 29s, vm: "v-*", never: running }
-  - { at: 40s, vm: "v-*", state: running }
+  - { at: 40s, vm: "v-*", state: writing }
   - { at: 40s, protected: "v-*" }
   - { counter: restartAttempts, max: 0 }

@@ -13,10 +13,10 @@ steps:
   - { at: 60s, heal: all }
 expect:
   - { at: 29s, masters: [[h1, h2, h3], [h4, h5, h6]] }
-  - { at: 29s, vm: "web-*", state: running, on: [h2] }
-  - { at: 50s, vm: "web-*", state: running, on: [h1, h3, h4, h5, h6] }
+  - { at: 29s, vm: "web-*", state: writing, on: [h2] }
+  - { at: 50s, vm: "web-*", state: writing, on: [h1, h3, h4, h5, h6] }
   - { at: 50s, protected: "web-*" }
   - { at: 75s, masters: [[h1, h3, h4, h5, h6]] }
-  - { at: 75s, vm: "web-*", state: running }
+  - { at: 75s, vm: "web-*", state: writing }
   - { vm: "web-*", restartedWithin: 8s }
   - { counter: restartAttempts, min: 2 }

@@ -21,14 +21,14 @@ steps:
 expect:
   - { at: 20s, masters: [[h1, h2, h3], [h4, h5, h6]] }
   - { at: 50s, masters: [[h1, h2, h3], [h4, h5, h6]] }
-  - { at: 50s, vm: near, state: running, on: [h2] }
-  - { at: 50s, vm: far, state: running, on: [h5] }
-  - { at: 50s, vm: mixed, state: running, on: [h3] }
-  - { at: 50s, vm: new-near, state: running, on: [h1, h2, h3] }
-  - { at: 50s, vm: new-far, state: running, on: [h4, h5, h6] }
+  - { at: 50s, vm: near, state: writing, on: [h2] }
+  - { at: 50s, vm: far, state: writing, on: [h5] }
+  - { at: 50s, vm: mixed, state: writing, on: [h3] }
+  - { at: 50s, vm: new-near, state: writing, on: [h1, h2, h3] }
+  - { at: 50s, vm: new-far, state: writing, on: [h4, h5, h6] }
   - { at: 50s, protected: "*" }
   - { at: 75s, masters: [[h1, h2, h3, h4, h5, h6]] }
-  - { at: 75s, vm: "*", state: running }
+  - { at: 75s, vm: "*", state: writing }
   - { counter: restartAttempts, max: 0 }
   - { counter: pauses, max: 0 }
   - { counter: metadataSetsRefused, max: 0 }

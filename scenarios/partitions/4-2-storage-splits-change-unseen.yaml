@@ -14,7 +14,7 @@ steps:
   - { at: 45s, boot: h6 }
 expect:
   - { at: 44s, vm: far, state: waiting, for: storage }
-  - { at: 70s, vm: far, state: running, on: [h4, h6] }
+  - { at: 70s, vm: far, state: writing, on: [h4, h6] }
   - { at: 70s, protected: far }
   - { counter: restartAttempts, min: 1, max: 1 }
   - { counter: restartAttemptsFailed, max: 0 }

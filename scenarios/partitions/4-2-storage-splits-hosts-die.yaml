@@ -14,8 +14,8 @@ steps:
   - { at: 41s, crash: h5 }
 expect:
   - { at: 30s, masters: [[h1, h2, h3, h4, h5, h6]] }
-  - { at: 60s, vm: "near-*", state: running, on: [h1, h3] }
-  - { at: 60s, vm: "far-*", state: running, on: [h4, h6] }
+  - { at: 60s, vm: "near-*", state: writing, on: [h1, h3] }
+  - { at: 60s, vm: "far-*", state: writing, on: [h4, h6] }
   - { at: 60s, protected: "*" }
   - { vm: "*", restartedWithin: 8s }
   - { counter: restartAttemptsFailed, max: 0 }

@@ -14,8 +14,8 @@ steps:
   - { at: 20s, crash: h1 }
 expect:
   - { at: 29s, masters: [[h2, h3, h4, h5, h6]] }
-  - { at: 45s, vm: near, state: running, on: [h2, h3] }
-  - { at: 45s, vm: far, state: running, on: [h5] }
+  - { at: 45s, vm: near, state: writing, on: [h2, h3] }
+  - { at: 45s, vm: far, state: writing, on: [h5] }
   - { at: 45s, protected: "*" }
   - { from: 0s, to: 60s, vm: far, never: paused }
   - { vm: near, restartedWithin: 8s }

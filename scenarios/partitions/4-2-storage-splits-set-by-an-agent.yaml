@@ -16,11 +16,11 @@ steps:
   - { at: 35s, powerOff: brief, via: h5 }
   - { at: 60s, heal: all }
 expect:
-  - { at: 34s, vm: "*", state: running, on: [h4, h5, h6] }
+  - { at: 34s, vm: "*", state: writing, on: [h4, h5, h6] }
   - { at: 34s, protected: "*" }
   - { at: 55s, protected: late }
   - { from: 50s, to: 80s, vm: brief, never: running }
   - { at: 75s, vm: brief, state: "off" }
-  - { at: 75s, vm: late, state: running, on: [h4, h5, h6] }
+  - { at: 75s, vm: late, state: writing, on: [h4, h5, h6] }
   - { counter: restartAttempts, max: 0 }
   - { counter: pauses, max: 0 }

@@ -11,8 +11,8 @@ steps:
   - { at: 10s, partition: storage, groups: [[h1, h2, h3], [h4, h5, h6]] }
   - { at: 50s, heal: all }
 expect:
-  - { at: 30s, vm: lost, state: running, on: [h1, h2, h3] }
+  - { at: 30s, vm: lost, state: writing, on: [h1, h2, h3] }
   - { at: 30s, protected: lost }
-  - { at: 70s, vm: lost, state: running, on: [h1, h2, h3] }
+  - { at: 70s, vm: lost, state: writing, on: [h1, h2, h3] }
   - { vm: lost, restartedWithin: 12s }
   - { counter: restartAttemptsFailed, max: 0 }

@@ -16,10 +16,10 @@ steps:
 expect:
   - { at: 29s, masters: [[h1, h2, h3, h4, h5, h6]] }
   - { at: 29s, protected: "*" }
-  - { at: 50s, vm: "near-*", state: running, on: [h1, h3] }
+  - { at: 50s, vm: "near-*", state: writing, on: [h1, h3] }
   - { at: 50s, protected: "*" }
   - { from: 0s, to: 80s, vm: far, never: paused }
-  - { at: 70s, vm: far, state: running, on: [h5] }
+  - { at: 70s, vm: far, state: writing, on: [h5] }
   - { vm: "near-*", restartedWithin: 8s }
   - { counter: elections, max: 0 }
   - { counter: restartAttemptsFailed, max: 0 }

@@ -17,14 +17,14 @@ steps:
   - { at: 70s, heal: all }
 expect:
   - { at: 30s, masters: [[h1, h2, h3], [h4, h5, h6]] }
-  - { at: 30s, vm: near, state: running, on: [h2] }
-  - { at: 30s, vm: far, state: running, on: [h5] }
-  - { at: 30s, vm: moved, state: running, on: [h1, h3] }
+  - { at: 30s, vm: near, state: writing, on: [h2] }
+  - { at: 30s, vm: far, state: writing, on: [h5] }
+  - { at: 30s, vm: moved, state: writing, on: [h1, h3] }
   - { at: 30s, protected: "*" }
-  - { at: 60s, vm: near, state: running, on: [h1, h3] }
-  - { at: 60s, vm: far, state: running, on: [h4, h6] }
+  - { at: 60s, vm: near, state: writing, on: [h1, h3] }
+  - { at: 60s, vm: far, state: writing, on: [h4, h6] }
   - { at: 60s, protected: "*" }
   - { at: 100s, masters: [[h1, h3, h4, h6]] }
-  - { at: 100s, vm: "*", state: running }
+  - { at: 100s, vm: "*", state: writing }
   - { vm: "*", restartedWithin: 8s }
   - { counter: restartAttemptsFailed, max: 0 }

@@ -14,13 +14,13 @@ steps:
   - { at: 50s, heal: all }
 expect:
   - { at: 30s, masters: [[h1, h2], [h3, h4, h5, h6]] }
-  - { at: 30s, vm: web, state: running, on: [h3, h4, h5, h6] }
-  - { at: 30s, vm: left, state: running, on: [h1] }
+  - { at: 30s, vm: web, state: writing, on: [h3, h4, h5, h6] }
+  - { at: 30s, vm: left, state: writing, on: [h1] }
   - { at: 30s, protected: "*" }
   - { from: 0s, to: 90s, vm: left, never: paused }
   - { at: 80s, masters: [[h1, h2, h3, h4, h5, h6]] }
-  - { at: 80s, vm: web, state: running, on: [h3, h4, h5, h6] }
-  - { at: 80s, vm: left, state: running, on: [h1] }
+  - { at: 80s, vm: web, state: writing, on: [h3, h4, h5, h6] }
+  - { at: 80s, vm: left, state: writing, on: [h1] }
   - { vm: web, restartedWithin: 8s }
   - { counter: pauses, max: 1 }
   - { counter: restartAttemptsFailed, max: 0 }

@@ -14,6 +14,6 @@ steps:
 expect:
   - { at: 29s, masters: [[h1, h4], [h2, h3, h5, h6]] }
   - { at: 29s, protected: "*" }
-  - { at: 55s, vm: "far-*", state: running, on: [h4, h6] }
+  - { at: 55s, vm: "far-*", state: writing, on: [h4, h6] }
   - { at: 55s, protected: "*" }
   - { vm: "far-*", restartedWithin: 10s }

@@ -16,12 +16,12 @@ steps:
   - { at: 60s, heal: all }
 expect:
   - { at: 29s, masters: [[h1, h2, h3, h4], [h5, h6]] }
-  - { at: 29s, vm: "far-*", state: running, on: [h4] }
+  - { at: 29s, vm: "far-*", state: writing, on: [h4] }
   - { at: 29s, protected: "*" }
-  - { at: 50s, vm: "far-*", state: running, on: [h5, h6] }
+  - { at: 50s, vm: "far-*", state: writing, on: [h5, h6] }
   - { at: 50s, protected: "*" }
   - { from: 0s, to: 80s, vm: near, never: paused }
   - { at: 75s, masters: [[h1, h2, h3, h5, h6]] }
-  - { at: 75s, vm: "*", state: running }
+  - { at: 75s, vm: "*", state: writing }
   - { vm: "far-*", restartedWithin: 8s }
   - { counter: restartAttemptsFailed, max: 0 }

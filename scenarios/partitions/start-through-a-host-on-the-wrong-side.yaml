@@ -9,6 +9,6 @@ steps:
   - { at: 10s, powerOn: web, via: h2 }
   - { at: 20s, powerOff: web, via: h2 }
 expect:
-  - { at: 18s, vm: web, state: running, on: [h4, h5, h6] }
+  - { at: 18s, vm: web, state: writing, on: [h4, h5, h6] }
   - { at: 18s, protected: web }
   - { at: 29s, vm: web, state: "off" }

@@ -17,11 +17,11 @@ steps:
   - { at: 70s, crash: h2 }
 expect:
   - { at: 9s, masters: [[h1, h2, w]] }
-  - { at: 29s, vm: "web-*", state: running, on: [h2] }
+  - { at: 29s, vm: "web-*", state: writing, on: [h2] }
   - { at: 29s, masters: [[h2]] }
   - { at: 29s, protected: "web-*" }
   - { at: 69s, masters: [[h1, h2]] }
-  - { at: 100s, vm: "web-*", state: running, on: [h1] }
+  - { at: 100s, vm: "web-*", state: writing, on: [h1] }
   - { at: 100s, masters: [[h1]] }
   - { at: 100s, protected: "web-*" }
   - { vm: "web-*", restartedWithin: 8s }

@@ -25,4 +25,4 @@ steps:
 expect:
   - { at: 2s, refused: powerOn, reason: would break the reserve }
   - { at: 245s, vmsPerHost: "web-*", min: 1, max: 1 }
-  - { at: 250s, vm: large, state: running }
+  - { at: 250s, vm: large, state: writing }

@@ -20,10 +20,10 @@ steps:
   - { at: 50s, boot: h1 }
   - { at: 70s, isolate: h2, network: both }
 expect:
-  - { at: 35s, vm: inference, state: running, on: [h2] }
-  - { at: 35s, vm: media, state: running }
+  - { at: 35s, vm: inference, state: writing, on: [h2] }
+  - { at: 35s, vm: media, state: writing }
   - { at: 35s, vm: training, state: waiting, for: capacity }
-  - { at: 45s, vm: training, state: running, on: [h3] }
+  - { at: 45s, vm: training, state: writing, on: [h3] }
   - { from: 0s, to: 90s, vm: router, never: paused }
-  - { at: 90s, vm: router, state: running, on: [h3] }
-  - { at: 90s, vm: inference, state: running, on: [h1] }
+  - { at: 90s, vm: router, state: writing, on: [h3] }
+  - { at: 90s, vm: inference, state: writing, on: [h1] }

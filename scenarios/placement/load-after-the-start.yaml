@@ -11,4 +11,4 @@ vms:
 steps:
   - { at: 4s, crash: h3 }
 expect:
-  - { at: 20s, vm: ledger, state: running, on: [h2] }
+  - { at: 20s, vm: ledger, state: writing, on: [h2] }

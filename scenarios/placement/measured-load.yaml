@@ -12,5 +12,5 @@ steps:
   - { at: 30s, crash: h3 }
   - { at: 42s, powerOn: new }
 expect:
-  - { at: 45s, vm: failed, state: running, on: [h2] }
-  - { at: 45s, vm: new, state: running, on: [h2] }
+  - { at: 45s, vm: failed, state: writing, on: [h2] }
+  - { at: 45s, vm: new, state: writing, on: [h2] }

@@ -21,9 +21,9 @@ vms:
 steps:
   - { at: 5s, crash: h1 }
 expect:
-  - { at: 20s, vm: "near-*", state: running, on: [h4] }
-  - { at: 20s, vm: db, state: running, on: [h2] }
-  - { at: 20s, vm: dns, state: running, on: [h3] }
-  - { at: 20s, vm: "app-*", state: running, on: [h3] }
+  - { at: 20s, vm: "near-*", state: writing, on: [h4] }
+  - { at: 20s, vm: db, state: writing, on: [h2] }
+  - { at: 20s, vm: dns, state: writing, on: [h3] }
+  - { at: 20s, vm: "app-*", state: writing, on: [h3] }
   - { at: 20s, vm: scratch, state: waiting, for: capacity }
   - { counter: restartAttemptsFailed, max: 0 }

@@ -14,7 +14,7 @@ steps:
   - { at: 2s, powerOn: web-3, via: h1 }
   - { at: 8s, crash: h3 }
 expect:
-  - { at: 7s, vm: web-1, state: running, on: [h1] }
-  - { at: 7s, vm: web-2, state: running, on: [h2] }
-  - { at: 7s, vm: web-3, state: running, on: [h3] }
+  - { at: 7s, vm: web-1, state: writing, on: [h1] }
+  - { at: 7s, vm: web-2, state: writing, on: [h2] }
+  - { at: 7s, vm: web-3, state: writing, on: [h3] }
   - { counter: restartAttempts, min: 1, max: 1 }

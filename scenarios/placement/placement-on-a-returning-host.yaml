@@ -16,5 +16,5 @@ steps:
 expect:
   - { at: 12s, vm: a, state: waiting, for: capacity }
   - { at: 26s, vm: a, state: waiting, for: capacity }
-  - { at: 33s, vm: a, state: running, on: [h2] }
+  - { at: 33s, vm: a, state: writing, on: [h2] }
   - { counter: restartAttempts, min: 1, max: 1 }

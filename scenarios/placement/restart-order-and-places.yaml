@@ -35,13 +35,13 @@ steps:
   - { at: 10s, crash: h1 }
   - { at: 50s, boot: h1 }
 expect:
-  - { at: 40s, vm: db, state: running, on: [h2, h3, h4] }
-  - { at: 40s, vm: app, state: running, on: [h2, h3, h4] }
-  - { at: 40s, vm: "web-*", state: running, on: [h2, h3, h4] }
-  - { at: 40s, vm: lab, state: running, on: [h4] }
+  - { at: 40s, vm: db, state: writing, on: [h2, h3, h4] }
+  - { at: 40s, vm: app, state: writing, on: [h2, h3, h4] }
+  - { at: 40s, vm: "web-*", state: writing, on: [h2, h3, h4] }
+  - { at: 40s, vm: lab, state: writing, on: [h4] }
   - { at: 40s, vm: tied, state: waiting, for: capacity }
-  - { at: 40s, vm: free, state: running, on: [h2, h3, h4] }
-  - { at: 80s, vm: tied, state: running, on: [h1] }
+  - { at: 40s, vm: free, state: writing, on: [h2, h3, h4] }
+  - { at: 80s, vm: tied, state: writing, on: [h1] }
   - { vm: db, restartedWithin: 8s }
   - { vm: app, restartedWithin: 10s }
   - { vm: "web-*", restartedWithin: 10s }

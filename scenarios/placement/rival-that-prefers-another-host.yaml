@@ -12,6 +12,6 @@ steps:
   - { at: 88s, ha: arm }
 expect:
   - { at: 87s, vmsPerHost: "*", on: [h3], min: 2 }
-  - { at: 100s, vm: homesick, state: running, on: [h2] }
-  - { at: 100s, vm: content, state: running, on: [h3] }
+  - { at: 100s, vm: homesick, state: writing, on: [h2] }
+  - { at: 100s, vm: content, state: writing, on: [h3] }
   - { counter: migrations, min: 2, max: 2 }

@@ -9,4 +9,4 @@ steps:
   - { at: 1s, removeVm: retired }
   - { at: 4s, migrate: wiki, to: h3 }
 expect:
-  - { at: 20s, vm: wiki, state: running, on: [h3] }
+  - { at: 20s, vm: wiki, state: writing, on: [h3] }

@@ -27,12 +27,12 @@ steps:
   - { at: 60s, boot: h3 }
   - { at: 80s, killGuest: c }
 expect:
-  - { at: 9s, vm: "a", state: running, on: [h1, h2] }
-  - { at: 9s, vm: "b", state: running, on: [h1, h2] }
-  - { at: 9s, vm: "c", state: running, on: [h3] }
+  - { at: 9s, vm: "a", state: writing, on: [h1, h2] }
+  - { at: 9s, vm: "b", state: writing, on: [h1, h2] }
+  - { at: 9s, vm: "c", state: writing, on: [h3] }
   - { at: 9s, apart: "*" }
   - { at: 59s, vm: "c", state: waiting, for: capacity }
   - { from: 11s, to: 59s, vm: "c", never: "running" }
-  - { at: 75s, vm: "c", state: running, on: [h3] }
-  - { at: 130s, vm: "c", state: running, on: [h3] }
+  - { at: 75s, vm: "c", state: writing, on: [h3] }
+  - { at: 130s, vm: "c", state: writing, on: [h3] }
   - { counter: restartAttempts, min: 2, max: 2 }

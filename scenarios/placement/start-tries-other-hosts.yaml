@@ -14,5 +14,5 @@ steps:
 expect:
   - { at: 1s, refused: powerOn, reason: exited while it was starting }
   - { at: 3s, vm: web, state: "off" }
-  - { at: 7s, vm: web, state: running, on: [h3, h4] }
+  - { at: 7s, vm: web, state: writing, on: [h3, h4] }
   - { at: 8s, refused: powerOn, reason: "(tried on h1, h2, h3)" }

@@ -15,11 +15,11 @@ steps:
   - { at: 30s, boot: h3 }
   - { at: 60s, migrate: g-2, to: h3 }
 expect:
-  - { at: 25s, vm: "g-*", state: running, on: [h1] }
+  - { at: 25s, vm: "g-*", state: writing, on: [h1] }
   - { at: 25s, together: "g-*" }
-  - { at: 59s, vm: "g-*", state: running, on: [h1] }
-  - { at: 100s, vm: "g-*", state: running, on: [h3] }
-  - { at: 160s, vm: "g-*", state: running, on: [h3] }
+  - { at: 59s, vm: "g-*", state: writing, on: [h1] }
+  - { at: 100s, vm: "g-*", state: writing, on: [h3] }
+  - { at: 160s, vm: "g-*", state: writing, on: [h3] }
   - { from: 25s, to: 160s, vm: "g-*", never: "off" }
   - { from: 25s, to: 160s, vm: "g-*", never: "waiting" }
   - { counter: migrations, min: 3, max: 3 }

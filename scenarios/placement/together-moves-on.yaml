@@ -9,5 +9,5 @@ steps:
   - { at: 2s, failStart: till, on: [h1] }
   - { at: 8s, crash: h4 }
 expect:
-  - { at: 30s, vm: till, state: running, on: [h2, h3] }
+  - { at: 30s, vm: till, state: writing, on: [h2, h3] }
   - { at: 30s, together: [shop, till] }

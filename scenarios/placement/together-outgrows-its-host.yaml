@@ -11,5 +11,5 @@ steps:
   - { at: 3s, killGuest: till }
 expect:
   - { at: 8s, vm: till, state: waiting, for: capacity }
-  - { at: 30s, vm: "*", state: running, on: [h3] }
+  - { at: 30s, vm: "*", state: writing, on: [h3] }
   - { counter: migrations, max: 1 }

@@ -11,5 +11,5 @@ steps:
 expect:
   - { from: 0s, to: 5s, vm: till, never: error }
   - { at: 100s, vm: till, state: error }
-  - { at: 100s, vm: shop, state: running }
+  - { at: 100s, vm: shop, state: writing }
   - { counter: migrations, min: 3, max: 3 }

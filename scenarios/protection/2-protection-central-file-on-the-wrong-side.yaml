@@ -17,11 +17,11 @@ steps:
   - { at: 55s, boot: h4 }
 expect:
   - { at: 24s, masters: [[h1, h2], [h3, h4, h5]] }
-  - { at: 24s, vm: moved, state: running, on: [h3, h4, h5] }
+  - { at: 24s, vm: moved, state: writing, on: [h3, h4, h5] }
   - { at: 24s, protected: "*" }
-  - { at: 40s, vm: "*", state: running, on: [h3, h5] }
+  - { at: 40s, vm: "*", state: writing, on: [h3, h5] }
   - { at: 40s, protected: "*" }
   - { at: 75s, masters: [[h1, h2, h3, h4, h5]] }
-  - { at: 75s, vm: "*", state: running, on: [h3, h5] }
+  - { at: 75s, vm: "*", state: writing, on: [h3, h5] }
   - { vm: "*", restartedWithin: 8s }
   - { counter: restartAttemptsFailed, max: 0 }

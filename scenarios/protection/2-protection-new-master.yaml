@@ -13,8 +13,8 @@ expect:
   - { at: 9s, masters: [[h1, h2, h3, h4]] }
   - { at: 19s, masters: [[h2, h3, h4]] }
   - { at: 19s, protected: "web-*" }
-  - { at: 19s, vm: "web-*", state: running, on: [h3] }
-  - { at: 40s, vm: "web-*", state: running, on: [h2, h4] }
+  - { at: 19s, vm: "web-*", state: writing, on: [h3] }
+  - { at: 40s, vm: "web-*", state: writing, on: [h2, h4] }
   - { at: 40s, protected: "web-*" }
   - { vm: "web-*", restartedWithin: 8s }
   - { counter: elections, min: 1, max: 1 }

@@ -20,12 +20,12 @@ steps:
   - { at: 40s, boot: h4 }
   - { at: 60s, boot: h5 }
 expect:
-  - { at: 9s, vm: web, state: running, on: [h3] }
+  - { at: 9s, vm: web, state: writing, on: [h3] }
   - { at: 35s, masters: [[h2]] }
   - { at: 35s, vm: web, state: "off" }
   - { at: 35s, vm: seen, state: waiting, for: storage }
   - { from: 11s, to: 59s, vm: web, never: running }
-  - { at: 55s, vm: seen, state: running, on: [h2, h4] }
-  - { at: 80s, vm: web, state: running, on: [h2, h4, h5] }
+  - { at: 55s, vm: seen, state: writing, on: [h2, h4] }
+  - { at: 80s, vm: web, state: writing, on: [h2, h4, h5] }
   - { at: 90s, protected: "*" }
   - { counter: restartAttemptsFailed, max: 0 }

@@ -18,11 +18,11 @@ steps:
   - { at: 65s, powerOff: idle, via: h4 }
   - { at: 80s, heal: all }
 expect:
-  - { at: 24s, vm: web, state: running, on: [h2] }
-  - { at: 24s, vm: idle, state: running, on: [h4, h5] }
+  - { at: 24s, vm: web, state: writing, on: [h2] }
+  - { at: 24s, vm: idle, state: writing, on: [h4, h5] }
   - { from: 30s, to: 90s, vm: web, never: running }
   - { at: 89s, vm: web, state: "off" }
-  - { at: 64s, vm: idle, state: running, on: [h4, h5] }
+  - { at: 64s, vm: idle, state: writing, on: [h4, h5] }
   - { from: 70s, to: 90s, vm: idle, never: running }
   - { at: 89s, vm: idle, state: "off" }
   - { vm: idle, restartedWithin: 8s }

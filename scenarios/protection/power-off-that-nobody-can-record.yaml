@@ -14,6 +14,6 @@ expect:
   - { at: 40s, vm: web-1, state: "off" }
   - { from: 15s, to: 80s, vm: web-1, never: running }
   - { at: 70s, vm: web-1, state: "off" }
-  - { at: 70s, vm: web-2, state: running, on: [h2] }
+  - { at: 70s, vm: web-2, state: writing, on: [h2] }
   - { at: 70s, protected: web-2 }
   - { counter: restartAttempts, max: 0 }

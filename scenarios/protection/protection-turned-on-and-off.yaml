@@ -13,6 +13,6 @@ steps:
   - { at: 5s, crash: h1 }
 expect:
   - { at: 5s, protected: kept }
-  - { at: 20s, vm: kept, state: running, on: [h3] }
+  - { at: 20s, vm: kept, state: writing, on: [h3] }
   - { at: 20s, vm: dropped, state: "off" }
   - { counter: restartAttemptsFailed, min: 1, max: 1 }

@@ -13,7 +13,7 @@ steps:
   - { at: 32s, boot: h3 }
   - { at: 60s, crash: h2 } # the new replica has all data by now
 expect:
-  - { at: 30s, vm: web, state: running, on: [h1] }
-  - { at: 85s, vm: web, state: running, on: [h1] }
+  - { at: 30s, vm: web, state: writing, on: [h1] }
+  - { at: 85s, vm: web, state: writing, on: [h1] }
   - { from: 0s, to: 90s, vm: web, never: paused }
   - { counter: restartAttempts, max: 0 }

@@ -23,4 +23,4 @@ steps:
 expect:
   - { from: 0s, to: 60s, vm: web, never: paused }
   - { at: 75s, vm: web, state: off }
-  - { at: 120s, vm: web, state: running }
+  - { at: 120s, vm: web, state: writing }

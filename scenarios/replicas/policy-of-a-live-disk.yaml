@@ -20,8 +20,8 @@ steps:
   - { at: 66s, slowDisk: h1, by: 0ms }
   - { at: 90s, boot: h4 }
 expect:
-  - { at: 19s, vm: web, state: running, on: [h1] }
-  - { at: 40s, vm: web, state: running, on: [h3, h4, h5] }
-  - { at: 60s, vm: web, state: running }
-  - { at: 120s, vm: web, state: running }
+  - { at: 19s, vm: web, state: writing, on: [h1] }
+  - { at: 40s, vm: web, state: writing, on: [h3, h4, h5] }
+  - { at: 60s, vm: web, state: writing }
+  - { at: 120s, vm: web, state: writing }
   - { counter: restartAttemptsFailed, max: 0 }

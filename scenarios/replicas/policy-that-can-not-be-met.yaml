@@ -16,7 +16,7 @@ steps:
   - { at: 60s, freeDisk: h4 }
   - { at: 60s, crash: h1 }
 expect:
-  - { at: 59s, vm: web, state: running, on: [h1] }
+  - { at: 59s, vm: web, state: writing, on: [h1] }
   - { from: 0s, to: 60s, vm: web, never: paused }
   - { vm: web, restartedWithin: 8s }
-  - { at: 110s, vm: web, state: running }
+  - { at: 110s, vm: web, state: writing }

@@ -23,4 +23,4 @@ steps:
   - { at: 15.0s, boot: h2 }
   - { at: 15.0s, boot: h3 }
 expect:
-  - { at: 60s, vm: "*", state: running }
+  - { at: 60s, vm: "*", state: writing }

@@ -14,8 +14,8 @@ steps:
   - { at: 120s, boot: h3 }
   - { at: 130s, crash: h4 }
 expect:
-  - { at: 58s, vm: web, state: running, on: [h2] }
+  - { at: 58s, vm: web, state: writing, on: [h2] }
   - { from: 1s, to: 58s, vm: web, never: paused }
-  - { at: 80s, vm: web, state: running }
-  - { at: 170s, vm: web, state: running }
+  - { at: 80s, vm: web, state: writing }
+  - { at: 170s, vm: web, state: writing }
   - { vm: web, restartedWithin: 8s }

@@ -19,6 +19,6 @@ steps:
 expect:
   - { at: 18s, vm: web, state: off }
   - { at: 24s, vm: web, state: off }
-  - { at: 40s, vm: web, state: running }
+  - { at: 40s, vm: web, state: writing }
   - { at: 40s, protected: web }
   - { counter: restartAttempts, max: 0 }

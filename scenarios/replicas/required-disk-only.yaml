@@ -21,8 +21,8 @@ steps:
   - { at: 10s, crash: h5 }
   - { at: 40s, boot: h5 }
 expect:
-  - { at: 20s, vm: db, state: running, on: [h1, h2, h3, h6] }
+  - { at: 20s, vm: db, state: writing, on: [h1, h2, h3, h6] }
   - { at: 39s, vm: all, state: waiting, for: storage }
-  - { at: 60s, vm: all, state: running, on: [h1, h2, h3, h5, h6] }
+  - { at: 60s, vm: all, state: writing, on: [h1, h2, h3, h5, h6] }
   - { at: 60s, protected: db }
   - { counter: restartAttemptsFailed, max: 0 }

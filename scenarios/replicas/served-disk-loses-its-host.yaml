@@ -22,7 +22,7 @@ steps:
   - { at: 70s, heal: all }
 expect:
   - { at: 9s, vm: db, state: off }
-  - { at: 24s, vm: db, state: running }
+  - { at: 24s, vm: db, state: writing }
   - { at: 44s, vm: db, state: off }
-  - { at: 69s, vm: db, state: running }
-  - { at: 90s, vm: db, state: running }
+  - { at: 69s, vm: db, state: writing }
+  - { at: 90s, vm: db, state: writing }

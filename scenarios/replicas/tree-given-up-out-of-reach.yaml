@@ -13,5 +13,5 @@ steps:
   - { at: 11900ms, isolate: h1, network: storage }
   - { at: 30s, heal: all }
 expect:
-  - { at: 60s, vm: web, state: running, on: [h1] }
+  - { at: 60s, vm: web, state: writing, on: [h1] }
   - { counter: restartAttempts, max: 0 }

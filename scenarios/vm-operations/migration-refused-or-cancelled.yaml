@@ -18,8 +18,8 @@ steps:
 expect:
   - { at: 1s, refused: migrate, reason: apart from b }
   - { at: 2s, refused: migrate }
-  - { at: 14s, vm: a, state: running, on: [h1] }
-  - { at: 20s, vm: a, state: running, on: [h3] }
+  - { at: 14s, vm: a, state: writing, on: [h1] }
+  - { at: 20s, vm: a, state: writing, on: [h3] }
   - { at: 20s, apart: [a, b] }
   - { from: 0s, to: 20s, vm: cold, never: running }
   - { counter: migrations, min: 1, max: 1 }

@@ -16,5 +16,5 @@ steps:
   - { at: 15s, suspend: db }
   - { at: 16.5s, powerOn: db }
 expect:
-  - { at: 14.9s, vm: db, state: running, on: [h2] }
-  - { at: 18s, vm: db, state: running }
+  - { at: 14.9s, vm: db, state: writing, on: [h2] }
+  - { at: 18s, vm: db, state: writing }

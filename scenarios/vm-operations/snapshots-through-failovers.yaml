@@ -13,5 +13,5 @@ steps:
   - { at: 4.2s, crash: h2 }
   - { at: 12s, revertSnapshot: db, snapshot: new }
 expect:
-  - { at: 3.9s, vm: db, state: running, on: [h2] }
-  - { at: 14s, vm: db, state: running, on: [h1, h3] }
+  - { at: 3.9s, vm: db, state: writing, on: [h2] }
+  - { at: 14s, vm: db, state: writing, on: [h1, h3] }

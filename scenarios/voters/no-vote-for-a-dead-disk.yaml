@@ -13,5 +13,5 @@ steps:
   - { at: 20s, crash: h3 }
   - { at: 120s, crash: h2 }
 expect:
-  - { at: 190s, vm: "*", state: running }
+  - { at: 190s, vm: "*", state: writing }
   - { from: 120s, to: 200s, vm: "*", never: paused }

@@ -10,6 +10,6 @@ steps:
   - { at: 10s, failDisk: h3 }
   - { at: 120s, crash: h1 }
 expect:
-  - { at: 119s, vm: web, state: running, on: [h1] }
-  - { at: 190s, vm: web, state: running }
+  - { at: 119s, vm: web, state: writing, on: [h1] }
+  - { at: 190s, vm: web, state: writing }
   - { vm: web, restartedWithin: 8s }

@@ -11,6 +11,6 @@ steps:
   - { at: 10s, slowDisk: h3, by: 100000s }
   - { at: 700s, crash: h1 }
 expect:
-  - { at: 699s, vm: web, state: running, on: [h1] }
-  - { at: 790s, vm: web, state: running }
+  - { at: 699s, vm: web, state: writing, on: [h1] }
+  - { at: 790s, vm: web, state: writing }
   - { vm: web, restartedWithin: 8s }

@@ -11,5 +11,5 @@ steps:
   - { at: 10s, crash: h3 }
   - { at: 60s, setPolicy: web, policy: { failuresToTolerate: 0 }, via: h1 }
 expect:
-  - { at: 140s, vm: web, state: running, on: [h1] }
+  - { at: 140s, vm: web, state: writing, on: [h1] }
   - { from: 0s, to: 150s, vm: web, never: paused }

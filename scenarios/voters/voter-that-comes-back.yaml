@@ -14,6 +14,6 @@ steps:
   - { at: 35s, crash: h1 }
   - { at: 80s, crash: h2 }
 expect:
-  - { at: 75s, vm: web, state: running }
-  - { at: 110s, vm: web, state: running }
+  - { at: 75s, vm: web, state: writing }
+  - { at: 110s, vm: web, state: writing }
   - { at: 110s, protected: web }

@@ -18,5 +18,5 @@ steps:
   - { at: 35s, boot: h1 }
   - { at: 35s, boot: h4 }
 expect:
-  - { at: 60s, vm: web, state: running, on: [h1, h4] }
+  - { at: 60s, vm: web, state: writing, on: [h1, h4] }
   - { at: 60s, protected: web }

@@ -6,6 +6,7 @@ import type { ClusterReply } from '../schema/cluster/cluster.ts';
 import type { VmReply } from '../schema/vm/vm.ts';
 import type { LabHost } from './host.ts';
 import { type Instances, stateOf } from './observe/instances.ts';
+import type { Watch } from './observe/watch.ts';
 
 export interface Answer {
   readonly host: string;
@@ -41,13 +42,14 @@ function vmState(vm: string, instances: Instances, answers: readonly Answer[]): 
 }
 
 export function sightOf(
-  instances: Instances,
+  watch: Watch,
   answers: readonly Answer[],
   { hosts }: ScenarioCluster,
 ): Sight {
   return {
     fullHosts: () => hosts.flatMap(({ name, kind }) => (kind === 'full' ? [name] : [])),
-    stateOf: (vm) => vmState(vm, instances, answers),
+    stateOf: (vm) => vmState(vm, watch.instances, answers),
+    sinceWriteMs: (vm, host) => watch.sinceWriteMs(vm, host),
     masters: () => answers.flatMap(({ host, status }) => (status.master === host ? [host] : [])),
     protectionSaid: (vm) => protectionSaid(vm, answers),
   };

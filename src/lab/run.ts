@@ -181,12 +181,12 @@ class Run {
   }
 
   /** Runs the checks of this time, before its steps: they see what was before the steps. */
-  async #checksOf(atMs: number, { hosts }: LabCluster, { instances }: Watch): Promise<void> {
+  async #checksOf(atMs: number, { hosts }: LabCluster, watch: Watch): Promise<void> {
     const checks = this.#scenario.expect.flatMap((check) =>
       'atMs' in check && check.atMs === atMs ? [check] : [],
     );
     if (checks.length === 0) return;
-    const sight = sightOf(instances, await askAll(hosts), this.#scenario.cluster);
+    const sight = sightOf(watch, await askAll(hosts), this.#scenario.cluster);
     for (const check of checks) this.#results.set(check, checkNow(check, sight));
   }
 
@@ -219,7 +219,7 @@ class Run {
 
   /** Checks whether a VM waits, or is off, although it never should. Other states are known from the guests'
    * processes. */
-  async #sample(cluster: LabCluster, { instances }: Watch): Promise<void> {
+  async #sample(cluster: LabCluster, watch: Watch): Promise<void> {
     const lookedAt = Date.now();
     const nowMs = this.#scheduleMs();
     const due = this.#scenario.expect.filter(
@@ -234,13 +234,13 @@ class Run {
     const answers = await askAll(cluster.hosts);
     this.#sampling = false;
     // The state of the processes is that of now, and a step may have ended them meanwhile.
-    const sight = sightOf(instances, answers, this.#scenario.cluster);
+    const sight = sightOf(watch, answers, this.#scenario.cluster);
     const overMs = this.#scheduleMs();
     for (const check of due) {
       if (check.kind !== 'never' || check.toMs < overMs) continue;
       for (const vm of check.vms) {
         if (seenFor(check, vm, sight).state !== check.state) continue;
-        this.#sightings.push({ check, vm, at: lookedAt, next: instances.of(vm).length });
+        this.#sightings.push({ check, vm, at: lookedAt, next: watch.instances.of(vm).length });
       }
     }
   }

@@ -20,7 +20,7 @@ import { type Check, type CheckKind, counterNames, type Step } from './scenario.
 import { requestKinds } from './steps/steps.ts';
 import { timeText } from './values.ts';
 
-const state = oneOf('running', 'off', 'waiting', 'paused', 'error');
+const states = ['running', 'off', 'waiting', 'paused', 'error'] as const;
 const reason = oneOf('storage', 'capacity', 'lock', 'dependency', 'retry', 'disarmed');
 
 function withText(check: CheckKind, pattern = ''): Check {
@@ -63,17 +63,21 @@ export function checkField(
     });
 
   return oneForm<Check>('a check', {
-    state: form(state, { at, vm, on, for: orNull(reason) }, (state, read, place) => {
-      const { at: atMs, vm, on, for: reason } = read;
-      if (on !== null && state !== 'running' && state !== 'paused') {
-        return place.child('on').report(`a VM that is ${state} is on no host`);
-      }
-      if (reason !== null && state !== 'waiting') {
-        return place.child('for').report(`only a VM in the state waiting can wait for ${reason}`);
-      }
-      return withText({ kind: 'state', atMs, vms: vm.vms, state, on, for: reason }, vm.pattern);
-    }),
-    never: form(state, { from: at, to: at, vm }, (state, read, place) => {
+    state: form(
+      oneOf(...states, 'writing'),
+      { at, vm, on, for: orNull(reason) },
+      (state, read, place) => {
+        const { at: atMs, vm, on, for: reason } = read;
+        if (on !== null && state !== 'running' && state !== 'writing' && state !== 'paused') {
+          return place.child('on').report(`a VM that is ${state} is on no host`);
+        }
+        if (reason !== null && state !== 'waiting') {
+          return place.child('for').report(`only a VM in the state waiting can wait for ${reason}`);
+        }
+        return withText({ kind: 'state', atMs, vms: vm.vms, state, on, for: reason }, vm.pattern);
+      },
+    ),
+    never: form(oneOf(...states), { from: at, to: at, vm }, (state, read, place) => {
       const { from: fromMs, to: toMs, vm } = read;
       if (fromMs >= toMs) return place.child('to').report('must be later than `from`');
       return withText({ kind: 'never', fromMs, toMs, vms: vm.vms, state }, vm.pattern);

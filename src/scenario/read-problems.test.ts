@@ -357,7 +357,7 @@ describe('checks', () => {
     ['vm: db, state: running', '.at: is missing'],
     [
       'at: 1s, vm: db, state: gone',
-      '.state: expected running, off, waiting, paused or error, found "gone"',
+      '.state: expected running, off, waiting, paused, error or writing, found "gone"',
     ],
     ['at: 1s, vm: db, state: running, on: h1', '.on: expected a list, found "h1"'],
     ['at: 1s, vm: db, state: off, on: [h1]', '.on: a VM that is off is on no host'],

@@ -54,8 +54,8 @@ export const productStrategies = Object.fromEntries(
   Object.entries(strategyChoices).map(([key, [first]]) => [key, first]),
 ) as Strategies;
 
-/** A VM in the error state is also `off`. */
-export type VmStateName = 'running' | 'off' | 'waiting' | 'paused' | 'error';
+/** A VM in the error state is also `off`, and one that is `writing` is also `running`. */
+export type VmStateName = 'running' | 'writing' | 'off' | 'waiting' | 'paused' | 'error';
 
 /** `vms`: the names that match the pattern in the file; `text`: the check as people read it. */
 export type Check = { readonly text: string } & CheckKind;

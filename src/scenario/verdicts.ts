@@ -23,6 +23,8 @@ export interface Seen {
 /** What can be seen of the cluster at one moment. */
 export interface Sight {
   stateOf(vm: string): Seen;
+  /** The time since a write of the VM's guest on this host was acknowledged; null if none was. */
+  sinceWriteMs(vm: string, host: string): number | null;
   /** The hosts that are no witnesses, whether they are up or not. */
   fullHosts(): readonly string[];
   masters(): readonly string[];
@@ -50,13 +52,20 @@ function momentVerdict(check: MomentCheck, sight: Sight): Verdict {
     : placementVerdict(check, seen);
 }
 
-/** Only a check for the error state tells it from `off`. */
+/** A guest is `writing` if one of its writes was acknowledged within this time. */
+const writingWithinMs = 5000;
+
+/** Only a check for the error state tells it from `off`, and only one for `writing` tells that from `running`. */
 export function seenFor(
   check: CheckOf<'state' | 'never'>,
   vm: string,
   sight: Sight,
   seen: Seen = sight.stateOf(vm),
 ): Seen {
+  if (check.state === 'writing' && seen.state === 'running') {
+    const sinceMs = sight.sinceWriteMs(vm, seen.detail);
+    return sinceMs !== null && sinceMs <= writingWithinMs ? { ...seen, state: 'writing' } : seen;
+  }
   if (check.state !== 'error' || seen.state !== 'off') return seen;
   const hasError = sight.protectionSaid(vm).some(({ error }) => error !== undefined);
   return hasError ? { state: 'error', detail: '' } : seen;

@@ -42,6 +42,7 @@ export class Watch {
   /** By host, then by the VM's id. */
   readonly #consoles = new Map<LabHost, ReadonlyMap<string, Tail>>();
   readonly #timer: NodeJS.Timeout;
+  readonly #lastWrites = new Map<string, { readonly host: string; readonly at: number }>();
 
   constructor(options: WatchOptions) {
     this.#options = options;
@@ -70,6 +71,12 @@ export class Watch {
 
   ledger(vm: string): WriteLedger {
     return this.#numbers.get(vm) as WriteLedger;
+  }
+
+  /** The time since the VM's guest on this host reported a write; null if the last write was not there. */
+  sinceWriteMs(vm: string, host: string): number | null {
+    const last = this.#lastWrites.get(vm);
+    return last?.host === host ? Date.now() - last.at : null;
   }
 
   /** Stops watching, after a last poll. */
@@ -125,7 +132,9 @@ export class Watch {
   #report(vm: string, host: string, line: string): void {
     const numbers = this.ledger(vm);
     const before = numbers.faults.length;
+    const { wrote } = numbers;
     numbers.take(host, line);
+    if (numbers.wrote > wrote) this.#lastWrites.set(vm, { host, at: Date.now() });
     for (const { text } of numbers.faults.slice(before)) {
       const violation = { at: Date.now(), invariant: 'no-lost-write' as const };
       this.#options.onViolation({ ...violation, text: `the guest of ${vm} on ${host} ${text}` });

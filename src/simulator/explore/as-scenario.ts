@@ -41,7 +41,7 @@ export function asScenario(
       kind: 'state',
       atMs: durationMs,
       vms: [vm],
-      state: 'running',
+      state: 'writing',
       on: null,
       for: null,
     })),

@@ -15,6 +15,7 @@ import {
 } from '../../scenario/verdicts.ts';
 import { guestsOf } from '../checkers/liveness.ts';
 import type { VirtualGuest } from '../world/guest/guest.ts';
+import type { DiskWriter } from '../world/guest/program.ts';
 import { type Machine, type Observer } from '../world/machine.ts';
 import type { World } from '../world/world.ts';
 import type { RunRecord } from './record.ts';
@@ -34,6 +35,7 @@ export class Checks implements Observer, Sight {
    * exit a moment before the target runs. */
   #seenOff: { readonly check: Check; readonly vm: string; readonly atMs: number }[] = [];
   readonly #replies = new Map<Step, Reply | null>();
+  readonly #wroteAtMs = new WeakMap<DiskWriter, number>();
 
   constructor(world: World, checks: readonly Check[], record: RunRecord) {
     this.#world = world;
@@ -119,6 +121,16 @@ export class Checks implements Observer, Sight {
   #break(check: Check, who: string, atMs = this.#world.nowMs()): void {
     if (this.#broken.has(check)) return;
     this.#broken.set(check, `${who} at ${(atMs / 1000).toFixed(3)}s`);
+  }
+
+  acknowledged(_machine: Machine, writer: DiskWriter): void {
+    this.#wroteAtMs.set(writer, this.#world.time.now());
+  }
+
+  sinceWriteMs(vm: string, host: string): number | null {
+    const guest = guestsOf(this.#world, vm).find(({ on }) => on === host)?.guest;
+    const atMs = guest && this.#wroteAtMs.get(guest);
+    return atMs === undefined ? null : this.#world.time.now() - atMs;
   }
 
   fullHosts(): string[] {
