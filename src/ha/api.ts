@@ -14,12 +14,15 @@ import type {
   StorageLocks,
   StorageMetadata,
   StorageRelocation,
+  VmView,
 } from '../storage/api/storage.ts';
 import type { HaMigrations } from './migration-api.ts';
 import type { Measurement } from './placement/measured-load.ts';
 import type { Target } from './placement/placement.ts';
 
-export type { RunningVm };
+import type { StuckGuest } from './stuck/messages.ts';
+
+export type { RunningVm, StuckGuest };
 
 /** The parts of the store that HA uses. It never touches a disk. */
 export type HaStorage = StorageAccess &
@@ -117,6 +120,8 @@ export interface Ha {
   waiting(): Waiting[];
   /** Null unless this host is master, and misses the VM. */
   failoverOf(vm: VmId): FailoverProgress | null;
+  /** The VM's guest, on whichever host, if it waits for a disk that its host cannot reach. */
+  stuckGuestOf(view: VmView): StuckGuest | null;
   /** Failovers that this host carried out as master, oldest first. */
   recoveries(): VmRecovery[];
 }

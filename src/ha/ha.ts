@@ -21,6 +21,7 @@ import type { Log } from '../ports/log.ts';
 import type { Probe } from '../ports/probe.ts';
 import type { Random } from '../ports/random.ts';
 import type { VmRunner } from '../runner/api.ts';
+import type { VmView } from '../storage/api/storage.ts';
 import { serveMasterRequests } from './agent/agent.ts';
 import { DisarmWatch } from './agent/disarm-watch.ts';
 import { ProtectionReporter } from './agent/protection-reporter.ts';
@@ -47,6 +48,7 @@ import { FaultWatch } from './networks/fault-watch.ts';
 import { MeasuredLoad, type Measurement } from './placement/measured-load.ts';
 import { Evacuation } from './quarantine/evacuation.ts';
 import { QuarantineEvents } from './quarantine/quarantine-events.ts';
+import { StuckGuests } from './stuck/stuck-guests.ts';
 import { lessStarts, Targets } from './targets.ts';
 import { TurnLoop } from './turn-loop.ts';
 import { ProtectionView } from './view/protection-view.ts';
@@ -59,6 +61,8 @@ export interface HaOptions {
   readonly members: () => readonly HostId[];
   /** Connects to the other hosts over the HA network. */
   readonly peer: Peer;
+  /** Carries the reports of stuck guests to hosts that the HA network does not reach. */
+  readonly storagePeer?: Peer;
   readonly clock: ClusterClock;
   readonly random: Random;
   readonly log: Log;
@@ -103,6 +107,7 @@ class HaModule implements Ha {
   readonly #heartbeats: HeartbeatSender;
   readonly #waitList: WaitListCache;
   readonly #evacuation: Evacuation;
+  readonly #stuck: StuckGuests;
   readonly #disarm: DisarmWatch;
   readonly #quarantines: QuarantineEvents;
   readonly #faults: FaultWatch;
@@ -184,6 +189,7 @@ class HaModule implements Ha {
     });
     options.settings.onChange(() => this.#turns.schedule());
     this.#evacuation = this.#createEvacuation();
+    this.#stuck = this.#createStuckGuests();
     this.#faults = new FaultWatch({
       ...options,
       instance,
@@ -278,6 +284,10 @@ class HaModule implements Ha {
 
   failoverOf(vm: VmId) {
     return this.#master?.failoverOf(vm, this.#clock.now()) ?? null;
+  }
+
+  stuckGuestOf({ vm, lock }: VmView) {
+    return this.#stuck.of(vm, lock);
   }
 
   recoveries() {
@@ -482,6 +492,7 @@ class HaModule implements Ha {
       this.#heartbeats.checkOffer();
       this.#clock.review();
       this.#reviewQuarantines(nowMs);
+      this.#stuck.advance(nowMs);
       this.#beat(this.#membership.hosts(), nowMs);
     }
     this.#protection.review(nowMs);
@@ -553,6 +564,9 @@ class HaModule implements Ha {
     return new Master({
       disarm: () => this.#disarm.current,
       level: this.#options.level,
+      isStuck: ({ host, row }) =>
+        this.#stuck.of(row.vm, { holder: host, epoch: row.epoch }) !== null,
+      recordPowerOff: (vm, epoch) => this.#options.runner.recordPowerOff(vm, epoch),
       self,
       peer,
       clock,
@@ -595,6 +609,7 @@ class HaModule implements Ha {
     const { self, clock, storage, runner } = this.#options;
     return new Evacuation({
       self,
+      leaseDurationMs: this.#options.timings.leaseDurationMs,
       storage,
       runner,
       membership: this.#membership,
@@ -605,6 +620,19 @@ class HaModule implements Ha {
       rules: (vms) => this.#targets.rules(vms, clock.now()),
       isProtected: (vm) => this.protectionStatus(vm).status === 'protected',
       emit: this.#emit,
+    });
+  }
+
+  #createStuckGuests(): StuckGuests {
+    return new StuckGuests({
+      ...this.#options,
+      membership: this.#membership,
+      targets: this.#targets,
+      protection: this.#view,
+      evacuation: this.#evacuation,
+      emit: this.#emit,
+      hasMaster: () => this.#isListening(this.#clock.now()) && this.master() !== null,
+      isArmed: () => this.#disarm.current === null,
     });
   }
 

@@ -204,6 +204,7 @@ export function createModules(
     runner,
     level,
     peer: networks.ha,
+    storagePeer: networks.storage,
     log: log.child('ha'),
     // A host that has cut itself off would report all others as failed.
     emit: (event) => void (networks.isOffline || base.events.add(event)),

@@ -96,8 +96,10 @@ export const eventTypes = {
     'A silent guest has also done no disk I/O for `guestHungAfter`, a guest stays down after a panic or lets its watchdog expire, or HA has stopped restarting a guest that hangs or fails its service check.',
   'vm.paused': 'A guest was paused because its host could not renew the lease.',
   'vm.resumed': 'A paused guest was resumed because the lease is valid again.',
+  'vm.stuck': 'A guest waits for a disk that its host cannot reach.',
+  'vm.unstuck': 'A stuck guest has its disks again.',
   'vm.evacuating':
-    'A host that is quarantined or cut off from Ceph paused a guest, so that HA restarts it on a healthy host.',
+    'A host that is quarantined, or cut off from the disks of a guest, paused the guest, so that HA restarts it on a healthy host.',
   'vm.lost': 'A host gave up a guest that it may no longer run, for example after losing its lock.',
   'vm.copyInterrupted':
     'A backup or clone gave way to the migration of a VM that is cut off from its network. It begins again afterwards.',

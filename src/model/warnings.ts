@@ -48,6 +48,7 @@ export const warningCodes = [
   'vm-error',
   'vm-waiting',
   'vm-paused',
+  'vm-stuck',
   'vm-hung',
   'vm-panicked',
   'vm-frozen',

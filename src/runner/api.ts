@@ -41,6 +41,7 @@ import type { RestartPreparationReply } from '../schema/cluster/restart.ts';
 import type { AddedDisk, DiskResized } from '../schema/storage/disk.ts';
 import type { GuestConversionResult } from '../schema/vm/guest-conversion.ts';
 import type { ReadChain } from '../storage/api/salvage.ts';
+import type { DiskWait, VmView } from '../storage/api/storage.ts';
 import type { ImageWriters } from './ceph/image-writers.ts';
 import type { CephPools } from './ceph-pools.ts';
 
@@ -78,6 +79,8 @@ export interface RunningVm extends Sizing {
   readonly addresses?: readonly string[];
   /** The target of its live migration, from the order until the migration has ended. */
   readonly migratingTo?: HostId;
+  /** The guest was powered off, and the VM's record may not say so yet. Absent before release 0.7.0. */
+  readonly isPoweredOff?: true;
   /** A drill is about to kill the guest, so its exit is no failure of its own. */
   readonly isDrilled?: true;
   /** See `Guest.passedDevices`. Absent: it asks for none. */
@@ -255,6 +258,12 @@ export interface VmRunner {
   runsElsewhere(vm: VmId, epoch: Epoch): void;
   /** How Holdfast keeps the VM's guest on this host from answering just now, if it does. */
   stallsOf(vm: VmId): readonly Stall[];
+  /** The required disks for which the VM's guest waits; null if its disks are not open. */
+  diskWaits(vm: VmId): readonly DiskWait[] | null;
+  /** Rejects if this host lacks something other than room that a start of the VM needs. */
+  assertResources(view: VmView): Promise<void>;
+  /** Records, here or through another host, that the VM was powered off at this epoch. Resolves with whether it is recorded. */
+  recordPowerOff(vm: VmId, epoch: Epoch): Promise<boolean>;
   /** Kills a hung guest, as if it had crashed. Rejects with `conflict`, and does nothing, if the guest is not hung (any
    * more) or has another epoch. */
   killHung(vm: VmId, epoch: Epoch): Promise<void>;

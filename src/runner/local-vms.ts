@@ -53,6 +53,8 @@ export interface LocalVm extends GuestWatch {
   /** See path-watch.ts. */
   pathProblem: string | null;
   isDrilled: boolean;
+  /** See `RunningVm.isPoweredOff`. */
+  isPoweredOff: boolean;
   /** The RBD images that this daemon serves to the guest, by the id of the move that has made each. */
   readonly relays: Map<string, { readonly disk: string; close(): Promise<void> }>;
   /** The guest is paused for a lock transfer, and must not be resumed before its ticket is revoked. */
@@ -167,6 +169,7 @@ export class LocalVms {
       lackedNics: [],
       pathProblem: null,
       isDrilled: false,
+      isPoweredOff: false,
       relays: new Map(),
       isYielded: false,
       yieldTimer: null,
@@ -346,6 +349,7 @@ export class LocalVms {
       ...(entry.guest?.passedDevices?.length && { passedDevices: entry.guest.passedDevices }),
       ...(entry.guest?.endsAtDeadline === true && { endsAtDeadline: true }),
       ...(entry.guest?.qemuVersion && { qemuVersion: entry.guest.qemuVersion }),
+      ...(entry.isPoweredOff && { isPoweredOff: true }),
       ...(entry.isDrilled && { isDrilled: true }),
       ...(entry.migratingTo === null ? {} : { migratingTo: entry.migratingTo }),
     };

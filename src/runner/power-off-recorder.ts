@@ -46,6 +46,9 @@ export class PowerOffRecorder {
   async record(entry: LocalVm): Promise<void> {
     const { storage, log } = this.#context;
     if (entry.guest?.state !== 'exited') await powerOffGuest(entry);
+    // The next steps may wait for storage. Should this host die meanwhile, the master finishes the power-off.
+    entry.isPoweredOff = true;
+    this.#vms.changed(entry);
     await closeDisks(entry);
     this.#teardown.noteClientsEnded(entry);
     this.#onPoweredOff(entry.vm, entry.epoch);

@@ -62,6 +62,16 @@ export class PowerOff {
     await this.#keepOff(vm, { ...lockToKeepOff, notSince: epoch });
   }
 
+  /** Like `recordForOtherHost`, but asks the other hosts if this one cannot. Returns whether the power-off is recorded. */
+  async recordAnywhere(vm: VmId, epoch: Epoch): Promise<boolean> {
+    try {
+      await this.recordForOtherHost(vm, epoch);
+      return true;
+    } catch (error) {
+      return isError(error, 'not-running') || this.#parts.recorder.recordElsewhere(vm, epoch);
+    }
+  }
+
   /** Shuts the guest down and releases the lock; the VM stays protected. Resolves with false if a user has powered the
    * VM off meanwhile. */
   async shutDownForReboot(entry: LocalVm, atOnce = false): Promise<boolean> {

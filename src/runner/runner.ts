@@ -201,11 +201,14 @@ export function createRunner(context: RunnerContext): Runner {
       vms.notify();
     },
     keepOff: (vm, epoch) => powerOff.recordForOtherHost(vm, epoch),
+    recordPowerOff: (vm, epoch) => powerOff.recordAnywhere(vm, epoch),
     onUnrecorded(record) {
       parts.recorder.recordElsewhere = record;
     },
     runsElsewhere: (vm, epoch) => parts.fencing.superseded(vm, epoch),
     stallsOf: (vm) => parts.vms.get(vm)?.guest?.stalls.current ?? [],
+    diskWaits: (vm) => vms.get(vm)?.disks?.waits() ?? null,
+    assertResources: (view) => admission.assertResources(view),
     killHung: (vm, epoch) => killOnOrder(context, parts, vm, epoch),
 
     running: () => vms.rows(),

@@ -12,6 +12,8 @@ export const tracedEvents: ReadonlySet<unknown> = new Set<EventType>([
   'host.networkRestored',
   'network.step',
   'network.failed',
+  'vm.stuck',
+  'vm.unstuck',
   'vm.evacuating',
   'vm.ready',
   'vm.silent',

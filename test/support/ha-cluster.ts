@@ -194,6 +194,10 @@ export class FakeRunner implements VmRunner {
     return null;
   }
 
+  diskWaits = () => [];
+  assertResources = async () => {};
+  recordPowerOff = async () => false;
+
   async killHung(vm: VmId, at: Epoch): Promise<void> {
     const row = this.vms.get(vm);
     if (row?.hung !== true || row.epoch !== at) {

@@ -2,8 +2,8 @@
 // that they ask for. A `Master` lives from one election to the next abdication. Work in progress is dropped with it,
 // and later answers are ignored.
 
-import { asHoldfastError, isError } from '../../model/errors.ts';
-import type { HostId, Term, VmId } from '../../model/ids.ts';
+import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
+import type { Epoch, HostId, Term, VmId } from '../../model/ids.ts';
 import type { FailoverTimings } from '../../model/settings/timing-profile.ts';
 import { noPayload } from '../../peer/frame.ts';
 import type { Peer } from '../../peer/peer.ts';
@@ -12,7 +12,12 @@ import type { Clock } from '../../ports/clock.ts';
 import type { Log } from '../../ports/log.ts';
 import type { Probe } from '../../ports/probe.ts';
 import type { Random } from '../../ports/random.ts';
-import type { StorageAccess, StorageCatalog, StorageLocks } from '../../storage/api/storage.ts';
+import type {
+  LockStatus,
+  StorageAccess,
+  StorageCatalog,
+  StorageLocks,
+} from '../../storage/api/storage.ts';
 import type { Waiting } from '../api.ts';
 import type { Emit } from '../events.ts';
 import type { AttemptsToSave } from '../failover/attempts.ts';
@@ -26,6 +31,7 @@ import type { Membership } from '../membership/membership.ts';
 import type { HaMessages } from '../messages.ts';
 import type { Targets } from '../targets.ts';
 import type { VmAccess } from '../view/vm-access.ts';
+import type { Report } from './dependencies.ts';
 import { FailoverEvents } from './failover-events.ts';
 import { type HungGuest, HungGuests } from './hung-guests.ts';
 import { Monitor } from './monitor.ts';
@@ -53,6 +59,9 @@ interface MasterOptions {
   readonly disarm: () => Disarm | null;
   /** The cluster's feature level. */
   readonly level: () => number;
+  readonly isStuck: (guest: Report) => boolean;
+  /** See `VmRunner.recordPowerOff`. */
+  readonly recordPowerOff: (vm: VmId, epoch: Epoch) => Promise<boolean>;
   /** The term for which this master was elected. */
   readonly term: Term;
   /** When this host entered that election. */
@@ -134,7 +143,11 @@ export class Master {
     );
     this.#hung = new HungGuests(
       {
-        hung: () => (options.disarm() === null ? membership.vms.hung() : []),
+        // The watchdog of a stuck guest expires too, whether or not any host could run the VM.
+        hung: () =>
+          options.disarm() === null
+            ? membership.vms.hung().filter((it) => !options.isStuck(it))
+            : [],
         state: (vm) => this.#monitor.state(vm),
         isAccessible: (vm) => vmAccess.accessibility([vm]).get(vm)?.accessible === true,
       },
@@ -316,13 +329,24 @@ export class Master {
 
   async #askLock(vm: VmId): Promise<void> {
     try {
-      const status = await this.vmAccess.lockStatus(vm);
+      const status = await this.#afterPowerOff(vm, await this.vmAccess.lockStatus(vm));
       this.#answered((nowMs) => this.#failover.lockAnswered(vm, { ok: true, status }, nowMs));
     } catch (thrown) {
       const { code, message } = asHoldfastError(thrown);
       const answer = { ok: false, code, text: message } as const;
       this.#answered((nowMs) => this.#failover.lockAnswered(vm, answer, nowMs));
     }
+  }
+
+  /** Records a power-off that the VM's host has listed, but did not live to record. Throws if that fails. */
+  async #afterPowerOff(vm: VmId, status: LockStatus): Promise<LockStatus> {
+    const { membership, recordPowerOff } = this.#options;
+    const epoch = membership.vms.poweredOffAt(vm);
+    if (epoch === null || !status.isProtected || status.remainingMs > 0) return status;
+    const hasRunSince = (this.#monitor.state(vm)?.epoch ?? 0) > epoch;
+    if (hasRunSince || this.#isClosed) return status;
+    if (await recordPowerOff(vm, epoch)) return { ...status, isProtected: false };
+    throw new HoldfastError('inaccessible', 'it was powered off, which no host can record yet');
   }
 
   #askReach({ question, vms, hosts, timeoutMs }: Extract<Action, { kind: 'askReach' }>): void {

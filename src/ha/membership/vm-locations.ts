@@ -53,6 +53,8 @@ export class VmLocations {
   readonly #migrating = new Map<HostId, ReadonlyMap<VmId, Epoch>>();
   /** By host: VMs whose guests are hung, with the time of each guest's last sign of life. */
   readonly #hung = new Map<HostId, ReadonlyMap<VmId, number>>();
+  /** The epoch at which a host has listed each VM as powered off. It outlasts that host's list. */
+  readonly #poweredOff = new Map<VmId, Epoch>();
   /** VMs whose reporting hosts, or these hosts' conditions, changed since `takeTouched` was last called; null while it
    * has no caller. */
   #touched: Set<VmId> | null = null;
@@ -81,6 +83,7 @@ export class VmLocations {
     noteEpochs(this.#stopping, host, vms, ({ state }) => state === 'stopping');
     noteEpochs(this.#migrating, host, vms, ({ migratingTo }) => migratingTo !== undefined);
     this.#noteHung(host, vms, nowMs);
+    this.#notePoweredOff(vms);
     const here: LastSeen = { host, goneAtMs: null, hasHung: false, hasLeaseLapsed: false };
     for (const vm of change.added) this.#lastSeen.set(vm, here);
     // The host's daemon was restarted. Meanwhile other hosts may have run, unnoticed, the VMs that both its lists have.
@@ -191,7 +194,13 @@ export class VmLocations {
     return this.#lastSeen.get(vm) ?? null;
   }
 
+  /** The epoch at which the VM was last seen to be powered off, unless it was seen running since. */
+  poweredOffAt(vm: VmId): Epoch | null {
+    return this.#poweredOff.get(vm) ?? null;
+  }
+
   forgetVm(vm: VmId): void {
+    this.#poweredOff.delete(vm);
     this.#lastSeen.delete(vm);
   }
 
@@ -217,6 +226,14 @@ export class VmLocations {
       const isOutranked = hosts.some((one) => this.#claim(vm, one) > this.#claim(vm, host));
       if (hosts.includes(host) && !isOutranked) this.#lastSeen.set(vm, here);
       if (hosts.length <= 1 && (hosts[0] ?? host) === host) this.#disputed.delete(vm);
+    }
+  }
+
+  #notePoweredOff(vms: readonly RunningVm[]): void {
+    for (const { vm, epoch, state, isPoweredOff } of vms) {
+      if (isPoweredOff && epoch > (this.#poweredOff.get(vm) ?? 0)) this.#poweredOff.set(vm, epoch);
+      else if (state === 'running' && epoch > (this.#poweredOff.get(vm) ?? epoch))
+        this.#poweredOff.delete(vm);
     }
   }
 

@@ -1,7 +1,7 @@
-// Evacuation: a host that is quarantined, or cut off from Ceph, hands its protected VMs over to healthy hosts. It pauses a guest and withholds its
-// lease for a while. To the master that is a VM on a host that is cut off, which it restarts elsewhere. The guest is
-// killed only when another host has taken its lock; if none does, it resumes. A `together` group is transferred as a
-// whole or not at all.
+// Evacuation: a host that is quarantined, or cut off from a VM's disks, hands its protected VMs over to healthy hosts. It
+// pauses a guest and withholds its lease for a while. To the master that is a VM on a host that is cut off, which it
+// restarts elsewhere. The guest is killed only when another host has taken its lock; if none does, it resumes. A
+// `together` group is transferred as a whole or not at all.
 
 import type { EventType } from '../../model/events.ts';
 import { footprintOf, less } from '../../model/ha/footprint.ts';
@@ -19,7 +19,9 @@ import type { VmRules } from '../placement/rule-index.ts';
 import { CutOffVms } from './cut-off-vms.ts';
 
 /** How long a guest stays paused for another host to take its lock. */
-const offerMs = 20_000;
+const leastOfferMs = 20_000;
+/** Time to regain the lease after that. */
+const resumeMs = 2000;
 /** Pause before a VM that no host took is offered again. */
 const retryMs = 300_000;
 /** Guests that are paused for a lock transfer at the same time. */
@@ -29,6 +31,7 @@ const recentLapseMs = 60_000;
 
 interface EvacuationOptions {
   readonly self: HostId;
+  readonly leaseDurationMs: number;
   readonly storage: HaStorage;
   readonly runner: Pick<VmRunner, 'running' | 'offer'>;
   readonly membership: Membership;
@@ -75,51 +78,89 @@ export class Evacuation {
     }
     const cutOff = this.#cutOff.update({ self, storage, runner, targets }, nowMs);
     if (!isArmed) return;
-    if (cutOff.size > 0) this.#offer(this.#refuges([]), ({ vm }) => cutOff.get(vm) ?? null, nowMs);
+    if (cutOff.size > 0)
+      this.#offerTo(this.#refuges([]), ({ vm }) => cutOff.get(vm) ?? null, nowMs);
     if (quarantine === null) return;
     // The quarantine outlasts the fault, and a guest on a repaired link is healthy.
     if (quarantine.cause === 'mtu' && !storage.dropsLargeFrames()) return;
     const isSpared = (row: RunningVm) =>
       quarantine.cause === 'flapping' && nowMs - this.#history(row).lapsedAtMs > recentLapseMs;
     const why = (row: RunningVm) => (isSpared(row) ? null : `${self} is quarantined`);
-    this.#offer(this.#refuges([self]), why, nowMs);
+    this.#offerTo(this.#refuges([self]), why, nowMs);
+  }
+
+  /** An adopted guest stays paused under a valid lease until its disks can be opened. */
+  holdsLease({ vm, state }: RunningVm): boolean {
+    const { storage } = this.#options;
+    return state === 'running' || (state === 'paused' && storage.leaseDeadline(vm) !== null);
+  }
+
+  /** Whether the guest is paused for another host to take its lock, or is about to resume from that. */
+  isOnOffer({ vm, epoch, state }: RunningVm, nowMs: number): boolean {
+    const history = this.#histories.get(vm);
+    if (history?.epoch !== epoch || state === 'stopping') return false;
+    return nowMs - history.offeredAtMs < this.#offerMs() + resumeMs;
+  }
+
+  /** Whether this host has offered a guest of the VM within the last minutes. */
+  hasOffered(vm: VmId, nowMs: number): boolean {
+    return nowMs - (this.#histories.get(vm)?.offeredAtMs ?? Number.NEGATIVE_INFINITY) < retryMs;
+  }
+
+  /** Pauses all these guests for another host, or none: if one must stay, or too many are on offer. */
+  offer(group: readonly RunningVm[], reason: string, nowMs: number): void {
+    const { storage, emit } = this.#options;
+    if (!group.every((row) => this.#mayOffer(row, nowMs)) || this.#isBusy(nowMs)) return;
+    for (const member of group) {
+      const { vm, name } = member;
+      this.#history(member).offeredAtMs = nowMs;
+      const text = `VM ${name} is paused for a restart on another host: ${reason}.`;
+      emit('vm.evacuating', text, { id: vm, name });
+      storage.withhold(vm, this.#offerMs());
+    }
+  }
+
+  /** The master of another partition queries the lock only once per lease. */
+  #offerMs(): number {
+    return Math.max(leastOfferMs, 3 * this.#options.leaseDurationMs);
+  }
+
+  #onOffer(nowMs: number): RunningVm[] {
+    return this.#options.runner.running().filter((row) => this.isOnOffer(row, nowMs));
+  }
+
+  #isBusy(nowMs: number): boolean {
+    return this.#onOffer(nowMs).length >= vmsAtOnce;
+  }
+
+  #mayOffer(row: RunningVm, nowMs: number): boolean {
+    return (
+      this.holdsLease(row) &&
+      row.migratingTo === undefined && // otherwise it may leave without a restart
+      nowMs - this.#history(row).offeredAtMs >= retryMs &&
+      this.#options.isProtected(row.vm)
+    );
   }
 
   /** `why` returns the reason for which a VM must leave; null if it need not. */
-  #offer(refuges: readonly Refuge[], why: (row: RunningVm) => string | null, nowMs: number): void {
-    const { storage, runner, isProtected, emit } = this.#options;
-    const sinceOfferMs = (row: RunningVm) => nowMs - this.#history(row).offeredAtMs;
-    const offered = runner.running().filter((row) => sinceOfferMs(row) < offerMs);
+  #offerTo(
+    refuges: readonly Refuge[],
+    why: (row: RunningVm) => string | null,
+    nowMs: number,
+  ): void {
+    const { storage, runner } = this.#options;
     const rows = new Map(runner.running().map((row) => [row.vm, row]));
     const views = [...rows.keys()].flatMap((vm) => storage.vm(vm) ?? []);
     const rules = this.#options.rules(views.map(({ vm, spec }) => ({ ...spec, vm })));
-    for (const { vm } of offered) this.#reserve([vm], refuges, rules);
-    // An adopted guest stays paused under a valid lease until its disks can be opened.
-    const holdsLease = ({ vm, state }: RunningVm): boolean =>
-      state === 'running' || (state === 'paused' && storage.leaseDeadline(vm) !== null);
-    const mayOffer = (row: RunningVm | undefined): row is RunningVm =>
-      row !== undefined &&
-      holdsLease(row) &&
-      row.migratingTo === undefined && // otherwise it may leave without a restart
-      sinceOfferMs(row) >= retryMs &&
-      isProtected(row.vm);
-    let slots = vmsAtOnce - offered.length;
+    for (const { vm } of this.#onOffer(nowMs)) this.#reserve([vm], refuges, rules);
     for (const row of rows.values()) {
-      if (slots <= 0) return;
-      if (!mayOffer(row)) continue;
-      const reason = why(row);
+      const reason = this.#mayOffer(row, nowMs) ? why(row) : null;
       if (reason === null) continue;
+      if (this.#isBusy(nowMs)) return;
       const vms = rules.migratingWith(row.vm).filter((vm) => rows.has(vm));
-      const group = vms.map((vm) => rows.get(vm));
-      if (!group.every(mayOffer) || !this.#reserve(vms, refuges, rules)) continue;
-      slots -= group.length;
-      for (const member of group) {
-        const { vm, name } = member;
-        this.#history(member).offeredAtMs = nowMs;
-        const text = `VM ${name} is paused for a restart on another host: ${reason}.`;
-        emit('vm.evacuating', text, { id: vm, name });
-        storage.withhold(vm, offerMs);
-      }
+      const group = vms.flatMap((vm) => rows.get(vm) ?? []);
+      if (group.every((it) => this.#mayOffer(it, nowMs)) && this.#reserve(vms, refuges, rules))
+        this.offer(group, reason, nowMs);
     }
   }
 
@@ -178,7 +219,7 @@ export class Evacuation {
 }
 
 /** Whether these hosts have a majority of the object's voters, and an in-sync replica of each stripe. */
-function isServed(object: ObjectView, hosts: ReadonlySet<HostId>): boolean {
+export function isServed(object: ObjectView, hosts: ReadonlySet<HostId>): boolean {
   const { voters, nextVoters, components, inSync } = object;
   const hasMajority = (group: readonly HostId[]) =>
     group.length === 0 || group.filter((host) => hosts.has(host)).length >= majority(group.length);

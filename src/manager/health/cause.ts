@@ -101,6 +101,7 @@ export function runsElsewhere(now: ClusterFacts, warning: WarningReply): boolean
   return (
     hasCode(warning, 'vm-inaccessible') &&
     vm?.power === 'running' &&
+    vm.trouble !== 'stuck' &&
     now.hosts.some(({ name, storage }) => name === vm.host && storage === 'unreachable')
   );
 }

@@ -142,7 +142,7 @@ function accountOf(
 function isAnyVmDown({ waits, warnings }: ClusterFacts): boolean {
   return (
     [...waits.values()].some(({ runsOn }) => runsOn === undefined) ||
-    warnings.some((one) => hasCode(one, 'vm-error'))
+    warnings.some((one) => hasCode(one, 'vm-error', 'vm-stuck'))
   );
 }
 

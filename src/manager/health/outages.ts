@@ -93,6 +93,7 @@ export class Outages {
     const restarts = new Map(values.map(({ vm, value }) => [vm, readRestartReason(value)]));
     const waiting = new Set(ha.waiting().flatMap((it) => (it.reason === 'lock' ? [] : it.vm)));
     for (const vm of vms.toSorted(byName)) {
+      if (vm.trouble === 'stuck') continue; // its host is only out of reach, and reports it through others
       const add = (from: HostId | null | undefined, isLeft: boolean): void => {
         const outage = from == null ? undefined : outages.get(from);
         if (outage === undefined) return;

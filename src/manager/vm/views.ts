@@ -28,6 +28,7 @@ import { withGroupNames } from './group-names.ts';
 import { guestFaults } from './guest-faults.ts';
 import type { VmInfo } from './info.ts';
 import { liveRestoreInfo } from './live-restore.ts';
+import { stuckText } from './stuck.ts';
 
 /** Where a VM runs. */
 export interface Place {
@@ -101,9 +102,12 @@ export function createVmViews(context: HostContext, diskServices: DiskServices):
     const power = powerOf(context, view, at, now);
     const host = at?.host ?? holderOf(view, now)?.host ?? null;
     const isHidden = isOutOfSight(context, view, power, host);
-    const note = isHidden
-      ? `its disks cannot be reached from here; ask on ${host}`
-      : noteOf(view, at, now, served, redundancy);
+    const stuck = context.ha.stuckGuestOf(view);
+    const note = stuck
+      ? stuckText(stuck)
+      : isHidden
+        ? `its disks cannot be reached from here; ask on ${host}`
+        : noteOf(view, at, now, served, redundancy);
     const wait = now.waiting.get(view.vm);
     return {
       id: view.vm,
@@ -301,6 +305,11 @@ function troubleOf(
   at: Place | null,
   now: HaSnapshot,
 ): Pick<VmInfo, 'trouble' | 'faults'> {
+  const stuck = context.ha.stuckGuestOf(view);
+  if (stuck !== null) {
+    const others = at === null ? [] : guestFaults(view, at.guest);
+    return { trouble: 'stuck', faults: [{ kind: 'stuck', text: stuckText(stuck) }, ...others] };
+  }
   if (at !== null) {
     const faults = guestFaults(view, at.guest);
     return { ...(at.guest.hung && { trouble: 'hung' }), ...(faults.length > 0 && { faults }) };

@@ -104,7 +104,8 @@ function ofError({ name, protection }: VmInfo): Warning[] {
   return [warning('vm-error', text, fix)];
 }
 
-function ofGuest({ name, power, host }: VmInfo, wait: WaitingVm | undefined): Warning[] {
+function ofGuest({ name, power, host, trouble }: VmInfo, wait: WaitingVm | undefined): Warning[] {
+  if (trouble === 'stuck') return [];
   if (wait?.reason === 'disarmed') {
     const fix = advise`Arm HA with ${action('POST /v1/ha/arm')}, or start only this VM: ${action('POST /v1/vms/:vm/start', { vm: name })}.`;
     return [warning('vm-waiting', `VM ${name} is down, and HA is disarmed`, fix)];
@@ -129,6 +130,7 @@ function ofFaults({ name: vm, faults = [] }: VmInfo): Warning[] {
   const why = action('GET /v1/vms/:vm/why', { vm });
   const reset = action('POST /v1/vms/:vm/reset', { vm });
   const fixes = {
+    stuck: advise`The guest continues when its host reaches the disk again. ${why} says what you can do.`,
     hung: advise`${why} says whether HA restarts it. To reset it now: ${reset}.`,
     panicked: advise`It may be writing a crash dump, and then reboots by itself. To give the dump up, reset the VM: ${reset}.`,
     'path-lost': advise`Bring the file or its mount back. Do not stop the VM until then: if the file was deleted, only the running guest has its data.`,

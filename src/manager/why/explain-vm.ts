@@ -10,7 +10,7 @@ import { byCommand, finding, run } from './finding.ts';
 import { viewpointOf } from './survey.ts';
 import type { VmFacts } from './vm-facts.ts';
 import { risksOf } from './vm-risks.ts';
-import { guestVerdict, type Verdict } from './vm-with-guest.ts';
+import { guestVerdict, stuckVerdict, type Verdict } from './vm-with-guest.ts';
 import { guestlessVerdict } from './vm-without-guest.ts';
 
 export function explainVm(facts: VmFacts): VmExplanationReply {
@@ -25,7 +25,7 @@ export function explainVm(facts: VmFacts): VmExplanationReply {
     name: view.name,
     state,
     reason: main.reason,
-    host: place?.host ?? null,
+    host: place?.host ?? facts.stuck?.host ?? null,
     protection: info.protection,
     wouldStartOn,
     findings: [withGuestDetails(main, facts), ...risks.map((risk) => risk.finding)].map((it) =>
@@ -113,5 +113,6 @@ function verdictOf(facts: VmFacts): Verdict & { readonly wouldStartOn?: HostId }
     const state = place === null ? 'off' : guestVerdict(facts, place).state;
     return { state, main: finding('superseded', text, { actions }) };
   }
+  if (facts.stuck !== null) return stuckVerdict(facts, facts.stuck);
   return place === null ? guestlessVerdict(facts) : guestVerdict(facts, place);
 }

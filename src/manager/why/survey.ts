@@ -109,11 +109,15 @@ export class Surveyor {
     }
   }
 
-  /** Access to the record counts most, because without it a host cannot tell a stale guest from the VM. */
+  /** Access to the record counts most, because without it a host cannot tell a stale guest from the VM. If the
+   * guest's own host lacks a disk, it is no help that other hosts have it. */
   #insight(view: VmView): number {
     const { storage, views } = this.#context;
     const hasRecord = storage.accessibility([view.vm], 'namespace').get(view.vm)?.accessible;
-    const hasGuest = views.running(view) !== null;
+    const place = views.running(view);
+    const hasGuest = place !== null;
+    const runsHere = place?.host === this.#context.peer.self && place.guest.state === 'running';
+    if (runsHere && hasRecord && !view.accessible.accessible) return 8;
     return (
       4 * Number(hasRecord === true) + 2 * Number(hasGuest) + Number(view.accessible.accessible)
     );

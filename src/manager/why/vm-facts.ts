@@ -1,6 +1,6 @@
 // All that the explanation of a VM rests on, and its collection from the modules of this host.
 
-import type { FailoverProgress, Ha, HaHostView, RunningVm } from '../../ha/api.ts';
+import type { FailoverProgress, Ha, HaHostView, RunningVm, StuckGuest } from '../../ha/api.ts';
 import type { NetworkStay, RuleViolation } from '../../ha/migration-api.ts';
 import { type Need, placeable, type Target } from '../../ha/placement/placement.ts';
 import type { GuestCpu } from '../../model/cpu/cpu.ts';
@@ -45,6 +45,7 @@ export interface VmFacts {
   /** What names the VM in a command: its id, if another VM has its name. */
   readonly ref: string;
   readonly place: { readonly host: HostId; readonly guest: RunningVm } | null;
+  readonly stuck: StuckGuest | null;
   readonly objects: readonly ObjectView[];
   /** What the requirement of encryption excludes, and those of these hosts that have a part of the VM on such a device. */
   readonly exclusion: { readonly text: string; readonly hosts: readonly HostId[] } | null;
@@ -117,6 +118,7 @@ export async function vmFacts(
     targets,
     info: { ...views.info(view), survival },
     ref: namesakes.length > 1 ? view.vm : view.name,
+    stuck: ha.stuckGuestOf(view),
     objects: storage.objects(view.vm),
     exclusion: exclusionOf(context, view),
     servedBy: views.servedBy(view),

@@ -1,5 +1,6 @@
 // Explains a VM that some host lists: it runs, migrates, hangs, is paused, or is starting or stopping.
 
+import type { StuckGuest } from '../../ha/api.ts';
 import { haLimits } from '../../ha/limits.ts';
 import type { EventType } from '../../model/events.ts';
 import { drainText } from '../../model/ha/drain.ts';
@@ -11,6 +12,7 @@ import { sentence } from '../../model/text/sentence.ts';
 import { shutdownGraceOf } from '../../model/vm/shutdown-grace.ts';
 import type { Advice, Finding } from '../../schema/monitoring/why.ts';
 import { hangEvidence } from '../vm/guest-faults.ts';
+import { stuckOutlook } from '../vm/stuck.ts';
 import { cephStall } from './ceph-obstacles.ts';
 import { byHand, finding, inspectHosts, named, run } from './finding.ts';
 import type { VmFacts } from './vm-facts.ts';
@@ -74,12 +76,33 @@ export function guestVerdict(facts: VmFacts, place: Place): Verdict {
   return { state: 'running', main };
 }
 
+/** The guest's host may be out of this host's reach. Then only its report is known. */
+export function stuckVerdict(facts: VmFacts, stuck: StuckGuest): Verdict {
+  const { host, cause } = stuck;
+  const blocked = facts.survey.own.by === host ? storageObstacle(facts) : null;
+  const text = `VM ${facts.view.name} is stuck on ${host}, where its disk I/O waits for storage: ${cause}`;
+  const repair = byHand(`Repair the storage network or the devices of ${host}`);
+  const main = finding('storage', text, {
+    ...(blocked === null
+      ? { hosts: [host], actions: [repair, ...inspectHosts([host])] }
+      : about(blocked)),
+    details: [],
+    since: lastEvent(facts, stuck, 'vm.stuck'),
+    next: `Its I/O continues when ${host} reaches the disk again. ${stuckOutlook(stuck)}.`,
+  });
+  return { state: 'stuck', main };
+}
+
 function isProtected({ info }: VmFacts): boolean {
   return info.protection.status === 'protected';
 }
 
 /** When the guest's host last logged one of these events about the VM. */
-function lastEvent({ survey }: VmFacts, { host }: Place, ...types: EventType[]): number | null {
+function lastEvent(
+  { survey }: VmFacts,
+  { host }: Pick<Place, 'host'>,
+  ...types: EventType[]
+): number | null {
   const events = survey.all.find(({ by }) => by === host)?.events ?? {};
   const times = types.flatMap((type) => events[type] ?? []);
   return times.length === 0 ? null : Math.max(...times);

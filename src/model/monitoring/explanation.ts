@@ -5,6 +5,7 @@ export const vmStates = [
   'running',
   'migrating',
   'hung',
+  'stuck',
   'paused',
   'starting',
   'stopping',

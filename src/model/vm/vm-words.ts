@@ -16,7 +16,7 @@ export type VmWord = readonly [text: string, tone: (typeof tones)[number]];
 /** The part of the API's reply that decides. An older daemon leaves some of it out. */
 interface Vm {
   readonly power: PowerState;
-  readonly trouble?: 'down' | 'hung';
+  readonly trouble?: 'down' | 'hung' | 'stuck';
   readonly runsOn?: string;
   readonly protection: {
     readonly status: string;
@@ -65,7 +65,7 @@ export function stateWord(vm: Vm): VmWord {
   if (spec.template) return ['template', 'neutral'];
   if (protection.error !== undefined) return ['error', 'danger'];
   if (isDown(vm)) return ['down', 'danger'];
-  if (vm.trouble === 'hung') return ['hung', 'danger'];
+  if (vm.trouble === 'hung' || vm.trouble === 'stuck') return [vm.trouble, 'danger'];
   if (vm.service?.state === 'failing') return ['service failing', 'danger'];
   if (vm.migration !== undefined) return ['migrating', 'info'];
   if (power === 'unknown' && vm.runsOn !== undefined) return ['other partition', 'info'];

@@ -179,8 +179,8 @@ export const VmInfoSchema = closed({
     'Power state.',
   ),
   trouble: optional(
-    Type.Enum(['down', 'hung']),
-    '`down`: its host has failed, and it has not been restarted; `power` is `unknown` then. `hung`: its guest does no disk I/O, and sends no heartbeat or has panicked, or its watchdog has expired.',
+    Type.Enum(['down', 'hung', 'stuck']),
+    '`down`: its host has failed, and it has not been restarted; `power` is `unknown` then. `hung`: its guest does no disk I/O, and sends no heartbeat or has panicked, or its watchdog has expired. `stuck`: its guest waits for a disk that its host cannot reach.',
   ),
   faults: optional(
     Type.Array(
@@ -194,6 +194,7 @@ export const VmInfoSchema = closed({
             'lacks-device',
             'path-lost',
             'watchdog-off',
+            'stuck',
           ]),
           'Kind of the fault.',
         ),

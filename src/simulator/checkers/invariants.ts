@@ -61,7 +61,7 @@ export class Invariants implements Observer {
   readonly #disks: Disks;
   readonly #protection: Protection;
   readonly #removals: Removals;
-  readonly #lastAcknowledgedMs = new Map<string, number>();
+  readonly #lastAcknowledgedMs = new WeakMap<DiskWriter, number>();
   readonly #removedVms = new Set<VmId>();
 
   constructor(world: Pick<World, 'nowMs' | 'machines' | 'observe' | 'ceph' | 'options'>) {
@@ -107,8 +107,8 @@ export class Invariants implements Observer {
   }
 
   /** When a write of the VM was last acknowledged, from time 0; null: never. */
-  lastAcknowledgedMs(name: string): number | null {
-    return this.#lastAcknowledgedMs.get(name) ?? null;
+  lastAcknowledgedMs(guest: DiskWriter): number | null {
+    return this.#lastAcknowledgedMs.get(guest) ?? null;
   }
 
   voting(object: ObjectId): Voting | null {
@@ -201,7 +201,7 @@ export class Invariants implements Observer {
   acknowledged(_machine: Machine, writer: DiskWriter, stamp: Stamp, isDurable: boolean): void {
     // A host that was stalled may only now learn of a write that completed before the removal.
     if (this.#removedVms.has(writer.vm)) return;
-    this.#lastAcknowledgedMs.set(writer.name, this.#world.nowMs());
+    this.#lastAcknowledgedMs.set(writer, this.#world.nowMs());
     this.#disarm.sample(this.#world.nowMs());
     this.#removals.used(writer.vm);
     this.#guests.hasRead(writer.vm, writer.epoch);

@@ -43,8 +43,8 @@ class Fake {
     }
   }
 
-  problems(shouldRun = true): string[] {
-    return liveness(this.#world(), [{ name: 'web', shouldRun }], {
+  problems(shouldRun = true, writesSinceMs = 0): string[] {
+    return liveness(this.#world(), [{ name: 'web', shouldRun, writesSinceMs }], {
       lastAcknowledgedMs: () => this.lastMs,
       voting: () => this.voting,
     });
@@ -169,7 +169,8 @@ describe('liveness', () => {
     expect(silent.problems()[0]).toContain('gets no heartbeats from it');
     const idle = new Fake();
     idle.lastMs = 10_000;
-    expect(idle.problems()[0]).toContain('runs on h1, and nothing of it');
+    expect(idle.problems()[0]).toContain('runs on h1, and does not write');
+    expect(new Fake().problems(true, 59_500)[0]).toContain('does not write');
   });
 
   it('tells of a copy that does not come back, unless it is gone', () => {

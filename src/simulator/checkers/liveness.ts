@@ -14,6 +14,8 @@ import { waitingProblems } from './waiting.ts';
 export interface Expected {
   readonly name: string;
   readonly shouldRun: boolean;
+  /** Its guest must have written since this time. Earlier writes say nothing about a fault that came after them. */
+  readonly writesSinceMs?: number;
 }
 
 export type LiveWorld = Pick<World, 'machines' | 'areLinked' | 'nowMs' | 'options'> &
@@ -21,8 +23,8 @@ export type LiveWorld = Pick<World, 'machines' | 'areLinked' | 'nowMs' | 'option
 
 /** What the checkers have seen of a run. */
 export interface Seen {
-  /** When a write of the VM was last acknowledged, from time 0; null: never. */
-  lastAcknowledgedMs(name: string): number | null;
+  /** When a write of this guest was last acknowledged, from time 0; null: never. */
+  lastAcknowledgedMs(guest: VirtualGuest): number | null;
   /** See `Ledger.voting`. */
   voting(object: ObjectId): Voting | null;
   readonly rules?: Pick<HardRules, 'allows'>;
@@ -90,7 +92,7 @@ export function guestsOf(world: LiveWorld, name: string): { on: HostId; guest: V
 function runProblems(
   world: LiveWorld,
   up: readonly Working[],
-  { name, shouldRun }: Expected,
+  { name, shouldRun, writesSinceMs = 0 }: Expected,
   seen: Seen | null,
 ): string[] {
   const guests = guestsOf(world, name);
@@ -104,15 +106,22 @@ function runProblems(
   const view = host === undefined ? null : viewOf(host, name);
   if (view === null) return [`${only.on} runs ${name} and does not know it`];
   if (!view.ready) return [`${name} runs on ${only.on}, which gets no heartbeats from it`];
-  return isWriting(world, view, seen) ? [] : [`${name} runs on ${only.on}, and nothing of it`];
+  if (view.trouble === 'stuck') return [`${name} is stuck, says ${only.on}`];
+  const isWell =
+    seen === null || isWriting(world, view, seen.lastAcknowledgedMs(only.guest), writesSinceMs);
+  return isWell ? [] : [`${name} runs on ${only.on}, and does not write`];
 }
 
-function isWriting(world: LiveWorld, { name, spec }: VmDetail, seen: Seen | null): boolean {
+function isWriting(
+  world: LiveWorld,
+  { spec }: VmDetail,
+  lastMs: number | null,
+  sinceMs: number,
+): boolean {
   const { intervalMs, blocks } = world.options.workload;
-  if (seen === null || blocks === 0 || spec.disks.length === 0) return true;
-  const lastMs = seen.lastAcknowledgedMs(name);
+  if (blocks === 0 || spec.disks.length === 0) return true;
   const longestMs = idleRounds * intervalMs + world.options.timings.leaseDurationMs;
-  return lastMs !== null && world.nowMs() - lastMs <= longestMs;
+  return lastMs !== null && lastMs >= sinceMs && world.nowMs() - lastMs <= longestMs;
 }
 
 /** A running VM must be seen as whole and protected by every host that reaches the VM's host. */

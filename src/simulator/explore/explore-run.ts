@@ -168,6 +168,7 @@ function recover(
   const isWhole = abandoned.length === 0 && lost.size === 0;
   const rollouts = [update, networks];
   const clocks = new ClockAudit(world, plan);
+  const writesSinceMs = world.nowMs();
   const problems = () => {
     const { ledger, rules } = invariants;
     const isReachable = reachable(world, ledger, lost);
@@ -185,7 +186,11 @@ function recover(
     const urgent = [
       ...mendGuestSystems(world),
       ...endOperations(world, (host) => isSettled && rollouts.some((it) => it.mustRelease(host))),
-      ...liveness(world, due, invariants),
+      ...liveness(
+        world,
+        due.map((it) => ({ ...it, writesSinceMs })),
+        invariants,
+      ),
     ];
     if (cut !== undefined) return urgent;
     return [

@@ -152,6 +152,10 @@ class PeersHa implements Ha {
   }
 
   /** This strategy has no master. */
+  stuckGuestOf(): null {
+    return null;
+  }
+
   failoverOf(): null {
     return null;
   }

@@ -20,6 +20,13 @@ export interface ObjectIo {
   flush(): Promise<void>;
 }
 
+/** A disk with unanswered requests. */
+export interface DiskWait {
+  readonly object: ObjectId;
+  /** The reads and writes that it has completed so far. */
+  readonly completed: number;
+}
+
 export interface OpenDisks {
   /** Sockets in the order of the VM's disks. */
   readonly disks: readonly { readonly name: string; readonly socket: string }[];
@@ -42,6 +49,8 @@ export interface OpenDisks {
   /** What the guest has asked of all its disks. A new connection counts as a request, because a guest that was waiting
    * for a disk connects first. */
   activity(): DiskActivity;
+  /** The required disks that have unanswered requests. */
+  waits(): DiskWait[];
   /** The counters may lag by a heartbeat, but they include all requests before the last `checkpoint`. */
   io(): DiskIo[];
   /** Makes all acknowledged writes durable, and clears the write-intent bits, so that the next writer has nothing to

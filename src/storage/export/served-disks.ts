@@ -98,6 +98,7 @@ export class ServedDisks {
         };
       },
       activity: () => vm.activity(),
+      waits: () => vm.waits(),
       io: () => vm.exports.map(({ name, server }) => ({ disk: name, ...server.io })),
       checkpoint: () => vm.checkpoint(),
       close,

@@ -181,6 +181,15 @@ export class VmExports {
     return { requests, inFlight };
   }
 
+  /** See `OpenDisks.waits`. */
+  waits(): ReturnType<OpenDisks['waits']> {
+    return this.exports.flatMap(({ disk: { object }, server: { inFlight, io } }) =>
+      inFlight === 0 || this.opener.isOptional(this.record, object)
+        ? []
+        : { object, completed: io.reads + io.writes },
+    );
+  }
+
   /** See `OpenDisks.close`. */
   async close(unless?: Promise<unknown>): Promise<void> {
     this.isClosed = true;

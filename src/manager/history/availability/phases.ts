@@ -31,6 +31,7 @@ const causeAfter: Partial<Record<EventType, OutageCause>> = {
   'vm.panicked': 'guestFailure',
   'vm.hung': 'guestFailure',
   'vm.paused': 'paused',
+  'vm.stuck': 'paused',
   'vm.rebooting': 'reboot',
   'vm.shutDown': 'shutdown',
 };
@@ -54,7 +55,7 @@ const verdictTypes: readonly string[] = ['vm.serving', 'vm.serviceFailing', 'vm.
 export const phaseTypes: readonly string[] = [
   ...Object.keys({ ...causeAfter, ...stateAfter }),
   ...verdictTypes,
-  ...'failover vm.started vm.ready vm.resumed vm.reset vm.migrated vm.cutOff vm.reconnected'.split(
+  ...'failover vm.started vm.ready vm.resumed vm.unstuck vm.reset vm.migrated vm.cutOff vm.reconnected'.split(
     ' ',
   ),
 ];
@@ -183,7 +184,11 @@ class Replay {
         this.#last.state = cause;
       const mayRecover = type === 'vm.hung' || type === 'vm.panicked';
       if (runs) this.#fail(at, cause, mayRecover ? host : null);
-    } else if (type === 'vm.resumed' || (type === 'vm.ready' && runs && state === 'guestFailure')) {
+    } else if (
+      type === 'vm.resumed' ||
+      type === 'vm.unstuck' ||
+      (type === 'vm.ready' && runs && state === 'guestFailure')
+    ) {
       this.#enter(at, this.#isBooting ? state : (this.#verdict ?? 'up'));
     } else if (type === 'vm.migrated' && details !== undefined) {
       const { to, downtimeMs } = details as MigrationDetails;

@@ -14,7 +14,7 @@ import './history.css';
 const tones: readonly (readonly [Tone, RegExp])[] = [
   [
     'danger',
-    /\.(failed|exited|panicked|hung|serviceFailing|thawFailed|lost|abandoned|damaged|deviceFailed|networkFailed|full|hostFull|unreadable|migrationFailed)$/,
+    /\.(failed|exited|panicked|hung|stuck|serviceFailing|thawFailed|lost|abandoned|damaged|deviceFailed|networkFailed|full|hostFull|unreadable|migrationFailed)$/,
   ],
   [
     'warning',
