@@ -29,6 +29,7 @@ it('asks HA once for the list of all VMs, and not for each of them', () => {
     hosts: () => answered([{ host, state: 'master', running: [] }]),
     waiting: () => answered([{ vm: vms[7]?.vm, text: 'no host has room for it' }]),
     migrations: { active: () => [] },
+    stuckGuestOf: () => null,
     protectionStatus: () => ({ status: 'protected' }),
   };
   const storage = {
