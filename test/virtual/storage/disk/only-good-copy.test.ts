@@ -230,7 +230,9 @@ describe('the only replica', () => {
 
   it('loses only a rotten block if its table is damaged too', async () => {
     await create(1);
-    await restart(1, () => [near, sizeBytes + 40].forEach((at) => void flip(1, at)));
+    await restart(1, () => {
+      for (const at of [near, sizeBytes + 40]) flip(1, at);
+    });
     expect(await readAll()).toEqual([1, 'bad-block', 1]);
   });
 
