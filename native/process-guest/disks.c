@@ -65,8 +65,9 @@ static void stop_by_error(const char *name, int error)
 	pthread_mutex_unlock(&lock);
 }
 
-/* Waits while the disk is away. A request that was under way when the connection broke is sent again. */
-static void disk_do(struct disk *disk, enum command command, off_t offset)
+/* Waits while the disk is away. A request that was under way when the connection broke is sent again.
+ * Errors are handled as Holdfast has QEMU handle them: the guest gets those of a served disk, and any other stops it. */
+static bool disk_do(struct disk *disk, enum command command, off_t offset)
 {
 	struct attached *one = (struct attached *)disk;
 	for (;;) {
@@ -79,7 +80,11 @@ static void disk_do(struct disk *disk, enum command command, off_t offset)
 		if (error >= 0)
 			requests_done += 1;
 		if (error == 0)
-			return;
+			return true;
+		if (error == EIO && one->image == NULL && !one->is_file) {
+			report("error at %lld: %s", (long long)offset, strerror(error));
+			return false;
+		}
 		if (error > 0) {
 			stop_by_error(one->name, error);
 			continue;
@@ -91,20 +96,17 @@ static void disk_do(struct disk *disk, enum command command, off_t offset)
 
 bool disk_read(struct disk *disk, off_t offset)
 {
-	disk_do(disk, DISK_READ, offset);
-	return true;
+	return disk_do(disk, DISK_READ, offset);
 }
 
 bool disk_write(struct disk *disk, off_t offset)
 {
-	disk_do(disk, DISK_WRITE, offset);
-	return true;
+	return disk_do(disk, DISK_WRITE, offset);
 }
 
 bool disk_flush(struct disk *disk)
 {
-	disk_do(disk, DISK_FLUSH, 0);
-	return true;
+	return disk_do(disk, DISK_FLUSH, 0);
 }
 
 void disks_look(struct disk *disk)

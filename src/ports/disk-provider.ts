@@ -125,6 +125,9 @@ export interface CephPort {
 
 /** An open image to serve over NBD. */
 export interface ImageExport {
+  /** Its client is a guest, which must not see a failed write. So that is answered like a lack of space, on which QEMU stops
+   * the guest. */
+  readonly isForGuest?: boolean;
   readonly image: OpenImage;
   readonly path: string;
   readonly exportName: string;

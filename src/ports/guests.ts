@@ -144,7 +144,9 @@ export type GuestEvent =
   /** The guard paused it because the deadline passed. */
   | { readonly type: 'paused' }
   /** The guest reported an I/O error of a disk and was stopped by the virtual machine monitor. */
-  | { readonly type: 'ioError'; readonly disk: string; readonly detail: string };
+  | { readonly type: 'ioError'; readonly disk: string; readonly detail: string }
+  /** The guest has got an error for a write, and runs on. Only a disk that was served when it was attached does that. */
+  | { readonly type: 'writeFailed'; readonly disk: string; readonly detail: string };
 
 /** A guest's disk requests so far. Whether the number grows tells whether the guest still sends any. */
 export interface DiskActivity {

@@ -1,6 +1,7 @@
 // Reacts to what happens in a guest: heartbeats, resets, panics, I/O errors, hangs, a pause by the guard, and its exit.
 
 import { haService } from '../model/ha/protection.ts';
+import { isObjectDisk } from '../model/vm/vm.ts';
 import type { Guest, GuestEvent } from '../ports/guests.ts';
 import type { RunnerContext } from './context.ts';
 import { DeviceSync } from './devices/device-sync.ts';
@@ -161,6 +162,9 @@ export class GuestEvents {
         killUnable(teardown, entry, 'storage', why);
         return;
       }
+      case 'writeFailed':
+        this.#onFailedWrite(entry, event.disk, event.detail);
+        return;
       case 'exited':
         entry.exit ??= event.clean ? 'clean' : 'killed';
         if (entry.onExit !== null) entry.onExit();
@@ -173,6 +177,14 @@ export class GuestEvents {
           teardown.crashed(entry);
         }
     }
+  }
+
+  /** In the built-in store the cause is an unreadable block, which no restart cures. But a disk that has moved out of the store
+   * keeps QEMU's error policy, and its storage may work from another host. */
+  #onFailedWrite(entry: LocalVm, name: string, detail: string): void {
+    const disk = this.#context.storage.vm(entry.vm)?.spec.disks.find((one) => one.name === name);
+    if (disk === undefined || isObjectDisk(disk)) return;
+    killUnable(this.#parts.teardown, entry, 'storage', `a write to ${name} failed: ${detail}`);
   }
 
   /** Gives the guest back what its definition still has. An operation may be removing the device just now. */

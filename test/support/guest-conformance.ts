@@ -436,32 +436,28 @@ export function guestConformance(
       await guest.kill();
     });
 
-    repeatedTest(
-      'whose disk reports an error is stopped, and goes on when it is resumed',
-      async () => {
-        const folder = tempFolder();
-        const trouble = join(folder, 'trouble');
-        const { socket } = await disk(
-          folder,
-          'error',
-          'error=EIO',
-          `error-file=${trouble}`,
-          'error-rate=1',
-        );
-        const driver = await open(tempFolder());
-        const guest = await driver.start(launchOf(socket));
-        const seen = events(guest);
-        await untilItCounts(seen);
-        writeFileSync(trouble, '');
-        expect(await until(() => typed(seen, 'ioError'))).toMatchObject({ disk: 'disk0' });
+    repeatedTest('whose served disk reports an error gets that error, and runs on', async () => {
+      const folder = tempFolder();
+      const trouble = join(folder, 'trouble');
+      const { socket } = await disk(
+        folder,
+        'error',
+        'error=EIO',
+        `error-file=${trouble}`,
+        'error-rate=1',
+      );
+      const driver = await open(tempFolder());
+      const guest = await driver.start(launchOf(socket));
+      const seen = events(guest);
+      await untilItCounts(seen);
+      writeFileSync(trouble, '');
+      await until(() => lines(seen).some((line) => line.startsWith('error')));
 
-        unlinkSync(trouble);
-        await guest.resume(clock.now() + farMs);
-        await untilItCounts(seen);
-        expect(lines(seen).filter((line) => line.startsWith('error'))).toEqual([]);
-        await guest.kill();
-      },
-    );
+      unlinkSync(trouble);
+      await untilItCounts(seen);
+      expect(typed(seen, 'ioError')).toBeUndefined();
+      await guest.kill();
+    });
 
     test('waits while its disk is away', async () => {
       const folder = tempFolder();

@@ -27,8 +27,9 @@ const geometry = { cyls: 16_383, heads: 16, secs: 63 };
 
 /**
  * The driver and the properties of a disk's device; a virtio disk is in its root port. On an I/O error QEMU stops the
- * guest, which is then restarted, elsewhere if possible. Read errors of a served disk are the exception: they only occur
- * for a block that no replica has. The guest is told of those, because every later start would fail in the same way.
+ * guest, which is then restarted, elsewhere if possible. A served disk is the exception. Its requests wait while the
+ * connection is lost or the space is short, and fail only for a block that no replica has: a read, or a write for which a
+ * layer must read the rest of that block. The guest is told of those errors, because a restart would not cure them.
  */
 export function diskDevice(
   name: string,
@@ -46,7 +47,7 @@ export function diskDevice(
     physical_block_size: physicalBlockBytes,
     ...(source === 'path' ? {} : geometry),
     rerror: source === 'served' ? 'report' : 'stop',
-    werror: 'stop',
+    werror: source === 'served' ? 'enospc' : 'stop',
   };
   if (bus === 'virtio') {
     const thread = hasIoThread ? { iothread: ioThreadId } : {};

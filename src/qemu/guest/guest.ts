@@ -678,11 +678,10 @@ export class QemuGuest implements Guest {
         },
         watchdogExpired: () => this.#os.onWatchdogExpired(),
         reset: () => this.#os.onReset(),
-        ioError: (node, detail) => {
-          const disk =
-            this.disks?.find((it) => node === it || node.startsWith(`${it}-`)) ?? 'unknown';
-          this.#events.emit({ type: 'ioError', disk, detail });
-        },
+        ioError: (node, detail) =>
+          this.#events.emit({ type: 'ioError', disk: this.#diskOf(node), detail }),
+        writeFailed: (node, detail) =>
+          this.#events.emit({ type: 'writeFailed', disk: this.#diskOf(node), detail }),
         space: () => this.#events.emit({ type: 'faultsChanged' }),
         migration: (status) => this.#migration.report(status),
         shutdown: (ends) => {
@@ -692,5 +691,9 @@ export class QemuGuest implements Guest {
         },
       },
     });
+  }
+
+  #diskOf(node: string): string {
+    return this.disks?.find((it) => node === it || node.startsWith(`${it}-`)) ?? 'unknown';
   }
 }

@@ -43,6 +43,8 @@ export interface MonitorOptions {
     reset(): void;
     /** The guest's processors have stopped after an error of this block node. */
     ioError(node: string, reason: string): void;
+    /** A write to this block node has failed. The guest has got the error, and runs on. */
+    writeFailed(node: string, reason: string): void;
     /** `isOutOfSpace` has changed. */
     space(): void;
     /** QEMU has announced its shutdown. */
@@ -265,6 +267,8 @@ export class Monitor {
       on.dumpAnnounced();
     } else if (name === 'BLOCK_IO_ERROR' && data['action'] !== 'report') {
       if (data['nospace'] !== true) this.#stoppedByError(data); // else the event STOP follows
+    } else if (name === 'BLOCK_IO_ERROR' && data['operation'] === 'write') {
+      on.writeFailed(textOf(data['node-name'], ''), textOf(data['reason'], 'an I/O error'));
     }
   }
 

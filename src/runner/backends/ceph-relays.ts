@@ -34,6 +34,7 @@ export async function openRelay(
       path: served.socket,
       exportName: served.name,
       readOnly: false,
+      isForGuest: true,
       onError: (error) => entry.relays.has(id) && onError(error),
     });
     if (entry.guest === null || entry.life.is('stopping')) {

@@ -18,7 +18,7 @@ export interface GapSource {
 
 /** The backup's export answers with an error only for damage. */
 const errorOf = (what: string, errno: number | null): HoldfastError =>
-  new HoldfastError(errno === null ? 'unreachable' : 'disk-error', `The backup's export ${what}`);
+  new HoldfastError(errno === null ? 'unreachable' : 'bad-block', `The backup's export ${what}`);
 
 export class DiskGaps {
   readonly #clock: Clock;
@@ -81,7 +81,7 @@ export class DiskGaps {
       .then(
         (bytes) => done(null, bytes),
         async (error: unknown) => {
-          if (isError(error, 'disk-error')) return done(error, noBytes);
+          if (isError(error, 'bad-block')) return done(error, noBytes);
           await pause(this.#clock, retryMs);
           if (this.#client === client) this.#client = null;
           this.#read(disk, offset, length, done);

@@ -1,6 +1,6 @@
 // Serves an open RBD image over NBD, for import, export and `disk serve`. Guests open their images themselves.
 
-import { asHoldfastError, type HoldfastError } from '../../model/errors.ts';
+import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
 import { type ImageExport, type OpenImage, unallocatedBytes } from '../../ports/disk-provider.ts';
 import { type BlockDevice, type Done, type ZeroOptions } from '../block/block-device.ts';
 import { type NbdServer, type NbdServerOptions, serveNbd } from './nbd/server.ts';
@@ -11,7 +11,7 @@ type ImageExportOptions = ImageExport & Omit<NbdServerOptions, 'device'>;
 export async function serveImage(
   options: ImageExportOptions,
 ): Promise<Pick<NbdServer, 'io' | 'close'>> {
-  const device = new ImageDevice(options.image, options.onError);
+  const device = new ImageDevice(options);
   const server = await serveNbd({ ...options, device });
   return {
     io: server.io,
@@ -27,11 +27,13 @@ class ImageDevice implements BlockDevice {
   readonly sizeBytes: number;
   readonly #image: OpenImage;
   readonly #onError: (error: HoldfastError) => void;
+  readonly #isForGuest: boolean;
   readonly #changes = new Set<Promise<void>>();
   /** A write that timed out may still land, after a later one. */
   #failure: HoldfastError | null = null;
 
-  constructor(image: OpenImage, onError: (error: HoldfastError) => void) {
+  constructor({ image, onError, isForGuest = false }: ImageExport) {
+    this.#isForGuest = isForGuest;
     this.sizeBytes = image.sizeBytes;
     this.#image = image;
     this.#onError = onError;
@@ -81,10 +83,12 @@ class ImageDevice implements BlockDevice {
       return await work();
     } catch (error) {
       const isFirst = this.#failure === null;
-      const failure = this.#failure ?? asHoldfastError(error, 'disk-error');
-      this.#failure = failure;
+      const failure = asHoldfastError(error, 'disk-error');
+      this.#failure ??= this.#isForGuest
+        ? new HoldfastError('disk-full', failure.message)
+        : failure;
       if (isFirst) this.#onError(failure);
-      throw failure;
+      throw this.#failure;
     }
   }
 }

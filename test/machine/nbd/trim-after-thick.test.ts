@@ -1,5 +1,5 @@
 // QEMU repeats what was not answered when the daemon is back, and what it has held back meanwhile, also a TRIM. The disk may
-// have become thick since it connected last: an error would stop the guest (`werror=stop`), which is then ended.
+// have become thick since it connected last: an error would reach the guest.
 
 import { spawn } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';

@@ -121,11 +121,11 @@ test('a guest with a boot image', () => {
     -blockdev
     {"driver":"nbd","node-name":"disk0","server":{"type":"unix","path":"/run/holdfast/nbd/a.sock"},"reconnect-delay":31536000,"discard":"unmap"}
     -device
-    virtio-blk-pci,id=virtio-disk0,drive=disk0,serial=disk0,write-cache=on,discard=on,write-zeroes=on,physical_block_size=512,cyls=16383,heads=16,secs=63,rerror=report,werror=stop,iothread=disk-io,addr=04.0
+    virtio-blk-pci,id=virtio-disk0,drive=disk0,serial=disk0,write-cache=on,discard=on,write-zeroes=on,physical_block_size=512,cyls=16383,heads=16,secs=63,rerror=report,werror=enospc,iothread=disk-io,addr=04.0
     -blockdev
     {"driver":"nbd","node-name":"disk2","server":{"type":"unix","path":"/run/holdfast/nbd/b,c.sock"},"reconnect-delay":31536000,"discard":"unmap"}
     -device
-    virtio-blk-pci,id=virtio-disk2,drive=disk2,serial=disk2,write-cache=on,discard=on,write-zeroes=on,physical_block_size=512,cyls=16383,heads=16,secs=63,rerror=report,werror=stop,iothread=disk-io,addr=05.0
+    virtio-blk-pci,id=virtio-disk2,drive=disk2,serial=disk2,write-cache=on,discard=on,write-zeroes=on,physical_block_size=512,cyls=16383,heads=16,secs=63,rerror=report,werror=enospc,iothread=disk-io,addr=05.0
     -boot
     strict=on
     -kernel

@@ -101,6 +101,11 @@ export function readExtents(
     const from = at;
     const length = Math.min(end - from, most - ((from + most) % grainBytes));
     device.read(from, length, (error, bytes) => {
+      // "Data" is never a wrong answer, and an error would also fail QEMU's requests for the good blocks nearby.
+      if (error?.code === 'bad-block') {
+        add(length, false);
+        return done(null, wantsOne ? extents.slice(0, 1) : extents);
+      }
       // If some extents are known, the error is left to the request that starts behind them.
       if (error !== null) return done(extents.length === 0 ? error : null, extents);
       readBytes += length;

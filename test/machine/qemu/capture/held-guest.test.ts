@@ -20,17 +20,25 @@ import { run, tempFolder, until } from '../support.ts';
 test('a resume after an I/O error waits for the end of a hold', { timeout: patience }, async () => {
   needGuestImage();
   const folder = tempFolder();
-  const [socket, trigger] = [join(folder, 'disk0.sock'), join(folder, 'failing')];
-  const failing = ['error-pwrite-rate=1', `error-pwrite-file=${trigger}`];
-  writeFileSync(trigger, '');
-  run('nbdkit', ['--foreground', '--unix', socket, '--filter=error', 'memory', '4M', ...failing]);
-  await until(() => isListening(socket));
   const { driver, ask } = await qemuHost();
   const status = async () => (await ask('query-status')).status;
-  const guest = await driver.start(launchOf(socket));
+  // Only a disk that is not served stops its guest. So it starts at a path, and a node that fails once replaces that file.
+  const path = join(folder, 'disk0');
+  writeFileSync(path, Buffer.alloc(4 * 2 ** 20));
+  const guest = await driver.start(
+    launchOf(null, { disks: [{ name: 'disk0', path, format: 'raw' }] }),
+  );
   const seen = events(guest);
+  await ask('blockdev-add', {
+    driver: 'blkdebug',
+    'node-name': 'failing',
+    image: { driver: 'null-co', size: 4 * 2 ** 20, 'read-zeroes': true },
+    'inject-error': [{ event: 'write_aio', once: true }],
+  });
+  await ask('blockdev-reopen', {
+    options: [{ driver: 'raw', 'node-name': 'disk0', file: 'failing' }],
+  });
   expect(await until(() => typed(seen, 'ioError'))).toMatchObject({ disk: 'disk0' });
-  rmSync(trigger);
 
   await guest.layers?.hold();
   await guest.resume(clock.now() + farMs);
