@@ -144,6 +144,8 @@ export interface Unreadable {
   readonly bytes: number;
   /** Offsets on the disk, and lengths. If there are many, a range may include good blocks. */
   readonly ranges: readonly (readonly [number, number])[];
+  /** Only of a snapshot's layer: the ranges of the guest's disk that these blocks hold. Absent: not looked up yet. */
+  readonly inGuest?: readonly (readonly [number, number])[];
   /** The devices that have, or recently had, a replica of the disk. */
   readonly stores: readonly StoreId[];
 }

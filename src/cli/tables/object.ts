@@ -3,6 +3,7 @@
 import { replicaCount } from '../../model/policy.ts';
 import { append } from '../../model/primitives/multimap.ts';
 import { roundSize } from '../../model/quantities.ts';
+import { placesText } from '../../model/text/unreadable-text.ts';
 import type { ObjectReply } from '../../schema/storage/storage.ts';
 import type { Io } from '../shell/io.ts';
 import { pairs, tableOf } from '../shell/tables.ts';
@@ -79,7 +80,8 @@ function mirrorBranches(io: Io, components: readonly Part[]): Branch[] {
   );
 }
 
-function unreadableText({ unreadableRanges: ranges }: ObjectReply): string {
+function unreadableText({ unreadableRanges: ranges, unreadableInGuest }: ObjectReply): string {
+  if (unreadableInGuest !== undefined) return placesText(unreadableInGuest, maxRanges);
   const listed = ranges.slice(0, maxRanges).map((one) => `${one.length} bytes at ${one.offset}`);
   if (ranges.length > maxRanges) listed.push(`${ranges.length - maxRanges} more with --json`);
   return listed.join(', ');

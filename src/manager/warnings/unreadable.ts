@@ -2,7 +2,12 @@
 
 import { action, advise, type Hint } from '../../model/facts/action.ts';
 import { type Subject, vmSubject } from '../../model/facts/subject.ts';
-import { unreadableFix, unreadableText } from '../../model/text/unreadable-text.ts';
+import {
+  type GuestPlaces,
+  placesText,
+  unreadableFix,
+  unreadableText,
+} from '../../model/text/unreadable-text.ts';
 import { type Warning, warning } from '../../model/warnings.ts';
 import { type DamagedDisk } from '../../storage/api/storage.ts';
 import { maxVmsPerCode } from './vms.ts';
@@ -12,6 +17,7 @@ export const ownerOf = ({ disk, vm }: Damaged): Subject =>
   vmSubject({ vm, name: disk.split('/')[0] ?? '' });
 
 interface Damaged extends Pick<DamagedDisk, 'vm' | 'disk' | 'bytes'> {
+  readonly inGuest?: GuestPlaces;
   /** `disk accept` would work on it. */
   readonly mayAccept?: boolean;
 }
@@ -33,7 +39,10 @@ export function unreadableWarnings(disks: readonly Damaged[]): Warning[] {
     ];
   return disks.map((one) => {
     const list = action('GET /v1/objects/:object', { object: one.disk });
-    return lost([one], advise`${list} lists them.${lastResort(one)}`);
+    const places = one.inGuest?.ranges.length
+      ? `In the guest they are ${placesText(one.inGuest)}. `
+      : '';
+    return lost([one], advise`${places}${list} lists them.${lastResort(one)}`);
   });
 }
 

@@ -4,7 +4,10 @@
 //
 // Clusters have 32 subclusters of 4 KiB, so an aligned write of 4 KiB copies nothing from the layer below.
 
+import { limits } from '../limits.ts';
+
 const mebibyte = 1024 * 1024;
+const magic = 0x5146_49fb;
 const clusterBits = 17;
 export const clusterBytes = 2 ** clusterBits;
 export const l2EntryBytes = 16;
@@ -37,11 +40,17 @@ export function layerObjectBytes(diskBytes: number): number {
   return Math.ceil(((clusters + refcountBlocks) * clusterBytes) / mebibyte) * mebibyte;
 }
 
+/** Whether it is the header of a layer, with an L1 table that fits its size. Accepted blocks can hold anything. */
+export function isLayerHeader(header: DataView): boolean {
+  const diskBytes = Math.min(Number(header.getBigUint64(24)), limits.maxDiskBytes);
+  return header.getUint32(0) === magic && header.getUint32(36) <= 2 * l2TableCount(diskBytes);
+}
+
 /** Written at offset 0 of an object that reads as zeros, this makes it an empty layer of this disk. */
 export function emptyLayerImage(diskBytes: number): Uint8Array {
   const image = new Uint8Array(place.refcountBlock * clusterBytes + blockBytes);
   const view = new DataView(image.buffer);
-  view.setUint32(0, 0x5146_49fb); // the magic
+  view.setUint32(0, magic);
   view.setUint32(4, 3); // the version
   view.setUint32(20, clusterBits);
   view.setBigUint64(24, BigInt(diskBytes));

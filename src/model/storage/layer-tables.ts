@@ -4,7 +4,7 @@ import { clusterBytes, l2EntryBytes } from './layer-image.ts';
 
 const blockBytes = 4096;
 export const clustersPerTable = clusterBytes / l2EntryBytes;
-const tableSpanBytes = clustersPerTable * clusterBytes;
+export const tableSpanBytes = clustersPerTable * clusterBytes;
 /** The most L2 tables that one search reads. */
 const maxTables = 16;
 
@@ -20,10 +20,15 @@ export async function tableOffsets(image: ImageReader): Promise<Float64Array> {
   const tableBytes = Math.ceil((offsets.length * 8) / blockBytes) * blockBytes;
   const table = await view(image, Number(header.getBigUint64(40)), tableBytes);
   for (let index = 0; index < offsets.length; index += 1) {
-    const [high, low] = [table.getUint32(index * 8), table.getUint32(index * 8 + 4)];
-    offsets[index] = (high & 0x00ff_ffff) * 2 ** 32 + low - (low % 512);
+    offsets[index] = offsetIn(table, index * 8);
   }
   return offsets;
+}
+
+/** Where in the layer the entry of an L1 or L2 table points. */
+export function offsetIn(table: DataView, at: number): number {
+  const [high, low] = [table.getUint32(at), table.getUint32(at + 4)];
+  return (high & 0x00ff_ffff) * 2 ** 32 + low - (low % 512);
 }
 
 export async function view(image: ImageReader, offset: number, length: number): Promise<DataView> {

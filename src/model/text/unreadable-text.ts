@@ -7,10 +7,34 @@ export interface UnreadableDisk {
   readonly bytes: number;
 }
 
+export interface ByteRange {
+  readonly offset: number;
+  readonly length: number;
+}
+
+/** Where the guest meets the unreadable blocks of an object. */
+export interface GuestPlaces {
+  readonly disk: string;
+  /** Empty if they are not known, or the object is no part of a disk that the guest has. */
+  readonly ranges: readonly ByteRange[];
+  /** A newer layer lies above the object. The guest may have written good data at these places since. */
+  readonly isUnderSnapshot: boolean;
+}
+
 const maxNamed = 5;
 
+/** "4096 bytes at 8192 of disk0" */
+export function placesText({ disk, ranges, isUnderSnapshot }: GuestPlaces, maxRanges = 3): string {
+  if (ranges.length === 0) return `no known place of ${disk}`;
+  const listed = ranges
+    .slice(0, maxRanges)
+    .map(({ offset, length }) => `${length} bytes at ${offset}`);
+  if (ranges.length > maxRanges) listed.push(`and ${ranges.length - maxRanges} more ranges`);
+  return `${listed.join(', ')} of ${disk}${isUnderSnapshot ? ', unless written since the snapshot' : ''}`;
+}
+
 export const unreadableFix =
-  'Restore the VM from a backup, or overwrite the blocks from its guest.';
+  'Restore the VM from a backup, or overwrite the blocks that its guest cannot read.';
 
 /** "no replica can read 8 KiB of web/disk0, 4 KiB of db/disk1" */
 export function unreadableText(disks: readonly UnreadableDisk[]): string {

@@ -75,7 +75,24 @@ export const ObjectViewSchema = closed({
   unreadableBytes: integer('Bytes that no replica can read.'),
   unreadableRanges: objects(
     'Where they are. If they are in more than 128 places, a range may include good blocks.',
-    { offset: integer('Offset on the disk, in bytes.'), length: integer('Bytes.') },
+    {
+      offset: integer("Offset in the object, in bytes. That of a layer is not the guest's."),
+      length: integer('Bytes.'),
+    },
+  ),
+  unreadableInGuest: optional(
+    closed({
+      disk: text("Name of the guest's disk."),
+      ranges: objects('Empty if they are not known.', {
+        offset: integer('Offset on that disk, in bytes.'),
+        length: integer('Bytes.'),
+      }),
+      isUnderSnapshot: field(
+        Type.Boolean(),
+        'The guest may have written good data there since a snapshot.',
+      ),
+    }),
+    'Where the guest meets the unreadable blocks.',
   ),
   acceptingFrom: optional(
     Type.String(),

@@ -11,7 +11,7 @@ import type {
 import type { HostFaults } from '../../model/monitoring/host-faults.ts';
 import type { StoragePolicy } from '../../model/policy.ts';
 import type { RepairWaitReason } from '../../model/redundancy.ts';
-import type { UnreadableDisk } from '../../model/text/unreadable-text.ts';
+import type { GuestPlaces, UnreadableDisk } from '../../model/text/unreadable-text.ts';
 import type { Work } from '../../ports/slices.ts';
 import type { Accessibility } from './access.ts';
 import type { Progress } from './progress.ts';
@@ -62,6 +62,7 @@ export interface ObjectView {
   readonly unreadableBytes: number;
   /** Where that is. If there are many ranges, each may include good blocks. */
   readonly unreadableRanges: readonly { readonly offset: number; readonly length: number }[];
+  readonly unreadableInGuest?: GuestPlaces;
   /** An operator has chosen this host's replica for those blocks, and the writer has yet to take them. */
   readonly acceptingFrom?: HostId;
   /** What keeps the object from complying with its policy, one sentence each; empty: it complies. */
@@ -148,6 +149,7 @@ export interface DamagedDisk extends UnreadableDisk {
   readonly stores: readonly StoreId[];
   /** False: its voters or its in-sync replicas are out of reach. */
   readonly canBeOpened: boolean;
+  readonly inGuest: GuestPlaces;
 }
 
 /** What keeps a disk from getting format 2. */

@@ -126,9 +126,13 @@ export class LayoutBuilder {
       return this.onRepaired(layout.mirrors[stripe] as Mirror, hosts, where);
     }
     if (!unreadable.add(offsetOnDisk(layout, stripe, offset))) return;
+    const at =
+      options.isLayer === true
+        ? 'a block of this layer'
+        : `the block at offset ${offsetOnDisk(layout, stripe, offset)}`;
     options.onEvent(
       'unreadable',
-      `${where} is corrupt or unreadable, and no other replica has it; more may follow. Reads of such a block fail until it is overwritten`,
+      `${options.name}: ${at} on ${hosts.join(', ')} is corrupt or unreadable, and no other replica has it; more may follow. Reads of such a block fail until it is overwritten`,
     );
   }
 

@@ -40,6 +40,8 @@ export interface DiskOptions extends OpenContext {
   readonly ownLink: OwnLink;
   readonly object: ObjectId;
   readonly epoch: Epoch;
+  /** It is a snapshot's layer, so its offsets are not the guest's. */
+  readonly isLayer?: boolean;
   /** Called when acknowledged writes that were not flushed are lost. The disk answers no request any more: the guest
    * that made the writes has to be killed, and the disk closed. */
   readonly onWritesLost: () => void;

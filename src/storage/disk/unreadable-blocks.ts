@@ -7,12 +7,14 @@ import type { StoreId } from '../../model/ids.ts';
 import { sameJson } from '../../model/json.ts';
 import { inBlocks, limits } from '../../model/limits.ts';
 import type { DiskRecord, Fence, Unreadable } from '../../model/record.ts';
+import { guestRanges } from '../../model/storage/guest-ranges.ts';
 import { releaseBuffer } from '../../ports/buffers.ts';
 import { RangeSet } from '../block/range-set.ts';
 import type { Mirror } from '../mirror/mirror.ts';
 import type { DiskOptions } from './open-disk.ts';
 import { assertFence } from './record-steps.ts';
 import { type Segment, segments } from './stripe-map.ts';
+import type { DiskIo } from './striped-io.ts';
 import type { Layout } from './target-layout.ts';
 
 const maxRanges = { inMemory: 16_384, inRecord: 128 };
@@ -27,6 +29,7 @@ interface State {
   readonly sizeBytes: number;
   readonly fence: Fence;
   readonly layout: Layout;
+  readonly io: Pick<DiskIo, 'read'>;
   readonly isClosed: boolean;
   readonly isSuspended: boolean;
   mirror(stripe: number): Mirror;
@@ -40,6 +43,8 @@ export class UnreadableBlocks {
   readonly #blocks = new RangeSet(maxRanges.inMemory);
   /** The record's ranges may include good blocks. Until they have been read again, its count is the better one. */
   #maxBytes = Number.POSITIVE_INFINITY;
+  /** Of a layer: where the guest has the listed blocks. Undefined while that is not known. */
+  #inGuest: Unreadable['inGuest'];
   #changes = 0;
   #savedChanges = 0;
   #isSaveDue = false;
@@ -63,6 +68,7 @@ export class UnreadableBlocks {
     for (const [offset, length] of unreadable.ranges) this.#blocks.add(offset, offset + length);
     for (const store of unreadable.stores) this.stores.add(store);
     this.#maxBytes = unreadable.bytes;
+    this.#inGuest = unreadable.inGuest;
   }
 
   /** Adds the block at this offset. Returns whether it is the first new one of a pass, which is worth an event. */
@@ -83,7 +89,8 @@ export class UnreadableBlocks {
   async addAll(): Promise<void> {
     this.#blocks.add(0, this.#state.sizeBytes);
     this.#maxBytes = Number.POSITIVE_INFINITY;
-    await this.save();
+    this.#inGuest = undefined;
+    await this.#saveList();
   }
 
   /** These whole blocks have been read or overwritten. */
@@ -119,9 +126,8 @@ export class UnreadableBlocks {
     if (this.isEmpty) return saved === undefined ? record : rest;
     const unreadable = {
       bytes: Math.min(this.#blocks.bytes, this.#maxBytes),
-      ranges: this.#blocks
-        .cover(maxRanges.inRecord)
-        .map((one) => [one.offset, one.length] as const),
+      ranges: forRecord(this.#blocks),
+      ...(this.#inGuest && { inGuest: this.#inGuest }),
       stores: [...this.stores],
     } satisfies Unreadable;
     const isSame = saved !== undefined && sameJson({ ...saved }, unreadable);
@@ -133,14 +139,42 @@ export class UnreadableBlocks {
 
   /** Tries once to save the list, and never rejects. Resolves to false if another try may succeed. */
   async save(): Promise<boolean> {
-    const { options, fence } = this.#state;
     const changes = this.#changes;
+    // The search of a large layer takes a while, and must not delay the report.
+    const isOver =
+      (await this.#saveList()) && (!(await this.#locate()) || (await this.#saveList()));
+    if (isOver) this.#savedChanges = Math.max(changes, this.#savedChanges);
+    return isOver;
+  }
+
+  /** Looks up where the guest has the listed blocks of a layer. Resolves with whether that is known now. */
+  async #locate(): Promise<boolean> {
+    const { options, sizeBytes } = this.#state;
+    if (options.isLayer !== true || this.isEmpty) return false;
+    const changes = this.#changes;
+    const read = (offset: number, length: number): Promise<Uint8Array> =>
+      new Promise((resolve, reject) => {
+        if (length === 0 || offset + length > sizeBytes)
+          throw new RangeError('no part of the layer');
+        this.#state.io.read(offset, length, (error, bytes) =>
+          error ? reject(error) : resolve(bytes),
+        );
+      });
+    const found = await guestRanges({ read }, forRecord(this.#blocks)).catch(() => null);
+    if (found === null || changes !== this.#changes) return false;
+    const inGuest = new RangeSet(maxRanges.inMemory);
+    for (const [offset, length] of found) inGuest.add(offset, offset + length);
+    this.#inGuest = forRecord(inGuest);
+    return true;
+  }
+
+  async #saveList(): Promise<boolean> {
+    const { options, fence } = this.#state;
     try {
       await options.change(options.object, (current) => {
         assertFence(current, fence);
         return this.applyTo(current);
       });
-      this.#savedChanges = Math.max(changes, this.#savedChanges);
       return true;
     } catch (error) {
       options.log.debug(`cannot record the unreadable blocks of ${options.name}: ${String(error)}`);
@@ -177,12 +211,14 @@ export class UnreadableBlocks {
 
   #endRecheck(): void {
     this.#recheck = null;
-    if (this.#maxBytes < this.#blocks.bytes) this.#changed();
+    const isUnlocated = this.#state.options.isLayer === true && !this.#inGuest?.length;
+    if (isUnlocated || this.#maxBytes < this.#blocks.bytes) this.#changed();
     this.#maxBytes = Number.POSITIVE_INFINITY;
   }
 
   #changed(): void {
     this.#changes += 1;
+    this.#inGuest = undefined;
     this.#saveSoon();
   }
 
@@ -199,4 +235,8 @@ export class UnreadableBlocks {
       });
     });
   }
+}
+
+function forRecord(blocks: RangeSet): Unreadable['ranges'] {
+  return blocks.cover(maxRanges.inRecord).map(({ offset, length }) => [offset, length] as const);
 }

@@ -98,6 +98,7 @@ export class DiskOpener {
     return options.dataPlane.open(record.vm, {
       object,
       name: `${record.name}/${diskName(record, object)}`,
+      isLayer: baseOfLayer(this.current(record), diskName(record, object)) !== undefined,
       epoch,
       guestRuns,
       onWritesLost,

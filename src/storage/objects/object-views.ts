@@ -26,6 +26,7 @@ import { type Sites, sitesFor } from '../placement/sites.ts';
 import { complianceProblems } from './compliance.ts';
 import { conversionView } from './conversion-view.ts';
 import { readDescriptor } from './disk-descriptor.ts';
+import { guestPlaces } from './guest-places.ts';
 import type { ObjectResync } from './messages.ts';
 
 interface ObjectViewsOptions {
@@ -71,7 +72,14 @@ export class ObjectViews {
       const vm = directory.namespace(record.vm);
       const disk = vm === null ? record.id : `${vm.name}/${record.name}`;
       const canBeOpened = objectAccessibility(record, isReachable).accessible;
-      disks.push({ vm: record.vm, disk, bytes, stores, canBeOpened });
+      disks.push({
+        vm: record.vm,
+        disk,
+        bytes,
+        stores,
+        canBeOpened,
+        inGuest: guestPlaces(record, vm),
+      });
     }
     return disks.sort((a, b) => (a.disk < b.disk ? -1 : 1));
   }
@@ -102,6 +110,10 @@ export class ObjectViews {
       resync: record.kind === 'disk' ? this.#resync(record.id) : null,
       unreadableBytes: unreadable?.bytes ?? 0,
       unreadableRanges: unreadable?.ranges.map(([offset, length]) => ({ offset, length })) ?? [],
+      ...(record.kind === 'disk' &&
+        unreadable && {
+          unreadableInGuest: guestPlaces(record, this.#options.directory.namespace(record.vm)),
+        }),
       ...(acceptingFrom !== undefined && { acceptingFrom }),
     };
     const layout = record.kind === 'disk' ? record.blueprint : {};

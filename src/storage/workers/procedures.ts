@@ -144,6 +144,7 @@ export interface OpenDiskRequest {
   readonly object: ObjectId;
   readonly name: string;
   readonly epoch: Epoch;
+  readonly isLayer: boolean;
   readonly guestRuns: boolean;
   readonly timings: Timings;
   /** The memory of a `LeaseCell`. */

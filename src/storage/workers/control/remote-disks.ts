@@ -180,7 +180,7 @@ export class RemoteDisks implements DataPlane {
 
   #openIn(worker: Worker, vm: VmId, options: DiskRequest): [Opening, opened: Promise<void>] {
     const { pool, threads, directory, hosts } = this.#options;
-    const { object, name, epoch, guestRuns, timings } = options;
+    const { object, name, epoch, guestRuns, timings, isLayer = false } = options;
     const handle = pool.newHandle();
     const lease = threads.sharedMemory(leaseCellBytes);
     const entry: Opening = {
@@ -195,7 +195,7 @@ export class RemoteDisks implements DataPlane {
     this.#byVm.set(vm, (this.#byVm.get(vm) ?? new Set()).add(entry));
     entry.cell.set(this.#deadlineOf(entry));
     const opened = worker.calls.call('openDisk', handle, {
-      ...{ object, name, epoch, guestRuns, lease },
+      ...{ object, name, epoch, guestRuns, isLayer, lease },
       timings: { ...timings },
       record: directory.disk(object),
       hosts: hosts(),

@@ -147,7 +147,7 @@ export class WorkerDisks {
   async #open(handle: Handle, request: OpenDiskRequest): Promise<void> {
     const { clock, log, probe } = this.#ports;
     const control = this.#control;
-    const { object, name, epoch, guestRuns, timings } = request;
+    const { object, name, epoch, guestRuns, isLayer, timings } = request;
     const gate = new CellGate(request.lease, clock);
     this.hosts = request.hosts;
     this.#gates.set(handle, gate);
@@ -156,6 +156,7 @@ export class WorkerDisks {
         object,
         name,
         epoch,
+        isLayer,
         guestRuns,
         timings,
         gate,

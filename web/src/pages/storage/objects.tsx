@@ -5,6 +5,7 @@ import { useMemo, useState } from 'preact/hooks';
 import { useLocation } from 'preact-iso';
 import { replicaCount } from '../../../../src/model/policy.ts';
 import { roundSize } from '../../../../src/model/quantities.ts';
+import { placesText } from '../../../../src/model/text/unreadable-text.ts';
 import type { ObjectReply } from '../../../../src/schema/storage/storage.ts';
 import { path } from '../../api/client.ts';
 import { useResource } from '../../api/resource.ts';
@@ -60,9 +61,9 @@ function ObjectFacts({ object }: { object: ObjectReply }) {
         ],
         !accessible.accessible && ['Inaccessible', <Sentence text={accessible.text} />],
         problems.length > 0 && ['Problems', <Paragraphs texts={problems} />],
-        object.unreadableBytes > 0 && [
+        object.unreadableInGuest !== undefined && [
           'Unreadable',
-          object.unreadableRanges.map((one) => `${one.length} bytes at ${one.offset}`).join(', '),
+          placesText(object.unreadableInGuest, Number.POSITIVE_INFINITY),
         ],
         object.acceptingFrom !== undefined && ['Accepting from', object.acceptingFrom],
         ['Id', <span class="mono">{object.object}</span>],
