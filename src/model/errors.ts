@@ -275,6 +275,9 @@ export const plainErrorKinds = {
   'pause-too-long':
     "The guest's QEMU has a defect, and avoiding it would pause the guest for too long.",
   'replica-damaged': "A replica's files are not as Holdfast has left them.",
+  'io-error': 'A disk has answered one request with an I/O error, and is still connected.',
+  'unreadable-block':
+    'A copy has met a block that no replica can read. `skipUnreadable` copies the rest.',
   'unknown-route': "The host's release lacks the route.",
   'untrusted-certificate': "The client does not trust the host's certificate.",
 } as const;

@@ -61,6 +61,7 @@ export const eventTypes = {
   'ha.timingChanged': 'A host has switched to another timing profile.',
   'backup.pruned': 'Backups were removed from a repository.',
   'backup.damaged': '`backup verify` or a live restore found corrupt or missing data.',
+  'backup.incomplete': 'A new backup lacks blocks that no replica could read.',
   'backup.restoring': 'A live restore has created its VM, whose disks are now being filled.',
   'backup.restored': 'A VM was created from a backup, or has got its disks.',
   'vm.created': 'A VM was created.',

@@ -130,6 +130,7 @@ export const features = {
   partialNetworkFaults: { level: 5, subject: "Reporting a host's firewall or MTU as a fault" },
 
   // Release 0.7.0
+  incompleteCopy: { level: 6, subject: 'Skipping unreadable blocks' },
   retiredReplicas: { level: 6, subject: 'Keeping replaced replicas' },
 } as const;
 

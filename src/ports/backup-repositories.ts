@@ -61,6 +61,8 @@ export interface BackupSource {
   readonly definition: VmSpec;
   /** By their names in the definition, with `efivars`, `tpm` and CD-ROMs. A scratch disk is left out. */
   readonly disks: readonly SourceDisk[];
+  /** A block whose read gets an I/O error is listed in the backup's `lacks`, instead of failing it. */
+  readonly skipUnreadable?: boolean;
 }
 
 /** `doneBytes` includes what was skipped. */
@@ -142,7 +144,7 @@ export interface BackupRepositories {
     work: () => Promise<Result>,
   ): Promise<Result>;
   /** Writes disks of the backup, by name, to exports where those differ, and flushes them. Each chunk is checked first.
-   * With `salvage`, damage does not fail it. The result is null if nothing was lost. */
+   * With `salvage`, damage does not fail it. The result has what was lost or what the backup lacks; null: nothing. */
   restore(
     at: RepositoryAddress,
     backup: string,

@@ -3,8 +3,10 @@
 // needed, and memory does not depend on the size of the disk.
 
 import { chunkBytes } from '../../model/backup/backup.ts';
+import { type LostRange, overlaps, rangesOn } from '../../model/backup/losses.ts';
 import type { SourceDisk } from '../../ports/backup-repositories.ts';
 import type { NbdClient } from '../../ports/nbd/client.ts';
+import type { UnreadableRanges } from '../../ports/nbd/unreadable-ranges.ts';
 import { baseAllocation, dirtyFlag } from '../../ports/nbd/wire.ts';
 import { ChunkReader } from './chunk-reader.ts';
 import {
@@ -81,6 +83,7 @@ interface Context extends Destination {
   readonly totals: Totals;
   readonly bases: Bases;
   readonly recent: RecentChunks;
+  readonly unreadable: UnreadableRanges;
 }
 
 /** A segment in progress. */
@@ -97,6 +100,8 @@ export class DiskBackup {
   /** The parent is the first, if there is one. */
   readonly #maps: MapReader[];
   readonly #hasParent: boolean;
+  /** What the parent lacks is read again: a repair makes a block readable without dirtying it. */
+  readonly #lacked: readonly LostRange[];
   readonly #window = new RunWindow();
   readonly #chunks: ChunkReader;
   readonly #base = Buffer.allocUnsafe(chunkBytes);
@@ -108,6 +113,7 @@ export class DiskBackup {
     const bases = parent === undefined ? [...own, ...others] : [parent];
     this.#context = context;
     this.#disk = disk;
+    this.#lacked = rangesOn(parent?.manifest.lacks, disk.name);
     this.#chunks = new ChunkReader(context.repository);
     this.#maps = bases.flatMap((base) => MapReader.of(base, disk.name) ?? []);
     this.#hasParent = parent !== undefined && this.#maps[0]?.disk.sizeBytes === disk.sizeBytes;
@@ -168,6 +174,7 @@ export class DiskBackup {
     const start = index * segmentBytes;
     const gap = Math.min(next * segmentBytes, this.#disk.sizeBytes) - start;
     if (gap === 0) return 0;
+    if (this.#lacked.some((range) => overlaps(range, start, start + gap))) return null;
     // A short question first: the end of a long dirty range is dear to find, and of no use.
     const first = Math.min(gap, segmentBytes);
     return (await bitmap.cleanBytes(start, first)) < first ? null : bitmap.cleanBytes(start, gap);
@@ -191,6 +198,14 @@ export class DiskBackup {
     const [parent] = former;
     if (bitmap !== null && parent) {
       const dirty = await chunksWith(bitmap, start, end, (flags) => (flags & dirtyFlag) !== 0);
+      for (const range of this.#lacked.filter((one) => overlaps(one, start, end))) {
+        const at = range.offsetBytes - start;
+        dirty.fill(
+          true,
+          Math.max(0, Math.floor(at / chunkBytes)),
+          Math.ceil((at + range.lengthBytes) / chunkBytes),
+        );
+      }
       for (const [chunk, isDirty] of dirty.entries()) {
         const entry = parent[chunk] ?? null;
         if (isDirty || (entry !== null && !(await packs.acquire(entry)))) continue;
@@ -212,7 +227,7 @@ export class DiskBackup {
     for (const { first, chunks } of runsOf(wanted)) {
       const offset = start + first * chunkBytes;
       const buffer = await this.#window.take(Math.min(chunks * chunkBytes, end - offset));
-      this.#window.add(data.readInto(offset, buffer), async () => {
+      this.#window.add(this.#read(data, offset, buffer), async () => {
         await this.#storeRun(work, first, buffer);
         job.progress(doneBefore + offset - start + buffer.length, totals.totalBytes);
         await packs.rotate();
@@ -225,6 +240,16 @@ export class DiskBackup {
       await map.add({ index, entries: work.entries });
       job.progress(doneBefore + end - start, totals.totalBytes);
     });
+  }
+
+  #read(data: DiskSource, offset: number, run: Buffer): Promise<void> {
+    const { unreadable, job } = this.#context;
+    return data.readInto(offset, run).catch((cause: unknown) =>
+      unreadable.reread(this.#disk.name, cause, offset, run, async (at, block) => {
+        await job.step();
+        await data.readInto(at, block);
+      }),
+    );
   }
 
   async #storeRun({ entries, former }: Work, first: number, run: Buffer): Promise<void> {

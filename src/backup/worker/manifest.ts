@@ -4,6 +4,7 @@ import type { Backup, BackupList } from '../../model/backup/backup.ts';
 import { projectIn } from '../../model/backup/backup.ts';
 import type { Handover } from '../../model/backup/handover.ts';
 import { inOrder } from '../../model/backup/lineage.ts';
+import { abridged, type Losses, type LostRange } from '../../model/backup/losses.ts';
 import { lineageFieldsIn } from '../../model/backup/stored-lineage.ts';
 import { consistencies } from '../../model/capture/capture.ts';
 import { HoldfastError, isError } from '../../model/errors.ts';
@@ -52,6 +53,15 @@ const areLandmarks = ({ landmarks = [], frames }: StoredDisk): boolean =>
     (one) => Array.isArray(one) && one.length === 3 && one.every(isCount) && one[0] < frames,
   );
 
+const isLostRange = (range: LostRange | null): boolean =>
+  range !== null && isText(range.disk) && [range.offsetBytes, range.lengthBytes].every(isCount);
+
+const areLosses = (losses: Losses | null): boolean =>
+  losses !== null &&
+  isCount(losses.bytes) &&
+  Array.isArray(losses.ranges) &&
+  losses.ranges.every(isLostRange);
+
 function isManifest(one: Manifest): boolean {
   const isDisk = (disk: StoredDisk | null): boolean =>
     disk !== null &&
@@ -69,6 +79,7 @@ function isManifest(one: Manifest): boolean {
     Array.isArray(one.disks) &&
     one.disks.length <= maxDisks &&
     one.disks.every(isDisk) &&
+    (one.lacks === undefined || areLosses(one.lacks)) &&
     one.definition !== undefined
   );
 }
@@ -189,6 +200,7 @@ export function summaryOf(manifest: Manifest, damaged: boolean): Backup {
     storedBytes,
     incremental,
     damaged,
+    ...(manifest.lacks && { lacks: abridged(manifest.lacks) }),
     ...projectIn(manifest.definition),
     ...lineageFieldsIn(manifest, manifest.definition),
   };

@@ -4,8 +4,7 @@ import { HoldfastError } from '../../model/errors.ts';
 import { enlargeSendBuffer } from '../../platform/linux/send-buffer.ts';
 import { connectNbd } from '../../platform/net/nbd-socket.ts';
 import type { NbdDisk } from '../../ports/backup-repositories.ts';
-import type { NbdClient } from '../../ports/nbd/client.ts';
-import { nbdError } from '../../ports/nbd/wire.ts';
+import { type NbdClient, nbdFailure } from '../../ports/nbd/client.ts';
 
 /** Linux doubles it. */
 const sendBufferBytes = 2 * 2 ** 20;
@@ -17,8 +16,7 @@ export async function connectDisk(
 ): Promise<NbdClient> {
   function errorOf(what: string, errno: number | null): HoldfastError {
     if (signal.reason instanceof HoldfastError) return signal.reason;
-    const code = errno === nbdError.enospc ? 'disk-full' : 'disk-error';
-    return new HoldfastError(code, `I/O on ${name} failed: its export ${what}`, { hint: '' });
+    return nbdFailure(`I/O on ${name} failed: its export ${what}`, errno, '');
   }
   const client = await connectNbd(socketPath, { exportName, context, errorOf }, signal, (socket) =>
     enlargeSendBuffer(socket, sendBufferBytes),

@@ -1,6 +1,7 @@
 // Writes the disks of a backup to NBD exports. No byte is written before its chunk has been checked.
 
 import { chunkBytes } from '../../model/backup/backup.ts';
+import { lossesOf, rangesOn } from '../../model/backup/losses.ts';
 import { HoldfastError } from '../../model/errors.ts';
 import type { NbdClient } from '../../ports/nbd/client.ts';
 import { baseAllocation } from '../../ports/nbd/wire.ts';
@@ -54,9 +55,11 @@ export async function restore(
       client?.close();
     }
   }
-  if (!salvage?.losses) return null;
+  const lacked = targets.flatMap(({ name }) => rangesOn(backup.manifest.lacks, name));
+  if (!salvage?.losses) return lossesOf(lacked);
   await assertBackupExists(repository, id);
-  return salvage.losses;
+  const { bytes, ranges } = salvage.losses;
+  return { bytes: bytes + (lossesOf(lacked)?.bytes ?? 0), ranges: [...lacked, ...ranges] };
 }
 
 /** `reached`: all before this offset has been written. At the end all is flushed. */

@@ -4,6 +4,7 @@ import type { Backup } from '../../model/backup/backup.ts';
 import { isError } from '../../model/errors.ts';
 import type { JsonValue } from '../../model/json.ts';
 import type { BackupSource } from '../../ports/backup-repositories.ts';
+import { UnreadableRanges } from '../../ports/nbd/unreadable-ranges.ts';
 import {
   type Bases,
   type Connect,
@@ -72,7 +73,7 @@ function touching(draft: Draft, job: Job): Job {
 
 async function writeFiles(
   destination: Destination,
-  { header, definition, disks }: BackupSource,
+  { header, definition, disks, skipUnreadable = false }: BackupSource,
   connect: Connect,
 ): Promise<Manifest> {
   const { repository, draft, packs, job } = destination;
@@ -80,7 +81,15 @@ async function writeFiles(
   const totals: Totals = { totalBytes, doneBytes: 0, readBytes: 0, changedBytes: 0, mapBytes: 0 };
   const bases = await findBases(repository, { header, definition, disks }, packs, job);
   await packs.reserve(job);
-  const context = { ...destination, connect, totals, bases, recent: new RecentChunks() };
+  const unreadable = new UnreadableRanges(header.vmName, skipUnreadable);
+  const context = {
+    ...destination,
+    connect,
+    totals,
+    bases,
+    unreadable,
+    recent: new RecentChunks(),
+  };
   const stored: StoredDisk[] = [];
   let incremental = false;
   for (const [index, disk] of disks.entries()) {
@@ -92,8 +101,10 @@ async function writeFiles(
   const output = draft.createFile('packs');
   await output.append(list);
   await output.finish();
+  const { lacks } = unreadable;
   return {
     ...header,
+    ...(lacks && { lacks }),
     createdAt: Math.floor(header.createdAt),
     disks: stored,
     incremental,

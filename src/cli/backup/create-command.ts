@@ -1,6 +1,7 @@
 // `holdfast backup create`.
 
 import type { Command } from '@commander-js/extra-typings';
+import { lackText } from '../../model/backup/losses.ts';
 import { roundSize } from '../../model/quantities.ts';
 import type { CreatedBackupReply } from '../../schema/backup/create.ts';
 import type { Session } from '../shell/session.ts';
@@ -16,6 +17,7 @@ export function addCreateCommand(group: Command, session: Session): void {
     .requiredOption('--to <repository>', repositoryHelp)
     .addOption(keyFileOption())
     .option('--new-repository', 'create the repository even where the cluster misses one')
+    .option('--skip-unreadable', 'copy around blocks that no replica can read, and list them')
     .note(
       'A directory that is new or empty becomes a repository, encrypted if --key-file is given. Each backup is complete by itself, and stores only data that the repository does not have.',
     )
@@ -23,11 +25,11 @@ export function addCreateCommand(group: Command, session: Session): void {
       'holdfast backup create web --to nas',
       'holdfast backup create db --to /mnt/vault --key-file /etc/holdfast/backup.key',
     )
-    .action(async (vm, { to, keyFile, newRepository }) => {
+    .action(async (vm, { to, keyFile, ...flags }) => {
       const at = await repositoryKeys(session, to, keyFile);
       const begun = await session.call('POST /v1/vms/:vm/backups', {
         vm,
-        body: { ...at, newRepository },
+        body: { ...at, ...flags },
       });
       const result = await resultOf(session, begun);
       session.print(result, createdText);
@@ -43,5 +45,6 @@ function createdText(made: CreatedBackupReply): string {
     consistency === 'filesystem' && 'The guest agent had frozen the file systems.',
     consistency === 'crash' && `It is crash-consistent: ${consistencyNote}.`,
     ...made.missingDisks.map((disk) => `It has no ${disk}, which was not accessible.`),
+    made.lacks !== undefined && `It ${lackText(made.lacks)}.`,
   ]);
 }

@@ -38,6 +38,7 @@ export function addClone(vm: Command, session: Session): void {
     .option('--description <text>', "notes instead of the source's")
     .option('--template', 'mark the clone as a template')
     .addOption(new Option('--start', 'start the clone when it is complete').conflicts('template'))
+    .option('--skip-unreadable', 'copy around blocks that no replica can read, and list them')
     .option('--no-wait', 'return when the task has begun')
     .note(
       'The clone gets new MAC addresses, a new UUID and a new cloud-init identity, and does not depend on its source. Ctrl-C ends only the wait; `holdfast task cancel` ends the task.',
@@ -54,11 +55,11 @@ export function addClone(vm: Command, session: Session): void {
         body: { name, ...plain, cloudInit, addresses: filterIp },
       });
       if (!wait) return session.print(begun, () => `Cloning ${source}: task ${begun.id}.\n`);
-      const { vm: id, host, notes } = await resultOf(session, begun);
+      const { vm: id, host, notes, lacks } = await resultOf(session, begun);
       const off = plain.template === true ? 'a template' : 'powered off';
       const state = host === null ? off : `running on ${host}`;
       const text = `Cloned ${source} as VM ${name} (id ${id}). It is ${state}.\n`;
-      session.print({ id, name, host, notes }, () => text);
+      session.print({ id, name, host, notes, ...(lacks && { lacks }) }, () => text);
       for (const one of notes) session.tell(`note: ${one}.`);
     });
 }

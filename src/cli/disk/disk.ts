@@ -3,8 +3,9 @@
 import { resolve } from 'node:path';
 import { Command, Option } from '@commander-js/extra-typings';
 import { ApiError } from '../../api/client/client.ts';
+import { lackText } from '../../model/backup/losses.ts';
 import { formatOfName } from '../../platform/images/qemu-img.ts';
-import { exportDisk } from '../images/export.ts';
+import { exportDisk, lacksFileOf } from '../images/export.ts';
 import { formatOption } from '../images/image-file.ts';
 import { UsageError } from '../shell/failure.ts';
 import { recordText } from '../shell/formats.ts';
@@ -88,6 +89,7 @@ function addExport(disk: Command, session: Session): void {
     .addOption(formatOption())
     .option('--force', 'replace the file if it exists')
     .option('--snapshot <snapshot>', 'copy the disk as this snapshot has it; the VM may run')
+    .option('--skip-unreadable', 'copy around blocks that no replica can read, and list them')
     .examples(
       'holdfast disk export web/disk0 web.qcow2',
       'holdfast disk export web/disk0 web.qcow2 --snapshot before-upgrade',
@@ -96,15 +98,23 @@ function addExport(disk: Command, session: Session): void {
       const place = parseDiskName(name);
       const file = resolve(target);
       const format = options.format ?? formatOfName(file) ?? 'raw';
-      const { snapshot } = options;
-      const request = { ...place, snapshot, file, format, overwrite: options.force === true };
+      const { snapshot, skipUnreadable = false } = options;
+      const request = {
+        ...place,
+        snapshot,
+        skipUnreadable,
+        file,
+        format,
+        overwrite: options.force === true,
+      };
       const client = await session.hostClient('disk export');
       const stop = interruption('The export', `${file} was not written.`);
-      const sizeBytes = await exportDisk(session, client, request, stop.signal).finally(
+      const { sizeBytes, lacks } = await exportDisk(session, client, request, stop.signal).finally(
         stop.release,
       );
-      const result = { ...place, file, format, sizeBytes };
-      session.print(result, () => `Exported ${name} to ${file} (${format}).\n`);
+      const result = { ...place, file, format, sizeBytes, ...(lacks && { lacks }) };
+      const lack = lacks ? `It ${lackText(lacks)}.\n${lacksFileOf(file)} has the list.\n` : '';
+      session.print(result, () => `Exported ${name} to ${file} (${format}).\n${lack}`);
     });
 }
 

@@ -1,11 +1,14 @@
 // Copies a disk of a VM that is off, or of a snapshot, into an image file.
 
-import { rm } from 'node:fs/promises';
+import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type ApiClient, ApiError } from '../../api/client/client.ts';
-import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import type { Losses } from '../../model/backup/losses.ts';
+import { asHoldfastError, type HoldfastError } from '../../model/errors.ts';
 import { makeTemporaryFolder } from '../../platform/disk/temporary-folder.ts';
 import { connectNbd } from '../../platform/net/nbd-socket.ts';
+import { nbdFailure } from '../../ports/nbd/client.ts';
+import { UnreadableRanges } from '../../ports/nbd/unreadable-ranges.ts';
 import { baseAllocation, nbdError } from '../../ports/nbd/wire.ts';
 import { copySparsely } from '../../storage/export/nbd/sparse-copy.ts';
 import { UsageError } from '../shell/failure.ts';
@@ -18,31 +21,54 @@ export interface ExportRequest extends ImageFile {
   readonly vm: string;
   readonly disk: string;
   readonly snapshot?: string | undefined;
+  readonly skipUnreadable: boolean;
 }
 
-/** Resolves with the size of the disk. */
+/** The file beside an image that lists what the image lacks. */
+export const lacksFileOf = (image: string): string => `${image}.lacks.json`;
+
 export async function exportDisk(
   session: Session,
   client: ApiClient,
   request: ExportRequest,
   signal: AbortSignal,
-): Promise<number> {
+): Promise<{ sizeBytes: number; lacks: Losses | null }> {
+  const unreadable = new UnreadableRanges(request.vm, request.skipUnreadable);
+  const list = lacksFileOf(request.file);
   const socketDir = await makeTemporaryFolder('holdfast-export-');
   const socket = join(socketDir, 'disk.sock');
   try {
-    return await writeImageFile(request, (target) =>
-      copyOut(session, client, { ...request, socket, target }, signal),
-    );
+    const result = await writeImageFile(request, async (target) => {
+      const sizeBytes = await copyOut(
+        session,
+        client,
+        { ...request, socket, target, unreadable },
+        signal,
+      );
+      const { lacks } = unreadable;
+      // The list comes first, so that an incomplete image never exists without it.
+      if (lacks !== null)
+        await writeImageFile({ ...request, file: list, overwrite: true }, (partial) =>
+          writeFile(partial, `${JSON.stringify(lacks, null, 2)}\n`, { flush: true }),
+        );
+      return { sizeBytes, lacks };
+    });
+    if (result.lacks === null) await rm(list).catch(() => undefined); // that of a replaced image
+    return result;
   } finally {
     await rm(socketDir, { recursive: true, force: true });
   }
 }
 
-type Copy = ExportRequest & { readonly socket: string; readonly target: string };
+type Copy = ExportRequest & {
+  readonly socket: string;
+  readonly target: string;
+  readonly unreadable: UnreadableRanges;
+};
 
 /** `qemu-img convert` would ask twice about each 2 GiB of a hole. The signal closes the connections. */
 async function copyServed(
-  { socket, disk, target, format }: Copy,
+  { socket, disk, target, format, unreadable }: Copy,
   onProgress: (part: number) => void,
   signal: AbortSignal,
 ): Promise<void> {
@@ -58,7 +84,10 @@ async function copyServed(
       { exportName: '', errorOf: failureOf('the image') },
       signal,
     );
-    await copySparsely(source, image, (doneBytes) => onProgress(doneBytes / source.sizeBytes));
+    await copySparsely(source, image, (doneBytes) => onProgress(doneBytes / source.sizeBytes), {
+      disk,
+      ranges: unreadable,
+    });
     await image.flush();
     image.close();
   });
@@ -66,7 +95,7 @@ async function copyServed(
 
 const failureOf = (subject: string) => (what: string, errno: number | null) => {
   const text = `${subject} ${errno === nbdError.eio ? 'has an I/O error' : what}`;
-  return new HoldfastError(errno === nbdError.enospc ? 'disk-full' : 'disk-error', text);
+  return nbdFailure(text, errno);
 };
 
 async function copyOut(
@@ -114,6 +143,7 @@ async function copyOut(
   }
   if (ended !== null) throw new ApiError(ended);
   if (failure === null) return sizeBytes;
+  if (failure?.details?.kind === 'unreadable-block') throw failure;
   const isFull = failure?.code === 'disk-full';
   throw new ApiError({
     code: isFull ? 'disk-full' : 'disk-error',

@@ -13,6 +13,9 @@ export type BackupOrder = {
   /** The name of the schedule that orders it. */
   readonly schedule: string | null;
   readonly user: string | null;
+  /** Unreadable blocks do not fail the backup, if the cluster has the feature level for that. Absent: the command
+   * that orders it has no such option. */
+  readonly skipUnreadable?: boolean;
   /** The outcome that a frequent schedule has reported lately, which is no event again. A job's summary reports `both`. */
   readonly reported?: 'success' | 'failure' | 'both';
 };

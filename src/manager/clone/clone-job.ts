@@ -1,10 +1,15 @@
 // One clone, on the host that can read its source: open a capture, import it into a new VM, and start that.
 // The source is only read, and the import leaves nothing if this host dies.
 
+import { abridged, type Losses, lackText } from '../../model/backup/losses.ts';
 import type { VmCapture } from '../../model/capture/capture.ts';
-import { HoldfastError, reworded } from '../../model/errors.ts';
+import { asHoldfastError, HoldfastError, reworded } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
+import type { Epoch, VmId } from '../../model/ids.ts';
 import { roundSize } from '../../model/quantities.ts';
+import { maxDescriptionLength } from '../../model/vm/machine-settings.ts';
+import { objectDisks } from '../../model/vm/vm.ts';
+import { UnreadableRanges } from '../../ports/nbd/unreadable-ranges.ts';
 import type { CloneRequestBody, CloneResult } from '../../schema/vm/clone.ts';
 import type { VmView } from '../../storage/api/storage.ts';
 import { blockedCards } from '../cards/changes.ts';
@@ -49,32 +54,65 @@ export class CloneJob {
     } finally {
       await capture.close();
     }
-    const { vm, notes } = created;
+    const { vm, ...outcome } = created;
     const from = `${snapshot === undefined ? '' : `snapshot ${snapshot} of `}${capture.spec.name}`;
     const details = { source: source.vm, snapshot: snapshot ?? null };
-    this.#context.emit('vm.cloned', `VM ${name} was cloned from ${from}`, { vm, name }, details);
-    if (start !== true) return { vm, name, host: null, notes };
+    const lack = outcome.lacks ? `. It ${lackText(outcome.lacks)}` : '';
+    this.#context.emit(
+      'vm.cloned',
+      `VM ${name} was cloned from ${from}${lack}`,
+      { vm, name },
+      details,
+    );
+    if (start !== true) return { vm, name, host: null, ...outcome };
     task.progress(`Starting ${name}`, 100);
     const { host } = await this.#context.power.start(vm).catch((error: unknown) => {
       const hint = advise`Run ${action('POST /v1/vms/:vm/start', { vm: name })} when that is solved.`;
       throw reworded(error, (why) => `VM ${name} was created, but not started: ${why}`, hint);
     });
-    return { vm, name, host, notes };
+    return { vm, name, host, ...outcome };
   }
 
-  async #create(capture: VmCapture) {
+  async #create(capture: VmCapture): Promise<Pick<CloneResult, 'vm' | 'notes' | 'lacks'>> {
     const copy = this.#plan(capture);
     this.#task.progress('Creating the disks');
-    const vm = await createCopy(this.#context, copy, this.#task.control, (work) =>
-      this.#fill(capture, work),
+    const unreadable = new UnreadableRanges(
+      capture.spec.name,
+      this.#request.skipUnreadable === true,
+    );
+    let filled: VmId;
+    const beforeReady = async (epoch: Epoch): Promise<void> => {
+      await copy.beforeReady?.(epoch);
+      await this.#recordLacks(filled, epoch, unreadable.lacks);
+    };
+    const vm = await createCopy(
+      this.#context,
+      { ...copy, beforeReady },
+      this.#task.control,
+      (work) => {
+        filled = work.vm;
+        return this.#fill(capture, work, unreadable);
+      },
     );
     const { consistency, consistencyNote: why } = capture;
     const crash = `Its disks are as after a power cut${why === null ? '' : `: ${why}`}`;
     const blocked = blockedCards(this.#context, vm);
-    return { vm, notes: [...copy.notes, ...blocked, ...(consistency === 'crash' ? [crash] : [])] };
+    const notes = [...copy.notes, ...blocked, ...(consistency === 'crash' ? [crash] : [])];
+    const { lacks } = unreadable;
+    if (lacks === null) return { vm, notes };
+    return { vm, notes: [`It ${lackText(lacks)}`, ...notes], lacks: abridged(lacks) };
   }
 
-  async #fill(capture: VmCapture, work: Work): Promise<void> {
+  /** In the clone's description, which outlasts the task, and passes to its own clones and backups. */
+  async #recordLacks(vm: VmId, epoch: Epoch, lacks: Losses | null): Promise<void> {
+    if (lacks === null) return;
+    await this.#context.storage.spareDisks.editSpec(vm, epoch, (spec) => {
+      const text = `This clone ${lackText(lacks)}.\n${spec.description ?? ''}`;
+      return { ...spec, description: text.trim().slice(0, maxDescriptionLength) };
+    });
+  }
+
+  async #fill(capture: VmCapture, work: Work, ranges: UnreadableRanges): Promise<void> {
     const task = this.#task;
     void capture.broken.then((cause) => {
       if (task.isCommitted()) return;
@@ -92,10 +130,13 @@ export class CloneJob {
         const text = `Copying ${name}: ${roundSize(doneBytes)} of ${roundSize(sizeBytes)}`;
         task.progress(text, (100 * (earlierBytes + doneBytes)) / totalBytes);
       };
+      const isInStore = objectDisks(capture.spec.disks).some((disk) => disk.name === name);
+      const unreadable = isInStore ? { disk: name, ranges } : undefined;
       await this.#context.nbd
-        .copy({ from, to: { socket, exportName: name }, onProgress, until: work.done })
+        .copy({ from, to: { socket, exportName: name }, onProgress, until: work.done, unreadable })
         .catch(async (error: unknown) => {
           await capture.verify(); // a broken view has the better reason
+          if (asHoldfastError(error).details?.kind === 'unreadable-block') throw error;
           throw reworded(error, (why) => `Cannot copy ${name}: ${why}`, '');
         });
       earlierBytes += sizeBytes;

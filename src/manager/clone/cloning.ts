@@ -26,7 +26,10 @@ export function createCloning(context: ManagerContext) {
     work: (view, { request }, task) => new CloneJob(context, request, task).run(view),
   });
   return (nameOrId: string, request: CloneRequestBody, user: string | null) =>
-    clone.request(nameOrId, user, () => ({ request }));
+    clone.request(nameOrId, user, () => {
+      if (request.skipUnreadable === true) context.upgrade.require('incompleteCopy');
+      return { request };
+    });
 }
 
 /** Refuses a mistake before the source is frozen or waited for. The creation checks again. */

@@ -6,6 +6,7 @@ import type { JsonValue } from '../json.ts';
 import { labelRule } from '../names.ts';
 import type { Position } from '../vm/moment.ts';
 import type { Handover } from './handover.ts';
+import type { Losses } from './losses.ts';
 
 /** The unit of deduplication, and the best granularity for a dirty bitmap. */
 export const chunkBytes = 64 * 1024;
@@ -95,6 +96,8 @@ export type Backup = BackupHeader & {
   readonly incremental: boolean;
   /** The last `verify` or `restore` found damage. */
   readonly damaged: boolean;
+  /** The blocks that no replica could read, and that it has as zeros. Only its manifest lists all. Absent: none. */
+  readonly lacks?: Losses;
 };
 
 /** The definition is a `VmSpec`, but untrusted. */

@@ -1,4 +1,5 @@
-// What a salvage could not read from a damaged backup. Those parts of the disks are zeros.
+// What a copy could not read from its source, which is a damaged backup or a disk with unreadable blocks. Those parts of the
+// copy are zeros.
 
 import { roundSize } from '../quantities.ts';
 
@@ -13,6 +14,35 @@ export type Losses = {
   readonly bytes: number;
   readonly ranges: readonly LostRange[];
 };
+
+/** Replies and the results of tasks must be small. */
+export function abridged({ bytes, ranges }: Losses, maxRanges = 100): Losses {
+  return { bytes, ranges: ranges.slice(0, maxRanges) };
+}
+
+/** Null if there is no range. */
+export function lossesOf(ranges: readonly LostRange[]): Losses | null {
+  const bytes = ranges.reduce((sum, { lengthBytes }) => sum + lengthBytes, 0);
+  return bytes === 0 ? null : { bytes, ranges };
+}
+
+export function rangesOn(losses: Losses | undefined, disk: string): LostRange[] {
+  return losses?.ranges.filter((one) => one.disk === disk) ?? [];
+}
+
+export function overlaps(
+  { offsetBytes, lengthBytes }: LostRange,
+  start: number,
+  end: number,
+): boolean {
+  return offsetBytes < end && start < offsetBytes + lengthBytes;
+}
+
+/** Continues "The backup ...". */
+export function lackText(lacks: Losses): string {
+  const places = lossLines(abridged(lacks, 3)).join('; ');
+  return `lacks ${roundSize(lacks.bytes)} that no replica could read, and has zeros there: ${places}`;
+}
 
 export function lossText({ bytes }: Losses): string {
   return `${roundSize(bytes)} could not be restored, and reads as zeros`;

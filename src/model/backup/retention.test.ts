@@ -39,3 +39,13 @@ test('days and months are those of the zone', () => {
   const evenings = ['01-31T02', '02-01T02', '02-02T02'];
   expect(kept(evenings, { monthly: 2 }, zoneNamed('America/New_York')!)).toEqual(evenings.slice(1));
 });
+
+test('backups that lack blocks do not displace the last whole one', () => {
+  const lacks = { bytes: 4096, ranges: [] };
+  const backups = [{}, {}, { lacks }, { lacks }, { damaged: true }].map((one, createdAt) => ({
+    createdAt,
+    damaged: false,
+    ...one,
+  }));
+  expect(expiredBackups(backups, { last: 1 })).toEqual([backups[0], backups[2]]);
+});

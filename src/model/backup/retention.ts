@@ -10,7 +10,7 @@ import {
 } from '../calendar/local-time.ts';
 import type { Backup, Retention } from './backup.ts';
 
-type Candidate = Pick<Backup, 'createdAt' | 'damaged'>;
+type Candidate = Pick<Backup, 'createdAt' | 'damaged' | 'lacks'>;
 
 /** For each rule, the period that a backup of this local day falls into. */
 const periods: Record<keyof Retention, (day: number, index: number) => number> = {
@@ -20,14 +20,16 @@ const periods: Record<keyof Retention, (day: number, index: number) => number> =
   monthly: (day) => day - dateOf(day).day,
 };
 
-/** `backups` are oldest first. A damaged backup never displaces an intact one. Without a rule, nothing expires. */
+/** `backups` are oldest first. A damaged backup never displaces an intact one, nor does one that lacks blocks displace a
+ * whole one. Without a rule, nothing expires. */
 export function expiredBackups<One extends Candidate>(
   backups: readonly One[],
   keep: Retention,
   zone: Zone = utc,
 ): One[] {
   const intact = backups.filter(({ damaged }) => !damaged);
-  const kept = new Set([...keptOf(backups, keep, zone), ...keptOf(intact, keep, zone)]);
+  const whole = intact.filter(({ lacks }) => lacks === undefined);
+  const kept = new Set([backups, intact, whole].flatMap((some) => keptOf(some, keep, zone)));
   return kept.size === 0 ? [] : backups.filter((backup) => !kept.has(backup));
 }
 

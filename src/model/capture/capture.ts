@@ -15,7 +15,8 @@ export type ConsistencyReport = {
   readonly consistencyNote: string | null;
 };
 
-/** A read-only NBD export on a Unix socket of this host, for root. It may lack block status. */
+/** A read-only NBD export on a Unix socket of this host, for root. It may lack block status. An unreadable block of the
+ * built-in store fails its reads with an I/O error, and does not break the capture. */
 export type CapturedDisk = {
   /** As in the definition: a hard disk, a CD-ROM, `efivars` or `tpm`. */
   readonly name: string;

@@ -53,6 +53,7 @@ export const defaultEmailEvents: readonly EventType[] = [
   'backup.missed',
   'standby.failed',
   'backup.damaged',
+  'backup.incomplete',
   'backup.copyFailed',
   'backup.testFailed',
   'standby.superseded',

@@ -12,8 +12,9 @@ export interface CopyBeforeWrite {
   /** Connects to a target for each of these disks. `remove` must follow, also if this rejects. */
   prepare(targets: Readonly<Record<string, ServedObject>>): Promise<void>;
   /** While the guest is held. From now on each cluster is written to its disk's target before the guest first changes it.
-   * After one failure nothing more is copied, and nobody is told. */
-  insert(): Promise<void>;
+   * After one failure nothing more is copied, and nobody is told. `except` has, for some disks, the offsets of clusters
+   * that need no copy. */
+  insert(except?: ReadonlyMap<string, readonly number[]>): Promise<void>;
   /** Writes zeros to an export of the disk's size, wherever the disk has changed: since `insert`, or since the capture that was
    * kept for `consumer`. Rejects with `guest-failed` if that is not known. */
   sendChanges(

@@ -19,12 +19,15 @@ import {
   nbdError,
   option,
   optionReply,
+  transmissionFlag,
 } from './wire.ts';
 
 export interface NbdOptions {
   readonly exportName: string;
   /** The metadata context for `blockStatus`. */
   readonly context?: string | undefined;
+  /** Asks for each read in one chunk. QEMU's server otherwise answers a read error by closing the connection. */
+  readonly isUnfragmented?: boolean | undefined;
   /** Words a failure. `what` continues "The export ...". `errno` is the server's; null if the connection has failed. */
   readonly errorOf?: (what: string, errno: number | null) => Error;
 }
@@ -77,6 +80,7 @@ export class NbdClient {
   #failure: Error | null = null;
   #lastCookie = 0;
   #hasLongContext = false;
+  #readFlags = 0;
 
   constructor(stream: Connection, options: NbdOptions) {
     this.#stream = stream;
@@ -101,7 +105,12 @@ export class NbdClient {
   }
 
   async readInto(offset: number, target: Uint8Array): Promise<void> {
-    await this.#request(command.read, { offset, length: target.length, target });
+    await this.#request(command.read, {
+      offset,
+      length: target.length,
+      flags: this.#readFlags,
+      target,
+    });
   }
 
   /** `data` must not change until this has resolved. */
@@ -227,6 +236,8 @@ export class NbdClient {
     const described = facts?.find((one) => one.getUint16(0) === info.export);
     if (described === undefined) throw new Error('does not exist');
     this.sizeBytes = Number(described.getBigUint64(2));
+    if (this.#options.isUnfragmented && (described.getUint16(10) & transmissionFlag.sendDf) !== 0)
+      this.#readFlags = commandFlag.df;
   }
 
   /** Returns the replies before the acknowledgement; null if the option is refused. */
@@ -267,11 +278,20 @@ export class NbdClient {
 
   #error(what: string, errno: number | null = null): Error {
     const { exportName, errorOf } = this.#options;
-    const code = errno === nbdError.enospc ? 'disk-full' : 'disk-error';
-    return (
-      errorOf?.(what, errno) ?? new HoldfastError(code, `The NBD export ${exportName} ${what}`)
-    );
+    return errorOf?.(what, errno) ?? nbdFailure(`The NBD export ${exportName} ${what}`, errno);
   }
+}
+
+/** `errno` is the server's; null if the connection has failed. */
+export function nbdFailure(text: string, errno: number | null, hint?: string): HoldfastError {
+  const code = errno === nbdError.enospc ? 'disk-full' : 'disk-error';
+  const details = errno === nbdError.eio ? ({ kind: 'io-error' } as const) : undefined;
+  return new HoldfastError(code, text, { hint, details });
+}
+
+/** Whether the server has failed just this request. The built-in store does that only for an unreadable block. */
+export function isIoError(error: unknown): boolean {
+  return error instanceof HoldfastError && error.details?.kind === 'io-error';
 }
 
 /** One chunk of a structured reply. */

@@ -99,7 +99,14 @@ export const dirtyFlag = 1;
 export const chunkFlagDone = 1;
 
 /** The only error values that may stand on the wire; 0 is success. */
-export const nbdError = { eperm: 1, eio: 5, einval: 22, enospc: 28, enotsup: 95 } as const;
+export const nbdError = {
+  eperm: 1,
+  eio: 5,
+  einval: 22,
+  enospc: 28,
+  enotsup: 95,
+  eshutdown: 108,
+} as const;
 
 /** Bytes of the fixed parts. */
 export const lengths = {

@@ -13,7 +13,7 @@ import type { GuestAccess } from '../guest-access.ts';
 import { importDisk } from '../jail/sockets.ts';
 import { findJob, stepTimeoutMs } from '../qmp/block-job.ts';
 import { ifRefused, type QmpObject, textOf } from '../qmp/qmp.ts';
-import { blockNodes, deviceId } from '../qmp/queries.ts';
+import { blockNodes, deviceId, insertedDisk } from '../qmp/queries.ts';
 import { guestFailed, type LaunchRecord } from '../run-files.ts';
 
 const filterNode = (disk: string): string => `${disk}-cbw`;
@@ -58,8 +58,10 @@ export class LiveFilters implements CopyBeforeWrite {
     }
   }
 
-  async insert(): Promise<void> {
+  async insert(except?: ReadonlyMap<string, readonly number[]>): Promise<void> {
     for (const [disk, root] of Object.entries(this.#roots)) {
+      const offsets = except?.get(disk) ?? [];
+      const bitmap = offsets.length === 0 ? null : await this.#bitmapWithout(disk, offsets);
       await this.#execute('blockdev-add', {
         driver: 'copy-before-write',
         'node-name': filterNode(disk),
@@ -67,10 +69,29 @@ export class LiveFilters implements CopyBeforeWrite {
         file: root,
         target: targetNode(disk),
         'on-cbw-error': 'break-snapshot',
+        ...(bitmap && { bitmap }),
       });
+      if (bitmap !== null) await this.#delete(nullNode);
       await this.#execute('block-dirty-bitmap-add', newBitmap(root, bitmapOf(null)));
       await this.#attach(disk, filterNode(disk));
     }
+  }
+
+  /** A bitmap of all clusters of the disk but these. QMP cannot set bits, so they are written on a null device. With `-n`
+   * such a write may have any length. It fails at once, and still sets its bits. */
+  async #bitmapWithout(disk: string, offsets: readonly number[]): Promise<QmpObject> {
+    const { sizeBytes: size } = await insertedDisk(this.#options.qmp(), disk);
+    await this.#execute('blockdev-add', { driver: 'null-co', size, 'node-name': nullNode });
+    await this.#execute('block-dirty-bitmap-add', newBitmap(nullNode, 'copy'));
+    let at = 0;
+    for (const end of [...offsets.toSorted((a, b) => a - b), size]) {
+      if (at < end) {
+        const write = `qemu-io ${nullNode} "write -q -z -n ${at} ${end - at}"`;
+        await this.#execute('human-monitor-command', { 'command-line': write });
+      }
+      at = end + clusterBytes;
+    }
+    return { node: nullNode, name: 'copy' };
   }
 
   sendChanges(...request: Parameters<CopyBeforeWrite['sendChanges']>): Promise<void> {

@@ -1,12 +1,15 @@
 // Reads a chain of layers through the hypervisor, but finds its empty space from the objects themselves: a range is empty
 // if it is so in the base, and a gap in every layer. QEMU would ask the base once for each 32 MiB.
 
+import { asHoldfastError, HoldfastError } from '../../model/errors.ts';
+import { limits } from '../../model/limits.ts';
 import type {
   ChainExport,
   ChainExportRequest,
   LayerFormat,
   ServedObject,
 } from '../../ports/hypervisor/disk-layers.ts';
+import { isIoError } from '../../ports/nbd/client.ts';
 import type { ExportAddress } from '../../storage/api/export-copy.ts';
 import type { DiskReader, LocalNbd } from '../../storage/api/local-nbd.ts';
 
@@ -22,7 +25,7 @@ export async function readChain(
   chain: readonly ServedObject[],
   served: ExportAddress,
 ): Promise<Reader> {
-  const whole = await nbd.connect(served);
+  const whole = await nbd.connect(served, { isUnfragmented: true });
   if (format?.gapsOf === undefined) return whole;
   const objects: Reader[] = [];
   const close = (): void => {
@@ -43,13 +46,28 @@ export async function readChain(
     const inBase = Math.min(gap, base.sizeBytes - offset);
     return inBase > 0 ? base.zeroBytes(offset, inBase) : gap;
   }
+  /** The hypervisor also answers with I/O errors when it has lost an object, which must not pass for unreadable blocks. */
+  async function assertBadBlock(error: unknown): Promise<void> {
+    try {
+      if (!isIoError(error)) throw error;
+      await Promise.all(objects.map((one) => one.zeroBytes(0, limits.blockBytes)));
+    } catch (cause) {
+      throw new HoldfastError('unreachable', asHoldfastError(cause).message, { hint: '' });
+    }
+  }
   return {
     sizeBytes: whole.sizeBytes,
-    read: (offset, length) => whole.read(offset, length),
+    read: (offset, length) =>
+      whole.read(offset, length).catch(async (error: unknown) => {
+        await assertBadBlock(error);
+        throw error;
+      }),
     // A layer may hide what is unreadable below it, so the hypervisor decides what is an error.
     zeroBytes: async (offset, length) =>
       (await emptyBytes(offset, length).catch(() => 0)) ||
-      whole.zeroBytes(offset, Math.min(length, maxAskedBytes)),
+      whole
+        .zeroBytes(offset, Math.min(length, maxAskedBytes))
+        .catch((error: unknown) => assertBadBlock(error).then(() => 0)),
     close,
   };
 }

@@ -25,6 +25,14 @@ export class ClusterSet {
     }
   }
 
+  /** Removes the cluster at this offset. */
+  delete(offset: number): void {
+    const at = Math.floor(offset / clusterBytes);
+    const page = this.#pages[Math.floor(at / clustersPerPage)];
+    const word = (at % clustersPerPage) >> 5;
+    if (page !== undefined) page[word] = (page[word] ?? 0) & ~(1 << (at & 31));
+  }
+
   /** The clusters from `offset` on that are all in the set, or all not; at most `length` bytes. */
   runAt(offset: number, length: number): { length: number; isSet: boolean } {
     let at = Math.floor(offset / clusterBytes);

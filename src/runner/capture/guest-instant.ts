@@ -8,6 +8,7 @@ import type { ServedObject } from '../../ports/hypervisor/disk-layers.ts';
 import type { DiskReader } from '../../storage/api/local-nbd.ts';
 import { whileFrozen } from '../snapshots/freeze.ts';
 import { ClusterSet } from './cluster-set.ts';
+import type { DamagedClusters } from './damaged-clusters.ts';
 import { PreservedDisk, sink } from './preserved-disk.ts';
 import type { CaptureScope } from './scope.ts';
 
@@ -19,6 +20,7 @@ export class GuestInstant {
   readonly #guest: Guest;
   readonly #filter: CopyBeforeWrite;
   readonly #disks = new Map<string, PreservedDisk>();
+  #damaged: ReadonlyMap<string, DamagedClusters> = new Map();
 
   constructor(scope: CaptureScope, guest: Guest, filter: CopyBeforeWrite) {
     this.#scope = scope;
@@ -26,17 +28,20 @@ export class GuestInstant {
     this.#filter = filter;
   }
 
-  /** `disks` are those that the guest can write. `atInstant` runs while it is held. */
+  /** `disks` are those that the guest can write. `atInstant` and `readDamaged` run while it is held. */
   async take(
     disks: readonly string[],
     whileHeld: WhileHeld,
     atInstant: () => Promise<void>,
+    readDamaged?: () => Promise<ReadonlyMap<string, DamagedClusters>>,
   ): Promise<ConsistencyReport> {
     const targets: Record<string, ServedObject> = {};
     for (const disk of disks) targets[disk] = await this.#serveTarget(disk);
     await this.#filter.prepare(targets);
     const instant = async (): Promise<void> => {
-      const steps = [this.#filter.insert(), atInstant()];
+      if (readDamaged !== undefined) this.#damaged = await readDamaged();
+      const except = new Map([...this.#damaged].map(([disk, { offsets }]) => [disk, offsets]));
+      const steps = [this.#filter.insert(except), atInstant()];
       // After a failure, too: the guest must not run, nor the removal begin, while filters are being inserted.
       await Promise.allSettled(steps);
       await Promise.all(steps);
@@ -47,7 +52,8 @@ export class GuestInstant {
   }
 
   readerOf(disk: string, live: DiskReader): DiskReader {
-    return this.#disks.get(disk)?.over(live) ?? live;
+    const preserved = this.#disks.get(disk)?.over(live) ?? live;
+    return this.#damaged.get(disk)?.over(preserved) ?? preserved;
   }
 
   /** The changes since the capture that was kept for the consumer, and some after the instant; null if they are unknown. */
@@ -65,7 +71,9 @@ export class GuestInstant {
   /** The guest's process stops copying after a failure, and does not say so. */
   async assertPreserved(): Promise<void> {
     for (const [disk, { copied }] of this.#disks) {
-      if (copied.includes(await this.#changes(disk, null))) continue;
+      const changed = await this.#changes(disk, null);
+      for (const offset of this.#damaged.get(disk)?.offsets ?? []) changed.delete(offset);
+      if (copied.includes(changed)) continue;
       const text = `the guest has overwritten data on ${disk} that could not be preserved`;
       throw new HoldfastError('disk-error', text, { hint: 'Try again.' });
     }

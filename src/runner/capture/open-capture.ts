@@ -20,11 +20,13 @@ import {
 } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
 import type { ServedObject } from '../../ports/hypervisor/disk-layers.ts';
+import { isIoError } from '../../ports/nbd/client.ts';
 import type { DiskReader } from '../../storage/api/local-nbd.ts';
 import type { BackendOf } from '../backends/backend.ts';
 import type { RunnerContext } from '../context.ts';
 import type { SnapshotVm } from '../snapshots/participant.ts';
 import { ClusterSet } from './cluster-set.ts';
+import { DamagedClusters } from './damaged-clusters.ts';
 import { GuestInstant, type WhileHeld } from './guest-instant.ts';
 import { CaptureScope } from './scope.ts';
 
@@ -56,7 +58,8 @@ export class OpenCapture extends CaptureScope {
     const spec = withoutSnapshots(objects.spec);
     const chains = await this.#openObjects(spec);
     const wanted = spec.disks.filter((disk) => !isObjectDisk(disk) || chains.has(disk.name));
-    const firmware = new Map<string, DiskReader>();
+    /** The readers that are opened while the guest is held. */
+    const early = new Map<string, DiskReader>();
     let report = reportWithoutGuest(objects.spec);
     let takenAt = this.context.clock.wallTime();
     const guest = running?.entry.guest;
@@ -64,18 +67,27 @@ export class OpenCapture extends CaptureScope {
       const names = hardDisks(wanted).map((disk) => disk.name);
       const written = names.filter((disk) => guest.disks?.includes(disk) !== false);
       this.#instant = new GuestInstant(this, guest, guest.copyBeforeWrite);
-      report = await this.#instant.take(written, whileHeld, async () => {
+      const atInstant = async (): Promise<void> => {
         takenAt = this.context.clock.wallTime();
         for (const state of objectDisks(wanted).filter(isFirmwareState)) {
-          firmware.set(state.name, inMemory(await objects.readAll(state)));
+          early.set(state.name, inMemory(await objects.readAll(state)));
         }
-      });
+      };
+      report = await this.#instant.take(written, whileHeld, atInstant, () =>
+        objects.unlessOver(
+          this.#readDamaged(
+            wanted.filter(({ name }) => written.includes(name)),
+            chains,
+            early,
+          ),
+        ),
+      );
     }
     // Only now: whoever reads a layer caches its tables, which the guest has flushed at the instant.
     const disks: CapturedDisk[] = [];
     for (const disk of wanted) {
       const opening =
-        firmware.get(disk.name) ?? this.#backendOf(disk).read(this, chains.get(disk.name) ?? []);
+        early.get(disk.name) ?? this.#backendOf(disk).read(this, chains.get(disk.name) ?? []);
       disks.push(await this.#serve(disk, await objects.unlessOver(Promise.resolve(opening))));
     }
     const verify = () => this.#verify();
@@ -114,6 +126,27 @@ export class OpenCapture extends CaptureScope {
     return chains;
   }
 
+  /** For the disks that are known to have unreadable blocks. Adds their readers to `readers`. */
+  async #readDamaged(
+    disks: readonly DiskSpec[],
+    chains: ReadonlyMap<string, readonly ServedObject[]>,
+    readers: Map<string, DiskReader>,
+  ): Promise<Map<string, DamagedClusters>> {
+    const { storage, clock } = this.context;
+    const reports = storage.objects(this.held.vm).flatMap((one) => one.unreadableInGuest ?? []);
+    const damaged = new Map<string, DamagedClusters>();
+    for (const disk of disks) {
+      const ranges = reports.flatMap((one) => (one.disk === disk.name ? one.ranges : []));
+      if (ranges.length === 0) continue;
+      const live = await this.#backendOf(disk).read(this, chains.get(disk.name) ?? []);
+      const clusters = new DamagedClusters();
+      await clusters.keep(live, ranges, clock);
+      readers.set(disk.name, live);
+      damaged.set(disk.name, clusters);
+    }
+    return damaged;
+  }
+
   async #serve(disk: DiskSpec, live: DiskReader): Promise<CapturedDisk> {
     const { name } = disk;
     const { trackFor } = this.#request;
@@ -125,10 +158,11 @@ export class OpenCapture extends CaptureScope {
     const known = since === null ? tracked : { since, clusters: new ClusterSet(sizeBytes) };
     const address = { socket: this.newSocket(), exportName: name };
     const failed = (error: unknown): never => {
+      if (isObjectDisk(disk) && isIoError(error)) throw error; // the consumer names the block, or skips it
       const { code, message } = asHoldfastError(error, 'disk-error');
       const own = new HoldfastError(code, `${name} cannot be read: ${message}`, { hint: '' });
       this.fail(own);
-      throw error;
+      throw new HoldfastError('unreachable', own.message);
     };
     const server = await this.context.nbd.serve(address, {
       sizeBytes,

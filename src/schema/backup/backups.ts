@@ -26,6 +26,7 @@ import {
   VmName,
   VmNameOrId,
 } from '../common.ts';
+import { lacks } from '../losses.ts';
 import { CopyAddresses } from '../vm/card-security.ts';
 import { position } from '../vm/position.ts';
 
@@ -113,6 +114,7 @@ export const BackupSchema = closed({
   storedBytes: integer('What it added to the repository.'),
   incremental: boolean('Only changed blocks were read.'),
   damaged: boolean('The last verification or restore found damage.'),
+  lacks,
 });
 
 const vmFilter = optional(

@@ -2,9 +2,10 @@
 
 import { Type } from 'typebox';
 import { closed, type Infer, integer, text, textOrNull } from '../common.ts';
+import { lacks, skipUnreadable } from '../losses.ts';
 import { BackupSchema, newRepository, repositoryKeys } from './backups.ts';
 
-export const BackupRequestSchema = closed({ ...repositoryKeys, newRepository });
+export const BackupRequestSchema = closed({ ...repositoryKeys, newRepository, skipUnreadable });
 
 const { id, vm, vmName, consistency, incremental, readBytes, storedBytes } =
   BackupSchema.properties;
@@ -23,6 +24,7 @@ export const CreatedBackupSchema = closed({
   missingDisks: Type.Array(
     text('An optional disk that was left out, because it was not accessible.'),
   ),
+  lacks,
 });
 
 export type BackupRequest = Infer<typeof BackupRequestSchema>;

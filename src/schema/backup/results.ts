@@ -69,7 +69,7 @@ export const RestoreResultSchema = closed({
         lengthBytes: Type.Integer(),
       }),
     }),
-    'What a salvage has replaced with zeros.',
+    'What is zeros, because the backup lacks it or a salvage could not read it.',
   ),
 });
 export type RestoreTaskResult = Infer<typeof RestoreResultSchema>;

@@ -15,6 +15,7 @@ import {
   VmIdText,
   VmName,
 } from '../common.ts';
+import { lacks, skipUnreadable } from '../losses.ts';
 import { Policy } from '../storage/policy.ts';
 import { CopyAddresses } from './card-security.ts';
 import { cloudInit } from './devices.ts';
@@ -51,6 +52,7 @@ export const CloneRequestSchema = closed({
   description: optional(settingSchemas.description, 'Replaces the description.', "the source's"),
   template: optional(Flag, 'Mark the clone as a template.', '`false`'),
   start: optional(Flag, 'Start the clone when it is complete.', '`false`'),
+  skipUnreadable,
 });
 
 export type CloneRequestBody = Infer<typeof CloneRequestSchema>;
@@ -60,5 +62,6 @@ export const CloneResultSchema = closed({
   name: text('Name of the clone.'),
   host: textOrNull('Where it was started; null if it is off.'),
   notes: texts('What the clone has not got from its source, as sentences without a full stop.'),
+  lacks,
 });
 export type CloneResult = Infer<typeof CloneResultSchema>;

@@ -1,5 +1,6 @@
 // Copying between NBD exports on this host.
 
+import type { UnreadableRanges } from '../../ports/nbd/unreadable-ranges.ts';
 export interface ExportAddress {
   readonly socket: string;
   readonly exportName: string;
@@ -16,10 +17,17 @@ export interface DiskReader {
   zeroBytes(offset: number, length: number): Promise<number>;
 }
 
+/** Decides about the unreadable blocks of a copy's source, which is the disk of this name. */
+export interface OnUnreadable {
+  readonly disk: string;
+  readonly ranges: UnreadableRanges;
+}
+
 /** Copies all but the zeros, so `to` must read as zeros. */
 export type CopyExport = (job: {
   readonly from: ExportAddress | DiskReader;
   readonly to: ExportAddress;
+  readonly unreadable?: OnUnreadable | undefined;
   /** Whether `to` is flushed at the end. */
   readonly flush?: boolean;
   /** Counts what was skipped too. */

@@ -1,5 +1,6 @@
 // NBD between the daemon and programs on its host, for data that is not one of the store's disks.
 
+import type { NbdOptions } from '../../ports/nbd/client.ts';
 import type { CopyExport, DiskReader, ExportAddress } from './export-copy.ts';
 
 export type { DiskReader };
@@ -20,6 +21,9 @@ export interface PlainDevice extends DiskReader {
 export interface LocalNbd {
   readonly copy: CopyExport;
   /** The reader does not reconnect. */
-  connect(address: ExportAddress): Promise<DiskReader & { close(): void }>;
+  connect(
+    address: ExportAddress,
+    options?: Pick<NbdOptions, 'isUnfragmented'>,
+  ): Promise<DiskReader & { close(): void }>;
   serve(address: ExportAddress, device: PlainDevice): Promise<{ close(): Promise<void> }>;
 }

@@ -20,10 +20,14 @@ const maxExtents = 1024;
 export function createLocalNbd(streams: Streams, log: Log): LocalNbd {
   return {
     copy: createExportCopier(streams),
-    async connect({ socket, exportName }) {
+    async connect({ socket, exportName }, options) {
       const stream = await streams.connect?.(socket);
       if (stream === undefined) throw new HoldfastError('internal', 'This host has no NBD client');
-      const client = new NbdClient(stream, { exportName, context: baseAllocation.name });
+      const client = new NbdClient(stream, {
+        ...options,
+        exportName,
+        context: baseAllocation.name,
+      });
       return client.ready;
     },
     serve({ socket: path, exportName }, device) {

@@ -20,5 +20,7 @@ it('operating/unreadable-blocks.md', async () => {
   await prepare('host drain-device h3 nvme1 --no-wait');
   await cluster.run(15_000);
   await next('object list');
+  await next('object show');
+  await next('vm clone');
   await next('disk accept');
 });

@@ -2,6 +2,7 @@
 
 import { chmod } from 'node:fs/promises';
 import { join } from 'node:path';
+import { overlaps, rangesOn } from '../../../model/backup/losses.ts';
 import { HoldfastError } from '../../../model/errors.ts';
 import { efivarsName, tpmName } from '../../../model/vm/firmware.ts';
 import { cdromNames } from '../../../model/vm/vm.ts';
@@ -34,7 +35,7 @@ export class Exports {
     for (const [index, { name }] of backup.manifest.disks.entries()) {
       if (otherMedia.includes(name)) continue;
       const path = join(folder, `${index}.sock`);
-      this.#servers.push(await this.#export(new DiskReader(backup, index), path, name));
+      this.#servers.push(await this.#export(backup, index, path, name));
       this.disks.push(name);
       await chmod(path, 0o666);
     }
@@ -62,7 +63,14 @@ export class Exports {
     await Promise.all(this.#servers.map((server) => server.close()));
   }
 
-  #export(reader: DiskReader, socketPath: string, exportName: string): Promise<NbdServer> {
+  #export(
+    backup: StoredBackup,
+    index: number,
+    socketPath: string,
+    exportName: string,
+  ): Promise<NbdServer> {
+    const reader = new DiskReader(backup, index);
+    const lacked = rangesOn(backup.manifest.lacks, exportName);
     const { sizeBytes } = reader;
     return serveReads({ socketPath, exportName, sizeBytes }, (offset, bytes, done) => {
       const answer = (error: Error | null): void => {
@@ -71,6 +79,12 @@ export class Exports {
         if (error !== null && !(error instanceof Damage)) this.#onOutage(error);
         done(error === null);
       };
+      // A file must not come out with zeros in the place of its data.
+      const gap = lacked.find((range) => overlaps(range, offset, offset + bytes.length));
+      if (gap !== undefined) {
+        const what = `lacks the block at byte ${gap.offsetBytes} of ${exportName}`;
+        return answer(new Damage(`backups/${backup.id}`, what));
+      }
       reader.readInto(offset, bytes).then(() => answer(null), answer);
     });
   }

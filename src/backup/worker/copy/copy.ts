@@ -50,7 +50,7 @@ export async function copyBackup(
       ...(args.parent && { changes: { bitmap: 'copy', parent: args.parent.copy } }),
     }));
     const definition = manifest.definition as unknown as VmSpec;
-    const header = { ...manifest, id: args.copy };
+    const header = { ...manifest, id: args.copy }; // with what the original lacks
     const confirm = () => assertNoCopy(target, header);
     return writeBackup(
       target,

@@ -11,7 +11,7 @@ import { ageText } from '../../tables/vm-backups.ts';
 export function lossReport(lost: Losses | null | undefined): string {
   if (!lost) return '';
   const lines = lossLines(lost).map((line) => `  ${inline(line)}\n`);
-  return `The backup is damaged. ${lossText(lost)}:\n${lines.join('')}`;
+  return `The backup is damaged or incomplete. ${lossText(lost)}:\n${lines.join('')}`;
 }
 
 export function outcomeTable(io: Io, { vms, jobs = [] }: RestoreAllResult): string {

@@ -5,6 +5,7 @@ import { isBucket, isRepositoryName } from '../../../model/backup/named-reposito
 import { withRepository } from '../../../model/backup/status.ts';
 import type { CapturedDisk, VmCapture } from '../../../model/capture/capture.ts';
 import { asHoldfastError, HoldfastError, isError, reworded } from '../../../model/errors.ts';
+import { unreadableFix } from '../../../model/text/unreadable-text.ts';
 import { hardDisks, isScratch } from '../../../model/vm/vm.ts';
 import type { OnProgress, RepositoryJob, SourceDisk } from '../../../ports/backup-repositories.ts';
 import type { CreatedBackupReply } from '../../../schema/backup/create.ts';
@@ -64,6 +65,7 @@ export class BackupJob {
       readBytes,
       storedBytes,
       missingDisks: missingDisksOf(capture),
+      ...(backup.lacks && { lacks: backup.lacks }),
     };
   }
 
@@ -94,10 +96,13 @@ export class BackupJob {
 
   /** A schedule records only the message, so that names the host, the repository and the likely cause. */
   #explained(cause: unknown): HoldfastError {
-    const { self, settings } = this.#context;
+    const { self, settings, upgrade } = this.#context;
     const { directory } = this.#order;
     const isNamed = isRepositoryName(directory);
     const where = isNamed ? `${self} could not back up to ${directory}` : `On ${self}`;
+    const hasChoice = this.#order.skipUnreadable !== undefined && upgrade.has('incompleteCopy');
+    if (asHoldfastError(cause).details?.kind === 'unreadable-block' && !hasChoice)
+      return reworded(cause, (why) => `${where}: ${why}`, unreadableFix);
     const path = (isNamed && settings.get('backupRepository', directory)?.path) || directory;
     if (asHoldfastError(cause).details?.kind !== 'no-repository' || isBucket(path))
       return reworded(cause, (why) => `${where}: ${why}`);
@@ -109,7 +114,7 @@ export class BackupJob {
   }
 
   async #write(capture: VmCapture, task: TaskControl): Promise<Backup> {
-    const { cluster, clusterId, random, views } = this.#context;
+    const { cluster, clusterId, random, views, upgrade } = this.#context;
     const { vm, spec: definition, takenAt: createdAt, consistency } = capture;
     if (this.#reason !== null) throw this.#reason;
     const header = {
@@ -130,6 +135,8 @@ export class BackupJob {
       header,
       definition: { ...definition, backupSchedules, backupJobs, ...(hasOwnName && { hasOwnName }) },
       disks: capture.disks.map(sourceOf),
+      // An older release would take the zeros for data, and build on them.
+      skipUnreadable: this.#order.skipUnreadable === true && upgrade.has('incompleteCopy'),
     };
     const onProgress: OnProgress = (done) =>
       task.control.reportBytes(done.doneBytes, done.totalBytes);

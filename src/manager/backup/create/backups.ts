@@ -1,5 +1,6 @@
 // The task of a backup, for `backup create` and for schedules.
 
+import { lackText } from '../../../model/backup/losses.ts';
 import { roundSize } from '../../../model/quantities.ts';
 import type { BackupRequest, CreatedBackupReply } from '../../../schema/backup/create.ts';
 import type { TaskDefinition } from '../../dispatch/definition.ts';
@@ -17,12 +18,23 @@ export function createBackups(context: ManagerContext) {
     /** Creates the repository if it is new. */
     create: (nameOrId: string, request: BackupRequest, user: string | null) =>
       backup.request(nameOrId, user, async (view) => {
-        const { repository: path, keyFile = null, newRepository } = request;
+        const { repository: path, keyFile = null, newRepository, skipUnreadable = false } = request;
+        if (skipUnreadable) context.upgrade.require('incompleteCopy');
         const { vm } = view;
         if ((views.running(view)?.host ?? self) === self) assertAccessible(view);
         const at = addressOf(request);
         const { id } = await openTarget(context, requireRepositories(context), at, newRepository);
-        return { order: { vm, directory: path, repositoryId: id, keyFile, schedule: null, user } };
+        return {
+          order: {
+            vm,
+            directory: path,
+            repositoryId: id,
+            keyFile,
+            schedule: null,
+            user,
+            skipUnreadable,
+          },
+        };
       }),
     run: (order: BackupOrder) => backup.startHere(order.vm, { order }),
   };
@@ -52,6 +64,10 @@ function backupTask(
       const details = { backup, schedule: order.schedule, consistency, readBytes, storedBytes };
       if (order.reported === undefined || order.reported === 'failure')
         emit('backup.created', createdText(made), { vm, name }, details);
+      if (made.lacks !== undefined && order.reported !== 'success') {
+        const text = `Backup ${backup} of VM ${name} ${lackText(made.lacks)}`;
+        emit('backup.incomplete', text, { vm, name }, { backup, lackedBytes: made.lacks.bytes });
+      }
       return made;
     },
     onFailure({ vm, name }, { order }, { code, message, subjects }) {

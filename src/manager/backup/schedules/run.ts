@@ -83,7 +83,15 @@ async function attempt(context: ScheduleContext, run: Run): Promise<void> {
   const reported = reportedOf(run);
   let made: MadeBackup;
   try {
-    const order = { vm: view.vm, directory, repositoryId, keyFile, schedule: name, user: null };
+    const order = {
+      vm: view.vm,
+      directory,
+      repositoryId,
+      keyFile,
+      schedule: name,
+      user: null,
+      skipUnreadable: true,
+    };
     made = await context
       .runBackup(reported === undefined ? order : { ...order, reported })
       .done.finally(run.onBackupEnded);

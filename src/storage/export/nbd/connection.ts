@@ -449,5 +449,6 @@ function wrongLength(request: NbdRequest, bytes: Uint8Array | null): HoldfastErr
 
 /** The closest of the few errors that the protocol allows. */
 function wireError(error: HoldfastError): number {
+  if (error.code === 'unreachable') return nbdError.eshutdown;
   return error.code === 'disk-full' ? nbdError.enospc : nbdError.eio;
 }

@@ -5,7 +5,7 @@ import { HoldfastError } from '../../../model/errors.ts';
 import { NbdClient } from '../../../ports/nbd/client.ts';
 import { baseAllocation } from '../../../ports/nbd/wire.ts';
 import type { Streams } from '../../../ports/streams.ts';
-import type { CopyExport, DiskReader, ExportAddress } from '../../api/export-copy.ts';
+import type { CopyExport, DiskReader, ExportAddress, OnUnreadable } from '../../api/export-copy.ts';
 import { zeroRuns } from '../../block/zero-runs.ts';
 
 const defaultPieceBytes = 2 ** 20;
@@ -13,7 +13,7 @@ const defaultPieceBytes = 2 ** 20;
 const depth = 4;
 
 export function createExportCopier(streams: Streams): CopyExport {
-  return async ({ from, to, onProgress, until, flush }) => {
+  return async ({ from, to, onProgress, until, flush, unreadable }) => {
     const clients: NbdClient[] = [];
     let isOver = false;
     const end = (): void => {
@@ -32,7 +32,7 @@ export function createExportCopier(streams: Streams): CopyExport {
     try {
       const source = 'read' in from ? from : await connect(from);
       const target = await connect(to);
-      await copySparsely(source, target, onProgress);
+      await copySparsely(source, target, onProgress, unreadable);
       if (flush === true) await target.flush();
     } finally {
       end();
@@ -44,15 +44,26 @@ export async function copySparsely(
   source: DiskReader,
   target: NbdClient,
   onProgress: (doneBytes: number) => void,
+  unreadable?: OnUnreadable,
 ): Promise<void> {
   const { sizeBytes, pieceBytes = defaultPieceBytes } = source;
   if (sizeBytes > target.sizeBytes) {
     const text = `A disk of ${sizeBytes} bytes does not fit into one of ${target.sizeBytes}`;
     throw new HoldfastError('conflict', text, { hint: 'Run the command again.' });
   }
+  async function reread(cause: unknown, offset: number, length: number): Promise<Uint8Array> {
+    if (unreadable === undefined) throw cause;
+    const bytes = new Uint8Array(length);
+    await unreadable.ranges.reread(unreadable.disk, cause, offset, bytes, async (at, block) =>
+      block.set(await source.read(at, block.length)),
+    );
+    return bytes;
+  }
   /** Resolves with whether the piece ends with zeros. */
   async function copyPiece(offset: number, length: number): Promise<boolean> {
-    const bytes = await source.read(offset, length);
+    const bytes = await source
+      .read(offset, length)
+      .catch((cause: unknown) => reread(cause, offset, length));
     const runs = zeroRuns(bytes, offset);
     const data = runs.filter(({ isZero }) => !isZero);
     await Promise.all(

@@ -9,6 +9,7 @@ import { createScratchFiles } from '../../../../src/platform/capture/scratch-fil
 import { createStreams } from '../../../../src/platform/net/streams.ts';
 import type { ScratchFiles } from '../../../../src/ports/capture/scratch-files.ts';
 import { runFiles } from '../../../../src/qemu/run-files.ts';
+import { DamagedClusters } from '../../../../src/runner/capture/damaged-clusters.ts';
 import { GuestInstant } from '../../../../src/runner/capture/guest-instant.ts';
 import type { CaptureScope } from '../../../../src/runner/capture/scope.ts';
 import { createLocalNbd } from '../../../../src/storage/export/local-nbd.ts';
@@ -40,7 +41,13 @@ async function whileHeld(guest, work: () => Promise<void>): Promise<void> {
   await work().finally(() => guest.layers.release());
 }
 
-async function openCapture(guest, folder: string, scratchFiles: ScratchFiles, failure?: Error) {
+async function openCapture(
+  guest,
+  folder: string,
+  scratchFiles: ScratchFiles,
+  failure?: Error,
+  bad?: number,
+) {
   const owned: { close(): unknown }[] = [];
   const failures: HoldfastError[] = [];
   const scope = {
@@ -60,6 +67,11 @@ async function openCapture(guest, folder: string, scratchFiles: ScratchFiles, fa
     async () => {
       if (failure !== undefined) throw failure;
       atInstant = Buffer.from(await live.read(0, sizeBytes));
+    },
+    async () => {
+      const clusters = new DamagedClusters();
+      if (bad !== undefined) await clusters.keep(live, [{ offset: bad, length: 4096 }], clock);
+      return new Map([['disk0', clusters]]);
     },
   );
   const closeServers = async () => {
@@ -113,6 +125,19 @@ test('a capture keeps its instant, or breaks and leaves the guest alone', {
   await first.instant.assertPreserved();
   await first.instant.keep('repo', 'first');
   await first.close();
+
+  // The guest keeps its counter in the first cluster. If that has a bad block, QEMU must not try to copy it.
+  const copied: number[] = [];
+  const create = async () => {
+    const file = await scratch.create();
+    return { ...file, write: (at, bytes) => file.write(copied[copied.push(at) - 1], bytes) };
+  };
+  const damaged = await openCapture(guest, folder, { create }, undefined, 8192);
+  await countOn();
+  expect(copied).not.toContain(0);
+  expect(await damaged.isAsAtInstant(damaged.reader)).toBe(true);
+  await damaged.instant.assertPreserved();
+  await damaged.close();
 
   const write = () => Promise.reject(new HoldfastError('disk-full', 'it is full'));
   const full = await openCapture(guest, folder, {

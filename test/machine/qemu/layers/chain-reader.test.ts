@@ -1,16 +1,21 @@
-// What counts as empty in a chain whose layer QEMU has written.
+// What counts as empty in a chain whose layer QEMU has written, and what counts as a bad block.
 
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { emptyLayerImage } from '../../../../src/model/storage/layer-image.ts';
 import { LayerGaps } from '../../../../src/model/storage/layer-tables.ts';
+import { createStreams } from '../../../../src/platform/net/streams.ts';
 import type { LayerFormat } from '../../../../src/ports/hypervisor/disk-layers.ts';
+import { isIoError } from '../../../../src/ports/nbd/client.ts';
 import { readChain } from '../../../../src/runner/backends/chain-reader.ts';
 import type { LocalNbd } from '../../../../src/storage/api/local-nbd.ts';
+import { createLocalNbd } from '../../../../src/storage/export/local-nbd.ts';
+import { isListening } from '../../../support/listening.ts';
+import { SilentLog } from '../../../support/silent-log.ts';
 import { ThinDevice } from '../../nbd/thin-device.ts';
-import { tempFolder } from '../support.ts';
+import { run, tempFolder, until } from '../support.ts';
 
 const [KiB, TiB] = [2 ** 10, 2 ** 40];
 
@@ -52,3 +57,30 @@ test.each([0, 4 * KiB, 512 * KiB])(
     expect(await (await chainWith(bytes))(0)).toBe(0);
   },
 );
+
+test('QEMU reads on after a bad block, and a lost object does not pass for one', async () => {
+  const nbd = createLocalNbd(createStreams(), new SilentLog());
+  const [socket, whole] = [join(tempFolder(), 'base'), join(tempFolder(), 'whole')];
+  const base = await nbd.serve(
+    { socket, exportName: 'base' },
+    {
+      sizeBytes: 64 * KiB,
+      zeroBytes: async () => 0,
+      read: async (offset, length) =>
+        offset === 8 * KiB ? Promise.reject(new Error('bad block')) : new Uint8Array(length),
+    },
+  );
+  onTestFinished(() => base.close());
+  run('qemu-nbd', ['-rt', '-fraw', `--socket=${whole}`, `nbd+unix:///base?socket=${socket}`]);
+  await until(() => isListening(whole));
+  const format = { gapsOf: (layer) => new LayerGaps(layer) } as LayerFormat;
+  const reader = await readChain(nbd, format, [{ name: 'base', socket }], {
+    socket: whole,
+    exportName: '',
+  });
+  onTestFinished(() => reader.close());
+  await expect(reader.read(8 * KiB, 4 * KiB)).rejects.toSatisfy(isIoError);
+  expect(await reader.read(0, 4 * KiB)).toHaveLength(4 * KiB);
+  await base.close();
+  await expect(reader.read(0, 4 * KiB)).rejects.toMatchObject({ code: 'unreachable' });
+});

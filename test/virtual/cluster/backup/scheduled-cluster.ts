@@ -92,7 +92,8 @@ export class ScheduledCluster {
   #backend(host: string, clock: Clock): ScheduleBackend {
     const repository = { id: 'r1', encrypted: false };
     const failure = new HoldfastError('repository-unusable', 'The share is not mounted');
-    const backUp = async ({ vm, schedule }: BackupOrder) => {
+    const backUp = async ({ vm, schedule, skipUnreadable }: BackupOrder) => {
+      if (skipUnreadable !== true) throw new Error('one bad block would fail this schedule');
       const id = `b${this.begun.push(host)}`;
       const createdAt = clock.wallTime();
       this.#atOnce += 1;

@@ -1,6 +1,7 @@
 // The dialogs that make and prune backups, and choose a repository. Each closes once its task has begun.
 
 import { useState } from 'preact/hooks';
+import { lackText } from '../../../../src/model/backup/losses.ts';
 import { roundSize } from '../../../../src/model/quantities.ts';
 import type { BackupReply } from '../../../../src/schema/backup/backups.ts';
 import type { PruneTaskResult } from '../../../../src/schema/backup/results.ts';
@@ -9,7 +10,8 @@ import { call } from '../../api/client.ts';
 import { resultOf } from '../../api/task.ts';
 import { confirm, Dialog } from '../../components/dialog.tsx';
 import { CheckField } from '../../components/fields.tsx';
-import { toast } from '../../components/toast.tsx';
+import { SkipUnreadableField } from '../../components/skip-unreadable-field.tsx';
+import { toast, toastError } from '../../components/toast.tsx';
 import { formatTime, plural } from '../../format.ts';
 import { reportTask } from '../vms/change-report.ts';
 import { KeepFields, RepositoryFields } from './backup-fields.tsx';
@@ -28,22 +30,27 @@ export function OpenDialog({ at }: { at: RepositoryForm }) {
 
 export function BackUpDialog({ vm, at }: { at: RepositoryForm; vm: VmReply }) {
   const [form, setForm] = useState(at);
+  const [skipUnreadable, setSkipUnreadable] = useState(false);
   const fresh = useNewRepository();
   async function backUp(): Promise<void> {
     const task = await call('POST /v1/vms/:vm/backups', {
       vm: vm.id,
-      body: { ...repositoryKeys(form), ...fresh.keys },
+      body: { ...repositoryKeys(form), ...fresh.keys, ...(skipUnreadable && { skipUnreadable }) },
     }).catch(fresh.onError);
     chooseRepository(form);
-    reportTask(
-      task,
-      ({ storedBytes }) => `Backed up ${vm.name}, with ${roundSize(storedBytes)} of new data`,
-    );
+    resultOf(task).then(({ storedBytes, lacks }) => {
+      const text = `Backed up ${vm.name}, with ${roundSize(storedBytes)} of new data`;
+      if (lacks === undefined) toast(text);
+      else toast(text, 'warning', `The backup ${lackText(lacks)}.`);
+    }, toastError);
   }
   return (
     <Dialog title={`Back up ${vm.name}`} submitLabel="Back up" onSubmit={backUp}>
       <RepositoryFields isTarget value={form} onChange={setForm} />
       {fresh.field}
+      {(vm.unreadable ?? vm.liveRestore) && (
+        <SkipUnreadableField value={skipUnreadable} onChange={setSkipUnreadable} />
+      )}
     </Dialog>
   );
 }

@@ -72,9 +72,10 @@ const factColumns: readonly Column<BackupReply>[] = [
   {
     header: 'Time',
     sortBy: ({ createdAt }) => createdAt,
-    cell: ({ id, createdAt, damaged, abandoned }) => (
+    cell: ({ id, createdAt, damaged, abandoned, lacks }) => (
       <>
         {formatTime(createdAt)} {damaged && <Badge tone="danger">Damaged</Badge>}
+        {lacks && <Badge tone="warning">Lacks {roundSize(lacks.bytes)}</Badge>}
         {abandoned && <Badge tone="warning">Abandoned</Badge>}
         <p class="muted mono">{id}</p>
       </>

@@ -1,6 +1,6 @@
 // Restores one backup, as a new VM or over the disks of an existing one. It closes once the task has begun.
 
-import { lossLines, lossText } from '../../../../../src/model/backup/losses.ts';
+import { lackText, lossLines, lossText } from '../../../../../src/model/backup/losses.ts';
 import { parsePools } from '../../../../../src/model/standby/mappings.ts';
 import type { BackupReply } from '../../../../../src/schema/backup/backups.ts';
 import type { ReplaceRequestBody } from '../../../../../src/schema/backup/restore.ts';
@@ -11,6 +11,7 @@ import { refusal } from '../../../api/session.ts';
 import { resultOf } from '../../../api/task.ts';
 import { confirm, Dialog } from '../../../components/dialog.tsx';
 import { CheckField, SelectField, TextField, useForm } from '../../../components/fields.tsx';
+import { Notice } from '../../../components/states.tsx';
 import { toast, toastError } from '../../../components/toast.tsx';
 import { formatTime, plural } from '../../../format.ts';
 import { given } from '../../../given.ts';
@@ -102,6 +103,7 @@ export function RestoreDialog({ backup, name, at }: Props) {
       submitLabel="Restore"
       onSubmit={restore}
     >
+      {backup.lacks && <Notice tone="warning">This backup {lackText(backup.lacks)}.</Notice>}
       <SelectField label="Target" options={targets} {...bind('target')} />
       {target === 'replace' ? (
         <TextField label="VM" hint="It must be powered off." required {...bind('vm')} />

@@ -12,6 +12,7 @@ import {
   TextField,
   useForm,
 } from '../../../components/fields.tsx';
+import { SkipUnreadableField } from '../../../components/skip-unreadable-field.tsx';
 import { Notice } from '../../../components/states.tsx';
 import { toast, toastError } from '../../../components/toast.tsx';
 import { useCardContext } from '../../firewall/card/card-context.ts';
@@ -77,9 +78,9 @@ export function CloneDialog({ vm, snapshot = '' }: Props) {
     .filter(({ state }) => state === 'ready')
     .map(({ name }) => ({ value: name, label: `Snapshot ${name}` }));
 
-  function report({ name, host, notes }: CloneResult): void {
+  function report({ name, host, notes, lacks }: CloneResult): void {
     const text = `Cloned ${vm.name} as ${name}${host === null ? '' : `, which runs on ${host}`}`;
-    toast(text, 'good', notes.map((note) => `${note}.`).join(' '));
+    toast(text, lacks ? 'warning' : 'good', notes.map((note) => `${note}.`).join(' '));
   }
   async function clone(): Promise<void> {
     const body = cloneRequest(form, vm.spec.nics?.[0]?.name);
@@ -106,6 +107,7 @@ export function CloneDialog({ vm, snapshot = '' }: Props) {
           {...bind('keepTpm')}
         />
       )}
+      {(vm.unreadable ?? vm.liveRestore) && <SkipUnreadableField {...bind('skipUnreadable')} />}
       <AddressFields
         vm={vm}
         staticAddress={staticAddressOf(form.cloudInit) || undefined}
