@@ -10,15 +10,13 @@ import type { StoreId } from '../model/ids.ts';
 import { openExistingFolder } from '../platform/disk/disk.ts';
 import { createRandom } from '../platform/random.ts';
 import { identityFile } from '../ports/device.ts';
-import { DiskError } from '../ports/disk.ts';
-import {
-  type DeviceIdentity,
-  initialiseDevice,
-  readIdentity,
-} from '../storage/devices/identity.ts';
+import { initialiseDevice } from '../storage/devices/identity.ts';
+import { storeFolder } from '../storage/devices/open.ts';
+import { adoptDrive, type DriveContent, examineDrive } from '../storage/found/adoption.ts';
+import { folderOf } from '../storage/found/folders.ts';
 import { editableDocument } from '../yaml/documents.ts';
 import { readYamlText } from '../yaml/text-file.ts';
-import { configFileKind, type HostConfig, parseConfig, readConfig } from './config.ts';
+import { configFileKind, type HostConfig, parseConfig, readConfig, statePaths } from './config.ts';
 import { whileConfigLocked, writeConfig } from './config-change.ts';
 
 export interface NewDevice {
@@ -29,6 +27,10 @@ export interface NewDevice {
   readonly capacity?: string;
   /** Whether the device may be on the same file system as the folder that it is in. */
   readonly sharesFileSystem?: boolean;
+  /** The folder has the files of another store, which become found replicas. */
+  readonly adopts?: boolean;
+  /** The cluster that such a store belongs to, if it is not this host's. */
+  readonly fromCluster?: string | undefined;
 }
 
 export interface AddedDevice {
@@ -37,6 +39,7 @@ export interface AddedDevice {
   /** The configuration already had this path with the same class and capacity: a running daemon picks the device up by
    * itself. */
   readonly wasConfigured: boolean;
+  readonly isAdopted?: true;
 }
 
 /** Makes a folder a device and writes it into the configuration. Rejects with `conflict` if the folder is in use, not
@@ -52,55 +55,113 @@ async function addLocked(wanted: NewDevice): Promise<AddedDevice> {
   }
   const path = resolve(wanted.path);
   const known = config.devices.find((one) => one.path === path);
+  await assertNoOtherStore(config, path);
   // Check that the device can be written into the configuration before anything is created.
   await withDevice(config, path, wanted, null);
-  await assertOwnFileSystem(path, wanted.sharesFileSystem === true);
+  // A store lies deep in its drive, and its files show that the drive is mounted.
+  const isStore = wanted.adopts === true || (await exists(join(path, storeFolder)));
+  await assertOwnFileSystem(path, wanted.sharesFileSystem === true || isStore);
   await assertLocal(path);
-  const { device } = await initialise(config, path);
-  await assertOnlyHere(config, path, device);
+  const { device, isAdopted } = await initialise(config, path, wanted);
   const text = await withDevice(config, path, wanted, device);
   const now = parseConfig(text, config.file).devices.find((one) => one.path === path);
   const isAsBefore = known?.class === now?.class && known?.capacityBytes === now?.capacityBytes;
   if (!isAsBefore || known?.id !== device) await writeConfig(config.file, text);
-  return { device, path, wasConfigured: isAsBefore };
+  return { device, path, wasConfigured: isAsBefore, ...(isAdopted && { isAdopted }) };
 }
 
-async function initialise(config: HostConfig, path: string): Promise<DeviceIdentity> {
+async function initialise(
+  config: HostConfig,
+  path: string,
+  wanted: NewDevice,
+): Promise<{ readonly device: StoreId; readonly isAdopted?: true }> {
   const disk = await openExistingFolder(path).catch((error: unknown) => {
     throw isError(error, 'conflict')
       ? new HoldfastError('conflict', `${path} is in use by a running daemon`, { cause: error })
       : asHoldfastError(error);
   });
   try {
-    // A command that was interrupted before it had written the configuration is run once more, and finds its own
-    // device.
-    const found = await readIdentity(disk).catch((error: unknown) => {
-      if (error instanceof DiskError && error.kind === 'missing') return null;
-      throw error;
-    });
     const { cluster, name: host } = config;
-    if (found?.cluster === cluster && found.host === host) return found;
-    return await initialiseDevice(disk, { cluster, host, id: createRandom().id() });
-  } catch (error) {
-    const { message } = error as Error;
-    throw new HoldfastError('conflict', `Cannot initialise ${path} as a device: ${message}`, {
-      cause: error,
-    });
+    const newId = (): string => createRandom().id();
+    const found = await examineDrive(disk);
+    if (found === null) {
+      if (wanted.adopts !== true)
+        return await initialiseDevice(disk, { cluster, host, id: newId() });
+      throw new HoldfastError('conflict', 'it has no files of a Holdfast device', {
+        hint: 'Mount the drive there. For a new, empty drive, leave out --adopt.',
+      });
+    }
+    const obstacle = await obstacleToUse(config, path, found);
+    // The device was removed, or an earlier command was interrupted before it had written the configuration.
+    if (obstacle === null) return { device: found.store as StoreId };
+    assertConsent(config, wanted, found, obstacle);
+    const { device } = await adoptDrive(disk, found, { cluster, host, newId });
+    return { device, isAdopted: true };
+  } catch (cause) {
+    const { message, hint } = asHoldfastError(cause);
+    const text = `Cannot initialise ${path} as a device: ${message}`;
+    throw new HoldfastError('conflict', text, { cause, ...(hint && { hint }) });
   } finally {
     disk.close();
   }
 }
 
-/** Rejects with `conflict` if another configured path has the same device, or a copy of it. A copy might be opened
- * first, and what was written since would count as old. */
-async function assertOnlyHere(config: HostConfig, path: string, device: StoreId): Promise<void> {
-  for (const other of config.devices) {
-    if (other.path === path) continue;
+/** Why the drive cannot be a device of this host under the id that it has; null if it can. */
+async function obstacleToUse(
+  config: HostConfig,
+  path: string,
+  { kind, cluster, host, store, isRolledBack }: DriveContent,
+): Promise<string | null> {
+  if (kind === 'remains' || store === null) return 'it has replicas or votes, but no intact label';
+  if (kind === 'mainDevice') return `it is a store of host ${host}`;
+  if (cluster !== config.cluster || host !== config.name)
+    return `it is already device ${store} of host ${host} in cluster ${cluster}`;
+  if (isRolledBack) return `it is an old copy of device ${store}`;
+  // A copy might be opened first, and what was written since would count as old.
+  for (const other of config.devices.filter((one) => one.path !== path)) {
     const identity = await readFile(join(other.path, identityFile), 'utf8').catch(() => '');
-    if (!identity.includes(device)) continue;
-    const text = `${path} has the same device as ${other.path}, or a copy of it`;
-    throw new HoldfastError('conflict', text, {
-      hint: 'Empty the copy, or unmount one of the two.',
+    if (identity.includes(store) || (await exists(join(other.path, folderOf(store)))))
+      return `it has the same device as ${other.path}, or a copy of it`;
+  }
+  return null;
+}
+
+function assertConsent(
+  config: HostConfig,
+  { adopts, fromCluster = config.cluster }: NewDevice,
+  { kind, cluster }: DriveContent,
+  obstacle: string,
+): void {
+  if (kind === 'dataDevice' && cluster !== config.cluster && cluster !== fromCluster) {
+    const hint = `If that cluster is lost, add --from-cluster ${cluster} to take the drive over. Its replicas are kept.`;
+    throw new HoldfastError('conflict', obstacle, { hint });
+  }
+  if (adopts === true) return;
+  const votes = kind === 'mainDevice' ? ', but its votes never count again' : '';
+  const hint = `If it will not return to its place, add --adopt to take it over. Its replicas are kept${votes}.`;
+  throw new HoldfastError('conflict', obstacle, { hint });
+}
+
+const exists = (path: string): Promise<boolean> =>
+  stat(path).then(
+    () => true,
+    () => false,
+  );
+
+/** Rejects if the folder is this host's own store, or has a store further down. */
+async function assertNoOtherStore(config: HostConfig, path: string): Promise<void> {
+  const own = await stat(statePaths(config.dataDir).store).catch(() => null);
+  for (const below of ['', 'store', 'data/store', 'var/lib/holdfast/data/store']) {
+    const store = join(path, below);
+    const found = await stat(store).catch(() => null);
+    if (found !== null && found.dev === own?.dev && found.ino === own.ino) {
+      throw new HoldfastError('conflict', `${store} is the main device of ${config.name}`, {
+        hint: 'To adopt a store that the host refuses, move its contents to another directory first.',
+      });
+    }
+    if (below === '' || !(await exists(join(store, storeFolder)))) continue;
+    throw new HoldfastError('conflict', `${path} contains the store of a host`, {
+      hint: `To use its replicas, give the path ${store} and --adopt.`,
     });
   }
 }

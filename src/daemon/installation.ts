@@ -21,7 +21,7 @@ export async function assertCurrentInstallation(
   if (installation < installationOf(members.get(name))) {
     const text = `${tls.certificate} is the certificate of a former installation of ${name}`;
     throw new HoldfastError('conflict', text, {
-      hint: 'Another machine has this name now. Join again with an empty directory.',
+      hint: 'Another machine has this name now. Move this directory aside and join again. `holdfast host add-device --adopt` then takes over the replicas in its data/store.',
     });
   }
   if (installation > 1) await claimStore(statePaths(dataDir).store, name, installation);
@@ -45,6 +45,6 @@ async function claimStore(store: string, name: string, installation: number): Pr
   if (votes.length === 0) return mark.write(`${installation}\n`);
   const text = `${store} is the store of a former installation of ${name}, or ${path} is damaged`;
   throw new HoldfastError('conflict', text, {
-    hint: 'Move its contents elsewhere. The host gets its replicas and votes from the other hosts.',
+    hint: 'Move its contents to another directory, and keep their replicas with `holdfast host add-device DIRECTORY --adopt`.',
   });
 }

@@ -41,6 +41,7 @@ import { FirewallGroups } from './firewall/groups.ts';
 import { GuestAgents } from './guest-agent/guest-agents.ts';
 import type { ClusterHistory } from './history/history.ts';
 import { DeviceDrains } from './host/device-drains.ts';
+import { discardFound } from './host/found-replicas.ts';
 import { ioWorkersOf } from './host/io-workers.ts';
 import { HostRemoval } from './host/removal.ts';
 import { ImportTrials } from './import-trial/import-trials.ts';
@@ -166,6 +167,8 @@ export function createManager(context: ManagerContext, parts: HostedParts) {
     // VMs
     ...createVmRequests(context),
     ...createVmRecoverer(context),
+    foundReplicas: () => context.storage.foundReplicas(),
+    discardFound: discardFound.bind(null, context),
     ...routedMetadata(context),
     ...changeGuards(context),
     ...createPlanning(context),

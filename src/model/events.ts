@@ -156,6 +156,7 @@ export const eventTypes = {
   'storage.drainStarted': 'The replicas on a device are being moved off it.',
   'storage.drainCancelled': 'The drain of a device was cancelled.',
   'storage.deviceDrained': 'The last replica has left a device that is being drained.',
+  'storage.replicaFound': 'A replica on an adopted drive belongs to its disk again.',
   'storage.deviceRemoved': 'A data device was removed from its host.',
   'storage.deviceSlow': 'A device has been much slower than its peers for `slowDeviceAfter`.',
   'storage.deviceRecovered': 'A slow device is no longer slower than its peers.',

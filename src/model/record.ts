@@ -34,6 +34,8 @@ export interface Component {
   readonly sizeBytes: number;
   /** It was created smaller, and may still be: it grows when it is opened. From feature level 2. */
   readonly grown?: true;
+  /** The devices that it was on before its files were found on an adopted drive, the oldest first. From feature level 6. */
+  readonly formerStores?: readonly StoreId[];
 }
 
 /** The size of a stripe's components. Stripe s holds chunks s, s + stripes, s + 2 * stripes, ... */

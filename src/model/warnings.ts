@@ -33,6 +33,7 @@ export const warningCodes = [
   'device-filling',
   'device-slow',
   'device-loses-writes',
+  'found-replicas',
   'scrub-overdue',
   'scrub-failing',
   'device-draining',

@@ -1,7 +1,7 @@
 // The runner as the layers above see it. The runner starts and stops the VMs of one host. It knows nothing of HA: HA
 // calls it and subscribes to its events.
 
-import type { RestoreProgress } from '../model/backup/live-restore.ts';
+import type { Gap, RestoreProgress } from '../model/backup/live-restore.ts';
 import type { Replacement } from '../model/backup/replacement.ts';
 import type { CaptureSource, SnapshotCaptureRequest, VmCapture } from '../model/capture/capture.ts';
 import type { DrainReason } from '../model/ha/drain.ts';
@@ -40,6 +40,7 @@ import type { Stall } from '../ports/hypervisor/stalls.ts';
 import type { RestartPreparationReply } from '../schema/cluster/restart.ts';
 import type { AddedDisk, DiskResized } from '../schema/storage/disk.ts';
 import type { GuestConversionResult } from '../schema/vm/guest-conversion.ts';
+import type { DiskReader } from '../storage/api/export-copy.ts';
 import type { ReadChain } from '../storage/api/salvage.ts';
 import type { DiskWait, VmView } from '../storage/api/storage.ts';
 import type { ImageWriters } from './ceph/image-writers.ts';
@@ -380,9 +381,25 @@ export interface Runner extends VmRunner, GuestControl, DrillControl {
 }
 
 export interface LiveRestorer {
+  /** For a recovery into the new VM `vm`. A backup that cannot be read shows in `loss`. */
+  openBase(vm: VmId, source: RestoreSource, disk: UnrestoredDisk): Promise<BackupBase>;
   /** For a VM that this host is creating, and whose disks are empty and closed. */
   begin(vm: VmId, epoch: Epoch, source: RestoreSource): Promise<void>;
   progressOf(vm: VmId): RestoreProgress;
   /** Lets prunes have the backup. It tries for an hour, and never rejects. */
   unpin(vm: VmId, source: Pick<RestoreSource, 'at' | 'backup'>): Promise<void>;
+}
+
+/** The lowest object of a disk in a live restore, and the ranges that it may lack. */
+export interface UnrestoredDisk {
+  readonly name: string;
+  readonly reader: DiskReader;
+  readonly gaps: readonly Gap[];
+}
+
+export interface BackupBase {
+  readonly reader: DiskReader;
+  /** What the backup could not supply of the gaps so far. */
+  loss(): { readonly bytes: number; readonly cause: string };
+  close(): void;
 }

@@ -20,6 +20,7 @@ import { storeFailure } from './devices/open.ts';
 import { requireVm } from './directory/directory.ts';
 import { decodeEntries, encodeEntries } from './directory/messages.ts';
 import { assertSupported } from './directory/needs.ts';
+import type { Claims } from './found/claims.ts';
 import { type Floor, floorOf } from './journal/floor.ts';
 import { leaseForRestart } from './lock/restart-lease.ts';
 import { LockTransfer } from './lock/transfer.ts';
@@ -33,6 +34,7 @@ import { createSalvage } from './salvage/salvage.ts';
 import { serveSalvage } from './salvage/server.ts';
 import { addConsensus } from './wiring/consensus.ts';
 import { addDisks } from './wiring/disks.ts';
+import { wireFound } from './wiring/found.ts';
 import { openLocalState, type StoreOptions } from './wiring/local-state.ts';
 import { wireRelearning } from './wiring/relearning.ts';
 import { addRepair, type StoreParts } from './wiring/repair.ts';
@@ -54,7 +56,8 @@ export type Store = Storage & Floor & Lifecycle;
 
 export async function createStore(options: StoreOptions): Promise<Store> {
   const parts = await assembleStore(options);
-  serveSalvage(parts.peer, parts.devices);
+  const { claims, found } = wireFound(parts);
+  serveSalvage(parts.peer, parts.devices, (id) => parts.formerStores.holding(id));
   return {
     ...floorOf(parts.journal),
     ...catalogApi(parts),
@@ -67,10 +70,12 @@ export async function createStore(options: StoreOptions): Promise<Store> {
     ...parts.relocation.api,
     ioWorkers: parts.ioWorkers,
     removeDevice: parts.deviceRemover.removeDevice,
-    ...createSalvage({ ...parts, openDisk: (record) => parts.disks.openDisk(record) }),
+    foundReplicas: found.foundReplicas,
+    discardFound: found.discardFound,
+    ...createSalvage({ ...parts, found, openDisk: (record) => parts.disks.openDisk(record) }),
     redundancy: (vm) => parts.vmViews.redundancy(requireVm(parts.directory, vm, parts.self)),
     quorums: (vm) => parts.vmViews.quorums(requireVm(parts.directory, vm, parts.self)),
-    ...lifecycle(parts),
+    ...lifecycle(parts, claims),
   };
 }
 
@@ -212,7 +217,7 @@ function inventoryApi(parts: StoreParts): StorageInventory {
   };
 }
 
-function lifecycle(parts: StoreParts): Lifecycle {
+function lifecycle(parts: StoreParts, claims: Claims): Lifecycle {
   const relearning = wireRelearning(parts);
   return {
     start() {
@@ -227,6 +232,7 @@ function lifecycle(parts: StoreParts): Lifecycle {
     startBackgroundWork() {
       parts.locks.start();
       parts.janitor.start();
+      claims.start();
       parts.repair.start();
       parts.offlineRepair.start();
       parts.dormantMoves.start();
@@ -236,6 +242,7 @@ function lifecycle(parts: StoreParts): Lifecycle {
     },
     async stop() {
       relearning?.stop();
+      claims.stop();
       await parts.disks.stop();
       parts.repair.stop();
       parts.dormantMoves.stop();

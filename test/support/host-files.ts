@@ -111,6 +111,10 @@ const fileKinds: readonly FileKind[] = [
     test: matrix,
   },
   {
+    path: 'STORE/found/.+',
+    protection: 'The files of a former store keep their own checksums, and are only read.',
+  },
+  {
     path: 'STORE/scrub',
     protection: 'Two slots with checksums. Without a good one, the scrub begins again.',
     test: matrix,

@@ -26,6 +26,7 @@ const parts: Parts = {
   shutdown: async () => (await import('../maintenance/shutdown-commands.ts')).addHostShutdown,
   'add-device': async () => addDeviceCommand,
   'drain-device remove-device': async () => (await import('./device-commands.ts')).addDeviceRemoval,
+  'list-found discard-found': async () => (await import('./found-commands.ts')).addFoundCommands,
   'accept-device': async () =>
     (await import('../qualification/qualify-commands.ts')).addAcceptDevice,
   remove: async () => addRemove,
@@ -116,7 +117,7 @@ function addInspection(host: Command, session: Session): void {
 function addDeviceCommand(host: Command, session: Session): void {
   host
     .command('add-device')
-    .description("Add a mounted, empty file system to this host's storage")
+    .description("Add an empty file system, or a lost host's drive, to this host")
     .argument('<path>', 'mount point')
     .requiredOption(
       '--config <file>',
@@ -131,6 +132,12 @@ function addDeviceCommand(host: Command, session: Session): void {
       deviceCapacity,
     )
     .option('--skip-mount-check', 'accept a directory that is not a mount point')
+    .option('--adopt', "take over a lost host's data device or store, and keep its replicas")
+    .addOption(
+      new Option('--from-cluster <name>', 'adopt a drive of this other cluster').implies({
+        adopt: true,
+      }),
+    )
     .addOption(new Option('--shared').hideHelp().implies({ skipMountCheck: true }))
     .examples(
       'holdfast host add-device /mnt/nvme1 --class fast \\',
@@ -145,11 +152,16 @@ function addDeviceCommand(host: Command, session: Session): void {
         class: deviceClass,
         ...(capacity === undefined ? {} : { capacity }),
         sharesFileSystem: skipMountCheck === true,
+        adopts: options.adopt === true,
+        fromCluster: options.fromCluster,
       });
       const next = added.wasConfigured
         ? 'It was already configured. A daemon started since then picks it up within seconds.'
         : `Added it to ${configFile}. Restart the daemon to use it; guests keep running.`;
-      session.print(added, () => `${added.path} is device ${added.device}.\n${next}\n`);
+      const found = added.isAdopted
+        ? 'Its replicas are kept, and their disks take them back where that is safe. To see the others: holdfast host list-found\n'
+        : '';
+      session.print(added, () => `${added.path} is device ${added.device}.\n${next}\n${found}`);
     });
 }
 

@@ -1,19 +1,9 @@
 // What survives of a VM, and what a recovery has copied, as text.
 
-import { roundSize } from '../../model/quantities.ts';
+import { recoveryLosses, verdictOf } from '../../model/text/recovery-text.ts';
 import type { RecoveredVmReply, SurvivorsReply } from '../../schema/vm/recover.ts';
 import type { Io } from '../shell/io.ts';
-import { columns } from '../shell/tables.ts';
-
-type Disk = SurvivorsReply['disks'][number];
-
-const verdicts: Readonly<Record<Disk['state'], string>> = {
-  current: 'in sync as far as the reachable hosts know; the lost hosts may have had later writes',
-  stale: 'lacks later writes, and may be inconsistent; check its file systems',
-  incomplete: 'its only replica was still being built, so parts may be missing',
-  partial: 'some stripes are lost and become zeros, which few file systems survive',
-  lost: 'nothing survives; the copy is an empty disk',
-};
+import { columns, textLines } from '../shell/tables.ts';
 
 export function survivorsText(
   io: Io,
@@ -36,35 +26,18 @@ export function survivorsText(
       : `${columns(io, ['DISK', 'STRIPE', 'HOST', 'STATE', 'LAST WRITE', 'NOTE'], rows)}\n`;
   const lines = [
     ...disks.map(verdictOf),
-    ...omittedPaths.map(
-      (path) => `${path} is on shared storage; a recovered VM does not get it.\n`,
-    ),
+    ...omittedPaths.map((path) => `${path} is on shared storage; a recovered VM does not get it.`),
   ];
-  return table + lines.join('');
+  return table + textLines(lines);
 }
 
-export function recoveredText(
-  original: string,
-  { vm, disks, notes = [] }: RecoveredVmReply,
-): string {
-  const damage = disks.flatMap(({ name, unreadableBytes, unverifiedBytes }) => [
-    unreadableBytes === 0
-      ? ''
-      : `${name}: ${roundSize(unreadableBytes)} was unreadable, and is zeros.\n`,
-    unverifiedBytes === 0
-      ? ''
-      : `${name}: ${roundSize(unverifiedBytes)} could not be verified, and was copied as it is.\n`,
+export function recoveredText(original: string, recovered: RecoveredVmReply): string {
+  const { vm } = recovered;
+  return textLines([
+    `Created VM ${vm.name} (id ${vm.id}) from what survives of ${original}. It is powered off.`,
+    ...recoveryLosses(recovered),
+    `${original} is unchanged. If its hosts are running or come back, it may run beside ${vm.name}.`,
   ]);
-  return (
-    `Created VM ${vm.name} (id ${vm.id}) from what survives of ${original}. It is powered off.\n` +
-    [...disks.filter(({ state }) => state !== 'current').map(verdictOf), ...damage].join('') +
-    notes.map((note) => `${note}.\n`).join('') +
-    `${original} is unchanged. If its hosts are running or come back, it may run beside ${vm.name}.\n`
-  );
-}
-
-function verdictOf({ name, sizeBytes, state }: Disk): string {
-  return `${name} (${roundSize(sizeBytes)}): ${verdicts[state]}.\n`;
 }
 
 function timeText(atMs: number, nowMs: number): string {

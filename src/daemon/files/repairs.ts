@@ -99,7 +99,9 @@ async function versionFor(config: HostConfig, ca: string) {
     left.some((one) => one.installation < installation)
   ) {
     const text = `This installation of ${config.name} is not a member of the cluster`;
-    throw new HoldfastError('conflict', text, { hint: 'Join again with an empty directory.' });
+    throw new HoldfastError('conflict', text, {
+      hint: 'Move this directory aside, because it may have replicas, and join again.',
+    });
   }
   const generation = Math.max(member.generation ?? 1, ...left.map((one) => one.generation));
   return { installation, generation };

@@ -72,7 +72,7 @@ async function refusalOf(drive: Drive): Promise<string | null> {
     ? 'holds a Holdfast store'
     : `may hold a Holdfast store: ${printable(found.obstacle)}`;
   const wipe = `blockdev --setrw ${drive.path} && wipefs --all ${drive.path}`;
-  return `${what}. If you are sure that its data is not needed, erase it in the installer's shell with \`${wipe}\``;
+  return `${what}. To keep its replicas, install on another drive, and then use \`holdfast host add-device --adopt\`. If you are sure that its data is not needed, erase it in the installer's shell with \`${wipe}\``;
 }
 
 /** Why the installer must not take these drives, in sentences; none if it may. */

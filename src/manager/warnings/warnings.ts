@@ -28,6 +28,7 @@ import { clockWarnings } from './clocks.ts';
 import { duplicateWarnings } from './duplicates.ts';
 import { encryptionWarnings } from './encryption.ts';
 import { firewallWarnings } from './firewall.ts';
+import { foundWarnings } from './found-replicas.ts';
 import { hostFaultWarnings } from './host-faults.ts';
 import { hostWarnings } from './hosts.ts';
 import { liveRestoreWarnings } from './live-restores.ts';
@@ -73,6 +74,7 @@ export function* clusterWarnings(
     ...clockWarnings(hosts),
     ...unreadableWarnings(damaged.map((one) => ({ ...one, mayAccept: mayAccept(context, one) }))),
     ...liveRestoreWarnings(vms),
+    ...foundWarnings(storage.hosts()),
     ...repairWarnings(status.repair),
     ...(yield* step(() => conversionWarnings(context))),
     ...(yield* step(() => processorWarnings(hosts, vms))),

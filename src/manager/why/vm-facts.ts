@@ -47,6 +47,8 @@ export interface VmFacts {
   readonly place: { readonly host: HostId; readonly guest: RunningVm } | null;
   readonly stuck: StuckGuest | null;
   readonly objects: readonly ObjectView[];
+  /** Some reachable host has found replicas, of whichever VM. */
+  readonly hasFoundReplicas: boolean;
   /** What the requirement of encryption excludes, and those of these hosts that have a part of the VM on such a device. */
   readonly exclusion: { readonly text: string; readonly hosts: readonly HostId[] } | null;
   readonly servedBy: string | null;
@@ -120,6 +122,7 @@ export async function vmFacts(
     ref: namesakes.length > 1 ? view.vm : view.name,
     stuck: ha.stuckGuestOf(view),
     objects: storage.objects(view.vm),
+    hasFoundReplicas: storage.hosts().some((it) => it.reachable && it.foundReplicas !== undefined),
     exclusion: exclusionOf(context, view),
     servedBy: views.servedBy(view),
     isExported: noteOf(storage, view)?.disk !== undefined,

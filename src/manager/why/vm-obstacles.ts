@@ -96,6 +96,12 @@ function repairsOf({ survey }: VmFacts, missing: readonly HostId[]): Advice[] {
 export function recoveryOf(facts: VmFacts, missing: readonly string[]): Advice[] {
   const { view, objects, place, survey, ref } = facts;
   const isIn = (hosts: readonly string[]) => (host: string) => hosts.includes(host);
+  if (facts.hasFoundReplicas)
+    return [
+      run('See what can be recovered, also from adopted drives', 'GET /v1/vms/:vm/survivors', {
+        vm: ref,
+      }),
+    ];
   if (missing.length > 0 && missing.every(isIn(survey.own.ha))) return [];
   if (place?.guest.state === 'running') return [];
   const isCertain = missing.length > 0 && !missing.some(isIn(survey.members));
@@ -111,7 +117,12 @@ export function recoveryOf(facts: VmFacts, missing: readonly string[]): Advice[]
     return [run(advice('See what can be recovered'), 'GET /v1/vms/:vm/survivors', { vm: ref })];
   const [image] = rbdDisks(view.spec.disks);
   return image === undefined
-    ? [byHand(advice('Restore it from a backup: no host within reach has a replica of its disks'))]
+    ? [
+        byHand(advice('Restore it from a backup: no host within reach has a replica of its disks')),
+        byHand(
+          'If a drive of a lost host still works, put it into another host, and run `holdfast host add-device --adopt` there',
+        ),
+      ]
     : [
         byHand(
           advice(

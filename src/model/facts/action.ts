@@ -29,6 +29,7 @@ const commands = {
   'DELETE /v1/vms/:vm/snapshots/:snapshot': ['snapshot remove :vm :snapshot'],
   'GET /v1/objects': ['object list', 'disk list :vm'],
   'GET /v1/objects/:object': ['object show :object'],
+  'GET /v1/found-replicas': ['host list-found'],
   'GET /v1/storages': ['storage list'],
   'GET /v1/storages/:storage': ['storage show :storage'],
   'POST /v1/storages/:storage/default': ['storage default :storage'],

@@ -12,11 +12,12 @@ import { restartPriorities, runnerService } from '../../model/vm/vm.ts';
 import { pause } from '../../ports/clock.ts';
 import { knownValues } from '../../storage/api/metadata.ts';
 import type { VmView } from '../../storage/api/storage.ts';
-import type { LiveRestorer } from '../api.ts';
+import type { BackupBase, LiveRestorer, UnrestoredDisk } from '../api.ts';
 import { type RunnerContext, repositoriesOf, viewOf } from '../context.ts';
 import type { LocalVms } from '../local-vms.ts';
 import type { SnapshotVm } from '../snapshots/participant.ts';
 import type { Snapshots } from '../snapshots/snapshots.ts';
+import { openBackupBase } from './backup-base.ts';
 import { GapFill, mayEnd, progressOf } from './gap-fill.ts';
 import type { RepositoryProbes } from './repository-probes.ts';
 import { SourceExports } from './source-exports.ts';
@@ -70,6 +71,10 @@ export class LiveRestores implements LiveRestorer {
     });
     const isOver = (): boolean => vms.isClosed || storage.vm(vm)?.lock.epoch !== epoch;
     await snapshots.createFirst({ vm, name, epoch, isOver }, { ...snapshot, restore });
+  }
+
+  openBase(vm: VmId, source: RestoreSource, disk: UnrestoredDisk): Promise<BackupBase> {
+    return openBackupBase(this.#context, vm, source, disk);
   }
 
   progressOf(vm: VmId): RestoreProgress {

@@ -25,8 +25,9 @@ export async function flatten(
       servers.push(await nbd.serve(address, object.reader));
       chain.push({ name: object.name, socket: address.socket });
     }
-    const from = { socket: newSocket(), exportName: name };
-    servers.push(await serveLayers(context, { ...from, chain, readOnly: true }));
+    const only = chain.length === 1 ? chain[0] : undefined;
+    const from = { socket: only?.socket ?? newSocket(), exportName: name };
+    if (!only) servers.push(await serveLayers(context, { ...from, chain, readOnly: true }));
     await nbd.copy({ from, to: { socket, exportName: name }, onProgress() {}, until });
   } finally {
     for (const server of servers.reverse()) await server.close();

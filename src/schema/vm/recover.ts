@@ -70,7 +70,10 @@ export const RecoveredVmSchema = closed({
       'Bytes that were copied although their checksums could not confirm them.',
     ),
   }),
-  notes: optional(Type.Array(Type.String()), 'What has become of its PCI and USB devices.'),
+  notes: optional(
+    Type.Array(Type.String()),
+    'What has become of its PCI and USB devices, and of a live restore.',
+  ),
 });
 
 export type SurvivorsReply = Infer<typeof VmSurvivorsSchema>;

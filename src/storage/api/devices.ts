@@ -1,6 +1,7 @@
 // Changes to the devices of a host, and the threads that do its disk I/O.
 
 import type { HostId, ObjectId, StoreId } from '../../model/ids.ts';
+import type { StorageFound } from './found.ts';
 
 /** A data device as its host has reported it. */
 export type DeviceRemoval = {
@@ -19,7 +20,7 @@ export type IoWorker = {
   readonly disks: { readonly object: ObjectId; readonly name: string; readonly load: number }[];
 };
 
-export interface StorageDevices {
+export interface StorageDevices extends StorageFound {
   /** Empty if the host has none. */
   ioWorkers(host: HostId): Promise<IoWorker[]>;
   /** Makes the host close the device, and delete it from its configuration. Rejects with `conflict` unless it is empty. */

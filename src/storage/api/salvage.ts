@@ -2,6 +2,7 @@
 // and so it never writes to the objects or their components.
 
 import type { ComponentId, HostId, VmId } from '../../model/ids.ts';
+import type { NamespaceRecord } from '../../model/record.ts';
 import type { DiskReader } from './export-copy.ts';
 
 /**
@@ -41,6 +42,8 @@ export interface SalvagedDisk extends SurvivingDisk {
 }
 
 export interface VmSurvey {
+  /** The newest that a reachable host or an adopted drive has. */
+  readonly namespace: NamespaceRecord;
   readonly disks: readonly SurvivingDisk[];
   /** Hosts that have a component of a stripe without a source, and run a release that cannot read it for a recovery. */
   readonly outdatedHosts: readonly HostId[];
@@ -52,12 +55,14 @@ export type ReadChain = readonly { readonly name: string; readonly reader: DiskR
 export interface StorageSalvage {
   /** Reads a library image that is ready, from in-sync replicas. It needs the disk's quorum, but no lock. */
   readImage(image: VmId): Promise<DiskReader>;
+  /** The VM with this name or id that an adopted drive describes; null: there is none. */
+  formerVm(nameOrId: string): Promise<VmId | null>;
   /** Examines the components of the VM's disk objects, in the order of the disks, and then those of their layers. */
   surveyDisks(vm: VmId): Promise<VmSurvey>;
   /** Copies what survives of each disk of `from` to the disk of the same name of `to`, whose disks are empty and open
    * on this host. Rejects with `conflict` if a stripe's source is worse than in `accepted`, the survey that the caller
    * went by, or was written or opened meanwhile, and with `stopped` soon after `isCancelled` becomes true.
-   * A disk with layers is left to `flatten`, which gets the name of its target. */
+   * A disk with layers, or in a live restore, is left to `flatten`, which gets the name of its target. */
   salvageDisks(
     from: VmId,
     to: VmId,

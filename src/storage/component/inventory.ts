@@ -68,13 +68,13 @@ export class ComponentInventory {
     return created;
   }
 
-  async remove(id: ComponentId): Promise<void> {
+  async remove(id: ComponentId, removeFiles = removeComponentFiles): Promise<void> {
     const { pool, open } = this.options;
     this.unregister(id);
     await this.creating.get(id)?.catch(() => undefined);
     await open.discard(id, async () => {
       const device = pool.holding(id);
-      await removeComponentFiles(device.disk, id);
+      await removeFiles(device.disk, id);
       device.components.delete(id);
     });
   }

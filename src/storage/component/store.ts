@@ -7,6 +7,7 @@ import { allComponents, type DiskRecord, type ObjectRecord } from '../../model/r
 import type { Peer } from '../../peer/peer.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
 import type { Clock } from '../../ports/clock.ts';
+import type { LocalDisk } from '../../ports/disk.ts';
 import type { Log } from '../../ports/log.ts';
 import type { BadBlock, ComponentMessages } from '../block/messages.ts';
 import { objectOf } from '../block/orphans.ts';
@@ -28,6 +29,11 @@ export interface ComponentStore {
   objectChanged(record: DiskRecord, previous: ObjectRecord | null): void;
   /** The objects that have a component on this host. Rejects while one of its devices is unavailable. */
   objects(): Promise<ReadonlySet<ObjectId>>;
+  has(id: ComponentId): boolean;
+  /** Takes a component whose files have been put on the device. */
+  add(id: ComponentId, device: Device): void;
+  /** Closes and forgets a component, whose files `takeFiles` then takes away. */
+  release(id: ComponentId, takeFiles: (disk: LocalDisk) => Promise<void>): Promise<void>;
   /** Stops opening components, and closes those on this device. Resolves when nothing is in flight there. */
   close(device: Device): Promise<void>;
 }
@@ -99,6 +105,12 @@ export function createComponentStore(options: ComponentStoreOptions): ComponentS
       const lists = await Promise.all(devices.map(async ({ disk }) => componentsOn(disk)));
       return new Set(lists.flat().map(objectOf));
     },
+    has: (id) => inventory.has(id),
+    add(id, device) {
+      if (device !== pool.devices[0]) device.components.add(id);
+      inventory.register(id);
+    },
+    release: (id, takeFiles) => inventory.remove(id, takeFiles),
     close(device) {
       scrubs.stop();
       return open.shutDown(device);

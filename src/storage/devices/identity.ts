@@ -25,8 +25,8 @@ const draftFile = `${identityFile}.new`;
 const slotBytes = 4096;
 
 /** Rejects with `store-damaged`, and with the device's own errors. */
-export async function readIdentity(disk: LocalDisk): Promise<DeviceIdentity> {
-  const file = await disk.open(identityFile, { create: false });
+export async function readIdentity(disk: LocalDisk, name = identityFile): Promise<DeviceIdentity> {
+  const file = await disk.open(name, { create: false });
   const bytes = new Uint8Array(2 * slotBytes);
   try {
     await readFrom(file, 0, bytes);
@@ -75,6 +75,16 @@ export async function initialiseDevice(
     throw new HoldfastError('conflict', `it is not empty: it contains ${first}`);
   const { cluster, host, id } = owner;
   const identity = { format: 1, cluster, host, device: storeId(id), losses: 0 } as const;
+  await writeIdentity(disk, identity);
+  return identity;
+}
+
+/** Atomic, and durable when it resolves. */
+export async function writeIdentity(
+  disk: LocalDisk,
+  identity: DeviceIdentity,
+  name = identityFile,
+): Promise<void> {
   const file = await disk.open(draftFile, { create: true });
   try {
     await writeTo(file, 0, identityContent(identity));
@@ -82,8 +92,7 @@ export async function initialiseDevice(
   } finally {
     await file.close();
   }
-  await disk.rename(draftFile, identityFile);
-  return identity;
+  await disk.rename(draftFile, name);
 }
 
 function damaged(how: string): HoldfastError {

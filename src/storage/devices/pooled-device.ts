@@ -218,7 +218,9 @@ export class PooledDevice {
     }
     if (host !== self) {
       const what = `it belongs to host ${host} and is left untouched`;
-      throw damaged(`${what}; empty it if ${host} no longer needs it`);
+      throw damaged(
+        `${what}; if ${host} is lost, take it over with "holdfast host add-device --adopt"`,
+      );
     }
   }
 

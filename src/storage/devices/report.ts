@@ -55,6 +55,8 @@ export interface StoreReport extends DeviceReport {
   readonly reservedBytes?: Readonly<Record<string, number>>;
   /** Absent: there are none, or the host runs an older release. */
   readonly hostFaults?: HostFaults;
+  /** On all devices; absent: no device has files of a former store. */
+  readonly foundReplicas?: number;
   readonly devices?: readonly DeviceReport[];
 }
 

@@ -131,6 +131,10 @@ export class RollbackDetector {
     return () => void this.#open.delete(one);
   }
 
+  rememberedOf(store: StoreId): SeenGeneration[] {
+    return this.#remembered.filter(({ device }) => device === store);
+  }
+
   stop(): void {
     this.#timer?.cancel();
     this.#positionTimer?.cancel();
@@ -300,6 +304,6 @@ function furthest(known: SeenGeneration, other: SeenGeneration): SeenGeneration 
 /** `isByAge`: the generation shows it, and not only the journal's position. */
 function rolledBack(what: string, isByAge: boolean): HoldfastError {
   const file = isByAge ? `the file ${generationFile}` : 'the journal in registers';
-  const text = `its content is older than ${what}, according to ${file}: it was rolled back to an image, or is an old copy. Put the newest version in its place, or empty it`;
+  const text = `its content is older than ${what}, according to ${file}: it was rolled back to an image, or is an old copy. Put the newest version in its place, or keep its replicas with "holdfast host add-device --adopt"`;
   return new HoldfastError('store-damaged', text);
 }

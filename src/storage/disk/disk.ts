@@ -26,10 +26,11 @@ import { DiskState, stopped } from './disk-state.ts';
 import { DiskGrowth } from './grow.ts';
 import { InSyncSet } from './in-sync-set.ts';
 import { LayoutChanges } from './layout-changes.ts';
-import type { DiskOptions, DiskResync, FillProgress, OpenDisk } from './open-disk.ts';
+import type { DiskOptions, DiskResync, FillProgress, OpenDisk, ReplicaMove } from './open-disk.ts';
 import { Quiesce } from './quiesce.ts';
 import { RecordChanges } from './record-changes.ts';
 import { opened } from './record-steps.ts';
+import { moveReplica } from './replica-move.ts';
 import { Restriping } from './restriping.ts';
 import { Resyncer } from './resync.ts';
 
@@ -268,6 +269,10 @@ class Disk implements OpenDisk {
 
   replaceReplica(old: ComponentId, added: Component): Promise<void> {
     return this.layoutChanges.replaceReplica(old, added);
+  }
+
+  moveReplica(move: ReplicaMove): Promise<boolean> {
+    return this.layoutChanges.alone(() => moveReplica(this.state, this.changes, move));
   }
 
   addMirror(stripes: readonly Component[]): Promise<void> {

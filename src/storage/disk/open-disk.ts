@@ -1,5 +1,6 @@
 // The interface of an open disk towards its exports and repair, and the options with which it is opened.
 
+import type { DeviceClass } from '../../model/device.ts';
 import type { ComponentId, Epoch, HostId, ObjectId, StoreId } from '../../model/ids.ts';
 import type { Blueprint, Component, DiskRecord, Fence } from '../../model/record.ts';
 import type { Peer } from '../../peer/peer.ts';
@@ -82,6 +83,8 @@ export interface OpenDisk extends BlockDevice {
   /** Puts a component that exists and holds nothing yet in the place of one that is not in sync. Rejects with
    * `conflict` if the old one is in sync or resyncing, and with the error of the record's change. */
   replaceReplica(old: ComponentId, added: Component): Promise<void>;
+  /** Gives a replica that does not answer the place at which its files were found. False: they lack flushed writes. */
+  moveReplica(move: ReplicaMove): Promise<boolean>;
   /** Grows the disk in place. Rejects with `conflict` during another layout change, and with `no-capacity`. */
   grow(sizeBytes: number, isOvercommitted: boolean): Promise<void>;
   /** Returns a suffix for the name of a new component. None is given twice, whoever opens the disk. */
@@ -116,4 +119,18 @@ export interface DiskResync extends Progress {
 
 export interface FillProgress {
   readonly next: Blueprint;
+}
+
+/** See `replica-move.ts`. */
+export interface ReplicaMove {
+  readonly component: ComponentId;
+  readonly from: StoreId;
+  readonly to: { readonly host: HostId; readonly store: StoreId };
+  /** What the record said when the files were checked against it. */
+  readonly epoch: Epoch;
+  readonly wasInSync: boolean;
+  readonly version: number;
+  readonly deviceClass: DeviceClass;
+  /** The data file has no holes. */
+  readonly isAllocated: boolean;
 }

@@ -4,7 +4,7 @@
 import { gapsInRecord, sourceSocketName } from '../../model/backup/live-restore.ts';
 import { asHoldfastError, HoldfastError, isError } from '../../model/errors.ts';
 import type { EventType } from '../../model/events.ts';
-import type { ObjectId, VmId } from '../../model/ids.ts';
+import type { Epoch, ObjectId, VmId } from '../../model/ids.ts';
 import type { Timings } from '../../model/limits.ts';
 import type { Component } from '../../model/record.ts';
 import { components, type NamespaceRecord } from '../../model/record.ts';
@@ -73,11 +73,20 @@ export interface DiskExport {
 export class DiskOpener {
   private readonly options: DiskOpenerOptions;
   private readonly startedAtMs: number;
+  /** For each disk, the openings under its latest epoch that have not failed. */
+  private readonly openings = new Map<ObjectId, { readonly epoch: Epoch; count: number }>();
   readonly dormant = new DormantDisks((...opening) => this.openNow(...opening));
 
   constructor(options: DiskOpenerOptions) {
     this.options = options;
     this.startedAtMs = options.clock.now();
+    options.directory.onChange(({ kind, id }) => kind === 'tombstone' && this.openings.delete(id));
+  }
+
+  /** False if this daemon has no writer of the disk under this epoch, and is not opening one. */
+  mayBeOpen(object: ObjectId, epoch: Epoch): boolean {
+    const latest = this.openings.get(object);
+    return latest !== undefined && latest.epoch >= epoch && latest.count > 0;
   }
 
   /** Opens a disk without exporting it. */
@@ -95,7 +104,11 @@ export class DiskOpener {
     const { peer, clock, timings, log, probe, holder, records } = options;
     const { epoch, guestRuns, onWritesLost, isCancelled = () => false } = request;
     this.probeIfDegraded(object);
-    return options.dataPlane.open(record.vm, {
+    const latest = this.openings.get(object);
+    const openings = latest !== undefined && latest.epoch >= epoch ? latest : { epoch, count: 0 };
+    this.openings.set(object, openings);
+    openings.count += 1;
+    const opening = options.dataPlane.open(record.vm, {
       object,
       name: `${record.name}/${diskName(record, object)}`,
       isLayer: baseOfLayer(this.current(record), diskName(record, object)) !== undefined,
@@ -125,6 +138,8 @@ export class DiskOpener {
       log,
       probe,
     });
+    opening.catch(() => (openings.count -= 1));
+    return opening;
   }
 
   /** Opens and exports a disk. If that fails and the VM can run without the disk, returns the reason instead of

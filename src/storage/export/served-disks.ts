@@ -192,6 +192,10 @@ export class ServedDisks {
     return this.#disksOf(vm).find((disk) => disk.object === id) ?? null;
   }
 
+  mayBeOpen(object: ObjectId, epoch: Epoch): boolean {
+    return this.#opener.mayBeOpen(object, epoch);
+  }
+
   openDisks(): readonly ObjectId[] {
     return this.#allDisks().map(({ object }) => object);
   }

@@ -91,6 +91,23 @@ export async function recover(
   return { entries, sequence, digest, endOffset: offset };
 }
 
+/** The entries of each whole batch, also of those behind damage. No vote may rest on them. */
+export async function* intactBatches(
+  file: DiskFile,
+  generation: number,
+): AsyncGenerator<readonly Uint8Array[]> {
+  const reader = new WindowReader(file);
+  for (let offset = 0; offset + headerBytes <= file.sizeBytes; offset += blockBytes) {
+    const header = decodeHeader(await reader.bytes(offset, headerBytes));
+    if (header?.generation !== generation || header.payloadBytes > file.sizeBytes) continue;
+    const payload = await reader.bytes(offset + headerBytes, header.payloadBytes);
+    const entries = decodeEntries(header, payload);
+    if (entries === null) continue;
+    yield entries;
+    offset += batchBytes(header.payloadBytes) - blockBytes;
+  }
+}
+
 function isNext(header: BatchHeader, generation: number, sequence: number, rest: number): boolean {
   return (
     header.generation === generation &&

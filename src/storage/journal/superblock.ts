@@ -116,6 +116,16 @@ export async function openSuperblock(
   return block;
 }
 
+/** The newest copy that can be read, of a store that is not opened. */
+export async function peekSuperblock(
+  disk: LocalDisk,
+  folder: string,
+): Promise<SuperblockState | null> {
+  const read = (slot: string) => readCopy(disk, `${folder}/${slot}`).catch(() => null);
+  const copies = (await Promise.all(slots.map(read))).filter((copy) => copy !== null);
+  return copies.sort((a, b) => b.generation - a.generation)[0] ?? null;
+}
+
 function assertSupported({ format, floor = 0 }: SuperblockState, at: StoreLocation): void {
   const { folder, build = thisBuild } = at;
   if (format !== 2 && format !== 3) {

@@ -65,6 +65,8 @@ export class Replica {
   isCatchingUp: boolean;
   /** The replica is about to be replaced by another component, or removed without a replacement. */
   isLeaving = false;
+  /** The record is about to name another device for the component, so no opening of it counts. */
+  isMoving = false;
   /** When the replica came back without writes that it had acknowledged. Null: it has lost none, as far as is known. */
   lostSinceMs: number | null = null;
   /** Its eviction or its join has an unknown outcome, so the replica may or may not be in the in-sync set. */
@@ -238,7 +240,7 @@ export class Replica {
     if (this.ended) return;
     const { timings, fence, clock } = this.options;
     const sentAtMs = clock.now();
-    const { id, sizeBytes, grown } = this.component;
+    const { id, store, sizeBytes, grown } = this.component;
     const thick = this.options.isThick === true ? ({ thick: true } as const) : {};
     const growth = grown === true ? { growth: { sizeBytes, ...thick } } : {};
     const { epoch, open } = fence;
@@ -258,6 +260,8 @@ export class Replica {
       timings.componentTimeoutMs,
       (failure, response, payload) => {
         if (this.ended) return;
+        if (this.isMoving || store !== this.component.store)
+          return done(new HoldfastError('unreachable', `${id} is moving`), false, noMarks());
         const isOld = failure === null && response.version === undefined && remedy.isLast !== true;
         const error = isOld && this.options.mustBeProven() ? staleFiles(this.component) : failure;
         this.isDamaged = isDamage(error);

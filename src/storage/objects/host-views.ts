@@ -99,6 +99,7 @@ export class HostViews {
       reachable: this.#heartbeats.isReachable(host),
       incarnation: last?.incarnation ?? null,
       faults: report?.hostFaults ?? {},
+      ...(report?.foundReplicas ? { foundReplicas: report.foundReplicas } : {}),
       store: report === undefined ? 'unknown' : problem === null ? 'ok' : 'failed',
       ...(problem === null ? {} : { problem }),
       site,

@@ -54,6 +54,8 @@ export interface Registers {
    * store was only ever asked to vote on are left out: a tombstone is kept only for the stores of voters, so such a
    * record may have outlived its tombstone. */
   committed(): AcceptedState[];
+  /** The other records that this voter has accepted. Without a quorum, it never learns whether they were committed. */
+  undecided(): AcceptedState[];
   /** Gives a record that is known to be committed (the directory has it) to this host's own voter, if it has one. */
   learn(record: ObjectRecord, ballot: Ballot): void;
   /** Whether this voter either has no state of the object, or has accepted exactly this ballot, durably, and knows that
@@ -159,6 +161,10 @@ export function createRegisters(options: RegistersOptions): Registers {
           (mayHaveVoted(voter, accepted.record) || isAbandoned(accepted.record));
         return counts ? [accepted] : [];
       }),
+    undecided: () =>
+      [...acceptor.all()].flatMap(([object, { committed }]) =>
+        committed ? [] : (acceptor.accepted(object) ?? []),
+      ),
     learn(record, ballot) {
       const voter = learnerOf(acceptor, peer.self, record, ballot);
       if (voter === undefined) return;

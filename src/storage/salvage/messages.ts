@@ -9,11 +9,17 @@ import type { ComponentShape, Versions } from '../block/messages.ts';
 export const maxPieceBytes = 4 * 1024 * 1024;
 
 export interface SalvageMessages {
-  'salvage.inspect': Message<{ readonly component: ComponentId }, ComponentFacts>;
+  'salvage.inspect': Message<SalvageSource, ComponentFacts>;
   /** The payload of the response is the data. */
   'salvage.read': Message<SalvageRead, SalvagedPiece>;
   /** The payload is all of the range, and only what the drive does not have is `bad`. Releases up to 0.6.0 answer `bad-request`. */
   'salvage.unchecked': Message<UncheckedRead, Pick<SalvagedPiece, 'bad'>>;
+}
+
+export interface SalvageSource {
+  readonly component: ComponentId;
+  /** Its newest copy among the host's found replicas. Only a recovery asks for that, because it may be an old one. */
+  readonly isFound?: true;
 }
 
 export interface ComponentFacts {
@@ -30,16 +36,14 @@ export interface ComponentFacts {
 }
 
 /** Asks for the first piece of a range of whole blocks that is not known to be empty. */
-export interface SalvageRead {
-  readonly component: ComponentId;
+export interface SalvageRead extends SalvageSource {
   readonly offset: number;
   readonly end: number;
   /** All writes were flushed, so a block that its checksum does not confirm is bad. From feature level 3 on. */
   readonly isFlushed?: true;
 }
 
-export interface UncheckedRead extends ComponentShape {
-  readonly component: ComponentId;
+export interface UncheckedRead extends ComponentShape, SalvageSource {
   readonly offset: number;
   readonly end: number;
 }

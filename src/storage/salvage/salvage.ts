@@ -4,58 +4,56 @@
 import { HoldfastError } from '../../model/errors.ts';
 import { action, advise } from '../../model/facts/action.ts';
 import type { HostId, ObjectId, VmId } from '../../model/ids.ts';
+import type { NamespaceRecord } from '../../model/record.ts';
 import { compareFences, type DiskRecord } from '../../model/record.ts';
 import { deviceDisks, layersOf } from '../../model/snapshots/chain.ts';
+import { liveRestoreOf } from '../../model/vm/snapshot.ts';
 import { type ObjectDisk, objectDisks, specOf } from '../../model/vm/vm.ts';
-import type { Peer } from '../../peer/peer.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
 import type { SalvagedDisk, StorageSalvage, SurvivingDisk } from '../api/salvage.ts';
 import type { BlockDevice } from '../block/block-device.ts';
-import type { StoreReachable } from '../directory/accessibility.ts';
-import { type Directory, requireVm } from '../directory/directory.ts';
+import { requireVm } from '../directory/directory.ts';
 import { assertSupportedWithDisks } from '../directory/needs.ts';
 import type { Records } from '../directory/records.ts';
 import { openImageReader } from './image-reader.ts';
 import type { SalvageMessages } from './messages.ts';
+import { formerVm, type RemainsOptions, remainsOf } from './remains.ts';
 import { describe, inspect, outdatedHosts, setback, survey } from './survey.ts';
 import { type Source, SurvivorReader } from './survivor-reader.ts';
 
-interface Options {
+interface Options extends RemainsOptions {
   readonly self: HostId;
-  readonly peer: Peer;
-  readonly directory: Directory;
   readonly records: Records;
-  readonly isReachable: StoreReachable;
   readonly openDisk: (record: DiskRecord) => BlockDevice | null;
 }
 
 export function createSalvage({ self, directory, openDisk, ...options }: Options): StorageSalvage {
-  const peer = typedPeer<SalvageMessages>(options.peer);
-
-  function sourcesOf(vm: VmId): Promise<Source[]> {
-    const namespace = requireVm(directory, vm, self);
-    assertSupportedWithDisks(directory, namespace);
+  async function sourcesOf(
+    vm: VmId,
+  ): Promise<{ namespace: NamespaceRecord; sources: Source[]; peer: TypedPeer<SalvageMessages> }> {
+    const { records: remains, peer } = await remainsOf({ directory, ...options }, vm);
+    const namespace = requireVm(remains, vm, self);
+    assertSupportedWithDisks(remains, namespace);
     const all = objectDisks(specOf(namespace).disks ?? []).map(({ name }) => name);
-    const disks = disksOf(vm);
-    const sources = [...disks, ...disks.flatMap(({ name }) => layersIn(vm, name))].map(
+    const disks = disksOf(namespace);
+    const sources = [...disks, ...disks.flatMap(({ name }) => layersIn(namespace, name))].map(
       async (spec) => {
         const object = namespace.disks[all.indexOf(spec.name)];
-        const record = object === undefined ? null : directory.disk(object);
+        const record = object === undefined ? null : remains.disk(object);
         const stripes = record === null ? [] : await survey(peer, record);
         // The definition is behind a disk whose resize is not settled, and the guest may have used the new space.
         const sizeBytes = Math.max(spec.sizeBytes, record?.sizeBytes ?? 0);
         return { record, stripes, view: describe({ ...spec, sizeBytes }, stripes) };
       },
     );
-    return Promise.all(sources);
+    return { namespace, peer, sources: await Promise.all(sources) };
   }
 
-  const disksOf = (vm: VmId) =>
-    objectDisks(deviceDisks(specOf(requireVm(directory, vm, self)).disks ?? []));
+  const disksOf = (vm: NamespaceRecord) => objectDisks(deviceDisks(specOf(vm).disks ?? []));
 
   /** A revert that has begun may have emptied a part of the later layers. */
-  function layersIn(vm: VmId, disk: string): ObjectDisk[] {
-    const { disks = [], snapshots } = specOf(requireVm(directory, vm, self));
+  function layersIn(vm: NamespaceRecord, disk: string): ObjectDisk[] {
+    const { disks = [], snapshots } = specOf(vm);
     return layersOf({ disks }, disk, snapshots?.find(({ state }) => state === 'reverting')?.id);
   }
 
@@ -69,29 +67,32 @@ export function createSalvage({ self, directory, openDisk, ...options }: Options
 
   return {
     readImage: (image) => readImage({ self, directory, ...options }, image),
+    formerVm: (nameOrId) => formerVm({ directory, ...options }, nameOrId),
     async surveyDisks(vm) {
-      const sources = await sourcesOf(vm);
+      const { namespace, sources } = await sourcesOf(vm);
       return {
+        namespace,
         disks: sources.map(({ view }) => view),
         outdatedHosts: [...new Set(sources.flatMap(({ stripes }) => outdatedHosts(stripes)))],
       };
     },
     async salvageDisks(from, to, accepted, isCancelled, flatten) {
-      const sources = await sourcesOf(from);
+      const { namespace, sources, peer } = await sourcesOf(from);
       assertNoWorse(accepted, sources);
-      const targets = disksOf(to).map(({ name }) => name);
+      const targets = disksOf(requireVm(directory, to, self)).map(({ name }) => name);
       const salvaged: SalvagedDisk[] = [];
       for (const source of sources) {
         const place = targets.indexOf(source.view.name);
         if (place < 0) continue;
-        const names = layersIn(from, source.view.name).map(({ name }) => name);
+        const names = layersIn(namespace, source.view.name).map(({ name }) => name);
         const layers = sources.filter(({ view }) => names.includes(view.name));
         const base = new SurvivorReader(peer, source, isCancelled);
         const readers = [base, ...layers.map((one) => new SurvivorReader(peer, one, isCancelled))];
         const chain = readers
           .slice(0, 1 + usableCount(layers))
           .map((reader) => ({ name: reader.name, reader }));
-        if (chain.length === 1) await base.copyTo(targetOf(to, place));
+        const hasBackup = liveRestoreOf(specOf(namespace))?.disks[base.name] !== undefined;
+        if (chain.length === 1 && !hasBackup) await base.copyTo(targetOf(to, place));
         else await flatten(chain, source.view.name);
         salvaged.push(...readers.map((reader) => reader.outcome()));
       }

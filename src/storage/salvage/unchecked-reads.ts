@@ -11,19 +11,23 @@ import { UnreadableError } from '../component/block-reads.ts';
 import { damaged } from '../component/damage.ts';
 import { componentError } from '../component/errors.ts';
 import { dataPath } from '../component/layout.ts';
-import type { DevicePool } from '../devices/pool.ts';
 import { maxPieceBytes, type SalvageMessages, type UncheckedRead } from './messages.ts';
 
 const { blockBytes } = limits;
 
-export function serveUncheckedReads(peer: TypedPeer<SalvageMessages>, pool: DevicePool): void {
+export function serveUncheckedReads(
+  peer: TypedPeer<SalvageMessages>,
+  diskOf: (request: UncheckedRead) => Promise<LocalDisk>,
+): void {
   peer.on('salvage.unchecked', (_from, request, _payload, reply) => {
     const { component } = request;
-    readUnchecked(pool.holding(component).disk, request).then(
-      ({ bytes, bad }) => reply.ok({ bad }, bytes),
-      (error: unknown) =>
-        reply.fail(componentError(error, `component ${component} on ${peer.self}`)),
-    );
+    diskOf(request)
+      .then((disk) => readUnchecked(disk, request))
+      .then(
+        ({ bytes, bad }) => reply.ok({ bad }, bytes),
+        (error: unknown) =>
+          reply.fail(componentError(error, `component ${component} on ${peer.self}`)),
+      );
   });
 }
 

@@ -68,6 +68,7 @@ export function addConsensus(parts: Local) {
       ...slowDevices.judge(parts.outlooks.addTo(parts.scrubs.addTo(devices.report()))),
       ...commitLatency(journal),
       ...space.report(),
+      ...parts.formerStores.report(),
       ...faultsOf(options),
       ...(options.thresholds === undefined ? {} : { thresholds: options.thresholds }),
     }),

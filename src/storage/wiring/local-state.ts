@@ -25,6 +25,7 @@ import { SpaceOutlooks } from '../devices/space-outlooks.ts';
 import { createDirectory } from '../directory/directory.ts';
 import { DirectorySync } from '../directory/sync.ts';
 import { trackUsage } from '../directory/usage.ts';
+import { FormerStores } from '../found/former-stores.ts';
 import { LongestLease } from '../lock/longest-lease.ts';
 import { type StoreMember } from '../objects/host-views.ts';
 
@@ -124,6 +125,7 @@ export async function openLocalState(options: StoreOptions) {
     devices,
     mainDevice,
     scrubs: new Scrubs(),
+    formerStores: new FormerStores(devices, clock, log),
     outlooks: new SpaceOutlooks(devices, directory),
     directory,
     usage,

@@ -161,6 +161,7 @@ export type DiskMethod = keyof Pick<
   | 'audit'
   | 'probeReplicas'
   | 'stopFilling'
+  | 'moveReplica'
   | 'assertReplaceable'
   | 'replaceReplica'
   | 'grow'

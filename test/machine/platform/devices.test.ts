@@ -16,8 +16,10 @@ import type { DevicePort } from '../../../src/ports/device.ts';
 import { DiskError, type LocalDisk } from '../../../src/ports/disk.ts';
 import { syncFile, writeTo } from '../../../src/ports/disk-calls.ts';
 import { defaultThresholds } from '../../../src/storage/devices/fullness.ts';
+import { identityContent } from '../../../src/storage/devices/identity.ts';
 import { measured } from '../../../src/storage/devices/measured-disk.ts';
 import { type HostDevices, openDevices } from '../../../src/storage/devices/pool.ts';
+import { adoptDrive, examineDrive } from '../../../src/storage/found/adoption.ts';
 import { canMount } from '../../support/can-mount.ts';
 import { SilentLog } from '../../support/silent-log.ts';
 import { VirtualClock } from '../../support/virtual-ports.ts';
@@ -408,4 +410,46 @@ it.runIf(canMount)('a host whose own device is full is given another one', async
   } finally {
     execFileSync('umount', [full]);
   }
+});
+
+async function driveOfH2(name: string, cluster = 'lab') {
+  const label = {
+    format: 1,
+    cluster,
+    host: hostId('h2'),
+    device: storeId(name),
+    losses: 0,
+  } as const;
+  await mkdir(at(`${name}/components`), { recursive: true });
+  await writeFile(at(`${name}/holdfast-device`), identityContent(label));
+  await writeFile(at(`${name}/components/a.data`), 'last copy');
+  const wanted = { configFile, path: at(name), class: 'fast', sharesFileSystem: true } as const;
+  return { wanted, kept: () => readFile(at(`${name}/found/${name}/components/a.data`), 'utf8') };
+}
+
+it("takes another host's or cluster's drive only when told to, and names the option", async () => {
+  const [near, far] = [await driveOfH2('near'), await driveOfH2('far', 'other')];
+  const hint = (text: string) => ({ hint: expect.stringContaining(text) });
+  await expect(addDevice(near.wanted)).rejects.toMatchObject(hint('--adopt'));
+  const wanted = { ...far.wanted, adopts: true };
+  await expect(addDevice(wanted)).rejects.toMatchObject(hint('--from-cluster other'));
+  const { device } = await addDevice({ ...wanted, fromCluster: 'other' });
+  expect((await addDevice(wanted)).device).toBe(device);
+  expect(await far.kept()).toBe('last copy');
+});
+
+it.each([0, 1, 2, 3])('finishes an adoption that has ended after %d renames', async (renames) => {
+  const { wanted, kept } = await driveOfH2('old');
+  const disk = await openDeviceFolder(wanted.path);
+  let left = renames;
+  const dying: LocalDisk = {
+    ...disk,
+    rename: (from, to) => (left-- > 0 ? disk.rename(from, to) : Promise.reject(new Error('died'))),
+  };
+  const owner = { cluster: 'lab', host: hostId('h1'), newId: () => 'new' };
+  const adoption = adoptDrive(dying, (await examineDrive(disk))!, owner);
+  await expect(adoption.finally(() => disk.close())).rejects.toThrow('died');
+  await addDevice({ ...wanted, adopts: true });
+  expect(await kept()).toBe('last copy');
+  expect(problems(await host(['old']))).toEqual([null]);
 });

@@ -182,7 +182,8 @@ const pages: Readonly<Record<string, readonly [string, ...ActionRoute[]]>> = {
   '/hosts/:hosts': [':hosts', 'GET /v1/cluster/ok-to-stop'],
   '/hosts': ['Hosts', 'GET /v1/hosts', 'POST /v1/hosts/tokens'],
   '/networks': ['Networks', 'GET /v1/network', 'POST /v1/network/change/cancel'],
-  '/storage': ['Storage', 'GET /v1/objects'],
+  '/storage': ['Storage', 'GET /v1/objects', 'GET /v1/found-replicas'],
+  '/storage?recover=:vm': ['the recovery of :vm', 'GET /v1/vms/:vm/survivors'],
   '/storage?search=:object': [':object', 'GET /v1/objects/:object'],
   '/storage?search=:vm/:disk': ['the replicas of :vm/:disk', 'POST /v1/vms/:vm/disks/:disk/accept'],
   '/storage/storages': [

@@ -9,6 +9,11 @@ import {
   EncryptionStatusSchema,
 } from '../../../schema/cluster/devices.ts';
 import {
+  DiscardedSchema,
+  FoundDiscardSchema,
+  FoundReplicasSchema,
+} from '../../../schema/storage/found.ts';
+import {
   RepairChangeSchema,
   RepairRequestSchema,
   RepairStatusSchema,
@@ -40,6 +45,18 @@ export const deviceRoutes = {
     summary: 'Remove an empty data device.',
     details: 'Its host closes it, and deletes it from its configuration file.',
     query: DeviceRemovalSchema,
+  },
+  'GET /v1/found-replicas': {
+    role: 'viewer',
+    summary: 'List the replicas on adopted drives that no disk uses.',
+    reply: FoundReplicasSchema,
+  },
+  'POST /v1/hosts/:host/found-replicas/discard': {
+    role: 'admin',
+    summary: 'Discard the found replicas of a host.',
+    details: 'Without `force`, only the spare ones are deleted.',
+    body: FoundDiscardSchema,
+    reply: DiscardedSchema,
   },
   'GET /v1/cluster/encryption': {
     role: 'viewer',

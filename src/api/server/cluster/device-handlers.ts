@@ -20,6 +20,9 @@ export function deviceHandlers(manager: Manager): Handlers<typeof deviceRoutes> 
       manager.deviceDrains.cancel(params.host, params.device),
     'DELETE /v1/hosts/:host/devices/:device': ({ params, query }) =>
       manager.deviceDrains.remove(params.host, params.device, { force: query.force === 'true' }),
+    'GET /v1/found-replicas': () => manager.foundReplicas(),
+    'POST /v1/hosts/:host/found-replicas/discard': ({ params, body }) =>
+      manager.discardFound(params.host, body),
     'GET /v1/cluster/encryption': () => manager.encryption.status(),
     'PUT /v1/cluster/encryption': ({ body }) => manager.encryption.set(body),
     'GET /v1/cluster/repair': () => manager.repairs.status(),

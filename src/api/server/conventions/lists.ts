@@ -21,6 +21,10 @@ interface Item {
   readonly address?: string;
   readonly startedAt?: number;
   readonly index?: number;
+  readonly component?: string;
+  readonly host?: string;
+  readonly device?: string;
+  readonly formerStore?: string;
   readonly recovery?: { readonly failedAtMs: number };
 }
 
@@ -30,6 +34,8 @@ const sortKeys: Partial<Record<RouteKey, (item: Item) => string>> = {
   'GET /v1/hosts/:host/workers': ({ index }) => String(index).padStart(3, '0'),
   'GET /v1/hosts/:host/passthrough-devices': ({ name = '', address }) =>
     `${nameKey(name)}\0${address}`,
+  'GET /v1/found-replicas': ({ vmName, component, host, device, formerStore }) =>
+    [nameKey(vmName ?? ''), component, host, device, formerStore].join('\0'),
   'GET /v1/migrations': ({ startedAt = 0, id }) => `${timeKey(startedAt, 'asc')} ${id}`,
   'GET /v1/recoveries': ({ recovery, vm }) => `${timeKey(recovery?.failedAtMs ?? 0, 'asc')} ${vm}`,
   'GET /v1/objects': ({ vmName = '', vm, kind, label = '' }) =>

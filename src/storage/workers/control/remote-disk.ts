@@ -36,6 +36,7 @@ export class RemoteDisk implements OpenDisk {
   readonly probeReplicas = this.#method('probeReplicas', false);
   readonly audit = this.#method('audit');
   readonly stopFilling = this.#method('stopFilling');
+  readonly moveReplica = this.#method('moveReplica');
   readonly assertReplaceable = this.#method('assertReplaceable');
   readonly grow = this.#method('grow');
   readonly removeMirror = this.#method('removeMirror');

@@ -197,6 +197,8 @@ export const otherRoutes: readonly RouteKey[] = [
   'DELETE /v1/browser-session',
   'POST /v1/sso/device-sessions',
   'DELETE /v1/hosts/:host/devices/:device',
+  // It deletes files, and changes no setting.
+  'POST /v1/hosts/:host/found-replicas/discard',
   // They replace a whole value in an emergency, which must not wait for a turn.
   'POST /v1/ha/disarm',
   'POST /v1/ha/arm',

@@ -15,9 +15,14 @@ export function pathsOf({ system }: HostReply) {
   );
 }
 
-export function AddCommands(props: { host: HostReply; path: string; deviceClass: DeviceClass }) {
+export function AddCommands(props: {
+  host: HostReply;
+  path: string;
+  deviceClass: DeviceClass;
+  adopts?: boolean;
+}) {
   const config = shellWord(pathsOf(props.host).configFile);
-  const add = `holdfast host add-device ${shellWord(props.path)} --class ${props.deviceClass} --config ${config}`;
+  const add = `holdfast host add-device ${shellWord(props.path)} --class ${props.deviceClass} --config ${config}${props.adopts ? ' --adopt' : ''}`;
   return <Commands lines={[add, 'holdfast host prepare-restart && systemctl restart holdfast']} />;
 }
 
@@ -31,12 +36,21 @@ export function RebalanceNote() {
 }
 
 function AddDialog({ host }: { host: HostReply }) {
-  const [form, bind] = useForm({ path: '/mnt/disk1', isFast: false });
+  const [form, bind] = useForm({ path: '/mnt/disk1', isFast: false, adopts: false });
   return (
     <Dialog title={`Add a device to ${host.name}`}>
+      <CheckField
+        label="The drive comes from a lost host"
+        hint="Its replicas are kept, for repair and recovery. Its votes never count again."
+        {...bind('adopts')}
+      />
       <TextField
         label="Mount point"
-        hint="Make an empty ext4 or XFS file system on the drive, mount it here, and list it in /etc/fstab with nofail."
+        hint={
+          form.adopts
+            ? 'Mount the drive as it is, and list it in /etc/fstab with nofail. For a system drive, give the path of data/store on it.'
+            : 'Make an empty ext4 or XFS file system on the drive, mount it here, and list it in /etc/fstab with nofail.'
+        }
         {...bind('path')}
       />
       <CheckField
@@ -46,6 +60,7 @@ function AddDialog({ host }: { host: HostReply }) {
       />
       <p>Then run this on {host.name} as root. Its VMs keep running.</p>
       <AddCommands
+        adopts={form.adopts}
         host={host}
         path={form.path.trim()}
         deviceClass={form.isFast ? 'fast' : defaultDeviceClass}

@@ -4,11 +4,15 @@ import { Plus } from 'lucide-preact';
 import { useLocation } from 'preact-iso';
 import { DialogButton } from '../../components/dialog-button.tsx';
 import { Page, Tabs } from '../../components/page.tsx';
+import { FoundReplicas } from './found-replicas.tsx';
 import { Objects } from './objects.tsx';
+import { RecoverDialog } from './recover-dialog.tsx';
 import { AddStorageDialog, Storages } from './storages.tsx';
 
 export function StoragePage() {
-  const isStorages = useLocation().path === '/storage/storages';
+  const { path, query, route } = useLocation();
+  const { recover } = query;
+  const isStorages = path === '/storage/storages';
   const tabs = [
     { label: 'Objects', href: '/storage', isCurrent: !isStorages },
     { label: 'Storages', href: '/storage/storages', isCurrent: isStorages },
@@ -26,6 +30,8 @@ export function StoragePage() {
   return (
     <Page title="Storage" actions={isStorages && add}>
       <Tabs label="View" tabs={tabs} />
+      {recover && <RecoverDialog vm={recover} onClose={() => route(path, true)} />}
+      {!isStorages && <FoundReplicas />}
       {isStorages ? <Storages /> : <Objects />}
     </Page>
   );

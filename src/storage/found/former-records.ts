@@ -1,0 +1,44 @@
+// Reads the records in the journal of a former store, without changing it. They tell a recovery what a VM consists of when no
+// host remembers that. They never reach a register or the directory.
+
+import type { ObjectId } from '../../model/ids.ts';
+import { type Clock, pause } from '../../ports/clock.ts';
+import type { LocalDisk } from '../../ports/disk.ts';
+import { storeFolder } from '../devices/open.ts';
+import type { DirectoryEntry } from '../directory/directory.ts';
+import { intactBatches } from '../journal/recovery.ts';
+import { generationOfFile } from '../journal/superblock.ts';
+import { ForgottenIds } from '../register/forgotten-ids.ts';
+import type { Register } from '../register/journaling.ts';
+import { replay } from '../register/replay.ts';
+
+const entriesPerTurn = 200;
+
+/** Damage costs only the changes that it has hit, and later changes of the same objects. */
+export async function formerRecords(disk: LocalDisk, clock: Clock): Promise<DirectoryEntry[]> {
+  const registers = new Map<ObjectId, Register>();
+  const forgotten = new ForgottenIds();
+  let count = 0;
+  for (const name of (await disk.list(storeFolder)).filter(generationOfFile).sort()) {
+    const file = await disk.open(name, { create: false });
+    try {
+      for await (const entries of intactBatches(file, generationOfFile(name))) {
+        for (const entry of entries) {
+          if (++count % entriesPerTurn === 0) await pause(clock, 0);
+          try {
+            replay(registers, forgotten, entry);
+          } catch {
+            // The record that this change was made from was in a damaged batch.
+          }
+        }
+      }
+    } finally {
+      await file.close();
+    }
+  }
+  return [...registers.values()].flatMap(({ state: { accepted } }) =>
+    accepted === null || accepted.record.kind === 'tombstone'
+      ? []
+      : { record: accepted.record, ballot: accepted.ballot },
+  );
+}
