@@ -3,7 +3,7 @@
 import type { DrainReason } from '../model/ha/drain.ts';
 import type { ProtectionStatus } from '../model/ha/protection.ts';
 import type { VmRecovery, WaitReason } from '../model/ha/recovery.ts';
-import type { HostId, Term, VmId } from '../model/ids.ts';
+import type { Epoch, HostId, Term, VmId } from '../model/ids.ts';
 import type { LinkHealth } from '../model/link-health.ts';
 import type { Offer } from '../model/vm/capabilities.ts';
 import type { RunningVm } from '../runner/api.ts';
@@ -20,9 +20,7 @@ import type { HaMigrations } from './migration-api.ts';
 import type { Measurement } from './placement/measured-load.ts';
 import type { Target } from './placement/placement.ts';
 
-import type { StuckGuest } from './stuck/messages.ts';
-
-export type { RunningVm, StuckGuest };
+export type { RunningVm };
 
 /** The parts of the store that HA uses. It never touches a disk. */
 export type HaStorage = StorageAccess &
@@ -87,6 +85,17 @@ export interface FailoverProgress {
   /** The host that was ordered to start it. */
   readonly target: HostId | null;
   readonly failedAttempts: number;
+}
+
+/** A guest that waits for a disk which its host cannot reach. Hosts send this to each other. */
+export interface StuckGuest {
+  readonly vm: VmId;
+  readonly host: HostId;
+  readonly epoch: Epoch;
+  /** What `host` lacks of the disk for which the guest waits, as a clause. */
+  readonly cause: string;
+  /** Why HA does not restart the VM on another host, as a clause; null if nothing is known to prevent that. */
+  readonly obstacle: string | null;
 }
 
 export interface Ha {

@@ -248,25 +248,31 @@ export function createRunner(context: RunnerContext): Runner {
     get hasLeft() {
       return fencing.hasLeft;
     },
-    async detach() {
-      const why = `the daemon of ${self} is stopping`;
-      outgoing.stop();
-      await Promise.all([
-        operations.interruptMemoryCopies(why),
-        incoming.refuse(why, Number.POSITIVE_INFINITY),
-      ]);
-      vms.close();
-      parts.features.liveRestores.stop();
-      await Promise.all([starter.drain(), parts.features.prestartedGuests.discardAll()]);
-      const detached = [...vms.all()].map((entry) => entry.guest?.detach());
-      const open = [...vms.all()].flatMap((entry) => entry.disks ?? []);
-      await Promise.allSettled([
-        ...detached,
-        ...open.map((one) => one.close()),
-        ...[...vms.all()].map((entry) => closeRelays(entry)),
-      ]);
-    },
+    detach: () => detach(context, parts),
   };
+}
+
+async function detach(
+  { self }: RunnerContext,
+  parts: ReturnType<typeof createParts>,
+): Promise<void> {
+  const { vms, operations, starter, outgoing, incoming } = parts;
+  const why = `the daemon of ${self} is stopping`;
+  outgoing.stop();
+  await Promise.all([
+    operations.interruptMemoryCopies(why),
+    incoming.refuse(why, Number.POSITIVE_INFINITY),
+  ]);
+  vms.close();
+  parts.features.liveRestores.stop();
+  await Promise.all([starter.drain(), parts.features.prestartedGuests.discardAll()]);
+  const detached = [...vms.all()].map((entry) => entry.guest?.detach());
+  const open = [...vms.all()].flatMap((entry) => entry.disks ?? []);
+  await Promise.allSettled([
+    ...detached,
+    ...open.map((one) => one.close()),
+    ...[...vms.all()].map((entry) => closeRelays(entry)),
+  ]);
 }
 
 function powerEvent(): { emit: PowerListener; subscribe: (listener: PowerListener) => void } {

@@ -1,22 +1,13 @@
 // The message by which a host reports its stuck guests, and asks who could run them. It travels on either network. A host
 // of an older release does not know it, and counts as silent.
 
-import type { Epoch, HostId, VmId } from '../../model/ids.ts';
+import type { HostId, VmId } from '../../model/ids.ts';
 import type { Message } from '../../peer/typed-peer.ts';
+import type { StuckGuest } from '../api.ts';
 
 export interface StuckMessages {
   /** The response has the answers of the receiver and of the hosts in `relayTo` that it reaches. Witnesses give none. */
   'ha.stuck': Message<StuckReport, readonly TakeoverAnswer[]>;
-}
-
-export interface StuckGuest {
-  readonly vm: VmId;
-  readonly host: HostId;
-  readonly epoch: Epoch;
-  /** What `host` lacks of the disk for which the guest waits, as a clause. */
-  readonly cause: string;
-  /** Why HA does not restart the VM on another host, as a clause; null if nothing is known to prevent that. */
-  readonly obstacle: string | null;
 }
 
 export interface StuckReport {

@@ -3,8 +3,9 @@
 
 import type { HostId, VmId } from '../../model/ids.ts';
 import { type TypedPeer, typedPeer } from '../../peer/typed-peer.ts';
+import type { StuckGuest } from '../api.ts';
 import type { StuckContext } from './context.ts';
-import type { StuckGuest, StuckMessages, StuckReport, TakeoverAnswer } from './messages.ts';
+import type { StuckMessages, StuckReport, TakeoverAnswer } from './messages.ts';
 import { answerTakeover } from './takeover.ts';
 
 const hopTimeoutMs = 2000;

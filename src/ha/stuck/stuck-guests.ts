@@ -9,10 +9,11 @@ import { namesText } from '../../model/text/names-text.ts';
 import { objectDisks, restartPriorities } from '../../model/vm/vm.ts';
 import type { RunningVm } from '../../runner/api.ts';
 import type { ObjectView } from '../../storage/api/storage.ts';
+import type { StuckGuest } from '../api.ts';
 import { isServed } from '../quarantine/evacuation.ts';
 import type { StuckContext } from './context.ts';
 import { DiskStalls } from './disk-stalls.ts';
-import { outOfReach, type StuckGuest, type TakeoverAnswer } from './messages.ts';
+import { outOfReach, type TakeoverAnswer } from './messages.ts';
 import { StuckReports } from './reports.ts';
 
 const sampleMs = 1000;
