@@ -1,7 +1,7 @@
 // Initialises a mounted file system as a data device of this host. Only an operator does this. The daemon never
 // initialises a device, because an empty directory may be the mount point of a device that is not mounted.
 
-import { readFile, realpath, stat, statfs } from 'node:fs/promises';
+import { readdir, readFile, realpath, stat, statfs } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { isMap, isSeq } from 'yaml';
 import type { DeviceClass } from '../model/device.ts';
@@ -117,10 +117,13 @@ async function obstacleToUse(
   if (cluster !== config.cluster || host !== config.name)
     return `it is already device ${store} of host ${host} in cluster ${cluster}`;
   if (isRolledBack) return `it is an old copy of device ${store}`;
+  const replicasAt = (root: string) => readdir(join(root, 'components')).catch((): string[] => []);
+  const replicas = new Set(await replicasAt(path));
   // A copy might be opened first, and what was written since would count as old.
   for (const other of config.devices.filter((one) => one.path !== path)) {
     const identity = await readFile(join(other.path, identityFile), 'utf8').catch(() => '');
-    if (identity.includes(store) || (await exists(join(other.path, folderOf(store)))))
+    const isShared = (await replicasAt(other.path)).some((name) => replicas.has(name));
+    if (identity.includes(store) || isShared || (await exists(join(other.path, folderOf(store)))))
       return `it has the same device as ${other.path}, or a copy of it`;
   }
   return null;

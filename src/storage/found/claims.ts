@@ -182,9 +182,13 @@ export class Claims {
       return this.#moveBy(holder, find, record);
     const doubt = await doubtAboutReplica(this.#options, find, record);
     if (doubt !== null) return doubt;
-    const work = locks
-      .lock(vm.vm, { use: 'repair' })
-      .then((epoch) => this.#moveBy(self, find, record).finally(() => locks.unlock(vm.vm, epoch)));
+    const work = locks.lock(vm.vm, { use: 'repair' }).then(async (epoch) => {
+      try {
+        return await this.#moveBy(self, find, record);
+      } finally {
+        await locks.unlock(vm.vm, epoch);
+      }
+    });
     this.#locked = { vm: vm.vm, released: work.catch(() => null) };
     return work.finally(() => (this.#locked = null));
   }

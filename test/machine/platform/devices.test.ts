@@ -453,3 +453,12 @@ it.each([0, 1, 2, 3])('finishes an adoption that has ended after %d renames', as
   expect(await kept()).toBe('last copy');
   expect(problems(await host(['old']))).toEqual([null]);
 });
+
+it('refuses a device that has a replica which another device has taken over', async () => {
+  for (const name of ['original', 'adopted']) {
+    await made(name);
+    await mkdir(at(`${name}/components`));
+    await writeFile(at(`${name}/components/a.data`), '');
+  }
+  await expect(made('original')).rejects.toThrow('or a copy of it');
+});

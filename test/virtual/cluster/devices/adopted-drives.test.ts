@@ -135,7 +135,7 @@ it.each([1, 0])(
     two.crash();
     one.disk.takeImage();
     await adoptImage(cluster, one.disk, three, 'bay');
-    await expect(three.startVm('web')).rejects.toThrow();
+    await expect(three.startVm('web')).rejects.toThrow('web');
     expect(await found()).toMatchObject([{ vmName: 'web', state: 'needed' }]);
     const { disks } = await cluster.wait(three.manager.recoverVm('web', consent));
     expect(disks).toMatchObject([{ state: 'current', unreadableBytes: 0 }]);
@@ -175,4 +175,45 @@ it('recovers a VM whose last voter has restarted before it had saved the outcome
   expect(two.manager.vms()).toEqual([]);
   const { disks } = await cluster.wait(two.manager.recoverVm('web', consent));
   expect(disks).toMatchObject([{ state: 'current' }]);
+});
+
+it('takes a replica from a main device, and copies the disk to the class of its policy', async () => {
+  const policy = { failuresToTolerate: 1, deviceClass: 'large', stripes: 2 };
+  const { cluster, two, three, replicas, writes } = await running(policy);
+  two.crash();
+  two.disk.takeImage();
+  await adoptImage(cluster, two.disk, three, 'bay');
+  expect(replicas().filter((it) => it === 'host-3 active')).toHaveLength(2);
+  await two.boot();
+  const isCopied = () =>
+    ![...three.virtual.device('bay').disk.files.keys()].some((name) => name.endsWith('.data'));
+  await cluster.until(
+    () => isCopied() && replicas().every((it) => it.endsWith('active')),
+    60_000,
+    500,
+  );
+  await writes();
+});
+
+it('takes the last replica from a copy in its own host, once the failed original is removed', async () => {
+  const { cluster, two, three, drive, found, writes, loseFirstReplica } = await running();
+  await loseFirstReplica();
+  drive.pull();
+  drive.takeImage();
+  await adoptImage(cluster, drive, two, 'bay');
+  expect(await found()).toMatchObject([{ obstacle: expect.stringContaining('original is still') }]);
+  await cluster.wait(three.manager.deviceDrains.remove('host-2', 'nvme', { force: true }));
+  drive.replace(); // or the invariants would look for the guest's new writes there
+  await writes();
+});
+
+it('takes the last replica beside a stale one on the same host, and spreads them again', async () => {
+  const { cluster, one, two, drive, replicas, writes, loseFirstReplica } = await running();
+  await loseFirstReplica();
+  two.crash();
+  drive.takeImage();
+  one.virtual.device('nvme').disk.isPulled = false;
+  await adoptImage(cluster, drive, one, 'bay');
+  await cluster.until(() => replicas().join() === 'host-1 active,host-3 active', 60_000, 500);
+  await writes();
 });
