@@ -9,7 +9,7 @@ import type { ObjectRecord, Voting } from '../../model/record.ts';
 import type { Point } from '../../ports/probe.ts';
 import type { StepKind } from '../../scenario/scenario.ts';
 import { keepsHostsInTouch } from '../../scenario/steps/steps.ts';
-import type { Stamp } from '../world/guest/disk-truth.ts';
+import type { CopiedBlock, Stamp } from '../world/guest/disk-truth.ts';
 import type { VirtualGuest } from '../world/guest/guest.ts';
 import type { DiskWriter } from '../world/guest/program.ts';
 import { type Machine, type Observer } from '../world/machine.ts';
@@ -31,6 +31,7 @@ import { Images } from './storage/images.ts';
 import { LastCopies } from './storage/last-copies.ts';
 import { Registers } from './storage/registers.ts';
 import { Replicas } from './storage/replicas.ts';
+import { SpoiledCopies } from './storage/spoiled-copies.ts';
 import { Votes } from './storage/votes.ts';
 import { type InvariantName, invariantNames, type Violation } from './violation.ts';
 
@@ -62,6 +63,7 @@ export class Invariants implements Observer {
   readonly #protection: Protection;
   readonly #removals: Removals;
   readonly #lastAcknowledgedMs = new WeakMap<DiskWriter, number>();
+  #spoiled: SpoiledCopies | null = null;
   readonly #removedVms = new Set<VmId>();
 
   constructor(world: Pick<World, 'nowMs' | 'machines' | 'observe' | 'ceph' | 'options'>) {
@@ -93,8 +95,13 @@ export class Invariants implements Observer {
     world.observe(this);
   }
 
+  /** Adds `last-copy-kept`, which needs a world in which only the guests' workload writes to disks. */
   watchLastCopies(world: World): void {
-    world.observe(new LastCopies(world, this.ledger, (name, text) => this.#violated(name, text)));
+    this.#spoiled = new SpoiledCopies(world, this.ledger);
+    world.observe(this.#spoiled);
+    world.observe(
+      new LastCopies(world, this.ledger, this.#spoiled, (name, text) => this.#violated(name, text)),
+    );
   }
 
   results(): { readonly name: InvariantName; readonly violations: number }[] {
@@ -189,7 +196,11 @@ export class Invariants implements Observer {
     this.#violated('no-stale-memory', `${name} on ${machine.name} (epoch ${epoch}): ${problem}`);
   }
 
-  misread(machine: Machine, reader: DiskWriter, problem: string): void {
+  misread(machine: Machine, reader: DiskWriter, problem: string, read?: CopiedBlock): void {
+    const disk = this.ledger
+      .disks()
+      .find(({ vm, name }) => vm === reader.vm && name === `disk${read?.disk}`);
+    if (read && disk && this.#spoiled?.looksTorn(disk, read.block, read.bytes)) return;
     const who = `${reader.name} on ${machine.name} (epoch ${reader.epoch})`;
     this.#violated('no-lost-write', `${who}: ${problem}`);
   }

@@ -50,6 +50,7 @@ export function* scenarioScript(scenario: Scenario, options: RunOptions): Script
     parts: () => parts(scenario.strategies, shared),
   });
   const invariants = new Invariants(world);
+  invariants.watchLastCopies(world);
   const record = new RunRecord(world);
   const checks = new Checks(world, scenario.expect, record);
   const problems = yield* setUp(world, scenario);

@@ -36,7 +36,7 @@ import { type Erasure, VirtualDisk } from './disk/disk.ts';
 import type { VirtualHistoryFiles } from './disk/history-files.ts';
 import type { SharedDisk } from './disk/shared-disk.ts';
 import { StoredConfig } from './disk/stored-config.ts';
-import type { DiskTruth, Stamp } from './guest/disk-truth.ts';
+import type { CopiedBlock, DiskTruth, Stamp } from './guest/disk-truth.ts';
 import { DiskUser } from './guest/disk-user.ts';
 import type { GuestSurroundings, VirtualGuest } from './guest/guest.ts';
 import { Hypervisor } from './guest/hypervisor.ts';
@@ -74,7 +74,8 @@ export interface Observer {
   reached?(machine: Machine, point: Point): void;
   stepApplied?(step: StepKind): void;
   guestChanged?(machine: Machine, guest: VirtualGuest): void;
-  misread?(machine: Machine, reader: DiskWriter, problem: string): void;
+  misread?(machine: Machine, reader: DiskWriter, problem: string, read?: CopiedBlock): void;
+  daemonEnded?(machine: Machine): void;
   /** After a migration, the guest has continued from an older state than another instance had reached. */
   resumedStale?(machine: Machine, guest: DiskWriter, problem: string): void;
   /** The write has been acknowledged to its writer; `isDurable`: it was a write-through (FUA). */
@@ -523,6 +524,7 @@ export class Machine {
     if (process === null) return;
     const world = this.#world;
     process.kill();
+    world.notify('daemonEnded', this);
     this.#process = null;
     this.host = null;
     this.threads = null;
@@ -656,7 +658,7 @@ export class Machine {
       diskBytes,
       sharedDisk: (path) => world.sharedDisk(path, of.vm),
       workload: world.options.workload,
-      misread: (reader, problem) => world.notify('misread', this, reader, problem),
+      misread: (...read) => world.notify('misread', this, ...read),
       resumedStale: (guest, problem) => world.notify('resumedStale', this, guest, problem),
       acknowledged: (...write) => world.notify('acknowledged', this, ...write),
       flushed: (...write) => world.notify('flushed', ...write),

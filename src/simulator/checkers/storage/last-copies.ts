@@ -1,34 +1,26 @@
-// Checks that no daemon deletes or overwrites the last copy of a block's current content. A copy is whatever a working
-// drive really holds, whether or not a record names its file, a checksum confirms it, or its host is up.
+// Checks that no daemon deletes or overwrites the last copy of a block's current content.
 
 import type { DiskRecord } from '../../../model/record.ts';
 import { specOf } from '../../../model/vm/vm.ts';
-import type { Erasure, VirtualDisk } from '../../world/disk/disk.ts';
+import type { Erasure } from '../../world/disk/disk.ts';
 import type { Pages } from '../../world/disk/pages.ts';
 import { blockBytes, type DiskTruth } from '../../world/guest/disk-truth.ts';
 import type { Machine, Observer } from '../../world/machine.ts';
 import type { World } from '../../world/world.ts';
 import type { Ledger } from '../ledger.ts';
 import type { Report } from '../violation.ts';
+import { currentCopies } from './current-copies.ts';
 import { Replicas } from './replicas.ts';
-
-export interface BlockCopy {
-  /** Its number on the guest's disk. */
-  readonly block: number;
-  readonly machine: Machine;
-  readonly drive: VirtualDisk;
-  readonly file: string;
-  readonly isDurable: boolean;
-}
-
-type Drives = Pick<World, 'machines' | 'truthOf'>;
+import type { SpoiledCopies } from './spoiled-copies.ts';
 
 export class LastCopies implements Observer {
-  readonly #world: Drives;
+  readonly #world: World;
   readonly #ledger: Ledger;
+  readonly #spoiled: SpoiledCopies;
   readonly #report: Report;
 
-  constructor(world: Drives, ledger: Ledger, report: Report) {
+  constructor(world: World, ledger: Ledger, spoiled: SpoiledCopies, report: Report) {
+    this.#spoiled = spoiled;
     this.#world = world;
     this.#ledger = ledger;
     this.#report = report;
@@ -45,7 +37,9 @@ export class LastCopies implements Observer {
       const copies = all.filter((copy) => copy.block === block);
       const own = copies.find((copy) => copy.file === file);
       // A copy in a page cache does not replace a durable one.
-      return own && !copies.some((copy) => copy !== own && (copy.isDurable || !own.isDurable));
+      const isLast =
+        own && !copies.some((copy) => copy !== own && (copy.isDurable || !own.isDurable));
+      return isLast && !this.#spoiled.isTakenForTorn(record, block);
     });
     if (lost.length === 0) return;
     const disk = `${this.#ledger.namespace(record.vm)?.name} ${record.name}`;
@@ -61,26 +55,6 @@ export class LastCopies implements Observer {
     if (!record || !vm || vm.lifecycle !== 'ready' || !vm.disks.includes(record.id)) return null;
     return (specOf(vm).snapshots ?? []).length === 0 ? record : null;
   }
-}
-
-/** All copies of the disk's current blocks on drives that work. */
-export function currentCopies(world: Drives, { id, vm }: DiskRecord): BlockCopy[] {
-  const truth = world.truthOf(vm);
-  const copies: BlockCopy[] = [];
-  for (const machine of world.machines) {
-    for (const drive of machine.disks.filter(({ isFailed }) => !isFailed)) {
-      for (const [file, { content, durable }] of drive.files) {
-        if (Replicas.componentOf(file)?.startsWith(`${id}.`) !== true || !drive.has(file)) continue;
-        for (const page of content.indices()) {
-          const block = truth.currentBlockIn(content.page(page));
-          if (block === null) continue;
-          const isDurable = truth.currentBlockIn(durable.page(page)) === block;
-          copies.push({ block, machine, drive, file, isDurable });
-        }
-      }
-    }
-  }
-  return copies;
 }
 
 /** The blocks whose current content the file has before the change, and not after it. */

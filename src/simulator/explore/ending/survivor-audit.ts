@@ -4,7 +4,7 @@
 import type { Manager } from '../../../manager/api.ts';
 import type { DiskRecord } from '../../../model/record.ts';
 import type { Ledger } from '../../checkers/ledger.ts';
-import { type BlockCopy, currentCopies } from '../../checkers/storage/last-copies.ts';
+import { type BlockCopy, currentCopies } from '../../checkers/storage/current-copies.ts';
 import { advanceUntil, type Script } from '../../run/script.ts';
 import { connectOnce } from '../../world/copies/connection.ts';
 import { blockBytes } from '../../world/guest/disk-truth.ts';

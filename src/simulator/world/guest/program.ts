@@ -12,6 +12,7 @@ import type { LocalStreams } from '../streams.ts';
 import type { VirtualTime } from '../time.ts';
 import {
   blockBytes,
+  type CopiedBlock,
   type DiskTruth,
   type Stamp,
   stampBlock,
@@ -59,7 +60,7 @@ export interface ProgramSurroundings {
   /** The disk at this path, on storage that all hosts see. */
   sharedDisk(path: string): SharedDisk;
   /** The reader was given data that it cannot have been given if the disk is correct. */
-  misread(reader: DiskWriter, problem: string): void;
+  misread(reader: DiskWriter, problem: string, read?: CopiedBlock): void;
   resumedStale(guest: DiskWriter, problem: string): void;
   /** One of the writer's writes was acknowledged, as durable or not. */
   acknowledged(writer: DiskWriter, stamp: Stamp, isDurable: boolean): void;
@@ -349,7 +350,8 @@ export class Program {
       }
       const isChecked = isJudged() && !this.#isReplaced(number);
       const problem = isChecked ? this.#with.truth.check(number, block, data) : null;
-      if (problem !== null) this.#with.misread(this.#writer, problem);
+      if (problem !== null)
+        this.#with.misread(this.#writer, problem, { disk: number, block, bytes: data });
       this.#events.read();
       then();
     });
