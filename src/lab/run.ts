@@ -11,8 +11,10 @@ import {
   checkAtEnd,
   checkNow,
   judged,
+  type MomentCheck,
   type Reply,
   replyTo,
+  type Sight,
   seenFor,
 } from '../scenario/verdicts.ts';
 import { askAll, sightOf } from './checks.ts';
@@ -46,6 +48,8 @@ export interface LabRun {
 const sampleMs = 250;
 /** A step that is later than this is reported as late. */
 const lateMs = 300;
+/** How long a check waits for the writes of a guest that runs. */
+const bootMs = 30_000;
 /** A gap between steps or checks of at least this length counts as a calm period. */
 const calmMs = 5000;
 /** The last seen state of a guest's process may be as old as this. */
@@ -188,6 +192,25 @@ class Run {
     if (checks.length === 0) return;
     const sight = sightOf(watch, await askAll(hosts), this.#scenario.cluster);
     for (const check of checks) this.#results.set(check, checkNow(check, sight));
+    await this.#awaitWrites(atMs, checks, sight);
+  }
+
+  /** A real guest takes seconds to boot. If only its writes are missing, the rest of the schedule waits for them. */
+  async #awaitWrites(atMs: number, checks: readonly MomentCheck[], sight: Sight): Promise<void> {
+    const lacksWrites = (check: MomentCheck): boolean =>
+      check.kind === 'state' &&
+      check.state === 'writing' &&
+      this.#results.get(check)?.ok === false &&
+      checkNow({ ...check, state: 'running' }, sight).ok;
+    let open = checks.filter(lacksWrites);
+    if (open.length === 0) return;
+    for (const endMs = Date.now() + bootMs; open.length > 0 && Date.now() < endMs; ) {
+      await delay(100, undefined, { signal: this.#options.signal });
+      this.#behindMs += this.#scheduleMs() - atMs;
+      for (const check of open) this.#results.set(check, checkNow(check, sight));
+      open = open.filter(lacksWrites);
+    }
+    this.#trace(`(later steps and checks are delayed by ${(this.#behindMs / 1000).toFixed(1)} s)`);
   }
 
   async #stepsOf(atMs: number, cluster: LabCluster, stage: Stage): Promise<void> {
