@@ -22,6 +22,7 @@ import type { ComponentStore } from '../component/store.ts';
 import type { Device, HostDevices } from '../devices/pool.ts';
 import { componentsOn } from '../devices/pooled-device.ts';
 import { classOf, devicesOf, deviceWith, nameOf } from '../devices/report.ts';
+import { objectAccessibility } from '../directory/accessibility.ts';
 import type { Directory } from '../directory/directory.ts';
 import type { Records } from '../directory/records.ts';
 import type { ReplicaMove } from '../disk/open-disk.ts';
@@ -162,9 +163,9 @@ export class Claims {
     if (hasFiles || deviceWith(devices.report(), old.store) !== null)
       return `The original is still among the devices of ${self}`;
     const siblings = siblingsOf(record, old.id).filter(works);
-    const isLast =
-      record.inSync.includes(old.id) && !siblings.some(({ id }) => record.inSync.includes(id));
-    if (isLast) return null;
+    const isCurrent =
+      record.inSync.includes(old.id) || record.upToDate?.some(({ id }) => id === old.id);
+    if (isCurrent && !objectAccessibility(record, isReachable).accessible) return null;
     if (record.unreadable === undefined && siblings.some(({ host }) => host === self))
       return `${self} has another replica of its disk`;
     // The guest of a host that is only cut off may resume, so its lock is left alone.
