@@ -72,7 +72,8 @@ export class Disks {
 
   /** Bytes of an older epoch may still reach an in-sync replica. A reconciliation continues, region by region, after
    * the guest has read other regions, and a replica may receive what it already has. In either case another replica of
-   * the stripe has these very bytes. If they come from an older writer, no other replica has them. */
+   * the stripe has these very bytes. So has a retired one from which a block is restored. If they come from an
+   * older writer, no other replica has them. */
   #checkStale(host: HostId, component: ComponentId, stamp: Stamp, before: Stamp | null): void {
     const record = this.#ledger.diskOf(component);
     if (record === null) return;
@@ -83,7 +84,8 @@ export class Disks {
     const others = copiesOf(record, stripeOf(record, stamp.block)).filter(
       (one) => one.id !== component,
     );
-    if (others.some((one) => this.#copies.holds(one, stamp))) return;
+    if ([...others, ...(record.retired ?? [])].some((one) => this.#copies.holds(one, stamp)))
+      return;
     // A disk move copies the writes of any epoch to its target, which is not yet a disk of the VM. So does a merge.
     const namespace = this.#ledger.namespace(record.vm);
     if (namespace?.disks.includes(record.id) === false) return;
