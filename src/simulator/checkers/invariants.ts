@@ -45,6 +45,8 @@ export class Invariants implements Observer {
   /** Called at the moment of the violation; a run may stop itself here. */
   onViolation: ((violation: Violation) => void) | null = null;
   readonly ledger = new Ledger();
+  /** Set by `watchLastCopies`. */
+  spoiled: SpoiledCopies | null = null;
   readonly rules: HardRules;
   readonly images: Images;
   readonly services: Services;
@@ -63,7 +65,6 @@ export class Invariants implements Observer {
   readonly #protection: Protection;
   readonly #removals: Removals;
   readonly #lastAcknowledgedMs = new WeakMap<DiskWriter, number>();
-  #spoiled: SpoiledCopies | null = null;
   readonly #removedVms = new Set<VmId>();
 
   constructor(world: Pick<World, 'nowMs' | 'machines' | 'observe' | 'ceph' | 'options'>) {
@@ -97,10 +98,10 @@ export class Invariants implements Observer {
 
   /** Adds `last-copy-kept`, which needs a world in which only the guests' workload writes to disks. */
   watchLastCopies(world: World): void {
-    this.#spoiled = new SpoiledCopies(world, this.ledger);
-    world.observe(this.#spoiled);
+    this.spoiled = new SpoiledCopies(world, this.ledger);
+    world.observe(this.spoiled);
     world.observe(
-      new LastCopies(world, this.ledger, this.#spoiled, (name, text) => this.#violated(name, text)),
+      new LastCopies(world, this.ledger, this.spoiled, (name, text) => this.#violated(name, text)),
     );
   }
 
@@ -148,6 +149,7 @@ export class Invariants implements Observer {
         return this.#disks.opened(point.object, point.epoch);
       case 'resync.unmarked':
         if (this.#world.machines.some(({ disks }) => disks.some((disk) => disk.wasDamaged))) return;
+        if (this.spoiled?.mayLookTorn(point.object).length) return;
         return this.#violated('marks-cover-differences', `${point.component} lacked a write`);
       case 'disk.inSyncChanged':
         return this.#disks.inSyncChanged(host, point);
@@ -200,7 +202,7 @@ export class Invariants implements Observer {
     const disk = this.ledger
       .disks()
       .find(({ vm, name }) => vm === reader.vm && name === `disk${read?.disk}`);
-    if (read && disk && this.#spoiled?.looksTorn(disk, read.block, read.bytes)) return;
+    if (read && disk && this.spoiled?.looksTorn(disk, read.block, read.bytes)) return;
     const who = `${reader.name} on ${machine.name} (epoch ${reader.epoch})`;
     this.#violated('no-lost-write', `${who}: ${problem}`);
   }

@@ -244,13 +244,15 @@ function recover(
 }
 
 /** Heals all hosts, gives repair its time, and returns what has survived but cannot be had. */
-function salvage({ world, plan, invariants: { ledger }, isBroken }: Run): string[] {
+function salvage({ world, plan, invariants, isBroken }: Run): string[] {
   if (isBroken()) return [];
   world.tell('the faults stop');
   healAll(world, plan, []);
   advance(world, world.nowMs() + repairWithinMs, isBroken);
   if (isBroken()) return [];
-  return ledger.disks().flatMap((disk) => play(new SurvivorAudit(world, ledger, disk).problems()));
+  return invariants.ledger
+    .disks()
+    .flatMap((disk) => play(new SurvivorAudit(world, invariants, disk).problems()));
 }
 
 /** Whether some master pauses before it starts a VM again, although nothing is missing. */

@@ -1,6 +1,7 @@
 // Remembers which copies of blocks the injected faults have spoiled, to tell a loss that no protocol could have avoided from
 // one that is Holdfast's fault. docs/internals/simulator.md lists these exceptions.
 
+import type { ObjectId } from '../../../model/ids.ts';
 import { limits } from '../../../model/limits.ts';
 import type { DiskRecord } from '../../../model/record.ts';
 import type { StepKind } from '../../../scenario/scenario.ts';
@@ -75,20 +76,21 @@ export class SpoiledCopies implements Observer {
   /** Whether the bytes are a spoiled copy of the block that may pass for a torn write: its region was being written when its host crashed, and no
    * in-sync replica has the block. */
   looksTorn(disk: DiskRecord, block: number, bytes: Uint8Array): boolean {
+    const isSpoiled = this.mayLookTorn(disk.id)
+      .filter((copy) => copy.block === block)
+      .flatMap((copy) => [copy.bytes, bytesOf(copy)])
+      .some((left) => left?.every((byte, at) => byte === bytes[at]));
     const inSync = disk.inSync.map(fileOf);
-    return (
-      this.#spoiled.some(
-        (copy) =>
-          copy.object === disk.id &&
-          copy.block === block &&
-          [copy.bytes, bytesOf(copy)].some((left) =>
-            left?.every((byte, at) => byte === bytes[at]),
-          ) &&
-          this.#activeAtCrash.has(regionOf(copy.file, copy.page * blockBytes)),
-      ) &&
-      !currentCopies(this.#world, disk).some(
-        (copy) => copy.block === block && inSync.includes(copy.file),
-      )
+    const isServed = (copy: BlockCopy): boolean =>
+      copy.block === block && inSync.includes(copy.file);
+    return isSpoiled && !currentCopies(this.#world, disk).some(isServed);
+  }
+
+  /** The disk's spoiled copies in regions that were being written at a crash. */
+  mayLookTorn(disk: ObjectId): SpoiledCopy[] {
+    return this.#spoiled.filter(
+      ({ object, file, page }) =>
+        object === disk && this.#activeAtCrash.has(regionOf(file, page * blockBytes)),
     );
   }
 }

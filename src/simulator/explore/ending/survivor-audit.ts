@@ -3,6 +3,7 @@
 
 import type { Manager } from '../../../manager/api.ts';
 import type { DiskRecord } from '../../../model/record.ts';
+import type { Invariants } from '../../checkers/invariants.ts';
 import type { Ledger } from '../../checkers/ledger.ts';
 import { type BlockCopy, currentCopies } from '../../checkers/storage/current-copies.ts';
 import { advanceUntil, type Script } from '../../run/script.ts';
@@ -16,13 +17,16 @@ const answerWithinMs = 30_000;
 export class SurvivorAudit {
   readonly #world: World;
   readonly #ledger: Ledger;
+  readonly #spoiled: Invariants['spoiled'];
   readonly #disk: DiskRecord;
   readonly #name: string;
   /** The blocks that the user has got. */
   readonly #had = new Set<number>();
+  readonly #misread: string[] = [];
   readonly #refusals = new Set<string>();
 
-  constructor(world: World, ledger: Ledger, disk: DiskRecord) {
+  constructor(world: World, { ledger, spoiled }: Invariants, disk: DiskRecord) {
+    this.#spoiled = spoiled;
     this.#world = world;
     this.#ledger = ledger;
     this.#disk = disk;
@@ -32,7 +36,8 @@ export class SurvivorAudit {
   *problems(): Script<string[]> {
     const { id, vm, name: disk } = this.#disk;
     yield* this.#ask('vm stop', (manager) => manager.stopVm(vm, { force: true }));
-    yield* this.#read(vm);
+    yield* this.#read(vm, (block, bytes) => this.#judge(block, bytes));
+    if (this.#misread.length > 0) return this.#misread;
     // Recovery comes first, because it changes nothing.
     const name = `${this.#name}-${disk}-recovered`;
     const recover = (manager: Manager) => manager.recoverVm(vm, { name, acceptDataLoss: true });
@@ -51,11 +56,19 @@ export class SurvivorAudit {
     return [`${this.#name} ${disk}: ${text}`, ...this.#refusals];
   }
 
+  /** A plain read has returned something other than the block's current content. */
+  #judge(block: number, bytes: Uint8Array): void {
+    const disk = this.#ledger.disk(this.#disk.id) ?? this.#disk;
+    if (this.#spoiled?.looksTorn(disk, block, bytes)) this.#had.add(block);
+    else
+      this.#misread.push(`${this.#name} ${disk.name}: a read of block ${block} returns wrong data`);
+  }
+
   #missing(): BlockCopy[] {
     return currentCopies(this.#world, this.#disk).filter(({ block }) => !this.#had.has(block));
   }
 
-  *#read(vm: string): Script<void> {
+  *#read(vm: string, onOther?: (block: number, bytes: Uint8Array) => void): Script<void> {
     const truth = this.#world.truthOf(this.#disk.vm);
     const disk = this.#disk.name;
     const socket = `for users/${vm}/${disk}`;
@@ -67,6 +80,7 @@ export class SurvivorAudit {
       const read = async (block: number): Promise<void> => {
         const bytes = await client.read(block * blockBytes, blockBytes);
         if (truth.currentBlockIn(bytes) === block) this.#had.add(block);
+        else onOther?.(block, bytes);
       };
       await Promise.allSettled([...new Set(this.#missing().map(({ block }) => block))].map(read));
     });
