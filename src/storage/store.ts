@@ -237,6 +237,7 @@ function lifecycle(parts: StoreParts, claims: Claims): Lifecycle {
       parts.offlineRepair.start();
       parts.dormantMoves.start();
       parts.audits.start();
+      parts.retirement.start();
       parts.relocation.balancer.start();
       parts.resyncReports.start();
     },
@@ -247,6 +248,7 @@ function lifecycle(parts: StoreParts, claims: Claims): Lifecycle {
       parts.repair.stop();
       parts.dormantMoves.stop();
       parts.audits.stop();
+      parts.retirement.stop();
       parts.relocation.balancer.stop();
       parts.resyncReports.stop();
       await parts.offlineRepair.stop();

@@ -18,7 +18,10 @@ export function addAccept(disk: Command, session: Session): void {
     .command('accept')
     .description("Make a disk's unreadable blocks readable again, as one replica has them")
     .argument('<disk>', 'VM/DISK, such as web/disk0')
-    .requiredOption('--from <host>', 'the host whose in-sync replica has the bytes to keep')
+    .requiredOption(
+      '--from <host>',
+      'the host whose in-sync or retired replica has the bytes to keep',
+    )
     .option('-y, --yes', 'do not ask for confirmation at a terminal')
     .note(
       `${acceptanceWarning} The VM may run. The command exits with status 1 if blocks stay unreadable. Ctrl-C ends only the wait.`,

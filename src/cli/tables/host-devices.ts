@@ -103,5 +103,8 @@ function provisionedText(io: Io, devices: readonly Device[]): string {
       const text = `${name}: ${roundSize(provisionedBytes)} provisioned, ${ratio}x its capacity${limit}`;
       return provisionedBytes > totalBytes ? io.style('yellow', text) : text;
     });
+  for (const { name, retiredBytes } of devices)
+    if (retiredBytes !== undefined)
+      lines.push(`${name}: retired replicas take ${roundSize(retiredBytes)}`);
   return lines.length === 0 ? '' : `\n${textLines(lines)}`;
 }

@@ -59,9 +59,22 @@ export function objectText(io: Io, object: ObjectReply): string {
   };
   const root: Branch = {
     text: `${object.vmName}/${object.label}`,
-    branches: [...mirrors, ...(object.next.length === 0 ? [] : [next]), voters],
+    branches: [
+      ...mirrors,
+      ...(object.next.length === 0 ? [] : [next]),
+      ...retiredBranch(object),
+      voters,
+    ],
   };
   return `${overview}\n${treeText(root)}`;
+}
+
+function retiredBranch({ retired }: ObjectReply): Branch[] {
+  if (retired === undefined) return [];
+  const branches = retired.map((one) => ({
+    text: `${one.component} on ${one.host}${deviceText(one)}: ${one.reachable ? 'kept' : 'absent'}`,
+  }));
+  return [{ text: 'retired replicas', branches }];
 }
 
 function mirrorBranches(io: Io, components: readonly Part[]): Branch[] {
@@ -133,7 +146,7 @@ function stateText(io: Io, { accessible, problems, unreadableBytes }: ObjectRepl
 }
 
 /** Names the device only if the host has several. */
-function deviceText({ device }: Part): string {
+function deviceText({ device }: Pick<Part, 'device'>): string {
   return device === null ? '' : `, device ${device}`;
 }
 

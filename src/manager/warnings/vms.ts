@@ -10,6 +10,7 @@ import {
   overdemandingDisks,
   stepBeforeMirroring,
 } from '../../model/storage/shrinking.ts';
+import { objectDisks } from '../../model/vm/vm.ts';
 import { type Warning, type WarningCode, warning, warningCodes } from '../../model/warnings.ts';
 import { flatMapOf, type Work } from '../../ports/slices.ts';
 import { type ClusterReply, type WarningReply } from '../../schema/cluster/cluster.ts';
@@ -163,10 +164,15 @@ function ofObjects(
   if (state === 'inaccessible') {
     const why = action('GET /v1/vms/:vm/why', { vm: name });
     const away = causesOf(vm.id).map((host) => host.name);
+    const survivors = action('GET /v1/vms/:vm/survivors', { vm: name });
+    const left =
+      objectDisks(spec.disks).length === 0
+        ? ''
+        : advise` ${survivors} shows what is left of its disks.`;
     const fix =
       away.length > 0
-        ? advise`Bring back ${away.join(', ')}; ${why} says what else you can do.`
-        : advise`${why} says what you can do.`;
+        ? advise`Bring back ${away.join(', ')}; ${why} says what else you can do.${left}`
+        : advise`${why} says what you can do.${left}`;
     return [warning('vm-inaccessible', `VM ${name} is inaccessible: ${text}`, fix)];
   }
   if (state === 'degraded') {

@@ -112,7 +112,11 @@ export function recoveryOf(facts: VmFacts, missing: readonly string[]): Advice[]
   const disks = hardDisks(view.spec.disks).map(({ name }) => name);
   const hasSurvivor = objects
     .filter(({ name }) => disks.includes(name))
-    .some((it) => it.components.some(({ state }) => state !== 'absent' && state !== 'degraded'));
+    .some(
+      ({ components, next, retired = [] }) =>
+        [...components, ...next].some(({ state }) => state !== 'absent' && state !== 'degraded') ||
+        retired.some(({ reachable }) => reachable),
+    );
   if (hasSurvivor)
     return [run(advice('See what can be recovered'), 'GET /v1/vms/:vm/survivors', { vm: ref })];
   const [image] = rbdDisks(view.spec.disks);

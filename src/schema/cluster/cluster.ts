@@ -104,6 +104,7 @@ const Device = closed({
   votes: optional(Type.Integer(), 'Number of objects that it votes on.'),
   components: integer('Number of components on it.'),
   provisionedBytes: number('What its components may grow to.'),
+  retiredBytes: Type.Optional(number('What its retired replicas take, if it has any.')),
   overcommitRatio: numberOrNull(
     'The multiple of its capacity up to which it takes thin disks that exceed its free space; null if it takes none.',
   ),

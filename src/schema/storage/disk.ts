@@ -74,7 +74,7 @@ export type AddedDisk = Infer<typeof AddedDiskSchema>;
 export const RemovedDiskSchema = closed({ disk: text('Name of the disk.') });
 
 export const AcceptRequestSchema = closed({
-  host: field(HostName, 'The host whose in-sync replica has the bytes to keep.'),
+  host: field(HostName, 'The host whose in-sync or retired replica has the bytes to keep.'),
 });
 
 export const AcceptedBlocksSchema = closed({

@@ -55,6 +55,18 @@ export const ObjectViewSchema = closed({
   accessible: field(Accessibility, 'Whether the answering host can use it.'),
   components: field(Type.Array(ComponentSchema), 'The current layout.'),
   next: field(Type.Array(ComponentSchema), 'The target layout while the disk is restriped.'),
+  retired: Type.Optional(
+    objects(
+      'Replaced components, which are kept until the disk is healthy and they are reachable.',
+      {
+        component: ComponentSchema.properties.component,
+        host: ComponentSchema.properties.host,
+        stripe: integer('Index of its stripe.'),
+        device: ComponentSchema.properties.device,
+        reachable: field(Type.Boolean(), 'Whether it can be read now.'),
+      },
+    ),
+  ),
   voters: texts('Hosts that vote on its record.'),
   nextVoters: texts('The new voters while they are being changed.'),
   votes: objects('The state of each voter.', {

@@ -40,6 +40,10 @@ export interface ComponentView {
   readonly device: string | null;
 }
 
+export interface RetiredView extends Omit<ComponentView, 'mirror' | 'state'> {
+  readonly reachable: boolean;
+}
+
 export interface ObjectView {
   readonly object: ObjectId;
   readonly vm: VmId;
@@ -51,6 +55,8 @@ export interface ObjectView {
   readonly components: readonly ComponentView[];
   /** Components of the target layout, which is being filled to replace the present one; empty: there is none. */
   readonly next: readonly ComponentView[];
+  /** Replaced components that are still kept; absent: there are none. */
+  readonly retired?: readonly RetiredView[];
   readonly voters: readonly HostId[];
   /** Voters that are replacing `voters`; meanwhile, decisions need majorities of both groups. Otherwise empty. */
   readonly nextVoters: readonly HostId[];
@@ -114,6 +120,8 @@ export interface DeviceView {
   readonly votes: number;
   /** What the components on the device may grow to, by the directory. */
   readonly provisionedBytes: number;
+  /** What retired replicas take; absent: there are none. */
+  readonly retiredBytes?: number;
   /** The multiple of its capacity up to which it is provisioned; null: it is not overcommitted. */
   readonly overcommitRatio: number | null;
   /** Number of components on the device, by the directory. */

@@ -14,6 +14,7 @@ import type { DeviceMessages } from './messages.ts';
 import type { HostDevices } from './pool.ts';
 import type { PooledDevice } from './pooled-device.ts';
 import { devicesOf } from './report.ts';
+import type { SpaceOutlooks } from './space-outlooks.ts';
 
 /** The files of replicas that have just left are deleted in the background, which is slow for large ones. */
 const deletionMs = 20_000;
@@ -25,6 +26,7 @@ interface RemovalOptions {
   readonly clock: Clock;
   readonly devices: HostDevices;
   readonly usage: Usage;
+  readonly outlooks: Pick<SpaceOutlooks, 'hasRetired'>;
   readonly caughtUp: () => Promise<void>;
   /** Sends heartbeats now. */
   readonly announce: () => void;
@@ -93,6 +95,12 @@ export class DeviceRemover implements Pick<StorageDevices, 'removeDevice'> {
       return { text, todo: `${rebuild}, or give them up with --force.` };
     }
     if (files === 0) return null;
+    if (this.#options.outlooks.hasRetired(device.id)) {
+      return {
+        text: `${what} has retired replicas, which may hold the last good copy of a block`,
+        todo: 'They are deleted once their disks are healthy: see `holdfast object list --problems`. --force removes the device and leaves the files on it.',
+      };
+    }
     return {
       text: `${what} has the files of ${counted(files, 'component')} that no disk known to ${self} uses`,
       todo: 'If hosts are down, bring them back first: the files may belong to their VMs. --force removes the device and leaves the files on it.',

@@ -22,6 +22,8 @@ export interface DeviceReport extends SpaceOutlook {
   readonly freeBytes: number;
   /** The part of `freeBytes` that replicas being built there may still take; absent: nothing. */
   readonly awaitedBytes?: number;
+  /** What retired replicas take; absent: there are none. */
+  readonly retiredBytes?: number;
   /** A configured capacity limits what is provisioned, so the device cannot be overcommitted. */
   readonly isCapped?: true;
   /** With `isCapped`: what is free in its file system. Older releases do not say. */

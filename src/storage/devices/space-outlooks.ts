@@ -17,6 +17,7 @@ export class SpaceOutlooks {
   readonly #devices: HostDevices;
   readonly #directory: Directory;
   readonly #outlooks = new Map<StoreId | null, SpaceOutlook>();
+  readonly #retiredBytes = new Map<StoreId | null, number>();
 
   constructor(devices: HostDevices, directory: Directory) {
     this.#devices = devices;
@@ -53,6 +54,16 @@ export class SpaceOutlooks {
     this.#outlooks.set(store, outlook);
   }
 
+  /** Null: the device has no retired replica. */
+  setRetired(store: StoreId, bytes: number | null): void {
+    if (bytes === null) this.#retiredBytes.delete(store);
+    else this.#retiredBytes.set(store, bytes);
+  }
+
+  hasRetired(store: StoreId | null): boolean {
+    return this.#retiredBytes.has(store);
+  }
+
   /** Returns the report with the outlook of each device that is in use. */
   addTo(report: StoreReport): StoreReport {
     const devices = report.devices?.map((device) => this.#with(device));
@@ -60,7 +71,10 @@ export class SpaceOutlooks {
   }
 
   #with<Report extends DeviceReport>(report: Report): Report {
-    return report.problem === null ? { ...report, ...this.#outlooks.get(report.id) } : report;
+    if (report.problem !== null) return report;
+    const retiredBytes = this.#retiredBytes.get(report.id);
+    const retired = retiredBytes !== undefined && { retiredBytes };
+    return { ...report, ...this.#outlooks.get(report.id), ...retired };
   }
 }
 

@@ -2,7 +2,14 @@
 // record, because every placement and every heartbeat needs them.
 
 import type { HostId, StoreId } from '../../model/ids.ts';
-import { allComponents, components, type ObjectRecord, votersOf } from '../../model/record.ts';
+import {
+  allComponents,
+  type Component,
+  components,
+  type DiskRecord,
+  type ObjectRecord,
+  votersOf,
+} from '../../model/record.ts';
 import type { Directory } from './directory.ts';
 
 export interface StoreUsage {
@@ -18,6 +25,8 @@ export interface StoreUsage {
 
 export interface Usage {
   of(store: StoreId | null): StoreUsage;
+  /** How many retired replicas on the store wait for their release. Those of disks with unreadable blocks do not count. */
+  retiredOn(store: StoreId | null): number;
   /** The stores that hold anything, each with its host. */
   places(): Iterable<readonly [StoreId, HostId]>;
 }
@@ -27,6 +36,7 @@ const nothing: StoreUsage = { placedBytes: 0, components: 0, awaitedBytes: 0, vo
 export function trackUsage(directory: Directory): Usage {
   const stores = new Map<StoreId, StoreUsage>();
   const hosts = new Map<StoreId, HostId>();
+  const retired = new Map<StoreId | null, number>();
 
   function count(record: ObjectRecord, sign: 1 | -1): void {
     if (record.kind === 'tombstone') return;
@@ -48,6 +58,8 @@ export function trackUsage(directory: Directory): Usage {
     };
     for (const { store, host } of votersOf(record)) add(store, host, { votes: 1 });
     if (record.kind !== 'disk') return;
+    for (const { store } of awaitingRelease(record))
+      retired.set(store, (retired.get(store) ?? 0) + sign);
     // A thick component took its space when it was made. One of the target layout is in the record before it is made.
     const thick = record.blueprint.thick === true ? components(record.blueprint) : [];
     const goesByData = record.overcommitted === true && record.policy.thick !== true;
@@ -68,13 +80,20 @@ export function trackUsage(directory: Directory): Usage {
   });
   return {
     of: (store) => (store === null ? nothing : (stores.get(store) ?? nothing)),
+    retiredOn: (store) => retired.get(store) ?? 0,
     places: () => hosts,
   };
+}
+
+/** The retired replicas that a drain waits for. A disk with unreadable blocks keeps its own until a user has dealt with those. */
+export function awaitingRelease({ retired, unreadable }: DiskRecord): readonly Component[] {
+  return unreadable === undefined ? (retired ?? []) : [];
 }
 
 function placedAlike(a: ObjectRecord, b: ObjectRecord): boolean {
   if (a.kind !== b.kind || a.voters !== b.voters || a.nextVoters !== b.nextVoters) return false;
   if (a.kind !== 'disk' || b.kind !== 'disk') return true;
   if (a.overcommitted !== b.overcommitted || a.policy.thick !== b.policy.thick) return false;
+  if (a.retired !== b.retired || a.unreadable !== b.unreadable) return false;
   return a.blueprint === b.blueprint && a.next === b.next && a.inSync === b.inSync;
 }

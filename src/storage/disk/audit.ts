@@ -6,6 +6,7 @@ import type { HostId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import type { DiskRecord } from '../../model/record.ts';
 import { isDamage } from '../block/messages.ts';
+import { diskOffset } from '../block/stripe-map.ts';
 import type { Mirror } from '../mirror/mirror.ts';
 import type { Replica } from '../mirror/replica.ts';
 import { toAll } from '../mirror/to-all.ts';
@@ -13,7 +14,7 @@ import type { DiskState } from './disk-state.ts';
 import type { InSyncSet } from './in-sync-set.ts';
 import type { RecordChanges } from './record-changes.ts';
 import { assertFence } from './record-steps.ts';
-import { diskOffset } from './stripe-map.ts';
+import { acceptFromRetired } from './retired-blocks.ts';
 import type { Layout } from './target-layout.ts';
 
 export class DiskAudit {
@@ -106,7 +107,8 @@ export class DiskAudit {
       if (state.isClosed || state.target !== null || state.layout !== layout) return;
       const mirror = state.mirror(piece.stripe);
       const source = mirror.replicas.find((one) => one.component.host === host && isServing(one));
-      if (source !== undefined) await mirror.accept(source, piece);
+      await acceptFromRetired(state, record.retired ?? [], piece, source ? null : host);
+      if (source !== undefined && state.target === null) await mirror.accept(source, piece);
     }
     await this.#endAcceptance(host);
   }

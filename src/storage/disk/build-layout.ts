@@ -7,12 +7,12 @@ import { limits } from '../../model/limits.ts';
 import type { Blueprint, Component } from '../../model/record.ts';
 import { isDamage } from '../block/messages.ts';
 import { allRegions, RegionSet } from '../block/region-set.ts';
+import { diskOffset } from '../block/stripe-map.ts';
 import { Mirror } from '../mirror/mirror.ts';
 import { Replica } from '../mirror/replica.ts';
 import { mayBeInSet, type ReplicaState } from '../mirror/replica-states.ts';
 import type { DiskState } from './disk-state.ts';
 import type { InSyncSet } from './in-sync-set.ts';
-import { diskOffset } from './stripe-map.ts';
 import { type Layout, layoutOf } from './target-layout.ts';
 
 const maxRepairEvents = 32;
@@ -53,6 +53,7 @@ export class LayoutBuilder {
           canUnmap: blueprint.thick !== true,
           mayBeEmpty,
           onDirty: this.onDirty,
+          keepsMarks: () => this.state.keepsMarks,
           onBadBlock: (offset, hosts, error) =>
             this.onBadBlock(layout, stripe, offset, hosts, error),
           onReadable: (offset, length) => this.onReadable(layout, stripe, offset, length),

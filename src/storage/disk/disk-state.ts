@@ -3,7 +3,7 @@
 
 import { HoldfastError } from '../../model/errors.ts';
 import type { ComponentId, Epoch } from '../../model/ids.ts';
-import type { Fence } from '../../model/record.ts';
+import type { DiskRecord, Fence } from '../../model/record.ts';
 import type { ProgressMeter } from '../api/progress.ts';
 import { GuestLoad } from '../mirror/copy/guest-load.ts';
 import type { Mirror } from '../mirror/mirror.ts';
@@ -40,6 +40,10 @@ export class DiskState {
   /** Replicas that are built for a move or a new policy, until they join. With each, the number of in-sync replicas below
    * which its copy counts as a repair. */
   readonly additions = new WeakMap<Replica, number>();
+  /** The replicas that this writer has created, each with the time at which it was complete. Null: it is not yet. */
+  readonly filledAtMs = new WeakMap<Replica, number | null>();
+  /** A retired replica is tracked, so no write-intent mark is cleared. */
+  keepsMarks = false;
   readonly load: GuestLoad;
   readonly unreadable: UnreadableBlocks = new UnreadableBlocks(this);
 
@@ -69,6 +73,11 @@ export class DiskState {
   others(replica: Replica): Replica[] {
     const mirror = this.mirrors.find((one) => one.replicas.includes(replica));
     return mirror?.replicas.filter((one) => one !== replica) ?? [];
+  }
+
+  /** Call this with each record that the writer has committed. */
+  noteRecord({ retired = [] }: DiskRecord): void {
+    this.keepsMarks = retired.some(({ isTracked }) => isTracked);
   }
 
   /** Mirrors beyond those of the policy belong to a move that an earlier writer has begun. */

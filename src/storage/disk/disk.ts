@@ -26,13 +26,21 @@ import { DiskState, stopped } from './disk-state.ts';
 import { DiskGrowth } from './grow.ts';
 import { InSyncSet } from './in-sync-set.ts';
 import { LayoutChanges } from './layout-changes.ts';
-import type { DiskOptions, DiskResync, FillProgress, OpenDisk, ReplicaMove } from './open-disk.ts';
+import type {
+  DiskOptions,
+  DiskResync,
+  FillProgress,
+  OpenDisk,
+  ReplicaMove,
+  RetiredReview,
+} from './open-disk.ts';
 import { Quiesce } from './quiesce.ts';
 import { RecordChanges } from './record-changes.ts';
 import { opened } from './record-steps.ts';
 import { moveReplica } from './replica-move.ts';
 import { Restriping } from './restriping.ts';
 import { Resyncer } from './resync.ts';
+import { reviewRetired } from './retired-review.ts';
 
 const refusedPauseMs = 500;
 
@@ -101,6 +109,7 @@ class Disk implements OpenDisk {
     state.sizeBytes = record.sizeBytes;
     state.isProven = record.format === 2;
     state.unreadable.load(record);
+    state.noteRecord(record);
     state.layout = this.builder.layout(record.blueprint, (id) =>
       record.inSync.includes(id) ? 'inSync' : 'absent',
     );
@@ -113,6 +122,7 @@ class Disk implements OpenDisk {
       if (isDamage(error)) await this.audits.onUnopenable(record);
       throw error;
     });
+    if (record.upToDate !== undefined) await this.inSync.admitClients();
     await this.inSync.dropFromRecord(results.flatMap(({ unusable }) => unusable));
     const isAnyLost = results.some(({ mayHaveLost }) => mayHaveLost);
     // Must come before the first flush: after a flush the components would not report the loss to the next writer.
@@ -209,6 +219,10 @@ class Disk implements OpenDisk {
 
   async audit(mayConvert: boolean, acceptFrom?: HostId): Promise<void> {
     if (!this.state.isClosed) await this.audits.run(mayConvert, acceptFrom);
+  }
+
+  reviewRetired(review: RetiredReview): Promise<void> {
+    return reviewRetired(this.state, this.changes, review);
   }
 
   resync(): DiskResync | null {
@@ -346,6 +360,7 @@ class Disk implements OpenDisk {
   /** Submits a change, and has `retryInOrder` retry it if the device of the last replica refuses it. Between the
    * attempts nothing in the disk waits for the change, so its range can be copied to a device that accepts writes. */
   private change(offset: number, length: number, submit: Submit, done: Done): void {
+    if (this.state.options.isOnlyRepair) return done(this.state.conflict('it is open for repair'));
     if (this.refused > 0) return this.retryInOrder(offset, length, submit, done, 0);
     const { attempts } = this;
     attempts.began();

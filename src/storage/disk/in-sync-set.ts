@@ -11,7 +11,8 @@ import { isDeviceError } from '../mirror/replica-errors.ts';
 import type { ReplicaEvent } from '../mirror/replica-states.ts';
 import { type DiskState, idsOf } from './disk-state.ts';
 import type { RecordChanges } from './record-changes.ts';
-import { joined, without } from './record-steps.ts';
+import { assertFence, joined, without } from './record-steps.ts';
+import { withUpToDate } from './retire-steps.ts';
 
 /** Minimum time between two `full` events for the same replica. */
 const fullEventIntervalMs = 60_000;
@@ -30,6 +31,8 @@ export class InSyncSet {
   private readonly probing = new Set<Replica>();
   /** Failing replicas whose eviction waits for a check of this host's own link. */
   private readonly awaitingLink = new Set<Replica>();
+  /** Replicas that were evicted for their content. */
+  private readonly distrusted = new WeakSet<Replica>();
   private readonly fullReportedAtMs = new Map<ComponentId, number>();
 
   constructor(
@@ -46,15 +49,39 @@ export class InSyncSet {
   /** When the disk is opened: evicts replicas that did not respond, or lost writes, before the first I/O. */
   async dropFromRecord(unusable: readonly Replica[]): Promise<void> {
     if (unusable.length === 0) return;
-    const { options, fence } = this.state;
+    const { options } = this.state;
     const isLinkGood = options.ownLink.hasPassedSince(options.clock.now());
     if (!isLinkGood && unusable.some((replica) => !replica.isLocal)) await this.assertOwnLink();
     for (const replica of unusable) replica.transition('fail');
     const record = await options.change(options.object, (current) =>
-      without(current, fence, idsOf(unusable)),
+      this.evicted(current, unusable),
     );
     this.traceChange(record, unusable, []);
     for (const replica of unusable) this.dropped(replica);
+  }
+
+  /** When the disk is opened for a client: no replica outside the in-sync set is up to date from now on. */
+  async admitClients(): Promise<void> {
+    const { options, fence } = this.state;
+    if (options.isOnlyRepair === true) return;
+    await options.change(options.object, (current) => {
+      assertFence(current, fence);
+      return withUpToDate(current, []);
+    });
+  }
+
+  /** The record without these replicas in its in-sync set. Without a client, one that was only out of reach misses nothing. */
+  private evicted(current: DiskRecord, gone: readonly Replica[]): DiskRecord {
+    const { options, fence, mirrors, isProven } = this.state;
+    const next = without(current, fence, idsOf(gone));
+    if (options.isOnlyRepair !== true || !isProven) return next;
+    const added = mirrors.flatMap(({ replicas, versions }) =>
+      replicas
+        .filter((one) => gone.includes(one) && !this.distrusted.has(one))
+        .filter(({ component }) => current.inSync.includes(component.id))
+        .map(({ component }) => ({ id: component.id, version: versions.highestConfirmed })),
+    );
+    return withUpToDate(next, [...(current.upToDate ?? []), ...added]);
   }
 
   onFault(replica: Replica, fault: ReplicaFault, error: HoldfastError | null): void {
@@ -98,6 +125,7 @@ export class InSyncSet {
   evict(replica: Replica, reason: string): void {
     const { isClosed, options } = this.state;
     if (isClosed || replica.state !== 'inSync' || !options.gate.isOpen()) return;
+    this.distrusted.add(replica);
     if (this.promoteReplacement(replica)) this.fail(replica, reason);
   }
 
@@ -183,7 +211,7 @@ export class InSyncSet {
       if (failing.length === 0) return;
       const leaving = () => failing.filter((replica) => replica.state === 'failing');
       changes.attempt(
-        (current) => without(current, state.fence, idsOf(leaving())),
+        (current) => this.evicted(current, leaving()),
         (record) => {
           const gone = leaving().filter(({ component }) => !record.inSync.includes(component.id));
           this.traceChange(record, gone, []);
@@ -306,6 +334,7 @@ export class InSyncSet {
         this.traceChange(record, [], [replica]);
         replica.isMembershipUnknown = false;
         state.resyncs.delete(id);
+        if (state.filledAtMs.get(replica) === null) state.filledAtMs.set(replica, clock.now());
         if (replica.state === 'joining') {
           this.markInSync(replica);
           for (const mirror of state.mirrors) mirror.retryReads();

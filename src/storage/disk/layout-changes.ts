@@ -70,9 +70,9 @@ export class LayoutChanges {
     if (state.isClosed) return;
     const { probe, object } = state.options;
     probe.reached({ at: 'copy.replaced', object, component: added.id });
-    state
-      .mirror(stripe)
-      .replace(replica, this.builder.replica(added, state.layout, stripe, 'absent'));
+    const successor = this.builder.replica(added, state.layout, stripe, 'absent');
+    state.filledAtMs.set(successor, null);
+    state.mirror(stripe).replace(replica, successor);
     this.onAbsent();
   }
 
@@ -91,6 +91,7 @@ export class LayoutChanges {
       const had = mirror.replicas.filter((one) => !state.additions.has(one)).length;
       // A disk that was created while a host was down gets its second copy in this way.
       state.additions.set(added, Math.min(replicaCount(policy), Math.max(2, had)));
+      state.filledAtMs.set(added, null);
       mirror.add(added);
     }
     onEvent('copyAdded', `Added a replica of ${name} on ${hostsOf(stripes)}`);

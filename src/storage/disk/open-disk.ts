@@ -43,6 +43,8 @@ export interface DiskOptions extends OpenContext {
   readonly epoch: Epoch;
   /** It is a snapshot's layer, so its offsets are not the guest's. */
   readonly isLayer?: boolean;
+  /** No client reads or writes during this opening, and the record may say so: see `UpToDate`. */
+  readonly isOnlyRepair?: boolean;
   /** Called when acknowledged writes that were not flushed are lost. The disk answers no request any more: the guest
    * that made the writes has to be killed, and the disk closed. */
   readonly onWritesLost: () => void;
@@ -69,6 +71,8 @@ export interface OpenDisk extends BlockDevice {
   /** Checks the files of the in-sync replicas, and compares them. With `mayConvert` it gives them format 2 first, and rejects
    * if that fails. `acceptFrom`: see `DiskRecord`. */
   audit(mayConvert: boolean, acceptFrom?: HostId): Promise<void>;
+  /** Verifies the disk, restores blocks from retired replicas, and releases these. Rejects if it was interrupted. */
+  reviewRetired(review: RetiredReview): Promise<void>;
   /** Progress of the running resyncs and of the copy to a target layout. Null: there are none. */
   resync(): DiskResync | null;
   /** Probes the in-sync replicas, and returns whether all respond. One that does not is handled as faulty. An idle disk
@@ -109,6 +113,16 @@ export interface OpenDisk extends BlockDevice {
   fillProgress(): FillProgress | null;
   /** Closes the disk. If the lease is valid, it first waits for requests in flight, and makes a checkpoint. */
   close(): Promise<void>;
+}
+
+export interface RetiredReview {
+  /** The retired replicas that can be read. */
+  readonly sources: readonly ComponentId[];
+  /** The retired replicas to release, if the disk has no unreadable block and `inSync` stays in sync. */
+  readonly release: readonly ComponentId[];
+  /** The retired replicas for which no marks are kept any longer, on the same condition. */
+  readonly untrack: readonly ComponentId[];
+  readonly inSync: readonly ComponentId[];
 }
 
 export interface DiskResync extends Progress {

@@ -56,11 +56,13 @@ export class RecordChanges {
       if (this.state.isClosed) throw stopped();
       this.changing = true;
       try {
-        return await change(object, (current) => {
+        const record = await change(object, (current) => {
           const next = step(current);
           if (next === null) throw refused;
           return this.state.unreadable.applyTo(next);
         });
+        this.state.noteRecord(record);
+        return record;
       } catch (error) {
         // After a try of unknown outcome, only the record itself can tell that the change was not made.
         mayBeDone ||= isError(error, 'outcome-unknown');

@@ -14,6 +14,7 @@ import {
   stripeSizeBytes,
   underPolicy,
 } from '../../model/record.ts';
+import { withUpToDate } from './retire-steps.ts';
 
 /** Opens the disk under this epoch, with the next fence. Throws `fenced` if a newer epoch has opened the disk. Drops
  * the target layout, if an earlier writer was filling one. */
@@ -39,7 +40,8 @@ export function joined(current: DiskRecord, fence: Fence, component: ComponentId
   assertFence(current, fence);
   if (!components(current.blueprint).some(({ id }) => id === component)) return current;
   const others = current.inSync.filter((id) => id !== component);
-  return { ...current, inSync: [...others, component] };
+  const upToDate = (current.upToDate ?? []).filter(({ id }) => id !== component);
+  return withUpToDate({ ...current, inSync: [...others, component] }, upToDate);
 }
 
 /** Puts `added` in the place of `old`. Returns `current` itself if `added` is there already. Null: `old` is in sync, or

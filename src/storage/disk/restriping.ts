@@ -138,7 +138,9 @@ export class Restriping {
       state.resyncs.clear();
       state.reconciling.clear();
       for (const replica of state.replicas) {
-        if (record.inSync.includes(replica.component.id)) replica.transition('serve');
+        if (!record.inSync.includes(replica.component.id)) continue;
+        replica.transition('serve');
+        state.filledAtMs.set(replica, state.options.clock.now());
       }
     });
     const stripes = target.layout.mirrors.length;

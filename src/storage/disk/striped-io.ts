@@ -6,8 +6,8 @@ import { InFlight } from '../../model/primitives/in-flight.ts';
 import { releaseBuffer, takeBuffer } from '../../ports/buffers.ts';
 import { type ReadDone, type ZeroOptions } from '../block/block-device.ts';
 import type { Remains } from '../block/entries.ts';
+import { diskOffset, type Segment, segments, stripeRanges } from '../block/stripe-map.ts';
 import type { EmptyScope, Mirror } from '../mirror/mirror.ts';
-import { diskOffset, type Segment, segments, stripeRanges } from './stripe-map.ts';
 
 /** `isRefused`: see `Written`. */
 type Done = (isRefused?: boolean) => void;

@@ -10,10 +10,10 @@ import type { DiskRecord, Fence, Unreadable } from '../../model/record.ts';
 import { guestRanges } from '../../model/storage/guest-ranges.ts';
 import { releaseBuffer } from '../../ports/buffers.ts';
 import { RangeSet } from '../block/range-set.ts';
+import { type Segment, segments } from '../block/stripe-map.ts';
 import type { Mirror } from '../mirror/mirror.ts';
 import type { DiskOptions } from './open-disk.ts';
 import { assertFence } from './record-steps.ts';
-import { type Segment, segments } from './stripe-map.ts';
 import type { DiskIo } from './striped-io.ts';
 import type { Layout } from './target-layout.ts';
 
@@ -100,12 +100,12 @@ export class UnreadableBlocks {
     if (this.#blocks.bytes !== before) this.#changed();
   }
 
-  /** The first listed blocks from this offset on that lie in one stripe, and are few enough to lock at once. */
+  /** The first listed blocks from this offset on that lie in one region of one stripe, and are few enough to lock at once. */
   next(from: number): (Segment & { readonly end: number }) | null {
     const range = this.#blocks.from(from);
     if (range === null) return null;
     const { mirrors, blueprint } = this.#state.layout;
-    const bytes = Math.min(inBlocks(range.length), recheckBytes);
+    const bytes = Math.min(inBlocks(range.length), recheckBytes - (range.offset % recheckBytes));
     const piece = segments(
       mirrors.length,
       blueprint.stripeBytes,

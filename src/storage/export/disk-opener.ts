@@ -20,6 +20,7 @@ import type { Directory } from '../directory/directory.ts';
 import type { Records } from '../directory/records.ts';
 import type { FailingReplicas } from '../disk/failing-replicas.ts';
 import type { OpenDisk } from '../disk/open-disk.ts';
+import { retaining } from '../disk/retire-steps.ts';
 import type { OwnLink } from '../link/path-probes.ts';
 import type { Heartbeats } from '../lock/heartbeat.ts';
 import type { LeaseHolder } from '../lock/holder.ts';
@@ -53,11 +54,15 @@ export interface DiskOpenerOptions {
   readonly failingReplicas: FailingReplicas;
   readonly deviceName: (component: Component) => string | null;
   readonly ownLink: OwnLink;
+  /** Whether the cluster's feature level allows retired replicas. */
+  readonly mayRetire: () => boolean;
 }
 
 export interface OpenRequest extends OpenDisksOptions {
   /** Whether the VM's disks have been closed since the request was made. */
   readonly isCancelled?: () => boolean;
+  /** The disk gets no client. */
+  readonly isOnlyRepair?: boolean;
   /** Exports that exist already, by the name of the disk. */
   readonly parked?: ReadonlyMap<string, ParkedExport>;
 }
@@ -131,7 +136,12 @@ export class DiskOpener {
       failingReplicas: options.failingReplicas,
       ownLink: options.ownLink,
       ...options.presence,
-      change: (id, change) => records.changeDisk(id, change),
+      isOnlyRepair: request.isOnlyRepair === true && options.mayRetire(),
+      // Every change by a writer passes here, so none can drop a replica without retiring it.
+      change: (id, change) =>
+        records.changeDisk(id, (current) =>
+          options.mayRetire() ? retaining(current, change(current)) : change(current),
+        ),
       peer,
       clock,
       timings,

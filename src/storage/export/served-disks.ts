@@ -154,7 +154,7 @@ export class ServedDisks {
       if (this.#inRepair.get(record.vm) === disks) this.#inRepair.delete(record.vm);
       for (const disk of disks.splice(0)) await disk.close();
     };
-    const request = { epoch, guestRuns: false, onWritesLost: () => {} };
+    const request = { epoch, guestRuns: false, isOnlyRepair: true, onWritesLost: () => {} };
     try {
       for (const object of record.disks) {
         const disk = await this.#opener.open(record, object, request).catch((error: unknown) => {

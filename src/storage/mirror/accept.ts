@@ -38,12 +38,25 @@ export async function healRange(
   return healed.reduce((sum, bytes) => sum + bytes, 0);
 }
 
+/** An in-sync replica, or the bytes of each block from elsewhere; null if there are none. */
+export type AcceptSource = Replica | ((block: Range) => Uint8Array | null);
+
 /** Leaves the readable blocks of the range as they are, and those that the replica's drive cannot read. */
-export async function acceptRange(stripe: Stripe, source: Replica, range: Range): Promise<void> {
+export async function acceptRange(
+  stripe: Stripe,
+  source: AcceptSource,
+  range: Range,
+): Promise<void> {
   const release = await new Promise<() => void>((resolve) => stripe.lock(range, resolve));
+  const read = (block: Range, done: (bytes: Uint8Array | null) => void): void => {
+    if (typeof source === 'function') return done(source(block));
+    source.read(block.offset, block.length, 'unchecked', (error, bytes) =>
+      done(error === null && source.state === 'inSync' ? bytes : null),
+    );
+  };
   const accept = ({ offset, length }: Range, landed: () => void): void =>
-    source.read(offset, length, 'unchecked', (error, bytes) => {
-      if (error !== null || source.state !== 'inSync' || !stripe.gate.isOpen()) return landed();
+    read({ offset, length }, (bytes) => {
+      if (bytes === null || !stripe.gate.isOpen()) return landed();
       const region = Math.floor(offset / limits.regionBytes);
       const finished = stripe.dirty.write(region, region);
       const targets = stripe.replicas.filter(({ state }) => state !== 'absent');

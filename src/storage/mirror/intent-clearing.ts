@@ -1,6 +1,6 @@
 // Tells the replicas of a stripe which regions are no longer being written, after a flush that covers their last write.
-// If that flush has reached every replica of the layout, the regions' marks are cleared. Otherwise the marks stay, for
-// the resync of the others, and the regions only stop being active: the next writer need not reconcile them.
+// If that flush has reached every replica of the layout, and no retired one is tracked, the regions' marks are cleared. Otherwise
+// the marks stay for the others, and the regions only stop being active: the next writer need not reconcile them.
 
 import type { Stripe } from './copy/stripe.ts';
 import type { Replica } from './replica.ts';
@@ -9,10 +9,12 @@ import { flushAll } from './to-all.ts';
 
 export class IntentClearing {
   readonly #stripe: Stripe;
+  readonly #keepsMarks: () => boolean;
   /** There is one flush at a time, or a region that becomes quiet during it would be taken for flushed. */
   #isUnderWay = false;
 
-  constructor(stripe: Stripe) {
+  constructor(stripe: Stripe, keepsMarks: () => boolean = () => false) {
+    this.#keepsMarks = keepsMarks;
     this.#stripe = stripe;
   }
 
@@ -30,7 +32,7 @@ export class IntentClearing {
     const { dirty, gate, replicas } = this.#stripe;
     if (this.#isUnderWay) return false;
     const steady = this.#steadySet();
-    if (steady?.length === replicas.length) dirty.reactivate();
+    if (steady?.length === replicas.length && !this.#keepsMarks()) dirty.reactivate();
     if (!dirty.settleQuiet(quietMs) || steady === null || !gate.isOpen()) return false;
     const flushed = replicas.filter(({ isCatchingUp }) => !isCatchingUp);
     const quiet = dirty.quietOnes();
@@ -39,7 +41,7 @@ export class IntentClearing {
       this.#isUnderWay = false;
       const inSync = this.#steadySet();
       if (inSync?.every((replica) => flushed.includes(replica))) {
-        const isComplete = inSync.length === replicas.length;
+        const isComplete = inSync.length === replicas.length && !this.#keepsMarks();
         const regions = dirty.removeQuiet(quiet, isComplete);
         for (const replica of regions.size > 0 ? inSync : []) {
           if (isComplete) replica.clearIntent(regions);

@@ -10,7 +10,7 @@ import type { Remains } from '../block/entries.ts';
 import { HoleSkipper } from '../block/hole-skipper.ts';
 import { type Range, regionRange } from '../block/piece-map.ts';
 import type { RegionSet } from '../block/region-set.ts';
-import { acceptRange, healRange } from './accept.ts';
+import { type AcceptSource, acceptRange, healRange } from './accept.ts';
 import { BadBlockQuery, healBlock } from './bad-blocks.ts';
 import { ClosedRegions } from './closed-regions.ts';
 import { Reconciliation, type ReconciliationOptions } from './copy/reconciliation.ts';
@@ -84,6 +84,8 @@ export class Mirror {
       readonly mayBeEmpty?: boolean;
       /** Called when the first region becomes dirty, so that there is something to clear later. */
       readonly onDirty: () => void;
+      /** Whether a replica outside the layout still needs the marks. */
+      readonly keepsMarks?: () => boolean;
       readonly onBadBlock: ReadRepairContext['report'];
       /** Called, under the range lock, for each range that has been read or written without an error. */
       readonly onReadable?: Mirror['onReadable'];
@@ -116,7 +118,7 @@ export class Mirror {
       emptyOnBoth: (replica, { offset, length }, done) =>
         this.emptyOn(this.withSource(null, [replica]), offset, length, done),
     };
-    this.clearing = new IntentClearing(this.stripe);
+    this.clearing = new IntentClearing(this.stripe, options.keepsMarks);
     this.holeAhead = new HoleAhead(this.stripe, (offset, length, done) =>
       this.emptyOn(this.withSource(null, []), offset, length, done),
     );
@@ -285,7 +287,7 @@ export class Mirror {
   }
 
   /** See `acceptRange`. */
-  accept(source: Replica, range: Range): Promise<void> {
+  accept(source: AcceptSource, range: Range): Promise<void> {
     this.versions.advance();
     return acceptRange(this.stripe, source, range);
   }

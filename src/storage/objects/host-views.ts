@@ -113,6 +113,7 @@ export class HostViews {
 
   #device(device: DeviceReport, report: StoreReport): DeviceView {
     const { components, votes } = this.#usage.of(device.id);
+    const retired = device.problem === null ? this.#usage.retiredOn(device.id) : 0;
     const isDrained = device.id !== null && this.#isDrained(device.id);
     return {
       store: device.id,
@@ -128,12 +129,13 @@ export class HostViews {
       latencyMs: device.latencyMs ?? null,
       probeMs: device.probeMs ?? null,
       slow: device.slow !== undefined,
-      drain: !isDrained ? null : components > 0 ? 'draining' : 'drained',
+      drain: !isDrained ? null : components + retired > 0 ? 'draining' : 'drained',
       encryption: device.encryption ?? 'unknown',
       excluded: device.id !== null && this.#exclusions.now.stores.has(device.id),
       components,
       votes,
       provisionedBytes: this.#usage.of(device.id).placedBytes,
+      ...(device.retiredBytes !== undefined && { retiredBytes: device.retiredBytes }),
       overcommitRatio: overcommitOn(device, report).overcommit?.ratio ?? null,
     };
   }

@@ -151,11 +151,19 @@ export class ObjectViews {
     };
   }
 
-  #layouts(record: DiskRecord): Pick<ObjectView, 'components' | 'next'> {
+  #layouts(record: DiskRecord): Pick<ObjectView, 'components' | 'next' | 'retired'> {
+    const retired = record.retired?.map((one) => ({
+      component: one.id,
+      host: one.host,
+      stripe: one.stripe,
+      device: this.#deviceName(one),
+      reachable: this.#options.isReachable(one.host, one.store),
+    }));
     const targetState = ({ host, store }: Component) => this.#outageOf(host, store) ?? 'resyncing';
     return {
       components: this.#components(record.blueprint, (one) => this.#stateOf(record, one)),
       next: record.next === undefined ? [] : this.#components(record.next, targetState),
+      ...(retired && { retired }),
     };
   }
 

@@ -1,5 +1,5 @@
 // Why the repairs of disks fail. Only the host that tries a repair knows, so it tells the others. This is for status
-// output only; no decision depends on it.
+// output, and tells a host that its retired replica may be in the way. Safety does not depend on it.
 
 import type { HostId, ObjectId } from '../../model/ids.ts';
 import { components, type ObjectRecord } from '../../model/record.ts';

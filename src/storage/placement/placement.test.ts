@@ -5,7 +5,7 @@ import { fc } from '../../../test/support/fast-check.ts';
 import { hostId, objectId, storeId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import { hostsNeeded } from '../../model/policy.ts';
-import { segments } from '../disk/stripe-map.ts';
+import { segments } from '../block/stripe-map.ts';
 import { largestFit, offerOf } from './offers.ts';
 import { blueprint, type PlacementHost, placeAnother, placeObject } from './placement.ts';
 

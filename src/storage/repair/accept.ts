@@ -19,7 +19,8 @@ export async function acceptBlocks(
       throw new HoldfastError('conflict', `${name} has no unreadable block`, { hint: '' });
     const inSync = components(current.blueprint).filter(({ id }) => current.inSync.includes(id));
     const hosts = [...new Set(inSync.map((one) => one.host))];
-    if (hosts.includes(host)) return { ...current, acceptFrom: host };
+    const isRetired = current.retired?.some((one) => one.host === host) === true;
+    if (hosts.includes(host) || isRetired) return { ...current, acceptFrom: host };
     throw new HoldfastError('conflict', `${name} has no in-sync replica on ${host}`, {
       hint: `Its in-sync replicas are on ${hosts.join(', ')}.`,
     });

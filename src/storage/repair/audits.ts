@@ -24,6 +24,7 @@ import { isSupported } from '../directory/needs.ts';
 import type { OpenDisk } from '../disk/open-disk.ts';
 import type { ServedDisks } from '../export/served-disks.ts';
 import { firstReachableVoter } from './idle-vms.ts';
+import type { Retirement } from './retired/retirement.ts';
 
 const maxPeriodMs = 3_600_000;
 /** Damage often happens while a host is off, so the first pass comes early. */
@@ -46,6 +47,8 @@ export interface AuditsOptions {
   readonly log: Log;
   readonly timings: Timings;
   readonly directory: Directory;
+  /** A disk whose retired replicas need a review is due too. */
+  readonly retirement: Retirement;
   readonly disks: Pick<ServedDisks, 'openDisk'>;
   readonly isStoreReachable: (host: HostId, store: StoreId) => boolean;
   /** Whether the cluster's feature level allows format 2. */
@@ -69,6 +72,7 @@ export class Audits {
   constructor(options: AuditsOptions) {
     this.#options = options;
     options.directory.onChange(({ id }) => this.#onRecord(id));
+    options.retirement.onDue = (record) => this.#announce(record);
     this.#peer = typedPeer(options.peer);
     this.#peer.on('storage.audit', (_from, { object }) => void this.#checkIfResponsible(object));
   }
@@ -91,8 +95,8 @@ export class Audits {
     this.#listeners.push(listener);
   }
 
-  isDue({ id }: DiskRecord): boolean {
-    return this.#due.has(id);
+  isDue(record: DiskRecord): boolean {
+    return this.#due.has(record.id) || this.#options.retirement.isDue(record);
   }
 
   /** Never rejects. */
@@ -109,6 +113,7 @@ export class Audits {
       this.#failures.set(object, message);
     }
     this.#due.delete(object);
+    await this.#options.retirement.review(disk);
   }
 
   get #periodMs(): number {
@@ -189,6 +194,10 @@ export class Audits {
     if (!mustOpen && !(await this.#isSuspect(record, vm))) return void this.#due.delete(record.id);
     if (this.#due.has(record.id)) return;
     this.#due.add(record.id);
+    this.#announce(record);
+  }
+
+  #announce(record: DiskRecord): void {
     for (const listener of this.#listeners) listener(record);
   }
 

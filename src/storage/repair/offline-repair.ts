@@ -321,6 +321,9 @@ class OfflineScheduler {
     const moves = disksOf(directory, vm).map((disk) =>
       this.options.relocations.hasLeavingReplica(disk),
     );
-    return JSON.stringify([disks, moves, this.devicesWithCapacity]);
+    const retired = disksOf(directory, vm).map((disk) =>
+      disk.retired?.map((one) => [one, isStoreReachable(one.host, one.store)]),
+    );
+    return JSON.stringify([disks, moves, retired, this.devicesWithCapacity]);
   }
 }

@@ -3,7 +3,12 @@
 import { asHoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import { isFromOlderRelease } from '../../model/older-releases.ts';
-import type { Component, DiskRecord } from '../../model/record.ts';
+import {
+  type Component,
+  components,
+  type DiskRecord,
+  placedComponents,
+} from '../../model/record.ts';
 import type { TypedPeer } from '../../peer/typed-peer.ts';
 import type { SurvivingDisk, SurvivorState } from '../api/salvage.ts';
 import type { ComponentFacts, SalvageMessages } from './messages.ts';
@@ -25,19 +30,56 @@ export interface Survivor {
 /** For each stripe its components, the best first. */
 export type Survey = readonly (readonly Survivor[])[];
 
-export function survey(peer: TypedPeer<SalvageMessages>, record: DiskRecord): Promise<Survey> {
-  const { mirrors } = record.blueprint;
-  const stripes = (mirrors[0]?.stripes ?? []).map(async (_, stripe) => {
-    const all = mirrors.flatMap((mirror) => mirror.stripes[stripe] ?? []);
-    const found = await Promise.all(all.map((one) => inspect(peer, record, one)));
-    const confirmed = Math.max(...found.map(({ facts }) => facts?.versions?.confirmed ?? 0));
-    const hasGoneBack = ({ state, facts }: Survivor): boolean =>
-      record.format === 2 && state === 'current' && (facts?.versions?.version ?? 0) < confirmed;
-    return found
-      .map((one): Survivor => (hasGoneBack(one) ? { ...one, state: 'stale' } : one))
-      .sort(byWorth);
-  });
-  return Promise.all(stripes);
+/** The survivors of the layout that has lost least. Retired replicas and a target layout may have another number of stripes. */
+export async function survey(
+  peer: TypedPeer<SalvageMessages>,
+  record: DiskRecord,
+): Promise<Survey> {
+  return (await surveyLayouts(peer, record))[0] ?? [];
+}
+
+/** One survey for each number of stripes that the disk has components of, the best first. */
+export async function surveyLayouts(
+  peer: TypedPeer<SalvageMessages>,
+  record: DiskRecord,
+): Promise<Survey[]> {
+  const { blueprint, next, retired = [] } = record;
+  const target = next === undefined ? [] : placedComponents(next);
+  const all = [...placedComponents(blueprint), ...target, ...retired.toReversed()];
+  const layouts = [...new Set(all.map(({ stripes }) => stripes))].map((stripes) =>
+    Promise.all(
+      Array.from({ length: stripes }, (_, stripe) => {
+        const ofStripe = all.filter((one) => one.stripes === stripes && one.stripe === stripe);
+        return surveyStripe(peer, record, ofStripe);
+      }),
+    ),
+  );
+  const ranks = (one: Survey): number[] =>
+    one.map(([best]) => states.indexOf(best?.state ?? 'unavailable'));
+  return (await Promise.all(layouts)).sort(
+    (a, b) =>
+      Math.max(...ranks(a)) - Math.max(...ranks(b)) ||
+      Math.min(...ranks(a)) - Math.min(...ranks(b)),
+  );
+}
+
+async function surveyStripe(
+  peer: TypedPeer<SalvageMessages>,
+  record: DiskRecord,
+  all: readonly Component[],
+): Promise<Survivor[]> {
+  const found = await Promise.all(all.map((one) => inspect(peer, record, one)));
+  // Each layout counts its own versions.
+  const inLayout = new Set(components(record.blueprint).map(({ id }) => id));
+  const peers = found.filter(({ component }) => inLayout.has(component.id));
+  const confirmed = Math.max(0, ...peers.map(({ facts }) => facts?.versions?.confirmed ?? 0));
+  const hasGoneBack = ({ component, state, facts }: Survivor): boolean => {
+    const needed = record.upToDate?.find(({ id }) => id === component.id)?.version ?? confirmed;
+    return record.format === 2 && state === 'current' && (facts?.versions?.version ?? 0) < needed;
+  };
+  return found
+    .map((one): Survivor => (hasGoneBack(one) ? { ...one, state: 'stale' } : one))
+    .sort(byWorth);
 }
 
 export async function inspect(
@@ -48,11 +90,13 @@ export async function inspect(
   const { id, host } = component;
   try {
     const facts = await peer.ask(host, 'salvage.inspect', { component: id }, timeoutMs);
-    // A complete replica whose last region was being written looks the same as one that was being built.
-    const behind = facts.dirtyTailRegions > 0 ? 'incomplete' : 'stale';
+    // Only a complete replica gets a version. In format 1, one whose last region was being written looks incomplete.
+    const wasWhole = facts.dirtyTailRegions === 0 || (facts.versions?.version ?? 0) > 0;
+    const behind = wasWhole ? 'stale' : 'incomplete';
+    const isCurrent = record.inSync.includes(id) || record.upToDate?.some((one) => one.id === id);
     return {
       component,
-      state: record.inSync.includes(id) ? 'current' : behind,
+      state: isCurrent === true ? 'current' : behind,
       facts,
       problem: null,
       isOutdated: false,
@@ -74,6 +118,7 @@ function byWorth(a: Survivor, b: Survivor): number {
     facts?.isDamaged === true ? -1 : 0,
     facts?.fence.epoch,
     facts?.fence.open,
+    facts?.versions?.version,
     facts?.lastWriteAt,
   ];
   const newer = of(b).map((value, index) => (value ?? 0) - (of(a)[index] ?? 0));

@@ -26,7 +26,9 @@ export interface Source {
   readonly view: SurvivingDisk;
 }
 
-type Piece = SalvagedPiece & { readonly bytes: Uint8Array };
+export type Piece = SalvagedPiece & { readonly bytes: Uint8Array };
+/** See `SalvageRead`. */
+export type ReadPiece = (from: Survivor, offset: number, end: number) => Promise<Piece>;
 
 /** A range of the disk, as it lies in one stripe's component. */
 interface Extent {
@@ -38,10 +40,8 @@ interface Extent {
 export class SurvivorReader implements DiskReader {
   readonly name: string;
   readonly sizeBytes: number;
-  readonly #peer: TypedPeer<SalvageMessages>;
+  readonly #request: ReadPiece;
   readonly #source: Source;
-  readonly #isImage: boolean;
-  readonly #isCancelled: () => boolean;
   /** For each stripe, the last hole that was found, and the data behind it. */
   readonly #holes = new Map<number, { from: number; dataFrom: number; dataEnd: number }>();
   #unreadableBytes = 0;
@@ -53,12 +53,10 @@ export class SurvivorReader implements DiskReader {
     isCancelled: () => boolean,
     isImage = false,
   ) {
-    this.#isImage = isImage;
     this.name = source.view.name;
     this.sizeBytes = source.view.sizeBytes;
-    this.#peer = peer;
+    this.#request = pieceReader(peer, isCancelled, isImage);
     this.#source = source;
-    this.#isCancelled = isCancelled;
   }
 
   /** Counts what has been read so far. */
@@ -157,26 +155,6 @@ export class SurvivorReader implements DiskReader {
     return null;
   }
 
-  #request({ component: { id, host } }: Survivor, offset: number, end: number): Promise<Piece> {
-    return new Promise((resolve, reject) => {
-      if (this.#isCancelled()) throw new HoldfastError('stopped', 'The copy was cancelled');
-      const request = {
-        component: id,
-        offset,
-        end,
-        ...(this.#isImage && { isFlushed: true as const }),
-      };
-      this.#peer.request(
-        host,
-        'salvage.read',
-        request,
-        new Uint8Array(0),
-        this.#isImage ? imageTimeoutMs : readTimeoutMs,
-        (error, piece, bytes) => (error === null ? resolve({ ...piece, bytes }) : reject(error)),
-      );
-    });
-  }
-
   /** Writes a piece of a stripe to its places on the disk. The last chunk of a stripe may reach beyond the disk. */
   async #write(target: BlockDevice, stripe: number, { offset, bytes }: Piece): Promise<void> {
     const { record, stripes } = this.#source;
@@ -199,4 +177,23 @@ export class SurvivorReader implements DiskReader {
     }
     await Promise.all(writes);
   }
+}
+
+export function pieceReader(
+  peer: TypedPeer<SalvageMessages>,
+  isCancelled: () => boolean,
+  isImage = false,
+): ReadPiece {
+  return ({ component: { id, host } }, offset, end) =>
+    new Promise((resolve, reject) => {
+      if (isCancelled()) throw new HoldfastError('stopped', 'The copy was cancelled');
+      peer.request(
+        host,
+        'salvage.read',
+        { component: id, offset, end, ...(isImage && { isFlushed: true as const }) },
+        new Uint8Array(0),
+        isImage ? imageTimeoutMs : readTimeoutMs,
+        (error, piece, bytes) => (error === null ? resolve({ ...piece, bytes }) : reject(error)),
+      );
+    });
 }

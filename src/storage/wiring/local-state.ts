@@ -117,6 +117,8 @@ export async function openLocalState(options: StoreOptions) {
     isMember,
     mayConvert: (): boolean =>
       (options.level?.() ?? supportedLevel) >= features.replicaFormat.level,
+    mayRetire: (): boolean =>
+      (options.level?.() ?? supportedLevel) >= features.retiredReplicas.level,
     rollbacks,
     onRollback,
     journal,

@@ -1,11 +1,14 @@
 // Wires background work: repair of running and powered-off VMs, and garbage collection of components and tombstones.
 
+import type { StoreId } from '../../model/ids.ts';
 import { allComponents } from '../../model/record.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
+import { defaultThresholds } from '../devices/fullness.ts';
 import { DeviceRemover } from '../devices/removal.ts';
 import { deviceWith } from '../devices/report.ts';
 import { isSupported } from '../directory/needs.ts';
 import { Tombstones } from '../directory/tombstones.ts';
+import { awaitingRelease } from '../directory/usage.ts';
 import { availableBytesOn, devicesAt, withReplicasBuilt } from '../placement/offers.ts';
 import { Audits } from '../repair/audits.ts';
 import { DormantMoves } from '../repair/dormant-moves.ts';
@@ -16,6 +19,7 @@ import type { RelocationMessages } from '../repair/relocation/messages.ts';
 import { Relocations } from '../repair/relocation/relocations.ts';
 import { createRelocation } from '../repair/relocation/requests.ts';
 import { createRepair, type Repair } from '../repair/repair.ts';
+import { Retirement } from '../repair/retired/retirement.ts';
 import { createVoterChange } from '../repair/voter-change.ts';
 import type { WithVmObjects } from './vm-objects.ts';
 
@@ -44,8 +48,11 @@ export function addRepair(parts: WithVmObjects) {
     workingHosts: () => hostViews.workingHosts(),
     settings: options.settings,
   });
+  const { fullAtPercent } = options.thresholds ?? defaultThresholds;
+  const retirement = new Retirement({ ...parts, fullAtPercent, log: log.child('repair') });
   const audits = new Audits({
     ...parts,
+    retirement,
     log: log.child('audit'),
     isStoreReachable: parts.isReachable,
   });
@@ -81,6 +88,7 @@ export function addRepair(parts: WithVmObjects) {
     ...parts,
     ...drains,
     audits,
+    retirement,
     policyChange,
     repair,
     relocation,
@@ -96,8 +104,12 @@ function wireDrains(
 ) {
   const { directory, devices, usage, heartbeats, self, emit } = parts;
   directory.onChange((_record, previous) => {
-    if (previous?.kind !== 'disk' || !view.relocations.hasDrainedReplica(previous)) return;
-    for (const store of new Set(allComponents(previous).map((one) => one.store))) {
+    if (previous?.kind !== 'disk') return;
+    const isWorking = ({ store }: { store: StoreId }): boolean => parts.isReachable(self, store);
+    const retired = awaitingRelease(previous).filter(isWorking);
+    if (retired.length === 0 && !view.relocations.hasDrainedReplica(previous)) return;
+    for (const store of new Set([...allComponents(previous), ...retired].map((one) => one.store))) {
+      if (isWorking({ store }) && usage.retiredOn(store) > 0) continue;
       const name = devices.named(store)?.name;
       const isAsked = parts.options.settings?.get('deviceDrain', store) != null;
       const isDone = isAsked && usage.of(store).components === 0;

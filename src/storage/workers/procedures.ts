@@ -146,6 +146,7 @@ export interface OpenDiskRequest {
   readonly epoch: Epoch;
   readonly isLayer: boolean;
   readonly guestRuns: boolean;
+  readonly isOnlyRepair: boolean;
   readonly timings: Timings;
   /** The memory of a `LeaseCell`. */
   readonly lease: ArrayBufferLike;
@@ -159,6 +160,7 @@ export type DiskMethod = keyof Pick<
   OpenDisk,
   | 'verify'
   | 'audit'
+  | 'reviewRetired'
   | 'probeReplicas'
   | 'stopFilling'
   | 'moveReplica'

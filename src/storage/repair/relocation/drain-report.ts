@@ -3,11 +3,18 @@
 
 import type { HostId, ObjectId, StoreId } from '../../../model/ids.ts';
 import { replicaCount } from '../../../model/policy.ts';
-import { allComponents, components, type DiskRecord } from '../../../model/record.ts';
+import {
+  allComponents,
+  type Component,
+  components,
+  type DiskRecord,
+  type ObjectRecord,
+} from '../../../model/record.ts';
 import { flatMapOf, forEachOf, inSlices, type Work } from '../../../ports/slices.ts';
 import type { ReplicaOnDevice } from '../../api/relocation.ts';
 import { objectAccessibility } from '../../directory/accessibility.ts';
 import { isSupported } from '../../directory/needs.ts';
+import { awaitingRelease } from '../../directory/usage.ts';
 import type { Excluded } from '../../placement/exclusions.ts';
 import { devicesAt } from '../../placement/offers.ts';
 import { hasPolicyLayout } from '../layout-step.ts';
@@ -55,13 +62,15 @@ function* leaversOf(
   const { directory, relocations } = context;
   const isDrained = (one: StoreId): boolean => stores.has(one) || relocations.isDrained(one);
   // The replicas of other drains compete for the same space.
+  const records = [...directory.entries()].map(({ record }) => record);
   const disks = yield* disksOn(context, isDrained);
   const obstacles = new Map<DiskRecord, string | null>();
   yield* forEachOf(disks, (one) => obstacles.set(one, obstacleOf(context, one, isDrained)));
   const unblocked = disks.filter((record) => obstacles.get(record) === null);
   const shares = yield* usedShares(context, disks);
   const shortages = yield* shortagesOf(context, unblocked, shares, isDrained, excluded.hosts);
-  return yield* flatMapOf(disks, (record) => {
+  const retired = yield* flatMapOf(records, (record) => retiredOn(context, record, stores));
+  const moving = yield* flatMapOf(disks, (record) => {
     const here = allComponents(record).filter((one) => stores.has(one.store));
     if (here.length === 0) return [];
     const vm = directory.namespace(record.vm);
@@ -79,6 +88,31 @@ function* leaversOf(
       },
     ];
   });
+  return [...moving, ...retired];
+}
+
+/** A replica that has been copied still counts as moving until its successor is verified. */
+function retiredOn(
+  context: RelocationContext,
+  record: ObjectRecord,
+  stores: ReadonlySet<StoreId>,
+): Leaver[] {
+  if (record.kind !== 'disk') return [];
+  const isHere = ({ host, store }: Component): boolean =>
+    stores.has(store) && context.isStoreReachable(host, store);
+  if (!awaitingRelease(record).some(isHere) || allComponents(record).some(isHere)) return [];
+  const vm = context.directory.namespace(record.vm);
+  const obstacle = obstacleOf(context, record, () => false);
+  return [
+    {
+      object: record.id,
+      disk: vm === null ? record.id : objectName(record, vm),
+      sizeBytes: 0,
+      to: record.blueprint.mirrors.at(-1)?.stripes[0]?.host ?? null,
+      problem: obstacle && `a retired replica is kept until the disk is healthy, and ${obstacle}`,
+      lacksSpace: false,
+    },
+  ];
 }
 
 /** As of one moment, so that a replica that moves between two slices is not missed. */

@@ -35,6 +35,7 @@ export class RemoteDisk implements OpenDisk {
   isClosing = false;
   readonly probeReplicas = this.#method('probeReplicas', false);
   readonly audit = this.#method('audit');
+  readonly reviewRetired = this.#method('reviewRetired');
   readonly stopFilling = this.#method('stopFilling');
   readonly moveReplica = this.#method('moveReplica');
   readonly assertReplaceable = this.#method('assertReplaceable');

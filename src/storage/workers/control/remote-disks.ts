@@ -196,6 +196,7 @@ export class RemoteDisks implements DataPlane {
     entry.cell.set(this.#deadlineOf(entry));
     const opened = worker.calls.call('openDisk', handle, {
       ...{ object, name, epoch, guestRuns, isLayer, lease },
+      isOnlyRepair: options.isOnlyRepair === true,
       timings: { ...timings },
       record: directory.disk(object),
       hosts: hosts(),

@@ -158,6 +158,7 @@ export class WorkerDisks {
         epoch,
         isLayer,
         guestRuns,
+        isOnlyRepair: request.isOnlyRepair,
         timings,
         gate,
         budget: this.budget,

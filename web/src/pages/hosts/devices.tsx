@@ -220,6 +220,10 @@ function DeviceSection(device: Row) {
             ['Used', <Used {...device} />],
             ['Trend', isMeasured ? capitalised(forecastText(device.forecast)) : '–'],
             ['Provisioned', `${roundSize(device.provisionedBytes)}, if all its disks fill up`],
+            device.retiredBytes !== undefined && [
+              'Retired replicas',
+              roundSize(device.retiredBytes),
+            ],
             ['Class', capitalised(device.class)],
             ['Encryption', encryptionWords[device.encryption ?? 'unknown']],
             ['Latency', latencyMs === null ? '–' : `${latencyMs.toFixed(1)} ms`],

@@ -20,6 +20,8 @@ export function AcceptDialog({ object }: { object: ObjectReply }) {
   const name = `${object.vmName}/${disk}`;
   const active = object.components.filter(({ state }) => state === 'active');
   const hosts = [...new Set(active.map((one) => one.host))];
+  const kept = (object.retired ?? []).filter((one) => one.reachable && !hosts.includes(one.host));
+  const retired = [...new Set(kept.map((one) => one.host))];
   const [host, setHost] = useState(hosts.length === 1 ? (hosts[0] ?? '') : '');
   const [typed, setTyped] = useState('');
   async function accept(): Promise<void> {
@@ -49,6 +51,7 @@ export function AcceptDialog({ object }: { object: ObjectReply }) {
         options={[
           { value: '', label: 'Choose…' },
           ...hosts.map((value) => ({ value, label: value })),
+          ...retired.map((value) => ({ value, label: `${value} (retired, may be older)` })),
         ]}
         value={host}
         onChange={setHost}

@@ -1,6 +1,6 @@
 // A storage object as a tree: its replicas, their stripes and components, and its voters.
 
-import { Box, Copy, HardDrive, Layers, type LucideIcon, Scale, Vote } from 'lucide-preact';
+import { Archive, Box, Copy, HardDrive, Layers, type LucideIcon, Scale, Vote } from 'lucide-preact';
 import type { ComponentChildren } from 'preact';
 import { roundSize } from '../../../../src/model/quantities.ts';
 import type { ObjectReply } from '../../../../src/schema/storage/storage.ts';
@@ -100,7 +100,7 @@ export function Resync({
 }
 
 export function ObjectTree({ object }: { object: ObjectReply }) {
-  const { components, next, votes, voters, nextVoters, kind } = object;
+  const { components, next, retired, votes, voters, nextVoters, kind } = object;
   const majority = `${Math.floor(voters.length / 2) + 1} of ${voters.length} needed`;
   return (
     <ul class="tree">
@@ -111,6 +111,20 @@ export function ObjectTree({ object }: { object: ObjectReply }) {
       >
         {components.length > 0 && <Mirror label="Mirror" components={components} />}
         {next.length > 0 && <Mirror label="Target layout" components={next} />}
+        {retired && (
+          <Node icon={Archive} label="Retired replicas" note="kept until the disk is healthy">
+            {retired.map(({ component, host, device, reachable }) => (
+              <Node
+                key={component}
+                icon={HardDrive}
+                label="Component"
+                host={host}
+                note={device}
+                {...(!reachable && { state: 'absent' })}
+              />
+            ))}
+          </Node>
+        )}
         <Node
           icon={Vote}
           label="Voters"

@@ -1,0 +1,176 @@
+// Watches the disks that have retired or up-to-date replicas. It has their writers review them, and calls the other two
+// files of this folder for the replicas on this host. docs/internals/protocols/retired-replicas.md.
+
+import { asHoldfastError } from '../../../model/errors.ts';
+import type { ComponentId, HostId, ObjectId } from '../../../model/ids.ts';
+import { replicaCount } from '../../../model/policy.ts';
+import {
+  type Component,
+  components,
+  type DiskRecord,
+  type ObjectRecord,
+} from '../../../model/record.ts';
+import type { Timer } from '../../../ports/clock.ts';
+import type { Log } from '../../../ports/log.ts';
+import { forEachOf, Rounds, type Work } from '../../../ports/slices.ts';
+import { objectAccessibility } from '../../directory/accessibility.ts';
+import { isSupported } from '../../directory/needs.ts';
+import type { OpenDisk, RetiredReview } from '../../disk/open-disk.ts';
+import type { ServedDisks } from '../../export/served-disks.ts';
+import { Reinstatement, type ReinstatementOptions } from './reinstatement.ts';
+import { RetiredSpace, type RetiredSpaceOptions } from './retired-space.ts';
+
+interface RetirementOptions extends ReinstatementOptions, RetiredSpaceOptions {
+  readonly log: Log;
+  readonly disks: Pick<ServedDisks, 'openDisk'>;
+  readonly isMember: (host: HostId) => boolean;
+}
+
+export class Retirement {
+  /** Called repeatedly for a disk that needs a review, and is not open on this host. */
+  onDue: (record: DiskRecord) => void = () => {};
+  readonly #options: RetirementOptions;
+  readonly #space: RetiredSpace;
+  readonly #reinstatement: Reinstatement;
+  readonly #rounds: Rounds;
+  readonly #watched = new Set<ObjectId>();
+  readonly #reviews = new WeakMap<OpenDisk, Promise<void>>();
+  /** For each disk, the unreadable blocks and the retired replicas that were last searched for them. */
+  readonly #searched = new Map<ObjectId, string>();
+  /** Open disks whose writers may still keep marks for a replica that has been released. */
+  readonly #outdated = new WeakSet<OpenDisk>();
+  #timer: Timer | null = null;
+  #isRunning = false;
+
+  constructor(options: RetirementOptions) {
+    this.#options = options;
+    this.#space = new RetiredSpace(options);
+    this.#reinstatement = new Reinstatement(options);
+    this.#rounds = new Rounds(options.clock);
+    options.directory.onChange((record, previous) => this.#onRecord(record, previous));
+  }
+
+  start(): void {
+    this.#isRunning = true;
+    for (const { record } of this.#options.directory.entries()) this.#onRecord(record, null);
+  }
+
+  stop(): void {
+    this.#isRunning = false;
+    this.#timer?.cancel();
+    this.#rounds.stop();
+  }
+
+  /** Whether a review could release a replica or restore a block now. */
+  isDue(record: DiskRecord): boolean {
+    if (record.retired === undefined) return false;
+    if (!objectAccessibility(record, this.#options.isReachable).accessible) return false;
+    const { sources, release, untrack } = this.#plan(record);
+    if (record.unreadable === undefined) return release.length + untrack.length > 0;
+    return sources.length > 0 && this.#searched.get(record.id) !== searchKey(record, sources);
+  }
+
+  /** Joins the disk's running review, or begins one if that is due. Never rejects. */
+  review(disk: OpenDisk): Promise<void> {
+    const record = this.#options.directory.disk(disk.object);
+    const running = this.#reviews.get(disk);
+    if (running !== undefined) return running;
+    if (record === null || !(this.isDue(record) || this.#outdated.has(disk)))
+      return Promise.resolve();
+    const plan = this.#plan(record);
+    const review = disk
+      .reviewRetired(plan)
+      .then(() => {
+        this.#outdated.delete(disk);
+        if (this.#watched.has(record.id))
+          this.#searched.set(record.id, searchKey(record, plan.sources));
+      })
+      .catch((error: unknown) => this.#logFailure(error))
+      .finally(() => this.#reviews.delete(disk));
+    this.#reviews.set(disk, review);
+    return review;
+  }
+
+  /** A replica that is out of reach stays retired, because its disk may have lost the others by the time it returns. */
+  #plan(record: DiskRecord): RetiredReview {
+    const { isReachable, isMember } = this.#options;
+    const { retired = [], blueprint, inSync, policy, unreadable } = record;
+    const isHere = ({ host, store }: Component): boolean => isReachable(host, store);
+    const isHealthy =
+      blueprint.mirrors.length >= replicaCount(policy) &&
+      components(blueprint).every((one) => inSync.includes(one.id) && isHere(one));
+    const spare = retired.filter(
+      (one) => unreadable === undefined && (isHealthy || one.isInTheWay),
+    );
+    return {
+      inSync,
+      sources: idsOf(retired.filter(isHere)),
+      release: idsOf(spare.filter((one) => isHere(one) || !isMember(one.host))),
+      untrack: idsOf(spare.filter(({ isTracked }) => isTracked)),
+    };
+  }
+
+  #onRecord(record: ObjectRecord, previous: ObjectRecord | null): void {
+    if (record.kind !== 'disk' || !(isWatched(record) || isWatched(previous))) return;
+    const { clock, disks } = this.#options;
+    const open = disks.openDisk(record);
+    if (open !== null && isTracking(previous) && !isTracking(record)) this.#outdated.add(open);
+    this.#watched.add(record.id);
+    // A move frees its space without waiting for the next poll. The writer needs a moment to take in its own change.
+    if (open !== null && this.isDue(record)) clock.after(10, () => void this.review(open));
+    this.#schedule();
+  }
+
+  #schedule(): void {
+    if (!this.#isRunning || this.#watched.size === 0) return;
+    const { clock, timings } = this.#options;
+    this.#timer ??= clock.after(timings.repairIntervalMs, () => {
+      this.#timer = null;
+      this.#rounds.begin(this.#round());
+      this.#schedule();
+    });
+  }
+
+  *#round(): Work<void> {
+    const { directory, disks } = this.#options;
+    const records: DiskRecord[] = [];
+    yield* forEachOf(this.#watched, (object) => {
+      const record = directory.disk(object);
+      if (record === null || !isSupported(record)) return this.#forget(object);
+      const open = disks.openDisk(record);
+      if (!isWatched(record) && !(open !== null && this.#outdated.has(open)))
+        return this.#forget(object);
+      records.push(record);
+      if (open !== null) void this.review(open);
+      else if (this.isDue(record)) this.onDue(record);
+      this.#reinstatement.consider(record)?.catch((error: unknown) => this.#logFailure(error));
+    });
+    this.#space.relieve(records).catch((error: unknown) => this.#logFailure(error));
+  }
+
+  #forget(object: ObjectId): void {
+    this.#watched.delete(object);
+    this.#searched.delete(object);
+    this.#reinstatement.forget(object);
+  }
+
+  #logFailure(error: unknown): void {
+    this.#options.log.info(`retired replicas are kept for now: ${asHoldfastError(error).message}`);
+  }
+}
+
+function isWatched(record: ObjectRecord | null): boolean {
+  return record?.kind === 'disk' && (record.retired ?? record.upToDate) !== undefined;
+}
+
+function isTracking(record: ObjectRecord | null): boolean {
+  return record?.kind === 'disk' && record.retired?.some(({ isTracked }) => isTracked) === true;
+}
+
+function searchKey({ unreadable, inSync }: DiskRecord, sources: readonly ComponentId[]): string {
+  return JSON.stringify([unreadable?.bytes, unreadable?.ranges, inSync, sources]);
+}
+
+function idsOf(all: readonly Component[]): ComponentId[] {
+  return all.map(({ id }) => id);
+}
