@@ -91,7 +91,14 @@ export function createVmRecoverer(context: ManagerContext) {
       const flatten = async (chain: ReadChain, target: string): Promise<void> => {
         notes.push(...(await copyChain(context, survey, chain, work, target)));
       };
-      disks = await storage.salvageDisks(vm, work.vm, survey.disks, () => isOver, flatten);
+      disks = await storage.salvageDisks(
+        vm,
+        work.vm,
+        survey.disks,
+        () => isOver,
+        flatten,
+        wanted.merge,
+      );
     };
     const made = await createCopy(context, { ...copy, request }, control, salvage).finally(() => {
       isOver = true;

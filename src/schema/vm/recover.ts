@@ -58,6 +58,11 @@ export const RecoveryRequestSchema = closed({
     Flag,
     'Must be true: the new VM may lack writes that the original had flushed.',
   ),
+  merge: optional(
+    Flag,
+    'Take each sector from the newest surviving replica that has it. The disks may then be of no single moment.',
+    'false',
+  ),
   policy: optional(Policy, 'Storage policy of the new disks.', 'those of the original disks'),
 });
 

@@ -69,5 +69,6 @@ export interface StorageSalvage {
     accepted: readonly SurvivingDisk[],
     isCancelled: () => boolean,
     flatten: (chain: ReadChain, target: string) => Promise<void>,
+    merges?: boolean,
   ): Promise<SalvagedDisk[]>;
 }

@@ -16,10 +16,11 @@ import { requireVm } from '../directory/directory.ts';
 import { assertSupportedWithDisks } from '../directory/needs.ts';
 import type { Records } from '../directory/records.ts';
 import { openImageReader } from './image-reader.ts';
+import { MergedReader } from './merged-reader.ts';
 import type { SalvageMessages } from './messages.ts';
 import { formerVm, type RemainsOptions, remainsOf } from './remains.ts';
-import { describe, inspect, outdatedHosts, setback, survey } from './survey.ts';
-import { type Source, SurvivorReader } from './survivor-reader.ts';
+import { describe, inspect, outdatedHosts, setback, survey, surveyLayouts } from './survey.ts';
+import { pieceReader, type Source, SurvivorReader } from './survivor-reader.ts';
 
 interface Options extends RemainsOptions {
   readonly self: HostId;
@@ -76,18 +77,26 @@ export function createSalvage({ self, directory, openDisk, ...options }: Options
         outdatedHosts: [...new Set(sources.flatMap(({ stripes }) => outdatedHosts(stripes)))],
       };
     },
-    async salvageDisks(from, to, accepted, isCancelled, flatten) {
+    async salvageDisks(from, to, accepted, isCancelled, flatten, merges = false) {
       const { namespace, sources, peer } = await sourcesOf(from);
       assertNoWorse(accepted, sources);
       const targets = disksOf(requireVm(directory, to, self)).map(({ name }) => name);
+      const readerOf = async (source: Source): Promise<SurvivorReader | MergedReader> =>
+        merges && source.record !== null
+          ? new MergedReader(
+              source.view,
+              await surveyLayouts(peer, source.record),
+              pieceReader(peer, isCancelled),
+            )
+          : new SurvivorReader(peer, source, isCancelled);
       const salvaged: SalvagedDisk[] = [];
       for (const source of sources) {
         const place = targets.indexOf(source.view.name);
         if (place < 0) continue;
         const names = layersIn(namespace, source.view.name).map(({ name }) => name);
         const layers = sources.filter(({ view }) => names.includes(view.name));
-        const base = new SurvivorReader(peer, source, isCancelled);
-        const readers = [base, ...layers.map((one) => new SurvivorReader(peer, one, isCancelled))];
+        const base = await readerOf(source);
+        const readers = [base, ...(await Promise.all(layers.map(readerOf)))];
         const chain = readers
           .slice(0, 1 + usableCount(layers))
           .map((reader) => ({ name: reader.name, reader }));

@@ -39,9 +39,12 @@ export class SurvivorAudit {
     yield* this.#read(vm, (block, bytes) => this.#judge(block, bytes));
     if (this.#misread.length > 0) return this.#misread;
     // Recovery comes first, because it changes nothing.
-    const name = `${this.#name}-${disk}-recovered`;
-    const recover = (manager: Manager) => manager.recoverVm(vm, { name, acceptDataLoss: true });
-    if (yield* this.#ask('vm recover', recover)) yield* this.#read(name);
+    for (const merge of [false, true]) {
+      const name = `${this.#name}-${disk}-${merge ? 'merged' : 'recovered'}`;
+      const recover = (manager: Manager) =>
+        manager.recoverVm(vm, { name, merge, acceptDataLoss: true });
+      if (yield* this.#ask('vm recover', recover)) yield* this.#read(name);
+    }
     for (const host of new Set(this.#missing().map(({ machine }) => machine.name))) {
       if (!(yield* this.#ask('disk accept', (it) => it.acceptBlocks(vm, disk, host)))) continue;
       const isDone = (): boolean => this.#ledger.disk(id)?.acceptFrom === undefined;
