@@ -1,6 +1,7 @@
 // Reads one disk object from all of its surviving components at once: each sector from the newest one that has it. That
 // saves every write that is on any of them, but the result may be of no single moment.
 
+import { epoch } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import { compareFences, type Fence } from '../../model/record.ts';
 import { promised } from '../../ports/disk-calls.ts';
@@ -21,7 +22,8 @@ const sectorState = { open: 0, bad: 1, taken: 2 } as const;
 
 interface Part {
   readonly survivor: Survivor;
-  readonly facts: ComponentFacts;
+  /** Null: only its data file can be read. */
+  readonly facts: ComponentFacts | null;
   readonly stripe: number;
   readonly stripes: number;
   /** The last answer, which covers the component from `from` to the end of its data. */
@@ -48,7 +50,7 @@ export class MergedReader implements DiskReader {
       for (const [stripe, survivors] of layout.entries())
         for (const survivor of survivors) {
           const { facts } = survivor;
-          if (facts !== null)
+          if (facts !== null || survivor.isBare)
             parts.push({ survivor, facts, stripe, stripes: layout.length, last: null });
         }
     this.#parts = parts.sort(newestFirst);
@@ -117,9 +119,11 @@ export class MergedReader implements DiskReader {
     const place = segments(part.stripes, stripeBytes, from, chunk.length)[0] as Segment;
     if (place.stripe !== part.stripe) return;
     const copiedRegions =
-      Math.ceil(component.sizeBytes / regionBytes) - part.facts.dirtyTailRegions;
+      Math.ceil(component.sizeBytes / regionBytes) - (part.facts?.dirtyTailRegions ?? 0);
     // Where its copy had not arrived, a new replica has only what the guest wrote meanwhile.
-    const hasGaps = state === 'incomplete' && place.offset >= copiedRegions * regionBytes;
+    const hasGaps =
+      part.facts === null ||
+      (state === 'incomplete' && place.offset >= copiedRegions * regionBytes);
     const end = Math.min(place.offset + chunk.length, component.sizeBytes);
     for (let offset = place.offset; offset < end; ) {
       const piece = await this.#pieceAt(part, offset);
@@ -152,12 +156,12 @@ export class MergedReader implements DiskReader {
 }
 
 /** By the last writer that opened each. Under one writer, a replica that was being built got its writes after a stale one
- * had left. */
+ * had left. Nothing tells the age of a bare data file, so it comes last. */
 function newestFirst(a: Part, b: Part): number {
   const is = (state: Survivor['state']): number =>
     Number(b.survivor.state === state) - Number(a.survivor.state === state);
-  const version = ({ facts }: Part): number => facts.versions?.version ?? 0;
-  const fence = ({ facts }: Part): Fence => facts.fence;
+  const version = ({ facts }: Part): number => facts?.versions?.version ?? 0;
+  const fence = ({ facts }: Part): Fence => facts?.fence ?? { epoch: epoch(0), open: 0 };
   return (
     is('current') ||
     compareFences(fence(b), fence(a)) ||

@@ -15,6 +15,7 @@ import type { BlockDevice } from '../block/block-device.ts';
 import { requireVm } from '../directory/directory.ts';
 import { assertSupportedWithDisks } from '../directory/needs.ts';
 import type { Records } from '../directory/records.ts';
+import { withBareFiles } from './bare-files.ts';
 import { openImageReader } from './image-reader.ts';
 import { MergedReader } from './merged-reader.ts';
 import type { SalvageMessages } from './messages.ts';
@@ -81,14 +82,12 @@ export function createSalvage({ self, directory, openDisk, ...options }: Options
       const { namespace, sources, peer } = await sourcesOf(from);
       assertNoWorse(accepted, sources);
       const targets = disksOf(requireVm(directory, to, self)).map(({ name }) => name);
-      const readerOf = async (source: Source): Promise<SurvivorReader | MergedReader> =>
-        merges && source.record !== null
-          ? new MergedReader(
-              source.view,
-              await surveyLayouts(peer, source.record),
-              pieceReader(peer, isCancelled),
-            )
-          : new SurvivorReader(peer, source, isCancelled);
+      const readerOf = async (source: Source): Promise<SurvivorReader | MergedReader> => {
+        if (!merges || source.record === null) return new SurvivorReader(peer, source, isCancelled);
+        const layouts = await surveyLayouts(peer, source.record);
+        const all = await Promise.all(layouts.map((layout) => withBareFiles(peer, layout)));
+        return new MergedReader(source.view, all, pieceReader(peer, isCancelled));
+      };
       const salvaged: SalvagedDisk[] = [];
       for (const source of sources) {
         const place = targets.indexOf(source.view.name);

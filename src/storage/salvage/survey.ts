@@ -25,6 +25,8 @@ export interface Survivor {
   readonly problem: string | null;
   /** Its host runs a release without the salvage protocol. */
   readonly isOutdated: boolean;
+  /** It is unavailable, but its data file can be read without checksums. Only `withBareFiles` finds that out. */
+  readonly isBare?: true;
 }
 
 /** For each stripe its components, the best first. */

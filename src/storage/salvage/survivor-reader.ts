@@ -8,6 +8,7 @@ import { promised } from '../../ports/disk-calls.ts';
 import type { DiskReader } from '../api/export-copy.ts';
 import type { SalvagedDisk, SurvivingDisk } from '../api/salvage.ts';
 import type { BlockDevice } from '../block/block-device.ts';
+import { readBare } from './bare-files.ts';
 import type { SalvagedPiece, SalvageMessages } from './messages.ts';
 import type { Survey, Survivor } from './survey.ts';
 
@@ -184,9 +185,11 @@ export function pieceReader(
   isCancelled: () => boolean,
   isImage = false,
 ): ReadPiece {
-  return ({ component: { id, host } }, offset, end) =>
+  return ({ component, isBare }, offset, end) =>
     new Promise((resolve, reject) => {
       if (isCancelled()) throw new HoldfastError('stopped', 'The copy was cancelled');
+      if (isBare) return resolve(readBare(peer, component, offset, end, readTimeoutMs));
+      const { id, host } = component;
       peer.request(
         host,
         'salvage.read',
