@@ -8,10 +8,13 @@ import { readScenario } from '../../../src/scenario/read.ts';
 import { writeScenario } from '../../../src/scenario/write.ts';
 import { Invariants } from '../../../src/simulator/checkers/invariants.ts';
 import { planBeyondPolicy } from '../../../src/simulator/explore/draw/beyond-policy.ts';
+import { explore } from '../../../src/simulator/explore/explore-run.ts';
+import { copyKinds } from '../../../src/simulator/explore/fault-points/copies.ts';
 import { play } from '../../../src/simulator/run/script.ts';
 import { createWorld, setUp } from '../../../src/simulator/run/set-up.ts';
 import type { VirtualDisk } from '../../../src/simulator/world/disk/disk.ts';
 import type { StoredFile } from '../../../src/simulator/world/disk/stored-file.ts';
+import { firstOf } from '../../support/effort.ts';
 
 const options = { settle: settlePromises(), crc32, log: null };
 
@@ -20,6 +23,36 @@ it('draws plans that a scenario file can hold', () => {
     const { scenario } = planBeyondPolicy(seed);
     expect(readScenario(writeScenario(scenario)).steps).toEqual(scenario.steps);
   }
+});
+
+/** Each has failed, or finds a planted bug. A change to the product may change what a seed does. */
+const seeds: [seed: number, what: string][] = [
+  [5, 'a replica that is dropped has the only good copy of a block'],
+  [30, 'the target of a resync has the only good copy of a block'],
+  [134, 'the newest writes are only on an unfinished replica'],
+  [418, 'most blocks are only on a replica without a head file'],
+  [26, 'a block is restored from a retired replica'],
+  [161, 'the source of a rebuild takes rot for torn writes'],
+  [370, 'the last replica has rotted and lost its checksums'],
+  [458, 'a bad block looks torn after a power cut'],
+  [1018, 'the last replica has lost a page of its log'],
+  [1097, 'the data file of the last replica is cut'],
+];
+
+it.each(firstOf(4, seeds))('finds nothing in seed %i, where %s', async (seed) => {
+  const run = await inOwnTurn(() => explore(planBeyondPolicy(seed), options));
+  expect([...run.violations, ...run.livenessProblems]).toEqual([]);
+});
+
+it('aims faults at the middle of each kind of copy', async () => {
+  const missed = new Set(copyKinds);
+  for (let seed = 1; seed <= 20 && missed.size > 0; seed += 1) {
+    const { midCopy } = await inOwnTurn(() =>
+      explore(planBeyondPolicy(seed), { ...options, skipsRecovery: true }),
+    );
+    for (const kind of copyKinds) if (midCopy[kind] > 0) missed.delete(kind);
+  }
+  expect([...missed]).toEqual([]);
 });
 
 type Erase = (drive: VirtualDisk, file: StoredFile) => void;

@@ -18,6 +18,8 @@ export interface PlantedBug extends Patch {
   readonly foundBy: readonly InvariantName[];
   /** A seed that has found it, and is tried first. If it no longer does, the search begins at seed 1. */
   readonly seed?: number;
+  /** It takes more faults than the policy tolerates. */
+  readonly beyondPolicy?: true;
   /** A file in scenarios/ that is run in place of random ones, because these rarely have the timing. */
   readonly scenario?: string;
   /** An end-to-end test that is run in place of the simulator, which lacks this code. It needs root. */

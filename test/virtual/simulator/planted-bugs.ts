@@ -3,6 +3,7 @@
 // `make planted-bugs` runs the search for all of them.
 
 import type { Patch, PlantedBug } from './patch.ts';
+import { repairBugs } from './planted-repair-bugs.ts';
 import { replicaBugs } from './planted-replica-bugs.ts';
 
 const fencing = ['single-instance', 'started-with-lock', 'stopped-before-next-lock'] as const;
@@ -292,8 +293,8 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     name: 'marks cleared while a replica is away',
     why: 'the replica never gets what it has missed',
     file: 'storage/mirror/intent-clearing.ts',
-    find: 'const isComplete = inSync.length === replicas.length;',
-    replace: 'const isComplete = inSync.length > 0;',
+    find: 'const isComplete = inSync.length === replicas.length',
+    replace: 'const isComplete = inSync.length > 0',
     foundBy: durability,
     seed: 3,
   },
@@ -383,6 +384,7 @@ const protectionOf = (record) => recorded(record) && { ...recorded(record), prot
     ...ofDegradedDisk('makes a FUA write durable'),
   },
   ...replicaBugs,
+  ...repairBugs,
   {
     name: 'nobody remembers how old devices are',
     why: 'a disk that was put back from an image vouches for what it has forgotten',

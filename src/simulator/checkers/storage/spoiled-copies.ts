@@ -86,6 +86,17 @@ export class SpoiledCopies implements Observer {
     return isSpoiled && !currentCopies(this.#world, disk).some(isServed);
   }
 
+  isRotOfDamagedFile(disk: ObjectId, block: number, bytes: Uint8Array): boolean {
+    return this.#spoiled
+      .filter((copy) => copy.object === disk && copy.block === block)
+      .filter(({ machine, file }) => machine.diskWith(file)?.damagedFiles.has(file))
+      .some(
+        (copy) =>
+          bytesOf(copy)?.every((byte, at) => byte === bytes[at]) &&
+          bytes.some((byte) => byte !== 0),
+      );
+  }
+
   /** The disk's spoiled copies in regions that were being written at a crash. */
   mayLookTorn(disk: ObjectId): SpoiledCopy[] {
     return this.#spoiled.filter(

@@ -39,12 +39,7 @@ export class SurvivorAudit {
     yield* this.#read(vm, (block, bytes) => this.#judge(block, bytes));
     if (this.#misread.length > 0) return this.#misread;
     // Recovery comes first, because it changes nothing.
-    for (const merge of [false, true]) {
-      const name = `${this.#name}-${disk}-${merge ? 'merged' : 'recovered'}`;
-      const recover = (manager: Manager) =>
-        manager.recoverVm(vm, { name, merge, acceptDataLoss: true });
-      if (yield* this.#ask('vm recover', recover)) yield* this.#read(name);
-    }
+    for (const merge of [false, true]) yield* this.#recover(merge);
     for (const host of new Set(this.#missing().map(({ machine }) => machine.name))) {
       if (!(yield* this.#ask('disk accept', (it) => it.acceptBlocks(vm, disk, host)))) continue;
       const isDone = (): boolean => this.#ledger.disk(id)?.acceptFrom === undefined;
@@ -57,6 +52,22 @@ export class SurvivorAudit {
     const places = [...new Set(missing.map(({ file, machine }) => `${file} on ${machine.name}`))];
     const text = `no command gives block ${blocks} from ${places.join(', ')}`;
     return [`${this.#name} ${disk}: ${text}`, ...this.#refusals];
+  }
+
+  *#recover(merge: boolean): Script<void> {
+    const { id, vm, name: disk } = this.#disk;
+    const name = `${this.#name}-${disk}-${merge ? 'merged' : 'recovered'}`;
+    let isUnverified = false;
+    const recover = async (manager: Manager): Promise<void> => {
+      const { disks } = await manager.recoverVm(vm, { name, merge, acceptDataLoss: true });
+      isUnverified = disks.some(({ unverifiedBytes }) => unverifiedBytes > 0);
+    };
+    if (!(yield* this.#ask('vm recover', recover))) return;
+    // Where a replica has lost its checksums too, nothing shows that another one's block is better than its rotted one.
+    yield* this.#read(name, (block, bytes) => {
+      if (merge && isUnverified && this.#spoiled?.isRotOfDamagedFile(id, block, bytes))
+        this.#had.add(block);
+    });
   }
 
   /** A plain read has returned something other than the block's current content. */
