@@ -4,6 +4,7 @@
 import { type Command, Option } from '@commander-js/extra-typings';
 import { clusterTime } from '../../api/client/cluster-time.ts';
 import { HoldfastError } from '../../model/errors.ts';
+import { mayMerge, mergeEffect } from '../../model/text/recovery-text.ts';
 import { recoverFrom } from '../ceph/recover-from.ts';
 import { assertConfirmed, isInteractive } from '../shell/confirm.ts';
 import { UsageError } from '../shell/failure.ts';
@@ -21,12 +22,16 @@ export function addRecover(vm: Command, session: Session): void {
       '--accept-data-loss',
       'agree that the new VM may lack writes; required with --as, except at a terminal. With --from: leave out disks that were not on Ceph',
     )
+    .option(
+      '--merge',
+      'take each block from the newest replica that has it, also from unfinished ones',
+    )
     .option('--policy <name>', 'storage policy of the new disks (default: those of the original)')
     .addOption(
       new Option(
         '--from <storage>',
         'rebuild VMs from the metadata of the RBD images in this storage',
-      ).conflicts(['as', 'policy']),
+      ).conflicts(['as', 'merge', 'policy']),
     )
     .option('--dry-run', 'with --from: only show what would be recovered')
     .option('--start', 'with --from: start the VMs that were protected')
@@ -41,7 +46,7 @@ export function addRecover(vm: Command, session: Session): void {
       'holdfast vm recover web --as web2 --accept-data-loss',
       'holdfast vm recover --from fast --dry-run',
     )
-    .action(async (name, { as, acceptDataLoss, policy, from, dryRun, start }) => {
+    .action(async (name, { as, acceptDataLoss, merge, policy, from, dryRun, start }) => {
       const { io } = session;
       if (from !== undefined) {
         const vms = name === undefined ? undefined : [name];
@@ -50,13 +55,13 @@ export function addRecover(vm: Command, session: Session): void {
       if (name === undefined) throw new UsageError('Name a VM, or give --from STORAGE.');
       if ((dryRun ?? start) !== undefined)
         throw new UsageError('--dry-run and --start need --from.');
-      if (as === undefined && (acceptDataLoss ?? policy) !== undefined) {
+      if (as === undefined && (acceptDataLoss ?? merge ?? policy) !== undefined) {
         throw new UsageError('--as is missing: the new VM needs a name.');
       }
       const found = await session.call('GET /v1/vms/:vm/survivors', { vm: name });
       const text = survivorsText(io, found, clusterTime());
       if (as === undefined) {
-        const next = `To create a new VM from this: holdfast vm recover ${name} --as NEW-NAME --accept-data-loss`;
+        const next = `To create a new VM from this: holdfast vm recover ${name} --as NEW-NAME --accept-data-loss${mayMerge(found.disks) ? `\nWith --merge: ${mergeEffect}` : ''}`;
         return session.print(
           found,
           () => `${text}${found.refusal === null ? next : `${found.refusal}.`}\n`,
@@ -77,7 +82,7 @@ export function addRecover(vm: Command, session: Session): void {
         body: {
           name: as,
           acceptDataLoss: true,
-          ...defined({ policy }),
+          ...defined({ merge, policy }),
         },
       });
       const recovered = await session.during(`copying the disks of ${found.name}`, work);

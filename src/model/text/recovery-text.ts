@@ -37,3 +37,15 @@ export function recoveryLosses({ disks, notes = [] }: Recovered): string[] {
     ...notes.map((note) => `${note}.`),
   ];
 }
+
+export const mergeEffect =
+  'Each block comes from the newest replica that has it. That saves more writes, but mixes data of different times.';
+
+type WithStates = { readonly components: readonly { state: string; isSource: boolean }[] };
+
+/** Whether a replica that a plain recovery ignores may have blocks that the source lacks. */
+export function mayMerge(disks: readonly WithStates[]): boolean {
+  return disks.some(({ components }) =>
+    components.some(({ state, isSource }) => !isSource && ['stale', 'incomplete'].includes(state)),
+  );
+}

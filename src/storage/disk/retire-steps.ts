@@ -15,7 +15,7 @@ import {
 } from '../../model/record.ts';
 
 /** Bounds the size of a record whose rebuilds fail again and again. */
-export const maxRetiredPerStripe = 8;
+const maxRetiredPerStripe = 8;
 
 /** Completes a change from `before` to `after`: each component that the change drops from a layout is retired. */
 export function retaining(before: DiskRecord, after: DiskRecord): DiskRecord {

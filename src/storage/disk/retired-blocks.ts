@@ -1,13 +1,14 @@
 // Restores a disk's unreadable blocks from its retired replicas.
 // docs/internals/protocols/retired-replicas.md, "Restoring a block".
 
+import { asHoldfastError } from '../../model/errors.ts';
 import type { HostId } from '../../model/ids.ts';
 import { limits } from '../../model/limits.ts';
 import type { RetiredReplica } from '../../model/record.ts';
-import { noPayload } from '../../peer/frame.ts';
 import { typedPeer } from '../../peer/typed-peer.ts';
 import { type Segment, segments } from '../block/stripe-map.ts';
 import { isTransient } from '../mirror/replica-errors.ts';
+import { readBare } from '../salvage/bare-files.ts';
 import type { SalvageMessages } from '../salvage/messages.ts';
 import type { DiskState } from './disk-state.ts';
 
@@ -77,30 +78,29 @@ export async function acceptFromRetired(
 
 interface RetiredBytes {
   readonly bytes: Uint8Array;
-  /** The positions in `bytes` of the blocks that are bad on the replica too. */
+  /** The positions in `bytes` of the blocks that the replica's drive cannot read. */
   readonly bad: readonly number[];
 }
 
-/** Reads whole blocks of the disk that lie in one region. Null: the replica does not hold them, or cannot be read. */
-function readRetired(
+/** Reads whole blocks of the disk that lie in one region, whatever the replica's own checksums say. Null: the replica does
+ * not hold them, or cannot be read. */
+async function readRetired(
   { options }: DiskState,
-  { id, host, stripe, stripes, stripeBytes, sizeBytes }: RetiredReplica,
+  replica: RetiredReplica,
   diskOffset: number,
   length: number,
 ): Promise<RetiredBytes | null> {
-  const place = segments(stripes, stripeBytes, diskOffset, length)[0] as Segment;
+  const place = segments(replica.stripes, replica.stripeBytes, diskOffset, length)[0] as Segment;
   const { offset } = place;
   const end = offset + length;
-  if (place.stripe !== stripe || place.length < length || end > sizeBytes)
-    return Promise.resolve(null);
+  if (place.stripe !== replica.stripe || place.length < length || end > replica.sizeBytes)
+    return null;
   const peer = typedPeer<SalvageMessages>(options.peer);
-  const request = { component: id, offset, end };
-  return new Promise((resolve, reject) =>
-    peer.request(host, 'salvage.read', request, noPayload, readTimeoutMs, (error, piece, data) => {
-      if (error !== null) return isTransient(error) ? reject(error) : resolve(null);
-      const bytes = new Uint8Array(length);
-      bytes.set(data, piece.offset - offset);
-      resolve({ bytes, bad: piece.bad.map((at) => at - offset) });
-    }),
-  );
+  try {
+    const { bytes, bad } = await readBare(peer, replica, offset, end, readTimeoutMs);
+    return { bytes: new Uint8Array(bytes), bad: bad.map((at) => at - offset) };
+  } catch (error) {
+    if (isTransient(asHoldfastError(error))) throw error;
+    return null;
+  }
 }

@@ -2,6 +2,7 @@
 // within seconds (`audits.ts`).
 
 import { HoldfastError } from '../../model/errors.ts';
+import { action, advise } from '../../model/facts/action.ts';
 import type { HostId, ObjectId } from '../../model/ids.ts';
 import { components } from '../../model/record.ts';
 import { assertSupported } from '../directory/needs.ts';
@@ -20,9 +21,12 @@ export async function acceptBlocks(
     const inSync = components(current.blueprint).filter(({ id }) => current.inSync.includes(id));
     const hosts = [...new Set(inSync.map((one) => one.host))];
     const isRetired = current.retired?.some((one) => one.host === host) === true;
-    if (hosts.includes(host) || isRetired) return { ...current, acceptFrom: host };
+    const canBeOpened = current.unreadable.bytes < current.sizeBytes;
+    if (hosts.includes(host) || (isRetired && canBeOpened)) return { ...current, acceptFrom: host };
+    const recover = action('GET /v1/vms/:vm/survivors', { vm: current.vm });
+    const orElse = isRetired ? advise` ${recover} reads the retired one on ${host}.` : '';
     throw new HoldfastError('conflict', `${name} has no in-sync replica on ${host}`, {
-      hint: `Its in-sync replicas are on ${hosts.join(', ')}.`,
+      hint: advise`Its in-sync replicas are on ${hosts.join(', ')}.${orElse}`,
     });
   });
 }

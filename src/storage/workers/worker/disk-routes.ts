@@ -68,7 +68,8 @@ export class DiskRoutes {
     const { local } = this.#lanes;
     const request: Peer['request'] = (to, type, body, payload, timeoutMs, done) => {
       // Retired replicas are read without a token, by the control thread of their host.
-      if (type === 'salvage.read') this.#relay.request(to, type, body, payload, timeoutMs, done);
+      if (type === 'salvage.unchecked')
+        this.#relay.request(to, type, body, payload, timeoutMs, done);
       else if (to === local.self) local.request(to, type, body, payload, timeoutMs, done);
       else if (type === 'component.take') this.#take(to, body, timeoutMs, done);
       else this.#request(to, type, body, payload, timeoutMs, done);

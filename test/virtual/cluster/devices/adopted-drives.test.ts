@@ -217,3 +217,20 @@ it('takes the last replica beside a stale one on the same host, and spreads them
   await cluster.until(() => replicas().join() === 'host-1 active,host-3 active', 60_000, 500);
   await writes();
 });
+
+it("brings a disk back from a removed host's retired replica when the source of its rebuild dies", async () => {
+  const { cluster, one, two, three, drive, writes } = await running();
+  await cluster.wait(three.manager.stopVm('web', { force: true }));
+  two.crash();
+  drive.takeImage();
+  await cluster.run(6000);
+  await cluster.wait(three.manager.removeHost('host-2', { force: true }));
+  const disk = () => three.manager.object('web/disk0');
+  await cluster.until(() => disk().retired !== undefined, 60_000, 2);
+  one.virtual.device('nvme').disk.pull();
+  await cluster.until(() => !disk().accessible.accessible, 10_000, 200);
+  await adoptImage(cluster, drive, one, 'bay');
+  await cluster.until(() => disk().accessible.accessible, 60_000, 500);
+  await three.startVm('web');
+  await writes();
+});

@@ -116,13 +116,12 @@ describe('when the source of a rebuild dies', () => {
   );
 
   it('a replica that has missed a later write is only used by a recovery', async () => {
-    const { cluster, one, two, three, manager, content, disk, ...web } = await setUp();
+    const { cluster, one, two, manager, content, disk, ...web } = await setUp();
     const before = content.slice();
     two.crash();
-    await cluster.until(() => disk().retired !== undefined && disk().inSync.length === 2, 60_000);
+    await cluster.until(() => disk().retired !== undefined, 60_000, 10);
     await web.write(8, [0]);
     one.crash();
-    three.disk.files.delete(web.files(three)[0]);
     await two.boot();
     await cluster.run(40_000);
     expect(web.events('storage.replicaReinstated')).toEqual([]);
@@ -156,7 +155,7 @@ describe('when the source of a rebuild dies', () => {
   });
 
   it('a merged recovery has the writes of the old replica and of the unfinished one', async () => {
-    const { cluster, one, two, three, manager, content, disk, ...web } = await setUp();
+    const { cluster, one, two, manager, content, disk, ...web } = await setUp();
     const before = content.slice();
     two.crash();
     const served = await web.open();
@@ -239,7 +238,7 @@ describe('a block that has rotted unnoticed', () => {
 
   it('keeps the retired replica, and shows its space, until guests need that', async () => {
     const { cluster, two, three, ...web } = await rotAfter(8, rotten);
-    const shown = () => three.manager.host('host-2').storage.devices[0].retiredBytes;
+    const shown = () => three.manager.hosts()[1].devices[0].retiredBytes;
     expect(shown()).toBeGreaterThanOrEqual(offsets.length * 4096);
     takeSpace(cluster, 'host-2', { bytes: 61.5 * GiB });
     await cluster.run(10_000);

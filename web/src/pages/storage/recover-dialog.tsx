@@ -1,6 +1,10 @@
 // Shows what survives of an inaccessible VM, and creates a new VM from that.
 
-import { recoveryLosses, verdictOf } from '../../../../src/model/text/recovery-text.ts';
+import {
+  mergeEffect,
+  recoveryLosses,
+  verdictOf,
+} from '../../../../src/model/text/recovery-text.ts';
 import type { RecoveredVmReply } from '../../../../src/schema/vm/recover.ts';
 import { call } from '../../api/client.ts';
 import { once, useResource } from '../../api/resource.ts';
@@ -21,7 +25,7 @@ function RecoveredDialog(made: RecoveredVmReply) {
 
 export function RecoverDialog({ vm, onClose }: { vm: string; onClose?: () => void }) {
   const survivors = useResource('GET /v1/vms/:vm/survivors', { vm, ...once });
-  const [body, bind] = useForm({ name: '', acceptDataLoss: false });
+  const [body, bind] = useForm({ name: '', merge: false, acceptDataLoss: false });
   async function recover(): Promise<void> {
     const made = await call('POST /v1/vms/:vm/recover', { vm, body });
     openDialog(<RecoveredDialog {...made} />);
@@ -46,6 +50,7 @@ export function RecoverDialog({ vm, onClose }: { vm: string; onClose?: () => voi
         lost hosts are off, or the original may still run there.
       </p>
       <TextField label="Name of the new VM" {...bind('name')} />
+      <CheckField label="Merge all replicas" hint={mergeEffect} {...bind('merge')} />
       <CheckField label="I accept that the new VM may lack writes" {...bind('acceptDataLoss')} />
     </Dialog>
   );
