@@ -277,7 +277,8 @@ export class DiskTruth {
     if ((versions[from]?.serial ?? 0) === 0) return null;
     for (let at = 0; at < blockBytes; at += sectorBytes) {
       const stamp = stampAt(bytes, at);
-      if (stamp === null || !isAllZero(bytes, at + stampBytes, sectorBytes - stampBytes)) return null;
+      if (stamp === null || !isAllZero(bytes, at + stampBytes, sectorBytes - stampBytes))
+        return null;
       if (stamp.serial === first.serial && stamp.epoch !== first.epoch) return null;
       if (this.#problem(stamp, disk, block, versions, from, stamp.serial) !== null) return null;
     }
