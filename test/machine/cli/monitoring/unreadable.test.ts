@@ -58,7 +58,10 @@ it.each([0, 2])('reports them until they are overwritten, with %d workers', asyn
   expect((await run('object show web/disk0')).out).toContain(`4096 bytes at ${bad[0]?.offset}`);
   expect((await send('GET /metrics')).body).toContain('holdfast_unreadable_bytes 12288');
   expect((await run('task list')).out).toMatch(/failed/);
-  expect((await run('host remove-device host-1 old')).status).toBe(0);
+  const removal = await run('host remove-device host-1 old');
+  expect(removal.status).toBe(1);
+  expect(removal.out + removal.err).toContain('has retired replicas');
+  expect((await run('host remove-device host-1 old --force')).status).toBe(0);
 
   for (const machine of cluster.machines) machine.crash();
   for (const machine of cluster.machines) await machine.boot();

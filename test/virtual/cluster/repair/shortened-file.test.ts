@@ -10,7 +10,7 @@ it.each([
   ['data', sizeBytes, 'host-1'],
   ['data', sizeBytes / 2, 'host-2'],
   ['head', 8192, 'host-2'],
-])('is rebuilt and never read: .%s with %i bytes on %s', async (ending, bytes, host) => {
+])('is repaired before it is read: .%s with %i bytes on %s', async (ending, bytes, host) => {
   const cluster = await Cluster.started({ hosts: 3, timings: { repairDelayMs: 20_000 } });
   await cluster.runWeb({ disks: [{ sizeBytes }] });
   await cluster.run(3000);
@@ -28,8 +28,15 @@ it.each([
   await cluster.wait(cluster.machine('host-3').startVm('web', host));
   await cluster.run(3000);
   await cluster.until(() => manager.object('web/disk0').problems.length === 0, 300_000);
-  expect(
-    manager.object('web/disk0').inSync.filter((id) => name.includes(`${id}.${ending}`)),
-  ).toEqual([]);
   expect(cluster.running('web')).toEqual([host]);
+
+  await cluster.wait(manager.stopVm('web', { force: true }));
+  await cluster.run(5000);
+  const { components, inSync } = manager.object('web/disk0');
+  const [one, other] = components.map(({ host, component }) =>
+    Buffer.from(cluster.machine(host).disk.bytesOf(`components/${component}.data`)),
+  );
+  expect(inSync).toHaveLength(2);
+  expect(one.subarray(0, sizeBytes).some((byte) => byte !== 0)).toBe(true);
+  expect(one.compare(other, 0, sizeBytes, 0, sizeBytes)).toBe(0);
 });

@@ -119,11 +119,11 @@ it.each(firstOf(1, [3, 1]))(
 );
 
 it.each([
-  ['stale', 'fourth', 3 * MiB],
-  ['incomplete', 'last', sizeBytes - blockBytes],
+  ['fourth', 3 * MiB],
+  ['last', sizeBytes - blockBytes],
 ])(
-  'says that an old replica is %s if its %s region was written last, and copies it as it was',
-  async (state, _, at) => {
+  'says that an old replica is stale if its %s region was written last, and copies it as it was',
+  async (_, at) => {
     const { cluster, one, two, three } = await written(1);
     const block = image(10).subarray(at, at + blockBytes);
     await withDisk(
@@ -139,7 +139,7 @@ it.each([
     await two.boot();
     await cluster.run(8000);
     const { disks } = await cluster.wait(three.manager.recoverVm('web', consent));
-    expect(disks[0]?.state).toBe(state);
+    expect(disks[0]?.state).toBe('stale');
     expect(await holds(cluster, three, 'web2', image(10))).toBe(true);
   },
 );
@@ -233,6 +233,7 @@ it('prefers a complete, stale replica to one whose rebuild was interrupted after
     { host: 'host-3', state: 'stale', isSource: true },
     { state: 'incomplete' },
     { host: 'host-1', state: 'unavailable' },
+    { host: 'host-2', state: 'unavailable' }, // retired by the rebuild
   ]);
 });
 
